@@ -77,6 +77,11 @@ const BANS: readonly Ban[] = [
     instead: 'postMessage: waitAsync does not keep the event loop alive',
   },
   {
+    pattern: /\bgetReport\b|\blookupService\b/,
+    where: /^src\//,
+    instead: 'nothing that does reverse DNS; env/process-facts.ts has the limits of the process',
+  },
+  {
     pattern: /localeCompare|\.sort\(\)/,
     where: /^src\/(base|engine|raft|raftstore)\//,
     instead: 'compareArrays or a comparison of numbers: order must not depend on the locale',

@@ -184,6 +184,8 @@ export interface Connection {
   /** "10.0.0.7:52114", or the path of the socket. */
   readonly remoteAddress: string;
   readonly localAddress: string;
+  /** Set if this side has presented a TLS certificate that is expired or not valid yet, which may be why the other side closes. */
+  readonly certificateProblem?: string | undefined;
   /** The bytes passed to write() that the operating system has not accepted yet. At 0, all written buffers may be reused. */
   readonly bufferedBytes: number;
   /**

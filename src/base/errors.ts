@@ -111,6 +111,8 @@ export interface IoErrorDetails {
   readonly bytes?: number;
 }
 
+type IoErrorInit = Omit<NokvErrorInit, 'details'> & { readonly reason?: string | undefined };
+
 /** A system call failed. ENOSPC and EDQUOT have the code NOKV_NO_SPACE and are retryable. */
 export class IoError extends NokvError {
   override readonly name = 'IoError';
@@ -118,13 +120,14 @@ export class IoError extends NokvError {
   readonly path: string;
   readonly errno: string;
 
-  constructor(info: IoErrorDetails, init: Omit<NokvErrorInit, 'details'> = {}) {
+  /** `init.reason` explains the errno in the message. */
+  constructor(info: IoErrorDetails, { reason, ...init }: IoErrorInit = {}) {
     const full = info.errno === 'ENOSPC' || info.errno === 'EDQUOT';
     super(
       full ? 'NOKV_NO_SPACE' : 'NOKV_IO',
       full
         ? `Cannot ${info.op} ${info.path}: no space left`
-        : `Cannot ${info.op} ${info.path}: ${info.errno}`,
+        : `Cannot ${info.op} ${info.path}: ${info.errno}${reason === undefined ? '' : ` (${reason})`}`,
       { retryable: full, ...hintOfErrno(info.errno), ...init, details: { ...info } },
     );
     this.op = info.op;

@@ -118,7 +118,7 @@ export default class Regions extends InspectingCommand<typeof Regions> {
     if (silent.length > 0) {
       const names = silent.map(([address]) => address).join(', ');
       const hint =
-        'Start them. If a store was removed, delete it from the topology file or --peer flags of the other stores, and restart those';
+        'Start them. If a store is gone for good, run "nokv stores remove", or without PD "nokv regions remove-peer"';
       this.failWith(
         new NokvError('NOKV_UNHEALTHY', `Some nodes do not answer: ${names}`, { hint }),
       );

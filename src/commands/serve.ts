@@ -102,7 +102,8 @@ export default class Serve extends BaseCommand<typeof Serve> {
     }),
     'notify-keyspace-events': keyspaceEventsFlag,
     pd: string({
-      description: 'addresses of PD, required with more than one region (default none)',
+      description:
+        'addresses of one or more PD members, which name the others; required with several regions (default none)',
       env: 'NOKV_PD',
       helpValue: 'HOST:PORT[,...]',
       helpGroup: MANUAL,

@@ -107,7 +107,9 @@ function lockOf(path: string): Promise<DirectoryLock> {
 }
 
 function checkFree(directory: string): void {
-  const isFree = readdirSync(directory).every((name) => LOCK_PATTERN.test(name) || isStrayName(name));
+  const isFree = readdirSync(directory).every(
+    (name) => LOCK_PATTERN.test(name) || isStrayName(name),
+  );
   if (isFree || existsSync(join(directory, MARKER))) return;
   throw new NokvError('NOKV_INVALID', `Cannot use ${directory}: it holds data of something else`, {
     hint: 'Name another --workdir, or give --overwrite to destroy what is there',

@@ -45,9 +45,10 @@ export function createNodeEnv(options: NodeEnvOptions = {}): Env {
     log,
     host,
     memory: new NodeMemory(),
-    net: new NodeNet(),
+    net: new NodeNet(log),
     threads: new NodeThreads(),
-    raftDebugLog: options.raftDebugLog === true ? (options.log ?? new NodeLog({ level: 'debug' })) : undefined,
+    raftDebugLog:
+      options.raftDebugLog === true ? (options.log ?? new NodeLog({ level: 'debug' })) : undefined,
     failpoints: processFailpoints(),
     trace: parseBoolean(process.env['RECOVERY_TRACE_METRICS']) === true ? traceToStderr : undefined,
   };

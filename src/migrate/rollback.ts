@@ -27,6 +27,7 @@ import {
   decodeStoreRow,
   KEPT_HISTORY_KEY,
   LOG_KEY,
+  PD_MEMBERS_KEY,
   regionKey,
   STORE_KEY,
   TIME_OFFSET_KEY,
@@ -177,9 +178,15 @@ function clusterRows(db: ClusterDb): BatchOperation[] {
     ? [systemPut(KEPT_HISTORY_KEY, Uint8Array.of(1))]
     : [];
   return [
-    ...[LOG_KEY, RECORD_KEY, TIME_OFFSET_KEY, LOST_RANGES_KEY, ...keys, STORE_KEY].map(
-      systemDelete,
-    ),
+    ...[
+      LOG_KEY,
+      PD_MEMBERS_KEY,
+      RECORD_KEY,
+      TIME_OFFSET_KEY,
+      LOST_RANGES_KEY,
+      ...keys,
+      STORE_KEY,
+    ].map(systemDelete),
     ...kept,
   ];
 }

@@ -212,7 +212,11 @@ export class Applier {
 }
 
 /** Hits the failpoints of the splits and merge steps in a batch. */
-function hitFailpoints(failpoints: Failpoints | undefined, when: 'before' | 'after', works: readonly AppliedWork[]): void {
+function hitFailpoints(
+  failpoints: Failpoints | undefined,
+  when: 'before' | 'after',
+  works: readonly AppliedWork[],
+): void {
   if (failpoints === undefined) return;
   for (const { split, merge } of works.flatMap(({ decoded }) => decoded)) {
     if (split !== undefined) failpoints.hit(`${when}-split`);

@@ -177,6 +177,8 @@ describe('nokv', () => {
       ['watch k', 'Missing required flag cluster'],
       ['get k extra -w x', 'Unexpected argument: extra'],
       ['stats extra more', 'Unexpected argument: extra'],
+      ['regions merge x', `Cannot read id "x": it must be an integer from 1 to ${2 ** 53 - 1}`],
+      ['stores drain 0', `Cannot read id "0": it must be an integer from 1 to ${2 ** 53 - 1}`],
       ['redis compat extra', 'Unexpected argument: extra'],
       ['put k v -w x --ttl soon', '--ttl: Cannot read duration "soon": write it like 250ms'],
     ] as const) {

@@ -17,6 +17,8 @@ const addressOf = (host: string): string => `${host}:${PORT}`;
 
 export class SpreadingWorld extends SimulatedWorld {
   readonly nodes = new Map<number, ClusterNode>();
+  /** The PD members whose addresses a store is given when it starts. Default: all. */
+  givenPdMembers: readonly number[] | undefined = undefined;
   readonly #cuts: readonly string[];
   readonly #pdHosts: readonly string[];
   readonly #schedule: Partial<ScheduleOptions>;
@@ -75,7 +77,9 @@ export class SpreadingWorld extends SimulatedWorld {
       listen: { host: hostOf(storeId), port: PORT },
       stores: stores.map((id) => ({ storeId: id, address: addressOf(hostOf(id)) })),
       ...(how === 'init' ? { regions: regionsCutAt(this.#cuts, members) } : {}),
-      pd: this.#pdHosts.map(addressOf),
+      pd: this.#pdHosts
+        .filter((_, i) => this.givenPdMembers?.includes(i + 1) ?? true)
+        .map(addressOf),
       isFirstStart: how === 'init',
       isJoining: how === 'join',
       allowEverybody: true,

@@ -13,6 +13,7 @@ import type { Call, Result } from '../../rpc/messages/calls.js';
 import type { DefaultIsolation } from '../../rpc/messages/cluster-record.js';
 import type { ReportedStore, StoresCall, StoresReport } from '../../rpc/messages/pd.js';
 import type { NodeStatus, RegionStatus } from '../../rpc/messages/status.js';
+import { PD_REGION } from '../../rpc/pd-region.js';
 import { type ClusterFlags, credentialsOf, seedAddressesOf } from '../connect-to.js';
 import {
   type AdminCredentials,
@@ -33,6 +34,7 @@ import { type ClusterDigest, digestCluster, type DigestOptions } from './digest-
 import { dropHistory, type Realignment, realignTime } from './maintenance.js';
 import { mergeRegions, type MergeResult } from './merge.js';
 import { probeRegions, type ProbeTarget } from './probe.js';
+import { withoutRemovedStores } from './removed-stores.js';
 import { type SplitResult, splitRegion } from './split.js';
 import { callPd, type DrainWait, LIST_STORES, pdMembers, waitUntilDrained } from './stores.js';
 import { type LeaderWait, transferLeader, waitForLeader } from './transfer-leader.js';
@@ -59,9 +61,12 @@ export class ClusterAdmin {
     return new ClusterAdmin(seedAddressesOf(flags), credentialsOf(flags));
   }
 
-  /** Returns the status of every store, or of every PD member if `regionId` is that of PD's own region. */
+  /** Returns the status of every store that was not removed, or of every PD member if `regionId` is that of PD's own region. */
   statuses(regionId = 0): Promise<Statuses> {
-    return this.#run(async (session) => (await session.clusterStatus(regionId)).nodes);
+    return this.#run(async (session) => {
+      const { nodes } = await session.clusterStatus(regionId);
+      return regionId === PD_REGION ? nodes : withoutRemovedStores(session, nodes);
+    });
   }
 
   nodeStatus(address: string, options?: RequestOptions): Promise<NodeStatus> {

@@ -12,6 +12,7 @@ import {
 } from '../../rpc/messages/cluster-record.js';
 import type { NodeStatus, StoreAddress } from '../../rpc/messages/status.js';
 import type { AdminSession } from './admin-session.js';
+import { withoutRemovedStores } from './removed-stores.js';
 import { callPd, LIST_STORES, pdMembers } from './stores.js';
 
 /** How long a change waits for the nodes of a cluster that was just upgraded to agree on its identity. */
@@ -49,7 +50,7 @@ export interface VersionChange {
 
 /** Reads the record of every node that the stores or PD know. */
 export async function readSettings(session: AdminSession): Promise<ClusterSettings> {
-  const statuses = (await session.clusterStatus()).nodes;
+  const statuses = await withoutRemovedStores(session, (await session.clusterStatus()).nodes);
   const answered = [...statuses].filter((one): one is [string, NodeStatus] => one[1] !== undefined);
   const relays = [...session.addresses, ...answered.map(([address]) => address)];
   const pd = await nodesKnownToPd(relays, session);
@@ -83,9 +84,7 @@ export async function raiseVersion(session: AdminSession): Promise<VersionChange
     if (pdProblem !== '') reasons.push(`the control plane cannot be asked (${pdProblem})`);
     if (reasons.length === 0) return;
     throw new NokvError('NOKV_REFUSED', `Cannot ${what}: ${reasons.join('; ')}`, {
-      hint:
-        'Upgrade and start these nodes. If a store is permanently lost, run "nokv stores remove", delete it from the topology file or ' +
-        '--peer flags of the other stores, and restart those. See docs/operations/upgrading.md',
+      hint: 'Upgrade and start these nodes. If a store is permanently lost, run "nokv stores remove". See docs/operations/upgrading.md',
       details: { nodes: blockers.map(({ name }) => name).join(', ') },
     });
   });

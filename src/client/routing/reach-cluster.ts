@@ -79,7 +79,8 @@ async function reachWithin(env: Env, nodes: Nodes, timeoutMs: number): Promise<v
       nodes.close();
       const details = { call: 'connect', timeoutMs };
       const message = `Cannot connect within ${timeoutMs} ms: no answer`;
-      reject(new TimeoutError(message, { outcome: 'none', details, hint: 'Check the addresses' }));
+      const hint = 'Check the addresses, and that DNS resolves their host names';
+      reject(new TimeoutError(message, { outcome: 'none', details, hint }));
     });
     nodes
       .connect()

@@ -15,7 +15,7 @@ export default class StoresDrain extends InspectingCommand<typeof StoresDrain> {
     '<%= config.bin %> stores drain 3 --undo',
   ];
   static override args = {
-    store: idArgument({ description: 'id of the store', required: true, }),
+    store: idArgument({ description: 'id of the store', required: true }),
   };
   static override flags = {
     wait: durationFlag({

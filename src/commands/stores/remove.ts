@@ -12,7 +12,7 @@ export default class StoresRemove extends InspectingCommand<typeof StoresRemove>
     '<%= config.bin %> stores remove 3 --json',
   ];
   static override args = {
-    store: idArgument({ description: 'id of the store', required: true, }),
+    store: idArgument({ description: 'id of the store', required: true }),
   };
   static override flags = clusterFlags;
 
@@ -22,7 +22,7 @@ export default class StoresRemove extends InspectingCommand<typeof StoresRemove>
     await ClusterAdmin.fromFlags(this.flags).stores({ kind: 'stores', step: 'remove', storeId });
     await this.text(`store ${storeId} is forgotten`);
     this.note(
-      `If a topology file or the --peer flags of other stores name store ${storeId}, delete it there and restart them one by one`,
+      `If a topology file or the --peer flags of other stores name store ${storeId}, delete it there before their next restart`,
     );
     return { removed: storeId };
   }

@@ -2,7 +2,8 @@
  * The real network: TCP, TLS and Unix sockets. Sockets use TCP_NODELAY, so callers must batch small writes themselves, as the
  * outbox does. Node's network modules are loaded on first use, to keep the start of other commands fast.
  */
-import type { OnReadOpts, Server, Socket } from 'node:net';
+import type { X509Certificate } from 'node:crypto';
+import type { LookupFunction, OnReadOpts, Server, Socket } from 'node:net';
 import { basename, dirname, join } from 'node:path';
 import type {
   DialTls,
@@ -10,16 +11,23 @@ import type {
   ConnectionHandler,
   ListenAddress,
   Listener,
+  Log,
   Net,
   TlsMaterial,
 } from '../../base/env.js';
+import { SILENT_LOG } from '../../base/env.js';
 import { IoError, NokvError } from '../../base/errors.js';
 import { admitSocket, budgetConnections, isShortOfDescriptors } from './descriptor-budget.js';
+import { ThrottledLog } from '../../base/throttled-log.js';
+import { logHandshakeFailures, validityProblem } from './connection-failures.js';
+import { addressText, Dial } from './dial.js';
 import { limitHandshakes } from './handshake-queue.js';
+import { NameResolver } from './name-resolver.js';
 import { NetInput } from './net-input.js';
 import { NetOutbox, NO_DESCRIPTOR } from './net-outbox.js';
+import { NodeClock } from '../node-clock.js';
 import { realPathOf } from '../real-path.js';
-import { clearTimeout, setImmediate, setTimeout } from '../real-timers.js';
+import { setImmediate } from '../real-timers.js';
 
 /** A client that does not finish its TLS handshake is cut off after this. */
 const HANDSHAKE_MS_MAX = 10_000;
@@ -29,6 +37,8 @@ const SOCKET_PATH_BYTES_MAX = process.platform === 'linux' ? 107 : 103;
 export const KEEP_ALIVE_MS = 60_000;
 /** The connections that the system queues until they are accepted. Linux caps this at net.core.somaxconn, by default 4096. */
 const BACKLOG = 8192;
+/** The limit on log lines about failed TLS handshakes per minute and listener. */
+const FAILURES_LOGGED_MAX = 100;
 
 const SOCKET_OPTIONS = {
   noDelay: true,
@@ -40,9 +50,13 @@ const SOCKET_OPTIONS = {
 export class NodeNet implements Net {
   /** The buffers that all outgoing connections share. */
   #dialed: { readonly input: NetInput; readonly outbox: NetOutbox } | undefined;
+  readonly #names: NameResolver;
+  readonly #log: Log;
 
-  constructor() {
+  constructor(log: Log = SILENT_LOG, names = new NameResolver()) {
     this.#dialed = undefined;
+    this.#names = names;
+    this.#log = log;
   }
 
   get isShortOfDescriptors(): boolean {
@@ -60,7 +74,7 @@ export class NodeNet implements Net {
     const server =
       tls === undefined
         ? await plainServer(outbox, accept)
-        : await tlsServer(tls, (socket) => attachStream(socket, outbox, accept));
+        : await tlsServer(tls, this.#log, (socket) => attachStream(socket, outbox, accept));
     if ('path' in address) await preparePath(address.path);
     await listen(server, address);
     // A failure to accept (no descriptor left) concerns one client; the server goes on.
@@ -79,16 +93,21 @@ export class NodeNet implements Net {
       outbox: new NetOutbox((callback) => void setImmediate(callback)),
     };
     const { input, outbox } = this.#dialed;
+    const dial = new Dial(address, this.#names);
     if (tls !== undefined) {
-      const socket = await tlsSocket(address, tls);
-      const attachTls = (): void => attachStream(socket, outbox, open);
-      return connected(socket, address, 'secureConnect', timeoutMs, attachTls);
+      const { socket, own } = await tlsSocket(address, tls, dial.lookup);
+      return dial.connected(socket, 'secureConnect', timeoutMs, () => {
+        const certificateProblem = own && validityProblem(own);
+        attachStream(socket, outbox, (connection) =>
+          open(Object.assign(connection, { certificateProblem })),
+        );
+      });
     }
     const { connect } = await import('node:net');
     let handler: ConnectionHandler | undefined;
     const onread = readInto(input, outbox, () => handler);
-    const socket = connect({ ...address, ...DIAL_OPTIONS, onread });
-    return connected(socket, address, 'connect', timeoutMs, () => {
+    const socket = connect({ ...address, ...DIAL_OPTIONS, lookup: dial.lookup, onread });
+    return dial.connected(socket, 'connect', timeoutMs, () => {
       handler = attach(socket, outbox, open);
     });
   }
@@ -96,67 +115,32 @@ export class NodeNet implements Net {
 
 const DIAL_OPTIONS = { noDelay: true, keepAlive: true, allowHalfOpen: true };
 
-async function tlsSocket(address: ListenAddress, { ca, key, cert }: DialTls): Promise<Socket> {
+/** Starts a TLS connection. `own` is the client's certificate, if it has one. */
+async function tlsSocket(
+  address: ListenAddress,
+  { ca, key, cert }: DialTls,
+  lookup: LookupFunction,
+): Promise<{ readonly socket: Socket; readonly own: X509Certificate | undefined }> {
   const { connect } = await import('node:tls');
   const { X509Certificate } = await import('node:crypto');
   if (key !== undefined) (await import('../shared-secret.js')).noteClientKey();
-  const own =
+  const identity =
     key === undefined || cert === undefined
       ? {}
       : { key: Buffer.from(key), cert: Buffer.from(cert) };
   const { isIP } = await import('node:net');
   // Send the host name by SNI, which selects the server behind a shared address.
   const name = 'host' in address && isIP(address.host) === 0 ? { servername: address.host } : {};
-  const options = { ...address, ...DIAL_OPTIONS, ...own, ...name };
+  const options = { ...address, ...DIAL_OPTIONS, ...identity, ...name, lookup };
   try {
-    if (ca === 'public') return connect(options);
-    new X509Certificate(Buffer.from(ca));
-    return connect({ ...options, ca: Buffer.from(ca) });
+    const own = identity.cert && new X509Certificate(identity.cert);
+    if (ca !== 'public') new X509Certificate(Buffer.from(ca));
+    const socket = connect(ca === 'public' ? options : { ...options, ca: Buffer.from(ca) });
+    // In Node 20 and 22, tls.connect() ignores the options noDelay and keepAlive.
+    return { socket: socket.setNoDelay(true).setKeepAlive(true), own };
   } catch (cause) {
     throw badCertificate('connect', cause);
   }
-}
-
-/** Calls `attachIt` synchronously in the socket's open event, so that no later event is missed. */
-function connected(
-  socket: Socket,
-  address: ListenAddress,
-  event: 'connect' | 'secureConnect',
-  timeoutMs: number,
-  attachIt: () => void,
-): Promise<void> {
-  const path = 'path' in address ? address.path : addressOf(address.host, address.port);
-  return new Promise((resolve, reject) => {
-    const fail = (errno: string, cause?: Error): void => {
-      clearTimeout(timer);
-      socket.destroy();
-      reject(dialFailure(path, errno, cause));
-    };
-    const timer = setTimeout(() => fail('ETIMEDOUT'), timeoutMs);
-    const onError = (error: NodeJS.ErrnoException): void => fail(error.code ?? 'EIO', error);
-    // The peer may close the connection during the TLS handshake without an error.
-    const onClose = (): void => fail('ECONNRESET');
-    socket.once('error', onError).once('close', onClose);
-    socket.once(event, () => {
-      clearTimeout(timer);
-      attachIt();
-      socket.off('error', onError).off('close', onClose);
-      resolve();
-    });
-  });
-}
-
-/** Converts a dial error. System error codes are capitals without "ERR_"; codes such as CERT_HAS_EXPIRED come from TLS. */
-function dialFailure(path: string, errno: string, cause: Error | undefined): Error {
-  if (/^E(?!RR_)[A-Z]+$/.test(errno)) {
-    const hint = 'Check the address, and whether a node runs there';
-    return new IoError({ op: 'connect', path, errno }, { cause, hint });
-  }
-  return new NokvError('NOKV_REFUSED', `Cannot connect to ${path}: TLS was not agreed upon`, {
-    hint: 'Check that both sides have TLS, and certificates that the other side accepts',
-    details: { address: path, reason: errno },
-    cause,
-  });
 }
 
 /**
@@ -185,6 +169,7 @@ async function plainServer(outbox: NetOutbox, accept: Accept): Promise<Server> {
 
 async function tlsServer(
   { key, cert, ca }: TlsMaterial,
+  log: Log,
   open: (socket: Socket) => void,
 ): Promise<Server> {
   const { createServer } = await import('node:tls');
@@ -196,13 +181,19 @@ async function tlsServer(
       ? {}
       : { ca: Buffer.from(ca), requestCert: true, rejectUnauthorized: true }),
     ...SOCKET_OPTIONS,
+    // A client that leaves during the handshake would otherwise hold its descriptor until the timeout.
+    allowHalfOpen: false,
     handshakeTimeout: HANDSHAKE_MS_MAX,
   };
   try {
     // Reject a CA file without a certificate now. Node would accept it and then refuse every client.
     if (ca !== undefined) new X509Certificate(Buffer.from(ca));
-    const server = createServer(options, open);
-    server.on('tlsClientError', (_error, socket) => socket.destroy());
+    const server = createServer(options, (socket) => {
+      socket.allowHalfOpen = true;
+      open(socket);
+    });
+    const failures = new ThrottledLog(log, new NodeClock(), FAILURES_LOGGED_MAX);
+    logHandshakeFailures(server, new X509Certificate(options.cert), failures);
     limitHandshakes(server);
     budgetConnections(server);
     return server;
@@ -296,7 +287,7 @@ class NodeListener implements Listener {
       this.address = 'path' in asked ? asked.path : '';
       this.port = 0;
     } else {
-      this.address = addressOf(asked.host, bound.port);
+      this.address = addressText(asked.host, bound.port);
       this.port = bound.port;
     }
   }
@@ -410,8 +401,8 @@ class NodeConnection implements Connection {
     this.#outbox = outbox;
     this.#descriptor = descriptor;
     this.#isCorked = false;
-    this.remoteAddress = addressOf(socket.remoteAddress, socket.remotePort);
-    this.localAddress = addressOf(socket.localAddress, socket.localPort);
+    this.remoteAddress = addressText(socket.remoteAddress, socket.remotePort);
+    this.localAddress = addressText(socket.localAddress, socket.localPort);
   }
 
   get bufferedBytes(): number {
@@ -451,10 +442,4 @@ class NodeConnection implements Connection {
   destroy(): void {
     this.#socket.destroy();
   }
-}
-
-/** A Unix socket has no address of its own on the side of the client. */
-function addressOf(host: string | undefined, port: number | undefined): string {
-  if (host === undefined || port === undefined) return '';
-  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 }

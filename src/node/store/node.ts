@@ -13,6 +13,7 @@ import { reachAs } from '../../client/routing/reach-cluster.js';
 import { LockJanitor } from './lock-janitor.js';
 import { NodeService } from './node-service.js';
 import { startReplicaRepair } from './replica-repair.js';
+import { PdMembersRow } from './pd-members-row.js';
 import { AutoSplitter, REGION_BYTES, REGION_ROWS } from '../../raftstore/admin/split.js';
 import { callOnce } from '../../rpc/net/call-once.js';
 import {
@@ -54,7 +55,7 @@ export interface NodeOptions {
   readonly limits?: LogLimits | undefined;
   /** The bytes of Raft snapshots that the store sends per second at most. Default 100 MiB. */
   readonly snapshotRate?: number | undefined;
-  /** The addresses of PD's members. Absent in a cluster without PD. */
+  /** The addresses of some or all of PD's members. Absent in a cluster without PD. */
   readonly pd?: readonly string[] | undefined;
   /** A region that exceeds this size is split, if there is a PD. Default 96 MiB. */
   readonly regionBytes?: number | undefined;
@@ -114,6 +115,7 @@ export async function startNode(env: Env, options: NodeOptions): Promise<Cluster
     };
     opened = await openStore(env, options.workdir, storeOptions, transport);
     service = new NodeService(env, opened, transport);
+    pd?.discoverMembers(new PdMembersRow(opened, env.log, addresses));
     provide(service);
     const { alarms } = opened.regions;
     const onOverload = (detail: string): void => {

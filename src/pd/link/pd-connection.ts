@@ -8,6 +8,7 @@ import {
   type ClusterRecord,
   type RecordHolder,
 } from '../../rpc/messages/cluster-record.js';
+import { LinkLog } from '../../rpc/net/link-log.js';
 import type { TurnOutbox } from '../../rpc/net/turn-outbox.js';
 
 /** The pause between connection attempts starts here and doubles up to the maximum. */
@@ -19,7 +20,7 @@ export class PdConnection {
   readonly #env: Env;
   readonly #outbox: TurnOutbox;
   readonly #identity: () => CallerIdentity;
-  readonly #onOpen: () => void;
+  readonly #onOpen: (connection: PdConnection) => void;
   readonly #records: Promise<RecordHolder> | undefined;
   #connection: ClientConnection | undefined;
   /**
@@ -28,8 +29,8 @@ export class PdConnection {
    */
   #silentMs: number;
   #backoffMs: number;
-  /** The last failure that was logged. The same failure is not logged again. */
-  #loggedReason: string;
+  #failure: string;
+  readonly #log: LinkLog;
   #isClosed: boolean;
 
   constructor(
@@ -37,7 +38,7 @@ export class PdConnection {
     outbox: TurnOutbox,
     address: string,
     identity: () => CallerIdentity,
-    onOpen: () => void,
+    onOpen: (connection: PdConnection) => void,
     records: Promise<RecordHolder> | undefined,
   ) {
     this.address = address;
@@ -49,7 +50,8 @@ export class PdConnection {
     this.#connection = undefined;
     this.#silentMs = -1;
     this.#backoffMs = BACKOFF_MS_MIN;
-    this.#loggedReason = '';
+    this.#failure = '';
+    this.#log = new LinkLog(env, 'the control plane', { address });
     this.#isClosed = false;
     void this.#connect();
   }
@@ -72,7 +74,7 @@ export class PdConnection {
 
   /** Why the last connection failed; '' while one is open. */
   get failure(): string {
-    return this.#loggedReason;
+    return this.#failure;
   }
 
   /** Sends a request. Requires `isResponsive`. */
@@ -107,8 +109,9 @@ export class PdConnection {
       this.#connection = connection;
       this.#silentMs = -1;
       this.#backoffMs = BACKOFF_MS_MIN;
-      this.#logOnce('info', '');
-      this.#onOpen();
+      this.#failure = '';
+      this.#log.connected();
+      this.#onOpen(this);
     } catch (error) {
       this.#lost(error);
     }
@@ -118,19 +121,13 @@ export class PdConnection {
   #lost(reason: unknown): void {
     this.#connection = undefined;
     if (this.#isClosed) return;
-    this.#logOnce('warn', reason instanceof Error ? reason.message : String(reason));
+    this.#failure = reason instanceof Error ? reason.message : String(reason);
+    this.#log.failed(this.#failure);
     const half = this.#backoffMs / 2;
     this.#backoffMs = Math.min(2 * this.#backoffMs, BACKOFF_MS_MAX);
     this.#env.clock.setTimer(half + (half * this.#env.random.u32()) / 2 ** 32, () => {
       if (!this.#isClosed) void this.#connect();
     });
-  }
-
-  #logOnce(level: 'info' | 'warn', reason: string): void {
-    if (reason === this.#loggedReason) return;
-    this.#loggedReason = reason;
-    const event = level === 'info' ? 'connected to' : 'no connection to';
-    this.#env.log.write(level, `${event} the control plane`, { address: this.address, reason });
   }
 
   /** Closes the connection and fails the pending requests. Idempotent. */

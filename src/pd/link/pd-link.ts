@@ -14,6 +14,7 @@ import type { NodeStatus } from '../../rpc/messages/status.js';
 import type { CallerIdentity } from '../../rpc/net/caller.js';
 import { TurnOutbox } from '../../rpc/net/turn-outbox.js';
 import { PdConnection } from './pd-connection.js';
+import { type MemberMemory, PdMembers } from './pd-members.js';
 import {
   type PdRequest,
   type PdRequestOwner,
@@ -23,7 +24,7 @@ import {
 import { TIMESTAMPS_MAX } from '../tso/timestamps.js';
 
 export interface PdLinkOptions {
-  /** The addresses of all PD members. */
+  /** The addresses of all PD members, or of some of them if the owner calls `discoverMembers`. */
   readonly addresses: readonly string[];
   /** Returns the identity and credentials of this store. It is a function because the cluster id can change after the start. */
   readonly identity: () => Omit<CallerIdentity, 'wantedStoreId' | 'address' | 'records'>;
@@ -54,11 +55,15 @@ const REPORT_MS = 1_000;
 const RETRY_MS = 10;
 /** A request moves to another member at once up to this many times in a row. Then it pauses for RETRY_MS. */
 const HOPS_MAX = 3;
+/** The interval at which the list of members is refreshed. Each new connection also starts with a request for it. */
+const MEMBERS_MS = 5_000;
 
 export class PdLink implements Pd, PdRequestOwner {
   readonly #env: Env;
   readonly #timestampMs: number;
-  readonly #connections: readonly PdConnection[];
+  readonly #members: PdMembers;
+  /** When a member is next asked for the members, in monotonic milliseconds. */
+  #membersDueMs: number;
   readonly #onReported: PdLinkOptions['onReported'];
   /** The message of PD's last NOKV_REFUSED response to any request. A refusal that repeats this message is not logged. */
   #refusal: string;
@@ -86,13 +91,32 @@ export class PdLink implements Pd, PdRequestOwner {
     this.#isRetryDue = false;
     this.#isClosed = false;
     const outbox = new TurnOutbox(env.clock);
-    const caller = (): CallerIdentity => ({ ...identity(), wantedStoreId: 0 });
-    const onOpen = (): void => {
+    const onOpen = (connection: PdConnection): void => {
+      this.#members.ask(connection);
       this.#resendIdle();
     };
-    this.#connections = addresses.map(
-      (address) => new PdConnection(env, outbox, address, caller, onOpen, records),
-    );
+    this.#membersDueMs = 0;
+    this.#members = new PdMembers(addresses, (address, wantedStoreId) => {
+      const caller = (): CallerIdentity => ({ ...identity(), wantedStoreId });
+      return new PdConnection(env, outbox, address, caller, onOpen, records);
+    });
+  }
+
+  /** Connects also to the members that `memory` holds, and to those that the members name from now on. */
+  discoverMembers(memory: MemberMemory): void {
+    this.#members.discover(memory);
+  }
+
+  get #connections(): readonly PdConnection[] {
+    return this.#members.connections;
+  }
+
+  /** Asks a member that has just answered for the list of members, if that is due. */
+  #refreshMembers(connection: PdConnection | undefined): void {
+    const nowMs = this.#env.clock.monotonicMs();
+    if (connection === undefined || nowMs < this.#membersDueMs) return;
+    this.#membersDueMs = nowMs + MEMBERS_MS;
+    this.#members.ask(connection);
   }
 
   timestamps(count: number, above: number): Promise<number> {
@@ -225,6 +249,7 @@ export class PdLink implements Pd, PdRequestOwner {
 
   answered(request: PdRequest, { result, failure }: RpcResponse): void {
     const { connection } = request;
+    if (result?.kind !== 'numbers') this.#refreshMembers(connection);
     if (result !== undefined) {
       this.#leader = connection;
       if (result.kind === 'report' && connection !== undefined) {
@@ -318,7 +343,7 @@ export class PdLink implements Pd, PdRequestOwner {
   /** Closes the connections and rejects all pending requests. Idempotent. */
   close(): void {
     this.#isClosed = true;
-    for (const connection of this.#connections) connection.close();
+    this.#members.close();
     for (const request of this.#idle) this.#retry(request);
   }
 }

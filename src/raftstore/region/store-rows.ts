@@ -14,6 +14,8 @@ export const STORE_KEY = utf8.encode('cluster/store');
 export const LOG_KEY = utf8.encode('cluster/log');
 /** Exists only in a cluster whose time was realigned. */
 export const TIME_OFFSET_KEY = utf8.encode('cluster/time-offset');
+/** Exists only on a store that has learned PD members beyond the configured ones. */
+export const PD_MEMBERS_KEY = utf8.encode('cluster/pd-members');
 
 /** Exists in a standalone database that was rolled back from a replica whose region still kept all history. */
 export const KEPT_HISTORY_KEY = utf8.encode('cluster/kept-history');

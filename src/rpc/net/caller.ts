@@ -329,14 +329,19 @@ export class Caller implements ChannelHost {
   }
 
   #lost(): Error {
-    const path = this.channel.connection.remoteAddress;
-    // A node that requires TLS or a client certificate just resets the connection, so the hint names that cause.
-    const requirement =
-      this.#identity.tls === undefined ? 'speaks TLS only' : 'asks for a certificate';
+    const { remoteAddress: path, certificateProblem } = this.channel.connection;
+    // A node that requires TLS or a valid client certificate just resets the connection, so the error names those causes.
+    const { tls } = this.#identity;
+    const ofCertificate =
+      tls?.cert === undefined
+        ? 'asks for a certificate'
+        : 'rejects the certificate of this side; its log says why';
+    const requirement = tls === undefined ? 'speaks TLS only' : ofCertificate;
     const hint = this.#isOpen
       ? 'The node has closed the connection'
       : `The node has closed the connection, or ${requirement}`;
-    return new IoError({ op: 'read', path, errno: 'ECONNRESET' }, { hint });
+    const reason = this.#welcome === undefined ? certificateProblem : undefined;
+    return new IoError({ op: 'read', path, errno: 'ECONNRESET' }, { hint, reason });
   }
 }
 

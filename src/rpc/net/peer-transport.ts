@@ -13,6 +13,7 @@ import type { Transport } from '../services.js';
 import { type Caller, type CallerHost, type CallerIdentity, openCaller } from './caller.js';
 import { protocolViolation } from '../format.js';
 import type { FrameWriter } from './frame-writer.js';
+import { LinkLog } from './link-log.js';
 import { addressOf, isWildcard } from '../address.js';
 import { TurnOutbox } from './turn-outbox.js';
 
@@ -115,8 +116,7 @@ class PeerLink implements CallerHost {
   #caller: Caller | undefined;
   #notes: PeerMessage[];
   #backoffMs: number;
-  /** The last failure that was logged. The same failure is not logged again. */
-  #loggedReason: string;
+  readonly #log: LinkLog;
   #isClosed: boolean;
 
   constructor(
@@ -136,7 +136,7 @@ class PeerLink implements CallerHost {
     this.#caller = undefined;
     this.#notes = [];
     this.#backoffMs = BACKOFF_MS_MIN;
-    this.#loggedReason = '';
+    this.#log = new LinkLog(env, 'a store', { store: identity().wantedStoreId });
     this.#isClosed = false;
     void this.#connect();
   }
@@ -186,9 +186,9 @@ class PeerLink implements CallerHost {
       this.connections++;
       this.version = caller.node.version;
       this.#backoffMs = BACKOFF_MS_MIN;
-      this.#logOnce('info', '');
+      this.#log.connected();
     } catch (error) {
-      this.#logOnce('warn', error instanceof Error ? error.message : String(error));
+      if (!this.#isClosed) this.#log.failed(error instanceof Error ? error.message : String(error));
       if (this.#addresses[0] === address) this.#addresses = [...others, address];
       this.#connectLater();
     }
@@ -208,15 +208,8 @@ class PeerLink implements CallerHost {
   onClosed(reason: Error): void {
     this.#caller = undefined;
     this.#notes = [];
-    this.#logOnce('warn', reason.message);
+    if (!this.#isClosed) this.#log.failed(reason.message);
     this.#connectLater();
-  }
-
-  #logOnce(level: 'info' | 'warn', reason: string): void {
-    if (reason === this.#loggedReason || this.#isClosed) return;
-    this.#loggedReason = reason;
-    const event = level === 'info' ? 'connected to a store' : 'no connection to a store';
-    this.#env.log.write(level, event, { store: this.#identity().wantedStoreId, reason });
   }
 
   close(): void {

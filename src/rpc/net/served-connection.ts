@@ -9,6 +9,7 @@ import type { Connection, Env, SharedSecret } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import type { Call, Failure, Request, ResponseRoom, RpcResponse } from '../messages/calls.js';
+import type { ThrottledLog } from '../../base/throttled-log.js';
 import {
   BLANK_RECORD,
   checkRemote,
@@ -72,17 +73,14 @@ export interface ServerState {
   stores: number;
   /** The memory that the incomplete frames of all clients take. */
   inputBytes: number;
-  /** When each refusal was last logged, by caller and reason. */
-  readonly refusals: Map<string, number>;
+  /** Logs each refusal once a minute per caller and reason. */
+  readonly refusals: ThrottledLog;
   readonly forget: (connection: ServedConnection) => void;
 }
 
 /** The server stops reading from a connection that has no room for responses, and closes it if its unsent bytes do not shrink for this long. */
 const UNREAD_MS_MAX = 30_000;
 const PAUSE_BYTES_MIN = MIB;
-/** The same refusal of the same caller is logged at most once in this interval. */
-const SAME_LINE_MS = 60_000;
-const REFUSALS_MAX = 1000;
 /** The page size limit of a get, a scan or a change feed request. */
 const RESULT_BYTES_MAX = 4 * MIB;
 
@@ -453,19 +451,9 @@ export class ServedConnection implements ChannelHost {
     this.#requests.clear();
     if (!(reason instanceof NokvError) || reason.code !== 'NOKV_REFUSED') return;
     const { remoteAddress } = this.channel.connection;
-    if (!this.#shouldLog(`${remoteAddress.replace(/:\d+$/, '')} ${reason.message}`)) return;
+    const key = `${remoteAddress.replace(/:\d+$/, '')} ${reason.message}`;
     const fields = { address: remoteAddress, store: this.#caller?.storeId, reason: reason.message };
-    state.env.log.write('warn', 'a connection was closed', fields);
-  }
-
-  /** True if this refusal should be logged. A misconfigured caller reconnects constantly, and would otherwise flood the log. */
-  #shouldLog(text: string): boolean {
-    const { env, refusals } = this.#state;
-    const nowMs = env.clock.monotonicMs();
-    if (nowMs - (refusals.get(text) ?? Number.NEGATIVE_INFINITY) < SAME_LINE_MS) return false;
-    if (refusals.size >= REFUSALS_MAX) refusals.clear();
-    refusals.set(text, nowMs);
-    return true;
+    state.refusals.write(key, 'warn', 'a connection was closed', fields);
   }
 }
 

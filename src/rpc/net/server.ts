@@ -12,6 +12,7 @@ import type {
   TlsMaterial,
 } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
+import { ThrottledLog } from '../../base/throttled-log.js';
 import type { StoreService } from '../services.js';
 import { Admission, type AdmissionOptions } from './admission.js';
 import { ServedConnection, type ServerState } from './served-connection.js';
@@ -47,6 +48,8 @@ export interface RpcServer {
 
 /** The limit on connections that have not completed the handshake. It lets all permitted clients connect at once. */
 const OPENING_MAX = 4096 + 512;
+/** The limit on log lines about refused connections per minute. */
+const REFUSALS_LOGGED_MAX = 100;
 /** The interval of the liveness check of connections. */
 const CHECK_MS = 1_000;
 
@@ -117,7 +120,7 @@ class Server implements RpcServer {
       clients: 0,
       stores: 0,
       inputBytes: 0,
-      refusals: new Map(),
+      refusals: new ThrottledLog(env.log, env.clock, REFUSALS_LOGGED_MAX),
       forget: (connection) => void this.#connections.delete(connection),
     };
     this.#scheduleCheck();
