@@ -193,8 +193,9 @@ function describeObstacle({ path, errno }: IoError): string {
 /** Returns the blocker for a version that is ahead of the clock. `workdirFlag` is the text `--workdir DIR`. */
 function versionAhead(version: number, nowMs: number, workdirFlag: string): string {
   return (
-    `version ${version} is not below ${timestampOf(nowMs)}, the first timestamp that a cluster would assign now: correct the clock if it is ` +
-    `behind, or copy the newest values into a new workdir, which gives them new versions: "nokv export ${workdirFlag} --out rows.jsonl", ` +
+    `version ${version} is not below ${timestampOf(nowMs)}, the first timestamp that a cluster would assign now: correct the clock ` +
+    'if it is behind, or copy the newest values into a new workdir, which gives them new versions: ' +
+    `"nokv export ${workdirFlag} --out rows.jsonl", ` +
     '"nokv import rows.jsonl --workdir NEW"'
   );
 }
