@@ -15,6 +15,8 @@ export type BuggifyPoint =
 export type Knob =
   /** The rows in one page of a scan. */
   | 'scanPageRows'
+  /** The regions on each side of a key whose routes a client fetches. */
+  | 'nearbyRegions'
   /** How long old versions are kept. The safe point moves in steps of a tenth of this time. */
   | 'historyMs'
   /** The number of request ids that a store keeps. */

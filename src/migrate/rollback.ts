@@ -30,6 +30,7 @@ import {
   PD_MEMBERS_KEY,
   regionKey,
   STORE_KEY,
+  SAFE_POINT_KEY,
   TIME_OFFSET_KEY,
 } from '../raftstore/region/store-rows.js';
 import { TIMESTAMP_MIN } from '../raftstore/region/timestamp.js';
@@ -182,6 +183,7 @@ function clusterRows(db: ClusterDb): BatchOperation[] {
       LOG_KEY,
       PD_MEMBERS_KEY,
       RECORD_KEY,
+      SAFE_POINT_KEY,
       TIME_OFFSET_KEY,
       LOST_RANGES_KEY,
       ...keys,

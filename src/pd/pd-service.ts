@@ -9,6 +9,7 @@ import { found, refused, refusedFor, type Reply } from '../raftstore/responses.j
 import type { ClusterState } from '../raftstore/cluster/cluster-state.js';
 import { answerRecordCall } from '../raftstore/cluster/record-calls.js';
 import type { Store } from '../raftstore/store.js';
+import type { NearKeys } from '../rpc/messages/admin.js';
 import type { Request, Result, RpcResponse } from '../rpc/messages/calls.js';
 import type { Remote } from '../rpc/messages/cluster-record.js';
 import type { PeerMessage } from '../rpc/messages/peer.js';
@@ -104,7 +105,7 @@ export class PdService implements StoreService {
         if (regionId === PD_REGION) break;
         // A request with a term is looking for the leader of a data region, and must not mistake this member for it.
         if (term !== 0) return this.#respond(NO_DATA);
-        return this.#serve(() => ({ kind: 'status', status: this.status() }));
+        return this.#serve(() => ({ kind: 'status', status: this.status(call.near) }));
       case 'lead':
       case 'members':
       case 'join':
@@ -171,8 +172,10 @@ export class PdService implements StoreService {
    * Returns the stores and regions of the cluster, which clients use for routing. Any member can serve them; the leader's are the
    * newest.
    */
-  status(): NodeStatus {
-    const { stores, regions } = this.leadership?.registry ?? this.#registry();
+  status(near?: NearKeys): NodeStatus {
+    const registry = this.leadership?.registry ?? this.#registry();
+    const { stores } = registry;
+    const regions = near === undefined ? registry.regions : registry.regionsNear(near);
     const { storeId, host = '' } = this.#store.options;
     return { clusterId: this.clusterId, storeId, host, freeBytes: 0, stores, regions };
   }

@@ -5,6 +5,8 @@
  */
 import { MIB } from '../base/limits.js';
 import { isAddress, isWildcard } from '../rpc/address.js';
+import type { NearKeys } from '../rpc/messages/admin.js';
+import { regionsNear } from '../rpc/nearby-regions.js';
 import {
   NO_REPLICA,
   type NodeStatus,
@@ -104,6 +106,10 @@ export class Registry {
 
   get regions(): readonly RegionStatus[] {
     return this.#routes.all.map(regionStatusOf);
+  }
+
+  regionsNear(near: NearKeys): readonly RegionStatus[] {
+    return regionsNear(this.#routes.all, ({ route }) => route.start, near).map(regionStatusOf);
   }
 
   /** Applies the report of a store: its address and facts, and the regions that it leads. */

@@ -61,6 +61,7 @@ import {
   WriteQueue,
 } from './write/write-queue.js';
 import { SafePoint } from './txn/safe-point.js';
+import type { SafePointFloor } from './txn/safe-point-floor.js';
 import type { StoredChanges } from './changefeed/stored-changes.js';
 import type { StoreTimestamps } from './time/store-timestamps.js';
 import { raftLoggerOf } from './status/raft-logger.js';
@@ -86,6 +87,7 @@ export interface PeerHost {
   /** Reads older changes from the engine, for changefeeds that have to catch up. */
   readonly stored: StoredChanges;
   readonly clocks: NodeClocks;
+  readonly floor: SafePointFloor;
   readonly space: DiskSpace;
   /** The store's connection to PD. Undefined in a cluster without PD. */
   readonly timestamps: StoreTimestamps | undefined;
@@ -311,6 +313,11 @@ export class Peer {
     return this.#region;
   }
 
+  /** The version below which this replica may have lost its history. */
+  get safePoint(): number {
+    return Math.max(this.#region.safePoint, this.#host.floor.of(this.#region));
+  }
+
   get role(): StateType {
     return this.#role;
   }
@@ -458,7 +465,8 @@ export class Peer {
     const { term, rangeVersion, call } = pending.request;
     // A changefeed polls all the time, so it must not keep the region from hibernating.
     if (call.kind !== 'changes') this.wake();
-    if (!this.isLeader && !this.#isInstallingSnapshot && this.#reads.serveStaleRead(pending))
+    const isBelowFloor = this.#host.floor.isAbove(this.#region);
+    if (!this.isLeader && !this.#isInstallingSnapshot && !isBelowFloor && this.#reads.serveStaleRead(pending))
       return;
     if (!this.isLeader || (term !== 0 && term !== this.#term) || this.#problem !== '') {
       pending.resolve(NOT_LEADER);
@@ -467,7 +475,8 @@ export class Peer {
     } else if (call.kind === 'write' || call.kind === 'lock' || call.kind === 'settle') {
       this.#writes.take(pending);
     } else if (call.kind === 'changes') {
-      this.#changes.take(pending);
+      if (isBelowFloor) pending.resolve(OVERLOADED);
+      else this.#changes.take(pending);
     } else if (this.#reads.count >= PENDING_REQUESTS_MAX) {
       pending.resolve(OVERLOADED);
     } else {
@@ -558,6 +567,11 @@ export class Peer {
     // After a restart, requests wait until the clocks of other nodes have confirmed the wall time (time/node-clocks.ts). Until
     // then the region's clock is behind by the downtime, and expired rows would look alive.
     if (!this.clock.isSet) return;
+    // A region that slept while the safe point advanced records it before it serves anything. A merge source refuses everything.
+    if (this.#host.floor.isAbove(this.#region) && this.#region.dependsOn === undefined) {
+      if (this.#proposals.count === 0) this.proposeSafePoint(this.safePoint, 0);
+      return;
+    }
     // The fate of the entries of earlier leaders is unknown until an entry of this term is applied.
     if (this.#region.appliedTerm === this.#term) {
       this.#writes.propose();
@@ -579,7 +593,7 @@ export class Peer {
     const safePoint =
       this.#timestamps === undefined
         ? this.#safePoint.next(region, nowMs, this.clock.nowMs())
-        : safePointFromPd(region, this.#timestamps.safePoints);
+        : this.#safePointFromPd(this.#timestamps.safePoints);
     let keepFrom = 0;
     if (this.#host.logShare.isLong(log)) {
       const { progress } = this.node.status();
@@ -591,6 +605,15 @@ export class Peer {
     if (safePoint > region.safePoint || keepFrom > 0) this.proposeSafePoint(safePoint, keepFrom);
     if (this.#reads.hasRecentStaleRead(nowMs) && region.appliedTerm === this.#term)
       this.#writes.closeUpToNow();
+  }
+
+  /**
+   * PD's safe point, or 0 if the region need not record it. PD may not have heard yet that a region keeps its history. A region with
+   * watchers records every safe point, because their positions advance with its entries.
+   */
+  #safePointFromPd({ safePoint }: SafePoints): number {
+    const isSpared = this.#changes.count === 0 && this.#host.floor.spares(this);
+    return this.#region.keepsHistory || isSpared ? 0 : safePoint;
   }
 
   /**
@@ -754,9 +777,4 @@ export class Peer {
       isRetryable: true,
     });
   }
-}
-
-/** PD's safe point for a region. It does not apply to a region that keeps its history, which PD may not have heard of yet. */
-function safePointFromPd({ keepsHistory }: RegionMeta, { safePoint }: SafePoints): number {
-  return keepsHistory ? 0 : safePoint;
 }

@@ -61,6 +61,7 @@ export class Regions {
   readonly logShare: LogBudget;
   readonly requestIds: PeerHost['requestIds'];
   readonly clocks: PeerHost['clocks'];
+  readonly floor: PeerHost['floor'];
   /** The store's connection to PD. Undefined in a cluster without PD. */
   readonly timestamps: StoreTimestamps | undefined;
   readonly #host: RegionsHost;
@@ -76,6 +77,7 @@ export class Regions {
     this.logShare = host.logShare;
     this.requestIds = host.requestIds;
     this.clocks = host.clocks;
+    this.floor = host.floor;
     this.timestamps = host.timestamps;
     this.#peers = new Map();
     this.#pending = new Map();
@@ -113,7 +115,8 @@ export class Regions {
   gcSafePointOf(region: RegionMeta): number {
     const { timestamps } = this.#host;
     if (assignsOwnTimestamps(region) || timestamps === undefined) return region.safePoint;
-    return Math.min(region.safePoint, timestamps.safePoints.released);
+    const safePoint = Math.max(region.safePoint, this.floor.of(region));
+    return Math.min(safePoint, timestamps.safePoints.released);
   }
 
   /** The minimum of `historyOf` over all peers, which is the engine's limit for garbage collection. 0 keeps all versions. */

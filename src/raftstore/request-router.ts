@@ -79,7 +79,7 @@ function newHandlers(host: RequestRouterHost): Handlers {
 
   return {
     // Requests to the store itself.
-    status: () => admin.status(),
+    status: ({ near }) => admin.status(near),
     join: (call, { regionId }) => admin.joinOrForget(call, regionId || WHOLE_REGION),
     forget: (call, { regionId }) => admin.joinOrForget(call, regionId || WHOLE_REGION),
     'realign-time': () => host.stoppedReply() ?? clockExchange.realign(() => admin.status()),

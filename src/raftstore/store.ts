@@ -71,6 +71,7 @@ import { StoreSizes } from './status/store-sizes.js';
 import { ClockExchange, storedTimeOffset } from './time/clock-exchange.js';
 import { NodeClocks } from './time/node-clocks.js';
 import { StoreTimestamps } from './time/store-timestamps.js';
+import { SafePointFloor } from './txn/safe-point-floor.js';
 import { RequestIds } from './write/request-ids.js';
 
 export interface StoreOptions {
@@ -189,7 +190,7 @@ export class Store implements StoreService {
       directory: env.fs.join(db.db.workdir, INCOMING_DIRECTORY),
       installer: this.#installer,
     });
-    this.#hibernation = new Hibernation({ clock, times, transport });
+    this.#hibernation = new Hibernation({ clock, times, transport, floor: regions.floor });
     this.#merges = new Merges({ clock, regions, joiner, destroyer, book, transport });
     this.#applier = this.#newApplier();
     this.syncer = this.#newSyncer();
@@ -227,6 +228,7 @@ export class Store implements StoreService {
       space: new DiskSpace({ storeId, db, log, logShare, fitness, transport }),
       stalledReply: () => this.#stall.writeReply,
       stored: new StoredChanges(db, env.clock),
+      floor: new SafePointFloor({ env, db, cluster }),
       clocks: new NodeClocks(env.clock, storeId, storedTimeOffset(db)),
       createSnapshot: (leader) => this.#sender.offer(leader),
       onWork: (peer) => {
@@ -699,6 +701,7 @@ export class Store implements StoreService {
    * engine.
    */
   #runMaintenance(): void {
+    this.regions.floor.tick(this.regions.timestamps?.safePoints.safePoint ?? 0);
     let fingerprint = 0;
     for (const peer of this.peers) {
       if (!peer.isLeader) continue;
@@ -751,6 +754,7 @@ export class Store implements StoreService {
       this.#orphanedData.isClearing;
     while (isBusy()) await this.#env.clock.nextTurn();
     this.#receiver.close();
+    await this.regions.floor.saving;
     await this.#sender.close();
   }
 

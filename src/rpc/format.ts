@@ -23,6 +23,8 @@ export const VERSION_OF_CLOCKS = 4;
 export const VERSION_OF_STATUS_TRAILER = 4;
 /** From this version on, stores tell each other how fit they are to lead. */
 export const VERSION_OF_FITNESS = 4;
+/** From this version on, a status request can select the regions near some keys. */
+export const VERSION_OF_NEARBY_REGIONS = 4;
 export const NONCE_BYTES = 16;
 export const PROOF_BYTES = 32;
 

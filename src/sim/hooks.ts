@@ -29,6 +29,7 @@ const KNOB_VALUES: Readonly<Partial<Record<Knob, readonly number[]>>> = {
   deduplicatedWritesMax: [2, 20],
   clearRowsMax: [2, 3, 5],
   runningCallsMax: [4, 16, 64],
+  nearbyRegions: [1, 2],
   requestIdLifetimeMs: [50, 300, 1500],
   admittedBytesMax: [4096, 16_384],
 };

@@ -6,7 +6,7 @@ import { readMode } from '../../src/engine/files/mode-file.js';
 import { LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import type { SimEnv } from '../../src/sim/env/sim-env.js';
-import { encodeTimeOffset, TIME_OFFSET_KEY } from '../../src/raftstore/region/store-rows.js';
+import { encodeNumberRow, TIME_OFFSET_KEY } from '../../src/raftstore/region/store-rows.js';
 import { systemPut } from '../../src/raftstore/applier.js';
 import { initWorkdir, rollBackWorkdir } from '../../src/migrate/migrate-workdir.js';
 import {
@@ -150,7 +150,7 @@ it('the rollback of a realigned cluster warns, and brings no expired row back', 
   await (await openDb(env, WORKDIR, ENGINE)).close();
   await migrate(env);
   const before = await during(env, serve(again(env)));
-  const offsetRow = systemPut(TIME_OFFSET_KEY, encodeTimeOffset(offsetMs));
+  const offsetRow = systemPut(TIME_OFFSET_KEY, encodeNumberRow(offsetMs));
   await during(env, before.db.db.commit([offsetRow], 'disk'));
   await during(env, before.close());
 

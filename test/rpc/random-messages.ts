@@ -85,7 +85,7 @@ export class RandomMessages {
     switch (this.#random.below(4)) {
       case 0:
         return this.#random.chance(1, 2)
-          ? { kind: 'status' }
+          ? this.#random.chance(1, 2) ? { kind: 'status' } : { kind: 'status', near: { count: this.#int(), keys: [Uint8Array.of(1), undefined] } }
           : this.#random.chance(1, 2)
             ? { kind: 'lead', storeId: this.#int() }
             : this.#random.chance(1, 2)
@@ -438,7 +438,8 @@ export class RandomMessages {
       return { kind: 'merge', note: { regionId, into, version, index, state } };
     }
     if (this.#random.chance(1, 6)) {
-      return { kind: 'rest', note: { regionId, term: this.#int(), index: this.#int() } };
+      const note = { regionId, term: this.#int(), index: this.#int() };
+      return { kind: 'rest', note: note.term % 2 === 0 ? note : { ...note, floor: 1 + this.#random.below(1e9) } };
     }
     if (this.#random.chance(1, 12)) {
       return { kind: 'repair', note: { regionId, peerId: this.#int() } };

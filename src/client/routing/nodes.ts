@@ -1,10 +1,12 @@
 /**
  * Chooses the node for each request of the key-value client. The client starts with a few addresses, and learns the other nodes and the
- * routing table from status responses. A request goes to the leader of its region if that is known. Otherwise it goes to any store of
+ * routes that it needs from status responses. A request goes to the leader of its region if that is known. Otherwise it goes to any store of
  * the region, which names the leader in its response.
  */
 import type { Env } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
+import { VERSION_OF_NEARBY_REGIONS } from '../../rpc/format.js';
+import type { NearKeys } from '../../rpc/messages/admin.js';
 import type { Request, RpcResponse } from '../../rpc/messages/calls.js';
 import {
   ClientRecord,
@@ -16,6 +18,7 @@ import type { Caller, CallerIdentity } from '../../rpc/net/caller.js';
 import type { PendingRequest, ClientConnection } from '../../rpc/net/client-connection.js';
 import { ConnectionPool, type Endpoint } from './connection-pool.js';
 import { Routes } from './routes.js';
+import { NEARBY_REGIONS, WantedRoutes } from './wanted-routes.js';
 
 /** How long requests wait for a dial to the leader before they try the other stores of the region. */
 const LEADER_DIAL_MS = 300;
@@ -38,7 +41,12 @@ export class Nodes {
   /** Index of the endpoint to try first when the leader is unknown. */
   #nextEndpoint: number;
   #lastBroadcastMs: number;
-  /** Callbacks of `refresh`, which the next status response resolves. */
+  #isClosed = false;
+  /** The keys of the last broadcast. A new connection asks for them too, because that broadcast may have dialled it. */
+  #near: NearKeys;
+  /** The broadcast that starts in the next turn. All callers of this turn share it. */
+  #nextBroadcast: Promise<void> | undefined;
+  /** Callbacks of broadcasts that wait for a dial. The next status response calls them. */
   readonly #refreshWaiters: (() => void)[];
 
   /** `onReady` is called for each new connection. */
@@ -48,7 +56,10 @@ export class Nodes {
     identity: CallerIdentity,
     onReady: () => void,
   ) {
-    this.routes = new Routes();
+    const nearby = env.simulation?.knob('nearbyRegions', NEARBY_REGIONS);
+    this.routes = new Routes(new WantedRoutes(nearby));
+    this.#near = this.routes.wanted.take(0, 0).near;
+    this.#nextBroadcast = undefined;
     this.#env = env;
     this.#records = identity.records ?? new ClientRecord();
     this.#identity = { ...identity, records: this.#records };
@@ -135,7 +146,8 @@ export class Nodes {
       else if (!isUnresponsive(connection, nowMs)) return connection;
     }
     // All stores of the route may have been replaced. No response then reveals that the route is stale, so the other nodes are asked.
-    this.#broadcastThrottled(this.#unresponsive(nowMs), nowMs);
+    this.routes.doubtLeader(regionId);
+    this.#broadcastThrottled(nowMs);
     return undefined;
   }
 
@@ -146,7 +158,8 @@ export class Nodes {
     this.routes.forgetLeader(regionId, endpoints[index]?.storeId ?? 0);
     this.#nextEndpoint = (index + 1) % endpoints.length;
     // The region may have moved to stores that this client does not know yet.
-    this.#broadcastThrottled([], this.#env.clock.monotonicMs());
+    this.routes.doubtLeader(regionId);
+    this.#broadcastThrottled(this.#env.clock.monotonicMs());
   }
 
   /**
@@ -157,13 +170,13 @@ export class Nodes {
   detectUnresponsive(nowMs: number): IsStuck | undefined {
     const unresponsive = this.#unresponsive(nowMs);
     if (unresponsive.length === 0) return undefined;
-    this.#broadcastThrottled(unresponsive, nowMs);
-    return (connection, regionId) =>
-      unresponsive.some(
-        (endpoint) =>
-          endpoint.connection === connection &&
-          endpoint.storeId !== this.routes.leaderOf(regionId).store,
-      );
+    this.#broadcastThrottled(nowMs);
+    return (connection, regionId) => {
+      const endpoint = unresponsive.find((one) => one.connection === connection);
+      if (endpoint === undefined) return false;
+      this.routes.doubtLeader(regionId);
+      return endpoint.storeId !== this.routes.leaderOf(regionId).store;
+    };
   }
 
   #unresponsive(nowMs: number): Endpoint[] {
@@ -172,33 +185,41 @@ export class Nodes {
     );
   }
 
-  /** Requests the status of all nodes, to update a stale or incomplete routing table. Resolves with the first response. */
+  /** Fetches the routes that were found missing or stale. Resolves when the nodes have responded, which may be never. */
   refresh(): Promise<void> {
-    this.#broadcast([], this.#env.clock.monotonicMs());
-    return new Promise((resolve) => {
-      this.#refreshWaiters.push(resolve);
+    this.#nextBroadcast ??= this.#env.clock.nextTurn().then(() => {
+      this.#nextBroadcast = undefined;
+      return this.#broadcast(this.#env.clock.monotonicMs());
     });
+    return this.#nextBroadcast;
   }
 
-  #broadcastThrottled(except: readonly Endpoint[], nowMs: number): void {
+  #broadcastThrottled(nowMs: number): void {
     if (nowMs - this.#lastBroadcastMs < BROADCAST_INTERVAL_MS) return;
     this.#lastBroadcastMs = nowMs;
-    this.#broadcast(except, nowMs);
+    void this.refresh();
   }
 
-  /** Requests the status of the connected nodes and dials the others. Each new connection starts with a status request. */
-  #broadcast(except: readonly Endpoint[], nowMs: number): void {
-    for (const endpoint of this.#pool.endpoints) {
-      if (endpoint.connection === undefined) this.#pool.connectInBackground(endpoint, nowMs);
-      else if (!except.includes(endpoint)) void this.#requestStatus(endpoint.connection);
+  /** Requests the status of the responsive nodes, and dials the unconnected ones. Each new connection starts with a status request. */
+  async #broadcast(nowMs: number): Promise<void> {
+    const { near, stores } = this.routes.wanted.take(nowMs, this.routes.list.length);
+    this.#near = near;
+    const requests: Promise<void>[] = [];
+    for (const endpoint of this.#isClosed ? [] : this.#pool.endpoints) {
+      const { storeId, connection } = endpoint;
+      if (storeId !== 0 && stores?.has(storeId) === false) continue;
+      if (connection === undefined) this.#pool.connectInBackground(endpoint, nowMs);
+      else if (!isUnresponsive(connection, nowMs)) requests.push(this.#requestStatus(connection));
     }
+    if (requests.length > 0) await Promise.all(requests);
+    else await new Promise<void>((resolve) => this.#refreshWaiters.push(resolve));
   }
 
   /** Resolves when the response has been processed or the connection has closed. Never rejects. */
   #requestStatus(connection: ClientConnection): Promise<void> {
     return new Promise((resolve) => {
       connection.send(
-        new StatusRequest((status) => {
+        new StatusRequest(this.#near, (status) => {
           if (status !== undefined) this.#learn(status);
           resolve();
         }),
@@ -206,12 +227,13 @@ export class Nodes {
     });
   }
 
-  /** Records the leader hint of a response. Returns true if the hint names a node other than the one that responded. */
+  /** Records what a response says about the route. Returns true if the hint names a node other than the one that responded. */
   recordLeaderHint(
-    { leaderStore, term }: RpcResponse,
+    { leaderStore, term, failure }: RpcResponse,
     connection: ClientConnection,
     regionId: number,
   ): boolean {
+    if (failure?.code === 'NOKV_EPOCH') this.routes.doubtRange(regionId);
     // The response to a request without a region does not say which region its hint is about.
     if (regionId === 0 && this.routes.list.length > 0) return false;
     if (leaderStore === 0 || term < this.routes.leaderOf(regionId).term) return false;
@@ -242,6 +264,7 @@ export class Nodes {
   }
 
   close(): void {
+    this.#isClosed = true;
     this.#pool.close();
   }
 }
@@ -252,14 +275,18 @@ function isUnresponsive(connection: ClientConnection, nowMs: number): boolean {
 
 /** A best-effort status request. `onEnd` gets undefined if the node sends no status. */
 class StatusRequest implements PendingRequest {
+  readonly #near: NearKeys;
   readonly #onEnd: (status: NodeStatus | undefined) => void;
 
-  constructor(onEnd: (status: NodeStatus | undefined) => void) {
+  constructor(near: NearKeys, onEnd: (status: NodeStatus | undefined) => void) {
+    this.#near = near;
     this.#onEnd = onEnd;
   }
 
-  request(): Request {
-    const call = { kind: 'status' } as const;
+  /** An older node returns all its regions. */
+  request({ node }: Caller): Request {
+    const near = node.version >= VERSION_OF_NEARBY_REGIONS ? this.#near : undefined;
+    const call = { kind: 'status', near } as const;
     const leftMs = STATUS_TIMEOUT_MS;
     return { leftMs, regionId: 0, rangeVersion: 0, term: 0, requestId: undefined, call };
   }

@@ -1,10 +1,12 @@
 /**
  * The client's region cache: the key range, stores and leader of each region. It is built from the nodes' status reports and
  * responses, and may be stale. A node that receives a misrouted call refuses it, and the client then updates the cache.
+ * The cache has only the regions that the client has needed. A lookup that fails records its key for the next update.
  */
 import { NokvError } from '../../base/errors.js';
 import type { NodeStatus, RegionStatus } from '../../rpc/messages/status.js';
 import { RegionMap, type RegionRange } from '../../rpc/region-map.js';
+import { WantedRoutes } from './wanted-routes.js';
 
 export interface Route extends RegionRange {
   readonly memberVersion: number;
@@ -20,6 +22,8 @@ export interface Leader {
 
 const NO_LEADER: Leader = { store: 0, term: 0 };
 
+const FIRST_KEY = new Uint8Array(0);
+
 /** The error of a call that lacks a current route. Its code makes the caller refresh the routes and send the call again. */
 export function noRoute(name: string): NokvError {
   return new NokvError(
@@ -29,11 +33,15 @@ export function noRoute(name: string): NokvError {
 }
 
 export class Routes {
+  readonly wanted: WantedRoutes;
+  /** The routes about which the region's own stores have already been asked. */
+  readonly #asked = new WeakSet<Route>();
   readonly #regions: RegionMap<Route>;
   /** The leaders, by region id. */
   readonly #leaders: Map<number, Leader>;
 
-  constructor() {
+  constructor(wanted = new WantedRoutes()) {
+    this.wanted = wanted;
     this.#regions = new RegionMap((route) => route);
     this.#leaders = new Map();
   }
@@ -86,17 +94,35 @@ export class Routes {
     if (lead.store === store) this.#leaders.set(regionId, { store: 0, term: lead.term });
   }
 
+  /** Records that a region has refused a call because its range has changed. Its own stores are asked first, and then all nodes. */
+  doubtRange(regionId: number): void {
+    const route = this.byId(regionId);
+    if (route === undefined) return;
+    this.wanted.addDoubted(route.start, this.#asked.has(route) ? undefined : route.stores);
+    this.#asked.add(route);
+  }
+
+  /** Records that the leader of a region cannot be found. The region may have moved to any store. */
+  doubtLeader(regionId: number): void {
+    const route = this.byId(regionId);
+    if (route !== undefined) this.wanted.addDoubted(route.start, undefined);
+  }
+
   byId(regionId: number): Route | undefined {
     return this.#regions.byId(regionId);
   }
 
   /** Returns the route that contains the key. An undefined key stands for the start of the key space. */
   find(key: Uint8Array | undefined): Route | undefined {
-    return this.#regions.find(key);
+    const route = this.#regions.find(key);
+    if (route === undefined) this.wanted.addMissing(key ?? FIRST_KEY);
+    return route;
   }
 
   /** Returns the route that contains the last keys before `end`. An undefined `end` stands for the end of the key space. */
   findBelow(end: Uint8Array | undefined): Route | undefined {
-    return this.#regions.findBelow(end);
+    const route = this.#regions.findBelow(end);
+    if (route === undefined) this.wanted.addMissing(end);
+    return route;
   }
 }

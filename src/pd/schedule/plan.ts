@@ -161,7 +161,7 @@ export class Plan {
 
   /** True if the store may receive replicas. */
   isOpen(store: PlannedStore | undefined): store is PlannedStore {
-    return store !== undefined && !store.isDrained && store.isReporting;
+    return store !== undefined && !store.isDrained && store.isReporting && !this.isDead(store);
   }
 
   /** True if the store may receive leaders. */

@@ -11,6 +11,7 @@ import type {
   ForgetCall,
   JoinCall,
   MergeCall,
+  NearKeys,
   SplitCall,
   TransferLeaderCall,
 } from '../../rpc/messages/admin.js';
@@ -46,8 +47,8 @@ export class AdminCommands {
     this.#confChanges = new ConfChanges({ ...host, pd: host.regions.timestamps, wake, status });
   }
 
-  status(): Reply {
-    return found({ kind: 'status', status: this.nodeStatus() });
+  status(near?: NearKeys): Reply {
+    return found({ kind: 'status', status: nodeStatus(this.#host, near) });
   }
 
   nodeStatus(): NodeStatus {

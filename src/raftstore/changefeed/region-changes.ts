@@ -47,6 +47,7 @@ export interface RegionChangesHost {
     readonly log: RegionLog;
     readonly locks: LockTable;
     readonly region: RegionMeta;
+    readonly safePoint: number;
   };
   readonly stored: StoredChanges;
   readonly logShare: Pick<LogBudget, 'bytesEach'>;
@@ -270,7 +271,7 @@ export class RegionChanges {
     const { pending, call, after } = watcher;
     const above = aboveOf(after);
     const isWanted = (): boolean => {
-      if (above < this.#row.safePoint) throw historyGone();
+      if (above < this.#host.peer.safePoint) throw historyGone();
       return !pending.isGone() && this.#nowMs < pending.untilMs;
     };
     this.#watchers.delete(watcher);

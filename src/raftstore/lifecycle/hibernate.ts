@@ -8,11 +8,13 @@
  *    store.
  * 4. Any request or Raft message wakes a peer. A follower also wakes if the leader's store falls silent, or if the hibernate
  *    message is not repeated. It then hears from its leader within an election timeout, or starts an election.
+ * 5. The safe point advances without waking the region. For that, followers confirm their store's floor (txn/safe-point-floor.ts).
  */
 import type { Clock } from '../../base/env.js';
 import type { Transport } from '../../rpc/services.js';
 import type { HibernateMessage } from '../../rpc/messages/peer.js';
 import type { Peer, RaftTimes } from '../peer.js';
+import type { SafePointFloor } from '../txn/safe-point-floor.js';
 
 /** The interval at which a leader repeats its hibernate message. */
 const REPEAT_MS = 20_000;
@@ -24,6 +26,7 @@ const RECHECK_TICKS = 10;
 export interface HibernationHost {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly times: RaftTimes;
+  readonly floor: SafePointFloor;
   readonly transport: Pick<Transport, 'send' | 'isConnected'>;
 }
 
@@ -38,6 +41,9 @@ export class Hibernation {
   #nowMs: number;
   /** True during a tick that has sent the keepalives. `shouldSkipTick` then rebuilds `#followerStores`. */
   #isKeepaliveTick: boolean;
+  /** The store's floor at the current tick, and whether it has risen since the previous one. */
+  #floor = 0;
+  #isFloorNew = false;
 
   constructor(host: HibernationHost) {
     this.#host = host;
@@ -54,16 +60,32 @@ export class Hibernation {
   }
 
   /** Handles a hibernate message. A keepalive has region id 0, and so no peer. */
-  receive(fromStore: number, { term, index }: HibernateMessage, peer: Peer | undefined): void {
-    if (peer === undefined || peer.isLeader || peer.term !== term) return;
-    const isInSync = peer.storeOf(peer.leader) === fromStore && peer.hasAllUpTo(index);
-    if (isInSync) peer.hibernateUntil(this.#host.clock.monotonicMs() + HIBERNATE_MS_MAX);
+  receive(fromStore: number, note: HibernateMessage, peer: Peer | undefined): void {
+    if (peer?.term !== note.term) return;
+    if (note.floor !== undefined) {
+      if (peer.isLeader) this.#host.floor.confirm(peer, fromStore, note);
+      return;
+    }
+    if (peer.isLeader || peer.storeOf(peer.leader) !== fromStore || !peer.hasAllUpTo(note.index)) return;
+    peer.hibernateUntil(this.#host.clock.monotonicMs() + HIBERNATE_MS_MAX);
+    this.#confirmFloor(peer);
+  }
+
+  /** Sends the store's floor to the leader of a hibernating follower, unless the region has recorded it. */
+  #confirmFloor(follower: Peer): void {
+    const { floor, transport } = this.#host;
+    const { regionId, term, region } = follower;
+    if (!floor.isAbove(region) || !follower.hasAllUpTo(region.applied)) return;
+    const note = { regionId, term, index: region.applied, floor: floor.value };
+    transport.send(follower.storeOf(follower.leader), { kind: 'rest', note });
   }
 
   /** Sends the keepalives when they are due. The store calls this before it ticks the peers. */
   tick(): void {
-    const { clock, transport, times } = this.#host;
+    const { clock, transport, times, floor } = this.#host;
     this.#nowMs = clock.monotonicMs();
+    this.#isFloorNew = floor.value > this.#floor;
+    this.#floor = floor.value;
     this.#isKeepaliveTick = ++this.#ticks % times.heartbeatTicks === 0;
     if (!this.#isKeepaliveTick) return;
     const note = { regionId: 0, term: 0, index: 0 };
@@ -76,6 +98,7 @@ export class Hibernation {
     const nowMs = this.#nowMs;
     if (!peer.isLeader) {
       if (peer.hibernateUntilMs === 0) return false;
+      if (this.#isFloorNew) this.#confirmFloor(peer);
       if (nowMs < peer.hibernateUntilMs && this.#isStoreAlive(peer.storeOf(peer.leader), nowMs))
         return true;
       peer.wake();

@@ -28,7 +28,7 @@ const PAGE_STEPS = 16;
 export function digestPage(
   clock: Clock,
   db: ClusterDb,
-  { region, locks }: Pick<Peer, 'region' | 'locks'>,
+  { region, locks, safePoint }: Pick<Peer, 'region' | 'locks' | 'safePoint'>,
   call: DigestCall,
   rangeVersion: number,
 ): Reply {
@@ -50,8 +50,7 @@ export function digestPage(
       const message = 'Cannot compute a digest: a transaction still holds locks';
       return refused('NOKV_BUSY', message, { isRetryable: true });
     }
-    if (version < region.safePoint || timeMs < wallMsOf(region.safePoint))
-      throw snapshotTooOld(region);
+    if (version < safePoint || timeMs < wallMsOf(safePoint)) throw snapshotTooOld(safePoint);
     return found({ kind: 'digest', ...readPage(clock, db, region, call) });
   } catch (error) {
     return refusedFor(error);
@@ -83,7 +82,7 @@ function readPage(clock: Clock, db: ClusterDb, region: RegionMeta, call: DigestC
   }
 }
 
-function snapshotTooOld({ safePoint }: RegionMeta): NokvError {
+function snapshotTooOld(safePoint: number): NokvError {
   return new NokvError('NOKV_CHANGED', 'Cannot compute a digest: the snapshot is too old', {
     details: { oldest_ms: wallMsOf(safePoint) },
     hint: 'Old versions and expired rows are kept for ten minutes. Start again with a later time',

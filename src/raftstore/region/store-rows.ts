@@ -16,6 +16,8 @@ export const LOG_KEY = utf8.encode('cluster/log');
 export const TIME_OFFSET_KEY = utf8.encode('cluster/time-offset');
 /** Exists only on a store that has learned PD members beyond the configured ones. */
 export const PD_MEMBERS_KEY = utf8.encode('cluster/pd-members');
+/** The floor under the safe points of all replicas (txn/safe-point-floor.ts). Exists only from cluster version 2 on. */
+export const SAFE_POINT_KEY = utf8.encode('cluster/safe-point');
 
 /** Exists in a standalone database that was rolled back from a replica whose region still kept all history. */
 export const KEPT_HISTORY_KEY = utf8.encode('cluster/kept-history');
@@ -80,18 +82,19 @@ export function decodeLogRow(bytes: Uint8Array, file: string): LogPosition {
   return position;
 }
 
-export function encodeTimeOffset(offsetMs: number): Uint8Array {
+/** Encodes the time offset or the safe point. */
+export function encodeNumberRow(value: number): Uint8Array {
   const writer = new ByteWriter(16);
   writer.u8(FORMAT);
-  writer.varint(offsetMs);
+  writer.varint(value);
   return writer.copy();
 }
 
 /** @throws FormatError, CorruptionError */
-export function decodeTimeOffset(bytes: Uint8Array, file: string): number {
+export function decodeNumberRow(bytes: Uint8Array, file: string): number {
   const reader = new ByteReader(bytes, 0, bytes.length);
   checkRowFormat(reader.u8(), FORMAT, file);
-  const offsetMs = reader.read();
-  if (!reader.isDone) throw new CorruptionError('time offset does not decode', { file, offset: 0 });
-  return offsetMs;
+  const value = reader.read();
+  if (!reader.isDone) throw new CorruptionError('number row does not decode', { file, offset: 0 });
+  return value;
 }

@@ -57,7 +57,7 @@ interface Offer {
 }
 
 export interface SnapshotSenderHost {
-  readonly regions: Pick<Regions, 'gcSafePointOf' | 'logShare' | 'schedule'>;
+  readonly regions: Pick<Regions, 'floor' | 'gcSafePointOf' | 'logShare' | 'schedule'>;
   readonly options: { readonly times: RaftTimes; readonly snapshotRate?: number | undefined };
   readonly env: Pick<Env, 'fs' | 'log' | 'random'>;
   readonly db: ClusterDb;
@@ -98,6 +98,11 @@ export class SnapshotSender {
    * later.
    */
   offer(peer: Peer): Snapshot | undefined {
+    // The receiver must learn from the metadata how much history is gone. The leader records the floor in its next turn.
+    if (this.#host.regions.floor.isAbove(peer.region)) {
+      this.#host.regions.schedule(peer);
+      return;
+    }
     if (this.#isBusy) {
       this.#waiting.add(peer);
       return;

@@ -1,4 +1,7 @@
 /** Builds the status of a store from memory, for clients, PD, `nokv regions --cluster`, metrics and health checks. */
+import { compareArrays } from '../../base/bytes.js';
+import type { NearKeys } from '../../rpc/messages/admin.js';
+import { regionsNear } from '../../rpc/nearby-regions.js';
 import {
   type Member,
   NO_REPLICA,
@@ -41,13 +44,24 @@ export interface StatusHost {
   readonly trouble: () => string;
 }
 
-export function nodeStatus(from: StatusHost): NodeStatus {
+const NO_KEY = new Uint8Array(0);
+
+/** The initialized peers near some keys. */
+function peersNear(peers: readonly Peer[], near: NearKeys): Peer[] {
+  const startOf = ({ region }: Peer): Uint8Array => region.start ?? NO_KEY;
+  const initialized = peers.filter(({ region }) => region.rangeVersion > 0);
+  initialized.sort((a, b) => compareArrays(startOf(a), startOf(b)));
+  return regionsNear(initialized, startOf, near);
+}
+
+/** With `near`, the status has only the replicas near those keys. */
+export function nodeStatus(from: StatusHost, near?: NearKeys): NodeStatus {
   const { regions, book, sizes, host } = from;
   const { clusterId, storeId } = regions.store;
   const [trouble, nowMs] = [from.trouble(), from.nowMs()];
   const peers = [...regions.peers.values()];
   const stores = book.list(new Set(peers.flatMap((peer) => [...peer.region.stores.values()])));
-  const running = peers.map((peer) => {
+  const running = (near === undefined ? peers : peersNear(peers, near)).map((peer) => {
     const status = regionStatus(peer, from);
     const bytes = sizes.bytesOf(peer.region);
     const traffic = peer.traffic.rates(nowMs);
@@ -67,7 +81,7 @@ export function nodeStatus(from: StatusHost): NodeStatus {
     host,
     freeBytes,
     stores,
-    regions: [...running, ...waiting],
+    regions: near === undefined ? [...running, ...waiting] : running,
     clock: from.nodeClock(),
     alarms: regions.alarms.list,
   };
@@ -129,7 +143,7 @@ function regionStatus(peer: Peer, from: StatusHost): Omit<RegionStatus, 'bytes' 
     }),
     keepsHistory: region.keepsHistory,
     maxVersion: region.maxVersion,
-    safePoint: region.safePoint,
+    safePoint: from.regions.floor.reportedFor(peer),
     oldestLock: peer.locks.oldest,
     mergesInto: region.dependsOn?.regionId ?? 0,
     problem: problemOf(peer),

@@ -10,7 +10,7 @@ import type { ClockMessage } from '../../rpc/messages/peer.js';
 import type { NodeClock } from '../../rpc/messages/status.js';
 import type { Transport } from '../../rpc/services.js';
 import { VERSION_OF_CLOCKS } from '../../rpc/format.js';
-import { decodeTimeOffset, encodeTimeOffset, TIME_OFFSET_KEY } from '../region/store-rows.js';
+import { decodeNumberRow, encodeNumberRow, TIME_OFFSET_KEY } from '../region/store-rows.js';
 import type { AddressBook } from '../cluster/address-book.js';
 import { refused, refusedFor, type Reply } from '../responses.js';
 import { systemPut } from '../applier.js';
@@ -33,7 +33,7 @@ export interface ClockExchangeHost {
 /** Returns the time offset that a workdir has stored, or 0. @throws CorruptionError, FormatError */
 export function storedTimeOffset(db: ClusterDb): number {
   const bytes = db.reader.get(FAMILY_SYSTEM, TIME_OFFSET_KEY, 1);
-  return bytes === undefined ? 0 : decodeTimeOffset(bytes, db.db.workdir);
+  return bytes === undefined ? 0 : decodeNumberRow(bytes, db.db.workdir);
 }
 
 /** The latest cluster time that a store knows, from PD or from one of its replicas. */
@@ -143,7 +143,7 @@ export class ClockExchange {
     const { db, env } = this.#host;
     const { offsetMs } = this.#clocks;
     const store = async (): Promise<void> => {
-      await db.db.commit([systemPut(TIME_OFFSET_KEY, encodeTimeOffset(offsetMs))], 'disk');
+      await db.db.commit([systemPut(TIME_OFFSET_KEY, encodeNumberRow(offsetMs))], 'disk');
       this.#storedOffsetMs = offsetMs;
       this.#sentMs.clear();
       env.log.write('info', 'the cluster time was realigned', { offsetMs });

@@ -11,7 +11,7 @@ import { timestampOf } from '../region/timestamp.js';
 import type { RegionMeta } from '../region/metadata.js';
 
 /** How long a scan or a snapshot stays readable. */
-const HISTORY_MS = 600_000;
+export const HISTORY_MS = 600_000;
 /** The safe point advances this many times per HISTORY_MS. */
 const STEPS = 10;
 

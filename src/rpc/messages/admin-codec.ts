@@ -1,7 +1,7 @@
 /** The wire format of admin calls and results (docs/internals/formats/rpc.md). */
 import type { FrameWriter } from '../net/frame-writer.js';
 import type { FieldReader } from './field-reader.js';
-import type { AdminCall, AdminResult, DigestTotals, ChangePeerCall } from './admin.js';
+import { type AdminCall, type AdminResult, type DigestTotals, type ChangePeerCall, NEAR_KEYS_MAX, type NearKeys, type StatusCall } from './admin.js';
 import { readRecord, writeRecord } from './cluster-record.js';
 import { readSnapshot, writeSnapshot, writeRange } from './kv-codec.js';
 import { readStatus, withStatusTrailer, writeStatus } from './status-codec.js';
@@ -18,6 +18,7 @@ import {
   CALL_RECORD,
   CALL_SPLIT,
   CALL_STATUS,
+  CALL_STATUS_NEAR,
   RESULT_DIGEST,
   RESULT_RECORD,
   RESULT_STATUS,
@@ -35,7 +36,7 @@ export function writeAdminCall(writer: FrameWriter, call: AdminCall): void {
       writer.u8(CALL_REALIGN_TIME);
       return;
     case 'status':
-      writer.u8(CALL_STATUS);
+      writeStatusCall(writer, call);
       return;
     case 'lead':
       writer.u8(CALL_LEAD);
@@ -88,11 +89,27 @@ export function writeAdminCall(writer: FrameWriter, call: AdminCall): void {
   }
 }
 
+function writeStatusCall(writer: FrameWriter, { near }: StatusCall): void {
+  writer.u8(near === undefined ? CALL_STATUS : CALL_STATUS_NEAR);
+  if (near === undefined) return;
+  writer.varint(near.count);
+  writer.varint(near.keys.length);
+  for (const key of near.keys) writer.optional(key);
+}
+
+function readNearKeys(reader: FieldReader): NearKeys {
+  const [count, length] = [reader.read(), reader.read()];
+  if (length > NEAR_KEYS_MAX) reader.ok = false;
+  return { count, keys: Array.from({ length: reader.ok ? length : 0 }, () => reader.optional()) };
+}
+
 /** Reads the call that follows `tag`, or returns undefined if the tag belongs to another group. */
 export function readAdminCall(reader: FieldReader, tag: number): AdminCall | undefined {
   switch (tag) {
     case CALL_STATUS:
       return { kind: 'status' };
+    case CALL_STATUS_NEAR:
+      return { kind: 'status', near: readNearKeys(reader) };
     case CALL_LEAD:
       return { kind: 'lead', storeId: reader.read() };
     case CALL_MEMBERS:

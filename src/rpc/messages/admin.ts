@@ -12,7 +12,19 @@ import type { NodeStatus } from './status.js';
  */
 export interface StatusCall {
   readonly kind: 'status';
+  /** Limits the regions in the status to those that a client needs for routing. Only for nodes of VERSION_OF_NEARBY_REGIONS. */
+  readonly near?: NearKeys | undefined;
 }
+
+/** Selects for each key the `count` nearest regions that start at or before it, and the `count` nearest that start after it. */
+export interface NearKeys {
+  /** Undefined stands for the end of the key space. */
+  readonly keys: readonly (Uint8Array | undefined)[];
+  readonly count: number;
+}
+
+/** The most keys in a NearKeys. */
+export const NEAR_KEYS_MAX = 64;
 
 export interface StatusResult {
   readonly kind: 'status';

@@ -75,6 +75,7 @@ export function writePeerMessage(writer: FrameWriter, message: PeerMessage): voi
       writer.varint(message.note.regionId);
       writer.varint(message.note.term);
       writer.varint(message.note.index);
+      if (message.note.floor !== undefined) writer.varint(message.note.floor);
       writer.end();
       return;
     case 'identity':
@@ -119,7 +120,8 @@ export function readPeerMessage(kind: number, reader: FieldReader): PeerMessage 
       return { kind: 'clock', note: { wallMs: reader.read(), offsetMs: reader.read() } };
     case KIND_HIBERNATE: {
       const [regionId, term, index] = [reader.read(), reader.read(), reader.read()];
-      return { kind: 'rest', note: { regionId, term, index } };
+      const note = { regionId, term, index };
+      return { kind: 'rest', note: reader.isDone ? note : { ...note, floor: reader.read() } };
     }
     default:
       return undefined;

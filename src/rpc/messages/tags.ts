@@ -26,6 +26,8 @@ export const CALL_CHANGES = 22;
 export const CALL_ESTIMATE = 23;
 export const CALL_RECORD = 24;
 export const CALL_REALIGN_TIME = 25;
+/** A StatusCall for the regions near some keys. */
+export const CALL_STATUS_NEAR = 30;
 
 export const RESULT_FAILURE = 0;
 export const RESULT_WRITE = 1;

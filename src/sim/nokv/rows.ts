@@ -12,6 +12,7 @@ import type { MemFs } from '../env/mem-fs.js';
 import { createSimEnv } from '../env/sim-env.js';
 import { decodeRegionMeta, type RegionMeta } from '../../raftstore/region/metadata.js';
 import { decodeStoreRow, regionKey, STORE_KEY } from '../../raftstore/region/store-rows.js';
+import { storedFloor } from '../../raftstore/txn/safe-point-floor.js';
 import { wallMsOf } from '../../raftstore/region/timestamp.js';
 import { decodeLock } from '../../raftstore/region/transaction-rows.js';
 import { containsKey } from '../../raftstore/region/contains.js';
@@ -80,7 +81,7 @@ export async function readWorkdir(env: Env, workdir: string): Promise<ReadWorkdi
       locks.push(decodeValue(decodeLock(value, workdir).value));
     }
     const live = liveRegions(opened, workdir);
-    const keptFromMs = wallMsOf(Math.max(...live.map((row) => row.safePoint)));
+    const keptFromMs = wallMsOf(Math.max(storedFloor(opened), ...live.map((row) => row.safePoint)));
     return { replicas: replicasOf(opened, live), locks, keptFromMs };
   } finally {
     await opened.db.close();

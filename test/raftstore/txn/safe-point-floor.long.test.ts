@@ -1,0 +1,97 @@
+/** The safe point passes hibernating regions without waking them. */
+import { describe, expect, it } from 'vitest';
+import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
+import { wallMsOf } from '../../../src/raftstore/region/timestamp.js';
+import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../../src/rpc/messages/cluster-record.js';
+import { IDS } from '../store-group.js';
+import { bytes, TwoRegions } from '../two-regions.js';
+
+interface Scene {
+  readonly two: TwoRegions;
+  /** A timestamp between the two writes of key `a`. */
+  readonly old: number;
+  readonly safePoint: number;
+  /** The number of Raft messages since the regions began to hibernate. */
+  readonly messages: () => number;
+}
+
+/** Overwrites a key, lets the regions hibernate, and advances PD's safe point past both writes. */
+async function passedBySafePoint(version = CLUSTER_VERSION_OF_PROTOCOL_4): Promise<Scene> {
+  const two = await new TwoRegions(1, { hibernateTicks: 20 }).start();
+  const { group, pd } = two;
+  await two.write('a', '1');
+  for (const { cluster } of group.stores.values()) cluster.allows = (wanted) => wanted <= version;
+  const old = await two.timestamp();
+  await two.write('a', '2');
+  await two.write('z', '1');
+  await group.until(() => IDS.every((id) => [1, 2].every((region) => two.peerOn(id, region)!.hibernateUntilMs > 0)));
+  await group.pass(500);
+  let messages = 0;
+  group.isLost = ({ kind }) => {
+    if (kind === 'raft') messages++;
+    return false;
+  };
+  const safePoint = await two.timestamp();
+  pd.points = { safePoint, released: 0 };
+  return { two, old, safePoint, messages: () => messages };
+}
+
+/** The safe point in the last report of the leader of region 1. */
+const reported = ({ pd }: TwoRegions): number | undefined =>
+  pd.reports
+    .flatMap(({ regions }) => regions)
+    .findLast(({ regionId, role }) => regionId === 1 && role === 'leader')?.safePoint;
+
+describe('a hibernating region', () => {
+  it('reports the safe point and loses its history without a Raft message', async () => {
+    const { two, safePoint, messages } = await passedBySafePoint();
+    await two.group.until(() => reported(two) === safePoint);
+    two.pd.points = { safePoint, released: safePoint };
+    await two.group.pass(100_000);
+    await two.compactAll();
+    for (const { db } of two.group.stores.values()) {
+      const rows = [...db.db.storedEntries()].filter(({ family }) => family === FAMILY_DEFAULT);
+      expect(rows).toHaveLength(2);
+    }
+    expect(messages()).toBe(0);
+    await two.close();
+  });
+
+  it('refuses an old transaction, also after a restart of all stores without PD', async () => {
+    const { two, old, safePoint } = await passedBySafePoint();
+    await two.group.until(() => reported(two) === safePoint);
+    const leader = await two.leaderOf(1);
+    const follower = two.group.stores.get(IDS.find((id) => id !== leader) ?? 0)!;
+    const at = { version: old, timeMs: wallMsOf(old), regionId: 0 };
+    const digest = { kind: 'digest', family: FAMILY_DEFAULT, start: undefined, end: bytes('b'), rowsMax: 9, applied: 0, at } as const;
+    expect((await two.group.ask(follower, digest)).failure?.code).toBe('NOKV_CHANGED');
+    expect(await two.lock(two.transaction(old, 'b'), 'b', 'x')).toBe('NOKV_CONFLICT');
+    expect(await two.read('a', old)).toBe('NOKV_CONFLICT');
+    // Region 2 has not woken, and the restarted stores never hear the safe point again.
+    two.pd.points = { safePoint: 0, released: 0 };
+    for (const id of IDS) two.group.kill(id, id);
+    await two.group.startAll(false);
+    expect(await two.lock(two.transaction(old, 'y'), 'y', 'x')).toBe('NOKV_CONFLICT');
+    expect([await two.read('a'), await two.write('z', '2')]).toEqual(['2', 'done']);
+    await two.close();
+  });
+
+  it('wakes and records the safe point if a follower does not confirm it', async () => {
+    const { two, safePoint } = await passedBySafePoint();
+    const leader = await two.leaderOf(1);
+    two.group.kill(IDS.find((id) => id !== leader) ?? 0);
+    await two.group.pass(10_000);
+    expect(reported(two)).toBe(0);
+    await two.group.until(() => reported(two) === safePoint, 1_000);
+    expect(two.peerOn(leader, 1)?.region.safePoint).toBe(safePoint);
+    await two.close();
+  });
+
+  it('records the safe point, and stores no floor, below cluster version 2', async () => {
+    const { two, safePoint } = await passedBySafePoint(1);
+    await two.group.pass(10_000);
+    expect(two.peerOn(1, 1)?.region.safePoint).toBe(safePoint);
+    expect(two.group.stores.get(1)?.regions.floor.value).toBe(0);
+    await two.close();
+  });
+});
