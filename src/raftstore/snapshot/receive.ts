@@ -168,8 +168,8 @@ export class SnapshotReceiver {
   }
 
   /**
-   * Keeps an offer alive that only waits for its turn. An offer whose range is not free must expire instead: the replica that is in
-   * its way may need a snapshot from the same sender.
+   * Keeps an offer alive that only waits for its turn. An offer whose range is not free must expire instead: the overlapping
+   * replica may need a snapshot from the same sender.
    */
   #keepAlive(queued: Incoming): void {
     keepPeer(queued);
