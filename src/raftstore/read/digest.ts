@@ -50,7 +50,8 @@ export function digestPage(
       const message = 'Cannot compute a digest: a transaction still holds locks';
       return refused('NOKV_BUSY', message, { isRetryable: true });
     }
-    if (version < safePoint || timeMs < wallMsOf(safePoint)) throw snapshotTooOld(safePoint);
+    // The newest state of a hibernating region stays readable, although its version may be below the store's floor.
+    if (version < Math.min(safePoint, region.maxVersion) || timeMs < wallMsOf(safePoint)) throw snapshotTooOld(safePoint);
     return found({ kind: 'digest', ...readPage(clock, db, region, call) });
   } catch (error) {
     return refusedFor(error);
