@@ -39,7 +39,8 @@ const flags = flagsOf(import.meta.url, {
 });
 const options = orUsage(import.meta.url, () => {
   const parts = flags.only.split(',');
-  if (!parts.every((part) => PARTS.includes(part))) throw new RangeError(`--only takes ${PARTS.join(', ')}`);
+  if (!parts.every((part) => PARTS.includes(part)))
+    throw new RangeError(`--only takes ${PARTS.join(', ')}`);
   return {
     parts,
     empty: integerOf(flags, 'empty', 4, 10_000),
@@ -60,7 +61,10 @@ const print = (result) => console.log(flags.json ? JSON.stringify(result) : resu
 
 if (options.parts.includes('repair')) {
   const regions = 4 * Math.ceil(options.mib / 128);
-  for (const run of [{ regions: options.empty, mib: 0 }, { regions, mib: options.mib }]) {
+  for (const run of [
+    { regions: options.empty, mib: 0 },
+    { regions, mib: options.mib },
+  ]) {
     const own = await measureRepair(run);
     print({ measure: 'repair', ...own });
     if (flags.against === undefined) continue;
@@ -70,4 +74,5 @@ if (options.parts.includes('repair')) {
   }
 }
 if (options.parts.includes('pd')) print({ measure: 'pd', ...(await measurePd(options)) });
-if (options.parts.includes('store')) print({ measure: 'store', ...(await measureStore(options.idle)) });
+if (options.parts.includes('store'))
+  print({ measure: 'store', ...(await measureStore(options.idle)) });

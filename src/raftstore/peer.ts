@@ -466,7 +466,12 @@ export class Peer {
     // A changefeed polls all the time, so it must not keep the region from hibernating.
     if (call.kind !== 'changes') this.wake();
     const isBelowFloor = this.#host.floor.isAbove(this.#region);
-    if (!this.isLeader && !this.#isInstallingSnapshot && !isBelowFloor && this.#reads.serveStaleRead(pending))
+    if (
+      !this.isLeader &&
+      !this.#isInstallingSnapshot &&
+      !isBelowFloor &&
+      this.#reads.serveStaleRead(pending)
+    )
       return;
     if (!this.isLeader || (term !== 0 && term !== this.#term) || this.#problem !== '') {
       pending.resolve(NOT_LEADER);

@@ -18,7 +18,8 @@ export function regionsNear<T>(
     while (low < high) {
       const middle = (low + high) >>> 1;
       const start = startOf(sorted[middle] as T);
-      if (key === undefined || start === undefined || compareArrays(start, key) <= 0) low = middle + 1;
+      if (key === undefined || start === undefined || compareArrays(start, key) <= 0)
+        low = middle + 1;
       else high = middle;
     }
     for (const region of sorted.slice(Math.max(0, low - each), low + each)) found.add(region);

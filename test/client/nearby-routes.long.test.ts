@@ -13,7 +13,8 @@ it('fetches the regions near its keys, at the start, after a miss and after a sp
   intercept(async (call, handle) => {
     const response = await handle();
     const { result } = response;
-    if (call.kind === 'status' && result?.kind === 'status') sizes.push(result.status.regions.length);
+    if (call.kind === 'status' && result?.kind === 'status')
+      sizes.push(result.status.regions.length);
     return response;
   });
   const db = await world.connect();

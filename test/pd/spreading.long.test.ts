@@ -138,11 +138,15 @@ it('takes no store for dead because it was away itself', async () => {
 
 it('rebuilds the empty replicas of a dead store without a wait for each', async () => {
   const cuts = Array.from({ length: 11 }, (_, i) => `k${10 + i}`);
-  const world = await new SpreadingWorld(8, cuts, 1, { isBalancing: false, deadMs: 4_000 }).start([1, 2, 3, 4], [1, 2, 3]);
+  const world = await new SpreadingWorld(8, cuts, 1, { isBalancing: false, deadMs: 4_000 }).start(
+    [1, 2, 3, 4],
+    [1, 2, 3],
+  );
   world.kill(3);
   const { regions } = world.nodes.get(4)!;
   await world.until(() => regions.pending.size + regions.peers.size > 0);
-  const isRepaired = (): boolean => [...world.voters().values()].filter((ids) => ids.join() === '1,2,4').length === 12;
+  const isRepaired = (): boolean =>
+    [...world.voters().values()].filter((ids) => ids.join() === '1,2,4').length === 12;
   // This is simulated time. A second for each of the twelve regions would show a wait for a timer.
   expect(await world.until(isRepaired)).toBeLessThan(2_000);
 });

@@ -85,7 +85,9 @@ export class RandomMessages {
     switch (this.#random.below(4)) {
       case 0:
         return this.#random.chance(1, 2)
-          ? this.#random.chance(1, 2) ? { kind: 'status' } : { kind: 'status', near: { count: this.#int(), keys: [Uint8Array.of(1), undefined] } }
+          ? this.#random.chance(1, 2)
+            ? { kind: 'status' }
+            : { kind: 'status', near: { count: this.#int(), keys: [Uint8Array.of(1), undefined] } }
           : this.#random.chance(1, 2)
             ? { kind: 'lead', storeId: this.#int() }
             : this.#random.chance(1, 2)
@@ -439,7 +441,10 @@ export class RandomMessages {
     }
     if (this.#random.chance(1, 6)) {
       const note = { regionId, term: this.#int(), index: this.#int() };
-      return { kind: 'rest', note: note.term % 2 === 0 ? note : { ...note, floor: 1 + this.#random.below(1e9) } };
+      return {
+        kind: 'rest',
+        note: note.term % 2 === 0 ? note : { ...note, floor: 1 + this.#random.below(1e9) },
+      };
     }
     if (this.#random.chance(1, 12)) {
       return { kind: 'repair', note: { regionId, peerId: this.#int() } };

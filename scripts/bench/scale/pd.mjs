@@ -30,7 +30,11 @@ export function measurePd({ regions, stores, seconds }) {
       const [sentBefore, before] = [await reportsSoFar(), costsOf(pd)];
       const waits = await waitsDuring(link, 1000 * seconds);
       const [sent, after] = [await reportsSoFar(), costsOf(pd)];
-      const { stores: known, operators } = await link.stores({ kind: 'stores', step: 'look', storeId: 0 });
+      const { stores: known, operators } = await link.stores({
+        kind: 'stores',
+        step: 'look',
+        storeId: 0,
+      });
       const replicas = sent.replicas - sentBefore.replicas;
       return {
         regions: known.reduce((sum, { leaders }) => sum + leaders, 0),

@@ -21,7 +21,11 @@ export function measureRepair({ regions, mib, build }) {
     const victim = cluster.stores.at(-1);
     const admin = new ClusterAdmin(cluster.addresses.slice(0, -1), { env: createNodeEnv() });
     const until = async (holds) => {
-      for (const endMs = performance.now() + REPAIR_MS_MAX; performance.now() < endMs; await pause(POLL_MS)) {
+      for (
+        const endMs = performance.now() + REPAIR_MS_MAX;
+        performance.now() < endMs;
+        await pause(POLL_MS)
+      ) {
         if (cluster.problem !== undefined) throw new Error(cluster.problem);
         const { stores } = await admin.stores();
         const store = stores.find(({ storeId }) => storeId === victim.storeId);
@@ -29,7 +33,9 @@ export function measureRepair({ regions, mib, build }) {
       }
       throw new Error('the repair does not end');
     };
-    const { replicas } = await until((_, all) => all.reduce((sum, { leaders }) => sum + leaders, 0) === regions);
+    const { replicas } = await until(
+      (_, all) => all.reduce((sum, { leaders }) => sum + leaders, 0) === regions,
+    );
     await cluster.end(victim, 'SIGKILL');
     await until(({ state }) => state === 'dead');
     const beganMs = performance.now();
@@ -53,7 +59,11 @@ async function fill(addresses, regions, mib) {
   const rows = (mib * 2 ** 20) / ROW_BYTES / regions;
   const write = async (region) => {
     for (let from = 0; from < rows; from += BATCH_ROWS) {
-      const put = (_, i) => ({ type: 'put', key: `${prefixOf(region)}/${from + i}`, value: randomBytes(ROW_BYTES) });
+      const put = (_, i) => ({
+        type: 'put',
+        key: `${prefixOf(region)}/${from + i}`,
+        value: randomBytes(ROW_BYTES),
+      });
       await db.batch(Array.from({ length: Math.min(BATCH_ROWS, rows - from) }, put));
     }
   };

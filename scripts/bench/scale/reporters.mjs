@@ -22,7 +22,10 @@ const link = linkTo(address);
 
 const silent = createServer((socket) => socket.on('error', () => undefined).resume());
 await once(silent.listen(0, '127.0.0.1'), 'listening');
-const addresses = Array.from({ length: stores }, (_, i) => ({ storeId: i + 1, address: `127.0.0.1:${silent.address().port}` }));
+const addresses = Array.from({ length: stores }, (_, i) => ({
+  storeId: i + 1,
+  address: `127.0.0.1:${silent.address().port}`,
+}));
 
 /** The replicas of each store. Stores with low ids get more of them, and more leaders. */
 const replicas = addresses.map(() => []);
@@ -31,7 +34,11 @@ for (let i = 0; i < regions; i++) addRegion(i);
 function addRegion(i) {
   const ids = new Set();
   while (ids.size < 3) ids.add(1 + random.below(random.chance(1, 10) ? stores >> 1 : stores));
-  const members = [...ids].map((storeId) => ({ storeId, peerId: 2 ** 50 + 3 * i + storeId, role: 'voter' }));
+  const members = [...ids].map((storeId) => ({
+    storeId,
+    peerId: 2 ** 50 + 3 * i + storeId,
+    role: 'voter',
+  }));
   const index = 100_000 + random.below(100_000);
   const rows = random.chance(1, 100) ? 5_000 : 0;
   const maxVersion = timestampOf(Date.now() - 60_000);
@@ -71,7 +78,15 @@ async function report(storeId) {
   do {
     const due = pause(intervalMs);
     const clock = { wallMs: Date.now(), offsetMs: 0, timeMs: 0 };
-    const status = { clusterId: '', storeId, host: `host-${storeId}`, freeBytes: 2 ** 40, stores: addresses, regions: own, clock };
+    const status = {
+      clusterId: '',
+      storeId,
+      host: `host-${storeId}`,
+      freeBytes: 2 ** 40,
+      stores: addresses,
+      regions: own,
+      clock,
+    };
     await link.report(status, 0).catch(countFailure);
     counts.replicas += own.length;
     await due;

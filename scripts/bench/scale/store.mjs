@@ -20,12 +20,18 @@ export async function measureStore(regions) {
 
 /** Returns the resident memory and the CPU time per second, averaged over three stores. */
 function idleCosts(regions) {
-  return withCluster({ splitKeys: splitKeysOf(regions), pdFlags: ['--no-balance'] }, async ({ stores }) => {
-    await pause(HIBERNATED_MS);
-    const before = stores.map(costsOf);
-    await pause(MEASURED_MS);
-    const after = stores.map(costsOf);
-    const mean = (of) => after.reduce((sum, one, i) => sum + of(one, i), 0) / after.length;
-    return { bytes: mean(({ residentBytes }) => residentBytes), cpuMs: mean((one, i) => rateOf('cpuMs', before[i], one)) };
-  });
+  return withCluster(
+    { splitKeys: splitKeysOf(regions), pdFlags: ['--no-balance'] },
+    async ({ stores }) => {
+      await pause(HIBERNATED_MS);
+      const before = stores.map(costsOf);
+      await pause(MEASURED_MS);
+      const after = stores.map(costsOf);
+      const mean = (of) => after.reduce((sum, one, i) => sum + of(one, i), 0) / after.length;
+      return {
+        bytes: mean(({ residentBytes }) => residentBytes),
+        cpuMs: mean((one, i) => rateOf('cpuMs', before[i], one)),
+      };
+    },
+  );
 }

@@ -46,7 +46,7 @@ export class Nodes {
   #near: NearKeys;
   /** The broadcast that starts in the next turn. All callers of this turn share it. */
   #nextBroadcast: Promise<void> | undefined;
-  /** Callbacks of broadcasts that wait for a dial. The next status response calls them. */
+  /** Callbacks of the running broadcasts. The next status response calls them. */
   readonly #refreshWaiters: (() => void)[];
 
   /** `onReady` is called for each new connection. */
@@ -211,8 +211,9 @@ export class Nodes {
       if (connection === undefined) this.#pool.connectInBackground(endpoint, nowMs);
       else if (!isUnresponsive(connection, nowMs)) requests.push(this.#requestStatus(connection));
     }
-    if (requests.length > 0) await Promise.all(requests);
-    else await new Promise<void>((resolve) => this.#refreshWaiters.push(resolve));
+    // Without any status the callers must not retry at once, so they wait until their own timer ends.
+    const anyStatus = new Promise<void>((resolve) => this.#refreshWaiters.push(resolve));
+    await Promise.all([anyStatus, ...requests]);
   }
 
   /** Resolves when the response has been processed or the connection has closed. Never rejects. */

@@ -60,7 +60,8 @@ export class WantedRoutes {
     let count = this.#countMin;
     if (this.#hasMiss) {
       // A gap that no node can fill must not make the requests grow.
-      const isAdvancing = nowMs - this.#lastMiss.ms < READ_AHEAD_MS && routes > this.#lastMiss.routes;
+      const isAdvancing =
+        nowMs - this.#lastMiss.ms < READ_AHEAD_MS && routes > this.#lastMiss.routes;
       count = this.#count = isAdvancing ? Math.min(2 * this.#count, NEARBY_REGIONS_MAX) : count;
       this.#lastMiss = { ms: nowMs, routes };
     }

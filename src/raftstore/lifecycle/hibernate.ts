@@ -66,7 +66,8 @@ export class Hibernation {
       if (peer.isLeader) this.#host.floor.confirm(peer, fromStore, note);
       return;
     }
-    if (peer.isLeader || peer.storeOf(peer.leader) !== fromStore || !peer.hasAllUpTo(note.index)) return;
+    if (peer.isLeader || peer.storeOf(peer.leader) !== fromStore || !peer.hasAllUpTo(note.index))
+      return;
     peer.hibernateUntil(this.#host.clock.monotonicMs() + HIBERNATE_MS_MAX);
     this.#confirmFloor(peer);
   }

@@ -51,7 +51,8 @@ export function digestPage(
       return refused('NOKV_BUSY', message, { isRetryable: true });
     }
     // The newest state of a hibernating region stays readable, although its version may be below the store's floor.
-    if (version < Math.min(safePoint, region.maxVersion) || timeMs < wallMsOf(safePoint)) throw snapshotTooOld(safePoint);
+    if (version < Math.min(safePoint, region.maxVersion) || timeMs < wallMsOf(safePoint))
+      throw snapshotTooOld(safePoint);
     return found({ kind: 'digest', ...readPage(clock, db, region, call) });
   } catch (error) {
     return refusedFor(error);

@@ -65,7 +65,8 @@ export class SafePointFloor {
   /** @throws CorruptionError, FormatError */
   constructor(host: SafePointFloorHost) {
     this.#host = host;
-    this.#timeScale = (host.env.simulation?.knob('historyMs', HISTORY_MS) ?? HISTORY_MS) / HISTORY_MS;
+    this.#timeScale =
+      (host.env.simulation?.knob('historyMs', HISTORY_MS) ?? HISTORY_MS) / HISTORY_MS;
     this.#value = storedFloor(host.db);
   }
 

@@ -1,7 +1,15 @@
 /** The wire format of admin calls and results (docs/internals/formats/rpc.md). */
 import type { FrameWriter } from '../net/frame-writer.js';
 import type { FieldReader } from './field-reader.js';
-import { type AdminCall, type AdminResult, type DigestTotals, type ChangePeerCall, NEAR_KEYS_MAX, type NearKeys, type StatusCall } from './admin.js';
+import {
+  type AdminCall,
+  type AdminResult,
+  type DigestTotals,
+  type ChangePeerCall,
+  NEAR_KEYS_MAX,
+  type NearKeys,
+  type StatusCall,
+} from './admin.js';
 import { readRecord, writeRecord } from './cluster-record.js';
 import { readSnapshot, writeSnapshot, writeRange } from './kv-codec.js';
 import { readStatus, withStatusTrailer, writeStatus } from './status-codec.js';

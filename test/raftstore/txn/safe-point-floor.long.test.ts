@@ -24,7 +24,9 @@ async function passedBySafePoint(version = CLUSTER_VERSION_OF_PROTOCOL_4): Promi
   const old = await two.timestamp();
   await two.write('a', '2');
   await two.write('z', '1');
-  await group.until(() => IDS.every((id) => [1, 2].every((region) => two.peerOn(id, region)!.hibernateUntilMs > 0)));
+  await group.until(() =>
+    IDS.every((id) => [1, 2].every((region) => two.peerOn(id, region)!.hibernateUntilMs > 0)),
+  );
   await group.pass(500);
   let messages = 0;
   group.isLost = ({ kind }) => {
@@ -63,7 +65,15 @@ describe('a hibernating region', () => {
     const leader = await two.leaderOf(1);
     const follower = two.group.stores.get(IDS.find((id) => id !== leader) ?? 0)!;
     const at = { version: old, timeMs: wallMsOf(old), regionId: 0 };
-    const digest = { kind: 'digest', family: FAMILY_DEFAULT, start: undefined, end: bytes('b'), rowsMax: 9, applied: 0, at } as const;
+    const digest = {
+      kind: 'digest',
+      family: FAMILY_DEFAULT,
+      start: undefined,
+      end: bytes('b'),
+      rowsMax: 9,
+      applied: 0,
+      at,
+    } as const;
     expect((await two.group.ask(follower, digest)).failure?.code).toBe('NOKV_CHANGED');
     expect(await two.lock(two.transaction(old, 'b'), 'b', 'x')).toBe('NOKV_CONFLICT');
     expect(await two.read('a', old)).toBe('NOKV_CONFLICT');

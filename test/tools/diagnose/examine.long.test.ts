@@ -125,7 +125,9 @@ describe('an alarm', () => {
       nowMs: 0,
     });
     expect(idsOf(process.findings)).toEqual(['replica-mismatch']);
-    const view = JSON.parse((await world.pd?.service.leadership?.view('cluster')) ?? '') as ClusterView;
+    const view = JSON.parse(
+      (await world.pd?.service.leadership?.view('cluster')) ?? '',
+    ) as ClusterView;
     expect(view.alarms).toMatchObject([
       { kind: 'replica-mismatch', help: expect.stringContaining('nokv regions verify') as string },
     ]);
