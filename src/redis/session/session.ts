@@ -33,7 +33,7 @@ const TURN_BYTES_MAX = 256 * 1024;
 /** The maximum input that is buffered behind a blocked command. */
 const BLOCKED_INPUT_BYTES_MAX = 64 * 1024 * 1024;
 /** A command may have one argument for this many bytes of heap, which its execution may need. */
-const HEAP_BYTES_PER_ARGUMENT = 512;
+const HEAP_BYTES_PER_ARGUMENT = 1024;
 /** How long a client may take to close its end after ours is closed. */
 export const LINGER_MS = 1000;
 

@@ -8,6 +8,8 @@ import { NO_EXPIRY } from '../../backend.js';
 
 const KEYS_MAX = 64 * 1024;
 const NAME_CHARACTERS_MAX = 16 * 1024 * 1024;
+/** A full table is cut to this share at once, because each new iterator of a Map passes over all entries that were deleted before. */
+const SHARE_KEPT = 0.99;
 
 interface Watched {
   number: number;
@@ -83,12 +85,13 @@ export class WatchedKeys {
   }
 
   #makeRoom(characters: number): void {
+    const fits = (share: number): boolean =>
+      this.#keys.size < share * KEYS_MAX && this.#characters + characters <= share * NAME_CHARACTERS_MAX;
+    if (fits(1)) return;
     for (const name of this.#keys.keys()) {
-      const fits =
-        this.#keys.size < KEYS_MAX && this.#characters + characters <= NAME_CHARACTERS_MAX;
-      if (fits) return;
       this.#keys.delete(name);
       this.#characters -= name.length;
+      if (fits(SHARE_KEPT)) return;
     }
   }
 }
