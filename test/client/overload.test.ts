@@ -10,7 +10,7 @@ const NODE = '10.0.0.1';
 const TIMEOUT_MS = 4000;
 /** The node serves one write at a time. */
 const WRITE_MS = 10;
-const VALUE = new Uint8Array(2000);
+const VALUE = new Uint8Array(16_000);
 
 interface Ending {
   readonly outcome: string;
@@ -28,8 +28,8 @@ class SlowNode extends RpcWorld {
     return this.world.nowUs / 1000;
   }
 
-  /** Starts a node that admits about 20 writes at a time, and connects clients to it. */
-  async start(clients: number): Promise<ClusterClient[]> {
+  /** Starts a node that admits `requestBytesMax` at a time, and connects clients to it. */
+  async start(clients: number, requestBytesMax = 2 ** 28): Promise<ClusterClient[]> {
     const service = new FakeService();
     service.handle = async ({ call }): Promise<RpcResponse> => {
       if (call.kind !== 'write') return answerOf(0);
@@ -43,7 +43,7 @@ class SlowNode extends RpcWorld {
       env,
       NODE,
       service,
-      clients > 1 ? { requestBytesMax: 44_000 } : {},
+      { requestBytesMax },
     );
     const connect = () =>
       connectWithEnv(this.clientEnv(), `${NODE}:${PORT}`, { timeoutMs: TIMEOUT_MS });
@@ -65,9 +65,9 @@ class SlowNode extends RpcWorld {
 }
 
 describe('clients of a slow node', () => {
-  it('keep it busy at ten times its capacity, and refuse the excess early without sending it', async () => {
+  it.each([['refuses', 400_000], ['queues', undefined]])('keep a node that %s busy at ten times its capacity, and refuse the excess early', async (_, requestBytesMax) => {
     const node = new SlowNode(1);
-    const clients = await node.start(4);
+    const clients = await node.start(4, requestBytesMax);
     const [startMs, count] = [node.nowMs, 10_000];
     for (let i = 0; i < count; i++) void node.nap(i).then(() => node.put(clients[i % 4]!, `k${i}`));
     await node.until(() => node.endings.length === count);
@@ -80,7 +80,7 @@ describe('clients of a slow node', () => {
     expect(refused.filter(({ tookMs }) => tookMs < 100).length).toBeGreaterThan(
       0.7 * refused.length,
     );
-    expect(node.server.times.failures()['NOKV_BUSY']).toBeLessThan(count / 2);
+    expect(node.server.times.failures()['NOKV_BUSY'] ?? 0).toBeLessThan(count / 2);
   });
 
   it('complete a burst that fits into the timeout, in its order, although the node stalls at first', async () => {

@@ -11,11 +11,12 @@
 import { isNewWork } from '../../rpc/request-cost.js';
 import type { PendingCall } from './pending-call.js';
 
-/** The drain rate is the highest of the last SAMPLES_MAX samples. It is unknown until there are SAMPLES_MIN. */
+/** The drain rate is the highest of the last SAMPLES_MAX samples. It is unknown until SAMPLES_MIN of them cover MEASURED_MS. */
 const SAMPLE_MS = 250;
-const SAMPLES_MIN = 4;
+const SAMPLES_MIN = 2;
+const MEASURED_MS = 1000;
 const SAMPLES_MAX = 8;
-/** The queue counts as stalled when no call has succeeded for this long. */
+/** The queue counts as stalled when no call has succeeded for this long, and for OVERLOAD_SHARE of the timeout. */
 const STALL_MS = 1000;
 /** Under overload, the share of its time that a call may wait, and the share of the timeout that it must have left when it starts. */
 const OVERLOAD_SHARE = 1 / 4;
@@ -66,6 +67,8 @@ export class Backlog {
   /** The work that has succeeded since `#sampleStartMs`. */
   #sample: Work = { calls: 0, cost: 0 };
   #sampleStartMs = 0;
+  /** When the queue last stopped being empty. */
+  #startMs = 0;
   #successMs = 0;
   #isOverloaded = false;
 
@@ -126,6 +129,7 @@ export class Backlog {
   }
 
   #restart(nowMs: number): void {
+    this.#startMs = nowMs;
     this.#rates = [];
     this.#sample = { calls: 0, cost: 0 };
     this.#sampleStartMs = nowMs;
@@ -134,7 +138,8 @@ export class Backlog {
 
   /** A write in doubt is never shed, because only a response can tell its outcome. */
   #mayShed({ call, write }: PendingCall, nowMs: number): boolean {
-    if (this.#rates.length < SAMPLES_MIN || nowMs - this.#successMs >= STALL_MS) return false;
+    if (this.#rates.length < SAMPLES_MIN || this.#sampleStartMs - this.#startMs < MEASURED_MS) return false;
+    if (nowMs - this.#successMs >= Math.max(STALL_MS, this.#timeoutMs * OVERLOAD_SHARE)) return false;
     return isNewWork(call) && !write.isInDoubt;
   }
 

@@ -261,10 +261,9 @@ export class CallQueue implements CallOwner {
     }
   }
 
-  #pollWindows(nowMs: number): void {
+  #pollWindows(): void {
     for (const [connection, window] of this.#windows) {
       if (!connection.isOpen) this.#windows.delete(connection);
-      window.releaseStuck(nowMs);
       this.#sendBacklog(window, !connection.isOpen);
     }
   }
@@ -385,7 +384,7 @@ export class CallQueue implements CallOwner {
       const isStuck = this.#nodes?.detectUnresponsive(nowMs);
       if (isStuck !== undefined) this.#resendStuck(isStuck);
       this.resumeIdle();
-      this.#pollWindows(nowMs);
+      this.#pollWindows();
     }
     this.#isPolling = false;
   }

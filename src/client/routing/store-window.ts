@@ -2,20 +2,21 @@
  * The congestion window of a client for one store: the cost of the requests that may be in flight. A store has to receive a request
  * before it can refuse it, so clients that simply retried would keep an overloaded store busy with refusals.
  *
- * The window follows TCP. It doubles with each round trip until the store first reports overload, halves with each such report, and
- * then grows slowly. If the store refuses even a single request, the window closes for a backoff.
+ * The window follows TCP. It doubles with each round trip until the first sign of congestion, halves with each such sign, and
+ * otherwise grows slowly. The signs are a refusal, and a response that has waited in a queue for a good part of the timeout. If the
+ * store refuses even a single request, the window closes for a backoff.
  */
 import type { Random } from '../../base/env.js';
-import { KIB, MIB } from '../../base/limits.js';
+import { KIB } from '../../base/limits.js';
 import { CLIENT_COST_MAX } from '../../rpc/request-cost.js';
 import { Backlog } from './backlog.js';
 import type { PendingCall } from './pending-call.js';
 
-const FIRST_COST = 2 * MIB;
-/** The growth per round trip after the first refusal, unless one request costs more. */
+const FIRST_COST = 512 * KIB;
+/** The growth per round trip after the first sign of congestion, unless one request costs more. */
 const STEP_COST = 32 * KIB;
-/** A request leaves the window after this time, so that a region without a quorum does not block the other regions of the store. */
-const STUCK_MS = 1000;
+/** A round trip that exceeds the shortest one by this share of the timeout is a sign of congestion. */
+const DELAY_SHARE = 1 / 10;
 const PAUSE_MS_MIN = 20;
 const PAUSE_MS_MAX = 2000;
 /** The refusal of a large request costs the store more, so the first pause grows by a millisecond for this much cost. */
@@ -24,11 +25,13 @@ const COST_PER_PAUSE_MS = KIB;
 export class StoreWindow {
   readonly backlog: Backlog;
   readonly #random: Random;
-  /** The requests in flight, oldest first, with the monotonic times at which they were sent. */
+  readonly #delayMsMax: number;
+  #shortestMs = Number.POSITIVE_INFINITY;
+  /** The requests in flight, with the monotonic times at which they were sent. */
   readonly #inFlight = new Map<PendingCall, number>();
   #cost = 0;
   #costMax = FIRST_COST;
-  /** When the window was last halved. A refusal of a request that was sent before then says nothing new. */
+  /** When the window was last halved. A request that was sent before then says nothing new. */
   #halvedMs = Number.NEGATIVE_INFINITY;
   /** The number of pauses since the last success. */
   #pauses = 0;
@@ -37,6 +40,7 @@ export class StoreWindow {
   constructor(timeoutMs: number, random: Random) {
     this.backlog = new Backlog(timeoutMs);
     this.#random = random;
+    this.#delayMsMax = timeoutMs * DELAY_SHARE;
   }
 
   hasRoom({ cost }: PendingCall, nowMs: number): boolean {
@@ -53,33 +57,33 @@ export class StoreWindow {
     if (this.#inFlight.delete(pending)) this.#cost -= pending.cost;
   }
 
-  releaseStuck(nowMs: number): void {
-    for (const [pending, sentMs] of this.#inFlight) {
-      if (nowMs - sentMs < STUCK_MS) return;
-      this.release(pending);
+  onSuccess(pending: PendingCall, nowMs: number): void {
+    const tookMs = nowMs - (this.#inFlight.get(pending) as number);
+    this.#shortestMs = Math.min(this.#shortestMs, tookMs);
+    this.#pauses = 0;
+    // The window is adjusted only while it holds calls back.
+    if (!this.backlog.isEmpty) {
+      this.backlog.recordSuccess(pending, nowMs);
+      if (tookMs - this.#shortestMs > this.#delayMsMax) this.#halve(pending, nowMs);
+      else this.#grow(pending.cost);
     }
+    this.release(pending);
   }
 
-  onSuccess(pending: PendingCall, nowMs: number): void {
-    this.release(pending);
-    this.#pauses = 0;
-    // The window grows only while it holds calls back.
-    if (this.backlog.isEmpty) return;
-    this.backlog.recordSuccess(pending, nowMs);
-    const { cost } = pending;
+  #grow(cost: number): void {
     const isSlowStart = this.#halvedMs === Number.NEGATIVE_INFINITY;
-    const growth = isSlowStart
-      ? cost
-      : (cost * Math.max(cost, STEP_COST)) / Math.max(cost, this.#costMax);
+    const growth = isSlowStart ? cost : (cost * Math.max(cost, STEP_COST)) / Math.max(cost, this.#costMax);
     this.#costMax = Math.min(CLIENT_COST_MAX, this.#costMax + growth);
   }
 
+  #halve(pending: PendingCall, nowMs: number): void {
+    if ((this.#inFlight.get(pending) as number) < this.#halvedMs) return;
+    this.#costMax = Math.min(this.#costMax, this.#cost) / 2;
+    this.#halvedMs = nowMs;
+  }
+
   onOverload(pending: PendingCall, nowMs: number): void {
-    const sentMs = this.#inFlight.get(pending);
-    if (sentMs !== undefined && sentMs >= this.#halvedMs) {
-      this.#costMax = Math.min(this.#costMax, this.#cost) / 2;
-      this.#halvedMs = nowMs;
-    }
+    this.#halve(pending, nowMs);
     this.release(pending);
     if (this.#cost > 0) return;
     const firstMs = PAUSE_MS_MIN + pending.cost / COST_PER_PAUSE_MS;
