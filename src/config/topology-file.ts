@@ -5,7 +5,7 @@ import { readableKey } from '../base/escaped-text.js';
 import { MIB } from '../base/limits.js';
 import { readInputFile } from '../env/input-file.js';
 import { createNodeEnv } from '../env/node-env.js';
-import { memorySize } from '../env/process-facts.js';
+import { memorySize } from '../env/node-host.js';
 import { writeWhole } from '../log/write-whole.js';
 import { newClusterId } from './cluster-id.js';
 import { evenSplitKeys } from './split-keys.js';

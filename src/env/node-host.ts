@@ -1,8 +1,9 @@
 /** The machine and this process, read once. */
 import { readFileSync } from 'node:fs';
-import { hostname } from 'node:os';
+import { hostname, totalmem } from 'node:os';
+import { getHeapStatistics } from 'node:v8';
 import type { Host } from '../base/env.js';
-import { memorySize } from './process-facts.js';
+import type { MemorySize } from '../base/memory-size.js';
 
 export function createNodeHost(): Host {
   return {
@@ -37,4 +38,15 @@ function readBootId(): string {
   } catch {
     return '';
   }
+}
+
+/** The memory of the machine in bytes, or of the process's container if that has less. */
+export function availableMemory(): number {
+  const limit = process.constrainedMemory();
+  return limit > 0 ? Math.min(limit, totalmem()) : totalmem();
+}
+
+export function memorySize(): MemorySize {
+  const totalBytes = availableMemory();
+  return { heapBytes: Math.min(getHeapStatistics().heap_size_limit, totalBytes), totalBytes };
 }

@@ -2,9 +2,8 @@
 // The library uses only a part of this file. With named imports, rollup would warn every application about the unused ones.
 import * as os from 'node:os';
 import { getHeapStatistics } from 'node:v8';
-import type { MemorySize } from '../base/memory-size.js';
 import { findSecrets, type FoundSecret, hideSecrets } from '../base/secrets.js';
-import { readOpenFilesMax } from './node-host.js';
+import { availableMemory, readOpenFilesMax } from './node-host.js';
 
 export interface MemoryFigures {
   /** The resident set size of the process in bytes. */
@@ -32,17 +31,6 @@ export function hostName(): string {
 
 export function memoryFigures(): MemoryFigures {
   return process.memoryUsage();
-}
-
-/** Memory that the process can have: of the machine, or of its container if that has less. Bytes. */
-function availableMemory(): number {
-  const limit = process.constrainedMemory();
-  return limit > 0 ? Math.min(limit, os.totalmem()) : os.totalmem();
-}
-
-export function memorySize(): MemorySize {
-  const totalBytes = availableMemory();
-  return { heapBytes: Math.min(getHeapStatistics().heap_size_limit, totalBytes), totalBytes };
 }
 
 /** The used share of the heap, plus the share of all memory that buffers take. */

@@ -76,7 +76,8 @@ export class RequestIds {
 
   constructor({ host, simulation }: Pick<Env, 'host' | 'simulation'>) {
     const fitting = ((host.memory ?? AMPLE_MEMORY).totalBytes * MEMORY_SHARE) / ID_BYTES;
-    const idsMax = Math.min(IDS_MAX, 2 ** Math.floor(Math.log2(fitting)));
+    // The capacity of a ring is a power of two.
+    const idsMax = 1 << (31 - Math.clz32(Math.min(IDS_MAX, fitting)));
     this.evictedMs = Number.NEGATIVE_INFINITY;
     this.#idsMax = simulation?.knob('deduplicatedWritesMax', idsMax) ?? idsMax;
     this.#lifetimeMs = simulation?.knob('requestIdLifetimeMs', LIFETIME_MS) ?? LIFETIME_MS;

@@ -7,7 +7,7 @@
 import { crc32 } from '../../base/crc32.js';
 import { NokvError } from '../../base/errors.js';
 import { LINE_BYTES_MAX, MIB } from '../../base/limits.js';
-import { memorySize } from '../../env/process-facts.js';
+import { memorySize } from '../../env/node-host.js';
 
 const LINE_END = 0x0a;
 /** The parser holds a line as a string, and then its fields. Each may take two bytes for a character. */
