@@ -138,8 +138,10 @@ export class Backlog {
 
   /** A write in doubt is never shed, because only a response can tell its outcome. */
   #mayShed({ call, write }: PendingCall, nowMs: number): boolean {
-    if (this.#rates.length < SAMPLES_MIN || this.#sampleStartMs - this.#startMs < MEASURED_MS) return false;
-    if (nowMs - this.#successMs >= Math.max(STALL_MS, this.#timeoutMs * OVERLOAD_SHARE)) return false;
+    if (this.#rates.length < SAMPLES_MIN || this.#sampleStartMs - this.#startMs < MEASURED_MS)
+      return false;
+    if (nowMs - this.#successMs >= Math.max(STALL_MS, this.#timeoutMs * OVERLOAD_SHARE))
+      return false;
     return isNewWork(call) && !write.isInDoubt;
   }
 

@@ -72,7 +72,9 @@ export class StoreWindow {
 
   #grow(cost: number): void {
     const isSlowStart = this.#halvedMs === Number.NEGATIVE_INFINITY;
-    const growth = isSlowStart ? cost : (cost * Math.max(cost, STEP_COST)) / Math.max(cost, this.#costMax);
+    const growth = isSlowStart
+      ? cost
+      : (cost * Math.max(cost, STEP_COST)) / Math.max(cost, this.#costMax);
     this.#costMax = Math.min(CLIENT_COST_MAX, this.#costMax + growth);
   }
 

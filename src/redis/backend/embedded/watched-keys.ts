@@ -86,7 +86,8 @@ export class WatchedKeys {
 
   #makeRoom(characters: number): void {
     const fits = (share: number): boolean =>
-      this.#keys.size < share * KEYS_MAX && this.#characters + characters <= share * NAME_CHARACTERS_MAX;
+      this.#keys.size < share * KEYS_MAX &&
+      this.#characters + characters <= share * NAME_CHARACTERS_MAX;
     if (fits(1)) return;
     for (const name of this.#keys.keys()) {
       this.#keys.delete(name);

@@ -17,7 +17,13 @@ async function read(...counts: number[]): Promise<{ answers: unknown[]; runs: nu
   const calls = { nowMs: () => 0, run: () => Promise.resolve(page) } as unknown as ClusterCalls;
   const clock = { monotonicMs: () => 0 };
   const readLimits = readLimitsOf(AMPLE_MEMORY);
-  const host = { calls, clock, readLimits, reader: new ClusterReader(calls), onAnswered: () => undefined };
+  const host = {
+    calls,
+    clock,
+    readLimits,
+    reader: new ClusterReader(calls),
+    onAnswered: () => undefined,
+  };
   const answers: unknown[] = [];
   const answer = (result: unknown): void => void answers.push(result);
   let runs = 0;

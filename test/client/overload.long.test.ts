@@ -39,12 +39,7 @@ class SlowNode extends RpcWorld {
       return answerOf(-1);
     };
     const env: Env = this.env(NODE);
-    this.server = await this.serve(
-      env,
-      NODE,
-      service,
-      { requestBytesMax },
-    );
+    this.server = await this.serve(env, NODE, service, { requestBytesMax });
     const connect = () =>
       connectWithEnv(this.clientEnv(), `${NODE}:${PORT}`, { timeoutMs: TIMEOUT_MS });
     return this.settled(Promise.all(Array.from({ length: clients }, connect)));
@@ -65,23 +60,30 @@ class SlowNode extends RpcWorld {
 }
 
 describe('clients of a slow node', () => {
-  it.each([['refuses', 400_000], ['queues', undefined]])('keep a node that %s busy at ten times its capacity, and refuse the excess early', async (_, requestBytesMax) => {
-    const node = new SlowNode(1);
-    const clients = await node.start(4, requestBytesMax);
-    const [startMs, count] = [node.nowMs, 10_000];
-    for (let i = 0; i < count; i++) void node.nap(i).then(() => node.put(clients[i % 4]!, `k${i}`));
-    await node.until(() => node.endings.length === count);
-    const [done, refused] = [node.endedAs('done'), node.endedAs('none')];
-    expect(done.filter(({ atMs }) => atMs < startMs + count).length).toBeGreaterThan(
-      (0.9 * count) / WRITE_MS,
-    );
-    expect(done.length + refused.length).toBe(count);
-    expect(node.keys.length).toBe(done.length);
-    expect(refused.filter(({ tookMs }) => tookMs < 100).length).toBeGreaterThan(
-      0.7 * refused.length,
-    );
-    expect(node.server.times.failures()['NOKV_BUSY'] ?? 0).toBeLessThan(count / 2);
-  });
+  it.each([
+    ['refuses', 400_000],
+    ['queues', undefined],
+  ])(
+    'keep a node that %s busy at ten times its capacity, and refuse the excess early',
+    async (_, requestBytesMax) => {
+      const node = new SlowNode(1);
+      const clients = await node.start(4, requestBytesMax);
+      const [startMs, count] = [node.nowMs, 10_000];
+      for (let i = 0; i < count; i++)
+        void node.nap(i).then(() => node.put(clients[i % 4]!, `k${i}`));
+      await node.until(() => node.endings.length === count);
+      const [done, refused] = [node.endedAs('done'), node.endedAs('none')];
+      expect(done.filter(({ atMs }) => atMs < startMs + count).length).toBeGreaterThan(
+        (0.9 * count) / WRITE_MS,
+      );
+      expect(done.length + refused.length).toBe(count);
+      expect(node.keys.length).toBe(done.length);
+      expect(refused.filter(({ tookMs }) => tookMs < 100).length).toBeGreaterThan(
+        0.7 * refused.length,
+      );
+      expect(node.server.times.failures()['NOKV_BUSY'] ?? 0).toBeLessThan(count / 2);
+    },
+  );
 
   it('complete a burst that fits into the timeout, in its order, although the node stalls at first', async () => {
     const node = new SlowNode(2);
