@@ -147,6 +147,6 @@ it('rebuilds the empty replicas of a dead store without a wait for each', async 
   await world.until(() => regions.pending.size + regions.peers.size > 0);
   const isRepaired = (): boolean =>
     [...world.voters().values()].filter((ids) => ids.join() === '1,2,4').length === 12;
-  // This is simulated time. A second for each of the twelve regions would show a wait for a timer.
-  expect(await world.until(isRepaired)).toBeLessThan(2_000);
+  // This is simulated time. One repeated pull for each of the twelve regions would take twelve seconds.
+  expect(await world.until(isRepaired)).toBeLessThan(6_000);
 });
