@@ -16,6 +16,7 @@ import type { PeerMessage } from '../rpc/messages/peer.js';
 import type { NodeStatus } from '../rpc/messages/status.js';
 import type { StoreService } from '../rpc/services.js';
 import { Leadership, type PdOptions } from './leadership.js';
+import { StoreContact } from './store-contact.js';
 import { OwnRegion } from './own-region.js';
 import { PdIdentity } from './pd-identity.js';
 import { isPdStore, PD_REGION } from '../rpc/pd-region.js';
@@ -36,6 +37,7 @@ export class PdService implements StoreService {
   readonly #store: Store;
   readonly #region: OwnRegion;
   readonly #options: PdOptions;
+  readonly #contact: StoreContact;
   #leadership: { readonly term: number; readonly begun: Promise<Leadership> } | undefined;
   /** The most recent leadership that this member has loaded. Its term may be over. */
   #latest: Leadership | undefined;
@@ -51,6 +53,7 @@ export class PdService implements StoreService {
     this.#store = opened.store;
     this.#region = new OwnRegion(env, opened);
     this.#cluster = opened.cluster;
+    this.#contact = new StoreContact(env.clock, opened.regions);
     this.records = new PdIdentity(env, opened.cluster, this.#region);
     this.#leadership = undefined;
     this.#latest = undefined;
@@ -75,6 +78,7 @@ export class PdService implements StoreService {
     const { call, regionId, term } = request;
     switch (call.kind) {
       case 'timestamp':
+        this.#contact.record();
         return this.#allocate(async (leadership) => {
           const first = await leadership.timestamps(call);
           this.#timestamps += call.count;

@@ -67,6 +67,8 @@ export class Counts {
   clockLeaps = 0;
   /** PD lost all its disks. */
   pdRebuilds = 0;
+  /** Faults of one node that never ended, each in a cluster of its own. */
+  lastingFaults = 0;
   /** Disks that were read and compared. */
   replicas = 0;
   /** Keys whose history was too hard to decide. */
@@ -101,6 +103,7 @@ export class Counts {
       this.replyLosses +
       this.clockLeaps +
       this.pdRebuilds +
+      this.lastingFaults +
       this.pdOutages
     );
   }

@@ -28,6 +28,7 @@ export const FAULT_KINDS = [
   'api',
   'leap',
   'rebuild',
+  'lasting',
 ] as const;
 export type FaultKind = (typeof FAULT_KINDS)[number];
 /** The faults that are aimed at commits in flight. */
@@ -42,11 +43,12 @@ export const CLIENT_KINDS: readonly FaultKind[] = [
   ...TIME_FAULTS,
   'knobs',
   'api',
+  'lasting',
 ];
 /** The faults that strike at random times. The other kinds are aimed, or choose what a seed runs. */
 export type StrikeKind = Exclude<
   FaultKind,
-  'members' | 'migrate' | CommitFault | TimeFault | 'knobs' | 'api'
+  'members' | 'migrate' | CommitFault | TimeFault | 'knobs' | 'api' | 'lasting'
 >;
 
 /** Every API seed reads and writes rows. It draws some of these workloads in addition. */

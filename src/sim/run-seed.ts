@@ -9,6 +9,7 @@ import { CommitStorm } from './faults/commit-storm.js';
 import { Counts } from './counts.js';
 import { type BranchCounts, SeedHooks } from './hooks.js';
 import { Machine } from './world/machine.js';
+import { maybeRunLastingFault } from './faults/lasting-faults.js';
 import { runMembershipDrill } from './faults/membership-drills.js';
 import { MembershipWatch } from './check/membership-watch.js';
 import { Migration, type MigrationHost } from './workloads/migration.js';
@@ -73,6 +74,7 @@ export async function runSeed(
   try {
     await run.run();
     await runMembershipDrill(world, program, faults);
+    await maybeRunLastingFault(world, program, faults, run.counts);
   } catch (error) {
     const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
     violation =

@@ -121,6 +121,7 @@ const COUNT_OF_KIND: Readonly<Record<FaultKind, keyof Counts>> = {
   api: 'apiSeeds',
   leap: 'clockLeaps',
   rebuild: 'pdRebuilds',
+  lasting: 'lastingFaults',
 };
 
 /** Returns the coverage gaps of a run. */

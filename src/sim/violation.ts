@@ -24,7 +24,7 @@ export type Promised =
   | 'copy-first'
   /** A peer id is never reused. */
   | 'ids-once'
-  /** Writes and reads work again when the faults are over. */
+  /** Writes and reads work again when the faults are over, and soon after a lasting fault of one node. */
   | 'progress'
   /** A store starts from any disk that a crash leaves, and does not fail by itself. */
   | 'store-runs'

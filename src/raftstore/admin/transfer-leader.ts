@@ -29,7 +29,7 @@ export function transferLeader(leader: Peer, storeId: number, fitness: Fitness):
   const handicap = fitness.handicapOf(storeId, leader.regionId) ?? 0;
   const own = fitness.ownHandicap(leader.regionId);
   if (handicap > own) {
-    const message = `Cannot transfer the leadership: store ${storeId} ${describeHandicap(handicap & ~own)}`;
+    const message = `Cannot transfer the leadership: store ${storeId} ${describeHandicap(handicap & ~own, leader.regionId)}`;
     return refused('NOKV_BUSY', message, {
       hint: 'Check the store with: nokv doctor --cluster',
       isRetryable: true,

@@ -58,6 +58,8 @@ export class Fitness {
   #nextSendMs = 0;
   /** True if another store has reported that it has little spare space. */
   isSpaceScarce = false;
+  /** A member of PD sets this test. For a member, the fault NO_PD means that the stores do not reach it. */
+  isCutOff = (): boolean => false;
 
   constructor(host: FitnessHost) {
     this.#host = host;
@@ -126,7 +128,7 @@ export class Fitness {
       alarms.raise('pd-unreachable', `no timestamp for ${Math.round(vitals.pdSilentMs / 1000)} s`);
     else alarms.clear('pd-unreachable');
     const grave = (vitals.isStalled ? STALLED : 0) | (vitals.isFull ? FULL_DISK : 0);
-    const handicap = grave | (lacksPd ? NO_PD : 0) | (isSlow ? SLOW_DISK : 0);
+    const handicap = grave | (lacksPd || this.isCutOff() ? NO_PD : 0) | (isSlow ? SLOW_DISK : 0);
     const isChanged = handicap !== this.#handicap;
     if (isChanged) [this.#handicap, this.#sinceMs] = [handicap, nowMs];
     if (isChanged || vitals.spareBytes !== this.#sentSpareBytes || nowMs >= this.#nextSendMs) {

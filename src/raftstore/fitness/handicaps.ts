@@ -2,10 +2,11 @@
  * The faults that make a replica unfit to lead. A replica's handicap is the sum of its faults, and 0 if it is fit. Each fault outweighs all
  * lesser ones together, so the replica with the lower number is the better leader. The numbers are part of the wire protocol.
  */
+import { PD_REGION } from '../../rpc/pd-region.js';
 
 /** The disk syncs much more slowly than those of the other stores. */
 export const SLOW_DISK = 1;
-/** The store gets no timestamps from PD, so its leaders cannot take part in transactions across regions. */
+/** The store gets no timestamps from PD, which transactions across regions need. For a member of PD: no store reaches it. */
 export const NO_PD = 2;
 /** The disk is down to its reserve, so the store's leaders accept only deletes. */
 export const FULL_DISK = 4;
@@ -28,7 +29,8 @@ const DESCRIPTIONS: readonly (readonly [number, string])[] = [
   [SLOW_DISK, 'has a slow disk'],
 ];
 
-/** Describes the worst fault of a handicap, in words that follow "the store". */
-export function describeHandicap(handicap: number): string {
+/** Describes the worst fault of a region's replica, in words that follow "the store". */
+export function describeHandicap(handicap: number, regionId: number): string {
+  if (regionId === PD_REGION && handicap >= NO_PD && handicap < FULL_DISK) return 'gets no requests from the stores';
   return DESCRIPTIONS.find(([fault]) => (handicap & fault) !== 0)?.[1] ?? 'is unfit to lead';
 }

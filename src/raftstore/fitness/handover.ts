@@ -69,7 +69,7 @@ export class Handover {
     if (to === undefined) return;
     this.#transfersLeft--;
     this.#lastAttempts.set(peer, { tick: this.#ticks, to });
-    const reason = `this store ${describeHandicap(handicap)}`;
+    const reason = `this store ${describeHandicap(handicap, peer.regionId)}`;
     env.log.write('info', 'handing over the leadership', {
       region: peer.regionId,
       store: peer.storeOf(to),

@@ -6,6 +6,7 @@ import type { Counts } from '../counts.js';
 import { EVENT_KINDS } from '../world/event-kind.js';
 import type { Death } from '../world/machine.js';
 import type { Link } from '../net/link.js';
+import { pick } from '../pick.js';
 import { PdStorm } from './pd-storm.js';
 import type { StrikeKind, Plan } from '../plan.js';
 import { TimeStorm } from './time-storm.js';
@@ -28,6 +29,8 @@ export class Storm {
   readonly #plan: Plan;
   readonly #counts: Counts;
   readonly #random: Prng;
+  /** Chooses the variants of some faults. It has its own stream, so that a new variant does not change the other draws. */
+  readonly #variants: Prng;
   readonly #pd: PdStorm;
   readonly #time: TimeStorm;
   #isOver: boolean;
@@ -38,6 +41,7 @@ export class Storm {
     this.#plan = plan;
     this.#counts = counts;
     this.#random = world.random('storm');
+    this.#variants = world.random('storm variants');
     this.#pd = new PdStorm(world, cluster, counts, plan.api?.hasTrueClocks === true);
     this.#time = new TimeStorm(world, cluster, plan, counts);
     this.#isOver = false;
@@ -145,7 +149,7 @@ export class Storm {
         this.#failSync(store);
         return;
       case 'full':
-        this.#fill(store);
+        this.#exhaust(store);
         return;
       case 'lose':
         this.#loseDisk(store);
@@ -229,8 +233,27 @@ export class Storm {
       if (this.#plan.faults.includes('freeze')) this.#slowDown(leader, ms);
       return;
     }
+    if (this.#variants.chance(1, 4)) {
+      this.#cutLink(ms);
+      return;
+    }
     const group = stores.filter(() => this.#random.chance(1, 2));
     this.#cutOff(group, this.#random.below(SIDES.length), ms);
+  }
+
+  /** Cuts the link from one store to one other, and maybe the way back. Both stores still reach all others. */
+  #cutLink(ms: number): void {
+    const { stores, net } = this.#cluster;
+    const from = this.#pickStore().machine;
+    const to = pick(this.#variants, ...stores.filter(({ machine }) => machine !== from)).machine;
+    const ways = [net.link(from.address, to.address)];
+    if (this.#variants.chance(1, 2)) ways.push(net.link(to.address, from.address));
+    this.#counts.cuts += ways.length;
+    this.#world.note(`${from.name} cut off from ${to.name} for ${ms} ms, ${ways.length === 1 ? 'outwards' : 'both ways'}`);
+    for (const way of ways) way.cut();
+    this.#later(ms, () => {
+      for (const way of ways) way.heal();
+    });
   }
 
   /** Starves the process of CPU time: it runs only in short, occasional bursts. */
@@ -302,6 +325,7 @@ export class Storm {
       this.#world.note(`syncs of ${machine.name} take up to ${delayMs} ms longer`);
       machine.delaySyncs(delayMs);
       this.#later(slowMs, () => machine.delaySyncs(0));
+      if (this.#variants.chance(1, 3)) this.#slowPdDisk(delayMs, slowMs);
       // This is the most revealing time for a power cut, because much is written and little is synced.
       if (this.#plan.faults.includes('power') && this.#random.chance(1, 2)) {
         this.#later(this.#random.below(slowMs + 1), () => {
@@ -331,6 +355,16 @@ export class Storm {
     });
   }
 
+  #slowPdDisk(delayMs: number, slowMs: number): void {
+    const { pdMembers } = this.#cluster;
+    if (pdMembers.length === 0) return;
+    const { machine } = pick(this.#variants, ...pdMembers);
+    this.#counts.slowDisks++;
+    this.#world.note(`syncs of ${machine.name} take up to ${delayMs} ms longer`);
+    machine.delaySyncs(delayMs);
+    this.#later(slowMs, () => machine.delaySyncs(0));
+  }
+
   #jumpClock({ machine }: Store): void {
     this.#counts.clockJumps++;
     const ms = this.#random.below(this.#random.chance(1, 2) ? 2000 : 1_200_000);
@@ -356,11 +390,32 @@ export class Storm {
     });
   }
 
+  /** Fills the disk of one store or of all stores, or leaves a store without file descriptors. */
+  #exhaust(store: Store): void {
+    const variant = this.#variants.below(6);
+    if (variant === 0) this.#denyDescriptors(store);
+    else for (const one of variant === 1 ? this.#cluster.stores : [store]) this.#fill(one);
+  }
+
+  #denyDescriptors(store: Store): void {
+    const { machine } = store;
+    if (!machine.isRunning) return;
+    this.#counts.fullDisks++;
+    store.excuses++;
+    this.#world.note(`${machine.name} has no file descriptors`);
+    const fault = machine.disk.injectFault({ op: ['open', 'create'], errno: 'EMFILE', times: Infinity });
+    this.#later(200 + this.#variants.below(2500), () => {
+      fault.cancel();
+      this.#later(2000, () => store.excuses--);
+    });
+  }
+
   #fill(store: Store): void {
     const { machine } = store;
     this.#counts.fullDisks++;
     store.excuses++;
-    const room = this.#random.below(20_000);
+    // The larger room is near the reserve, where the store refuses puts but still writes.
+    const room = this.#random.below(20_000) + (this.#variants.chance(1, 3) ? this.#variants.below(700_000) : 0);
     this.#world.note(`the disk of ${machine.name} has room for ${room} bytes`);
     machine.disk.setCapacity(machine.disk.usedBytes + room);
     this.#later(200 + this.#random.below(5000), () => {

@@ -107,6 +107,10 @@ export class FaultWorld extends SimulatedWorld {
     return this.leaders(regionId)[0] ?? 0;
   }
 
+  pdLeaders(): number[] {
+    return IDS.filter((id) => [...(this.members.get(id)?.store.peers ?? [])].some((peer) => peer.isLeader));
+  }
+
   alarms(id: number): string[] {
     return this.node(id).regions.alarms.list.map(({ kind }) => kind);
   }

@@ -49,13 +49,26 @@ describe('a leader that is unfit', () => {
   it('hands over the leadership of PD when its disk is slow', async () => {
     const world = new FaultWorld(4, 3);
     const client = await world.start(2000);
-    const leads = (id: number): boolean =>
-      [...(world.members.get(id)?.store.peers ?? [])].some((peer) => peer.isLeader);
-    const old = IDS.find(leads) as number;
+    const old = world.pdLeaders()[0] as number;
     world.pd(old).delaySyncs(1400);
     expect(await world.longestOutage(12_000, () => writeBoth(client))).toBeLessThan(10_000);
-    expect(IDS.filter(leads)).toHaveLength(1);
-    expect(leads(old)).toBe(false);
+    expect(world.pdLeaders()).toHaveLength(1);
+    expect(world.pdLeaders()).not.toContain(old);
+  });
+
+  it('hands over the leadership of PD when the stores reach only the other members', async () => {
+    const world = new FaultWorld(8, 3);
+    const client = await world.start(2000);
+    const stores = IDS.map((id) => world.store(id));
+    const old = world.pdLeaders()[0] as number;
+    world.cut(world.pd(old), stores);
+    expect(await world.longestOutage(9000, () => writeBoth(client))).toBeLessThan(8000);
+    expect(world.pdLeaders()).not.toContain(old);
+    // If the stores reach no member, the leadership stays where it is.
+    const leaders = world.pdLeaders();
+    for (const id of IDS) world.cut(world.pd(id), stores);
+    await world.world.run(10_000, () => String(world.pdLeaders()) !== String(leaders));
+    expect(world.pdLeaders()).toEqual(leaders);
   });
 
   it('hands over a single replica, even from hibernation, and lets a fit peer campaign first', async () => {

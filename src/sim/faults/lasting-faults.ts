@@ -1,0 +1,153 @@
+/**
+ * Faults of one node that never end. A storm's faults overlap, so it cannot say when clients must be served. One lasting fault therefore
+ * strikes after the storm, on a healthy cluster of its own, and check/service.ts judges the outcome. To add a fault, add it to the table.
+ */
+import type { Prng } from '../../base/prng.js';
+import { NokvError } from '../../base/errors.js';
+import { KIB } from '../../base/limits.js';
+import { type Round, ServiceCheck } from '../check/service.js';
+import { Cluster, type Store } from '../cluster.js';
+import { Counts } from '../counts.js';
+import { pick } from '../pick.js';
+import { drawPlan, type FaultKind, type Plan } from '../plan.js';
+import type { ClusterProgram } from '../program.js';
+import { World } from '../world/world.js';
+
+export interface Scene {
+  readonly cluster: Cluster;
+  /** The node that the fault strikes. Usually it leads a region, or PD. */
+  readonly victim: Store;
+  /** The other nodes of the victim's sort, and the nodes of the other sort: PD's members for a store, and the stores for a member. */
+  readonly peers: readonly Store[];
+  readonly counterparts: readonly Store[];
+  readonly random: Prng;
+}
+
+export interface LastingFault {
+  /** What happens to the victim, in words that follow its name. */
+  readonly name: string;
+  /** The fault is injected only if the run allows this kind. */
+  readonly kind: FaultKind;
+  readonly needsPd?: boolean;
+  /** True if the fault strikes no member of PD. */
+  readonly isForStores?: boolean;
+  /** The calls that must work, if some others rightly do not. */
+  readonly round?: Round;
+  strike(scene: Scene): void;
+}
+
+const NEVER_MS = 3_600_000;
+
+/** Cuts the links between the victim and some nodes, in one or both directions. */
+function cut({ cluster, victim, random }: Scene, others: readonly Store[]): void {
+  const side = pick(random, 'in', 'out', 'both');
+  for (const { machine } of others) {
+    if (side !== 'in') cluster.net.link(victim.machine.address, machine.address).cut();
+    if (side !== 'out') cluster.net.link(machine.address, victim.machine.address).cut();
+  }
+}
+
+function leaveRoom({ machine: { disk } }: Store, bytes: number): void {
+  disk.setCapacity(disk.usedBytes + bytes);
+}
+
+/** On full disks, reads and deletes work, and a put is refused at once with an error that names the cause. */
+const readAndDelete: Round = async (client, keys, value) => {
+  for (const key of keys) {
+    await client.get(key);
+    await client.set(key, undefined);
+    const error = await client.set(key, value).catch((failure: unknown) => failure);
+    if (error instanceof NokvError && error.code === 'NOKV_NO_SPACE') continue;
+    throw error instanceof Error ? error : new NokvError('NOKV_INVALID', 'a put on full disks was accepted');
+  }
+};
+
+export const LASTING_FAULTS: readonly LastingFault[] = [
+  { name: 'is dead', kind: 'kill', strike: ({ victim }) => victim.machine.die({ kind: 'kill' }) },
+  { name: 'has no power', kind: 'power', strike: ({ victim }) => victim.machine.die({ kind: 'power', policy: { seed: 1 } }) },
+  { name: 'stands still', kind: 'freeze', strike: ({ victim }) => victim.machine.process?.stall(NEVER_MS * 1000) },
+  { name: 'is cut off from its peers', kind: 'cut', strike: (scene) => cut(scene, scene.peers) },
+  { name: 'is cut off from one peer', kind: 'cut', strike: (scene) => cut(scene, [pick(scene.random, ...scene.peers)]) },
+  { name: 'has lost its links between stores and PD', kind: 'cut', needsPd: true, strike: (scene) => cut(scene, scene.counterparts) },
+  { name: 'has a slow disk', kind: 'slow', strike: ({ victim, random }) => victim.machine.delaySyncs(pick(random, 400, 1400, 4000)) },
+  { name: 'has a disk that hangs', kind: 'slow', strike: ({ victim }) => victim.machine.delaySyncs(NEVER_MS) },
+  { name: 'has a full disk', kind: 'full', strike: ({ victim, random }) => leaveRoom(victim, pick(random, 0, 2 * KIB, 100 * KIB)) },
+  {
+    name: 'cannot open files',
+    kind: 'full',
+    strike: ({ victim }) => void victim.machine.disk.injectFault({ op: ['open', 'create'], errno: 'EMFILE', times: Infinity }),
+  },
+  { name: 'has failed a sync', kind: 'sync', strike: ({ victim }) => victim.machine.failSync() },
+  {
+    name: 'and all other stores have full disks',
+    kind: 'full',
+    isForStores: true,
+    round: readAndDelete,
+    strike: ({ cluster, random }) => {
+      for (const store of cluster.stores) leaveRoom(store, (300 + random.below(200)) * KIB);
+    },
+  },
+];
+
+/** Of this many consecutive seeds, the last two have a lasting fault. The first ones have the membership drills. */
+const SEEDS_PER_ROUND = 6;
+
+/** Runs the lasting fault of this seed, if it has one. `storm` is the finished world of the seed. @throws Violation */
+export async function maybeRunLastingFault(storm: World, program: ClusterProgram, kinds: readonly FaultKind[], counts: Counts): Promise<void> {
+  if (!kinds.includes('lasting')) return;
+  if (kinds.length > 1 && storm.seed % SEEDS_PER_ROUND < SEEDS_PER_ROUND - 2) return;
+  const world = new World(storm.seed, storm.trace);
+  // With no other kind named, all faults are allowed.
+  const allowed = LASTING_FAULTS.filter(({ kind }) => kinds.length === 1 || kinds.includes(kind));
+  if (allowed.length === 0) return;
+  counts.lastingFaults++;
+  await runLastingFault(world, program, pick(world.random('lasting fault'), ...allowed));
+}
+
+/** Starts a cluster, and checks that it serves its clients in spite of the fault. @throws Violation */
+export async function runLastingFault(world: World, program: ClusterProgram, fault: LastingFault): Promise<void> {
+  world.note('a new cluster begins, for a lasting fault');
+  const random = world.random('scene');
+  const hasPd = fault.needsPd === true || random.chance(1, 2);
+  const isOfPd = hasPd && fault.isForStores !== true && random.chance(1, 2);
+  let pdLeader = 1;
+  const runPd: ClusterProgram['runPd'] = (start, onLeader) =>
+    (program.runPd as NonNullable<ClusterProgram['runPd']>)(start, (...election) => {
+      pdLeader = start.member;
+      onLeader(...election);
+    });
+  const plan = quietPlan(random, isOfPd ? 3 : Number(hasPd));
+  const cluster = new Cluster(world, plan, { ...program, runPd }, new Counts());
+  const { stores, pdMembers } = cluster;
+  const [sort, counterparts] = isOfPd ? [pdMembers, stores] : [stores, pdMembers];
+  const strike = (): string => {
+    cluster.settle();
+    const leader = isOfPd ? pdMembers[pdLeader - 1] : cluster.leader;
+    const victim = leader !== undefined && random.chance(3, 4) ? leader : pick(random, ...sort);
+    // The victim may exit with a disk error. The supervisor then restarts it, as a service manager would.
+    victim.excuses++;
+    fault.strike({ cluster, victim, peers: sort.filter((node) => node !== victim), counterparts, random });
+    return `${victim.machine.name} ${fault.name}`;
+  };
+  try {
+    cluster.startAll();
+    await new ServiceCheck({ world, cluster, program, keys: hasPd ? ['a', 'z'] : ['a'] }).run(strike, fault.round);
+  } finally {
+    for (const { machine } of [...stores, ...pdMembers]) machine.die({ kind: 'kill' });
+  }
+}
+
+/** Three stores with a good network and right clocks. With PD there are two regions, which PD may balance. */
+function quietPlan(random: Prng, pdMembers: number): Plan {
+  return {
+    ...drawPlan(random, [], 0),
+    stores: 3,
+    pdMembers,
+    cuts: pdMembers > 0 ? ['m'] : [],
+    isSpread: pdMembers > 0 && random.chance(1, 2),
+    link: { delayUs: 100, jitterUs: 200, bytesPerUs: 100, lossPerMille: 0 },
+    wallOffsetMsMax: 0,
+    driftPpmMax: 0,
+    syncUs: 500,
+  };
+}

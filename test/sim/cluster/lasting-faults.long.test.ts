@@ -1,0 +1,17 @@
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { Handover } from '../../../src/raftstore/fitness/handover.js';
+import { type LastingFault, runLastingFault } from '../../../src/sim/faults/lasting-faults.js';
+import { NOKV_PROGRAM } from '../../../src/sim/nokv/program.js';
+import { World } from '../../../src/sim/world/world.js';
+
+it('finds a leader that clings to its leadership', async () => {
+  const visit = vi.spyOn(Handover.prototype, 'visit').mockReturnValue();
+  onTestFinished(() => visit.mockRestore());
+  const fault: LastingFault = {
+    name: 'has a full disk',
+    kind: 'full',
+    isForStores: true,
+    strike: ({ cluster }) => cluster.leader?.machine.disk.setCapacity(0),
+  };
+  await expect(runLastingFault(new World(1), NOKV_PROGRAM, fault)).rejects.toMatchObject({ promise: 'progress' });
+});
