@@ -31,6 +31,8 @@ const SPARE_UNIT = 16 * KIB;
 const COPIES = 3;
 /** The leaders on several stores draw on the same spare space between two reports, so each store takes only a share of it. */
 const WRITER_SHARE = 1 / 3;
+/** Long enough for the store to hand its leaderships over. */
+const TOO_SMALL_TICKS = 50;
 /** A write counts as a delete if it puts at most this much for each row that it deletes, as the Redis gateway does for its records. */
 const PUT_BYTES_PER_DELETE = 256;
 
@@ -53,6 +55,8 @@ export class DiskSpace {
   /** The size of the writes admitted lately, which the measurements may not show yet. It halves at every tick. */
   #recentBytes = 0;
   #isFlushing = false;
+  /** The ticks for which the store still counts as full, because it had no room for a write that its followers could take. */
+  #tooSmallTicks = 0;
 
   constructor(host: DiskSpaceHost) {
     this.#host = host;
@@ -73,7 +77,8 @@ export class DiskSpace {
     );
     const spare = freeBytes - unflushedBytes - 2 * reserve;
     // A full store needs a margin to count as free again. Otherwise every truncation of its log would move leaders.
-    const isFull = spare < (this.isFull ? reserve / 4 : SPARE_UNIT);
+    if (this.#tooSmallTicks > 0) this.#tooSmallTicks--;
+    const isFull = this.#tooSmallTicks > 0 || spare < (this.isFull ? reserve / 4 : SPARE_UNIT);
     this.spareBytes = isFull
       ? 0
       : spare > PLENTY
@@ -115,9 +120,11 @@ export class DiskSpace {
     const spare = Math.min(this.spareBytes, quorumSpare);
     if (cost >= spare) {
       const full = voters.filter((voter) => cost >= voter.spare).map(({ storeId }) => storeId);
+      const fitsElsewhere = cost < quorumSpare;
+      if (fitsElsewhere) this.#tooSmallTicks = TOO_SMALL_TICKS;
       throw this.#noSpace(
         full.sort((a, b) => a - b),
-        cost < quorumSpare && this.isFull,
+        fitsElsewhere,
       );
     }
     if (COPIES * this.#recentBytes > WRITER_SHARE * spare) {

@@ -89,7 +89,7 @@ export const LASTING_FAULTS: readonly LastingFault[] = [
   },
 ];
 
-/** Of this many consecutive seeds, the last two have a lasting fault. The first ones have the membership drills. */
+/** The seeds form rounds of this length. The last two of a round have a lasting fault, and the first ones have the membership drills. */
 const SEEDS_PER_ROUND = 6;
 
 /** Runs the lasting fault of this seed, if it has one. `storm` is the finished world of the seed. @throws Violation */

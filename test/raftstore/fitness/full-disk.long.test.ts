@@ -43,6 +43,17 @@ describe('one full disk', () => {
     await world.until(() => world.alarms(old).length === 0, 1000);
   });
 
+  it('ends the leadership of a store that has room only for smaller writes', async () => {
+    const world = new FaultWorld(7, 0, SMALL_LOG);
+    const client = await world.start();
+    const old = world.leader();
+    leaveRoom(world, old, 560 * KIB);
+    await world.pass(500);
+    expect(world.alarms(old)).toEqual([]);
+    await world.settled(client.put('a', VALUE));
+    expect(world.leaders()).not.toContain(old);
+  });
+
   it('keeps the reserve of a follower while the other stores take writes', async () => {
     const world = new FaultWorld(2, 0, SMALL_LOG);
     const client = await world.start();
