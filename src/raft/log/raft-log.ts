@@ -101,7 +101,7 @@ export class RaftLog {
   /** Records written, and those of them that are synced. */
   written: number;
   synced: number;
-  /** Opened to read old entries back. */
+  /** Opened in advance to read old entries back. A read that failed for lack of a file descriptor would stop its Raft peer. */
   readonly #readers: Map<number, FsFile>;
   #lastRead: { readonly place: RecordPlace; readonly bytes: Uint8Array } | undefined;
 
@@ -163,7 +163,14 @@ export class RaftLog {
       }
       log.region(regionId).restore(offset, offsetTerm, hardState, slots);
     }
-    log.#begin(log.#active);
+    try {
+      log.#begin(log.#active);
+      for (const segment of log.#segments) if (segment.entries > 0) log.#readerOf(segment);
+      log.#readerOf(log.#segments.at(-1) as Segment);
+    } catch (error) {
+      log.close();
+      throw error;
+    }
     return log;
   }
 
@@ -242,6 +249,7 @@ export class RaftLog {
   /** Writes the record of this turn. @throws IoError: it is kept, and the next call writes it; ReadOnlyError after a failed sync */
   write(): void {
     if (!this.hasRecord) return;
+    if (this.#isRemovalUnsynced) this.#syncRemoval();
     const record = this.#record;
     if (this.#recordView.buffer !== record.bytes.buffer) this.#recordView = viewOf(record.bytes);
     const place = this.#place;
@@ -301,11 +309,15 @@ export class RaftLog {
     const { fileNumber, bytes, chain } = old;
     const next = this.#createSegment(fileNumber + 1, { fileNumber, bytes, chain });
     try {
+      this.#readerOf(this.#segments.at(-1) as Segment);
       this.#begin(next);
     } catch (error) {
       this.#segments.pop();
+      this.#readers.get(next.fileNumber)?.close();
+      this.#readers.delete(next.fileNumber);
       next.close();
       this.#env.fs.remove(next.path);
+      this.#isRemovalUnsynced = true;
       throw error;
     }
     this.#active = next;
@@ -335,9 +347,7 @@ export class RaftLog {
    */
   async free(): Promise<void> {
     for (;;) {
-      // Sync each removal, so that a power loss cannot bring back an older segment without the newer ones.
-      if (this.#isRemovalUnsynced) this.#env.fs.syncDirectory(this.#directory);
-      this.#isRemovalUnsynced = false;
+      if (this.#isRemovalUnsynced) this.#syncRemoval();
       const oldest = this.#segments[0];
       if (oldest === undefined || this.#segments.length < 2) return;
       const isLittle = oldest.entryBytes <= COPY_BYTES_MAX;
@@ -353,6 +363,15 @@ export class RaftLog {
       await this.#env.fs.removeLater(oldest.path);
       this.#isRemovalUnsynced = true;
     }
+  }
+
+  /**
+   * A power loss could otherwise bring back an old segment without the newer ones, or the segment of a failed rotation, which names an
+   * earlier end of the active one. @throws IoError
+   */
+  #syncRemoval(): void {
+    this.#env.fs.syncDirectory(this.#directory);
+    this.#isRemovalUnsynced = false;
   }
 
   /** Does not sync. Idempotent. */
@@ -451,14 +470,17 @@ export class RaftLog {
     return this.#lastRead.bytes.slice(start, start + dataLength);
   }
 
+  /** @throws IoError */
+  #readerOf({ fileNumber, path }: Segment): FsFile {
+    const file = this.#readers.get(fileNumber) ?? this.#env.fs.open(path, 'read');
+    this.#readers.set(fileNumber, file);
+    return file;
+  }
+
   /** A whole record, its header included, checked as at a replay. */
   #readRecord({ segment, start, payloadLength, chain }: RecordPlace): Uint8Array {
     const { path, header } = segment as Segment;
-    let file = this.#readers.get(segment.fileNumber);
-    if (file === undefined) {
-      file = this.#env.fs.open(path, 'read');
-      this.#readers.set(segment.fileNumber, file);
-    }
+    const file = this.#readerOf(segment as Segment);
     const bytes = new Uint8Array(RECORD_HEADER_BYTES + payloadLength);
     const count = file.read(bytes, 0, bytes.length, start);
     const sum = checksum(header.checksumType, bytes, RECORD_HEADER_BYTES, payloadLength, chain);

@@ -29,6 +29,34 @@ function entries(first: number, count: number, term: number, bytes = 100): Entry
 const textOf = (entry: Entry | undefined) => new TextDecoder().decode(entry?.data).trimEnd();
 
 describe('RaftLog', () => {
+  it('reads old entries back without opening a file', async () => {
+    const { env, log } = openLog();
+    for (let first = 1; first < 90; first += 30) {
+      log.append(1, entries(first, 30, 1), undefined);
+      log.write();
+      await log.rotate(() => Promise.resolve());
+    }
+    const again = openLog(env.fs.killClone(), log.position);
+    for (const one of [{ env, log }, again]) {
+      one.env.fs.injectFault({ op: 'open', errno: 'EMFILE', times: Infinity });
+      expect(one.log.region(1).entries(1, 91, Infinity)).toHaveLength(90);
+    }
+  });
+
+  it('survives a power loss after it has gone on in the old segment of a failed rotation', async () => {
+    const { env, log } = openLog();
+    log.append(1, entries(1, 30, 1), undefined);
+    log.write();
+    env.fs.injectFault({ op: 'syncdir', errno: 'EMFILE' });
+    await expect(log.rotate(() => Promise.resolve())).rejects.toThrow('EMFILE');
+    log.append(1, entries(31, 1, 1), undefined);
+    log.write();
+    await log.sync();
+    for (let seed = 0; seed < 20; seed++) {
+      expect(openLog(env.fs.crashClone({ seed }), log.position).log.region(1).lastIndex()).toBe(31);
+    }
+  });
+
   it('gives back entries, hard state and offset after a kill', async () => {
     const { env, log } = openLog();
     log.append(1, entries(1, 5, 1), new HardState(1, 7, 3));
