@@ -39,6 +39,9 @@ export class StoreContact {
       this.record();
     }
     if (this.#clock.monotonicMs() - this.#lastMs <= SILENCE_MS_MAX) return false;
-    return peer.isLeader || ((fitness.handicapOf(peer.storeOf(peer.leader), PD_REGION) ?? 0) & NO_PD) !== 0;
+    return (
+      peer.isLeader ||
+      ((fitness.handicapOf(peer.storeOf(peer.leader), PD_REGION) ?? 0) & NO_PD) !== 0
+    );
   }
 }

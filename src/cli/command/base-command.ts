@@ -127,7 +127,10 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
     });
   }
 
-  /** Announces that a server is ready (`ready` as JSON, or `lines` as text), waits for SIGINT or SIGTERM, and stops the server. @throws the reason if the server fails */
+  /**
+   * Announces that a server is ready (`ready` as JSON, or `lines` as text), waits for SIGINT or SIGTERM, and stops the server. @throws
+   * the reason if the server fails
+   */
   protected async serveUntilSignal(
     served: Served,
     ready: object,

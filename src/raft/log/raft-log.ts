@@ -3,8 +3,9 @@
  * writes one record and syncs at most once. The format is in docs/internals/formats/raft-log.md. One thread owns the log; only
  * `sync` runs in the thread pool.
  *
- * A record that fails for lack of space is kept, and the next write repeats it together with any parts added since. After a failed sync the log accepts
- * nothing more, because the contents of the disk are unknown. The store then stops, and its next start replays what is there.
+ * A record that fails for lack of space is kept, and the next write repeats it together with any parts added since. After a failed
+ * sync the log accepts nothing more, because the contents of the disk are unknown. The store then stops, and its next start replays
+ * what is there.
  *
  * Invariant: every entry in a RegionLog is either written or part of the record being built.
  */

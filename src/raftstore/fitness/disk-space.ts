@@ -31,6 +31,8 @@ const SPARE_UNIT = 16 * KIB;
 const COPIES = 3;
 /** The leaders on several stores draw on the same spare space between two reports, so each store takes only a share of it. */
 const WRITER_SHARE = 1 / 3;
+/** The engine refuses every write below this room. */
+const BRIM_BYTES = 64 * KIB;
 /** Long enough for the store to hand its leaderships over. */
 const TOO_SMALL_TICKS = 50;
 /** A write counts as a delete if it puts at most this much for each row that it deletes, as the Redis gateway does for its records. */
@@ -51,6 +53,8 @@ export class DiskSpace {
   spareBytes = Infinity;
   /** Describes the disk for an operator. It is up to date while `spareBytes` is finite. */
   description = '';
+  /** True if the disk has so little room that the next write will probably fail. */
+  isBrimful = false;
   #isExhausted = false;
   /** The size of the writes admitted lately, which the measurements may not show yet. It halves at every tick. */
   #recentBytes = 0;
@@ -84,6 +88,7 @@ export class DiskSpace {
       : spare > PLENTY
         ? Infinity
         : SPARE_UNIT * Math.floor(spare / SPARE_UNIT);
+    this.isBrimful = freeBytes - unflushedBytes < BRIM_BYTES;
     this.#isExhausted = spare < -reserve;
     if (spare <= PLENTY) {
       this.description = `${db.db.workdir} has ${mib(freeBytes)} free, and the store keeps ${mib(2 * reserve + unflushedBytes)} in reserve`;

@@ -15,6 +15,8 @@ const SEND_MS = 1_000;
 const REPORT_MS_MAX = 2_500;
 /** A difference in the lesser faults counts after this time. It exceeds the interval at which an idle store contacts PD. */
 const SETTLE_MS = 2_000;
+/** A grave fault counts after this time, in which the other stores report whether it has struck them too. */
+const GRAVE_SETTLE_MS = 300;
 /** A store that has had no timestamp for this long cannot reach PD. */
 const PD_SILENCE_MS_MAX = 2_500;
 /** A disk is slow if its recent syncs reach this mean and this total, and take SLOW_FACTOR times as long as those of other stores. */
@@ -103,7 +105,8 @@ export class Fitness {
     if (this.#isOlder(storeId)) return own > LESSER_FAULTS && transport.isConnected(storeId);
     const other = this.handicapOf(storeId, regionId);
     if (other === undefined || other >= own) return false;
-    if ((own ^ other) > LESSER_FAULTS) return true;
+    if ((own ^ other) > LESSER_FAULTS)
+      return clock.monotonicMs() - this.#sinceMs >= GRAVE_SETTLE_MS;
     const changedMs = Math.max(this.#sinceMs, (this.#reports.get(storeId) as Report).sinceMs);
     return clock.monotonicMs() - changedMs >= SETTLE_MS;
   }

@@ -31,6 +31,7 @@ const DESCRIPTIONS: readonly (readonly [number, string])[] = [
 
 /** Describes the worst fault of a region's replica, in words that follow "the store". */
 export function describeHandicap(handicap: number, regionId: number): string {
-  if (regionId === PD_REGION && handicap >= NO_PD && handicap < FULL_DISK) return 'gets no requests from the stores';
+  if (regionId === PD_REGION && handicap >= NO_PD && handicap < FULL_DISK)
+    return 'gets no requests from the stores';
   return DESCRIPTIONS.find(([fault]) => (handicap & fault) !== 0)?.[1] ?? 'is unfit to lead';
 }

@@ -16,7 +16,8 @@ export function checkSelf(
   if (isFull) alarms.raise('disk-full', space.isFull ? space.description : stall.reason);
   else alarms.clear('disk-full');
   const vitals = {
-    isStalled: stall.reason !== '',
+    // A brimful store that took over would depose the leader, and then fail to store its own vote.
+    isStalled: stall.reason !== '' || space.isBrimful,
     isFull,
     spareBytes: isFull ? 0 : space.spareBytes,
     syncs: syncer.recent,

@@ -35,7 +35,8 @@ const writeAndRead: Round = async (client, keys, value) => {
   for (const key of keys) {
     await client.set(key, value);
     // A write of an earlier round may have been in doubt, so the row may have any value.
-    if ((await client.get(key)) === undefined) throw new Violation('linearizable', `the row ${key} is missing`);
+    if ((await client.get(key)) === undefined)
+      throw new Violation('linearizable', `the row ${key} is missing`);
   }
   if (keys.length > 1) await client.transactions?.write(new Map(keys.map((key) => [key, value])));
 };
@@ -61,10 +62,14 @@ export class ServiceCheck {
       world.note(`from now on, ${fault}`);
       const endUs = world.nowUs + RECOVERY_MS * 1000;
       let waiting = round === undefined ? keys.length : 0;
-      const onError = (error: unknown): void => world.note(`the patient client gets ${String(error)}`);
-      for (const key of keys.slice(0, waiting)) patient.set(`${key}.patient`, 'x').then(() => waiting--, onError);
-      while (world.nowUs < endUs) await this.#attempt(client, round, () => (waiting > 0 && world.nowUs >= endUs));
-      const late = (what: string): Violation => new Violation('progress', `${fault}, and ${RECOVERY_MS / 1000} s later ${what}`);
+      const onError = (error: unknown): void =>
+        world.note(`the patient client gets ${String(error)}`);
+      for (const key of keys.slice(0, waiting))
+        patient.set(`${key}.patient`, 'x').then(() => waiting--, onError);
+      while (world.nowUs < endUs)
+        await this.#attempt(client, round, () => waiting > 0 && world.nowUs >= endUs);
+      const late = (what: string): Violation =>
+        new Violation('progress', `${fault}, and ${RECOVERY_MS / 1000} s later ${what}`);
       if (waiting > 0) throw late('a write that began with the fault has not succeeded');
       for (let i = 0; i < ROUNDS; i++) {
         const problem = await this.#attempt(client, round);
@@ -78,7 +83,12 @@ export class ServiceCheck {
   /** Returns a client on a new machine that has completed a round. @throws Violation */
   async #connect(timeoutMs: number): Promise<SimClient> {
     const { world, cluster, program, keys } = this.#host;
-    const machine = new Machine(world, cluster.net, `probe-${timeoutMs}`, `10.0.4.${this.#machines.length + 1}`);
+    const machine = new Machine(
+      world,
+      cluster.net,
+      `probe-${timeoutMs}`,
+      `10.0.4.${this.#machines.length + 1}`,
+    );
     this.#machines.push(machine);
     const { env } = machine.start();
     let client: SimClient | undefined;
@@ -86,11 +96,14 @@ export class ServiceCheck {
       client ??= await program.connect(env, cluster.addresses, keys.length > 1, timeoutMs);
       await writeAndRead(client, keys, 'first');
     };
-    for (const endUs = world.nowUs + START_MS_MAX * 1000; world.nowUs < endUs; ) {
+    for (const endUs = world.nowUs + START_MS_MAX * 1000; world.nowUs < endUs;) {
       if ((await this.#settle(connect())) === '') return client as unknown as SimClient;
       await this.#pass(PAUSE_MS);
     }
-    throw new Violation('progress', `the cluster takes no calls for ${START_MS_MAX / 1000} s before the fault`);
+    throw new Violation(
+      'progress',
+      `the cluster takes no calls for ${START_MS_MAX / 1000} s before the fault`,
+    );
   }
 
   /** Runs one round and a pause. Returns what went wrong, or ''. @throws Violation */
@@ -111,7 +124,9 @@ export class ServiceCheck {
       (error: unknown) => {
         problem = `a call fails: ${String(error)}`;
         if (error instanceof NokvError) return;
-        this.#host.cluster.fail(error instanceof Violation ? error : new Violation('typed-errors', problem));
+        this.#host.cluster.fail(
+          error instanceof Violation ? error : new Violation('typed-errors', problem),
+        );
       },
     );
     await this.#pass(2 * PATIENT_MS, () => problem !== undefined || isOver?.() === true);

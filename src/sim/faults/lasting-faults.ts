@@ -58,24 +58,60 @@ const readAndDelete: Round = async (client, keys, value) => {
     await client.set(key, undefined);
     const error = await client.set(key, value).catch((failure: unknown) => failure);
     if (error instanceof NokvError && error.code === 'NOKV_NO_SPACE') continue;
-    throw error instanceof Error ? error : new NokvError('NOKV_INVALID', 'a put on full disks was accepted');
+    throw error instanceof Error
+      ? error
+      : new NokvError('NOKV_INVALID', 'a put on full disks was accepted');
   }
 };
 
 export const LASTING_FAULTS: readonly LastingFault[] = [
   { name: 'is dead', kind: 'kill', strike: ({ victim }) => victim.machine.die({ kind: 'kill' }) },
-  { name: 'has no power', kind: 'power', strike: ({ victim }) => victim.machine.die({ kind: 'power', policy: { seed: 1 } }) },
-  { name: 'stands still', kind: 'freeze', strike: ({ victim }) => victim.machine.process?.stall(NEVER_MS * 1000) },
+  {
+    name: 'has no power',
+    kind: 'power',
+    strike: ({ victim }) => victim.machine.die({ kind: 'power', policy: { seed: 1 } }),
+  },
+  {
+    name: 'stands still',
+    kind: 'freeze',
+    strike: ({ victim }) => victim.machine.process?.stall(NEVER_MS * 1000),
+  },
   { name: 'is cut off from its peers', kind: 'cut', strike: (scene) => cut(scene, scene.peers) },
-  { name: 'is cut off from one peer', kind: 'cut', strike: (scene) => cut(scene, [pick(scene.random, ...scene.peers)]) },
-  { name: 'has lost its links between stores and PD', kind: 'cut', needsPd: true, strike: (scene) => cut(scene, scene.counterparts) },
-  { name: 'has a slow disk', kind: 'slow', strike: ({ victim, random }) => victim.machine.delaySyncs(pick(random, 400, 1400, 4000)) },
-  { name: 'has a disk that hangs', kind: 'slow', strike: ({ victim }) => victim.machine.delaySyncs(NEVER_MS) },
-  { name: 'has a full disk', kind: 'full', strike: ({ victim, random }) => leaveRoom(victim, pick(random, 0, 2 * KIB, 100 * KIB)) },
+  {
+    name: 'is cut off from one peer',
+    kind: 'cut',
+    strike: (scene) => cut(scene, [pick(scene.random, ...scene.peers)]),
+  },
+  {
+    name: 'has lost its links between stores and PD',
+    kind: 'cut',
+    needsPd: true,
+    strike: (scene) => cut(scene, scene.counterparts),
+  },
+  {
+    name: 'has a slow disk',
+    kind: 'slow',
+    strike: ({ victim, random }) => victim.machine.delaySyncs(pick(random, 400, 1400, 4000)),
+  },
+  {
+    name: 'has a disk that hangs',
+    kind: 'slow',
+    strike: ({ victim }) => victim.machine.delaySyncs(NEVER_MS),
+  },
+  {
+    name: 'has a full disk',
+    kind: 'full',
+    strike: ({ victim, random }) => leaveRoom(victim, pick(random, 0, 2 * KIB, 100 * KIB)),
+  },
   {
     name: 'cannot open files',
     kind: 'full',
-    strike: ({ victim }) => void victim.machine.disk.injectFault({ op: ['open', 'create'], errno: 'EMFILE', times: Infinity }),
+    strike: ({ victim }) =>
+      void victim.machine.disk.injectFault({
+        op: ['open', 'create'],
+        errno: 'EMFILE',
+        times: Infinity,
+      }),
   },
   { name: 'has failed a sync', kind: 'sync', strike: ({ victim }) => victim.machine.failSync() },
   {
@@ -89,11 +125,16 @@ export const LASTING_FAULTS: readonly LastingFault[] = [
   },
 ];
 
-/** The seeds form rounds of this length. The last two of a round have a lasting fault, and the first ones have the membership drills. */
+/** The seeds form rounds of this length. The last two of a round have a lasting fault, and no membership drill. */
 const SEEDS_PER_ROUND = 6;
 
 /** Runs the lasting fault of this seed, if it has one. `storm` is the finished world of the seed. @throws Violation */
-export async function maybeRunLastingFault(storm: World, program: ClusterProgram, kinds: readonly FaultKind[], counts: Counts): Promise<void> {
+export async function maybeRunLastingFault(
+  storm: World,
+  program: ClusterProgram,
+  kinds: readonly FaultKind[],
+  counts: Counts,
+): Promise<void> {
   if (!kinds.includes('lasting')) return;
   if (kinds.length > 1 && storm.seed % SEEDS_PER_ROUND < SEEDS_PER_ROUND - 2) return;
   const world = new World(storm.seed, storm.trace);
@@ -105,7 +146,11 @@ export async function maybeRunLastingFault(storm: World, program: ClusterProgram
 }
 
 /** Starts a cluster, and checks that it serves its clients in spite of the fault. @throws Violation */
-export async function runLastingFault(world: World, program: ClusterProgram, fault: LastingFault): Promise<void> {
+export async function runLastingFault(
+  world: World,
+  program: ClusterProgram,
+  fault: LastingFault,
+): Promise<void> {
   world.note('a new cluster begins, for a lasting fault');
   const random = world.random('scene');
   const hasPd = fault.needsPd === true || random.chance(1, 2);
@@ -126,12 +171,21 @@ export async function runLastingFault(world: World, program: ClusterProgram, fau
     const victim = leader !== undefined && random.chance(3, 4) ? leader : pick(random, ...sort);
     // The victim may exit with a disk error. The supervisor then restarts it, as a service manager would.
     victim.excuses++;
-    fault.strike({ cluster, victim, peers: sort.filter((node) => node !== victim), counterparts, random });
+    fault.strike({
+      cluster,
+      victim,
+      peers: sort.filter((node) => node !== victim),
+      counterparts,
+      random,
+    });
     return `${victim.machine.name} ${fault.name}`;
   };
   try {
     cluster.startAll();
-    await new ServiceCheck({ world, cluster, program, keys: hasPd ? ['a', 'z'] : ['a'] }).run(strike, fault.round);
+    await new ServiceCheck({ world, cluster, program, keys: hasPd ? ['a', 'z'] : ['a'] }).run(
+      strike,
+      fault.round,
+    );
   } finally {
     for (const { machine } of [...stores, ...pdMembers]) machine.die({ kind: 'kill' });
   }

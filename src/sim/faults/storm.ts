@@ -249,7 +249,9 @@ export class Storm {
     const ways = [net.link(from.address, to.address)];
     if (this.#variants.chance(1, 2)) ways.push(net.link(to.address, from.address));
     this.#counts.cuts += ways.length;
-    this.#world.note(`${from.name} cut off from ${to.name} for ${ms} ms, ${ways.length === 1 ? 'outwards' : 'both ways'}`);
+    this.#world.note(
+      `${from.name} cut off from ${to.name} for ${ms} ms, ${ways.length === 1 ? 'outwards' : 'both ways'}`,
+    );
     for (const way of ways) way.cut();
     this.#later(ms, () => {
       for (const way of ways) way.heal();
@@ -403,7 +405,11 @@ export class Storm {
     this.#counts.fullDisks++;
     store.excuses++;
     this.#world.note(`${machine.name} has no file descriptors`);
-    const fault = machine.disk.injectFault({ op: ['open', 'create'], errno: 'EMFILE', times: Infinity });
+    const fault = machine.disk.injectFault({
+      op: ['open', 'create'],
+      errno: 'EMFILE',
+      times: Infinity,
+    });
     this.#later(200 + this.#variants.below(2500), () => {
       fault.cancel();
       this.#later(2000, () => store.excuses--);
@@ -415,7 +421,9 @@ export class Storm {
     this.#counts.fullDisks++;
     store.excuses++;
     // The larger room is near the reserve, where the store refuses puts but still writes.
-    const room = this.#random.below(20_000) + (this.#variants.chance(1, 3) ? this.#variants.below(700_000) : 0);
+    const room =
+      this.#random.below(20_000) +
+      (this.#variants.chance(1, 3) ? this.#variants.below(700_000) : 0);
     this.#world.note(`the disk of ${machine.name} has room for ${room} bytes`);
     machine.disk.setCapacity(machine.disk.usedBytes + room);
     this.#later(200 + this.#random.below(5000), () => {

@@ -108,7 +108,9 @@ export class FaultWorld extends SimulatedWorld {
   }
 
   pdLeaders(): number[] {
-    return IDS.filter((id) => [...(this.members.get(id)?.store.peers ?? [])].some((peer) => peer.isLeader));
+    return IDS.filter((id) =>
+      [...(this.members.get(id)?.store.peers ?? [])].some((peer) => peer.isLeader),
+    );
   }
 
   alarms(id: number): string[] {

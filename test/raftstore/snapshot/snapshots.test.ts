@@ -80,19 +80,19 @@ describe('a member that is further behind than the logs reach', () => {
     await group.closeAll();
   });
 
-  it('gets none while the disk of the leader has no room, and the leader goes on', async () => {
+  it('gets none while the disks of the others have no room, and the leader goes on', async () => {
     const { group, behind } = await followerBehind(3);
-    const leader = group.leader()?.store.options.storeId ?? 0;
-    const disk = group.disks.get(leader);
-    // Enough for writes, and less than twice what they need to be left free.
-    disk?.setCapacity(disk.usedBytes + 400_000);
-    group.cutOff.clear();
     await group.put('k0', 'later');
+    const leader = group.leader()?.store.options.storeId ?? 0;
+    // A leader that alone lacks room would hand over, and the next one would send the snapshot.
+    const disks = [...group.disks].flatMap(([id, disk]) => (id === behind ? [] : [disk]));
+    for (const disk of disks) disk.setCapacity(disk.usedBytes + 400_000);
+    group.cutOff.clear();
     await group.until(() => eventsOf(group, leader).includes('cannot send snapshot'));
-    expect((await group.put('k1', 'written')).outcome).toBe('done');
-    expect(rowsOf(group, behind)[1]).not.toBe('written');
-    disk?.setCapacity(undefined);
-    await group.until(() => rowsOf(group, behind)[1] === 'written', 1000);
+    expect(await group.get('k0')).toBe('later');
+    expect(rowsOf(group, behind)[0]).not.toBe('later');
+    for (const disk of disks) disk.setCapacity(undefined);
+    await group.until(() => rowsOf(group, behind)[0] === 'later', 1000);
     await group.closeAll();
   });
 

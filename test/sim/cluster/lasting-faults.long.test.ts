@@ -13,5 +13,7 @@ it('finds a leader that clings to its leadership', async () => {
     isForStores: true,
     strike: ({ cluster }) => cluster.leader?.machine.disk.setCapacity(0),
   };
-  await expect(runLastingFault(new World(1), NOKV_PROGRAM, fault)).rejects.toMatchObject({ promise: 'progress' });
+  await expect(runLastingFault(new World(1), NOKV_PROGRAM, fault)).rejects.toMatchObject({
+    promise: 'progress',
+  });
 });
