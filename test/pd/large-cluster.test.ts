@@ -120,7 +120,12 @@ it('builds the cluster page in slices, and lists the regions with problems first
   const registry = new Registry([], 0);
   reportAll(registry, 0, [1, 2, 3]);
   let turns = 0;
-  const clock = { nextTurn: () => Promise.resolve(void turns++) };
+  const clock = {
+    nextTurn: (): Promise<void> => {
+      turns++;
+      return Promise.resolve();
+    },
+  };
   const report = { stores: [], operators: [] };
   const head = clusterView('c-1', registry, report, 0, []);
   const viewOf = async (listedMax?: number): Promise<ClusterView> =>

@@ -1,7 +1,7 @@
 /**
  * Chooses the node for each request of the key-value client. The client starts with a few addresses, and learns the other nodes and the
- * routes that it needs from status responses. A request goes to the leader of its region if that is known. Otherwise it goes to any store of
- * the region, which names the leader in its response.
+ * routes that it needs from status responses. A request goes to the leader of its region if that is known. Otherwise it goes to any
+ * store of the region, which names the leader in its response.
  */
 import type { Env } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';

@@ -102,7 +102,10 @@ function newSpan(
   return { fromMs, starts, sums: new Float32Array(starts.length * MEASURES.length), samples: 0 };
 }
 
-/** Adds the traffic of some regions to a sample. A region that was split or merged during the span counts for the row that contains its start key. */
+/**
+ * Adds the traffic of some regions to a sample. A region that was split or merged during the span counts for the row that contains its
+ * start key.
+ */
 function add(span: Span, routes: readonly KnownRoute[]): void {
   const { starts, sums } = span;
   let row = 0;

@@ -13,13 +13,11 @@
  * The floor is a new row, so it stays 0 below cluster version 2, and all regions then propose the safe point.
  */
 import type { Env } from '../../base/env.js';
+import { KIND_PUT } from '../../engine/entry.js';
 import { FAMILY_SYSTEM } from '../../engine/key.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../rpc/messages/cluster-record.js';
 import type { HibernateMessage } from '../../rpc/messages/peer.js';
-import { systemPut } from '../applier.js';
-import type { ClusterState } from '../cluster/cluster-state.js';
-import type { Peer } from '../peer.js';
 import { assignsOwnTimestamps, type RegionMeta } from '../region/metadata.js';
 import { decodeNumberRow, encodeNumberRow, SAFE_POINT_KEY } from '../region/store-rows.js';
 import { HISTORY_MS } from './safe-point.js';
@@ -32,7 +30,15 @@ const OVERDUE_MS = 45_000;
 export interface SafePointFloorHost {
   readonly env: Pick<Env, 'clock' | 'log' | 'simulation'>;
   readonly db: ClusterDb;
-  readonly cluster: Pick<ClusterState, 'allows'>;
+  readonly cluster: { allows(version: number): boolean };
+}
+
+/** The part of a peer that the floor reads. */
+interface Peer {
+  readonly region: RegionMeta;
+  readonly term: number;
+  readonly isLeader: boolean;
+  readonly hibernateUntilMs: number;
 }
 
 /** A safe point, and the monotonic time since which it has been known. */
@@ -110,7 +116,8 @@ export class SafePointFloor {
   async #save(safePoint: number): Promise<void> {
     const { db, env } = this.#host;
     try {
-      await db.db.commit([systemPut(SAFE_POINT_KEY, encodeNumberRow(safePoint))], 'disk');
+      const row = { family: FAMILY_SYSTEM, key: SAFE_POINT_KEY, value: encodeNumberRow(safePoint) };
+      await db.db.commit([{ kind: KIND_PUT, ...row, expiresAt: 0, version: 0 }], 'disk');
       this.#value = safePoint;
     } catch (error) {
       env.log.write('warn', 'cannot store the safe point, retrying', { message: String(error) });
