@@ -21,6 +21,7 @@ export interface ClusterOptions {
   readonly stores?: number;
   /** 0, 1 (the default) or 3. A cluster without PD has one region. */
   readonly pdMembers?: number;
+  readonly storeFlags?: readonly string[];
   readonly pdFlags?: readonly string[];
   /** The number of `nokv redis` processes. Default 0. */
   readonly gateways?: number;
@@ -33,7 +34,7 @@ export interface ClusterOptions {
   /** The size at which a region splits. */
   readonly regionBytes?: number;
   /** The nodes that advertise the address of a proxy, which can inject network faults. */
-  readonly proxied?: 'stores' | 'pds';
+  readonly proxied?: 'stores' | 'pds' | 'all';
 }
 
 export interface Node {
@@ -48,6 +49,8 @@ export interface Node {
   readonly command: readonly string[];
   /** The built checkout from which the next start runs. */
   build: string;
+  /** Further environment variables of the next start. */
+  env?: Readonly<Record<string, string>>;
   process: ChildProcess | undefined;
 }
 
@@ -74,15 +77,24 @@ export async function planCluster(home: string, options: ClusterOptions): Promis
     return { port, proxy, build, process: undefined };
   };
   const stores = await numbered(listedStores, async (id) => ({
-    ...(await placeOf(options.proxied === 'stores')),
+    ...(await placeOf(options.proxied === 'stores' || options.proxied === 'all')),
     name: `node-${id}`,
     storeId: id,
     redisPort: options.hasRedisPorts === true ? ports.pop() : undefined,
     // Older builds know only this spelling of --store.
-    command: ['serve', '--store-id', `${id}`, '--host', `host-${id}`, '--config', config],
+    command: [
+      'serve',
+      '--store-id',
+      `${id}`,
+      '--host',
+      `host-${id}`,
+      '--config',
+      config,
+      ...(options.storeFlags ?? []),
+    ],
   }));
   const pds = await numbered(pdMembers, async (id) => ({
-    ...(await placeOf(options.proxied === 'pds')),
+    ...(await placeOf(options.proxied === 'pds' || options.proxied === 'all')),
     name: pdMembers === 1 ? 'pd' : `pd-${id}`,
     storeId: pdStoreId(id),
     command: ['pd', '--id', `${id}`, '--config', config, ...(options.pdFlags ?? [])],

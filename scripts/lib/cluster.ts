@@ -94,7 +94,10 @@ export class Cluster {
     const log = openSync(this.logOf(node), 'a');
     writeSync(log, `== ${new Date().toISOString()} the test starts ${node.build}\n`);
     const args = [join(node.build, 'bin/run.js'), ...node.command, ...flags];
-    const child = spawn(process.execPath, args, { stdio: ['ignore', log, log] });
+    const child = spawn(process.execPath, args, {
+      stdio: ['ignore', log, log],
+      env: { ...process.env, ...node.env },
+    });
     closeSync(log);
     node.process = child;
     child.once('exit', (status, signal) => {

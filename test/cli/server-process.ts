@@ -21,7 +21,9 @@ export class ServerProcess {
     this.ended = once(this.child, 'close').then(
       ([status, signal]) => (status ?? signal) as number | string,
     );
-    onTestFinished(async () => void (await this.end('SIGKILL')));
+    onTestFinished(async () => {
+      await this.end('SIGKILL');
+    });
   }
 
   /** The lines on standard error. @throws if one is not JSON */

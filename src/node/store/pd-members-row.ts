@@ -61,7 +61,9 @@ export class PdMembersRow implements MemberMemory {
       return;
     this.#stored = row;
     cluster
-      .serialize(async () => void (await db.db.commit([systemPut(PD_MEMBERS_KEY, row)], 'disk')))
+      .serialize(async () => {
+        await db.db.commit([systemPut(PD_MEMBERS_KEY, row)], 'disk');
+      })
       .catch((error: unknown) => {
         this.#stored = new Uint8Array(0);
         if (hasCode(error, 'NOKV_CLOSED')) return;

@@ -22,7 +22,7 @@ class FakeDns {
 
   /** Resolves to the addresses or the error code. */
   resolve(name: string, resolver = this.resolver): Promise<unknown> {
-    return resolver.resolve(name).catch((error: NodeJS.ErrnoException) => error.code);
+    return resolver.resolve(name).catch((error: unknown) => (error as NodeJS.ErrnoException).code);
   }
 
   end(name: string, result: Addresses | Error): void {
