@@ -597,7 +597,9 @@ export class Background {
       this.#flushRetry ??= this.#retryTimer(() => (this.#flushRetry = undefined));
     } else {
       this.#compactionFailure = error;
-      if (!hasCode(error, 'NOKV_NO_SPACE') && !hasCode(error, 'NOKV_IO')) {
+      // A cluster store gets here if an output was corrupt when it was read back. Another attempt writes new files.
+      const isOfOutput = error instanceof CorruptionError && this.onCorruption !== undefined;
+      if (!hasCode(error, 'NOKV_NO_SPACE') && !hasCode(error, 'NOKV_IO') && !isOfOutput) {
         this.#isCompactionStopped = true;
       }
       this.#compactionRetry ??= this.#retryTimer(() => (this.#compactionRetry = undefined));

@@ -135,7 +135,7 @@ export class Repair {
   }
 
   /**
-   * Offers a Raft snapshot, unless one is on its way. The Raft core takes no part, and goes on replicating to the follower. Returns false
+   * Offers a Raft snapshot, unless one is in transfer. The Raft core is not involved, and keeps replicating to the follower. Returns false
    * if the store cannot start a snapshot now.
    */
   #offerSnapshot(leader: Peer, peerId: number): boolean {
@@ -202,11 +202,16 @@ export class Repair {
   #hasSuccessor(leader: Peer): boolean {
     const { regions, activity } = this.#host;
     const { members, peerId, regionId } = leader.region;
-    return leader.node.status().progress.all.some(({ id, next }) => {
-      if (id === peerId || !members.voters.includes(id)) return false;
-      const isHealthy = !regions.fitness.isReplicaUnfit(leader.storeOf(id), regionId);
-      return isHealthy && !activity.isSilent(leader, id) && next >= leader.log.firstIndex();
-    });
+    const { progress } = leader.node.status();
+    const others = progress.all.filter(({ id }) => id !== peerId && members.voters.includes(id));
+    const answering = others.filter(({ id }) => !activity.isSilent(leader, id));
+    // The leader is cut off, and the others may have elected a new one.
+    if (answering.length === 0) return others.length > 0;
+    return answering.some(
+      ({ id, next }) =>
+        !regions.fitness.isReplicaUnfit(leader.storeOf(id), regionId) &&
+        next >= leader.log.firstIndex(),
+    );
   }
 
   /** Returns why the store must not give up the unreadable rows in these ranges, or '' if it may. */

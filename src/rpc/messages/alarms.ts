@@ -20,7 +20,7 @@ export const ALARM_RULES = {
   },
   'corrupt-store': {
     meaning: 'has a corrupt file that belongs to no single replica',
-    help: 'Stop the node, and let it fetch its replicas again with: nokv stores rejoin --workdir WORKDIR',
+    help: 'Stop the node, and let it fetch its replicas again with: nokv stores rejoin --workdir WORKDIR --cluster ADDRESSES',
     severity: 'failure',
   },
   'replica-mismatch': {

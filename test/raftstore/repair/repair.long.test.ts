@@ -199,6 +199,38 @@ describe('a corrupt replica', () => {
   });
 });
 
+describe('a corrupt table stays as it is', () => {
+  it('until the cluster version is raised', async () => {
+    const world = await new CorruptGroup(16).start();
+    const { cluster, regions } = world.store(1);
+    let version = 1;
+    cluster.allows = (needed) => needed <= version;
+    const { file } = world.corruptBlock(1, 'a20');
+    expect(await world.readAtLeader('a20')).toBe(valueOf('a20'));
+    await world.group.pass(1_000);
+    expect(regions.alarms.list[0]?.detail).toContain('the cluster version is below 2');
+    expect([world.table(1).path, world.store(1).db.lost.isEmpty]).toEqual([file, true]);
+    version = 2;
+    await world.untilRepaired();
+    await world.close();
+  });
+
+  it('if it is the only copy', async () => {
+    const world = await new CorruptGroup(17).start();
+    const voters = (): number | undefined => world.peerOn(1, 1)?.region.stores.size;
+    for (const storeId of [3, 2]) {
+      await world.group.do({ kind: 'members', isAdded: false, storeId, peerId: 0, address: '' });
+      await world.group.until(() => voters() === storeId - 1);
+    }
+    const { file } = world.corruptBlock(1, 'a20');
+    expect(await world.read('a20')).toBe('NOKV_CORRUPTION');
+    await world.group.pass(1_000);
+    expect(world.store(1).regions.alarms.list[0]?.detail).toContain('region 1 has no other voter');
+    expect([world.table(1).path, await world.read('a01')]).toEqual([file, valueOf('a01')]);
+    await world.close();
+  });
+});
+
 describe('corruption that a store finds while it opens', () => {
   it('is repaired if it is in a filter or in the locks', async () => {
     const world = await new CorruptGroup(13).start();
