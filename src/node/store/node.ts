@@ -10,6 +10,7 @@ import { openStore, type OpenedStore } from '../../raftstore/lifecycle/open-stor
 import type { RaftTimes } from '../../raftstore/peer.js';
 import { addressOf } from '../../rpc/address.js';
 import { reachAs } from '../../client/routing/reach-cluster.js';
+import { refuseDuplicate } from './duplicate-store.js';
 import { LockJanitor } from './lock-janitor.js';
 import { NodeService } from './node-service.js';
 import { startReplicaRepair } from './replica-repair.js';
@@ -114,6 +115,7 @@ export async function startNode(env: Env, options: NodeOptions): Promise<Cluster
       pd,
     };
     opened = await openStore(env, options.workdir, storeOptions, transport);
+    await refuseDuplicate(env, opened, options);
     service = new NodeService(env, opened, transport);
     pd?.discoverMembers(new PdMembersRow(opened, env.log, addresses));
     provide(service);

@@ -1,6 +1,7 @@
 /** Runs the periodic repairs of raftstore/repair on a store or a PD member. */
 import type { Env, Timer } from '../../base/env.js';
 import type { OpenedStore } from '../../raftstore/lifecycle/open-store.js';
+import { DuplicateStores } from '../../raftstore/repair/duplicate-stores.js';
 import { LostReplicas } from '../../raftstore/repair/lost-replicas.js';
 import { ObsoleteReplicas } from '../../raftstore/repair/obsolete-replicas.js';
 import type { RepairHost } from '../../raftstore/repair/repair-host.js';
@@ -30,7 +31,7 @@ export function startReplicaRepair(
       return isRunning() ? status : undefined;
     },
   };
-  const repairs = [new LostReplicas(host), new ObsoleteReplicas(host)];
+  const repairs = [new LostReplicas(host), new ObsoleteReplicas(host), new DuplicateStores(host)];
   const schedule = (): Timer =>
     env.clock.setTimer(ROUND_TICKS * times.tickMs, () => {
       timer = schedule();

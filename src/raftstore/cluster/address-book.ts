@@ -15,6 +15,7 @@ export class AddressBook {
   /** The ids of the configured stores. `list` always includes them. */
   readonly #configured: ReadonlySet<number>;
   readonly #addresses: Map<number, string>;
+  readonly #former = new Map<number, string>();
 
   constructor(transport: Transport, storeId: number, configured: ReadonlyMap<number, string>) {
     this.#transport = transport;
@@ -41,9 +42,19 @@ export class AddressBook {
   learn(storeId: number, address: string): boolean {
     if (storeId === this.#storeId || address === this.addressOf(storeId)) return true;
     if (!isAddress(address) || this.#addresses.size >= STORES_MAX) return false;
+    if (this.#addresses.has(storeId)) this.#former.set(storeId, this.addressOf(storeId));
     this.#addresses.set(storeId, address);
     this.#transport.setAddress(storeId, address);
     return true;
+  }
+
+  /** The previous address of each store that has announced another one, until repair/duplicate-stores.ts has checked it. */
+  get formerAddresses(): ReadonlyMap<number, string> {
+    return this.#former;
+  }
+
+  forgetFormer(storeId: number): void {
+    this.#former.delete(storeId);
   }
 
   /** Adds the addresses from region metadata for the stores that are still unknown. */

@@ -34,6 +34,7 @@ import {
 import { systemPut } from '../applier.js';
 import { ClusterState } from '../cluster/cluster-state.js';
 import { initialRows } from './initial-metadata.js';
+import { refuseHalfSetAside, withRejoinHint } from './set-aside.js';
 import type { Regions } from '../regions.js';
 import { withRejoinHint } from '../repair/corrupt-store.js';
 import { Store, type StoreOptions } from '../store.js';
@@ -76,7 +77,21 @@ export async function openStore(
   options: OpenStoreOptions,
   transport: Transport,
 ): Promise<OpenedStore> {
+  refuseHalfSetAside(env.fs, workdir);
   prepare(env, workdir, options);
+  try {
+    return await openPrepared(env, workdir, options, transport);
+  } catch (error) {
+    throw withRejoinHint(error, workdir, options.isPdMember === true);
+  }
+}
+
+async function openPrepared(
+  env: Env,
+  workdir: string,
+  options: OpenStoreOptions,
+  transport: Transport,
+): Promise<OpenedStore> {
   const engine = { ...options.engine, createIfMissing: isNew(options) };
   const db = await openClusterDb(env, workdir, engine, options.modes).catch((error: unknown) => {
     throw withRejoinHint(error);

@@ -35,7 +35,7 @@ export const ALARM_RULES = {
   },
   'duplicate-store': {
     meaning: 'has seen two processes with one store id',
-    help: 'Stop the second process. The address of the first is listed by: nokv stores',
+    help: 'Stop the process that should not run. The addresses of the stores are listed by: nokv stores',
     severity: 'warning',
   },
   'disk-full': {

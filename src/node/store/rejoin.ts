@@ -1,0 +1,72 @@
+/** Turns the workdir of a stopped store into that of a store without replicas, which the leaders of its regions then fill again. */
+import type { Env } from '../../base/env.js';
+import { NokvError } from '../../base/errors.js';
+import { lockPatiently } from '../../base/patient-lock.js';
+import type { ClusterAdmin } from '../../client/admin/cluster-admin.js';
+import { ClusterStatus } from '../../client/admin/cluster-status.js';
+import { needOf } from '../../client/admin/survival.js';
+import { CLUSTER, readMode } from '../../engine/files/mode-file.js';
+import { openStore } from '../../raftstore/lifecycle/open-store.js';
+import { setAside } from '../../raftstore/lifecycle/set-aside.js';
+import { silentTransport } from '../../rpc/net/silent-transport.js';
+import { isPdStore } from '../../rpc/pd-region.js';
+import { DEFAULT_TIMES } from './node.js';
+
+export interface Rejoined {
+  readonly storeId: number;
+  /** The directory with the old files, or undefined if an earlier attempt has moved them all. */
+  readonly oldFiles: string | undefined;
+}
+
+/**
+ * Reads nothing of the old database, so it works however corrupt that is. It can be interrupted at any point and run again.
+ * @throws NokvError NOKV_INVALID if the workdir is not that of a store; NOKV_REFUSED if the cluster needs the store's data, or is another
+ * cluster; LockedError if the store runs; IoError; the errors of ClusterAdmin
+ */
+export async function rejoinStore(env: Env, workdir: string, admin: ClusterAdmin): Promise<Rejoined> {
+  const { mode, storeId, clusterId: named = '' } = readMode(env.fs, workdir);
+  if (mode !== CLUSTER || storeId === undefined || isPdStore(storeId)) {
+    throw new NokvError('NOKV_INVALID', `Cannot rejoin: ${workdir} is not the workdir of a store`, {
+      details: { workdir },
+      hint: 'Check --workdir. A PD member rejoins with "nokv pd --join" on an empty workdir',
+    });
+  }
+  const lock = await lockPatiently(() => env.fs.lockDirectory(workdir), env.clock, env.log);
+  let clusterId: string;
+  let oldFiles: string | undefined;
+  try {
+    clusterId = checkCluster(new ClusterStatus(await admin.statuses()), named, storeId);
+    oldFiles = setAside(env.fs, workdir);
+  } finally {
+    lock.release();
+  }
+  const options = {
+    ...{ clusterId, storeId, addresses: new Map<number, string>(), members: [], regions: [] },
+    ...{ times: DEFAULT_TIMES, isFirstStart: false, isJoining: true },
+  };
+  await (await openStore(env, workdir, options, silentTransport())).close();
+  return { storeId, oldFiles };
+}
+
+/** Returns the id of the cluster. `named` is the id in the workdir, which is empty for a store that joined without one. */
+function checkCluster(cluster: ClusterStatus, named: string, storeId: number): string {
+  const statuses = [...cluster.nodes.values()].filter((status) => status !== undefined);
+  const clusterId = statuses.find((status) => status.clusterId !== '')?.clusterId ?? '';
+  const refusal = (reason: string, hint: string): NokvError =>
+    new NokvError('NOKV_REFUSED', `Cannot rejoin: ${reason}`, { hint, details: { storeId } });
+  if (named !== '' && named !== clusterId) {
+    const reason = `the workdir belongs to cluster "${named}", not to "${clusterId}"`;
+    throw refusal(reason, 'Check --workdir and --cluster');
+  }
+  const running = cluster.store(storeId);
+  if (running !== undefined) {
+    const reason = `store ${storeId} runs at ${running.address}`;
+    throw refusal(reason, 'Check --workdir and --cluster, and stop the store first');
+  }
+  const need = needOf(cluster, storeId);
+  if (need === '') return clusterId;
+  throw refusal(
+    `${need}, so this store may hold the last copy`,
+    'Start the other stores and try again. If they are lost too, save the data of this workdir with "nokv repair"',
+  );
+}

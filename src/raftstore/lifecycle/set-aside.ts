@@ -1,0 +1,59 @@
+/**
+ * Moves the files of a store into a subdirectory of its workdir, for `nokv stores rejoin`. The workdir itself may be a mount point, so it
+ * cannot be renamed. The subdirectory has a fixed name until it is complete, and no store starts while that name exists.
+ */
+import type { Fs } from '../../base/env.js';
+import { CorruptionError, NokvError } from '../../base/errors.js';
+import { shellWord } from '../../base/shell-word.js';
+import { LOCK_NAME, MODE_NAME } from '../../engine/files/file-names.js';
+import { makeDurableDirectory } from '../../engine/files/durable-directory.js';
+import { readMode, writeMode } from '../../engine/files/mode-file.js';
+
+const PREFIX = 'set-aside-';
+const PARTIAL_NAME = `${PREFIX}partial`;
+const STAYING: readonly string[] = [MODE_NAME, LOCK_NAME, 'lost+found'];
+
+const rejoinCommand = (workdir: string): string =>
+  `nokv stores rejoin --workdir ${shellWord(workdir)} --cluster ADDRESSES`;
+
+/**
+ * Leaves the workdir without a database, and continues an attempt that was interrupted. The caller holds the lock of the workdir.
+ * Returns the directory with the old files, which is a complete workdir, or undefined if there were none. @throws IoError
+ */
+export function setAside(fs: Fs, workdir: string): string | undefined {
+  const names = fs.list(workdir);
+  const moved = names.filter((name) => !STAYING.includes(name) && !name.startsWith(PREFIX));
+  if (moved.length === 0 && !names.includes(PARTIAL_NAME)) return undefined;
+  const partial = fs.join(workdir, PARTIAL_NAME);
+  makeDurableDirectory(fs, partial);
+  writeMode(fs, partial, readMode(fs, workdir));
+  for (const name of moved) fs.rename(fs.join(workdir, name), fs.join(partial, name));
+  fs.syncDirectory(partial);
+  fs.syncDirectory(workdir);
+  let number = 1;
+  while (names.includes(`${PREFIX}${number}`)) number++;
+  const directory = fs.join(workdir, `${PREFIX}${number}`);
+  fs.rename(partial, directory);
+  fs.syncDirectory(workdir);
+  return directory;
+}
+
+/** @throws NokvError NOKV_REFUSED if only some of the files have been set aside */
+export function refuseHalfSetAside(fs: Fs, workdir: string): void {
+  if (fs.stat(workdir)?.isDirectory !== true) return;
+  if (fs.stat(fs.join(workdir, PARTIAL_NAME)) === undefined) return;
+  throw new NokvError('NOKV_REFUSED', 'Cannot start: "nokv stores rejoin" did not finish', {
+    details: { workdir },
+    hint: `Run it again: ${rejoinCommand(workdir)}`,
+  });
+}
+
+/** Gives a CorruptionError that keeps a node from starting the hint that fits a replicated workdir. Returns any other error unchanged. */
+export function withRejoinHint(error: unknown, workdir: string, isPdMember: boolean): unknown {
+  if (!(error instanceof CorruptionError) || error.file.endsWith(MODE_NAME)) return error;
+  const hint = isPdMember
+    ? 'If the other PD members run, move this workdir away and start the member with --join'
+    : `To fetch the data from the other stores, run: ${rejoinCommand(workdir)}. If they do not have it, run "nokv check" and "nokv repair"`;
+  const { details, file, offset } = error;
+  return new CorruptionError(String(details['what']), { ...details, file, offset }, { hint, cause: error });
+}

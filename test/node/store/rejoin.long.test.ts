@@ -1,0 +1,110 @@
+/** `nokv stores rejoin`, and the refusal of a second process under one store id. */
+import { describe, expect, it } from 'vitest';
+import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
+import { type Rejoined, rejoinStore } from '../../../src/node/store/rejoin.js';
+import { addressOf, RepairWorld, WORKDIR } from '../../raftstore/repair-world.js';
+import { regionsCutAt } from '../../simulated-world.js';
+
+const ALL = [1, 2, 3];
+const REPAIR_MS = 10_000;
+
+/** Runs the command on the machine of store 3. With `calls`, it is killed at that disk call, and the result is undefined. */
+async function rejoin(world: RepairWorld, calls = 0): Promise<Rejoined | undefined> {
+  const machine = world.machine(3);
+  const { env } = machine.start();
+  const running = rejoinStore(env, WORKDIR, new ClusterAdmin([addressOf(1)], { env }));
+  const death = new Promise<undefined>((resolve) => {
+    machine.dieAtCall(calls, { kind: 'kill' }, () => resolve(undefined));
+  });
+  try {
+    return await world.settled(Promise.race([death, running]));
+  } finally {
+    machine.die({ kind: 'kill' });
+  }
+}
+
+describe('rejoinStore', () => {
+  it.each([
+    ['manifest', WORKDIR, /^MANIFEST/],
+    ['Raft log', `${WORKDIR}/raft`, /\.rlog$/],
+  ])('brings back a store with a corrupt %s, as its error says', async (_name, folder, pattern) => {
+    const world = await new RepairWorld().start();
+    await world.put('k', 'v');
+    world.kill(3);
+    const { disk } = world.machine(3);
+    const name = disk.list(folder).find((one) => pattern.test(one)) as string;
+    disk.rot(`${folder}/${name}`, 70, 0xff);
+    const hint = expect.stringContaining('nokv stores rejoin --workdir /store') as string;
+    await expect(world.startStore(3)).rejects.toMatchObject({ code: 'NOKV_CORRUPTION', hint });
+    world.kill(3);
+    expect(await rejoin(world)).toEqual({ storeId: 3, oldFiles: '/store/set-aside-1' });
+    expect(world.machine(3).disk.list(folder.replace(WORKDIR, '/store/set-aside-1'))).toContain(name);
+    await world.startStore(3);
+    await world.until(() => world.isWhole(ALL), REPAIR_MS);
+    expect(await world.getFrom(3, 'k')).toBe('v');
+  });
+
+  it('can be killed at any disk call, and keeps every old file', async () => {
+    const world = await new RepairWorld().start();
+    world.kill(3);
+    const image = world.image(3);
+    const files = image.list(WORKDIR).filter((name) => name !== 'LOCK');
+    let refusedStarts = 0;
+    for (let calls = 1; ; calls++) {
+      world.machine(3).replaceDisk(image.clone());
+      if ((await rejoin(world, calls)) !== undefined) break;
+      if (world.machine(3).disk.list(WORKDIR).includes('set-aside-partial')) {
+        await expect(world.startStore(3)).rejects.toThrow('"nokv stores rejoin" did not finish');
+        world.kill(3);
+        refusedStarts++;
+      }
+      await rejoin(world);
+      expect(world.machine(3).disk.list('/store/set-aside-1')).toEqual(files);
+    }
+    expect(refusedStarts).toBeGreaterThan(files.length);
+  });
+
+  it.each([
+    ['a region has no majority without it', [ALL, ALL], [2], /region 1 has no (leader|healthy)/],
+    ['it has the only replica of a region', [ALL, [3]], [], /some keys are on none of the stores/],
+  ])('refuses and changes nothing if %s', async (_name, places, stopped, reason) => {
+    const regions = regionsCutAt(['m'], ALL).map((one, i) => ({ ...one, members: places[i] ?? [] }));
+    const world = await new RepairWorld({ hasPd: true, regions }).start();
+    for (const id of [3, ...stopped]) world.kill(id);
+    const before = world.machine(3).disk.list(WORKDIR);
+    await expect(rejoin(world)).rejects.toThrow(reason);
+    expect(world.machine(3).disk.list(WORKDIR)).toEqual(expect.arrayContaining(before.filter((name) => name !== 'LOCK')));
+  });
+});
+
+describe('a second process under one store id', () => {
+  const CLONE = 9;
+
+  it('refuses to start while the first one runs, and starts at its new address afterwards', async () => {
+    const world = await new RepairWorld().start();
+    world.machine(CLONE).replaceDisk(world.image(3));
+    const message = `Cannot start: store 3 already runs at ${addressOf(3)}`;
+    await expect(world.startStore(3, {}, CLONE)).rejects.toThrow(message);
+    world.machine(CLONE).die({ kind: 'kill' });
+    expect(world.nodes.get(1)?.store.addressBook.addressOf(3)).toBe(addressOf(3));
+    world.kill(3);
+    await world.startStore(3, {}, CLONE);
+    await world.put('k', 'v');
+    await world.until(() => world.isWhole(ALL), REPAIR_MS);
+    expect(world.nodes.get(1)?.regions.alarms.has('duplicate-store')).toBe(false);
+  });
+
+  it('raises an alarm on the other stores if it has started during a partition', async () => {
+    const world = await new RepairWorld().start();
+    const clone = world.machine(CLONE);
+    clone.replaceDisk(world.image(3));
+    for (const id of ALL) world.net.link(clone.address, world.machine(id).address).cut();
+    await world.startStore(3, {}, CLONE);
+    world.net.healAll();
+    const hasAlarm = (): boolean => world.nodes.get(1)?.regions.alarms.has('duplicate-store') === true;
+    await world.until(hasAlarm, REPAIR_MS);
+    clone.die({ kind: 'kill' });
+    await world.until(() => !hasAlarm(), REPAIR_MS);
+    expect(world.nodes.get(1)?.store.addressBook.addressOf(3)).toBe(addressOf(3));
+  });
+});
