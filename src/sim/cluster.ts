@@ -9,7 +9,7 @@ import type { Counts } from './counts.js';
 import { EVENT_KINDS } from './world/event-kind.js';
 import { type Death, Machine } from './world/machine.js';
 import { SimNet } from './net/sim-net.js';
-import type { Plan } from './plan.js';
+import { type Plan, SPREAD_REPLICAS } from './plan.js';
 import type { MemFs } from './env/mem-fs.js';
 import { mustBeKept } from './workloads/migration.js';
 import type { ClusterProgram, KeptRow, SimRegion, WrittenRow } from './program.js';
@@ -21,8 +21,6 @@ import type { World } from './world/world.js';
 const DISK_ERRORS: ReadonlySet<string> = new Set(['NOKV_IO', 'NOKV_NO_SPACE', 'NOKV_READ_ONLY']);
 
 export const STORE_PORT = 20_170;
-/** The number of replicas of a region that is not placed on all stores. */
-const REPLICAS = 3;
 
 export interface Store {
   readonly id: number;
@@ -35,6 +33,10 @@ export interface Store {
   isAwaited: boolean;
   /** True if the store joined after the bootstrap, so it learns the other stores' addresses only from the cluster. */
   hasJoined: boolean;
+  /** True if the store lost its disk and is started with `--join` since, so that the cluster refills it without an operator. */
+  isWiped?: boolean;
+  /** True if the disk has been set back to an older image. */
+  isRestored?: boolean;
   /** The number of active injected faults that may legitimately make the store exit or refuse to start. */
   excuses: number;
 }
@@ -70,6 +72,8 @@ export class Cluster {
   mayLoseDisk: boolean;
   /** The peer ids of removed replicas. */
   readonly #removed: Set<number>;
+  /** The stores that the supervisor must not start, because their disks are being exchanged. */
+  readonly #held = new Set<Store>();
   #isNew: boolean;
   /** The rows of the embedded database from which the cluster was migrated. */
   kept: readonly KeptRow[] | undefined;
@@ -120,7 +124,7 @@ export class Cluster {
     this.#isSpread = plan.isSpread;
     this.#regions = regionsOf(plan, [...this.#firstAddresses.keys()]);
     this.#leftDisks = [];
-    this.mayLoseDisk = !plan.hasOperator && plan.splitEveryMs === 0 && !plan.isSpread;
+    this.mayLoseDisk = !plan.hasOperator && plan.splitEveryMs === 0 && !plan.isSpread && !plan.hasOldImages;
     this.#removed = new Set();
     this.#isNew = true;
     this.kept = undefined;
@@ -202,6 +206,29 @@ export class Cluster {
     if (!store.machine.isRunning) this.#start(store);
   }
 
+  /** Starts each store that a lost disk has taken out of the cluster with `--join`. */
+  rejoinLost(): void {
+    for (const store of this.stores.filter(({ isLost }) => isLost)) {
+      store.machine.die({ kind: 'kill' });
+      store.isLost = false;
+      store.isWiped = true;
+      this.#start(store);
+    }
+  }
+
+  /** Kills the store, and keeps it down until `release`. */
+  hold(store: Store): void {
+    this.#world.note(`${store.machine.name} is stopped`);
+    this.#held.add(store);
+    store.machine.die({ kind: 'kill' });
+    this.#keepDisk(store);
+  }
+
+  release(store: Store, afterMs: number): void {
+    this.#held.delete(store);
+    this.#startLater(store, afterMs);
+  }
+
   addressOf({ id }: Store): string {
     return this.#addresses.get(id) ?? '';
   }
@@ -220,7 +247,7 @@ export class Cluster {
   }
 
   #startAgain(store: Store): void {
-    const isOut = store.isLost && !store.isAwaited;
+    const isOut = (store.isLost && !store.isAwaited) || this.#held.has(store);
     if (!store.machine.isRunning && !isOut) this.#start(store);
   }
 
@@ -262,7 +289,8 @@ export class Cluster {
       ...(this.#regions === undefined ? {} : { regions: this.#regions }),
       stores: store.hasJoined ? new Map([[store.id, this.addressOf(store)]]) : this.#firstAddresses,
       isNew: this.#isNew,
-      isJoining: store.hasJoined && store.isLost,
+      isJoining: (store.hasJoined && store.isLost) || store.isWiped === true,
+      isRestored: store.isRestored === true,
       onCopy: () => {
         this.#counts.copies++;
       },
@@ -353,7 +381,7 @@ function regionsOf(
   const bounds = [undefined, ...cuts, undefined];
   return bounds.slice(1).map((end, i) => {
     const first = i % stores.length;
-    const spread = [...stores.slice(first), ...stores.slice(0, first)].slice(0, REPLICAS);
+    const spread = [...stores.slice(first), ...stores.slice(0, first)].slice(0, SPREAD_REPLICAS);
     const members = isSpread ? spread : stores;
     return { regionId: i + 1, start: bounds[i], end, members };
   });

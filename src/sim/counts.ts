@@ -53,6 +53,8 @@ export class Counts {
   failedSyncs = 0;
   fullDisks = 0;
   lostDisks = 0;
+  /** Disks that were set back to an older image. */
+  oldImages = 0;
   /** Faults of PD or of the links to it. */
   pdFaults = 0;
   /** Clients that were killed during a commit. */
@@ -97,6 +99,7 @@ export class Counts {
       this.failedSyncs +
       this.fullDisks +
       this.lostDisks +
+      this.oldImages +
       this.pdFaults +
       this.clientKills +
       this.blackouts +

@@ -29,6 +29,7 @@ export const FAULT_KINDS = [
   'leap',
   'rebuild',
   'lasting',
+  'image',
 ] as const;
 export type FaultKind = (typeof FAULT_KINDS)[number];
 /** The faults that are aimed at commits in flight. */
@@ -44,11 +45,12 @@ export const CLIENT_KINDS: readonly FaultKind[] = [
   'knobs',
   'api',
   'lasting',
+  'image',
 ];
 /** The faults that strike at random times. The other kinds are aimed, or choose what a seed runs. */
 export type StrikeKind = Exclude<
   FaultKind,
-  'members' | 'migrate' | CommitFault | TimeFault | 'knobs' | 'api' | 'lasting'
+  'members' | 'migrate' | CommitFault | TimeFault | 'knobs' | 'api' | 'lasting' | 'image'
 >;
 
 /** Every API seed reads and writes rows. It draws some of these workloads in addition. */
@@ -66,6 +68,8 @@ export interface Plan extends ClusterPlan {
   readonly api: ApiPlan | undefined;
   readonly commitFaults: readonly CommitFault[];
   readonly timeFaults: readonly TimeFault[];
+  /** True if disks are set back or wiped (faults/disk-storm.ts), unless the run has an operator. */
+  readonly hasOldImages: boolean;
   /** The timeout of a client's calls. */
   readonly timeoutMs: number;
   readonly knobs: Knobs;
@@ -112,6 +116,8 @@ const FEW_KINDS = 3;
 const REGIONS_MAX = 8;
 const LOSS_MAX = 10;
 const SPREAD_STORES = 5;
+/** The number of replicas of a region that is not placed on all stores. */
+export const SPREAD_REPLICAS = 3;
 
 export const USUAL_TIMEOUT_MS = 5000;
 
@@ -121,6 +127,13 @@ const isStrike = (kind: FaultKind): kind is StrikeKind => kind !== 'members' && 
 export function commitMsOf({ link, syncUs }: Plan): number {
   return Math.ceil((20 * (link.delayUs + link.jitterUs / 2) + 15 * syncUs) / 1000) + 5;
 }
+
+/** The number of replicas that each region should have. */
+export const replicasOf = ({ isSpread, stores }: Plan): number => (isSpread ? SPREAD_REPLICAS : stores);
+
+/** A rebuilt PD relies on the clocks for the timestamps that no report shows. */
+export const mayRebuildPd = ({ timeFaults, pdMembers, api }: Plan): boolean =>
+  timeFaults.includes('rebuild') && pdMembers > 0 && api?.hasTrueClocks === true;
 
 /** Draws a plan that uses only the fault kinds in `allowed`. */
 export function drawPlan(random: Prng, allowed: readonly FaultKind[], stormMs: number): Plan {
@@ -142,6 +155,7 @@ export function drawPlan(random: Prng, allowed: readonly FaultKind[], stormMs: n
     knobs: { ...(hasKnobs ? drawKnobs(random, isApi) : {}), ...splitKnobs },
     buggifyPercent: hasKnobs ? pick(random, 0, 1, 1, 5) : 0,
     timeFaults: TIME_FAULTS.filter((kind) => has(kind, 50)),
+    hasOldImages: has('image', 40),
   };
 }
 

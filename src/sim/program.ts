@@ -64,6 +64,24 @@ export interface SimMember {
   readonly isVoter: boolean;
 }
 
+/** A region as its leader and the stores of its members report it. */
+export interface SimGroup {
+  readonly regionId: number;
+  /** Changes with the term, the range and the members. */
+  readonly epoch: string;
+  readonly lastIndex: number;
+  /** A healthy member runs without a problem in the leader's term, and has acknowledged the leader's log up to `match`. */
+  readonly members: readonly (SimMember & { readonly isHealthy: boolean; readonly match: number })[];
+}
+
+/** What the stores that answer report. */
+export interface SimSurvey {
+  readonly stores: number;
+  readonly groups: readonly SimGroup[];
+  /** Describes each replica that has data but is a member of none of the groups. */
+  readonly strays: readonly string[];
+}
+
 /** The admin commands of a cluster. A command that times out rejects with a NokvError, and may still take effect. */
 export interface SimOperator {
   /** Returns the ids of all initialized regions. */
@@ -82,6 +100,8 @@ export interface SimOperator {
   split(key: string): Promise<void>;
   /** Merges the region into a neighbour. */
   merge(regionId: number): Promise<void>;
+  /** Returns undefined if some keys have no leader. */
+  survey(): Promise<SimSurvey | undefined>;
   /** Compares the replicas of an idle cluster. Returns a description of the differences, or ''. */
   compare(): Promise<string>;
 }
@@ -111,6 +131,8 @@ export interface StoreStart {
   readonly isNew: boolean;
   /** True if a store with an empty disk waits to be added. */
   readonly isJoining: boolean;
+  /** True if the store's disk has been set back to an older image at some time. */
+  readonly isRestored?: boolean;
   /** Called when the store has installed a Raft snapshot. */
   readonly onCopy: () => void;
   /** Called when a membership change takes effect on the store. */

@@ -6,6 +6,8 @@ import { fitToApi } from './api/api-plan.js';
 import { type ApiRun, startApi } from './api/api-run.js';
 import { Cluster, type Store } from './cluster.js';
 import { CommitStorm } from './faults/commit-storm.js';
+import { DiskStorm } from './faults/disk-storm.js';
+import { shortfallOf } from './check/redundancy.js';
 import { Counts } from './counts.js';
 import { type BranchCounts, SeedHooks } from './hooks.js';
 import { Machine } from './world/machine.js';
@@ -14,8 +16,8 @@ import { runMembershipDrill } from './faults/membership-drills.js';
 import { MembershipWatch } from './check/membership-watch.js';
 import { Migration, type MigrationHost } from './workloads/migration.js';
 import { Operator, type OperatorHost } from './workloads/operator.js';
-import { CLIENT_KINDS, drawPlan, type FaultKind, type Plan, USUAL_TIMEOUT_MS } from './plan.js';
-import type { ClusterProgram, SimOperator } from './program.js';
+import { CLIENT_KINDS, drawPlan, type FaultKind, type Plan, replicasOf, USUAL_TIMEOUT_MS } from './plan.js';
+import type { ClusterProgram, SimOperator, SimSurvey } from './program.js';
 import { mergeRegions, splitRegions } from './workloads/splitter.js';
 import { Storm } from './faults/storm.js';
 import { Trace } from './world/trace.js';
@@ -48,6 +50,9 @@ export interface SeedResult {
 const READY_MS_MAX = 60_000;
 /** The membership must be repaired within this time. On lossy links leaders change often, and most changes take several attempts. */
 const WHOLE_MS_MAX = 1_200_000;
+/** Without faults, the cluster must restore its redundancy within this time. */
+const REPAIR_MS_MAX = 120_000;
+const SURVEY_MS = 500;
 /** A call of unknown outcome can no longer take effect after this time. */
 const QUIET_MS = 3000;
 
@@ -136,6 +141,7 @@ class SeedRun {
     const isOperatorGone = this.#beginOperator(() => isOver);
     const isSplitterGone = this.#beginSplitter(() => isOver);
     const isMergerGone = this.#beginMerger(() => isOver);
+    const isDiskStormGone = this.#beginDiskStorm(() => isOver);
     await this.#pass(stormMs);
     isOver = true;
     storm.end();
@@ -145,6 +151,7 @@ class SeedRun {
     await this.#pass(QUIET_MS);
     this.#cluster.startAll();
     await this.#pass(READY_MS_MAX, () => isSplitterGone() && isMergerGone() && isCommitStormGone());
+    await this.#pass(READY_MS_MAX, isDiskStormGone);
     await this.#pass(WHOLE_MS_MAX, isOperatorGone);
     if (!isOperatorGone()) throw new Violation('progress', 'the members do not become whole again');
     await this.#mustWork('the cluster without faults');
@@ -152,6 +159,7 @@ class SeedRun {
     api?.startCalm();
     await this.#mustEnd(running);
     if (this.#isSplit) await this.#mustEndTransactions();
+    await this.#mustBeRedundant();
     this.counts.undecided = this.#users.history.check();
     await this.#cluster.compareReplicas();
     this.#users.transactions?.check(this.#cluster.written, this.#plan.isSerializable);
@@ -175,6 +183,31 @@ class SeedRun {
     return this.#beginActor('commit-storm', '10.0.2.20', (host, program) =>
       new CommitStorm(host, program, this.hooks, (ms) => api?.rush(ms)).run(isOver),
     );
+  }
+
+  /** Returns a function that says whether the last of its faults has ended. */
+  #beginDiskStorm(isOver: () => boolean): () => boolean {
+    if (!this.#plan.hasOldImages || this.#plan.hasOperator) return () => true;
+    return this.#beginActor('disk-storm', '10.0.2.21', (host, program) =>
+      new DiskStorm(host, program).run(isOver),
+    );
+  }
+
+  /** Checks that every region gets all its replicas back without an operator, and that no other replica stays. @throws Violation */
+  async #mustBeRedundant(): Promise<void> {
+    if (this.#program.operate === undefined) return;
+    if (!this.#plan.hasOperator) this.#cluster.rejoinLost();
+    let shortfall = 'no store answers';
+    const isDone = this.#beginActor('surveyor', '10.0.2.22', async ({ sleep }, operator) => {
+      for (;;) {
+        const judge = (survey: SimSurvey | undefined): string => shortfallOf(survey, replicasOf(this.#plan));
+        shortfall = await operator.survey().then(judge, String);
+        if (shortfall === '') return;
+        await sleep(SURVEY_MS);
+      }
+    });
+    await this.#pass(REPAIR_MS_MAX, isDone);
+    if (!isDone()) throw new Violation('progress', `the cluster is not repaired: ${shortfall}`);
   }
 
   get #isSplit(): boolean {

@@ -122,6 +122,7 @@ const COUNT_OF_KIND: Readonly<Record<FaultKind, keyof Counts>> = {
   leap: 'clockLeaps',
   rebuild: 'pdRebuilds',
   lasting: 'lastingFaults',
+  image: 'oldImages',
 };
 
 /** Returns the coverage gaps of a run. */

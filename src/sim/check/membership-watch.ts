@@ -25,6 +25,8 @@ export class MembershipWatch {
   readonly #voterDisks = new Map<number, Map<number, number>>();
   /** "region store" for each replica that the operator asked to remove or replace. */
   readonly #requested = new Set<string>();
+  /** The stores that have come back from an older disk image. */
+  readonly #restored = new Set<number>();
   /** "region memberVersion" for each change that was checked. Every replica logs it, and the first one counts. */
   readonly #checked = new Set<string>();
 
@@ -49,10 +51,12 @@ export class MembershipWatch {
     // A new store may be killed before it has written anything.
     const isLost = !start.isNew && env.fs.stat(WORKDIR) === undefined;
     this.#disks.set(storeId, (this.#disks.get(storeId) ?? 1) + Number(isLost));
+    if (start.isRestored === true) this.#restored.add(storeId);
     const write: Log['write'] = (level, event, fields = {}) => {
       env.log.write(level, event, fields);
       if (event === 'region membership changed') this.#check(fields);
       else if (event === 'region was split') this.#inherit(fields);
+      else if (event === 'replacing a lost replica') this.#noteLoss(fields);
     };
     return { ...start, env: { ...env, log: { write } } };
   }
@@ -74,6 +78,13 @@ export class MembershipWatch {
   #inherit({ region, other }: Fields): void {
     if (this.#voterDisks.has(Number(other))) return;
     this.#voterDisks.set(Number(other), new Map(this.#voterDisks.get(Number(region))));
+  }
+
+  /** Which replicas an older image spoils depends on the timing. The watch believes the leader, but only about a restored store. */
+  #noteLoss({ region, store }: Fields): void {
+    if (!this.#restored.has(Number(store))) return;
+    const voterDisks = new Map(this.#voterDisks.get(Number(region)));
+    this.#voterDisks.set(Number(region), voterDisks.set(Number(store), 0));
   }
 
   #check(fields: Fields): void {

@@ -8,12 +8,12 @@ import type { Counts } from '../counts.js';
 import { EVENT_KINDS } from '../world/event-kind.js';
 import type { Machine } from '../world/machine.js';
 import { pick } from '../pick.js';
-import type { Plan } from '../plan.js';
+import { mayRebuildPd, type Plan } from '../plan.js';
 import type { World } from '../world/world.js';
 
 const DAY_MS = 86_400_000;
 /** PD stays away at least this long. Its timestamps can be ahead of the clocks, and a restarted store forgets those that it has served. */
-const REBUILD_MS_MIN = 3_000;
+export const REBUILD_MS_MIN = 3_000;
 
 export class TimeStorm {
   readonly #world: World;
@@ -40,11 +40,10 @@ export class TimeStorm {
   }
 
   begin(): void {
-    const { timeFaults, hasOperator, pdMembers, api, stormMs } = this.#plan;
+    const { timeFaults, hasOperator, stormMs } = this.#plan;
     // An operator may leave a region with one voter, which has no other clock to ask.
     if (timeFaults.includes('leap') && !hasOperator) this.#leapLater();
-    // A rebuilt PD relies on the clocks for the timestamps that no report shows.
-    if (timeFaults.includes('rebuild') && pdMembers > 0 && api?.hasTrueClocks === true) {
+    if (mayRebuildPd(this.#plan)) {
       this.#later(this.#random.below(stormMs), () => this.#rebuildPd());
     }
   }

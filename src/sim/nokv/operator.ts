@@ -2,7 +2,9 @@
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { ClusterAdmin } from '../../client/admin/cluster-admin.js';
-import type { SimMember, SimOperator } from '../program.js';
+import { ClusterStatus, observedRegions, type ObservedReplica } from '../../client/admin/cluster-status.js';
+import { coverAllKeys } from '../../client/admin/survival.js';
+import type { SimGroup, SimMember, SimOperator, SimSurvey } from '../program.js';
 import { Violation } from '../violation.js';
 
 /** The timeout of a membership change. After it, the operator inspects the cluster again. */
@@ -40,8 +42,35 @@ export function operate(env: Env, addresses: readonly string[]): SimOperator {
       await admin.merge(region);
     },
     lead: (region, storeId) => admin.transferLeader(region, storeId),
+    survey: async () => surveyOf(new ClusterStatus(await admin.statuses())),
     compare: () => compareReplicas(admin),
   };
+}
+
+function surveyOf(cluster: ClusterStatus): SimSurvey | undefined {
+  const regions = observedRegions(cluster.nodes);
+  const leaders = regions.flatMap(({ regionId }) => cluster.leader(regionId) ?? []);
+  if (!coverAllKeys(leaders)) return undefined;
+  const groups = leaders.map((leader) => groupOf(cluster, leader));
+  const peerIds = new Set(groups.flatMap(({ members }) => members.map(({ peerId }) => peerId)));
+  const strays = regions
+    .flatMap(({ replicas }) => replicas)
+    .filter(({ status }) => status.rangeVersion > 0 && !peerIds.has(status.peerId))
+    .map(({ storeId, status }) => `store ${storeId} keeps an old replica of region ${status.regionId}`);
+  const stores = [...cluster.nodes.values()].filter((status) => status !== undefined).length;
+  return { stores, groups, strays };
+}
+
+function groupOf(cluster: ClusterStatus, { status }: ObservedReplica): SimGroup {
+  const { regionId, term, rangeVersion, memberVersion, lastIndex, progress } = status;
+  const members = status.members.map(({ peerId, storeId, role }) => {
+    const own = cluster.replica(regionId, storeId)?.status;
+    const match = progress.find((one) => one.storeId === storeId)?.match ?? 0;
+    const isRunning = own?.peerId === peerId && own.term === term && own.problem === '';
+    const isHealthy = isRunning && match > 0 && own.lastIndex >= status.firstIndex - 1;
+    return { peerId, storeId, isVoter: role === 'voter', isHealthy, match };
+  });
+  return { regionId, epoch: `${term} ${rangeVersion} ${memberVersion}`, lastIndex, members };
 }
 
 /** Checks that a newly added store holds the region's data, unless the store is down by now. @throws Violation */
