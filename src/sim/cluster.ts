@@ -124,7 +124,8 @@ export class Cluster {
     this.#isSpread = plan.isSpread;
     this.#regions = regionsOf(plan, [...this.#firstAddresses.keys()]);
     this.#leftDisks = [];
-    this.mayLoseDisk = !plan.hasOperator && plan.splitEveryMs === 0 && !plan.isSpread && !plan.hasOldImages;
+    this.mayLoseDisk =
+      !plan.hasOperator && plan.splitEveryMs === 0 && !plan.isSpread && !plan.hasOldImages;
     this.#removed = new Set();
     this.#isNew = true;
     this.kept = undefined;

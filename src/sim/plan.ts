@@ -129,7 +129,8 @@ export function commitMsOf({ link, syncUs }: Plan): number {
 }
 
 /** The number of replicas that each region should have. */
-export const replicasOf = ({ isSpread, stores }: Plan): number => (isSpread ? SPREAD_REPLICAS : stores);
+export const replicasOf = ({ isSpread, stores }: Plan): number =>
+  isSpread ? SPREAD_REPLICAS : stores;
 
 /** A rebuilt PD relies on the clocks for the timestamps that no report shows. */
 export const mayRebuildPd = ({ timeFaults, pdMembers, api }: Plan): boolean =>

@@ -71,7 +71,10 @@ export interface SimGroup {
   readonly epoch: string;
   readonly lastIndex: number;
   /** A healthy member runs without a problem in the leader's term, and has acknowledged the leader's log up to `match`. */
-  readonly members: readonly (SimMember & { readonly isHealthy: boolean; readonly match: number })[];
+  readonly members: readonly (SimMember & {
+    readonly isHealthy: boolean;
+    readonly match: number;
+  })[];
 }
 
 /** What the stores that answer report. */

@@ -16,7 +16,14 @@ import { runMembershipDrill } from './faults/membership-drills.js';
 import { MembershipWatch } from './check/membership-watch.js';
 import { Migration, type MigrationHost } from './workloads/migration.js';
 import { Operator, type OperatorHost } from './workloads/operator.js';
-import { CLIENT_KINDS, drawPlan, type FaultKind, type Plan, replicasOf, USUAL_TIMEOUT_MS } from './plan.js';
+import {
+  CLIENT_KINDS,
+  drawPlan,
+  type FaultKind,
+  type Plan,
+  replicasOf,
+  USUAL_TIMEOUT_MS,
+} from './plan.js';
 import type { ClusterProgram, SimOperator, SimSurvey } from './program.js';
 import { mergeRegions, splitRegions } from './workloads/splitter.js';
 import { Storm } from './faults/storm.js';
@@ -200,7 +207,8 @@ class SeedRun {
     let shortfall = 'no store answers';
     const isDone = this.#beginActor('surveyor', '10.0.2.22', async ({ sleep }, operator) => {
       for (;;) {
-        const judge = (survey: SimSurvey | undefined): string => shortfallOf(survey, replicasOf(this.#plan));
+        const judge = (survey: SimSurvey | undefined): string =>
+          shortfallOf(survey, replicasOf(this.#plan));
         shortfall = await operator.survey().then(judge, String);
         if (shortfall === '') return;
         await sleep(SURVEY_MS);

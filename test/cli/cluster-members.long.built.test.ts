@@ -1,5 +1,5 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -13,6 +13,7 @@ const home = join(base, 'home');
 const env = cleanEnv();
 const nodes: ChildProcess[] = [];
 let cluster = '';
+let moved = '';
 
 function nokv(...args: string[]): Promise<Run> {
   return new Promise((resolve) => {
@@ -76,7 +77,7 @@ describe('a node that no other has heard of', () => {
     expect(added.stdout).toContain('stores 1, 2, 3, 4');
     expect((await nokv('get', 'a', '--cluster', address)).stdout).toBe('1');
     await kill(second);
-    const moved = `127.0.0.1:${await freePort()}`;
+    moved = `127.0.0.1:${await freePort()}`;
     await serve(moved);
     // It leads only when the others reach it.
     const lead = ['regions', 'transfer-leader', '--cluster', cluster, '--to', '4'];
@@ -94,5 +95,28 @@ describe('a node that no other has heard of', () => {
     const replaced = await nokv('regions', 'replace-peer', ...exchange);
     expect(replaced).toMatchObject({ status: 0, stderr: '' });
     expect(replaced.stdout).toContain('stores 1, 3, 4');
+  });
+
+  it('rejoins with the command that its error names when it is corrupt', async () => {
+    const workdir = join(base, 'four');
+    const rejoin = ['stores', 'rejoin', '--workdir', workdir, '--cluster', cluster];
+    expect((await nokv(...rejoin)).stderr).toContain('NOKV_LOCKED');
+    await kill(nodes.at(-1) as ChildProcess);
+    writeFileSync(join(workdir, 'CURRENT'), 'garbage');
+    const refused = await nokv('serve', '--workdir', workdir, '--store-id=4', `--addr=${moved}`);
+    expect(refused.status).toBe(6);
+    expect(refused.stderr).toContain('nokv stores rejoin --workdir');
+    // The store may have been the leader, and the command refuses until the others have elected one.
+    let rejoined = await nokv(...rejoin);
+    while (/has no (leader|healthy majority)/.test(rejoined.stderr))
+      rejoined = await nokv(...rejoin);
+    expect(rejoined.status).toBe(0);
+    expect(rejoined.stdout).toContain(join(workdir, 'set-aside-1'));
+    await serve(moved);
+    let regions = '';
+    while (!new RegExp(`${moved} +(follower|leader)`).test(regions)) {
+      regions = (await nokv('regions', '--cluster', cluster)).stdout;
+    }
+    expect((await nokv('regions', 'verify', '--cluster', cluster)).status).toBe(0);
   });
 });

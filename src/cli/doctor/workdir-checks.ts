@@ -63,8 +63,8 @@ function corruption(survey: WorkdirSurvey): Finding | undefined {
   if (survey.role === 'node') {
     const advice =
       'This is a node of a cluster. ' +
-      'If its regions have healthy replicas elsewhere, replace it like a lost disk (docs/operations/cluster.md): ' +
-      'stop it, move this directory aside, and start it with --join. Keep the directory until the cluster is healthy.';
+      'If it does not start, let it fetch its replicas from the other nodes (docs/operations/self-healing.md): ' +
+      'run "nokv stores rejoin" for a store, or start a PD member with --join on an empty workdir.';
     return { ...found, advice, commands: [check] };
   }
   const stop = mayBeOpen(survey) ? 'Stop the process first. ' : '';

@@ -1,5 +1,6 @@
 /** Decides whether a cluster keeps all its data, and stays available, if one store loses everything. Pure. */
 import { compareArrays } from '../../base/bytes.js';
+import { ruleOf } from '../../rpc/messages/alarms.js';
 import type { Member } from '../../rpc/messages/status.js';
 import { type ClusterStatus, observedRegions, type ObservedReplica } from './cluster-status.js';
 
@@ -14,7 +15,8 @@ export function needOf(cluster: ClusterStatus, storeId: number): string {
   const leaders = regions.flatMap(({ regionId }) => cluster.leader(regionId) ?? []);
   if (!coverAllKeys(leaders)) {
     const leaderless = regions.find(
-      ({ regionId, best }) => best.status.rangeVersion > 0 && cluster.leader(regionId) === undefined,
+      ({ regionId, best }) =>
+        best.status.rangeVersion > 0 && cluster.leader(regionId) === undefined,
     );
     return leaderless === undefined
       ? 'some keys are on none of the stores that answer'
@@ -44,7 +46,9 @@ function hasMajorityWithout(
   const isHealthy = ({ storeId, peerId }: Member): boolean => {
     const own = cluster.replica(regionId, storeId)?.status;
     const alarms = cluster.store(storeId)?.status.alarms ?? [];
-    const hasAlarm = alarms.some((alarm) => alarm.regionId === regionId);
+    const hasAlarm = alarms.some(
+      (one) => one.regionId === regionId && ruleOf(one.kind).severity === 'failure',
+    );
     return own?.peerId === peerId && own.term === term && own.problem === '' && !hasAlarm;
   };
   const voters = members.filter(({ role }) => role === 'voter');

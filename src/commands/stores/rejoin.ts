@@ -17,6 +17,7 @@ export default class StoresRejoin extends InspectingCommand<typeof StoresRejoin>
     '<%= config.bin %> stores rejoin --workdir ./store-3 --cluster 127.0.0.1:20170',
     '<%= config.bin %> stores rejoin --workdir ./store-3 --json',
   ];
+  static readonly combinesTargets = true;
   static override flags = { workdir: workdirFlag, ...clusterFlags };
 
   override async run(): Promise<Result> {

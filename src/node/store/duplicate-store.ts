@@ -32,10 +32,14 @@ export async function refuseDuplicate(
     const known = (await call(0, node, STATUS, 0))?.stores;
     const address = known?.find((store) => store.storeId === storeId)?.address;
     if (address === undefined || (await call(storeId, address, STATUS, 0)) === undefined) return;
-    throw new NokvError('NOKV_REFUSED', `Cannot start: store ${storeId} already runs at ${address}`, {
-      details: { storeId, address },
-      hint: 'To move the store, stop that process first. To add a store, use an empty workdir, --join and a new store id',
-    });
+    throw new NokvError(
+      'NOKV_REFUSED',
+      `Cannot start: store ${storeId} already runs at ${address}`,
+      {
+        details: { storeId, address },
+        hint: 'To move the store, stop that process first. To add a store, use an empty workdir, --join and a new store id',
+      },
+    );
   };
   await new Promise<void>((resolve, reject) => {
     const timer = env.clock.setTimer(WAIT_TICKS * times.tickMs, resolve);

@@ -23,7 +23,11 @@ export interface Rejoined {
  * @throws NokvError NOKV_INVALID if the workdir is not that of a store; NOKV_REFUSED if the cluster needs the store's data, or is another
  * cluster; LockedError if the store runs; IoError; the errors of ClusterAdmin
  */
-export async function rejoinStore(env: Env, workdir: string, admin: ClusterAdmin): Promise<Rejoined> {
+export async function rejoinStore(
+  env: Env,
+  workdir: string,
+  admin: ClusterAdmin,
+): Promise<Rejoined> {
   const { mode, storeId, clusterId: named = '' } = readMode(env.fs, workdir);
   if (mode !== CLUSTER || storeId === undefined || isPdStore(storeId)) {
     throw new NokvError('NOKV_INVALID', `Cannot rejoin: ${workdir} is not the workdir of a store`, {

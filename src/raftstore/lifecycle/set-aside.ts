@@ -5,13 +5,16 @@
 import type { Fs } from '../../base/env.js';
 import { CorruptionError, NokvError } from '../../base/errors.js';
 import { shellWord } from '../../base/shell-word.js';
+import { isStrayName } from '../../base/stray-names.js';
 import { LOCK_NAME, MODE_NAME } from '../../engine/files/file-names.js';
 import { makeDurableDirectory } from '../../engine/files/durable-directory.js';
 import { readMode, writeMode } from '../../engine/files/mode-file.js';
 
 const PREFIX = 'set-aside-';
 const PARTIAL_NAME = `${PREFIX}partial`;
-const STAYING: readonly string[] = [MODE_NAME, LOCK_NAME, 'lost+found'];
+
+const stays = (name: string): boolean =>
+  name === MODE_NAME || name === LOCK_NAME || name.startsWith(PREFIX) || isStrayName(name);
 
 const rejoinCommand = (workdir: string): string =>
   `nokv stores rejoin --workdir ${shellWord(workdir)} --cluster ADDRESSES`;
@@ -22,7 +25,7 @@ const rejoinCommand = (workdir: string): string =>
  */
 export function setAside(fs: Fs, workdir: string): string | undefined {
   const names = fs.list(workdir);
-  const moved = names.filter((name) => !STAYING.includes(name) && !name.startsWith(PREFIX));
+  const moved = names.filter((name) => !stays(name));
   if (moved.length === 0 && !names.includes(PARTIAL_NAME)) return undefined;
   const partial = fs.join(workdir, PARTIAL_NAME);
   makeDurableDirectory(fs, partial);
@@ -55,5 +58,9 @@ export function withRejoinHint(error: unknown, workdir: string, isPdMember: bool
     ? 'If the other PD members run, move this workdir away and start the member with --join'
     : `To fetch the data from the other stores, run: ${rejoinCommand(workdir)}. If they do not have it, run "nokv check" and "nokv repair"`;
   const { details, file, offset } = error;
-  return new CorruptionError(String(details['what']), { ...details, file, offset }, { hint, cause: error });
+  return new CorruptionError(
+    String(details['what']),
+    { ...details, file, offset },
+    { hint, cause: error },
+  );
 }

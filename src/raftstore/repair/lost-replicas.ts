@@ -31,13 +31,16 @@ interface WatchedStore {
   pauseRounds: number;
   nextRound: number;
   isChecking: boolean;
-  lostCount: number;
+  /** The ids of the first regions whose replicas the store has lost. Every status carries their alarms, so the list is short. */
+  lostRegions: readonly number[];
 }
 
 export class LostReplicas {
   readonly #host: RepairHost;
   /** The stores on which the leaders of this store have followers, by store id. */
   readonly #watched = new Map<number, WatchedStore>();
+  /** The ids of the regions that have the alarm `lost-replica`. */
+  #raised: ReadonlySet<number> = new Set();
   #round = 0;
 
   constructor(host: RepairHost) {
@@ -58,7 +61,7 @@ export class LostReplicas {
       this.#watched.set(storeId, watched);
       if (this.#isDue(storeId, watched, some)) void this.#check(storeId, watched, some);
     }
-    this.#updateAlarm();
+    this.#updateAlarms();
   }
 
   #followersByStore(): ReadonlyMap<number, readonly Follower[]> {
@@ -110,7 +113,7 @@ export class LostReplicas {
     watched.intactConnection = isIntact ? connection : undefined;
     watched.nextRound = this.#round + watched.pauseRounds;
     watched.pauseRounds = isIntact ? Math.min(2 * watched.pauseRounds, PAUSE_ROUNDS_MAX) : 1;
-    watched.lostCount = lost.length;
+    watched.lostRegions = lost.slice(0, REPAIRS_MAX).map(({ leader }) => leader.regionId);
     watched.isChecking = false;
   }
 
@@ -126,13 +129,18 @@ export class LostReplicas {
     return { regionId, peerId, replacement: peerIdIn(status, regionId) };
   }
 
-  #updateAlarm(): void {
+  #updateAlarms(): void {
     const { alarms } = this.#host.regions;
-    const losses = [...this.#watched].flatMap(([storeId, { lostCount: count }]) =>
-      count === 0 ? [] : [`store ${storeId} has lost ${count} of them`],
-    );
-    if (losses.length === 0) alarms.clear('lost-replica');
-    else alarms.raise('lost-replica', losses.join(', '));
+    const raised = new Set<number>();
+    for (const [storeId, { lostRegions }] of this.#watched) {
+      for (const regionId of lostRegions) {
+        alarms.raise('lost-replica', `store ${storeId} no longer has its replica`, regionId);
+        raised.add(regionId);
+      }
+    }
+    for (const regionId of this.#raised)
+      if (!raised.has(regionId)) alarms.clear('lost-replica', regionId);
+    this.#raised = raised;
   }
 }
 
@@ -142,7 +150,7 @@ function unknownStore(): WatchedStore {
     pauseRounds: 1,
     nextRound: 0,
     isChecking: false,
-    lostCount: 0,
+    lostRegions: [],
   };
 }
 

@@ -29,8 +29,8 @@ export const ALARM_RULES = {
     severity: 'failure',
   },
   'lost-replica': {
-    meaning: 'leads regions whose replicas on another store are lost',
-    help: 'The leaders replace the replicas by themselves. Follow the repair with: nokv regions',
+    meaning: 'leads a region that has lost a replica',
+    help: 'The leader replaces the replica by itself. Follow the repair with: nokv regions explain REGION',
     severity: 'warning',
   },
   'duplicate-store': {

@@ -6,8 +6,10 @@ export function shortfallOf(survey: SimSurvey | undefined, wanted: number): stri
   if (survey === undefined) return 'some keys have no leader';
   for (const { regionId, members } of survey.groups) {
     const unfit = members.find(({ isVoter, isHealthy }) => !isVoter || !isHealthy);
-    if (unfit !== undefined) return `region ${regionId} has no healthy voter on store ${unfit.storeId}`;
-    if (members.length < wanted) return `region ${regionId} has ${members.length} of ${wanted} replicas`;
+    if (unfit !== undefined)
+      return `region ${regionId} has no healthy voter on store ${unfit.storeId}`;
+    if (members.length < wanted)
+      return `region ${regionId} has ${members.length} of ${wanted} replicas`;
   }
   return survey.strays.join(', ');
 }

@@ -2,7 +2,11 @@
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { ClusterAdmin } from '../../client/admin/cluster-admin.js';
-import { ClusterStatus, observedRegions, type ObservedReplica } from '../../client/admin/cluster-status.js';
+import {
+  ClusterStatus,
+  observedRegions,
+  type ObservedReplica,
+} from '../../client/admin/cluster-status.js';
 import { coverAllKeys } from '../../client/admin/survival.js';
 import type { SimGroup, SimMember, SimOperator, SimSurvey } from '../program.js';
 import { Violation } from '../violation.js';
@@ -56,7 +60,9 @@ function surveyOf(cluster: ClusterStatus): SimSurvey | undefined {
   const strays = regions
     .flatMap(({ replicas }) => replicas)
     .filter(({ status }) => status.rangeVersion > 0 && !peerIds.has(status.peerId))
-    .map(({ storeId, status }) => `store ${storeId} keeps an old replica of region ${status.regionId}`);
+    .map(
+      ({ storeId, status }) => `store ${storeId} keeps an old replica of region ${status.regionId}`,
+    );
   const stores = [...cluster.nodes.values()].filter((status) => status !== undefined).length;
   return { stores, groups, strays };
 }

@@ -115,7 +115,7 @@ function explainMember(
       if (!isLed) return [];
       const text =
         `${name} belongs to the region but has no replica, because its disk was lost. ` +
-        'Remove its peer, then add it again with add-peer.';
+        'The leader replaces the replica by itself within seconds. If it does not, remove the peer, and add it again with add-peer.';
       return [trouble(text, `nokv regions remove-peer ${place} --cluster ${cluster}`)];
     }
     case 'failed':

@@ -38,7 +38,9 @@ describe('rejoinStore', () => {
     await expect(world.startStore(3)).rejects.toMatchObject({ code: 'NOKV_CORRUPTION', hint });
     world.kill(3);
     expect(await rejoin(world)).toEqual({ storeId: 3, oldFiles: '/store/set-aside-1' });
-    expect(world.machine(3).disk.list(folder.replace(WORKDIR, '/store/set-aside-1'))).toContain(name);
+    expect(world.machine(3).disk.list(folder.replace(WORKDIR, '/store/set-aside-1'))).toContain(
+      name,
+    );
     await world.startStore(3);
     await world.until(() => world.isWhole(ALL), REPAIR_MS);
     expect(await world.getFrom(3, 'k')).toBe('v');
@@ -68,12 +70,17 @@ describe('rejoinStore', () => {
     ['a region has no majority without it', [ALL, ALL], [2], /region 1 has no (leader|healthy)/],
     ['it has the only replica of a region', [ALL, [3]], [], /some keys are on none of the stores/],
   ])('refuses and changes nothing if %s', async (_name, places, stopped, reason) => {
-    const regions = regionsCutAt(['m'], ALL).map((one, i) => ({ ...one, members: places[i] ?? [] }));
+    const regions = regionsCutAt(['m'], ALL).map((one, i) => ({
+      ...one,
+      members: places[i] ?? [],
+    }));
     const world = await new RepairWorld({ hasPd: true, regions }).start();
     for (const id of [3, ...stopped]) world.kill(id);
     const before = world.machine(3).disk.list(WORKDIR);
     await expect(rejoin(world)).rejects.toThrow(reason);
-    expect(world.machine(3).disk.list(WORKDIR)).toEqual(expect.arrayContaining(before.filter((name) => name !== 'LOCK')));
+    expect(world.machine(3).disk.list(WORKDIR)).toEqual(
+      expect.arrayContaining(before.filter((name) => name !== 'LOCK')),
+    );
   });
 });
 
@@ -101,7 +108,8 @@ describe('a second process under one store id', () => {
     for (const id of ALL) world.net.link(clone.address, world.machine(id).address).cut();
     await world.startStore(3, {}, CLONE);
     world.net.healAll();
-    const hasAlarm = (): boolean => world.nodes.get(1)?.regions.alarms.has('duplicate-store') === true;
+    const hasAlarm = (): boolean =>
+      world.nodes.get(1)?.regions.alarms.has('duplicate-store') === true;
     await world.until(hasAlarm, REPAIR_MS);
     clone.die({ kind: 'kill' });
     await world.until(() => !hasAlarm(), REPAIR_MS);

@@ -59,7 +59,8 @@ describe('a lost disk', () => {
     await world.put('k', 'v');
     await world.until(() => world.leader()?.hibernateUntilMs !== 0);
     await world.loseDisk(3);
-    const hasAlarm = (): boolean => world.nodes.get(1)?.regions.alarms.has('lost-replica') === true;
+    const hasAlarm = (): boolean =>
+      world.nodes.get(1)?.regions.alarms.has('lost-replica', 1) === true;
     await world.until(hasAlarm, REPAIR_MS);
     await world.until(() => world.isWhole(ALL) && !hasAlarm(), REPAIR_MS);
     expect(await world.getFrom(3, 'k')).toBe('v');

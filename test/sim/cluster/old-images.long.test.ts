@@ -19,7 +19,9 @@ describe('a simulated cluster whose disks are set back', () => {
     const round = vi.spyOn(LostReplicas.prototype, 'round').mockReturnValue();
     try {
       const { violation } = await runSeed(SEED, NOKV_PROGRAM, OPTIONS);
-      expect(violation?.message).toMatch(/the cluster is not repaired: region 1 has no healthy voter/);
+      expect(violation?.message).toMatch(
+        /the cluster is not repaired: region 1 has no healthy voter/,
+      );
     } finally {
       round.mockRestore();
     }
