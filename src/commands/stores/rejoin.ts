@@ -21,13 +21,12 @@ export default class StoresRejoin extends InspectingCommand<typeof StoresRejoin>
   static override flags = { workdir: workdirFlag, ...clusterFlags };
 
   override async run(): Promise<Result> {
-    const [{ ClusterAdmin }, { createNodeEnv }, { rejoinStore }] = await Promise.all([
+    const [{ ClusterAdmin }, { rejoinStore }] = await Promise.all([
       import('../../client/admin/cluster-admin.js'),
-      import('../../env/node-env.js'),
       import('../../node/store/rejoin.js'),
     ]);
     const admin = ClusterAdmin.fromFlags(this.flags);
-    const { storeId, oldFiles } = await rejoinStore(createNodeEnv(), this.flags.workdir, admin);
+    const { storeId, oldFiles } = await rejoinStore(this.flags.workdir, admin);
     await this.text(`store ${storeId} is empty, and gets its replicas back when you start it`);
     if (oldFiles !== undefined) {
       await this.text(`the old files are in ${oldFiles}`);

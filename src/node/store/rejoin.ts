@@ -6,6 +6,7 @@ import type { ClusterAdmin } from '../../client/admin/cluster-admin.js';
 import { ClusterStatus } from '../../client/admin/cluster-status.js';
 import { needOf } from '../../client/admin/survival.js';
 import { CLUSTER, readMode } from '../../engine/files/mode-file.js';
+import { createNodeEnv } from '../../env/node-env.js';
 import { openStore } from '../../raftstore/lifecycle/open-store.js';
 import { setAside } from '../../raftstore/lifecycle/set-aside.js';
 import { silentTransport } from '../../rpc/net/silent-transport.js';
@@ -24,9 +25,9 @@ export interface Rejoined {
  * cluster; LockedError if the store runs; IoError; the errors of ClusterAdmin
  */
 export async function rejoinStore(
-  env: Env,
   workdir: string,
   admin: ClusterAdmin,
+  env: Env = createNodeEnv(),
 ): Promise<Rejoined> {
   const { mode, storeId, clusterId: named = '' } = readMode(env.fs, workdir);
   if (mode !== CLUSTER || storeId === undefined || isPdStore(storeId)) {

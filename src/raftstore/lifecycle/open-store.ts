@@ -34,7 +34,7 @@ import {
 import { systemPut } from '../applier.js';
 import { ClusterState } from '../cluster/cluster-state.js';
 import { initialRows } from './initial-metadata.js';
-import { refuseHalfSetAside, withRejoinHint } from './set-aside.js';
+import { refuseHalfSetAside } from './set-aside.js';
 import type { Regions } from '../regions.js';
 import { withRejoinHint } from '../repair/corrupt-store.js';
 import { Store, type StoreOptions } from '../store.js';
@@ -79,22 +79,11 @@ export async function openStore(
 ): Promise<OpenedStore> {
   refuseHalfSetAside(env.fs, workdir);
   prepare(env, workdir, options);
-  try {
-    return await openPrepared(env, workdir, options, transport);
-  } catch (error) {
-    throw withRejoinHint(error, workdir, options.isPdMember === true);
-  }
-}
-
-async function openPrepared(
-  env: Env,
-  workdir: string,
-  options: OpenStoreOptions,
-  transport: Transport,
-): Promise<OpenedStore> {
+  const explained = (error: unknown): unknown =>
+    withRejoinHint(error, workdir, options.isPdMember === true);
   const engine = { ...options.engine, createIfMissing: isNew(options) };
   const db = await openClusterDb(env, workdir, engine, options.modes).catch((error: unknown) => {
-    throw withRejoinHint(error);
+    throw explained(error);
   });
   let log: RaftLog | undefined;
   try {
@@ -123,7 +112,7 @@ async function openPrepared(
     log?.close();
     db.salvager.close();
     await db.db.close().catch(() => undefined);
-    throw withRejoinHint(error);
+    throw explained(error);
   }
 }
 

@@ -3,7 +3,7 @@
  * cannot be renamed. The subdirectory has a fixed name until it is complete, and no store starts while that name exists.
  */
 import type { Fs } from '../../base/env.js';
-import { CorruptionError, NokvError } from '../../base/errors.js';
+import { NokvError } from '../../base/errors.js';
 import { shellWord } from '../../base/shell-word.js';
 import { isStrayName } from '../../base/stray-names.js';
 import { LOCK_NAME, MODE_NAME } from '../../engine/files/file-names.js';
@@ -16,7 +16,7 @@ const PARTIAL_NAME = `${PREFIX}partial`;
 const stays = (name: string): boolean =>
   name === MODE_NAME || name === LOCK_NAME || name.startsWith(PREFIX) || isStrayName(name);
 
-const rejoinCommand = (workdir: string): string =>
+export const rejoinCommand = (workdir: string): string =>
   `nokv stores rejoin --workdir ${shellWord(workdir)} --cluster ADDRESSES`;
 
 /**
@@ -49,18 +49,4 @@ export function refuseHalfSetAside(fs: Fs, workdir: string): void {
     details: { workdir },
     hint: `Run it again: ${rejoinCommand(workdir)}`,
   });
-}
-
-/** Gives a CorruptionError that keeps a node from starting the hint that fits a replicated workdir. Returns any other error unchanged. */
-export function withRejoinHint(error: unknown, workdir: string, isPdMember: boolean): unknown {
-  if (!(error instanceof CorruptionError) || error.file.endsWith(MODE_NAME)) return error;
-  const hint = isPdMember
-    ? 'If the other PD members run, move this workdir away and start the member with --join'
-    : `To fetch the data from the other stores, run: ${rejoinCommand(workdir)}. If they do not have it, run "nokv check" and "nokv repair"`;
-  const { details, file, offset } = error;
-  return new CorruptionError(
-    String(details['what']),
-    { ...details, file, offset },
-    { hint, cause: error },
-  );
 }

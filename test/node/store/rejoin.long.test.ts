@@ -12,7 +12,7 @@ const REPAIR_MS = 10_000;
 async function rejoin(world: RepairWorld, calls = 0): Promise<Rejoined | undefined> {
   const machine = world.machine(3);
   const { env } = machine.start();
-  const running = rejoinStore(env, WORKDIR, new ClusterAdmin([addressOf(1)], { env }));
+  const running = rejoinStore(WORKDIR, new ClusterAdmin([addressOf(1)], { env }), env);
   const death = new Promise<undefined>((resolve) => {
     machine.dieAtCall(calls, { kind: 'kill' }, () => resolve(undefined));
   });
