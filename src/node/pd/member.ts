@@ -112,11 +112,10 @@ export async function startPdMember(env: Env, options: PdMemberOptions): Promise
         records: pinnedTo(opened.cluster),
       }),
     };
-    const { servesWithoutReports } = options;
+    const { servesWithoutReports, listen } = options;
     service = new PdService(env, opened, { scheduling, servesWithoutReports });
     provide(service.records);
-    const serverOptions = { storeId, tls, secret, allowEverybody };
-    const server = await serveRpc(env, options.listen, serverOptions, service);
+    const server = await serveRpc(env, listen, { storeId, tls, secret, allowEverybody }, service);
     const stopRepair = startReplicaRepair(env, opened, transport, options);
     const closeAll = closerOf(opened, server, close);
     const stop = (): Promise<void> => {

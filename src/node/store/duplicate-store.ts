@@ -11,7 +11,7 @@ import type { OpenedStore } from '../../raftstore/lifecycle/open-store.js';
 import { type NodeCredentials, storeCalls } from './store-calls.js';
 
 const ASKED_MAX = 4;
-/** Unreachable nodes delay the start by this many ticks. A duplicate that is missed raises an alarm (raftstore/repair/duplicate-stores.ts). */
+/** Unreachable nodes delay the start by this many ticks. A missed duplicate raises an alarm (raftstore/repair/duplicate-stores.ts). */
 const WAIT_TICKS = 10;
 const STATUS = { kind: 'status' } as const;
 

@@ -14,7 +14,7 @@ import type { Plan, PlannedRegion, PlannedStore } from './plan.js';
 const SETTLED_MS = 20_000;
 /** A learner is removed when its store has been silent for this long. */
 const LOST_LEARNER_MS = 60_000;
-/** Any learner without an operator is removed after this time, plus a second per MiB, because it keeps its region from all other repairs. */
+/** Any learner without an operator is removed after this time, plus a second per MiB, because it blocks other repairs of its region. */
 const STUCK_LEARNER_MS = 1_800_000;
 
 /** The stores of the lost replicas that PD has to replace. */

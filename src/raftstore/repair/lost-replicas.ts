@@ -117,7 +117,7 @@ export class LostReplicas {
     watched.isChecking = false;
   }
 
-  /** The store refuses `join` while it still destroys the old replica, or believes that it bootstraps the region. A later round repeats it. */
+  /** The store refuses `join` while it still destroys the old replica, or believes that it bootstraps the region. Later rounds retry. */
   async #prepare(storeId: number, { leader, peerId }: Follower): Promise<LostReplica> {
     const { env, regions, call } = this.#host;
     const { regionId } = leader;
