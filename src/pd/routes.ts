@@ -145,8 +145,8 @@ function nextOf(known: KnownRoute | undefined, report: RegionStatus, heardMs: nu
   // The keys are copied, because they are views of a much larger network buffer.
   const status: RegionStatus = {
     ...report,
-    start: report.start && Uint8Array.from(report.start),
-    end: report.end && Uint8Array.from(report.end),
+    start: report.start && new Uint8Array(report.start),
+    end: report.end && new Uint8Array(report.end),
     progress: report.progress.map((one) => ({ ...one })),
     traffic: { ...report.traffic },
   };

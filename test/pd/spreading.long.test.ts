@@ -144,9 +144,11 @@ it('rebuilds the empty replicas of a dead store without a wait for each', async 
   );
   world.kill(3);
   const { regions } = world.nodes.get(4)!;
-  await world.until(() => regions.pending.size + regions.peers.size > 0);
+  await world.until(() =>
+    [...regions.peers.values()].some(({ region }) => region.state === 'live'),
+  );
   const isRepaired = (): boolean =>
     [...world.voters().values()].filter((ids) => ids.join() === '1,2,4').length === 12;
-  // This is simulated time. One repeated pull for each of the twelve regions would take twelve seconds.
-  expect(await world.until(isRepaired)).toBeLessThan(6_000);
+  // This is simulated time, from the first snapshot on. One repeated pull per region would take eleven seconds.
+  expect(await world.until(isRepaired)).toBeLessThan(2_000);
 });
