@@ -195,6 +195,48 @@ groups:
         annotations:
           summary: 'No store reports that it leads {{ $value }} regions'
           description: 'Their keys may be unavailable. "nokv doctor --cluster" probes them.'
+      - alert: NokvScrubFoundCorruption
+        expr: increase(nokv_scrub_corrupt_files_total[1h]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The scrub of {{ $labels.instance }} has found a corrupt file'
+          description: 'The node repairs it by itself, and its log names the file. Check the disk, and run "nokv doctor --cluster".'
+      - alert: NokvScrubFails
+        expr: increase(nokv_scrub_errors_total[1d]) > 2
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The scrub of {{ $labels.instance }} cannot verify some files'
+          description: 'The log of the node has the errors, under "cannot scrub a file".'
+      - alert: NokvScrubBehind
+        expr: nokv_scrub_behind_seconds > 43200
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The scrub of {{ $labels.instance }} is {{ $value | humanizeDuration }} behind'
+          description: 'Raise --scrub-rate or --scrub-interval.'
+      - alert: NokvReplicaMismatch
+        expr: increase(nokv_compare_mismatches_total[1h]) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: 'A replica on {{ $labels.instance }} had other rows than its peers'
+          description: 'The node replaces the replica if a majority agrees. Check its memory and disk, and run "nokv regions verify".'
+      - alert: NokvCompareBehind
+        expr: nokv_compare_behind_seconds > 259200
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The replica comparison of {{ $labels.instance }} is {{ $value | humanizeDuration }} behind'
+          description: 'Raise --compare-rate or --compare-interval.'
+      - alert: NokvCompareSkips
+        expr: increase(nokv_compare_skipped_total[7d]) > increase(nokv_compare_regions_total[7d]) + 2
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} cannot compare most of its replicas'
+          description: 'The other replicas are unreachable or behind. Run "nokv doctor --cluster".'
       - alert: NokvStoreCorrupt
         expr: nokv_alarm{kind="corrupt-store"} > 0
         labels:

@@ -37,6 +37,7 @@ export const RARE_BRANCHES = [
   'commit in doubt',
   'commit in doubt meets a new epoch',
   'scan moves to a timestamp',
+  'replicas are compared',
   'request id has expired',
 ] as const;
 export type RareBranch = (typeof RARE_BRANCHES)[number];

@@ -4,6 +4,7 @@ import { BaseCommand } from '../cli/command/base-command.js';
 import { scopeFlag } from '../cli/flags/cluster-flags.js';
 import { durationFlag, optionalWorkdirFlag } from '../cli/flags/common-flags.js';
 import { accessFlags, logFlags, tickFlag, withPeers } from '../cli/flags/serve-flags.js';
+import { integrityFlags, integrityOptionsOf } from '../cli/flags/integrity-flags.js';
 import type { PdConfig } from '../node/pd/pd-config.js';
 import { nodeSecretOf } from '../config/secret-file.js';
 
@@ -107,6 +108,7 @@ export default class Pd extends BaseCommand<typeof Pd> {
       helpGroup: SCHEDULING,
     }),
     'tick-ms': tickFlag,
+    ...integrityFlags,
     ...accessFlags,
     ...logFlags,
   };
@@ -133,6 +135,7 @@ export default class Pd extends BaseCommand<typeof Pd> {
       tickMs: flags['tick-ms'],
       logLevel: flags['log-level'],
       raftDebugLog: flags['raft-debug-log'],
+      ...integrityOptionsOf(flags),
       schedule: {
         replicas: flags.replicas,
         deadMs: flags['dead-after'],

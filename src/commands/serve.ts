@@ -4,6 +4,7 @@ import { BaseCommand } from '../cli/command/base-command.js';
 import { optionalWorkdirFlag, keyspaceEventsFlag, optionsFlag } from '../cli/flags/common-flags.js';
 import { regionSizeFlag, snapshotRateFlag } from '../cli/flags/cluster-flags.js';
 import { accessFlags, logFlags, tickFlag, withPeers } from '../cli/flags/serve-flags.js';
+import { integrityFlags, integrityOptionsOf } from '../cli/flags/integrity-flags.js';
 import type { ServeOptions } from '../node/store/serve.js';
 import { nodeSecretOf } from '../config/secret-file.js';
 
@@ -119,6 +120,7 @@ export default class Serve extends BaseCommand<typeof Serve> {
     }),
     'snapshot-rate': snapshotRateFlag,
     'tick-ms': tickFlag,
+    ...integrityFlags,
     ...accessFlags,
     ...logFlags,
     options: optionsFlag,
@@ -156,6 +158,7 @@ export default class Serve extends BaseCommand<typeof Serve> {
       tickMs: flags['tick-ms'],
       logLevel: flags['log-level'],
       raftDebugLog: flags['raft-debug-log'],
+      ...integrityOptionsOf(flags),
       regionBytes: flags['region-size'],
       snapshotRate: flags['snapshot-rate'],
       regionRows: flags['region-rows'] === 0 ? Infinity : flags['region-rows'],

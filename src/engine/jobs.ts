@@ -16,6 +16,7 @@ import { type ExportJob, runExport } from './external/export-history.js';
 import { type IngestJob, runIngest } from './external/ingest-job.js';
 import { runFlush } from './background/flush-job.js';
 import { FrugalFs } from './files/frugal-fs.js';
+import { runScrub, type ScrubJob } from './scrub/scrub-job.js';
 import { BuilderMemory } from './sst/builder-memory.js';
 import { JS_LZ4 } from './sst/codec.js';
 import { PrefixRules } from './sst/prefix-rules.js';
@@ -70,6 +71,8 @@ function startIn(memory: JobMemory, job: Job, outer: JobEnv): Generator<void, un
       return runIngest(job as IngestJob, outer);
     case 'backup':
       return runBackupFile(job as BackupFileJob, outer.fs);
+    case 'scrub':
+      return runScrub(job as ScrubJob, outer.fs, memory.cache);
     default:
       return unreachable(`jobs: unknown kind ${job.kind}`);
   }

@@ -162,6 +162,11 @@ export class Tree {
     if (this.manifest.formatVersion < FORMAT_VERSION) this.#rewrite(FORMAT_VERSION);
   }
 
+  /** Replaces the manifest and CURRENT by new files, written from memory. @throws the errors of `requireFormat` */
+  rewriteManifest(): void {
+    this.#rewrite(this.formatVersion);
+  }
+
   /** Defers an edit until the next edit is written, because the disk is full. The files that it replaces stay until then. */
   owe(edit: VersionEdit): void {
     assert(this.#owed === undefined, 'tree: one edit is owed at most');

@@ -11,7 +11,7 @@ const PD_HOST = '10.0.1.1';
 const hostOf = (storeId: number): string => `10.0.0.${storeId}`;
 const addressOf = (host: string): string => `${host}:${PORT}`;
 
-type Overrides = Pick<NodeOptions, 'regionBytes' | 'regionRows' | 'regions'>;
+type Overrides = Pick<NodeOptions, 'regionBytes' | 'regionRows' | 'regions' | 'scrub' | 'compare' | 'times'>;
 
 export class SplitWorld extends SimulatedWorld {
   readonly nodes = new Map<number, ClusterNode>();
@@ -62,11 +62,11 @@ export class SplitWorld extends SimulatedWorld {
       stores: this.#ids.map((id) => ({ storeId: id, address: addressOf(hostOf(id)) })),
       regions: regionsCutAt(this.#cuts, this.#ids),
       pd: [addressOf(PD_HOST)],
-      ...this.#overrides,
       isFirstStart,
       allowEverybody: true,
       times: TIMES,
       engine: ENGINE,
+      ...this.#overrides,
     });
     this.nodes.set(storeId, node);
   }

@@ -30,6 +30,7 @@ import { Salvager } from './salvager.js';
 import { DbWithSystemRows } from './system-row-copy.js';
 import { partsOf, RegionExport } from './region-export.js';
 import type { History, Snapshot, SnapshotRegistry } from '../read/snapshot.js';
+import { FileScrub } from '../scrub/file-scrub.js';
 import type { TableMeta } from '../table-meta.js';
 import type { TreeVersion } from '../tree-version.js';
 
@@ -140,6 +141,11 @@ export class ClusterDb {
     } finally {
       snapshot.close();
     }
+  }
+
+  /** Returns a scrub of this database's files. The caller must let its last job end before it closes the database. */
+  newScrub(): FileScrub {
+    return new FileScrub(this.db, this.#core, (fileNumber) => this.salvager.files.has(fileNumber));
   }
 
   /** Cancels the running exports. Call it before closing the database. */

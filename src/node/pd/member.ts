@@ -9,15 +9,17 @@ import { pdStoreId } from '../../rpc/pd-region.js';
 import { PdService } from '../../pd/pd-service.js';
 import { DEFAULT_SCHEDULE, type ScheduleOptions } from '../../pd/schedule/snapshot.js';
 import { SLOT_BYTES } from '../../raft/log/region-log.js';
-import { openStore, type OpenedStore } from '../../raftstore/lifecycle/open-store.js';
+import { openStore, type OpenStoreOptions } from '../../raftstore/lifecycle/open-store.js';
 import type { RaftTimes } from '../../raftstore/peer.js';
 import { pinnedTo } from '../../rpc/messages/cluster-record.js';
+import type { StoreAddress } from '../../rpc/messages/status.js';
 import { PeerTransport } from '../../rpc/net/peer-transport.js';
 import { checkReach, serveRpc } from '../../rpc/net/server.js';
+import { type CheckedStore, type IntegrityOptions, withIntegrityChecks } from '../store/integrity-checks.js';
 import { type ClusterNode, closerOf, DEFAULT_TIMES, pendingRecords } from '../store/node.js';
 import { startReplicaRepair } from '../store/replica-repair.js';
 
-export interface PdMemberOptions {
+export interface PdMemberOptions extends IntegrityOptions {
   readonly workdir: string;
   /** The id of the cluster that this PD serves. */
   readonly clusterId: string;
@@ -80,28 +82,9 @@ export async function startPdMember(env: Env, options: PdMemberOptions): Promise
     service?.records.close();
     transport.close();
   };
-  let opened: OpenedStore | undefined;
+  let opened: CheckedStore | undefined;
   try {
-    const members = stores.map((store) => store.storeId);
-    opened = await openStore(
-      env,
-      options.workdir,
-      {
-        clusterId,
-        storeId,
-        addresses: new Map(stores.map((store) => [store.storeId, store.address])),
-        members,
-        regions: [pdRegion(members)],
-        isPdMember: true,
-        isFirstStart: options.isFirstStart,
-        isJoining: options.isJoining,
-        times: options.times ?? DEFAULT_TIMES,
-        engine: { ...ENGINE, ...options.engine },
-        raftLog: RAFT_LOG,
-        limits: LIMITS,
-      },
-      transport,
-    );
+    opened = withIntegrityChecks(env, await openStore(env, options.workdir, storeOptionsOf(options, stores), transport), options);
     const { schedule: wanted } = options;
     const scheduling = wanted && {
       options: { ...DEFAULT_SCHEDULE, ...wanted },
@@ -128,6 +111,24 @@ export async function startPdMember(env: Env, options: PdMemberOptions): Promise
     await opened?.close().catch(() => undefined);
     throw error;
   }
+}
+
+function storeOptionsOf(options: PdMemberOptions, stores: readonly StoreAddress[]): OpenStoreOptions {
+  const members = stores.map((store) => store.storeId);
+  return {
+    clusterId: options.clusterId,
+    storeId: pdStoreId(options.member),
+    addresses: new Map(stores.map((store) => [store.storeId, store.address])),
+    members,
+    regions: [pdRegion(members)],
+    isPdMember: true,
+    isFirstStart: options.isFirstStart,
+    isJoining: options.isJoining,
+    times: options.times ?? DEFAULT_TIMES,
+    engine: { ...ENGINE, ...options.engine },
+    raftLog: RAFT_LOG,
+    limits: LIMITS,
+  };
 }
 
 /** PD moves regions with the same admin commands as an operator, using the member's own credentials. */

@@ -11,6 +11,7 @@ import { healthOf, startEndpoint, warningsOf } from '../store/node-endpoint.js';
 import { nodeStats } from '../store/node-stats.js';
 import { type TlsFiles, tlsOf } from '../../config/tls-files.js';
 import type { PageQuery, StatsSource } from '../../metrics/metrics-server.js';
+import type { IntegrityOptions } from '../store/integrity-checks.js';
 import { DEFAULT_TIMES } from '../store/node.js';
 import { joinPd } from './join-pd.js';
 import { pageFiles } from './page-files.js';
@@ -18,7 +19,7 @@ import { memberAlarms } from './member-alarms.js';
 import { MEMBER_ALARMS_VIEW, PdSite } from './pd-site.js';
 import { type PdMember, startPdMember } from './member.js';
 
-export interface ServePdOptions extends TlsFiles, LogOptions {
+export interface ServePdOptions extends TlsFiles, LogOptions, IntegrityOptions {
   readonly workdir: string;
   readonly clusterId: string;
   readonly member: number;

@@ -4,7 +4,7 @@ import { membersOf } from '../../raftstore/status/store-status.js';
 import { ALARM_KINDS } from '../../rpc/messages/alarms.js';
 import type { ClusterNode } from './node.js';
 
-export function nodeStats({ store, db, log, server }: ClusterNode): object {
+export function nodeStats({ store, db, log, server, scrubber, comparer }: ClusterNode): object {
   const peers = [...store.peers];
   const regions = peers.map((peer) => ({
     id: peer.regionId,
@@ -19,6 +19,8 @@ export function nodeStats({ store, db, log, server }: ClusterNode): object {
   const countOf = (wanted: string): number => alarms.filter(({ kind }) => kind === wanted).length;
   return {
     ...db.db.stats(),
+    scrub: scrubber.metrics,
+    compare: comparer.metrics,
     raft: {
       store_id: store.options.storeId,
       regions: regions.length,

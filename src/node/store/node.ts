@@ -11,6 +11,7 @@ import type { RaftTimes } from '../../raftstore/peer.js';
 import { addressOf } from '../../rpc/address.js';
 import { reachAs } from '../../client/routing/reach-cluster.js';
 import { refuseDuplicate } from './duplicate-store.js';
+import { type CheckedStore, type IntegrityOptions, withIntegrityChecks } from './integrity-checks.js';
 import { LockJanitor } from './lock-janitor.js';
 import { NodeService } from './node-service.js';
 import { startReplicaRepair } from './replica-repair.js';
@@ -26,7 +27,7 @@ import type { StoreAddress } from '../../rpc/messages/status.js';
 import { PeerTransport } from '../../rpc/net/peer-transport.js';
 import { checkReach, type RpcServer, serveRpc } from '../../rpc/net/server.js';
 
-export interface NodeOptions {
+export interface NodeOptions extends IntegrityOptions {
   readonly workdir: string;
   readonly clusterId: string;
   readonly storeId: number;
@@ -75,7 +76,7 @@ export const DEFAULT_TIMES: RaftTimes = {
 /** The timeout of the calls that the node makes as a client of its own cluster. */
 const CLIENT_TIMEOUT_MS = 10_000;
 
-export interface ClusterNode extends OpenedStore {
+export interface ClusterNode extends CheckedStore {
   readonly server: RpcServer;
 }
 
@@ -105,7 +106,7 @@ export async function startNode(env: Env, options: NodeOptions): Promise<Cluster
     transport.close();
     pd?.close();
   };
-  let opened: OpenedStore | undefined;
+  let opened: CheckedStore | undefined;
   try {
     const storeOptions = {
       ...options,
@@ -114,7 +115,8 @@ export async function startNode(env: Env, options: NodeOptions): Promise<Cluster
       times: options.times ?? DEFAULT_TIMES,
       pd,
     };
-    opened = await openStore(env, options.workdir, storeOptions, transport);
+    const bare = await openStore(env, options.workdir, storeOptions, transport);
+    opened = withIntegrityChecks(env, bare, options);
     await refuseDuplicate(env, opened, options);
     service = new NodeService(env, opened, transport);
     pd?.discoverMembers(new PdMembersRow(opened, env.log, addresses));

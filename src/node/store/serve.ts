@@ -9,6 +9,7 @@ import type { StoreAddress } from '../../rpc/messages/status.js';
 import { addressOf } from '../../rpc/address.js';
 import type { HeldCredentials } from '../../metrics/http-access.js';
 import type { MetricsServer } from '../../metrics/metrics-server.js';
+import type { IntegrityOptions } from './integrity-checks.js';
 import { DEFAULT_TIMES, startNode } from './node.js';
 import type { RedisNode } from '../redis/redis-node.js';
 import { loadOptions } from '../../api/open-workdir.js';
@@ -16,7 +17,7 @@ import { healthOf, startEndpoint, warningsOf } from './node-endpoint.js';
 import { nodeStats } from './node-stats.js';
 import { type TlsFiles, tlsOf } from '../../config/tls-files.js';
 
-export interface ServeOptions extends TlsFiles, LogOptions {
+export interface ServeOptions extends TlsFiles, LogOptions, IntegrityOptions {
   readonly workdir: string;
   readonly clusterId: string;
   readonly storeId: number;

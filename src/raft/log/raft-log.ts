@@ -332,6 +332,11 @@ export class RaftLog {
     return this.#segments.reduce((sum, { path }) => sum + (this.#env.fs.stat(path)?.bytes ?? 0), 0);
   }
 
+  /** The live segments, oldest first. */
+  get segmentFiles(): readonly { readonly fileNumber: number; readonly path: string }[] {
+    return this.#segments;
+  }
+
   get segmentCount(): number {
     return this.#segments.length;
   }

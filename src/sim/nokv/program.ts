@@ -31,6 +31,12 @@ const SCHEDULE = { deadMs: 4_000, mergeMs: 6_000, regionsMin: 2 };
 /** Longer Raft timeouts for clusters with several regions, so that one lost packet does not depose all leaders. */
 const PATIENT_TIMES = { tickMs: 30, electionTicks: 20, heartbeatTicks: 4, hibernateTicks: 60 };
 
+/** The background checks run several times in each seed. */
+const CHECKS = {
+  scrub: { intervalMs: 8_000, bytesPerSecond: 2 ** 24 },
+  compare: { intervalMs: 4_000, bytesPerSecond: 2 ** 24 },
+};
+
 export const NOKV_PROGRAM: ClusterProgram = {
   startJob,
   runStore,
@@ -62,6 +68,7 @@ async function runStore(start: StoreStart, onLeader: OnLeader): Promise<never> {
       allowEverybody: true,
       times: pd.length === 0 ? TIMES : PATIENT_TIMES,
       engine: ENGINE,
+      ...CHECKS,
       raftLog: { segmentBytes: 32_768, cacheBytes: 4096 },
       limits: { keptBytes: 8192, keptBytesMax: 16_384 },
     };
@@ -89,6 +96,7 @@ function runPd(start: PdStart, onLeader: OnLeader): Promise<never> {
       allowEverybody: true,
       times: PATIENT_TIMES,
       engine: ENGINE,
+      ...CHECKS,
       schedule: isSpreading ? { ...SCHEDULE, ...start.schedule } : undefined,
     };
     startPdMember({ ...env, log }, options).catch(reject);
@@ -134,6 +142,9 @@ class WatchedLog implements Log {
       this.#onFailure(new Error(`${event}: ${String(fields?.['reason'])}`));
     } else if (event === 'store stopped') {
       this.#onFailure(new NokvError('NOKV_READ_ONLY', message));
+    } else if (event === 'replica digests differ') {
+      // No fault changes a row without breaking a checksum, so even a difference that a second look would not confirm is a bug.
+      this.#onFailure(new Error(`${event} in region ${String(fields?.['region'])}: ${message}`));
     } else if (event === 'replica failed') {
       this.#onFailure(new Error(`${event}: ${message}`));
     }

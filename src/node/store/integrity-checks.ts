@@ -1,0 +1,57 @@
+/** Starts the two background checks of a store or PD member: the scrub of its files, and the comparison of its replicas. */
+import type { ClientTls, Env, SharedSecret } from '../../base/env.js';
+import { DEFAULT_COMPARE, DEFAULT_SCRUB, type SweepLimits } from '../../base/sweep-limits.js';
+import { AdminSession } from '../../client/admin/admin-session.js';
+import type { OpenedStore } from '../../raftstore/lifecycle/open-store.js';
+import { Scrubber } from '../../raftstore/scrub/scrubber.js';
+import { pinnedTo } from '../../rpc/messages/cluster-record.js';
+import { ReplicaComparer } from './replica-comparer.js';
+
+export interface IntegrityOptions {
+  readonly scrub?: SweepLimits | undefined;
+  readonly compare?: SweepLimits | undefined;
+}
+
+export interface CheckedStore extends OpenedStore {
+  readonly scrubber: Scrubber;
+  readonly comparer: ReplicaComparer;
+}
+
+/** Returns the store with its checks. Its `close` ends them first. */
+export function withIntegrityChecks(
+  env: Env,
+  opened: OpenedStore,
+  options: IntegrityOptions & { readonly secret?: SharedSecret | undefined; readonly peerTls?: ClientTls | undefined },
+): CheckedStore {
+  const { store, db, log, cluster } = opened;
+  const scrubber = new Scrubber(
+    {
+      env,
+      scrub: db.newScrub(),
+      log,
+      isRunning: () => store.failure === '',
+      onCorruption: (error) => {
+        store.repair.onCorruption(error);
+      },
+    },
+    options.scrub ?? DEFAULT_SCRUB,
+  );
+  const credentials = { sharedSecret: options.secret, tls: options.peerTls, records: pinnedTo(cluster) };
+  const comparer = new ReplicaComparer(
+    {
+      env,
+      store,
+      openSession: () => new AdminSession(env, [], credentials),
+      replace: (regionId, reason) => {
+        store.repair.replace(regionId, reason);
+      },
+    },
+    options.compare ?? DEFAULT_COMPARE,
+  );
+  const close = async (): Promise<void> => {
+    comparer.close();
+    await scrubber.close();
+    await opened.close();
+  };
+  return { ...opened, scrubber, comparer, close };
+}

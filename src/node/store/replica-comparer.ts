@@ -1,0 +1,195 @@
+/**
+ * Compares the replicas of a store with those on other stores, to find divergence that no checksum shows.
+ *
+ * Each voter compares itself with one other voter, page by page. After a difference it reads that page from all voters, twice, each time
+ * at a new snapshot. It replaces itself only if a majority of all voters agrees against it both times. A store never judges another
+ * store's replica, so no verdict can be delayed or reach the wrong peer. Digests bypass Raft, and leave hibernating regions asleep.
+ */
+import type { Env } from '../../base/env.js';
+import { NokvError } from '../../base/errors.js';
+import { readableKey } from '../../base/escaped-text.js';
+import type { SweepLimits } from '../../base/sweep-limits.js';
+import type { AdminSession } from '../../client/admin/admin-session.js';
+import { digestText } from '../../engine/digest/row-digest.js';
+import { ROW_FAMILIES } from '../../engine/key.js';
+import type { Peer } from '../../raftstore/peer.js';
+import { Sweep } from '../../raftstore/scrub/sweep.js';
+import type { Store } from '../../raftstore/store.js';
+import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../rpc/messages/cluster-record.js';
+import { ReplicaDigests, type Span } from './replica-digests.js';
+
+/** A region with the alarm is compared again after this time, until the alarm can be cleared. */
+const RECHECK_MS = 10_000;
+/** As a start key, this keeps the empty Redis key, which belongs to another region, out of the first region's digest. */
+const FIRST_KEY = new Uint8Array(0);
+
+export interface ComparerHost {
+  readonly env: Pick<Env, 'clock' | 'log' | 'simulation'>;
+  readonly store: Store;
+  openSession(): AdminSession;
+  /** Has the local replica of a region fetched again from a healthy one. */
+  replace(regionId: number, reason: string): void;
+}
+
+/** `sound`: a majority has the rows of the local replica. `outvoted`: a majority agrees on other rows. `undecided`: there is no majority. */
+type Verdict = 'sound' | 'outvoted' | 'undecided';
+
+interface Comparison {
+  readonly peer: Peer;
+  readonly rangeVersion: number;
+  readonly session: AdminSession;
+  /** The stores of the other voters. The first one is compared. */
+  readonly others: number[];
+}
+
+export class ReplicaComparer {
+  readonly #host: ComparerHost;
+  readonly #sweep: Sweep;
+  readonly #sessions: Set<AdminSession>;
+  readonly #counters = { regions: 0, skipped: 0, mismatches: 0 };
+
+  constructor(host: ComparerHost, limits: SweepLimits) {
+    this.#host = host;
+    this.#sweep = new Sweep(host.env.clock, limits);
+    this.#sessions = new Set();
+    const { regions, options } = host.store;
+    void this.#sweep.run(async (isDue) => {
+      // The store id staggers the voters of a region.
+      for (const regionId of [...regions.peers.keys()].filter((id) => isDue(id + options.storeId))) {
+        if (regions.alarms.has('replica-mismatch', regionId)) continue;
+        const verdict = await this.#check(regionId);
+        if (verdict === 'outvoted' || verdict === 'undecided') void this.#follow(regionId, Math.min(RECHECK_MS, limits.intervalMs));
+      }
+    });
+  }
+
+  get metrics(): object {
+    return { ...this.#sweep.metrics, ...this.#counters };
+  }
+
+  close(): void {
+    this.#sweep.close();
+    for (const session of this.#sessions) session.close();
+  }
+
+  /** Clears the alarm of a region as soon as its replica is sound again or has left the store. */
+  async #follow(regionId: number, pauseMs: number): Promise<void> {
+    const { peers, alarms } = this.#host.store.regions;
+    this.#counters.mismatches++;
+    try {
+      do await this.#sweep.sleep(pauseMs);
+      while (peers.has(regionId) && (await this.#check(regionId)) !== 'sound');
+      alarms.clear('replica-mismatch', regionId);
+    } catch (error) {
+      if (!this.#sweep.isClosed) throw error;
+    }
+  }
+
+  /** Compares one region. Returns undefined if that is not possible now. @throws (rejects) only after `close` */
+  async #check(regionId: number): Promise<Verdict | undefined> {
+    const { env, store } = this.#host;
+    const peer = store.regions.peers.get(regionId);
+    // The digests of older releases can differ while a transaction commits.
+    if (peer?.region.state !== 'live' || !store.regions.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4)) return undefined;
+    const { members, peerId, rangeVersion } = peer.region;
+    if (!members.voters.includes(peerId) || this.#sweep.isClosed) return undefined;
+    const ring = members.voters.map((id) => peer.storeOf(id)).sort((a, b) => a - b);
+    const own = ring.indexOf(store.options.storeId);
+    const others = [...ring.slice(own + 1), ...ring.slice(0, own)];
+    if (others.length === 0) return 'sound';
+    const session = this.#host.openSession();
+    this.#sessions.add(session);
+    try {
+      const verdict = await this.#compare({ peer, rangeVersion, session, others });
+      this.#counters.regions++;
+      env.simulation?.reach('replicas are compared');
+      return verdict;
+    } catch (error) {
+      if (this.#sweep.isClosed) throw error;
+      this.#counters.skipped++;
+      env.log.write(error instanceof NokvError ? 'debug' : 'error', 'replicas not compared', { region: regionId, message: String(error) });
+      return undefined;
+    } finally {
+      this.#sessions.delete(session);
+      session.close();
+    }
+  }
+
+  async #compare(comparison: Comparison): Promise<Verdict> {
+    const { peer, others } = comparison;
+    for (const family of ROW_FAMILIES) {
+      let start: Uint8Array | undefined = peer.region.start ?? FIRST_KEY;
+      while (start !== undefined) {
+        const digests = this.#digestsOf(comparison);
+        const own = await digests.page(this.#host.store.options.storeId, { family, start, end: undefined });
+        const span: Span = { family, start, end: own.next };
+        const theirs = await firstDigest(digests, others, span);
+        const verdict = theirs === digestText(own.totals) ? 'sound' : await this.#resolve(comparison, span);
+        if (verdict !== 'sound') return verdict;
+        start = own.next;
+      }
+    }
+    return 'sound';
+  }
+
+  /** Takes a new snapshot. @throws NokvError NOKV_EPOCH if the replica has changed its range, or was replaced */
+  #digestsOf(comparison: Comparison): ReplicaDigests {
+    this.#checkUnchanged(comparison);
+    return new ReplicaDigests(this.#host.store, comparison.session, this.#sweep, comparison.peer);
+  }
+
+  #checkUnchanged({ peer, rangeVersion }: Comparison): void {
+    if (this.#host.store.regions.isCurrent(peer) && peer.region.rangeVersion === rangeVersion) return;
+    throw new NokvError('NOKV_EPOCH', 'Cannot compare: the replica has changed');
+  }
+
+  /** Decides who is wrong about a span, and acts on it. @throws NokvError NOKV_CHANGED if the two votes differ */
+  async #resolve(comparison: Comparison, span: Span): Promise<Verdict> {
+    const { env, store } = this.#host;
+    const { peer, others } = comparison;
+    const place = `the rows from "${readableKey(span.start)}" on differ from those of store ${others[0]}`;
+    env.log.write('warn', 'replica digests differ', { region: peer.regionId, family: span.family, message: place });
+    const verdict = await this.#vote(comparison, span);
+    if (verdict !== (await this.#vote(comparison, span))) throw new NokvError('NOKV_CHANGED', 'Cannot compare: the votes differ');
+    this.#checkUnchanged(comparison);
+    if (verdict === 'sound') {
+      // The other replica finds its own fault. The rest of the region is compared with the next voter.
+      others.push(others.shift() as number);
+      return verdict;
+    }
+    const reason = `${place}, and ${verdict === 'outvoted' ? 'a majority agrees against this replica' : 'no majority agrees'}`;
+    store.regions.alarms.raise('replica-mismatch', reason, peer.regionId);
+    if (verdict === 'outvoted') this.#host.replace(peer.regionId, reason);
+    return verdict;
+  }
+
+  /** A voter that gives no digest counts for no side. @throws NokvError if too few answer to show any difference */
+  async #vote(comparison: Comparison, span: Span): Promise<Verdict> {
+    const digests = this.#digestsOf(comparison);
+    const own = await digests.range(this.#host.store.options.storeId, span);
+    const all = [own];
+    for (const storeId of comparison.others) {
+      const digest = await digests.range(storeId, span).catch(ignoreRefusal);
+      if (digest !== undefined) all.push(digest);
+    }
+    const majority = all.find((one) => 2 * all.filter((other) => other === one).length > comparison.others.length + 1);
+    if (majority !== undefined) return majority === own ? 'sound' : 'outvoted';
+    if (all.some((one) => one !== own)) return 'undecided';
+    throw new NokvError('NOKV_BUSY', 'Cannot compare: too few replicas answer');
+  }
+}
+
+/** Returns the digest of the first store that gives one, and moves the stores before it to the end of the list. */
+async function firstDigest(digests: ReplicaDigests, stores: number[], span: Span): Promise<string> {
+  for (let left = stores.length; left > 1; left--) {
+    const digest = await digests.range(stores[0] as number, span).catch(ignoreRefusal);
+    if (digest !== undefined) return digest;
+    stores.push(stores.shift() as number);
+  }
+  return digests.range(stores[0] as number, span);
+}
+
+function ignoreRefusal(error: unknown): undefined {
+  if (error instanceof NokvError && error.code !== 'NOKV_CLOSED') return undefined;
+  throw error;
+}
