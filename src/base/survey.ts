@@ -112,6 +112,7 @@ export interface AlarmSurvey {
 }
 
 export interface StalledRepair {
+  /** 0 if the repair concerns several regions of a store. */
   readonly regionId: number;
   readonly reason: string;
 }

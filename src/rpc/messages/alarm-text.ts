@@ -13,7 +13,7 @@ export interface AlarmText extends Alarm, AlarmRule {
 
 /** The commands that only read, and that doctor may therefore offer for pasting. */
 const READ_ONLY_COMMAND =
-  /nokv (?:regions explain \d+|regions verify|pd operators|stores(?! [a-z])|top)/g;
+  /nokv (?:regions explain \d+|regions verify|pd operators|(?:regions|stores)(?! [a-z])|top)/g;
 
 /** The commands for a store or a data region do not apply to PD. */
 const MEMBER_HELP =

@@ -34,8 +34,7 @@ function oldAlarms(statuses: Statuses): StalledRepair[] {
   return [...statuses.values()].flatMap((status) =>
     (status?.alarms ?? [])
       .filter(
-        ({ kind, regionId, ageMs }) =>
-          REPAIRED_KINDS.includes(kind) && regionId !== 0 && ageMs >= STALLED_MS,
+        ({ kind, ageMs }) => REPAIRED_KINDS.includes(kind) && ageMs >= STALLED_MS,
       )
       .map(({ kind, regionId, ageMs }) => {
         return {
