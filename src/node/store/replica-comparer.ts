@@ -20,7 +20,7 @@ import { ReplicaDigests, type Span } from './replica-digests.js';
 
 /** A region with the alarm is compared again after this time, until the alarm can be cleared. */
 const RECHECK_MS = 10_000;
-/** As a start key, this keeps the empty Redis key, which belongs to another region, out of the first region's digest. */
+/** A digest without a start key would include the empty Redis key, whose row may belong to another region. */
 const FIRST_KEY = new Uint8Array(0);
 
 export interface ComparerHost {
