@@ -3,9 +3,10 @@
  * that an operator would follow.
  */
 import { AssertionError } from '../base/assert.js';
-import { NokvError } from '../base/errors.js';
+import { CorruptionError, NokvError } from '../base/errors.js';
 import type { Prng } from '../base/prng.js';
 import type { Counts } from './counts.js';
+import type { Flips } from './faults/flips.js';
 import { EVENT_KINDS } from './world/event-kind.js';
 import { type Death, Machine } from './world/machine.js';
 import { SimNet } from './net/sim-net.js';
@@ -39,6 +40,8 @@ export interface Store {
   isRestored?: boolean;
   /** The number of active injected faults that may legitimately make the store exit or refuse to start. */
   excuses: number;
+  /** The corruption that has been injected into the store's files. */
+  flips?: Flips;
 }
 
 /** A copy of the disk that a dead process left, with the name of its store. */
@@ -125,7 +128,11 @@ export class Cluster {
     this.#regions = regionsOf(plan, [...this.#firstAddresses.keys()]);
     this.#leftDisks = [];
     this.mayLoseDisk =
-      !plan.hasOperator && plan.splitEveryMs === 0 && !plan.isSpread && !plan.hasOldImages;
+      !plan.hasOperator &&
+      plan.splitEveryMs === 0 &&
+      !plan.isSpread &&
+      !plan.hasOldImages &&
+      !plan.hasCorruption;
     this.#removed = new Set();
     this.#isNew = true;
     this.kept = undefined;
@@ -327,7 +334,10 @@ export class Cluster {
     // No fault excuses a failed assertion.
     if (store.isLost && !store.isAwaited && !(error instanceof AssertionError)) return;
     const isOfDisk = error instanceof NokvError && DISK_ERRORS.has(error.code);
-    if ((store.excuses > 0 || hadExcuse) && isOfDisk) this.#startLater(store, 1000);
+    // A store cannot open with corrupt system rows or footers. The corruption then turns out to have been in the page cache only.
+    const isUndone =
+      error instanceof CorruptionError && store.flips?.undo(store.machine.disk) === true;
+    if (isUndone || ((store.excuses > 0 || hadExcuse) && isOfDisk)) this.#startLater(store, 1000);
     else this.fail(new Violation('store-runs', `${process.name} ended by itself: ${text}`));
   }
 
@@ -336,8 +346,10 @@ export class Cluster {
     this.violation ??= violation;
   }
 
-  #keepDisk({ machine }: Store): void {
-    this.#leftDisks.push({ store: machine.name, disk: machine.disk.clone() });
+  #keepDisk({ machine, flips }: Store): void {
+    const disk = machine.disk.clone();
+    flips?.undo(disk);
+    this.#leftDisks.push({ store: machine.name, disk });
   }
 
   /** Stops all stores and compares their replicas, on the final disks and on the copies taken at each crash. @throws Violation */

@@ -55,6 +55,8 @@ export class Counts {
   lostDisks = 0;
   /** Disks that were set back to an older image. */
   oldImages = 0;
+  /** Stored bytes that were corrupted. */
+  flippedBytes = 0;
   /** Faults of PD or of the links to it. */
   pdFaults = 0;
   /** Clients that were killed during a commit. */
@@ -100,6 +102,7 @@ export class Counts {
       this.fullDisks +
       this.lostDisks +
       this.oldImages +
+      this.flippedBytes +
       this.pdFaults +
       this.clientKills +
       this.blackouts +

@@ -30,6 +30,7 @@ export const FAULT_KINDS = [
   'rebuild',
   'lasting',
   'image',
+  'corrupt',
 ] as const;
 export type FaultKind = (typeof FAULT_KINDS)[number];
 /** The faults that are aimed at commits in flight. */
@@ -46,11 +47,20 @@ export const CLIENT_KINDS: readonly FaultKind[] = [
   'api',
   'lasting',
   'image',
+  'corrupt',
 ];
 /** The faults that strike at random times. The other kinds are aimed, or choose what a seed runs. */
 export type StrikeKind = Exclude<
   FaultKind,
-  'members' | 'migrate' | CommitFault | TimeFault | 'knobs' | 'api' | 'lasting' | 'image'
+  | 'members'
+  | 'migrate'
+  | CommitFault
+  | TimeFault
+  | 'knobs'
+  | 'api'
+  | 'lasting'
+  | 'image'
+  | 'corrupt'
 >;
 
 /** Every API seed reads and writes rows. It draws some of these workloads in addition. */
@@ -70,6 +80,8 @@ export interface Plan extends ClusterPlan {
   readonly timeFaults: readonly TimeFault[];
   /** True if disks are set back or wiped (faults/disk-storm.ts), unless the run has an operator. */
   readonly hasOldImages: boolean;
+  /** True if the files of one store get corrupt (faults/corruption-storm.ts). */
+  readonly hasCorruption: boolean;
   /** The timeout of a client's calls. */
   readonly timeoutMs: number;
   readonly knobs: Knobs;
@@ -146,7 +158,7 @@ export function drawPlan(random: Prng, allowed: readonly FaultKind[], stormMs: n
   const hasKnobs = has('knobs', isApi ? 90 : 40);
   // Where an operator splits regions at random keys, the leaders also split some by themselves.
   const splitKnobs = cluster.splitEveryMs > 0 && !isApi ? { splitCheckMs: 2000 } : {};
-  return {
+  const plan = {
     ...cluster,
     // Busy clients on several regions cost the most CPU time. Where the API seeds cover those paths too, three clients are enough.
     clients: allowed.includes('api') && cluster.pdMembers > 0 ? 3 : cluster.clients,
@@ -158,6 +170,9 @@ export function drawPlan(random: Prng, allowed: readonly FaultKind[], stormMs: n
     timeFaults: TIME_FAULTS.filter((kind) => has(kind, 50)),
     hasOldImages: has('image', 40),
   };
+  // A region must keep a healthy majority, which a lost disk or an operator may take away.
+  const mayCorrupt = !plan.hasOldImages && (isApi || !cluster.hasOperator);
+  return { ...plan, hasCorruption: has('corrupt', 50) && mayCorrupt };
 }
 
 const WORKLOAD_PERCENT: Readonly<Record<ApiWorkload, number>> = {

@@ -235,6 +235,8 @@ export interface ClusterProgram {
   readonly migration?: SimMigration;
   /** Reads the replicas on a disk. `disk` is a private copy, which this method may change. */
   readReplicas(disk: MemFs): Promise<readonly Replica[]>;
+  /** Describes what is unreadable or lost on a private copy of a disk, or returns ''. Absent if the program repairs no corruption. */
+  findCorruption?(disk: MemFs): Promise<string>;
   /** Describes the remaining locks, or returns ''. Absent if the program never takes locks. */
   findLocks?(env: Env, addresses: readonly string[]): Promise<string>;
 }

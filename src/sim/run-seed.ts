@@ -8,6 +8,7 @@ import { Cluster, type Store } from './cluster.js';
 import { CommitStorm } from './faults/commit-storm.js';
 import { DiskStorm } from './faults/disk-storm.js';
 import { shortfallOf } from './check/redundancy.js';
+import { CorruptionStorm } from './faults/corruption-storm.js';
 import { Counts } from './counts.js';
 import { type BranchCounts, SeedHooks } from './hooks.js';
 import { Machine } from './world/machine.js';
@@ -149,6 +150,7 @@ class SeedRun {
     const isSplitterGone = this.#beginSplitter(() => isOver);
     const isMergerGone = this.#beginMerger(() => isOver);
     const isDiskStormGone = this.#beginDiskStorm(() => isOver);
+    const corrupted = this.#beginCorruption(() => isOver);
     await this.#pass(stormMs);
     isOver = true;
     storm.end();
@@ -166,6 +168,7 @@ class SeedRun {
     api?.startCalm();
     await this.#mustEnd(running);
     if (this.#isSplit) await this.#mustEndTransactions();
+    if (corrupted !== undefined) await this.#mustRepair(corrupted);
     await this.#mustBeRedundant();
     this.counts.undecided = this.#users.history.check();
     await this.#cluster.compareReplicas();
@@ -216,6 +219,27 @@ class SeedRun {
     });
     await this.#pass(REPAIR_MS_MAX, isDone);
     if (!isDone()) throw new Violation('progress', `the cluster is not repaired: ${shortfall}`);
+  }
+
+  /** Returns the store whose files get corrupt, if there is one. */
+  #beginCorruption(isOver: () => boolean): Store | undefined {
+    if (!this.#plan.hasCorruption) return undefined;
+    const storm = new CorruptionStorm(this.#world, this.#cluster, this.counts);
+    storm.run(isOver);
+    return storm.store;
+  }
+
+  /** Checks that the store finds and repairs all corruption by itself. @throws Violation */
+  async #mustRepair({ machine }: Store): Promise<void> {
+    for (let ms = 0; ; ms += 1000) {
+      const disk = machine.disk.killClone();
+      disk.syncMode = 'microtask';
+      const found = (await this.#program.findCorruption?.(disk)) ?? '';
+      if (found === '') return;
+      if (ms >= READY_MS_MAX)
+        throw new Violation('progress', `${machine.name} is not repaired: ${found}`);
+      await this.#pass(1000);
+    }
   }
 
   get #isSplit(): boolean {

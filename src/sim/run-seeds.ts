@@ -123,6 +123,7 @@ const COUNT_OF_KIND: Readonly<Record<FaultKind, keyof Counts>> = {
   rebuild: 'pdRebuilds',
   lasting: 'lastingFaults',
   image: 'oldImages',
+  corrupt: 'flippedBytes',
 };
 
 /** Returns the coverage gaps of a run. */

@@ -369,6 +369,22 @@ export class MemFs implements Fs, MemDisk {
     this.#mustFindFile(path).rot(offset, mask);
   }
 
+  /** The paths of all files. Like `peek`, this is no operation of the disk, and no fault strikes it. */
+  paths(): string[] {
+    const paths: string[] = [];
+    this.#tree.forEachFile((path) => paths.push(path));
+    return paths;
+  }
+
+  /** A copy of the content of a file, or undefined if there is no such file. */
+  peek(path: string): Uint8Array | undefined {
+    const node = this.#tree.find(path);
+    if (node?.kind !== 'file') return undefined;
+    const content = new Uint8Array(node.size);
+    node.read(content, 0, content.length, 0);
+    return content;
+  }
+
   /** What a power loss could take away now: changes of directories, then files with unsynced content. */
   unsynced(): string[] {
     const found = this.#tree.unsyncedChanges();

@@ -14,7 +14,15 @@ import { startPdMember } from '../../node/pd/member.js';
 import { nokvBank } from './bank.js';
 import { NOKV_MIGRATION } from './migration.js';
 import { findLocks, operate } from './operator.js';
-import { CLUSTER_ID, decodeValue, encodeValue, ENGINE, readReplicas, WORKDIR } from './rows.js';
+import {
+  CLUSTER_ID,
+  decodeValue,
+  encodeValue,
+  ENGINE,
+  findCorruption,
+  readReplicas,
+  WORKDIR,
+} from './rows.js';
 import { nokvTransactions } from './transactions.js';
 import type {
   ClusterProgram,
@@ -46,6 +54,7 @@ export const NOKV_PROGRAM: ClusterProgram = {
   operate,
   migration: NOKV_MIGRATION,
   readReplicas,
+  findCorruption,
   findLocks,
 };
 

@@ -1,5 +1,6 @@
 /** Encodes the values that simulated clients write, and reads rows back from a store's disk. */
 import type { Env } from '../../base/env.js';
+import { CorruptionError } from '../../base/errors.js';
 import { Prng } from '../../base/prng.js';
 import { type ClusterDb, openClusterDb } from '../../engine/region/cluster-db.js';
 import type { Db } from '../../engine/db.js';
@@ -57,9 +58,31 @@ export async function readReplicas(disk: MemFs): Promise<readonly Replica[]> {
   if (disk.stat(`${WORKDIR}/CURRENT`) === undefined) return [];
   const env = createSimEnv(1, disk, { startJob });
   const opened = await openClusterDb(env, WORKDIR, { ...ENGINE, readOnly: true });
-  const replicas = replicasOf(opened, liveRegions(opened, WORKDIR));
+  // A replica that is being repaired is known to be incomplete.
+  opened.lost.load();
+  const whole = liveRegions(opened, WORKDIR).filter(
+    (row) => opened.lost.errorIn(row) === undefined,
+  );
+  const replicas = replicasOf(opened, whole);
   env.executor.abandon();
   return replicas;
+}
+
+export async function findCorruption(disk: MemFs): Promise<string> {
+  const env = createSimEnv(1, disk, { startJob });
+  try {
+    const opened = await openClusterDb(env, WORKDIR, { ...ENGINE, readOnly: true });
+    opened.lost.load();
+    const errors = opened.reader.state.tree.tables().flatMap(({ reader }) => reader.verify());
+    // This reads every value that a table or the WAL points to.
+    Array.from(opened.db.storedEntries());
+    return (errors[0] ?? opened.lost.all[0]?.error)?.message ?? '';
+  } catch (error) {
+    if (error instanceof CorruptionError) return error.message;
+    throw error;
+  } finally {
+    env.executor.abandon();
+  }
 }
 
 /** The contents of a stopped store's directory. */

@@ -42,6 +42,7 @@ describe('a simulated cluster', TIMEOUT, () => {
       'undecided',
       'transfers',
       'copies',
+      'flippedBytes',
       ...members,
       ...migration,
       ...regions,
