@@ -4,6 +4,7 @@ import { diagnoseCluster } from '../cli/doctor/cluster-checks.js';
 import { diagnosisLines } from '../cli/doctor/diagnosis-text.js';
 import { type Diagnosis, errorOf } from '../cli/doctor/diagnosis.js';
 import { diagnoseProcess } from '../cli/doctor/process-checks.js';
+import { alarmTexts } from '../rpc/messages/alarm-text.js';
 import { diagnoseWorkdir } from '../cli/doctor/workdir-checks.js';
 import { fetchExpvar, fetchHealthProblem } from '../cli/io/expvar.js';
 import { expvarFlag, targetFlags } from '../cli/flags/common-flags.js';
@@ -51,7 +52,10 @@ export default class Doctor extends InspectingCommand<typeof Doctor> {
     if (expvar !== undefined) {
       const stats = await fetchExpvar(expvar);
       const healthProblem = await fetchHealthProblem(expvar);
-      return diagnoseProcess({ address: expvar, stats, healthProblem, nowMs: Date.now() });
+      return diagnoseProcess(
+        { address: expvar, stats, healthProblem, nowMs: Date.now() },
+        alarmTexts,
+      );
     }
     const { ClusterSurveyor } = await import('../tools/diagnose/cluster-surveyor.js');
     return diagnoseCluster(await new ClusterSurveyor(this.flags).examine(), this.flags);

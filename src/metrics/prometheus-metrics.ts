@@ -287,15 +287,39 @@ const INTEGRITY: readonly Metric[] = [
   counter('scrub_passes', 'Completed passes of the scrub.', at('scrub.passes')),
   counter('scrub_files', 'Files that the scrub has verified.', at('scrub.files')),
   counter('scrub_bytes', 'Bytes that the scrub has read.', at('scrub.bytes')),
-  counter('scrub_corrupt_files', 'Corrupt files that the scrub has found.', at('scrub.corrupt_files')),
+  counter(
+    'scrub_corrupt_files',
+    'Corrupt files that the scrub has found.',
+    at('scrub.corrupt_files'),
+  ),
   counter('scrub_errors', 'Files that the scrub could not verify or rewrite.', at('scrub.errors')),
-  gauge('scrub_behind_seconds', 'How far the scrub is behind its schedule.', at('scrub.behind_ms', SECONDS)),
+  gauge(
+    'scrub_behind_seconds',
+    'How far the scrub is behind its schedule.',
+    at('scrub.behind_ms', SECONDS),
+  ),
   counter('compare_passes', 'Completed passes of the replica comparison.', at('compare.passes')),
   counter('compare_regions', 'Regions that were compared.', at('compare.regions')),
-  counter('compare_bytes', 'Bytes of rows that were digested for comparisons.', at('compare.bytes')),
-  counter('compare_skipped', 'Comparisons that were given up, for example after a split.', at('compare.skipped')),
-  counter('compare_mismatches', 'Replicas of this node that differed from the others.', at('compare.mismatches')),
-  gauge('compare_behind_seconds', 'How far the comparison is behind its schedule.', at('compare.behind_ms', SECONDS)),
+  counter(
+    'compare_bytes',
+    'Bytes of rows that were digested for comparisons.',
+    at('compare.bytes'),
+  ),
+  counter(
+    'compare_skipped',
+    'Comparisons that were given up, for example after a split.',
+    at('compare.skipped'),
+  ),
+  counter(
+    'compare_mismatches',
+    'Replicas of this node that differed from the others.',
+    at('compare.mismatches'),
+  ),
+  gauge(
+    'compare_behind_seconds',
+    'How far the comparison is behind its schedule.',
+    at('compare.behind_ms', SECONDS),
+  ),
 ];
 
 const PROCESS: readonly Metric[] = [

@@ -2,6 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { diagnoseCluster } from '../../src/cli/doctor/cluster-checks.js';
 import { diagnoseProcess } from '../../src/cli/doctor/process-checks.js';
+import { alarmTexts } from '../../src/rpc/messages/alarm-text.js';
 import { RUN_MANUALLY } from '../../src/sim/env/inline-executor.js';
 import { timestampOf } from '../../src/raftstore/region/timestamp.js';
 import type { ReportedOperator, StoresReport, StoreState } from '../../src/rpc/messages/pd.js';
@@ -19,7 +20,7 @@ describe('diagnoseProcess', () => {
       healthProblem,
       nowMs: env.clock.nowMs(),
     };
-    return diagnoseProcess(facts).findings.map(({ id }) => id);
+    return diagnoseProcess(facts, alarmTexts).findings.map(({ id }) => id);
   }
 
   it('finds readers that stay open for more than an hour', async () => {

@@ -11,7 +11,10 @@ const PD_HOST = '10.0.1.1';
 const hostOf = (storeId: number): string => `10.0.0.${storeId}`;
 const addressOf = (host: string): string => `${host}:${PORT}`;
 
-type Overrides = Pick<NodeOptions, 'regionBytes' | 'regionRows' | 'regions' | 'scrub' | 'compare' | 'times'>;
+type Overrides = Pick<
+  NodeOptions,
+  'regionBytes' | 'regionRows' | 'regions' | 'scrub' | 'compare' | 'times'
+>;
 
 export class SplitWorld extends SimulatedWorld {
   readonly nodes = new Map<number, ClusterNode>();

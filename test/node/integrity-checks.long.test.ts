@@ -18,17 +18,28 @@ async function started(): Promise<SplitWorld> {
 }
 
 const nodesOf = (world: SplitWorld): ClusterNode[] => [...world.nodes.values()];
-const valueOn = ({ db }: ClusterNode): string => Buffer.from(db.reader.get(FAMILY_DEFAULT, KEY, 1) ?? []).toString();
+const valueOn = ({ db }: ClusterNode): string =>
+  Buffer.from(db.reader.get(FAMILY_DEFAULT, KEY, 1) ?? []).toString();
 const alarmsOf = (world: SplitWorld): string[] =>
-  nodesOf(world).flatMap(({ store, regions }) => regions.alarms.list.map(({ kind, regionId }) => `${store.options.storeId} ${kind} ${regionId}`));
+  nodesOf(world).flatMap(({ store, regions }) =>
+    regions.alarms.list.map(({ kind, regionId }) => `${store.options.storeId} ${kind} ${regionId}`),
+  );
 const countOf = (world: SplitWorld, name: string): number[] =>
   nodesOf(world).map(({ comparer }) => (comparer.metrics as Record<string, number>)[name] ?? 0);
 
 /** Changes a row of one replica behind Raft's back, with valid checksums. */
 function diverge(world: SplitWorld, { db }: ClusterNode, value: string): Promise<unknown> {
   const version = db.reader.newestVersion(FAMILY_DEFAULT, KEY);
-  const row = { family: FAMILY_DEFAULT, key: KEY, value: Buffer.from(value), expiresAt: 0, version };
-  return world.settled(db.db.commit([{ ...row, kind: value === '' ? KIND_DELETE : KIND_PUT }], 'os'));
+  const row = {
+    family: FAMILY_DEFAULT,
+    key: KEY,
+    value: Buffer.from(value),
+    expiresAt: 0,
+    version,
+  };
+  return world.settled(
+    db.db.commit([{ ...row, kind: value === '' ? KIND_DELETE : KIND_PUT }], 'os'),
+  );
 }
 
 describe('the comparison of replicas', () => {
@@ -37,12 +48,19 @@ describe('the comparison of replicas', () => {
     ['a leader that lacks a row', true, ''],
   ])('replaces %s, and no other replica', async (_, isLeader, value) => {
     const world = await started();
-    const odd = nodesOf(world).find(({ regions }) => regions.peers.get(2)?.isLeader === isLeader) as ClusterNode;
+    const odd = nodesOf(world).find(
+      ({ regions }) => regions.peers.get(2)?.isLeader === isLeader,
+    ) as ClusterNode;
     await diverge(world, odd, value);
-    await world.until(() => alarmsOf(world).includes(`${odd.store.options.storeId} replica-mismatch 2`), 5_000);
+    await world.until(
+      () => alarmsOf(world).includes(`${odd.store.options.storeId} replica-mismatch 2`),
+      5_000,
+    );
     await world.until(() => alarmsOf(world).length === 0, 20_000);
     expect(nodesOf(world).map(valueOn)).toEqual(['right', 'right', 'right']);
-    expect(countOf(world, 'mismatches')).toEqual(nodesOf(world).map((node) => Number(node === odd)));
+    expect(countOf(world, 'mismatches')).toEqual(
+      nodesOf(world).map((node) => Number(node === odd)),
+    );
   });
 
   it('replaces nothing while no majority agrees', async () => {
@@ -50,7 +68,10 @@ describe('the comparison of replicas', () => {
     world.kill(3);
     await diverge(world, world.nodes.get(1) as ClusterNode, 'wrong');
     await world.world.run(4_000);
-    expect(alarmsOf(world).filter((alarm) => alarm.includes('replica'))).toEqual(['1 replica-mismatch 2', '2 replica-mismatch 2']);
+    expect(alarmsOf(world).filter((alarm) => alarm.includes('replica'))).toEqual([
+      '1 replica-mismatch 2',
+      '2 replica-mismatch 2',
+    ]);
     expect(nodesOf(world).map(valueOn)).toEqual(['wrong', 'right']);
     await world.settled(world.startStore(3));
     await world.until(() => alarmsOf(world).length === 0, 20_000);
@@ -59,11 +80,18 @@ describe('the comparison of replicas', () => {
 
   it('leaves hibernating regions asleep', async () => {
     const world = await started();
-    const isAsleep = (): boolean => nodesOf(world).every(({ store }) => [...store.peers].every((peer) => peer.hibernateUntilMs > 0));
+    const isAsleep = (): boolean =>
+      nodesOf(world).every(({ store }) =>
+        [...store.peers].every((peer) => peer.hibernateUntilMs > 0),
+      );
     await world.until(isAsleep, 10_000);
     const before = countOf(world, 'regions');
     await world.world.run(2_200, () => !isAsleep());
-    expect(countOf(world, 'regions').map((count, i) => count - (before[i] ?? 0) >= 4)).toEqual([true, true, true]);
+    expect(countOf(world, 'regions').map((count, i) => count - (before[i] ?? 0) >= 4)).toEqual([
+      true,
+      true,
+      true,
+    ]);
   });
 });
 

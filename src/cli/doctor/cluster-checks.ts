@@ -161,7 +161,8 @@ function probeFindings(
   { failedProbes, stalledRepairs, unchecked }: ClusterSurvey,
   cluster: string,
 ): Finding[] {
-  const explain = (regionId = 0): string => `nokv regions ${regionId === 0 ? '' : `explain ${regionId} `}--cluster ${cluster}`;
+  const explain = (regionId = 0): string =>
+    `nokv regions ${regionId === 0 ? '' : `explain ${regionId} `}--cluster ${cluster}`;
   return [
     {
       id: 'probe-failed',
@@ -176,7 +177,9 @@ function probeFindings(
       id: 'repair-stalled',
       severity: 'warning',
       summary: 'The repair of some regions makes no progress.',
-      evidence: stalledRepairs.map(({ regionId, reason }) => (regionId === 0 ? reason : `region ${regionId}: ${reason}`)),
+      evidence: stalledRepairs.map(({ regionId, reason }) =>
+        regionId === 0 ? reason : `region ${regionId}: ${reason}`,
+      ),
       advice: 'A repair needs a majority of healthy replicas, and a store with free disk space.',
       commands: [explain(stalledRepairs[0]?.regionId)],
     },

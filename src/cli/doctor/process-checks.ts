@@ -1,13 +1,23 @@
 /** Derives the doctor's findings from the stats of a process, without I/O. The thresholds match monitoring/nokv-rules.yml. */
 import { shellWord } from '../../base/shell-word.js';
-import type { Alarm } from '../../rpc/messages/alarms.js';
-import { alarmTexts } from '../../rpc/messages/alarm-text.js';
+import type { AlarmSurvey } from '../../base/survey.js';
 import { formatCountOf, formatDuration } from '../format/units.js';
 import { p99Ms, syncHistograms } from '../reports/latency.js';
 import { numberAt, type ShownStats, textAt, valueAt } from '../reports/stats-text.js';
 import { alarmFindings } from './alarm-checks.js';
 import { type Diagnosis, diagnosisOf, type Finding } from './diagnosis.js';
 import { checkDisk } from './disk-check.js';
+
+/** An alarm as the statistics list it. */
+interface ListedAlarm {
+  readonly kind: string;
+  readonly regionId: number;
+  readonly detail: string;
+  readonly ageMs: number;
+}
+
+/** Adds the meaning and the help to the alarms of a node. */
+type DescribeAlarms = (storeId: number, alarms: readonly ListedAlarm[]) => readonly AlarmSurvey[];
 
 export interface ProcessFacts {
   readonly address: string;
@@ -175,7 +185,7 @@ const RULES: readonly Rule[] = [
 ];
 
 /** Diagnoses a process from one reading of its stats. */
-export function diagnoseProcess(facts: ProcessFacts): Diagnosis {
+export function diagnoseProcess(facts: ProcessFacts, describeAlarms: DescribeAlarms): Diagnosis {
   const { address, stats } = facts;
   const at = (path: string): number => numberAt(stats, path) ?? 0;
   const line = (command: string): string => `nokv ${command} --expvar ${shellWord(address)}`;
@@ -191,12 +201,12 @@ export function diagnoseProcess(facts: ProcessFacts): Diagnosis {
   const overview = `up ${formatDuration(at('uptime_ms'))}, ${formatCountOf(at('entries'), 'entry', 'entries')}, files not checked`;
   return diagnosisOf({ kind: 'process', target: address, overview }, [
     checkDisk(disk, 'The disk', line('stats')),
-    ...alarmFindings(alarmTexts(at('raft.store_id'), alarmsIn(stats))),
+    ...alarmFindings(describeAlarms(at('raft.store_id'), alarmsIn(stats))),
     ...findings,
   ]);
 }
 
-function alarmsIn(stats: ShownStats): Alarm[] {
+function alarmsIn(stats: ShownStats): ListedAlarm[] {
   const listed = valueAt(stats, 'raft.alarms');
   return (Array.isArray(listed) ? (listed as ShownStats[]) : []).map((one) => ({
     kind: textAt(one, 'kind'),

@@ -3,7 +3,12 @@ import { custom } from '@oclif/core/flags';
 import { parseBytes } from '../../base/byte-size.js';
 import { NokvError } from '../../base/errors.js';
 import { KIB, MIB } from '../../base/limits.js';
-import { DAY_MS, DEFAULT_COMPARE, DEFAULT_SCRUB, type SweepLimits } from '../../base/sweep-limits.js';
+import {
+  DAY_MS,
+  DEFAULT_COMPARE,
+  DEFAULT_SCRUB,
+  type SweepLimits,
+} from '../../base/sweep-limits.js';
 import { parseDuration } from '../format/units.js';
 
 const helpGroup = 'BACKGROUND CHECKS';
@@ -16,7 +21,10 @@ const intervalFlag = custom<number>({
   parse: (text) => {
     const ms = parseDuration(text);
     if (ms === 0 || (ms >= INTERVAL_MS_MIN && ms <= INTERVAL_MS_MAX)) return Promise.resolve(ms);
-    throw new NokvError('NOKV_INVALID', `An interval of ${text} is out of range: give 1s to 365d, or 0 to disable the check`);
+    throw new NokvError(
+      'NOKV_INVALID',
+      `An interval of ${text} is out of range: give 1s to 365d, or 0 to disable the check`,
+    );
   },
 });
 
@@ -54,7 +62,9 @@ export const integrityFlags = {
 
 type IntegrityFlags = { readonly [Name in keyof typeof integrityFlags]: number | undefined };
 
-export function integrityOptionsOf(flags: IntegrityFlags): Record<'scrub' | 'compare', SweepLimits> {
+export function integrityOptionsOf(
+  flags: IntegrityFlags,
+): Record<'scrub' | 'compare', SweepLimits> {
   const limitsOf = (name: 'scrub' | 'compare', usual: SweepLimits): SweepLimits => ({
     intervalMs: flags[`${name}-interval`] ?? usual.intervalMs,
     bytesPerSecond: flags[`${name}-rate`] ?? usual.bytesPerSecond,

@@ -6,7 +6,7 @@
  * which the leader commits and applies as a Raft entry without rows. Every release understands both.
  */
 import { NokvError } from '../../base/errors.js';
-import { NO_ROWS } from '../../raftstore/read/region-reader.js';
+import { FAMILY_DEFAULT } from '../../engine/key.js';
 import type { Call } from '../../rpc/messages/calls.js';
 import type { AdminSession } from './admin-session.js';
 import type { ObservedReplica } from './cluster-status.js';
@@ -15,6 +15,13 @@ import type { ObservedReplica } from './cluster-status.js';
 const PROBES_PER_STORE = 16;
 /** After this many probes in a row without an answer, the other regions of that store fail without being probed. */
 const TIMEOUTS_MAX = 2 * PROBES_PER_STORE;
+const EMPTY_GET: Call = {
+  kind: 'get',
+  family: FAMILY_DEFAULT,
+  keys: [],
+  bytesMax: 0,
+  at: undefined,
+};
 const EMPTY_WRITE: Call = { kind: 'write', conditions: [], operations: [] };
 
 export interface ProbeTarget {
@@ -72,7 +79,7 @@ async function probeRegion(
   const options = { regionId: status.regionId, rangeVersion: status.rangeVersion };
   let step = 'read';
   try {
-    await session.call('get', node, NO_ROWS, options);
+    await session.call('get', node, EMPTY_GET, options);
     step = 'written';
     if (isWritten) await session.call('write', node, EMPTY_WRITE, options);
     return undefined;

@@ -27,7 +27,7 @@ import { openFor } from '../recovery/recovery.js';
 import { RangeSizes } from '../read/range-sizes.js';
 import { keyRangeOf, LostRanges } from './lost-ranges.js';
 import { Salvager } from './salvager.js';
-import { DbWithSystemRows } from './system-row-copy.js';
+import { DbWithSystemRows } from '../db-with-system-rows.js';
 import { partsOf, RegionExport } from './region-export.js';
 import type { History, Snapshot, SnapshotRegistry } from '../read/snapshot.js';
 import { FileScrub } from '../scrub/file-scrub.js';

@@ -10,11 +10,20 @@ import { ByteReader } from '../../base/byte-reader.js';
 import { ByteWriter } from '../../base/byte-writer.js';
 import { compareArrays } from '../../base/bytes.js';
 import { CorruptionError } from '../../base/errors.js';
+import type { BatchOperation } from '../batch.js';
 import { type KeyRange, outsideOf, rangesMeet } from '../compaction/drop-rules.js';
 import { joinRanges } from '../compaction/picker.js';
-import type { Db } from '../db.js';
 import { KIND_PUT } from '../entry.js';
 import { encodeKey, FAMILY_DEFAULT, FAMILY_SYSTEM, keySuccessor, REGION_FAMILIES } from '../key.js';
+import type { Durability } from '../options.js';
+import type { EntryReader } from '../read/entry-reader.js';
+
+/** The part of the database that holds the system row. */
+interface RowStore {
+  readonly workdir: string;
+  entryReader(): EntryReader;
+  commit(operations: readonly BatchOperation[], durability: Durability): Promise<void>;
+}
 
 const utf8 = new TextEncoder();
 export const LOST_RANGES_KEY = utf8.encode('cluster/lost-ranges');
@@ -35,10 +44,10 @@ export interface LostRange extends KeyRange {
 }
 
 export class LostRanges {
-  readonly #db: Db;
+  readonly #db: RowStore;
   #all: readonly LostRange[];
 
-  constructor(db: Db) {
+  constructor(db: RowStore) {
     this.#db = db;
     this.#all = [];
   }

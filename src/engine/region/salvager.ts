@@ -17,7 +17,7 @@ import { ALL_KEYS } from '../compaction/job-spec.js';
 import type { CompactionInput } from '../compaction/picker.js';
 import { parseFileName } from '../files/file-names.js';
 import { userKeysOf } from './lost-ranges.js';
-import type { DbWithSystemRows } from './system-row-copy.js';
+import type { DbWithSystemRows } from '../db-with-system-rows.js';
 
 /** The pause after a salvage has failed, for example on a full disk. */
 const RETRY_MS = 5_000;

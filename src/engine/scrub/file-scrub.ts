@@ -6,11 +6,17 @@
 import { CorruptionError, errorFromPlain } from '../../base/errors.js';
 import { MAGIC_MANIFEST, MAGIC_WAL } from '../../log/record-log.js';
 import type { Core } from '../core.js';
-import type { Db } from '../db.js';
+import type { EntryReader } from '../read/entry-reader.js';
 import { CURRENT_NAME } from '../files/file-names.js';
 import { readCurrent } from '../manifest/current.js';
 import type { TableMeta } from '../table-meta.js';
 import type { ScrubJob, ScrubResult, ScrubTarget } from './scrub-job.js';
+
+/** The part of the database that the scrub uses beside its core. */
+interface ScrubbedDb {
+  entryReader(): EntryReader;
+  flush(): Promise<void>;
+}
 
 const SCRUB_LANE = 'scrub';
 
@@ -30,12 +36,12 @@ export interface ScrubFile {
 
 export class FileScrub {
   readonly #core: Core;
-  readonly #db: Db;
+  readonly #db: ScrubbedDb;
   readonly #isQuarantined: (fileNumber: number) => boolean;
   readonly #cancel: Int32Array<SharedArrayBuffer>;
 
   /** The scrub skips the files in quarantine, whose corruption is known already. */
-  constructor(db: Db, core: Core, isQuarantined: (fileNumber: number) => boolean) {
+  constructor(db: ScrubbedDb, core: Core, isQuarantined: (fileNumber: number) => boolean) {
     this.#isQuarantined = isQuarantined;
     this.#core = core;
     this.#db = db;
@@ -49,8 +55,13 @@ export class FileScrub {
     return [
       this.#manifest(),
       ...this.#wals(),
-      ...levels.flat().map((meta) => ({ fileNumber: meta.fileNumber, verify: () => this.#verifyTable(meta) })),
-      ...Array.from(valueLog.keys(), (fileNumber) => ({ fileNumber, verify: () => this.#verifySegment(fileNumber) })),
+      ...levels
+        .flat()
+        .map((meta) => ({ fileNumber: meta.fileNumber, verify: () => this.#verifyTable(meta) })),
+      ...Array.from(valueLog.keys(), (fileNumber) => ({
+        fileNumber,
+        verify: () => this.#verifySegment(fileNumber),
+      })),
     ].filter(({ fileNumber }) => !this.#isQuarantined(fileNumber));
   }
 
@@ -81,17 +92,26 @@ export class FileScrub {
     const { manifest } = this.#core.tree;
     const { fileNumber, path, failure } = manifest;
     if (failure !== undefined) return;
-    const isLive = (): boolean => manifest.fileNumber === fileNumber && manifest.failure === undefined;
+    const isLive = (): boolean =>
+      manifest.fileNumber === fileNumber && manifest.failure === undefined;
     const errors = this.#errorsOfCurrent(fileNumber);
     if (errors.length > 0) yield { bytes: 0, errors };
-    yield* this.verify({ type: 'log', path, magic: MAGIC_MANIFEST, bytes: manifest.syncedPosition().bytes }, isLive);
+    yield* this.verify(
+      { type: 'log', path, magic: MAGIC_MANIFEST, bytes: manifest.syncedPosition().bytes },
+      isLive,
+    );
   }
 
   #errorsOfCurrent(fileNumber: number): CorruptionError[] {
     const { env, workdir } = this.#core;
     try {
       if (readCurrent(env.fs, workdir) === fileNumber) return [];
-      return [new CorruptionError('it does not name the live manifest', { file: env.fs.join(workdir, CURRENT_NAME), offset: 0 })];
+      return [
+        new CorruptionError('it does not name the live manifest', {
+          file: env.fs.join(workdir, CURRENT_NAME),
+          offset: 0,
+        }),
+      ];
     } catch (error) {
       if (error instanceof CorruptionError) return [error];
       throw error;
@@ -105,13 +125,16 @@ export class FileScrub {
       const { wal } = memtable;
       if (wal === undefined) return [];
       const isLive = (): boolean => !memtable.isFlushed && wal.failure === undefined;
-      const verify = () => this.verify({ type: 'log', path: wal.path, magic: MAGIC_WAL, bytes: wal.bytes }, isLive);
+      const verify = () =>
+        this.verify({ type: 'log', path: wal.path, magic: MAGIC_WAL, bytes: wal.bytes }, isLive);
       return [{ fileNumber: wal.fileNumber, verify, rewrite: () => this.#db.flush() }];
     });
   }
 
   #hasTable({ fileNumber }: TableMeta): boolean {
-    return this.#core.tree.current.version.levels.some((metas) => metas.some((meta) => meta.fileNumber === fileNumber));
+    return this.#core.tree.current.version.levels.some((metas) =>
+      metas.some((meta) => meta.fileNumber === fileNumber),
+    );
   }
 
   #verifyTable(meta: TableMeta): AsyncIterable<ScrubStep> {
@@ -125,9 +148,13 @@ export class FileScrub {
     const isLive = (): boolean => tree.current.version.valueLog.has(fileNumber);
     const state = tree.current.version.valueLog.get(fileNumber);
     if (state === undefined) return;
-    const place = { path: tree.segmentPath(fileNumber, state.bucket), fileNumber, identity: state.identity };
+    const place = {
+      path: tree.segmentPath(fileNumber, state.bucket),
+      fileNumber,
+      identity: state.identity,
+    };
     let from = 0;
-    for (let isInvalid = false; !isInvalid; ) {
+    for (let isInvalid = false; !isInvalid;) {
       const result = await this.#run({ type: 'records', ...place, from, bytes: state.sealedBytes });
       yield stepOf(result, isLive());
       if (result.next === undefined || !isLive()) return;
@@ -142,5 +169,8 @@ export class FileScrub {
 }
 
 function stepOf({ bytes, errors }: ScrubResult, isLive: boolean): ScrubStep {
-  return { bytes, errors: isLive ? errors.map((plain) => errorFromPlain(plain) as CorruptionError) : [] };
+  return {
+    bytes,
+    errors: isLive ? errors.map((plain) => errorFromPlain(plain) as CorruptionError) : [],
+  };
 }

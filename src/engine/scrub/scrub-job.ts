@@ -4,7 +4,13 @@
  */
 import { viewOf } from '../../base/codec.js';
 import type { Fs } from '../../base/env.js';
-import { ClosedError, CorruptionError, errorToPlain, IoError, type PlainError } from '../../base/errors.js';
+import {
+  ClosedError,
+  CorruptionError,
+  errorToPlain,
+  IoError,
+  type PlainError,
+} from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import { decodeLogHeader, type LogMagic, scanRecords } from '../../log/record-log.js';
 import type { BlockCache } from '../cache/block-cache.js';
@@ -30,11 +36,24 @@ interface SegmentPlace {
 export type ScrubTarget =
   | ({ readonly type: 'table' } & TablePlace)
   /** The first `bytes` of a record log, which must end at a record boundary. Undefined means the whole file. */
-  | { readonly type: 'log'; readonly path: string; readonly magic: LogMagic; readonly bytes: number | undefined }
+  | {
+      readonly type: 'log';
+      readonly path: string;
+      readonly magic: LogMagic;
+      readonly bytes: number | undefined;
+    }
   /** The records of a value-log segment from the offset `from` on. `bytes` is the length of the segment if it is sealed. */
-  | ({ readonly type: 'records'; readonly from: number; readonly bytes: number | undefined } & SegmentPlace)
+  | ({
+      readonly type: 'records';
+      readonly from: number;
+      readonly bytes: number | undefined;
+    } & SegmentPlace)
   /** The records at or after `from` to which one table points. */
-  | ({ readonly type: 'pointers'; readonly from: number; readonly table: TablePlace } & SegmentPlace);
+  | ({
+      readonly type: 'pointers';
+      readonly from: number;
+      readonly table: TablePlace;
+    } & SegmentPlace);
 
 export interface ScrubJob {
   readonly kind: 'scrub';
@@ -59,7 +78,9 @@ const SLICE_BYTES = 4 * MIB;
 const ERRORS_MAX = 1_000;
 const ENTRIES_PER_STEP = 1_024;
 
-type Progress = { -readonly [K in keyof ScrubResult]: ScrubResult[K] } & { readonly errors: PlainError[] };
+type Progress = { -readonly [K in keyof ScrubResult]: ScrubResult[K] } & {
+  readonly errors: PlainError[];
+};
 
 interface Context {
   readonly fs: Fs;
@@ -70,7 +91,11 @@ interface Context {
 }
 
 /** An unreadable sector and a missing file count as corruption. @throws IoError, FormatError, ClosedError */
-export function* runScrub({ target, cancel }: ScrubJob, fs: Fs, cache: BlockCache): Generator<void, ScrubResult, void> {
+export function* runScrub(
+  { target, cancel }: ScrubJob,
+  fs: Fs,
+  cache: BlockCache,
+): Generator<void, ScrubResult, void> {
   const progress: Progress = { bytes: 0, errors: [], next: undefined, isInvalid: false };
   const flag = new Int32Array(cancel);
   const checkCancel = (): void => {
@@ -84,7 +109,10 @@ export function* runScrub({ target, cancel }: ScrubJob, fs: Fs, cache: BlockCach
     else yield* verifyPointers(context, target);
   } catch (error) {
     const isMissing = error instanceof IoError && error.errno === 'ENOENT';
-    record(progress, isMissing ? new CorruptionError('file is missing', { file: error.path, offset: 0 }) : error);
+    record(
+      progress,
+      isMissing ? new CorruptionError('file is missing', { file: error.path, offset: 0 }) : error,
+    );
   }
   return progress;
 }
@@ -95,7 +123,10 @@ function record({ errors }: Progress, error: unknown): void {
   if (errors.length < ERRORS_MAX) errors.push(errorToPlain(error));
 }
 
-function verifyTable({ fs, cache, progress, checkCancel }: Context, { path, meta }: TablePlace): void {
+function verifyTable(
+  { fs, cache, progress, checkCancel }: Context,
+  { path, meta }: TablePlace,
+): void {
   const reader = TableReader.open(fs, path, meta, cache);
   try {
     progress.bytes = meta.bytes;
@@ -105,20 +136,34 @@ function verifyTable({ fs, cache, progress, checkCancel }: Context, { path, meta
   }
 }
 
-function verifyLog({ fs, progress }: Context, { path, magic, bytes }: Extract<ScrubTarget, { type: 'log' }>): void {
+function verifyLog(
+  { fs, progress }: Context,
+  { path, magic, bytes }: Extract<ScrubTarget, { type: 'log' }>,
+): void {
   const file = fs.open(path, 'read');
   try {
     const content = new Uint8Array(bytes ?? file.size());
     progress.bytes = file.read(content, 0, content.length, 0);
-    const scanner = scanRecords(content, progress.bytes, decodeLogHeader(content, progress.bytes, magic, path));
+    const scanner = scanRecords(
+      content,
+      progress.bytes,
+      decodeLogHeader(content, progress.bytes, magic, path),
+    );
     while (scanner.next());
-    if (scanner.end < content.length) throw new CorruptionError('log record is corrupt or missing', { file: path, offset: scanner.end });
+    if (scanner.end < content.length)
+      throw new CorruptionError('log record is corrupt or missing', {
+        file: path,
+        offset: scanner.end,
+      });
   } finally {
     file.close();
   }
 }
 
-function verifyRecords({ fs, progress }: Context, target: Extract<ScrubTarget, { type: 'records' }>): void {
+function verifyRecords(
+  { fs, progress }: Context,
+  target: Extract<ScrubTarget, { type: 'records' }>,
+): void {
   const segment = ValueLogFile.open(fs, target.path, target);
   const from = Math.max(target.from, VALUE_LOG_HEADER_BYTES);
   let at = from;
@@ -127,7 +172,10 @@ function verifyRecords({ fs, progress }: Context, target: Extract<ScrubTarget, {
     const buffer = new Uint8Array(Math.max(0, Math.min(SLICE_BYTES, end - from)));
     const [count, view] = [segment.file.read(buffer, 0, buffer.length, from), viewOf(buffer)];
     for (let base = 0; base + VALUE_RECORD_HEADER_BYTES <= count; base = at - from) {
-      const length = VALUE_RECORD_HEADER_BYTES + (view.getUint32(base + 8, true) & 0xff_ffff) + view.getUint32(base + 4, true);
+      const length =
+        VALUE_RECORD_HEADER_BYTES +
+        (view.getUint32(base + 8, true) & 0xff_ffff) +
+        view.getUint32(base + 4, true);
       if (base + length <= count) checkRecord(segment, buffer, base, at, length);
       else if (base === 0 && at + length <= end) readRecord(segment, at, length);
       else break;
@@ -145,7 +193,10 @@ function verifyRecords({ fs, progress }: Context, target: Extract<ScrubTarget, {
   }
 }
 
-function* verifyPointers(context: Context, target: Extract<ScrubTarget, { type: 'pointers' }>): Generator<void, void, void> {
+function* verifyPointers(
+  context: Context,
+  target: Extract<ScrubTarget, { type: 'pointers' }>,
+): Generator<void, void, void> {
   const { fs, cache, progress } = context;
   const reader = TableReader.open(fs, target.table.path, target.table.meta, cache);
   let segment: ValueLogFile | undefined;
@@ -158,8 +209,15 @@ function* verifyPointers(context: Context, target: Extract<ScrubTarget, { type: 
       if (++entries % ENTRIES_PER_STEP === 0) yield;
       context.checkCancel();
       const { kind, valueBytes, valueStart } = cursor;
-      if (kind !== KIND_VALUE_POINTER || pointerFileNumber(valueBytes, valueStart) !== target.fileNumber) continue;
-      const [start, length] = [pointerStart(valueBytes, valueStart), pointerLength(valueBytes, valueStart)];
+      if (
+        kind !== KIND_VALUE_POINTER ||
+        pointerFileNumber(valueBytes, valueStart) !== target.fileNumber
+      )
+        continue;
+      const [start, length] = [
+        pointerStart(valueBytes, valueStart),
+        pointerLength(valueBytes, valueStart),
+      ];
       if (start < target.from) continue;
       progress.bytes += length;
       try {

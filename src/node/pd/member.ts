@@ -15,7 +15,11 @@ import { pinnedTo } from '../../rpc/messages/cluster-record.js';
 import type { StoreAddress } from '../../rpc/messages/status.js';
 import { PeerTransport } from '../../rpc/net/peer-transport.js';
 import { checkReach, serveRpc } from '../../rpc/net/server.js';
-import { type CheckedStore, type IntegrityOptions, withIntegrityChecks } from '../store/integrity-checks.js';
+import {
+  type CheckedStore,
+  type IntegrityOptions,
+  withIntegrityChecks,
+} from '../store/integrity-checks.js';
 import { type ClusterNode, closerOf, DEFAULT_TIMES, pendingRecords } from '../store/node.js';
 import { startReplicaRepair } from '../store/replica-repair.js';
 
@@ -84,7 +88,11 @@ export async function startPdMember(env: Env, options: PdMemberOptions): Promise
   };
   let opened: CheckedStore | undefined;
   try {
-    opened = withIntegrityChecks(env, await openStore(env, options.workdir, storeOptionsOf(options, stores), transport), options);
+    opened = withIntegrityChecks(
+      env,
+      await openStore(env, options.workdir, storeOptionsOf(options, stores), transport),
+      options,
+    );
     const { schedule: wanted } = options;
     const scheduling = wanted && {
       options: { ...DEFAULT_SCHEDULE, ...wanted },
@@ -113,7 +121,10 @@ export async function startPdMember(env: Env, options: PdMemberOptions): Promise
   }
 }
 
-function storeOptionsOf(options: PdMemberOptions, stores: readonly StoreAddress[]): OpenStoreOptions {
+function storeOptionsOf(
+  options: PdMemberOptions,
+  stores: readonly StoreAddress[],
+): OpenStoreOptions {
   const members = stores.map((store) => store.storeId);
   return {
     clusterId: options.clusterId,

@@ -21,7 +21,10 @@ export interface CheckedStore extends OpenedStore {
 export function withIntegrityChecks(
   env: Env,
   opened: OpenedStore,
-  options: IntegrityOptions & { readonly secret?: SharedSecret | undefined; readonly peerTls?: ClientTls | undefined },
+  options: IntegrityOptions & {
+    readonly secret?: SharedSecret | undefined;
+    readonly peerTls?: ClientTls | undefined;
+  },
 ): CheckedStore {
   const { store, db, log, cluster } = opened;
   const scrubber = new Scrubber(
@@ -36,7 +39,11 @@ export function withIntegrityChecks(
     },
     options.scrub ?? DEFAULT_SCRUB,
   );
-  const credentials = { sharedSecret: options.secret, tls: options.peerTls, records: pinnedTo(cluster) };
+  const credentials = {
+    sharedSecret: options.secret,
+    tls: options.peerTls,
+    records: pinnedTo(cluster),
+  };
   const comparer = new ReplicaComparer(
     {
       env,

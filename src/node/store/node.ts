@@ -11,7 +11,11 @@ import type { RaftTimes } from '../../raftstore/peer.js';
 import { addressOf } from '../../rpc/address.js';
 import { reachAs } from '../../client/routing/reach-cluster.js';
 import { refuseDuplicate } from './duplicate-store.js';
-import { type CheckedStore, type IntegrityOptions, withIntegrityChecks } from './integrity-checks.js';
+import {
+  type CheckedStore,
+  type IntegrityOptions,
+  withIntegrityChecks,
+} from './integrity-checks.js';
 import { LockJanitor } from './lock-janitor.js';
 import { NodeService } from './node-service.js';
 import { startReplicaRepair } from './replica-repair.js';

@@ -55,10 +55,13 @@ export class ReplicaComparer {
     const { regions, options } = host.store;
     void this.#sweep.run(async (isDue) => {
       // The store id staggers the voters of a region.
-      for (const regionId of [...regions.peers.keys()].filter((id) => isDue(id + options.storeId))) {
+      for (const regionId of [...regions.peers.keys()].filter((id) =>
+        isDue(id + options.storeId),
+      )) {
         if (regions.alarms.has('replica-mismatch', regionId)) continue;
         const verdict = await this.#check(regionId);
-        if (verdict === 'outvoted' || verdict === 'undecided') void this.#follow(regionId, Math.min(RECHECK_MS, limits.intervalMs));
+        if (verdict === 'outvoted' || verdict === 'undecided')
+          void this.#follow(regionId, Math.min(RECHECK_MS, limits.intervalMs));
       }
     });
   }
@@ -90,7 +93,11 @@ export class ReplicaComparer {
     const { env, store } = this.#host;
     const peer = store.regions.peers.get(regionId);
     // The digests of older releases can differ while a transaction commits.
-    if (peer?.region.state !== 'live' || !store.regions.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4)) return undefined;
+    if (
+      peer?.region.state !== 'live' ||
+      !store.regions.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4)
+    )
+      return undefined;
     const { members, peerId, rangeVersion } = peer.region;
     if (!members.voters.includes(peerId) || this.#sweep.isClosed) return undefined;
     const ring = members.voters.map((id) => peer.storeOf(id)).sort((a, b) => a - b);
@@ -107,7 +114,10 @@ export class ReplicaComparer {
     } catch (error) {
       if (this.#sweep.isClosed) throw error;
       this.#counters.skipped++;
-      env.log.write(error instanceof NokvError ? 'debug' : 'error', 'replicas not compared', { region: regionId, message: String(error) });
+      env.log.write(error instanceof NokvError ? 'debug' : 'error', 'replicas not compared', {
+        region: regionId,
+        message: String(error),
+      });
       return undefined;
     } finally {
       this.#sessions.delete(session);
@@ -121,10 +131,15 @@ export class ReplicaComparer {
       let start: Uint8Array | undefined = peer.region.start ?? FIRST_KEY;
       while (start !== undefined) {
         const digests = this.#digestsOf(comparison);
-        const own = await digests.page(this.#host.store.options.storeId, { family, start, end: undefined });
+        const own = await digests.page(this.#host.store.options.storeId, {
+          family,
+          start,
+          end: undefined,
+        });
         const span: Span = { family, start, end: own.next };
         const theirs = await firstDigest(digests, others, span);
-        const verdict = theirs === digestText(own.totals) ? 'sound' : await this.#resolve(comparison, span);
+        const verdict =
+          theirs === digestText(own.totals) ? 'sound' : await this.#resolve(comparison, span);
         if (verdict !== 'sound') return verdict;
         start = own.next;
       }
@@ -139,7 +154,8 @@ export class ReplicaComparer {
   }
 
   #checkUnchanged({ peer, rangeVersion }: Comparison): void {
-    if (this.#host.store.regions.isCurrent(peer) && peer.region.rangeVersion === rangeVersion) return;
+    if (this.#host.store.regions.isCurrent(peer) && peer.region.rangeVersion === rangeVersion)
+      return;
     throw new NokvError('NOKV_EPOCH', 'Cannot compare: the replica has changed');
   }
 
@@ -148,9 +164,14 @@ export class ReplicaComparer {
     const { env, store } = this.#host;
     const { peer, others } = comparison;
     const place = `the rows from "${readableKey(span.start)}" on differ from those of store ${others[0]}`;
-    env.log.write('warn', 'replica digests differ', { region: peer.regionId, family: span.family, message: place });
+    env.log.write('warn', 'replica digests differ', {
+      region: peer.regionId,
+      family: span.family,
+      message: place,
+    });
     const verdict = await this.#vote(comparison, span);
-    if (verdict !== (await this.#vote(comparison, span))) throw new NokvError('NOKV_CHANGED', 'Cannot compare: the votes differ');
+    if (verdict !== (await this.#vote(comparison, span)))
+      throw new NokvError('NOKV_CHANGED', 'Cannot compare: the votes differ');
     this.#checkUnchanged(comparison);
     if (verdict === 'sound') {
       // The other replica finds its own fault. The rest of the region is compared with the next voter.
@@ -172,7 +193,9 @@ export class ReplicaComparer {
       const digest = await digests.range(storeId, span).catch(ignoreRefusal);
       if (digest !== undefined) all.push(digest);
     }
-    const majority = all.find((one) => 2 * all.filter((other) => other === one).length > comparison.others.length + 1);
+    const majority = all.find(
+      (one) => 2 * all.filter((other) => other === one).length > comparison.others.length + 1,
+    );
     if (majority !== undefined) return majority === own ? 'sound' : 'outvoted';
     if (all.some((one) => one !== own)) return 'undecided';
     throw new NokvError('NOKV_BUSY', 'Cannot compare: too few replicas answer');

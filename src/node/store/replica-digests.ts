@@ -47,7 +47,12 @@ export class ReplicaDigests {
 
   /** Returns the digest of the first rows of a span on one store. @throws (rejects) NokvError if the replica gives none */
   async page(storeId: number, span: Span): Promise<DigestResult> {
-    const call = { kind: 'digest', ...span, rowsMax: Number.MAX_SAFE_INTEGER, ...this.#snapshot } as const;
+    const call = {
+      kind: 'digest',
+      ...span,
+      rowsMax: Number.MAX_SAFE_INTEGER,
+      ...this.#snapshot,
+    } as const;
     for (let attempt = 1; ; attempt++) {
       const { result, failure } = await this.#send(storeId, call);
       if (result?.kind === 'digest') {
@@ -56,7 +61,10 @@ export class ReplicaDigests {
         return result;
       }
       if (failure?.code !== 'NOKV_BUSY' || attempt === ATTEMPTS) {
-        throw new NokvError(failure?.code ?? 'NOKV_REFUSED', `store ${storeId}: ${failure?.message ?? 'no digest'}`);
+        throw new NokvError(
+          failure?.code ?? 'NOKV_REFUSED',
+          `store ${storeId}: ${failure?.message ?? 'no digest'}`,
+        );
       }
       await this.#sweep.sleep(RETRY_MS);
     }
@@ -65,7 +73,7 @@ export class ReplicaDigests {
   /** Returns the digest of a whole span on one store, as text. @throws as `page` */
   async range(storeId: number, span: Span): Promise<string> {
     let sum = NO_ROWS;
-    for (let { start } = span; ; ) {
+    for (let { start } = span; ;) {
       const { totals, next } = await this.page(storeId, { ...span, start });
       sum = sumOf(sum, totals);
       if (next === undefined) return digestText(sum);
@@ -76,9 +84,16 @@ export class ReplicaDigests {
   #send(storeId: number, call: DigestCall): Promise<RpcResponse> {
     const store = this.#store;
     if (storeId === store.options.storeId) {
-      return store.handle({ ...this.#region, leftMs: TIMEOUT_MS, term: 0, requestId: undefined, call }, () => false);
+      return store.handle(
+        { ...this.#region, leftMs: TIMEOUT_MS, term: 0, requestId: undefined, call },
+        () => false,
+      );
     }
-    const options = { ...this.#region, expected: { clusterId: store.clusterId, storeId }, timeoutMs: TIMEOUT_MS };
+    const options = {
+      ...this.#region,
+      expected: { clusterId: store.clusterId, storeId },
+      timeoutMs: TIMEOUT_MS,
+    };
     return this.#session.send(store.addressBook.addressOf(storeId), call, options);
   }
 }

@@ -52,7 +52,8 @@ export class Scrubber {
     const { log, scrub } = this.#host;
     return log.segmentFiles.map(({ fileNumber, path }) => {
       const isLive = (): boolean =>
-        fileNumber <= log.position.fileNumber && log.segmentFiles.some((one) => one.fileNumber === fileNumber);
+        fileNumber <= log.position.fileNumber &&
+        log.segmentFiles.some((one) => one.fileNumber === fileNumber);
       const verify = () => {
         const bytes = fileNumber === log.position.fileNumber ? log.position.bytes : undefined;
         return scrub.verify({ type: 'log', path, magic: MAGIC_RAFT, bytes }, isLive);
@@ -77,7 +78,10 @@ export class Scrubber {
     } catch (error) {
       if (this.#sweep.isClosed) throw error;
       this.#counters.errors++;
-      this.#host.env.log.write('warn', 'cannot scrub a file', { file: file.fileNumber, message: String(error) });
+      this.#host.env.log.write('warn', 'cannot scrub a file', {
+        file: file.fileNumber,
+        message: String(error),
+      });
     }
   }
 

@@ -39,7 +39,11 @@ export class Sweep {
 
   get metrics(): { readonly passes: number; readonly bytes: number; readonly behind_ms: number } {
     const behindMs = Math.max(0, this.#clock.monotonicMs() - this.#slotEndMs);
-    return { passes: Math.floor(this.#slotsDone / SLOTS), bytes: this.#bytes, behind_ms: Math.round(behindMs) };
+    return {
+      passes: Math.floor(this.#slotsDone / SLOTS),
+      bytes: this.#bytes,
+      behind_ms: Math.round(behindMs),
+    };
   }
 
   /** Calls `visit` for one slot after the other, and resolves after `close`. `visit` must not reject before that. */

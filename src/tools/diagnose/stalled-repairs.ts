@@ -33,9 +33,7 @@ export function stalledRepairs(
 function oldAlarms(statuses: Statuses): StalledRepair[] {
   return [...statuses.values()].flatMap((status) =>
     (status?.alarms ?? [])
-      .filter(
-        ({ kind, ageMs }) => REPAIRED_KINDS.includes(kind) && ageMs >= STALLED_MS,
-      )
+      .filter(({ kind, ageMs }) => REPAIRED_KINDS.includes(kind) && ageMs >= STALLED_MS)
       .map(({ kind, regionId, ageMs }) => {
         return {
           regionId,

@@ -11,7 +11,9 @@ const INTERVAL_MS = 640;
 
 /** Store 1 has one table, one value-log segment with five values, and rows in its WAL. */
 async function started() {
-  const group = new StoreGroup(1, { engine: { valueThreshold: 100, valueLogBuckets: 1, cacheBytes: 262_144 } });
+  const group = new StoreGroup(1, {
+    engine: { valueThreshold: 100, valueLogBuckets: 1, cacheBytes: 262_144 },
+  });
   await group.startAll();
   for (let i = 0; i < 5; i++) await group.put(`k${i}`, 'v'.repeat(200));
   await group.pass();
@@ -25,11 +27,18 @@ async function started() {
       const path = disk.join(directory, name);
       return disk.stat(path)?.isDirectory === true ? pathsIn(path) : [path];
     });
-  const pathOf = (part: string): string => pathsIn('/store').find((path) => path.includes(part)) as string;
+  const pathOf = (part: string): string =>
+    pathsIn('/store').find((path) => path.includes(part)) as string;
   const scrub = async () => {
     const found: CorruptionError[] = [];
     const env = { clock: group.clock, log: SILENT_LOG };
-    const host = { env, scrub: db.newScrub(), log, isRunning: () => true, onCorruption: (error: CorruptionError) => void found.push(error) };
+    const host = {
+      env,
+      scrub: db.newScrub(),
+      log,
+      isRunning: () => true,
+      onCorruption: (error: CorruptionError) => void found.push(error),
+    };
     const scrubber = new Scrubber(host, { intervalMs: INTERVAL_MS, bytesPerSecond: 1e9 });
     const metrics = () => scrubber.metrics as Record<string, number>;
     await group.until(() => metrics()['passes'] === 1);
@@ -45,7 +54,9 @@ describe('the scrub', () => {
     const before = db.db.stats().cache;
     const { found, metrics } = await scrub();
     expect([found, metrics['corrupt_files'], metrics['errors']]).toEqual([[], 0, 0]);
-    const sizes = ['.sst', '.vlog', '.wal', '.rlog', 'MANIFEST'].map((part) => disk.stat(pathOf(part))?.bytes ?? 0);
+    const sizes = ['.sst', '.vlog', '.wal', '.rlog', 'MANIFEST'].map(
+      (part) => disk.stat(pathOf(part))?.bytes ?? 0,
+    );
     expect(metrics['bytes']).toBeGreaterThan(0.9 * sizes.reduce((a, b) => a + b));
     expect(db.db.stats().cache).toEqual(before);
   });
@@ -94,13 +105,16 @@ describe('the scrub', () => {
     ['MANIFEST', 160],
     ['CURRENT', 3],
     ['.wal', 160],
-  ])('writes a corrupt %s file again from memory, so that the store can restart', async (part, offset) => {
-    const { group, disk, pathOf, scrub } = await started();
-    disk.rot(pathOf(part), offset, 4);
-    const { found, metrics } = await scrub();
-    expect([found, metrics['corrupt_files']]).toEqual([[], 1]);
-    group.kill(1);
-    await group.start(1);
-    expect(group.stores.get(1)?.store.failure).toBe('');
-  });
+  ])(
+    'writes a corrupt %s file again from memory, so that the store can restart',
+    async (part, offset) => {
+      const { group, disk, pathOf, scrub } = await started();
+      disk.rot(pathOf(part), offset, 4);
+      const { found, metrics } = await scrub();
+      expect([found, metrics['corrupt_files']]).toEqual([[], 1]);
+      group.kill(1);
+      await group.start(1);
+      expect(group.stores.get(1)?.store.failure).toBe('');
+    },
+  );
 });

@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { diagnoseCluster } from '../../../src/cli/doctor/cluster-checks.js';
 import type { Finding } from '../../../src/cli/doctor/diagnosis.js';
 import { diagnoseProcess } from '../../../src/cli/doctor/process-checks.js';
+import { alarmTexts } from '../../../src/rpc/messages/alarm-text.js';
 import type { ClusterFlags } from '../../../src/client/connect-to.js';
 import { prometheusText } from '../../../src/metrics/prometheus.js';
 import { healthOf, warningsOf } from '../../../src/node/store/node-endpoint.js';
@@ -118,12 +119,15 @@ describe('an alarm', () => {
     const stats = nodeStats(node);
     expect(prometheusText(stats)).toContain('nokv_alarm{kind="replica-mismatch"} 1\n');
     expect(prometheusText(stats)).toContain('nokv_alarm{kind="disk-full"} 0\n');
-    const process = diagnoseProcess({
-      address: 'a',
-      stats: { ...stats },
-      healthProblem: '',
-      nowMs: 0,
-    });
+    const process = diagnoseProcess(
+      {
+        address: 'a',
+        stats: { ...stats },
+        healthProblem: '',
+        nowMs: 0,
+      },
+      alarmTexts,
+    );
     expect(idsOf(process.findings)).toEqual(['replica-mismatch']);
     const view = JSON.parse(
       (await world.pd?.service.leadership?.view('cluster')) ?? '',

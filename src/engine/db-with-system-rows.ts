@@ -2,12 +2,12 @@
  * A copy in memory of the system rows of a store. No other store has these rows, and nearly every flushed table holds some of them.
  * Before a corrupt table is salvaged, the store writes all of them again, so that the table's own versions are no longer needed.
  */
-import type { BatchOperation } from '../batch.js';
-import { Db } from '../db.js';
-import { KIND_PUT } from '../entry.js';
-import { FAMILY_SYSTEM } from '../key.js';
-import type { Durability } from '../options.js';
-import { SYSTEM_FAMILY } from '../requests.js';
+import type { BatchOperation } from './batch.js';
+import { Db } from './db.js';
+import { KIND_PUT } from './entry.js';
+import { FAMILY_SYSTEM } from './key.js';
+import type { Durability } from './options.js';
+import { SYSTEM_FAMILY } from './requests.js';
 
 const ROWS_PER_BATCH = 1_000;
 
