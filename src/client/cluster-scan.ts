@@ -138,8 +138,6 @@ export class ClusterScan implements AsyncIterable<Row> {
     this.#isClosed = true;
     this.#rows = [];
     this.#at = 0;
-    // Nothing awaits the prefetched page any more, so its failure must not become an unhandled rejection.
-    this.#next?.catch(() => undefined);
   }
 
   [Symbol.dispose](): void {
@@ -176,7 +174,8 @@ export class ClusterScan implements AsyncIterable<Row> {
     // A caller that reads beyond the first page will probably continue, so prefetching starts with the second page.
     if (isFirst) return;
     this.#next = this.#fetchPage();
-    this.#next.catch(() => undefined);
+    // A failed prefetch is dropped, so that the next read requests the page again. Only a read that is waiting gets the error.
+    this.#next.catch(() => (this.#next = undefined));
   }
 
   async #fetchPage(): Promise<ScanResult> {

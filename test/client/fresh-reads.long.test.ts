@@ -180,19 +180,49 @@ describe('a scan', () => {
   });
 });
 
-it('a scan omits no row when `take` is called again after a page has failed', async () => {
-  const world = await new SplitWorld(12, []).start();
-  const db = await world.connect({ timeoutMs: 1000 });
-  await world.settled(putAll(db, ROWS));
-  const undo = intercept((call, handle) =>
-    call.kind === 'scan' && call.at !== undefined
-      ? refusal('NOKV_BUSY', { isRetryable: true })
-      : handle(),
-  );
-  const scan = db.scan();
-  await expect(world.settled(scan.take(200))).rejects.toMatchObject({ code: 'NOKV_TIMEOUT' });
-  undo();
-  expect((await world.settled(scan.take(200))).map(({ key }) => text(key))).toEqual(ROWS);
+describe.each(['client', 'transaction'])('a scan of a %s whose page fails', (owner) => {
+  /** Opens a scan whose pages after the key `lastServed` time out, until `heal` is called. */
+  async function failingScan(rows: readonly string[], lastServed: string) {
+    const world = await new SplitWorld(12, []).start();
+    const db = await world.connect({ timeoutMs: 1000 });
+    // Two large values fill a page.
+    const valueOf = (key: string) => new Uint8Array(key.startsWith('large') ? 600_000 : 1);
+    await world.settled(db.batch(rows.map((key) => ({ type: 'put', key, value: valueOf(key) }))));
+    const heal = intercept((call, handle) =>
+      call.kind === 'scan' && (text(call.start) ?? '') > lastServed
+        ? refusal('NOKV_BUSY', { isRetryable: true })
+        : handle(),
+    );
+    const scan = (owner === 'client' ? db : db.begin()).scan();
+    const take = async (count: number) =>
+      (await world.settled(scan.take(count))).map(({ key }) => text(key));
+    return { take, heal };
+  }
+
+  it('omits no row when `take` is called again', async () => {
+    const { take, heal } = await failingScan(ROWS, 'u099');
+    await expect(take(200)).rejects.toMatchObject({ code: 'NOKV_TIMEOUT' });
+    heal();
+    expect(await take(200)).toEqual(ROWS);
+  });
+
+  it('fetches the page again if it was a prefetched one', async () => {
+    const rows = [1, 2, 3, 4, 5].map((i) => `large${i}`);
+    const { take, heal } = await failingScan(rows, 'large4');
+    await expect(take(5)).rejects.toMatchObject({ code: 'NOKV_TIMEOUT' });
+    heal();
+    expect(await take(5)).toEqual(rows);
+  });
+});
+
+it('a getMany with 4 MiB of keys reads many regions', async () => {
+  const cuts = Array.from({ length: 70 }, (_, i) => `k${100 + i}`);
+  const world = await new SplitWorld(13, cuts, {}, [1]).start();
+  const db = await world.connect();
+  const keys = cuts.map((cut) => cut.padEnd(59_000, 'x'));
+  await world.settled(db.put(keys[69]!, 'last'));
+  const values = (await world.settled(db.getMany(keys))).map(text);
+  expect(values).toEqual(keys.map((_, i) => (i === 69 ? 'last' : undefined)));
 });
 
 it('a read with staleMs returns the newest rows when a region takes its time for a future one', async () => {

@@ -316,7 +316,8 @@ export class ClusterCalls {
     const found = new Map<Route | undefined, (FoundValue | undefined)[]>();
     let nowMs = 0;
     const reading = [...groups].map(async ([route, keys]) => {
-      const response = await this.#send(name, { ...call, keys, at }, bytes, route, endMs);
+      const keyBytes = keys.reduce((sum, key) => sum + key.length, 0);
+      const response = await this.#send(name, { ...call, keys, at }, keyBytes, route, endMs);
       const result = resultOf('get', response);
       found.set(route, [...result.values].reverse());
       nowMs = Math.max(nowMs, result.nowMs);

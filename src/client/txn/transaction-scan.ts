@@ -31,6 +31,8 @@ export class TransactionScan implements AsyncIterable<Row> {
   /** The stored row that has been read but not returned yet. */
   #next: Row | undefined;
   #isStoredOver: boolean;
+  /** The rows that a failed `take` had collected, in reverse order. The caller must get them if it reads on after the error. */
+  readonly #undelivered: Row[];
   #left: number;
   /** A copy of the last returned key. The caller owns the row and may change it. */
   #last: Uint8Array | undefined;
@@ -47,6 +49,7 @@ export class TransactionScan implements AsyncIterable<Row> {
     this.#stored = undefined;
     this.#next = undefined;
     this.#isStoredOver = false;
+    this.#undelivered = [];
     this.#left = parts.plan.limit;
     this.#last = undefined;
     this.#isClosed = false;
@@ -57,6 +60,7 @@ export class TransactionScan implements AsyncIterable<Row> {
   /** Returns the next row, or undefined at the end. @throws (rejects) the errors of `ClusterTransaction.get` */
   async next(): Promise<Row | undefined> {
     while (!this.#isClosed && this.#left > 0) {
+      if (this.#undelivered.length > 0) return this.#undelivered.pop();
       if (this.#next === undefined && !this.#isStoredOver) {
         await (this.#reading ??= this.#read());
         continue;
@@ -99,10 +103,15 @@ export class TransactionScan implements AsyncIterable<Row> {
   /** Returns the next `count` rows, or fewer if the scan ends. @throws (rejects) the errors of `ClusterTransaction.get` */
   async take(count: number): Promise<Row[]> {
     const rows: Row[] = [];
-    while (rows.length < count) {
-      const row = await this.next();
-      if (row === undefined) break;
-      rows.push(row);
+    try {
+      while (rows.length < count) {
+        const row = await this.next();
+        if (row === undefined) break;
+        rows.push(row);
+      }
+    } catch (error) {
+      for (const row of rows.reverse()) this.#undelivered.push(row);
+      throw error;
     }
     return rows;
   }
