@@ -70,6 +70,8 @@ export const FRESH_BUCKET = 0;
 export class Core {
   /** True if all writes may use the reserve of disk space. A store must apply committed entries, and guards the reserve itself. */
   mayUseReserve = false;
+  /** True if the workdir of a cluster store is read like an embedded database, which is wrong while the store has lost ranges. */
+  refusesLostRanges = false;
   readonly env: Env;
   readonly workdir: string;
   readonly options: Options;

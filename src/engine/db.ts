@@ -17,6 +17,7 @@ import type { BatchOperation } from './batch.js';
 import type { Core } from './core.js';
 import type { RecoveryReport } from './recovery/recovery-report.js';
 import { openFor } from './recovery/recovery.js';
+import { LOST_RANGES_KEY, mustHaveNoLostRanges } from './region/lost-ranges-row.js';
 import type { RowCache } from './cache/row-cache.js';
 import { collectGarbage } from './background/collect-garbage.js';
 import { CompactionRunner } from './background/compaction-runner.js';
@@ -61,6 +62,7 @@ import {
   rejectedWith,
   type ReadOptions,
   type ScanOptions,
+  SYSTEM_FAMILY,
   type Value,
   valueBytes,
   type WriteOptions,
@@ -148,6 +150,7 @@ export class Db {
       this.#background = undefined;
       this.#compaction = undefined;
       this.ingester = undefined;
+      this.#checkLostRanges();
       return;
     }
     const retention = new RetentionSource(env, this.#snapshots, () => this.#visibleSeq());
@@ -456,7 +459,14 @@ export class Db {
       this.#refreshState();
       for (const memtable of before) if (!this.#sealed.includes(memtable)) memtable.release();
     }
+    if (isNew) this.#checkLostRanges();
     return isNew;
+  }
+
+  /** A reader of a cluster store would miss the rows that the store has lost, or see older versions. @throws CorruptionError */
+  #checkLostRanges(): void {
+    if (!this.#core.refusesLostRanges) return;
+    mustHaveNoLostRanges(this.get(LOST_RANGES_KEY, { columnFamily: SYSTEM_FAMILY }), this.workdir);
   }
 
   /** Makes every write acknowledged so far survive a power loss. */

@@ -8,7 +8,7 @@ import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import type { BatchOperation } from '../engine/batch.js';
 import { type ClusterDb, continueAbove, openClusterDb } from '../engine/region/cluster-db.js';
-import { LOST_RANGES_KEY } from '../engine/region/lost-ranges.js';
+import { LOST_RANGES_KEY } from '../engine/region/lost-ranges-row.js';
 import { passFullDisk } from '../engine/write/disk-room.js';
 import { FAMILY_SYSTEM } from '../engine/key.js';
 import {

@@ -299,6 +299,7 @@ export class Peer {
     const host = {
       ...{ clock: env.clock, peer: this, stored, logShare },
       nowMs: () => this.clock.nowMs(),
+      lost: this.#host.db.lost,
       isGiven: (ts: number) => this.#timestamps?.isIssued(ts, this.clock.nowMs()) !== false,
       writes: this.#writes,
       wake: () => {

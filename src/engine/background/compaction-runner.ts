@@ -45,6 +45,8 @@ export const COMPACTION_LANE = 'compaction';
 export interface CompactionPlan extends CompactionPick {
   /** Makes the job a salvage (compaction/salvage-job.ts). It gets the ranges that the job has lost, and rejects to discard the outputs. */
   readonly checkLoss?: (lost: readonly KeyRange[]) => Promise<void>;
+  /** For a salvage; see SalvageJob. */
+  readonly skipsUnreadable?: boolean;
 }
 
 export interface CompactionHost {
@@ -319,8 +321,9 @@ export class CompactionRunner {
   async #build(plan: CompactionPlan): Promise<CompactionResult> {
     const job = this.#job(plan);
     try {
-      const kind = plan.checkLoss === undefined ? job.kind : 'salvage';
-      return (await this.#env.executor.run(COMPACTION_LANE, { ...job, kind })) as CompactionResult;
+      const { checkLoss, skipsUnreadable = false } = plan;
+      const spec = checkLoss === undefined ? job : { ...job, kind: 'salvage', skipsUnreadable };
+      return (await this.#env.executor.run(COMPACTION_LANE, spec)) as CompactionResult;
     } catch (error) {
       const { tree } = this.#core;
       tree.abandonTables(job.fileNumbers.first, job.fileNumbers.count);

@@ -5,10 +5,11 @@
  * Only a cluster store runs this job, because it can fetch the lost ranges from another replica (region/salvager.ts).
  */
 import { compareArrays } from '../../base/bytes.js';
-import type { JobEnv } from '../../base/env.js';
-import { CorruptionError } from '../../base/errors.js';
+import type { Fs, JobEnv } from '../../base/env.js';
+import { CorruptionError, IoError } from '../../base/errors.js';
 import type { BlockCache } from '../cache/block-cache.js';
 import { KIND_VALUE_POINTER } from '../entry.js';
+import { withBadSectors } from '../inspect/bad-sectors.js';
 import { SoundCursor } from '../inspect/sound-cursor.js';
 import { ALL_ENTRIES, soundEntries } from '../inspect/sound-entries.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
@@ -24,6 +25,8 @@ import type { TableAccess, TableSource } from './table-access.js';
 
 export interface SalvageJob extends Omit<CompactionJob, 'kind'> {
   readonly kind: 'salvage';
+  /** True if unreadable sectors and missing files count as corruption. Otherwise they fail the job. */
+  readonly skipsUnreadable: boolean;
 }
 
 export interface SalvageResult extends CompactionResult {
@@ -36,13 +39,18 @@ const LOST_RANGES_MAX = 64;
 /** A corrupt filter loses nothing, and the lost ranges say all that the caller needs to know of other errors. */
 const ignore = (): void => undefined;
 
+/** True for the error of a bad sector or a missing file. */
+export function isUnreadable(error: unknown): boolean {
+  return error instanceof IoError && (error.errno === 'EIO' || error.errno === 'ENOENT');
+}
+
 export function* runSalvage(
   spec: SalvageJob,
   env: JobEnv,
   tables: TableAccess,
   cache: BlockCache,
 ): Generator<void, SalvageResult, void> {
-  const input = new SalvageInput(env, cache, spec.valueLog?.sources ?? []);
+  const input = new SalvageInput(env, cache, spec);
   try {
     const access = { ...tables, open: input.open.bind(input) };
     const result = yield* runCompaction({ ...spec, kind: 'compaction' }, env, access);
@@ -54,24 +62,26 @@ export function* runSalvage(
 
 class SalvageInput {
   readonly lost: KeyRange[] = [];
-  readonly #env: JobEnv;
+  readonly #fs: Fs;
+  readonly #skipsUnreadable: boolean;
   readonly #cache: BlockCache;
   readonly #segments: ReadonlyMap<number, ValueLogSource>;
   readonly #values: ValueLogReader;
 
-  constructor(env: JobEnv, cache: BlockCache, segments: readonly ValueLogSource[]) {
-    this.#env = env;
+  constructor(env: JobEnv, cache: BlockCache, { valueLog, skipsUnreadable }: SalvageJob) {
+    this.#fs = skipsUnreadable ? withBadSectors(env.fs) : env.fs;
+    this.#skipsUnreadable = skipsUnreadable;
     this.#cache = cache;
-    this.#segments = new Map(segments.map((source) => [source.fileNumber, source]));
+    this.#segments = new Map(valueLog?.sources.map((source) => [source.fileNumber, source]));
     this.#values = new ValueLogReader((fileNumber) => {
       const source = this.#segments.get(fileNumber) as ValueLogSource;
-      return ValueLogFile.open(env.fs, source.path, source);
+      return ValueLogFile.open(this.#fs, source.path, source);
     });
   }
 
   open(path: string, meta: TableMeta): TableSource {
     const table = this.#attempt(meta, () =>
-      TableReader.open(this.#env.fs, path, meta, this.#cache, { onDamagedFilter: ignore }),
+      TableReader.open(this.#fs, path, meta, this.#cache, { onDamagedFilter: ignore }),
     );
     return {
       newCursor: () => new SoundCursor(this.#entriesOf(table), 0),
@@ -108,7 +118,8 @@ class SalvageInput {
     try {
       return read();
     } catch (error) {
-      if (!(error instanceof CorruptionError)) throw error;
+      const isSkipped = this.#skipsUnreadable && isUnreadable(error);
+      if (!(error instanceof CorruptionError) && !isSkipped) throw error;
       this.#lose(range);
       return undefined;
     }

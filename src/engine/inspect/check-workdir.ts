@@ -27,6 +27,7 @@ import type { LogHeader } from '../../log/record-log.js';
 import type { TableReader } from '../sst/table-reader.js';
 import { recordToCut } from '../recovery/wal-recovery.js';
 import { type Finding, type KeyRange, keyRangeOf } from './findings.js';
+import { listLostRanges } from './lost-range-findings.js';
 import { lostEntryOf } from './lost-values.js';
 import { type Inspection, openInspection } from './open-inspection.js';
 import { ALL_ENTRIES, soundEntries } from './sound-entries.js';
@@ -113,6 +114,7 @@ class WorkdirCheck {
       this.#done(table.meta.bytes);
     }
     this.#valueLog.finish();
+    listLostRanges(this.#inspection);
     listStrays(this.#inspection);
     return {
       workdir: this.#inspection.workdir,

@@ -80,6 +80,8 @@ export async function openFor<T>(
     if (!options.readOnly) {
       if (options.upgradeFormat === true) core.tree.upgradeFormat();
       if (!modes.includes(STANDALONE)) core.tree.requireFormat(FORMAT_OPEN_RANGES, 'cluster');
+    } else if (modes.includes(STANDALONE)) {
+      core.refusesLostRanges = readMode(env.fs, core.workdir).mode !== STANDALONE;
     }
     traceRecovery(env, core.report);
     return make(core);

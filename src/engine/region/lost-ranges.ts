@@ -6,10 +6,8 @@
  * belong to keys and not to regions, so they need no care in a split or a merge. They are stored in one system row
  * (docs/internals/formats/cluster-rows.md).
  */
-import { ByteReader } from '../../base/byte-reader.js';
-import { ByteWriter } from '../../base/byte-writer.js';
 import { compareArrays } from '../../base/bytes.js';
-import { CorruptionError } from '../../base/errors.js';
+import type { CorruptionError } from '../../base/errors.js';
 import type { BatchOperation } from '../batch.js';
 import { type KeyRange, outsideOf, rangesMeet } from '../compaction/drop-rules.js';
 import { joinRanges } from '../compaction/picker.js';
@@ -17,6 +15,12 @@ import { KIND_PUT } from '../entry.js';
 import { encodeKey, FAMILY_DEFAULT, FAMILY_SYSTEM, keySuccessor, REGION_FAMILIES } from '../key.js';
 import type { Durability } from '../options.js';
 import type { EntryReader } from '../read/entry-reader.js';
+import {
+  decodeLostRanges,
+  encodeLostRanges,
+  LOST_RANGES_KEY,
+  type LostRange,
+} from './lost-ranges-row.js';
 
 /** The part of the database that holds the system row. */
 interface RowStore {
@@ -25,22 +29,10 @@ interface RowStore {
   commit(operations: readonly BatchOperation[], durability: Durability): Promise<void>;
 }
 
-const utf8 = new TextEncoder();
-export const LOST_RANGES_KEY = utf8.encode('cluster/lost-ranges');
-const FORMAT = 1;
-
 /** A range of user keys. An undefined bound is open. */
 export interface UserRange {
   readonly start: Uint8Array | undefined;
   readonly end: Uint8Array | undefined;
-}
-
-/** The bounds are encoded keys of the default family, which stands for all families. */
-export interface LostRange extends KeyRange {
-  /** Reads of the range fail with this error. */
-  readonly error: CorruptionError;
-  /** False if the range is kept in memory only. */
-  readonly isStored: boolean;
 }
 
 export class LostRanges {
@@ -146,33 +138,4 @@ export function userKeysOf(ranges: readonly KeyRange[]): KeyRange[] {
       }));
   });
   return joinRanges(pieces);
-}
-
-function encodeLostRanges(ranges: readonly LostRange[]): Uint8Array {
-  const writer = new ByteWriter();
-  writer.u8(FORMAT);
-  writer.varint(ranges.length);
-  for (const { lower, upper, error } of ranges) {
-    writer.sized(lower);
-    writer.sized(upper);
-    writer.sized(utf8.encode(error.file));
-    writer.varint(error.offset);
-    writer.sized(utf8.encode(String(error.details['what'])));
-  }
-  return writer.copy();
-}
-
-/** @throws CorruptionError */
-function decodeLostRanges(bytes: Uint8Array, workdir: string): LostRange[] {
-  const reader = new ByteReader(bytes, 0, bytes.length);
-  const text = (): string => new TextDecoder().decode(reader.sized());
-  const format = reader.u8();
-  const ranges: LostRange[] = [];
-  for (let left = reader.read(); left > 0 && reader.ok; left--) {
-    const [lower, upper] = [reader.sized().slice(), reader.sized().slice()];
-    const where = { file: text(), offset: reader.read() };
-    ranges.push({ lower, upper, error: new CorruptionError(text(), where), isStored: true });
-  }
-  if (format === FORMAT && reader.isDone) return ranges;
-  throw new CorruptionError('row of lost ranges does not decode', { file: workdir, offset: 0 });
 }

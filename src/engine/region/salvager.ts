@@ -15,12 +15,15 @@ import type { CompactionPlan, CompactionRunner } from '../background/compaction-
 import type { KeyRange } from '../compaction/drop-rules.js';
 import { ALL_KEYS } from '../compaction/job-spec.js';
 import type { CompactionInput } from '../compaction/picker.js';
+import { isUnreadable } from '../compaction/salvage-job.js';
 import { parseFileName } from '../files/file-names.js';
 import { userKeysOf } from './lost-ranges.js';
 import type { DbWithSystemRows } from '../db-with-system-rows.js';
 
 /** The pause after a salvage has failed, for example on a full disk. */
 const RETRY_MS = 5_000;
+/** A read error may pass, so a salvage gives up the unreadable parts of a file only after this many attempts have failed on them. */
+const READ_FAILURES_MAX = 3;
 /** The pause while the installation of a Raft snapshot is using the table. */
 const BUSY_MS = 100;
 
@@ -30,6 +33,8 @@ export interface QuarantinedFile {
   readonly error: CorruptionError;
   /** The user keys that a salvage would lose (see `userKeysOf`), if the store has refused that. Otherwise empty. */
   refused: readonly KeyRange[];
+  /** The number of salvages that have failed on a bad sector or a missing file. */
+  readFailures: number;
 }
 
 /** The decisions that the salvager leaves to the store. */
@@ -92,7 +97,7 @@ export class Salvager {
     if (fileNumber === undefined) return undefined;
     const known = this.#files.get(fileNumber);
     if (known !== undefined) return known;
-    const file = { fileNumber, error, refused: [] };
+    const file = { fileNumber, error, refused: [], readFailures: 0 };
     this.#files.set(fileNumber, file);
     this.#compaction.claims.quarantined.add(fileNumber);
     this.#db.parts.env.log.write('error', 'corrupt file quarantined', { message: error.message });
@@ -136,6 +141,7 @@ export class Salvager {
       else this.#retryAfter(BUSY_MS, file);
     } catch (error) {
       if (file.refused.length > 0 || hasCode(error, 'NOKV_CLOSED')) return;
+      if (isUnreadable(error)) file.readFailures++;
       const fields = { file: file.error.file, message: String(error) };
       parts.env.log.write('warn', 'cannot salvage a corrupt file, retrying', fields);
       this.#retryAfter(RETRY_MS, file);
@@ -149,13 +155,12 @@ export class Salvager {
   async #rewriteTables(file: QuarantinedFile): Promise<boolean> {
     const { parts } = this.#db;
     const { fileNumber } = file;
+    // This comes first, or large system rows would be written into the corrupt segment again, and be lost with it.
+    if (parts.core.valueLog.activeNumber === fileNumber)
+      await parts.mustWrite('salvage').leaveValueLogSegment();
     if (this.#db.hasSystemRows) await this.#db.rewriteSystemRows();
-    if (parts.tree.manifest.version.valueLog.has(fileNumber)) {
-      // Afterwards only tables point into the segment.
-      if (parts.core.valueLog.activeNumber === fileNumber)
-        await parts.mustWrite('salvage').leaveValueLogSegment();
-      await this.#db.flush();
-    }
+    // After the flush, only tables point into the segment.
+    if (parts.tree.manifest.version.valueLog.has(fileNumber)) await this.#db.flush();
     while (await parts.background().compactNow(() => this.#nextPlan(file))) continue;
     if (this.#tablesOf(fileNumber).length > 0) return false;
     await parts.background().betweenCompactions(() => this.#compaction.dropEmptySegments());
@@ -191,6 +196,7 @@ export class Salvager {
       outputsMax: 1,
       olderRanges: [ALL_KEYS],
       valueLogsToEmpty: meta.fileNumber === fileNumber ? [] : [fileNumber],
+      skipsUnreadable: file.readFailures >= READ_FAILURES_MAX,
       checkLoss: (lost) => this.#checkLoss(file, lost, paths),
     };
   }

@@ -67,7 +67,11 @@ export class FileScrub {
 
   /** Verifies a file in one job, if `isLive` is true before and after it. */
   async *verify(target: ScrubTarget, isLive: () => boolean): AsyncIterable<ScrubStep> {
-    if (isLive()) yield stepOf(await this.#run(target), isLive());
+    if (!isLive()) return;
+    let result = await this.#run(target);
+    // Corruption in the Raft log stops the store, so a single bad read is not enough. A salvage reads the other files again anyway.
+    if (target.type === 'log' && result.errors.length > 0) result = await this.#run(target);
+    yield stepOf(result, isLive());
   }
 
   /** Ends the running job and all later ones with a ClosedError. */

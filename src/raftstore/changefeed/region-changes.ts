@@ -15,6 +15,7 @@ import type { Clock, Timer } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import { ROW_FAMILIES } from '../../engine/key.js';
+import type { LostRanges } from '../../engine/region/lost-ranges.js';
 import type { ChangePosition, ChangesCall } from '../../rpc/messages/changes.js';
 import type { RowRange } from '../../rpc/messages/kv.js';
 import type { RegionLog } from '../../raft/log/region-log.js';
@@ -50,6 +51,8 @@ export interface RegionChangesHost {
     readonly safePoint: number;
   };
   readonly stored: StoredChanges;
+  /** A lost range may have held a lock, without which the resolved version would pass a commit that is still to come. */
+  readonly lost: Pick<LostRanges, 'checkRange'>;
   readonly logShare: Pick<LogBudget, 'bytesEach'>;
   /** The region time in wall milliseconds. */
   nowMs(): number;
@@ -142,6 +145,7 @@ export class RegionChanges {
     const region = this.#row;
     checkNotMerging(region);
     checkRangeInRegion(region, call);
+    this.#host.lost.checkRange(call);
     const past = this.#past.at(call.sinceMs);
     if (past === undefined) {
       // This replica started after that moment, so it knows neither the version nor the locks of that time.
@@ -199,6 +203,7 @@ export class RegionChanges {
     try {
       checkNotMerging(region);
       checkRangeInRegion(region, call);
+      this.#host.lost.checkRange(call);
       const goal = goalOf(watcher);
       if (goal > region.maxVersion) {
         if (!this.#host.isGiven(goal)) throw tokenFromFuture();

@@ -7,6 +7,7 @@ import {
   type KeyHistory,
   type StoredVersion,
 } from '../../engine/inspect/key-history.js';
+import { listLostRanges } from '../../engine/inspect/lost-range-findings.js';
 import { type Inspection, openInspection } from '../../engine/inspect/open-inspection.js';
 import { isManifestCut } from '../../engine/inspect/salvage-sources.js';
 import { FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_WRITE } from '../../engine/key.js';
@@ -57,6 +58,7 @@ export async function findKey(
     try {
       const families = family === undefined ? Object.values(FAMILIES) : [FAMILIES[family]];
       const found = families.flatMap((one) => finder.find(one, key, versionsMax) ?? []);
+      listLostRanges(inspection);
       const notSearched = strays(inspection);
       const cluster = await inspectCluster(inspection, notSearched, (inspect) =>
         inspect(env, workdir, finder, families, key, versionsMax),

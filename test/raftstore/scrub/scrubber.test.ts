@@ -73,6 +73,12 @@ describe('the scrub', () => {
     expect((await scrub()).files).toEqual([pathOf(ending)]);
   });
 
+  it('does not take one failed read of the Raft log for corruption', async () => {
+    const { disk, pathOf, scrub } = await started();
+    const fault = disk.injectFault({ op: 'read', path: pathOf('.rlog'), errno: 'EIO' });
+    expect([(await scrub()).found, fault.hits]).toEqual([[], 1]);
+  });
+
   it('reports each corrupt value, also after the record boundaries are lost', async () => {
     const { disk, pathOf, scrub } = await started();
     for (const offset of [70, 1_100]) disk.rot(pathOf('.vlog'), offset, 4);

@@ -1,0 +1,45 @@
+/** Reports the lost ranges of a cluster store. Its files are sound after a salvage, so no checksum shows that rows are missing. */
+import { compareArrays } from '../../base/bytes.js';
+import { MEMBER_MODES, readMode } from '../files/mode-file.js';
+import { encodeKey, FAMILY_SYSTEM, keySuccessor } from '../key.js';
+import {
+  decodeLostRanges,
+  lossOf,
+  LOST_RANGES_KEY,
+  type LostRange,
+} from '../region/lost-ranges-row.js';
+import { keyRangeOf } from './findings.js';
+import type { Inspection } from './open-inspection.js';
+import { Salvage } from './salvage.js';
+
+/** Adds one finding for each corruption that has lost keys. Its key range spans all of those keys. */
+export function listLostRanges(inspection: Inspection): void {
+  const { findings } = inspection;
+  findings.attempt(() => {
+    const spans = new Map<string, LostRange>();
+    for (const lost of storedLostRanges(inspection)) {
+      const place = `${lost.error.file} ${lost.error.offset}`;
+      const span = spans.get(place) ?? lost;
+      const lower = compareArrays(span.lower, lost.lower) < 0 ? span.lower : lost.lower;
+      const upper = compareArrays(span.upper, lost.upper) > 0 ? span.upper : lost.upper;
+      spans.set(place, { ...span, lower, upper });
+    }
+    for (const span of spans.values()) {
+      const { file, offset } = span.error;
+      findings.add('damage', file, offset, lossOf(span), keyRangeOf(span.lower, span.upper));
+    }
+  });
+}
+
+function storedLostRanges(inspection: Inspection): LostRange[] {
+  const { fs, workdir } = inspection;
+  if (!MEMBER_MODES.includes(readMode(fs, workdir).mode)) return [];
+  const salvage = new Salvage(inspection, true);
+  try {
+    const lower = encodeKey(FAMILY_SYSTEM, LOST_RANGES_KEY);
+    const [row] = [...salvage.read({ lower, upper: keySuccessor(lower) })];
+    return row === undefined ? [] : decodeLostRanges(row.value, workdir);
+  } finally {
+    salvage.close();
+  }
+}
