@@ -4,6 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { setTimeout as pause } from 'node:timers/promises';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { freePorts } from '../ports.js';
 import { hasPosix } from '../requires.js';
@@ -106,22 +107,22 @@ describe.runIf(hasPosix())('a server whose sync fails says why and exits with st
       log: expect.stringMatching(/store stopped.*EIO/) as string,
     });
   });
+});
 
-  it('nokv redis', async () => {
+describe.runIf(hasPosix())('nokv redis on a workdir', () => {
+  it('refuses writes after a failed sync, and keeps serving reads', async () => {
     const [port] = (await freePorts(1)) as [number];
-    const { child, ended } = await start(
-      'redis',
-      '--addr',
-      `127.0.0.1:${port}`,
-      '--appendfsync',
-      'always',
-    );
-    child.kill('SIGUSR2');
+    const { child } = await start('redis', '--addr', `127.0.0.1:${port}`, '--appendfsync', 'always');
     const client = dial(port);
-    keepSending(() => client.write('SET a 1\r\n'));
-    expect(await ended).toEqual({
-      status: 1,
-      log: expect.stringMatching(/gateway stopped.*EIO/) as string,
-    });
+    const send = async (command: string): Promise<string> => {
+      client.write(`${command}\r\n`);
+      return String((await once(client, 'data'))[0]);
+    };
+    expect(await send('SET a 1')).toBe('+OK\r\n');
+    child.kill('SIGUSR2');
+    await expect.poll(() => send('SET b 1'), { timeout: 30_000 }).toMatch(/^-MISCONF/);
+    // The reads span several of the periodic checks with which a cluster node would notice the failure and exit.
+    for (let i = 0; i < 6; i++, await pause(100)) expect(await send('GET a')).toBe('$1\r\n1\r\n');
+    expect(child.exitCode).toBeNull();
   });
 });

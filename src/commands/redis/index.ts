@@ -9,7 +9,6 @@ import {
 } from '../../cli/flags/common-flags.js';
 import { logLevelFlag } from '../../cli/flags/serve-flags.js';
 import { formatCountOf, formatDuration } from '../../cli/format/units.js';
-import { serveUntilFailure } from '../../cli/command/server-failure.js';
 import { inlineMore } from '../../cli/command/inlining.js';
 import type { HostPort, RedisNode, RedisNodeOptions } from '../../node/redis/redis-node.js';
 
@@ -154,11 +153,13 @@ export default class Redis extends BaseCommand<typeof Redis> {
     const node = await startRedisNode(nodeOptions(flags, this.config.version));
     // Do this after the start, because a changed V8 flag invalidates the code cache of Node's built-in modules.
     inlineMore();
-    await serveUntilFailure(node, async () => {
+    try {
       await this.#printReady(node, performance.now() - startMs);
       await untilStopped(node, signal);
       this.logEvent('stopping: clients get their replies, data becomes durable');
-    });
+    } finally {
+      await node.stop();
+    }
     if (this.jsonEnabled()) await this.jsonLine({ end: true, commands: node.commands });
     else await this.output.line(`stopped after ${formatCountOf(node.commands, 'command')}`);
   }

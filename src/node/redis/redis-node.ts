@@ -225,11 +225,6 @@ export class RedisNode {
     gateway.start();
   }
 
-  /** Resolves with the reason when the embedded database can take no more writes until it is opened again. */
-  get failed(): Promise<NokvError> {
-    return this.#store.failed;
-  }
-
   /** The password that clients must give now; CONFIG SET can change it. Empty if there is none. */
   get password(): string {
     return this.#gateway?.config.password.toString() ?? '';

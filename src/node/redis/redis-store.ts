@@ -13,8 +13,6 @@ import { loadOptions } from '../../api/open-workdir.js';
 
 export interface RedisStore {
   readonly backend: Backend;
-  /** Resolves with the reason when the storage has failed for good. */
-  readonly failed: Promise<NokvError>;
   /** The main storage metrics, for the INFO command. */
   figures(): ReadonlyMap<string, string | number>;
   /** All storage metrics, for /debug/vars. */
@@ -27,8 +25,6 @@ export interface RedisStore {
 
 /** How long `close` waits for commands that are still running in the cluster. */
 const CLOSE_MS = 3000;
-/** The interval at which the database is checked for a permanent failure. */
-const CHECK_MS = 250;
 
 type NodeEnv = ReturnType<typeof createNodeEnv>;
 
@@ -53,7 +49,6 @@ export async function openDatabaseStore(
     const backend = await openEmbeddedBackend(env, db);
     return {
       backend,
-      failed: failureOf(env, db),
       figures: () => databaseFigures(db),
       stats: () => db.stats(),
       keyCount: () => totalKeysOf(backend),
@@ -72,27 +67,6 @@ export async function openDatabaseStore(
   }
 }
 
-function failureOf({ clock, log }: NodeEnv, db: Db): Promise<NokvError> {
-  return new Promise((resolve) => {
-    const check = (): void => {
-      const { failure } = db;
-      if (failure === undefined) {
-        if (!db.isClosed) clock.setTimer(CHECK_MS, check);
-        return;
-      }
-      log.write('error', 'gateway stopped', { message: failure.message });
-      resolve(
-        new NokvError(
-          'NOKV_READ_ONLY',
-          `Cannot go on until the gateway is started again: ${failure.message}`,
-          { cause: failure, hint: 'Check the disk, and start the gateway again' },
-        ),
-      );
-    };
-    check();
-  });
-}
-
 /** @throws what `connect` throws */
 export async function openClusterStore(env: NodeEnv, place: ClusterFlags): Promise<RedisStore> {
   const cluster = await reachCluster(
@@ -104,7 +78,6 @@ export async function openClusterStore(env: NodeEnv, place: ClusterFlags): Promi
   const backend = new ClusterBackend(env, cluster);
   return {
     backend,
-    failed: new Promise(() => undefined),
     figures: () => new Map([['cluster', place.cluster ?? '']]),
     stats: () => ({}),
     keyCount: () => totalKeysOf(backend),
