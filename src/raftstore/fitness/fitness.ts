@@ -19,6 +19,8 @@ const SETTLE_MS = 2_000;
 const GRAVE_SETTLE_MS = 300;
 /** A store that has had no timestamp for this long cannot reach PD. */
 const PD_SILENCE_MS_MAX = 2_500;
+/** Before the first timestamp, the alarm waits this long. A PD that starts too must hold its election and collect reports first. */
+const PD_START_MS_MAX = 10_000;
 /** A disk is slow if its recent syncs reach this mean and this total, and take SLOW_FACTOR times as long as those of other stores. */
 const SLOW_MEAN_MS = 50;
 const SLOW_TOTAL_MS = 750;
@@ -40,6 +42,8 @@ export interface Vitals {
   readonly syncs: SyncSummary;
   /** The time since PD last gave a timestamp, or 0 in a cluster without PD. */
   readonly pdSilentMs: number;
+  /** True if PD has given this store a timestamp since the store started. */
+  readonly hasReachedPd: boolean;
 }
 
 interface Report extends Omit<FitnessMessage, 'unfitRegions'> {
@@ -127,7 +131,7 @@ export class Fitness {
     const lacksPd = vitals.pdSilentMs > PD_SILENCE_MS_MAX;
     if (isSlow) alarms.raise('disk-slow', `a sync takes ${Math.round(vitals.syncs.meanMs)} ms`);
     else alarms.clear('disk-slow');
-    if (lacksPd)
+    if (vitals.hasReachedPd ? lacksPd : vitals.pdSilentMs > PD_START_MS_MAX)
       alarms.raise('pd-unreachable', `no timestamp for ${Math.round(vitals.pdSilentMs / 1000)} s`);
     else alarms.clear('pd-unreachable');
     const grave = (vitals.isStalled ? STALLED : 0) | (vitals.isFull ? FULL_DISK : 0);

@@ -22,6 +22,7 @@ export function checkSelf(
     spareBytes: isFull ? 0 : space.spareBytes,
     syncs: syncer.recent,
     pdSilentMs: timestamps?.silentMs ?? 0,
+    hasReachedPd: (timestamps?.latest ?? 0) > 0,
   };
   fitness.tick(vitals, alarms);
 }

@@ -43,7 +43,7 @@ export class FaultWorld extends SimulatedWorld {
   async start(timeoutMs = 10_000): Promise<ClusterClient> {
     await this.settled(
       Promise.all([
-        ...this.#pdIds.map((id) => this.#startPd(id)),
+        ...this.#pdIds.map((id) => this.startPd(id)),
         ...IDS.map((id) => this.startStore(id, true)),
       ]),
     );
@@ -54,7 +54,7 @@ export class FaultWorld extends SimulatedWorld {
     return client;
   }
 
-  async #startPd(member: number): Promise<void> {
+  async startPd(member: number): Promise<void> {
     const started = await startPdMember(this.pd(member).start().env, {
       workdir: '/pd',
       clusterId: 'c-1',

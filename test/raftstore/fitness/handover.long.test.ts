@@ -1,6 +1,26 @@
 import { describe, expect, it } from 'vitest';
 import { FaultWorld, IDS, writeBoth } from './fault-world.js';
 
+describe('the alarm pd-unreachable', () => {
+  it('is not raised while a new cluster elects its leaders', async () => {
+    const world = new FaultWorld(1, 3);
+    await world.settled(Promise.all(IDS.map((id) => world.startStore(id, true))));
+    await world.pass(2000);
+    await world.settled(Promise.all(IDS.map((id) => world.startPd(id))));
+    const hasTimestamp = (id: number): boolean => world.node(id).regions.timestamps?.latest !== 0;
+    const alarms = (): string[] => IDS.flatMap((id) => world.alarms(id));
+    await world.until(() => IDS.every(hasTimestamp) || alarms().length > 0, 10_000);
+    expect(alarms()).toEqual([]);
+  });
+
+  it('is raised if PD never answers', async () => {
+    const world = new FaultWorld(1, 1);
+    await world.settled(Promise.all(IDS.map((id) => world.startStore(id, true))));
+    await world.pass(11_000);
+    expect(IDS.map((id) => world.alarms(id))).toEqual(IDS.map(() => ['pd-unreachable']));
+  });
+});
+
 describe('a leader that is unfit', () => {
   it('hands over when it cannot reach PD, and is not made leader again', async () => {
     const world = new FaultWorld(1, 1);
