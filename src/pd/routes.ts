@@ -6,7 +6,6 @@
  * The table may hold 100,000 regions, and PD's thread also serves timestamps. So the table updates its totals with each change, and
  * copies a report into the objects that it already has: objects that live from one report to the next cause long garbage collections.
  */
-import { compareArrays } from '../base/bytes.js';
 import type { Member, RegionStatus } from '../rpc/messages/status.js';
 import { RegionMap } from '../rpc/region-map.js';
 import { StoreShares } from './store-shares.js';
@@ -49,7 +48,6 @@ type Mutable<T> = { -readonly [K in keyof T]: T[K] };
  * statistics.
  */
 const AVERAGE_MS = 30_000;
-const NO_KEY = new Uint8Array(0);
 
 const unreported = (route: Route): KnownRoute => ({
   route,
@@ -77,9 +75,7 @@ export class Routes {
         this.#count(known, sign);
       },
     );
-    // In key order each route is appended. An insertion in the middle would move half of the table.
-    const sorted = routes.toSorted((a, b) => compareArrays(a.start ?? NO_KEY, b.start ?? NO_KEY));
-    for (const route of sorted) this.#regions.place(unreported(route));
+    for (const route of routes) this.#regions.place(unreported(route));
     // A stored route that a newer one has displaced still has to be deleted.
     this.changed.clear();
     for (const { regionId } of routes) if (!this.byId(regionId)) this.changed.add(regionId);

@@ -4,6 +4,7 @@
  * use binary search, since there may be thousands of regions.
  */
 import { compareArrays } from '../base/bytes.js';
+import { ChunkedList } from '../base/chunked-list.js';
 
 /** The user keys [start, end) of a region. An undefined bound is open. The range changes only together with the epoch version. */
 export interface RegionRange {
@@ -22,19 +23,19 @@ export type RegionMapListener<T> = (known: T, sign: 1 | -1) => void;
 export class RegionMap<T> {
   readonly #rangeOf: (known: T) => RegionRange;
   readonly #onChange: RegionMapListener<T> | undefined;
-  readonly #list: T[];
+  readonly #list: ChunkedList<T>;
   readonly #byId: Map<number, T>;
 
   constructor(rangeOf: (known: T) => RegionRange, onChange?: RegionMapListener<T>) {
     this.#onChange = onChange;
     this.#rangeOf = rangeOf;
-    this.#list = [];
+    this.#list = new ChunkedList();
     this.#byId = new Map();
   }
 
-  /** All regions in key order. `place` modifies this array. */
+  /** All regions in key order. The array is valid until the next call of `place`. */
   get all(): readonly T[] {
-    return this.#list;
+    return this.#list.all;
   }
 
   byId(regionId: number): T | undefined {
@@ -50,7 +51,7 @@ export class RegionMap<T> {
     const known = this.#byId.get(regionId);
     if (known !== undefined && this.#rangeOf(known).rangeVersion === rangeVersion) {
       this.#onChange?.(known, -1);
-      this.#list[this.#countBefore(start)] = next;
+      this.#list.set(this.#countBefore(start), next);
       this.#byId.set(regionId, next);
       this.#onChange?.(next, 1);
       return true;
@@ -59,7 +60,7 @@ export class RegionMap<T> {
     if (others.some((one) => this.#rangeOf(one).rangeVersion > rangeVersion)) return false;
     for (const one of others) this.#remove(one);
     if (known !== undefined) this.#remove(known);
-    this.#list.splice(this.#countBefore(start), 0, next);
+    this.#list.insert(this.#countBefore(start), next);
     this.#byId.set(regionId, next);
     this.#onChange?.(next, 1);
     return true;
@@ -68,7 +69,7 @@ export class RegionMap<T> {
   #remove(known: T): void {
     const { regionId, start } = this.#rangeOf(known);
     this.#onChange?.(known, -1);
-    this.#list.splice(this.#countBefore(start), 1);
+    this.#list.remove(this.#countBefore(start));
     this.#byId.delete(regionId);
   }
 
@@ -77,12 +78,14 @@ export class RegionMap<T> {
     const first = this.find(start) === undefined ? 0 : 1;
     const from = this.#countBefore(start, true) - first;
     const to = end === undefined ? this.#list.length : this.#countBefore(end);
-    return this.#list.slice(from, to);
+    const found: T[] = [];
+    for (let i = from; i < to; i++) found.push(this.#list.get(i) as T);
+    return found;
   }
 
   /** Returns the region that contains a key. */
   find(key = FIRST_KEY): T | undefined {
-    const found = this.#list[this.#countBefore(key, true) - 1];
+    const found = this.#list.get(this.#countBefore(key, true) - 1);
     if (found === undefined) return undefined;
     const { end } = this.#rangeOf(found);
     return end === undefined || compareArrays(key, end) < 0 ? found : undefined;
@@ -91,7 +94,7 @@ export class RegionMap<T> {
   /** Returns the region that contains the keys just below `end`, for reverse scans. Undefined stands for the end of the key space. */
   findBelow(end: Uint8Array | undefined): T | undefined {
     const count = end === undefined ? this.#list.length : this.#countBefore(end);
-    const found = this.#list[Math.max(0, count - 1)];
+    const found = this.#list.get(Math.max(0, count - 1));
     if (found === undefined) return undefined;
     const { start, end: last } = this.#rangeOf(found);
     if (end === undefined) return last === undefined ? found : undefined;
@@ -102,14 +105,9 @@ export class RegionMap<T> {
 
   /** Counts the regions that start before a key, or also at the key if `isWith` is set. */
   #countBefore(key = FIRST_KEY, isWith = false): number {
-    let [low, high] = [0, this.#list.length];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      const { start = FIRST_KEY } = this.#rangeOf(this.#list[middle] as T);
-      const order = compareArrays(start, key);
-      if (order < 0 || (isWith && order === 0)) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return this.#list.countWhile((known) => {
+      const order = compareArrays(this.#rangeOf(known).start ?? FIRST_KEY, key);
+      return order < 0 || (isWith && order === 0);
+    });
   }
 }

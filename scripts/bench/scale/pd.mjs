@@ -7,8 +7,8 @@ import { addressOf } from '../../lib/proxy.ts';
 import { costsOf, rateOf, rounded } from './costs.mjs';
 import { linkTo } from './pd-link.mjs';
 
-/** In this time every store reports twice, and PD persists the routes. */
-const WARM_UP_MS = 10_000;
+/** In this time every store reports twice. The empty PD learns the routes, in no particular order, and persists them. */
+const COLD_START_MS = 10_000;
 
 export function measurePd({ regions, stores, seconds }) {
   const pdFlags = ['--serve-without-reports', '--dead-after', '11s'];
@@ -26,7 +26,7 @@ export function measurePd({ regions, stores, seconds }) {
     };
     try {
       await once(reporters, 'message');
-      await waitsDuring(link, WARM_UP_MS);
+      const coldWaits = await waitsDuring(link, COLD_START_MS);
       const [sentBefore, before] = [await reportsSoFar(), costsOf(pd)];
       const waits = await waitsDuring(link, 1000 * seconds);
       const [sent, after] = [await reportsSoFar(), costsOf(pd)];
@@ -41,6 +41,8 @@ export function measurePd({ regions, stores, seconds }) {
         stores: known.length,
         running_operators: operators.filter(({ state }) => state === 'running').length,
         failed_requests: sent.failures - sentBefore.failures,
+        cold_wait_p999_ms: rounded(coldWaits[Math.floor(coldWaits.length * 0.999)]),
+        cold_wait_max_ms: rounded(coldWaits.at(-1)),
         timestamps: waits.length,
         wait_p50_ms: rounded(waits[waits.length >> 1]),
         wait_p999_ms: rounded(waits[Math.floor(waits.length * 0.999)]),

@@ -15,7 +15,6 @@ const { NO_REPLICA } = await import('../../../src/rpc/messages/status.ts');
 const { linkTo } = await import('./pd-link.mjs');
 
 const PAGE_MS = 3_000;
-const INTRODUCED_REGIONS = 1_000;
 const { address, regions, stores } = JSON.parse(process.argv[2]);
 const random = new Prng(1);
 const counts = { replicas: 0, failures: 0 };
@@ -30,7 +29,6 @@ const addresses = Array.from({ length: stores }, (_, i) => ({
 
 /** The replicas of each store. Stores with low ids get more of them, and more leaders. */
 const replicas = addresses.map(() => []);
-const leaders = [];
 for (let i = 0; i < regions; i++) addRegion(i);
 
 function addRegion(i) {
@@ -65,7 +63,6 @@ function addRegion(i) {
     bytes: (48 + random.below(48)) * 2 ** 20,
     traffic: { reads: rows, writes: rows, readBytes: 100 * rows, writtenBytes: 100 * rows },
   };
-  leaders.push(leader);
   for (const { storeId, peerId } of members) {
     const follower = storeId === leader.leaderStore ? {} : { role: 'follower', progress: [] };
     replicas[storeId - 1].push({ ...leader, peerId, ...follower });
@@ -106,13 +103,6 @@ async function pollPage() {
   }
 }
 
-// A real cluster grows by splits. Here PD learns the regions in key order and in small reports, before the measurement begins.
-for (let from = 0; from < regions; from += INTRODUCED_REGIONS) {
-  const some = leaders
-    .slice(from, from + INTRODUCED_REGIONS)
-    .map((one) => ({ ...one, leaderStore: 1 }));
-  await link.report(statusOf(1, some), 0).catch(countFailure);
-}
 for (const { storeId } of addresses) void report(storeId);
 void pollPage();
 process.on('message', () => process.send(counts));
