@@ -123,9 +123,15 @@ export class SnapshotReceiver {
     this.#waiting = this.#waiting.filter((one) => one !== next);
     next.silentTicks = 0;
     const { directory, env } = this.#host;
-    clearDirectory(env.fs, directory);
-    env.fs.makeDirectory(directory);
     this.#incoming = next;
+    try {
+      clearDirectory(env.fs, directory);
+      // On a full disk this fails, and the callers are a timer and a message handler.
+      env.fs.makeDirectory(directory);
+    } catch (error) {
+      this.#abort(error);
+      return;
+    }
     this.#pull(next, false);
   }
 

@@ -1,5 +1,6 @@
 /** The transfer of a Raft snapshot: its speed, pauses of the sender, and the log that the follower needs afterwards. */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
+import { IoError } from '../../../src/base/errors.js';
 import { KIB, MIB } from '../../../src/base/limits.js';
 import { Prng } from '../../../src/base/prng.js';
 import type { Peer } from '../../../src/raftstore/peer.js';
@@ -70,6 +71,18 @@ describe('a snapshot transfer', () => {
     const group = await filled(0);
     await addReplica(group);
     await group.until(() => isVoter(group), 5);
+    await group.closeAll();
+  });
+
+  it('is repeated if the receiver cannot create its scratch directory', async () => {
+    const group = await filled(0);
+    const mkdir = vi.spyOn(group.disks.get(NEW)!, 'makeDirectory').mockImplementationOnce((path) => {
+      throw new IoError({ op: 'mkdir', path, errno: 'ENOSPC' });
+    });
+    await addReplica(group);
+    await group.until(() => isVoter(group), 400);
+    expect(mkdir.mock.results[0]?.type).toBe('throw');
+    expect(countOf(group, NEW, 'cannot install snapshot')).toBe(1);
     await group.closeAll();
   });
 
