@@ -122,6 +122,10 @@ export class Registry {
         heardMs: nowMs,
         facts: factsOf(status, nowMs, this.#stores.get(status.storeId)?.facts),
       });
+    } else {
+      // PD cannot call a store that does not know its own address, but it must not declare that store dead.
+      const known = this.#stores.get(storeId);
+      if (known !== undefined) this.#stores.set(storeId, { ...known, heardMs: nowMs });
     }
     for (const region of regions) {
       if (!isLed(region, storeId)) continue;

@@ -56,6 +56,14 @@ it('takes no replica for lost because of an old report, even after a pardon', ()
   expect(stores.find(({ storeId }) => storeId === 2)?.isReporting).toBe(false);
 });
 
+it('does not count a reporting store as silent because its address is a wildcard', () => {
+  const registry = new Registry([], 0);
+  const stores = [{ storeId: 1, address: '0.0.0.0:20170' }];
+  const report = { ...statusOf(1, [{ ...regionOf(1, '', ''), members: THREE }]), stores };
+  for (const nowMs of [0, 60_000]) registry.applyReport(report, nowMs);
+  expect(pictureAt(registry, 60_000).stores.map(({ silentMs }) => silentMs)).toEqual([0, 60_000, 60_000]);
+});
+
 it('marks a region as stale when its leader is silent or has stopped reporting it', () => {
   const registry = new Registry([], 0);
   registry.applyReport(statusOf(1, [regionOf(1, '', '')]), 1_000);
