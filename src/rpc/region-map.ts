@@ -56,11 +56,13 @@ export class RegionMap<T> {
       this.#onChange?.(next, 1);
       return true;
     }
-    const others = this.#within(start, end).filter((one) => one !== known);
+    const index = this.#countBefore(start);
+    const others = this.#within(index, start, end).filter((one) => one !== known);
     if (others.some((one) => this.#rangeOf(one).rangeVersion > rangeVersion)) return false;
     for (const one of others) this.#remove(one);
     if (known !== undefined) this.#remove(known);
-    this.#list.insert(this.#countBefore(start), next);
+    const isUnmoved = known === undefined && others.length === 0;
+    this.#list.insert(isUnmoved ? index : this.#countBefore(start), next);
     this.#byId.set(regionId, next);
     this.#onChange?.(next, 1);
     return true;
@@ -73,13 +75,15 @@ export class RegionMap<T> {
     this.#byId.delete(regionId);
   }
 
-  /** Returns the regions that overlap a range. */
-  #within(start: Uint8Array | undefined, end: Uint8Array | undefined): readonly T[] {
-    const first = this.find(start) === undefined ? 0 : 1;
-    const from = this.#countBefore(start, true) - first;
-    const to = end === undefined ? this.#list.length : this.#countBefore(end);
+  /** Returns the regions that overlap a range. `index` is the number of regions that start before the range. */
+  #within(index: number, start = FIRST_KEY, end?: Uint8Array): readonly T[] {
     const found: T[] = [];
-    for (let i = from; i < to; i++) found.push(this.#list.get(i) as T);
+    for (let i = Math.max(0, index - 1); i < this.#list.length; i++) {
+      const known = this.#list.get(i) as T;
+      const range = this.#rangeOf(known);
+      if (end !== undefined && compareArrays(range.start ?? FIRST_KEY, end) >= 0) break;
+      if (range.end === undefined || compareArrays(start, range.end) < 0) found.push(known);
+    }
     return found;
   }
 

@@ -112,7 +112,13 @@ describe.runIf(hasPosix())('a server whose sync fails says why and exits with st
 describe.runIf(hasPosix())('nokv redis on a workdir', () => {
   it('refuses writes after a failed sync, and keeps serving reads', async () => {
     const [port] = (await freePorts(1)) as [number];
-    const { child } = await start('redis', '--addr', `127.0.0.1:${port}`, '--appendfsync', 'always');
+    const { child } = await start(
+      'redis',
+      '--addr',
+      `127.0.0.1:${port}`,
+      '--appendfsync',
+      'always',
+    );
     const client = dial(port);
     const send = async (command: string): Promise<string> => {
       client.write(`${command}\r\n`);

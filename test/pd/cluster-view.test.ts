@@ -61,7 +61,9 @@ it('does not count a reporting store as silent because its address is a wildcard
   const stores = [{ storeId: 1, address: '0.0.0.0:20170' }];
   const report = { ...statusOf(1, [{ ...regionOf(1, '', ''), members: THREE }]), stores };
   for (const nowMs of [0, 60_000]) registry.applyReport(report, nowMs);
-  expect(pictureAt(registry, 60_000).stores.map(({ silentMs }) => silentMs)).toEqual([0, 60_000, 60_000]);
+  expect(pictureAt(registry, 60_000).stores.map(({ silentMs }) => silentMs)).toEqual([
+    0, 60_000, 60_000,
+  ]);
 });
 
 it('marks a region as stale when its leader is silent or has stopped reporting it', () => {

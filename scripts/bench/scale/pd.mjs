@@ -30,6 +30,9 @@ export function measurePd({ regions, stores, seconds }) {
       const [sentBefore, before] = [await reportsSoFar(), costsOf(pd)];
       const waits = await waitsDuring(link, 1000 * seconds);
       const [sent, after] = [await reportsSoFar(), costsOf(pd)];
+      // On a slow machine PD has a backlog of reports, behind which the next request would time out.
+      reporters.kill();
+      await link.timestamps(1, 0);
       const { stores: known, operators } = await link.stores({
         kind: 'stores',
         step: 'look',

@@ -76,9 +76,11 @@ describe('a snapshot transfer', () => {
 
   it('is repeated if the receiver cannot create its scratch directory', async () => {
     const group = await filled(0);
-    const mkdir = vi.spyOn(group.disks.get(NEW)!, 'makeDirectory').mockImplementationOnce((path) => {
-      throw new IoError({ op: 'mkdir', path, errno: 'ENOSPC' });
-    });
+    const mkdir = vi
+      .spyOn(group.disks.get(NEW)!, 'makeDirectory')
+      .mockImplementationOnce((path) => {
+        throw new IoError({ op: 'mkdir', path, errno: 'ENOSPC' });
+      });
     await addReplica(group);
     await group.until(() => isVoter(group), 400);
     expect(mkdir.mock.results[0]?.type).toBe('throw');
