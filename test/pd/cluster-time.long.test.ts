@@ -1,11 +1,14 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { diagnoseCluster } from '../../src/cli/doctor/cluster-checks.js';
 import type { TypedClient } from '../../src/client/index.js';
 import { reachCluster } from '../../src/client/routing/reach-cluster.js';
+import { Registry } from '../../src/pd/registry.js';
 import { ALL_KEYS } from '../../src/redis/backend.js';
 import { ClusterBackend } from '../../src/redis/backend/cluster/cluster-backend.js';
+import { callOnce } from '../../src/rpc/net/call-once.js';
 import { clusterSurvey } from '../../src/tools/diagnose/cluster-survey.js';
-import { TimeWorld } from './time-world.js';
+import { patch } from '../patch.js';
+import { addressOf, TimeWorld } from './time-world.js';
 
 type Db = TypedClient<string, string>;
 
@@ -226,4 +229,26 @@ it('transactions commit beside plain writes in a leaped cluster whose PD was dow
     await world.settled(both);
   }
   expect(await world.settled(db.getMany(['b', 'y']))).toEqual(['xxx', 'xxx']);
+});
+
+it('ignores the clock of a single PD member that has stored no routes yet', async () => {
+  const undo = patch(Registry.prototype, 'persistNext', () => () => Promise.resolve(false));
+  onTestFinished(undo);
+  const world = new TimeWorld(5, [ALL, ALL]);
+  const db = await world.begin();
+  await world.settled(db.put('a', 'written before'));
+  world.kill(world.nodes);
+  undo();
+  world.jumpClocks(['pd'], 2 * DAY_MS);
+  await world.start(['pd']);
+  await world.pass(5_000);
+  // A store's request for a timestamp can arrive before its first report.
+  const call = { kind: 'timestamp', count: 1, above: 0, oldest: 0 } as const;
+  const route = { regionId: 0, rangeVersion: 0, term: 0 };
+  const request = { ...route, leftMs: 1000, requestId: undefined, call };
+  const caller = { clusterId: '', storeId: 0, wantedStoreId: 0 };
+  const response = await world.settled(callOnce(world.clientEnv(), addressOf('pd'), caller, request));
+  expect(response.failure?.message).toMatch(/confirmed the time/);
+  await world.start(ALL);
+  await expectWallTime(world, db);
 });

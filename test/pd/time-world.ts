@@ -19,7 +19,7 @@ const COMMON = {
 export type NodeName = number | 'pd';
 
 const hostOf = (node: NodeName): string => (node === 'pd' ? '10.0.1.1' : `10.0.0.${node}`);
-const addressOf = (node: NodeName): string => `${hostOf(node)}:${PORT}`;
+export const addressOf = (node: NodeName): string => `${hostOf(node)}:${PORT}`;
 
 export class TimeWorld extends SimulatedWorld {
   readonly stores: readonly number[];

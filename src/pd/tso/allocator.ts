@@ -70,9 +70,12 @@ export class TsoAllocator {
     const { env, region, servesWithoutReports } = this.#host;
     const { clock } = env;
     const { clocks } = region;
-    const confirmed = clocks.confirmedBy(() => [
-      ...new Set([...region.storeIds, ...this.#storeIds, ...clocks.knownStores]),
-    ]);
+    const confirmed = clocks.confirmedBy(() => {
+      const group = [...new Set([...region.storeIds, ...this.#storeIds, ...clocks.knownStores])];
+      // The previous leader may have stopped before it stored any route. A single member then knows no store, and must not
+      // confirm its own clock.
+      return group.length > 1 || servesWithoutReports ? group : [];
+    });
     const [ownMs, startMs] = [clock.nowMs() + clocks.offsetMs, clock.monotonicMs()];
     const isFailover = until > 0 && Math.abs(ownMs - wallMsOf(until)) <= FAILOVER_MS;
     // Without confirmation the time advances from the start by the monotonic clock, so that a later leap is not followed either.
