@@ -8,6 +8,7 @@
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import type { OpenedStore } from '../../raftstore/lifecycle/open-store.js';
+import type { NodeStatus } from '../../rpc/messages/status.js';
 import { type NodeCredentials, storeCalls } from './store-calls.js';
 
 const ASKED_MAX = 4;
@@ -31,7 +32,8 @@ export async function refuseDuplicate(
   const ask = async (node: string): Promise<void> => {
     const known = (await call(0, node, STATUS, 0))?.stores;
     const address = known?.find((store) => store.storeId === storeId)?.address;
-    if (address === undefined || (await call(storeId, address, STATUS, 0)) === undefined) return;
+    const running = address === undefined ? undefined : await call(storeId, address, STATUS, 0);
+    if (running === undefined || mayBeOfAnotherCluster(opened, running)) return;
     throw new NokvError(
       'NOKV_REFUSED',
       `Cannot start: store ${storeId} already runs at ${address}`,
@@ -47,4 +49,14 @@ export async function refuseDuplicate(
       .then(() => resolve(), reject)
       .finally(() => timer.cancel());
   });
+}
+
+/**
+ * A store of an upgraded cluster may not know the cluster's identity yet, so a wrong address can lead it to a store of another cluster
+ * with the same id. Only a shared peer id then proves a clone.
+ */
+function mayBeOfAnotherCluster({ cluster, store }: OpenedStore, running: NodeStatus): boolean {
+  const { peers } = store.regions;
+  if (cluster.record.identity !== 0 || peers.size === 0) return false;
+  return !running.regions.some(({ regionId, peerId }) => peers.get(regionId)?.region.peerId === peerId);
 }
