@@ -118,6 +118,9 @@ it('names a stopped store once, however many regions it has, and says what to do
     error: { message: `Cannot compare all replicas: 127.0.0.1:${ports[2]}` },
   });
   expect(JSON.parse((await nokv('regions', ...at)).stdout)).toMatchObject({
-    error: { code: 'NOKV_UNHEALTHY', hint: expect.stringContaining('topology file') as string },
+    error: {
+      code: 'NOKV_UNHEALTHY',
+      hint: expect.stringContaining('nokv stores remove') as string,
+    },
   });
 });

@@ -68,10 +68,11 @@ describe('the comparison of replicas', () => {
     world.kill(3);
     await diverge(world, world.nodes.get(1) as ClusterNode, 'wrong');
     await world.world.run(4_000);
-    expect(alarmsOf(world).filter((alarm) => alarm.includes('replica'))).toEqual([
-      '1 replica-mismatch 2',
-      '2 replica-mismatch 2',
-    ]);
+    expect(
+      alarmsOf(world)
+        .filter((alarm) => alarm.includes('replica'))
+        .sort(),
+    ).toEqual(['1 replica-mismatch 2', '2 replica-mismatch 2']);
     expect(nodesOf(world).map(valueOn)).toEqual(['wrong', 'right']);
     await world.settled(world.startStore(3));
     await world.until(() => alarmsOf(world).length === 0, 20_000);

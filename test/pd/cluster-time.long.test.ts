@@ -247,7 +247,9 @@ it('ignores the clock of a single PD member that has stored no routes yet', asyn
   const route = { regionId: 0, rangeVersion: 0, term: 0 };
   const request = { ...route, leftMs: 1000, requestId: undefined, call };
   const caller = { clusterId: '', storeId: 0, wantedStoreId: 0 };
-  const response = await world.settled(callOnce(world.clientEnv(), addressOf('pd'), caller, request));
+  const response = await world.settled(
+    callOnce(world.clientEnv(), addressOf('pd'), caller, request),
+  );
   expect(response.failure?.message).toMatch(/confirmed the time/);
   await world.start(ALL);
   await expectWallTime(world, db);

@@ -58,5 +58,7 @@ export async function refuseDuplicate(
 function mayBeOfAnotherCluster({ cluster, store }: OpenedStore, running: NodeStatus): boolean {
   const { peers } = store.regions;
   if (cluster.record.identity !== 0 || peers.size === 0) return false;
-  return !running.regions.some(({ regionId, peerId }) => peers.get(regionId)?.region.peerId === peerId);
+  return !running.regions.some(
+    ({ regionId, peerId }) => peers.get(regionId)?.region.peerId === peerId,
+  );
 }

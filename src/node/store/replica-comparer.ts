@@ -31,7 +31,10 @@ export interface ComparerHost {
   replace(regionId: number, reason: string): void;
 }
 
-/** `sound`: a majority has the rows of the local replica. `outvoted`: a majority agrees on other rows. `undecided`: there is no majority. */
+/**
+ * `sound`: a majority has the rows of the local replica. `outvoted`: a majority agrees on other rows. `undecided`: there is no
+ * majority.
+ */
 type Verdict = 'sound' | 'outvoted' | 'undecided';
 
 interface Comparison {

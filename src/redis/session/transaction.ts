@@ -62,8 +62,8 @@ export class Transaction<C extends CommandSpec> {
   }
 
   /**
-   * Queues a command with a copy of its arguments. If the size limit or the memory budget is exceeded, it marks the transaction as broken and returns
-   * false.
+   * Queues a command with a copy of its arguments. If the size limit or the memory budget is exceeded, it marks the transaction
+   * as broken and returns false.
    */
   add(entry: TableEntry<C>, args: readonly Buffer[]): boolean {
     let bytes = 0;

@@ -78,7 +78,10 @@ export interface ServerState {
   readonly forget: (connection: ServedConnection) => void;
 }
 
-/** The server stops reading from a connection that has no room for responses, and closes it if its unsent bytes do not shrink for this long. */
+/**
+ * The server stops reading from a connection that has no room for responses, and closes it if its unsent bytes do not shrink
+ * for this long.
+ */
 const UNREAD_MS_MAX = 30_000;
 const PAUSE_BYTES_MIN = MIB;
 /** The page size limit of a get, a scan or a change feed request. */

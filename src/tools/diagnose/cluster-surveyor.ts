@@ -43,7 +43,10 @@ export class ClusterSurveyor {
     this.#options = { env: this.#env, ...credentialsOf(place) };
   }
 
-  /** Only asks for statuses, which is cheap enough to repeat every second. @throws (rejects) the last connection failure if no node answers */
+  /**
+   * Only asks for statuses, which is cheap enough to repeat every second.
+   * @throws (rejects) the last connection failure if no node answers
+   */
   async survey(): Promise<ClusterSurvey> {
     const { statuses, answer, members } = await this.#collect();
     return clusterSurvey(statuses, answer, this.#env.clock.nowMs(), members);

@@ -1,4 +1,7 @@
-/** Probes all regions of a cluster for `nokv doctor`, and repeats the probes that a split, a merge or a leader transfer may have disturbed. */
+/**
+ * Probes all regions of a cluster for `nokv doctor`, and repeats the probes that a split, a merge or a leader transfer may have
+ * disturbed.
+ */
 import type { Clock } from '../../base/env.js';
 import type { ClusterAdmin } from '../../client/admin/cluster-admin.js';
 import { observedRegions, type Statuses } from '../../client/admin/cluster-status.js';
