@@ -175,6 +175,8 @@ export class FileScrub {
 function stepOf({ bytes, errors }: ScrubResult, isLive: boolean): ScrubStep {
   return {
     bytes,
-    errors: isLive ? errors.map((plain) => errorFromPlain(plain) as CorruptionError) : [],
+    errors: isLive
+      ? errors.map(errorFromPlain).filter((error) => error instanceof CorruptionError)
+      : [],
   };
 }
