@@ -539,8 +539,7 @@ export class Db {
     await this.#background?.unthrottled(() => (this.#queue?.waiting ?? 0) > 0);
   }
 
-  /** The error, such as a failed sync, after which the database takes no writes until it is opened again. Undefined if there was none. */
-  get failure(): Error | undefined {
+  #failure(): Error | undefined {
     const cause = this.#queue?.refusal()?.cause;
     return cause instanceof Error ? cause : this.#core.tree.manifest.failure;
   }
@@ -630,6 +629,7 @@ export class Db {
       memory: this.#rowMemory,
       key: new KeyBuffer(),
       state: () => this.#state,
+      failure: () => this.#failure(),
       visibleSeq: () => this.#visibleSeq(),
       snapshot: () => this.snapshot(),
       mustWrite: (call) => this.#mustWrite(call),

@@ -19,6 +19,8 @@ export interface DbParts extends OracleHost {
   readonly holds: Set<Hold>;
   /** The newest sequence number that reads see. */
   visibleSeq(): number;
+  /** The error, such as a failed sync, after which the database takes no writes until it is opened again. Undefined if there was none. */
+  failure(): Error | undefined;
   /** @throws ClosedError, ReadOnlyError */
   mustWrite(call: string): WriteQueue;
   /** @throws ReadOnlyError */

@@ -363,7 +363,7 @@ export class Store implements StoreService {
       isSyncHung: () => this.syncer.isHung,
       isRotating: () => this.#truncator.isRotating,
       applyError: () => this.#applier.stuckBy,
-      engineFailure: () => this.#db.db.failure,
+      engineFailure: () => this.#db.db.parts.failure(),
       onFailure: (error) => {
         this.#fail(error);
       },
