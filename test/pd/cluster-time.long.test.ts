@@ -246,7 +246,7 @@ it('ignores the clock of a single PD member that has stored no routes yet', asyn
   const call = { kind: 'timestamp', count: 1, above: 0, oldest: 0 } as const;
   const route = { regionId: 0, rangeVersion: 0, term: 0 };
   const request = { ...route, leftMs: 1000, requestId: undefined, call };
-  const caller = { clusterId: '', storeId: 0, wantedStoreId: 0 };
+  const caller = { clusterId: '', storeId: 0, wantedStoreId: 0, tls: undefined, secret: undefined };
   const response = await world.settled(
     callOnce(world.clientEnv(), addressOf('pd'), caller, request),
   );

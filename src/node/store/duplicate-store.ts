@@ -32,7 +32,8 @@ export async function refuseDuplicate(
   const ask = async (node: string): Promise<void> => {
     const known = (await call(0, node, STATUS, 0))?.stores;
     const address = known?.find((store) => store.storeId === storeId)?.address;
-    const running = address === undefined ? undefined : await call(storeId, address, STATUS, 0);
+    if (address === undefined) return;
+    const running = await call(storeId, address, STATUS, 0);
     if (running === undefined || mayBeOfAnotherCluster(opened, running)) return;
     throw new NokvError(
       'NOKV_REFUSED',
