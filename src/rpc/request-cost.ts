@@ -10,7 +10,7 @@ const KEY_COST = 64;
 
 /** The cost of the writes, and of the reads, that a node admits at a time. It fits into the send buffer of a Raft connection. */
 export const NODE_COST_MAX = 16 * MIB;
-/** The cost that one client sends to a node at a time. A single client thus causes no refusals, which would reorder its writes. */
+/** The cost that one client sends to a region at a time. It is below the budget of a node, so that it causes no refusals by itself. */
 export const CLIENT_COST_MAX = 12 * MIB;
 
 /** The `details.queue` of a NOKV_BUSY with which a node reports overload. Other causes, such as a leader transfer, have none. */

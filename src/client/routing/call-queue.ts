@@ -4,7 +4,7 @@
  *
  * A call goes through these states:
  *
- *   waiting  The limit on running calls is reached, or the window of the call's store is full (store-window.ts). The call waits in
+ *   waiting  The limit on running calls is reached, or the window of the call's region is full (congestion-window.ts). The call waits in
  *            a backlog, which refuses it with BusyError if it cannot be sent in time (backlog.ts).
  *   sent     A request is in flight on a connection.
  *   idle     The call waits for a connection, or for its backoff after a retryable failure.
@@ -33,7 +33,7 @@ import { Backlog } from './backlog.js';
 import type { IsStuck, Nodes } from './nodes.js';
 import { type CallOwner, type CallPlan, PendingCall, WriteAttempts } from './pending-call.js';
 import { noRoute } from './routes.js';
-import { StoreWindow } from './store-window.js';
+import { CongestionWindow } from './congestion-window.js';
 
 export const RUNNING_MAX = 1024;
 const RUNNING_BYTES_MAX = 64 * MIB;
@@ -64,7 +64,8 @@ export class CallQueue implements CallOwner {
   /** The calls that wait for a running slot. */
   readonly #waiting: Backlog;
   #isStartingWaiting: boolean;
-  readonly #windows: Map<ClientConnection, StoreWindow>;
+  /** The congestion windows, by connection and region id. */
+  readonly #windows: Map<ClientConnection, Map<number, CongestionWindow>>;
   #running: number;
   #runningBytes: number;
   /** Running calls that wait for a connection or for the end of their backoff. */
@@ -213,7 +214,7 @@ export class CallQueue implements CallOwner {
    * true only when it encodes the request (`PendingCall.request`). An attempt that ends before then has had no effect.
    * `roomIn` is the window whose backlog the call has just left.
    */
-  #send(pending: PendingCall, roomIn?: StoreWindow): void {
+  #send(pending: PendingCall, roomIn?: CongestionWindow): void {
     const connection = this.#nodes?.connection(pending.regionId, pending.allowsAnyReplica);
     if (connection === undefined) {
       this.#idle.push(pending);
@@ -226,7 +227,7 @@ export class CallQueue implements CallOwner {
       return;
     }
     if (isNewWork(pending.call)) {
-      const window = this.#windowOf(connection);
+      const window = this.#windowOf(connection, pending.regionId);
       const nowMs = this.nowMs();
       if (window !== roomIn && !(window.backlog.isEmpty && window.hasRoom(pending, nowMs))) {
         if (!window.backlog.offer(pending, nowMs)) this.#shed(pending);
@@ -239,17 +240,20 @@ export class CallQueue implements CallOwner {
     pending.attemptId = connection.send(pending);
   }
 
-  #windowOf(connection: ClientConnection): StoreWindow {
-    let window = this.#windows.get(connection);
+  #windowOf(connection: ClientConnection, regionId: number): CongestionWindow {
+    let windows = this.#windows.get(connection);
+    if (windows === undefined)
+      this.#windows.set(connection, (windows = new Map<number, CongestionWindow>()));
+    let window = windows.get(regionId);
     if (window === undefined) {
-      window = new StoreWindow(this.timeoutMs, this.#env.random);
-      this.#windows.set(connection, window);
+      window = new CongestionWindow(this.timeoutMs, this.#env.random);
+      windows.set(regionId, window);
     }
     return window;
   }
 
   /** Sends the calls for which a window has room. Each is routed again, because its leader may have changed while it waited. */
-  #sendBacklog(window: StoreWindow, isClosed = false): void {
+  #sendBacklog(window: CongestionWindow, isClosed = false): void {
     const { backlog } = window;
     for (let next = backlog.head; next !== undefined; next = backlog.head) {
       const nowMs = this.nowMs();
@@ -262,9 +266,13 @@ export class CallQueue implements CallOwner {
   }
 
   #pollWindows(): void {
-    for (const [connection, window] of this.#windows) {
+    const nowMs = this.nowMs();
+    for (const [connection, windows] of this.#windows) {
       if (!connection.isOpen) this.#windows.delete(connection);
-      this.#sendBacklog(window, !connection.isOpen);
+      for (const [regionId, window] of windows) {
+        this.#sendBacklog(window, !connection.isOpen);
+        if (window.isIdle(nowMs)) windows.delete(regionId);
+      }
     }
   }
 
@@ -306,7 +314,9 @@ export class CallQueue implements CallOwner {
     const { connection } = pending;
     pending.connection = undefined;
     if (connection === undefined) return;
-    const window = isNewWork(pending.call) ? this.#windows.get(connection) : undefined;
+    const window = isNewWork(pending.call)
+      ? this.#windows.get(connection)?.get(pending.regionId)
+      : undefined;
     const { failure } = response;
     if (failure === undefined) window?.onSuccess(pending, this.nowMs());
     else if (isOverload(failure)) window?.onOverload(pending, this.nowMs());
@@ -405,7 +415,7 @@ export class CallQueue implements CallOwner {
   /** Cancels the current attempt. If its request has been sent, the attempt may still take effect. */
   #cancelAttempt(pending: PendingCall, connection: ClientConnection): void {
     connection.cancel(pending.attemptId);
-    this.#windows.get(connection)?.release(pending);
+    this.#windows.get(connection)?.get(pending.regionId)?.release(pending);
     pending.connection = undefined;
     if (pending.isSent) pending.write.isInDoubt = true;
   }

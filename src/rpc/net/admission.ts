@@ -1,6 +1,6 @@
 /**
  * Admission control of a node. It keeps the work in progress small, so that admitted requests finish quickly and Raft messages are
- * not stuck behind them. A refused request has no effect, and its client sends less (client/routing/store-window.ts).
+ * not stuck behind them. A refused request has no effect, and its client sends less (client/routing/congestion-window.ts).
  *
  * - Writes and reads each have a budget. When it is used up, a request is admitted only if its region has less than an equal share.
  *   A region that cannot make progress therefore does not block the others.

@@ -1,6 +1,7 @@
 /**
- * The congestion window of a client for one store: the cost of the requests that may be in flight. A store has to receive a request
- * before it can refuse it, so clients that simply retried would keep an overloaded store busy with refusals.
+ * The congestion window of a client for one region on one store: the cost of the requests that may be in flight. A store has to receive
+ * a request before it can refuse it, so clients that simply retried would keep an overloaded store busy with refusals. Each region has
+ * its own window, so that the requests to a region without progress do not hold up those to the others.
  *
  * The window follows TCP. It doubles with each round trip until the first sign of congestion, halves with each such sign, and
  * otherwise grows slowly. The signs are a refusal, and a response that has waited in a queue for a good part of the timeout. If the
@@ -17,12 +18,14 @@ const FIRST_COST = 512 * KIB;
 const STEP_COST = 32 * KIB;
 /** A round trip that exceeds the shortest one by this share of the timeout is a sign of congestion. */
 const DELAY_SHARE = 1 / 10;
+/** A window that has sent nothing for this long is dropped, and the next call starts with a new one. */
+const IDLE_MS = 5000;
 const PAUSE_MS_MIN = 20;
 const PAUSE_MS_MAX = 2000;
 /** The refusal of a large request costs the store more, so the first pause grows by a millisecond for this much cost. */
 const COST_PER_PAUSE_MS = KIB;
 
-export class StoreWindow {
+export class CongestionWindow {
   readonly backlog: Backlog;
   readonly #random: Random;
   readonly #delayMsMax: number;
@@ -35,6 +38,7 @@ export class StoreWindow {
   #halvedMs = Number.NEGATIVE_INFINITY;
   /** The number of pauses since the last success. */
   #pauses = 0;
+  #lastSentMs = Number.NEGATIVE_INFINITY;
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(timeoutMs: number, random: Random) {
@@ -47,8 +51,13 @@ export class StoreWindow {
     return nowMs >= this.#pausedUntilMs && (this.#cost === 0 || this.#cost + cost <= this.#costMax);
   }
 
+  isIdle(nowMs: number): boolean {
+    return this.#inFlight.size === 0 && this.backlog.isEmpty && nowMs - this.#lastSentMs > IDLE_MS;
+  }
+
   onSent(pending: PendingCall, nowMs: number): void {
     this.#inFlight.set(pending, nowMs);
+    this.#lastSentMs = nowMs;
     this.#cost += pending.cost;
   }
 

@@ -1,0 +1,25 @@
+/** A region that makes no progress must not hold up a client's calls to the other regions of the same store. */
+import { expect, it } from 'vitest';
+import { intercept, text } from './intercept.js';
+import { SplitWorld } from './split-world.js';
+
+it('serves one region while large writes to another are stuck', async () => {
+  const world = await new SplitWorld(1, ['n'], {}, [1]).start();
+  const db = await world.connect();
+  await world.settled(db.put('z', 'before'));
+  await world.settled(db.getMany(['a', 'z']));
+  const { clock } = world.clientEnv();
+  let [arrived, released] = [0, 0];
+  intercept(async (call, handle) => {
+    if (call.kind === 'write' && ++arrived === 1) {
+      await clock.sleep(2000);
+      released++;
+    }
+    return handle();
+  });
+  const stuck = [1, 2].map(() => db.put('a', new Uint8Array(600_000)));
+  await world.until(() => arrived > 0);
+  const values = await world.settled(Promise.all([db.get('z'), db.get('z')]));
+  expect([values.map(text), released]).toEqual([['before', 'before'], 0]);
+  await world.settled(Promise.all(stuck));
+});
