@@ -67,7 +67,8 @@ const removalBesideEmptyDisks: Drill = async (random, start) => {
   // In some seeds the region hibernates first.
   await cluster.pass(random.below(4_000));
   for (const id of lost) cluster.loseDisk(id);
-  await cluster.pass(random.below(4_000));
+  // The leader replaces a lost replica within about a second, so most seeds make the mistake before that.
+  await cluster.pass(random.below(random.chance(3, 4) ? 400 : 4_000));
   await cluster.attempt(`remove store ${healthy}`, (operator) => operator.remove(1, healthy));
   for (const id of lost) {
     await cluster.insist(`remove store ${id}`, (operator) => operator.remove(1, id));

@@ -11,7 +11,7 @@ const drill = (seed: number): Promise<void> =>
   runMembershipDrill(new World(seed), NOKV_PROGRAM, FAULT_KINDS);
 
 describe('a membership drill', { timeout: 120_000 }, () => {
-  it.each([6, 7, 8, 12, 13, 14])('passes with seed %d', async (seed) => {
+  it.each([1, 6, 7, 8, 12, 13, 14])('passes with seed %d', async (seed) => {
     await expect(drill(seed)).resolves.toBeUndefined();
   });
 
@@ -21,7 +21,7 @@ describe('a membership drill', { timeout: 120_000 }, () => {
       return Promise.resolve(undefined);
     });
     try {
-      await expect(drill(7)).rejects.toMatchObject({ promise: 'safe-changes' });
+      await expect(drill(1)).rejects.toMatchObject({ promise: 'safe-changes' });
     } finally {
       undo();
     }

@@ -1,15 +1,19 @@
 /** The simulator, on a small store of its own: it finds nothing wrong with it, and every bug that is planted. */
 import { describe, expect, it } from 'vitest';
 import { Counts } from '../../../src/sim/counts.js';
-import { FAULT_KINDS } from '../../../src/sim/plan.js';
+import { FAULT_KINDS, type FaultKind } from '../../../src/sim/plan.js';
 import { runSeed, type SeedResult } from '../../../src/sim/run-seed.js';
 import { registerProgram } from './register-program.js';
 import { REGISTER_BUGS, type RegisterBug } from './register-store.js';
 
 const SEEDS_FOR_A_BUG = 15;
 
+/** A stale read needs a deposed leader that still runs. That is rare among all faults. */
+const faultsFor = (bug?: RegisterBug): readonly FaultKind[] =>
+  bug === 'reads ask no quorum' ? ['cut', 'freeze'] : FAULT_KINDS;
+
 const run = (seed: number, bug?: RegisterBug): Promise<SeedResult> =>
-  runSeed(seed, registerProgram(bug), { faults: FAULT_KINDS, stormMs: 20_000 });
+  runSeed(seed, registerProgram(bug), { faults: faultsFor(bug), stormMs: 20_000 });
 
 /** A third of a second of CPU each seed, on a machine that others use, too. */
 const TIMEOUT = { timeout: 300_000 };
@@ -43,6 +47,8 @@ describe('a simulated cluster', TIMEOUT, () => {
       'transfers',
       'copies',
       'flippedBytes',
+      'oldImages',
+      'lastingFaults',
       ...members,
       ...migration,
       ...regions,
