@@ -73,7 +73,10 @@ describe('the comparison of replicas', () => {
         .filter((alarm) => alarm.includes('replica'))
         .sort(),
     ).toEqual(['1 replica-mismatch 2', '2 replica-mismatch 2']);
-    expect(nodesOf(world).map(valueOn)).toEqual(['wrong', 'right']);
+    expect([1, 2].map((id) => valueOn(world.nodes.get(id) as ClusterNode))).toEqual([
+      'wrong',
+      'right',
+    ]);
     await world.settled(world.startStore(3));
     await world.until(() => alarmsOf(world).length === 0, 20_000);
     expect(nodesOf(world).map(valueOn)).toEqual(['right', 'right', 'right']);
