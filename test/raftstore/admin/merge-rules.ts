@@ -111,11 +111,13 @@ function lose(two: TwoRegions, regionId: number, storeId: number): void {
     isRaftOf(note, regionId) && note.kind === 'raft' && note.envelope.message.to === id;
 }
 
-/** Why stores do not run any more; and whether two regions have a key in common on one of them. */
+/** Lists the stores that have stopped, that have dropped their replica of the target, or on which two regions share a key. */
 function problemsOf(two: TwoRegions): string[] {
   return IDS.flatMap((id) => {
     const isDouble = two.peerOn(id, 2) !== undefined && two.peerOn(id, 1)?.region.end === undefined;
     const { failure = '' } = two.group.stores.get(id)?.store ?? {};
+    if (failure === '' && two.peerOn(id, 1) === undefined)
+      return [`store ${id} has lost the target`];
     return [...(failure === '' ? [] : [failure]), ...(isDouble ? [`store ${id} has both`] : [])];
   });
 }
