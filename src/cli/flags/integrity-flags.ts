@@ -54,7 +54,7 @@ export const integrityFlags = {
     helpGroup,
   }),
   'compare-rate': rateFlag({
-    description: `most bytes per second that this node's comparisons read on all nodes (default ${DEFAULT_COMPARE.bytesPerSecond / MIB}MiB)`,
+    description: `total bytes per second that this node's comparisons may read (default ${DEFAULT_COMPARE.bytesPerSecond / MIB}MiB)`,
     env: 'NOKV_COMPARE_RATE',
     helpGroup,
   }),
