@@ -81,6 +81,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'outcomes of transactions are forgotten',
+    seed: 3,
     faults: ['pd', 'kill'],
     plant: () => switchOff(/^the mark of a rollback/),
   },
@@ -91,12 +92,13 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a region is taken in before every store has its rows',
+    seed: 9,
     faults: ['pd', 'cut', 'kill'],
     plant: countAllAsReady,
   },
   {
     name: 'a region that was to be taken in is free while the other one still may',
-    seed: 50,
+    seed: 56,
     faults: ['pd', 'cut'],
     plant: giveUpAlone,
   },
@@ -112,6 +114,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'an entry is applied before the local log is synced',
+    seed: 11,
     faults: ['power', 'slow'],
     plant: () =>
       all(
@@ -135,7 +138,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a read asks no quorum',
-    seed: 24,
+    seed: 34,
     faults: ['freeze'],
     plant: () => plantInCore('a read is answered without asking a quorum'),
   },
@@ -166,6 +169,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a database that goes back numbers its writes as before',
+    seed: 3,
     faults: ['migrate'],
     plant: () =>
       patch(
@@ -189,6 +193,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a retried write is applied twice',
+    seed: 2,
     faults: ['reset', 'kill', 'cut'],
     plant: () =>
       all(
