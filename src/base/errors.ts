@@ -486,3 +486,9 @@ function rebuild(plain: PlainError): Error {
       return new NokvError(nokv.code, message);
   }
 }
+
+/** True if a call found no file descriptor. A worker thread that finds none at its start stops without naming the reason. */
+export function lacksDescriptors({ code, details }: NokvError): boolean {
+  const { errno, op } = details;
+  return code === 'NOKV_IO' && (errno === 'EMFILE' || errno === 'ENFILE' || op === 'job');
+}

@@ -3,7 +3,7 @@
  * they have their own CallQueue on the same connections.
  */
 import type { Env } from '../../base/env.js';
-import { ClosedError, hasCode, NokvError } from '../../base/errors.js';
+import { ClosedError, hasCode, lacksDescriptors, NokvError } from '../../base/errors.js';
 import { KIB, MIB } from '../../base/limits.js';
 import type { ChangesCall, ChangesResult } from '../../rpc/messages/changes.js';
 import type { Caller } from '../../rpc/net/caller.js';
@@ -145,7 +145,7 @@ export class WatchCalls {
     if (lock !== undefined) {
       const isSettled = await this.#calls.resolveLock(lock).catch(() => false);
       if (!isSettled) await this.#env.clock.sleep(RETRY_MS);
-    } else if (hasCode(error, 'NOKV_EPOCH') || error.retryable || hasCode(error, 'NOKV_TIMEOUT')) {
+    } else if (isPassing(error)) {
       await Promise.race([this.nodes.refresh(), this.#env.clock.sleep(RETRY_MS)]);
     } else throw error;
   }
@@ -161,4 +161,10 @@ export class WatchCalls {
     }
     void this.#queue.close();
   }
+}
+
+/** True for an error that ends by itself, such as a stale route or a store without file descriptors. */
+function isPassing(error: NokvError): boolean {
+  if (error.retryable || lacksDescriptors(error)) return true;
+  return hasCode(error, 'NOKV_EPOCH') || hasCode(error, 'NOKV_TIMEOUT');
 }

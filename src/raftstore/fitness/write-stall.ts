@@ -3,7 +3,7 @@
  * running its turns, so it still sends heartbeats, confirms reads and learns of new leaders. It only adds no more entries to its log.
  */
 import type { Env } from '../../base/env.js';
-import { NokvError } from '../../base/errors.js';
+import { lacksDescriptors, NokvError } from '../../base/errors.js';
 import type { RaftLog } from '../../raft/log/raft-log.js';
 import { refused, type Reply } from '../responses.js';
 import type { Alarms } from '../status/alarms.js';
@@ -17,12 +17,6 @@ const SHORTAGE_MS_MAX = 60_000;
 const DISK_HANGS = refused('NOKV_IO', `Cannot accept the request: ${DISK_SILENT}`, {
   isRetryable: true,
 });
-
-/** True if a call found no file descriptor. A worker thread that finds none at its start stops without naming the reason. */
-function lacksDescriptors({ code, details }: NokvError): boolean {
-  const { errno, op } = details;
-  return code === 'NOKV_IO' && (errno === 'EMFILE' || errno === 'ENFILE' || op === 'job');
-}
 
 /** True if the store may repeat the disk write that failed with this error. After a failed sync, the contents of the disk are unknown. */
 export function isTransient(error: unknown): error is NokvError {
