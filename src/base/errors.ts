@@ -488,7 +488,7 @@ function rebuild(plain: PlainError): Error {
 }
 
 /** True if a call found no file descriptor. A worker thread that finds none at its start stops without naming the reason. */
-export function lacksDescriptors({ code, details }: NokvError): boolean {
+export function lacksDescriptors({ code, details }: Pick<NokvError, 'code' | 'details'>): boolean {
   const { errno, op } = details;
   return code === 'NOKV_IO' && (errno === 'EMFILE' || errno === 'ENFILE' || op === 'job');
 }

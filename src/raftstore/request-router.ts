@@ -3,6 +3,8 @@
  * `newHandlers` is the table of all request kinds.
  */
 import type { Clock } from '../base/env.js';
+import { lacksDescriptors } from '../base/errors.js';
+import { unreadableFileOf } from '../engine/inspect/bad-sectors.js';
 import type { ClusterDb } from '../engine/region/cluster-db.js';
 import type { Call, Request, RpcResponse } from '../rpc/messages/calls.js';
 import type { Transport } from '../rpc/services.js';
@@ -45,6 +47,8 @@ export interface RequestRouterHost {
   stoppedReply(): Reply | undefined;
   /** The reply of a store that cannot process requests while its disk hangs. Undefined at other times. */
   blockedReply(): Reply | undefined;
+  /** A request has failed because the process had no descriptor for this file. */
+  onUnopenedFile(path: string): void;
 }
 
 /** A handler returns this to pass the request to the queues of its peer, which reply later. */
@@ -145,11 +149,7 @@ export class RequestRouter {
       (peer as Peer).handle({ request, untilMs, isGone, resolve: countedIn(request, resolve) });
       regions.schedule(peer as Peer);
     });
-    if (reply.failure?.code === 'NOKV_CORRUPTION' && peer !== undefined) {
-      const isServedElsewhere = this.#host.repair.onFailedRequest(peer, reply.failure);
-      // A digest is about this very replica, so no other one can answer in its place.
-      if (isServedElsewhere && request.call.kind !== 'digest') reply = CORRUPT_REPLICA;
-    }
+    if (peer !== undefined) reply = this.#checkDiskError(peer, request.call, reply);
     if (isLeaderStatus && reply.outcome === 'done') reply = admin.status();
     const leaderStore = peer?.storeOf(peer.leader) ?? 0;
     if (reply === NOT_LEADER && leaderStore === 0) reply = NO_LEADER;
@@ -157,6 +157,21 @@ export class RequestRouter {
     const { outcome, result, failure } = toWallTime(reply, offsetMs);
     const [clockMs, term] = [clock.monotonicMs(), peer?.term ?? 0];
     return { outcome, result, failure, clockMs, leaderStore, term };
+  }
+
+  /** If the request has failed on a file of this store, starts the recovery, and makes the client retry at the next leader. */
+  #checkDiskError(peer: Peer, call: Call, reply: Reply): Reply {
+    const { failure } = reply;
+    if (failure === undefined) return reply;
+    if (lacksDescriptors(failure)) {
+      this.#host.onUnopenedFile(String(failure.details['path']));
+      return { ...reply, failure: { ...failure, isRetryable: true } };
+    }
+    const corruption = failure.code === 'NOKV_CORRUPTION' ? failure : unreadableFileOf(failure);
+    if (corruption === undefined) return reply;
+    const isServedElsewhere = this.#host.repair.onFailedRequest(peer, corruption);
+    // A digest is about this very replica, so no other one can answer in its place.
+    return isServedElsewhere && call.kind !== 'digest' ? CORRUPT_REPLICA : reply;
   }
 }
 

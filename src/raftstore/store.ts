@@ -396,6 +396,9 @@ export class Store implements StoreService {
       repair: this.repair,
       stoppedReply: () => this.#stoppedReply(),
       blockedReply: () => this.#stall.blockedReply,
+      onUnopenedFile: (path) => {
+        this.#stall.onUnopenedFile(path);
+      },
     });
   }
 

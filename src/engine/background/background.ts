@@ -10,6 +10,7 @@
 import { DurationHistogram } from '../../base/duration-histogram.js';
 import type { Env, Timer } from '../../base/env.js';
 import { ClosedError, CorruptionError, hasCode, NokvError } from '../../base/errors.js';
+import { unreadableFileOf } from '../inspect/bad-sectors.js';
 import { KIB } from '../../base/limits.js';
 import { hidesMuch, mayHideMuch } from './hidden-bytes.js';
 import type { LoggedMemtable } from '../write/logged-memtable.js';
@@ -590,8 +591,8 @@ export class Background {
   #onJobFailure(job: 'flush' | 'compaction', error: unknown): void {
     if (!(error instanceof NokvError)) throw error;
     this.#env.log.write('error', `${job} failed`, { code: error.code, message: error.message });
-    if (job === 'compaction' && error instanceof CorruptionError && this.onCorruption?.(error))
-      return;
+    const corruption = error instanceof CorruptionError ? error : unreadableFileOf(error);
+    if (job === 'compaction' && corruption !== undefined && this.onCorruption?.(corruption)) return;
     if (job === 'flush') {
       this.#flushFailure = error;
       this.#flushRetry ??= this.#retryTimer(() => (this.#flushRetry = undefined));

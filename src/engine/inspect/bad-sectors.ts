@@ -3,7 +3,20 @@
  * skip it as they skip a checksum mismatch.
  */
 import type { Fs, FsFile } from '../../base/env.js';
-import { CorruptionError, IoError } from '../../base/errors.js';
+import { CorruptionError, IoError, type NokvError } from '../../base/errors.js';
+
+const UNREADABLE = 'the disk cannot read it';
+
+/** Converts the error of a bad sector in a table or a value-log segment, or of a missing one. Returns undefined for any other error. */
+export function unreadableFileOf({
+  code,
+  details: { op, path, errno },
+}: Pick<NokvError, 'code' | 'details'>): CorruptionError | undefined {
+  const isUnreadable = (op === 'read' && errno === 'EIO') || (op === 'open' && errno === 'ENOENT');
+  if (code !== 'NOKV_IO' || !isUnreadable || !/\.(?:sst|vlog)$/.test(String(path)))
+    return undefined;
+  return new CorruptionError(UNREADABLE, { file: String(path), offset: 0 });
+}
 
 /** The same disk, to read from. */
 export function withBadSectors(fs: Fs): Fs {
@@ -16,7 +29,7 @@ export function withBadSectors(fs: Fs): Fs {
         } catch (cause) {
           if (!(cause instanceof IoError) || cause.errno !== 'EIO') throw cause;
           const place = { file: path, offset: position };
-          throw new CorruptionError('the disk cannot read it', place, { cause });
+          throw new CorruptionError(UNREADABLE, place, { cause });
         }
       };
       return overriding(file, { read });

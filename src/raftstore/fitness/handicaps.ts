@@ -12,7 +12,7 @@ export const NO_PD = 2;
 export const FULL_DISK = 4;
 /** The data of this replica cannot be trusted. This is the only fault that concerns a single replica. */
 export const BAD_REPLICA = 8;
-/** The store cannot write its Raft log or apply entries. */
+/** The store cannot write its Raft log, apply entries, or open the files that reads need. */
 export const STALLED = 16;
 
 /**
@@ -22,7 +22,7 @@ export const STALLED = 16;
 export const LESSER_FAULTS = SLOW_DISK | NO_PD;
 
 const DESCRIPTIONS: readonly (readonly [number, string])[] = [
-  [STALLED, 'cannot write to its disk'],
+  [STALLED, 'cannot use its disk'],
   [BAD_REPLICA, 'has a corrupt replica'],
   [FULL_DISK, 'has a full disk'],
   [NO_PD, 'cannot reach PD'],

@@ -17,7 +17,7 @@ export function checkSelf(
   else alarms.clear('disk-full');
   const vitals = {
     // A brimful store that took over would depose the leader, and then fail to store its own vote.
-    isStalled: stall.reason !== '' || space.isBrimful,
+    isStalled: stall.reason !== '' || stall.cannotOpenFiles || space.isBrimful,
     isFull,
     spareBytes: isFull ? 0 : space.spareBytes,
     syncs: syncer.recent,

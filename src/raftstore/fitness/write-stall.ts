@@ -27,7 +27,7 @@ export function isTransient(error: unknown): error is NokvError {
 }
 
 export interface WriteStallHost {
-  readonly env: Pick<Env, 'clock' | 'log' | 'net'>;
+  readonly env: Pick<Env, 'clock' | 'fs' | 'log' | 'net'>;
   isSyncHung(): boolean;
   isRotating(): boolean;
   /** The error with which the current apply batch keeps failing. */
@@ -43,6 +43,8 @@ export class WriteStall {
   /** The error with which the current record of the Raft log keeps failing. */
   #logError: NokvError | undefined;
   #loggedMessage = '';
+  /** A file that a request could not open for lack of descriptors. Each tick tries it again. */
+  #unopenedPath: string | undefined;
   /** The monotonic times of the last ticks without a rotation and without a lack of descriptors. */
   #notRotatingMs: number;
   #noShortageMs: number;
@@ -120,6 +122,15 @@ export class WriteStall {
     }
   }
 
+  onUnopenedFile(path: string): void {
+    this.#unopenedPath = path;
+  }
+
+  /** True while reads fail for lack of descriptors. Writes may still work, because their files are open, but the store should not lead. */
+  get cannotOpenFiles(): boolean {
+    return this.#unopenedPath !== undefined;
+  }
+
   /** True if the store is stalled for lack of disk space. */
   get isOutOfSpace(): boolean {
     return this.#error?.code === 'NOKV_NO_SPACE';
@@ -138,8 +149,20 @@ export class WriteStall {
     if (failure !== undefined) this.#host.onFailure(failure);
   }
 
+  /** Returns the error if there is still no descriptor for the file that a request could not open. */
+  #retryOpen(): NokvError | undefined {
+    if (this.#unopenedPath === undefined) return undefined;
+    try {
+      this.#host.env.fs.open(this.#unopenedPath, 'read').close();
+    } catch (error) {
+      if (error instanceof NokvError && lacksDescriptors(error)) return error;
+    }
+    this.#unopenedPath = undefined;
+    return undefined;
+  }
+
   #checkDescriptors(alarms: Alarms, nowMs: number): void {
-    const error = this.#error;
+    const error = this.#retryOpen() ?? this.#error;
     if (error !== undefined && lacksDescriptors(error)) {
       alarms.raise('descriptors', error.message);
       if (nowMs - this.#noShortageMs > SHORTAGE_MS_MAX) this.#host.onFailure(error);

@@ -93,8 +93,8 @@ export class Repair {
     this.#refresh();
   }
 
-  /** Handles a request that has failed with NOKV_CORRUPTION. Returns true if another replica can probably answer it. */
-  onFailedRequest(peer: Peer, { details }: Failure): boolean {
+  /** Handles a request that has failed on corrupt data. Returns true if another replica can probably answer it. */
+  onFailedRequest(peer: Peer, { details }: Pick<Failure, 'details'>): boolean {
     const [file, offset] = [String(details['file']), Number(details['offset'])];
     // Other errors come from a lost range or from a row that does not decode, and say nothing about a file.
     if (/\.(?:sst|vlog|rlog)$/.test(file)) {

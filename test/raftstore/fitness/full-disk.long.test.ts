@@ -128,6 +128,21 @@ describe('a store whose applies fail', () => {
 });
 
 describe('a lack of file descriptors', () => {
+  it('ends the leadership of a store that can write but not read, until it passes', async () => {
+    const world = new FaultWorld(6, 0);
+    const client = await world.start(2000);
+    const old = world.leader();
+    await world.settled(client.put('a', VALUE));
+    const { disk } = world.store(old);
+    const fault = disk.injectFault({ op: 'open', errno: 'EMFILE', times: Infinity });
+    expect(await world.settled(client.get('a'))).toHaveLength(VALUE.length);
+    expect(world.leader()).not.toBe(old);
+    expect(world.alarms(old)).toEqual(['descriptors']);
+    fault.cancel();
+    await world.pass(500);
+    expect(world.alarms(old)).toEqual([]);
+  });
+
   it('is survived if it passes, and stops the store if it lasts', async () => {
     const world = new FaultWorld(6, 0, SMALL_LOG);
     const client = await world.start(2000);

@@ -54,6 +54,32 @@ describe('a corrupt block on a leader', () => {
   });
 });
 
+describe('a bad sector', () => {
+  it('sends the reader of a leader to a healthy replica, without waiting for the scrub', async () => {
+    const world = await new CorruptGroup(1).start();
+    const { path } = world.table(1);
+    world.disk(1).injectFault({ op: 'read', path, errno: 'EIO', times: Infinity });
+    expect(await world.readAtLeader('a20')).toBe(valueOf('a20'));
+    await world.group.until(() => world.count(1, 'corrupt file salvaged') === 1, 1_000);
+    await world.untilRepaired();
+    await world.close();
+  });
+
+  it('is quarantined when a compaction meets it', async () => {
+    const world = await new CorruptGroup(1, { engine: { autoCompaction: true } }).start();
+    const { path } = world.table(2);
+    world.disk(2).injectFault({ op: 'read', path, errno: 'EIO', times: Infinity });
+    for (let i = 0; i < 8; i++) {
+      const operations = ['a00', 'a42'].map((key) => put(key, valueOf(key)));
+      await world.ask('a', { kind: 'write', conditions: [], operations });
+      await world.finish(world.store(2).db.db.flush());
+    }
+    await world.group.until(() => world.count(2, 'corrupt file salvaged') === 1, 1_000);
+    await world.untilRepaired();
+    await world.close();
+  });
+});
+
 describe('a repair', () => {
   it('covers both regions of a shared block, through a power cut between them', async () => {
     const world = await new CorruptGroup(4).start();
