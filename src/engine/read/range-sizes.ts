@@ -3,6 +3,7 @@
  * memtables, each of which represents a known number of bytes.
  */
 import { compareArrays } from '../../base/bytes.js';
+import { IoError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
 import {
   entryKeyLength,
@@ -43,13 +44,18 @@ export class RangeSizes {
     this.#sums = new Float64Array(1);
   }
 
-  /** Collects the samples of the current tables and memtables. @throws IoError */
+  /** Collects the samples of the current tables and memtables. A table that cannot be read now is left out until the next call. */
   refresh({ tree, active, sealed }: ReadState): void {
     const tables = [...tree.runs, ...tree.levels.flatMap((level) => level.tables)];
     const samples = tables.flatMap(({ meta, reader }) => {
-      const known = this.#known.get(reader) ?? samplesOf(meta, reader);
-      this.#known.set(reader, known);
-      return known;
+      try {
+        const known = this.#known.get(reader) ?? samplesOf(meta, reader);
+        this.#known.set(reader, known);
+        return known;
+      } catch (error) {
+        if (error instanceof IoError) return [];
+        throw error;
+      }
     });
     for (const { memtable } of [active, ...sealed]) samples.push(...samplesIn(memtable));
     this.#samples = samples.sort((a, b) => compareArrays(a.key, b.key));

@@ -59,7 +59,7 @@ export class ClusterDb {
     this.#sizes = new RangeSizes();
   }
 
-  /** Returns size estimates for key ranges, refreshed from the current tables. @throws IoError, ClosedError */
+  /** Returns size estimates for key ranges, refreshed from the current tables. @throws ClosedError */
   sizes(): RangeSizes {
     this.#sizes.refresh(this.reader.state);
     return this.#sizes;

@@ -3,7 +3,7 @@
  * seconds.
  */
 import type { Env } from '../../base/env.js';
-import { ClosedError, IoError } from '../../base/errors.js';
+import { ClosedError } from '../../base/errors.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { freeBytes } from '../../engine/write/free-bytes.js';
 import type { RangeSizes } from '../../engine/read/range-sizes.js';
@@ -61,7 +61,7 @@ export class StoreSizes {
       this.#known = new Map();
     } catch (error) {
       // Keep the previous estimates.
-      if (!(error instanceof IoError) && !(error instanceof ClosedError)) throw error;
+      if (!(error instanceof ClosedError)) throw error;
     }
     const free = freeBytes(this.#env, this.#db.db.workdir);
     this.#freeBytes = Number.isFinite(free) ? free : 0;

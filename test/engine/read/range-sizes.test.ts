@@ -5,6 +5,7 @@ import { KIND_PUT } from '../../../src/engine/entry.js';
 import { startJob } from '../../../src/engine/jobs.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { writeMode } from '../../../src/engine/files/mode-file.js';
+import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';
 import { WORKDIR } from '../db-fixture.js';
 
@@ -65,5 +66,22 @@ it('sizes of ranges include the separated values of a memtable', async () => {
   const middle = sizes.middleOf(undefined, undefined);
   expect(sizes.bytesIn(undefined, undefined) / MIB).toBeCloseTo(9.5, 0);
   expect(sizes.bytesIn(undefined, middle) / MIB).toBeCloseTo(5, 0);
+  await db.db.close();
+});
+
+it('leaves out a table until it can be read', async () => {
+  const disk = new MemFs();
+  const env = createSimEnv(1, disk, { startJob });
+  disk.makeDirectory(WORKDIR);
+  writeMode(disk, WORKDIR, { mode: 'cluster' });
+  const db = await openClusterDb(env, WORKDIR, {});
+  const row = { kind: KIND_PUT, family: FAMILY_DEFAULT, expiresAt: 0, version: 1 } as const;
+  await db.db.commit([{ ...row, key: utf8.encode('a'), value: new Uint8Array(100) }], 'os');
+  await db.db.flush();
+  for (const { reader } of db.reader.state.tree.tables()) reader.dropIndex();
+  const fault = disk.injectFault({ op: 'read', path: '.sst', errno: 'EIO', times: Infinity });
+  expect(db.sizes().bytesIn(undefined, undefined)).toBe(0);
+  fault.cancel();
+  expect(db.sizes().bytesIn(undefined, undefined)).toBeGreaterThan(0);
   await db.db.close();
 });
