@@ -28,6 +28,7 @@ import type { MergeMessage, MergeMessageState } from '../../rpc/messages/peer.js
 import { mergeOutcomeIn, mergeRefusal, type MergeStep } from '../region/merge.js';
 import type { RegionDependency } from '../region/metadata.js';
 import type { AddressBook } from '../cluster/address-book.js';
+import { describeHandicap, DISK_FAULTS } from '../fitness/handicaps.js';
 import type { Destroyer } from '../lifecycle/destroy.js';
 import type { Joiner } from '../lifecycle/join.js';
 import type { Peer } from '../peer.js';
@@ -82,6 +83,12 @@ export function prepareMerge(
       hint: 'Every store of the two regions must be running. Start that store, or remove its replicas',
     });
   }
+  const diskFault = diskFaultIn(host.regions, source);
+  if (diskFault !== undefined) {
+    return refused('NOKV_REFUSED', `Cannot merge: ${diskFault}`, {
+      hint: 'Every store of the two regions must keep up with their logs. "nokv doctor" shows what to do',
+    });
+  }
   const { rangeVersion: version } = target.region;
   const { memberVersion } = region;
   if (proposeMergeStep(source, { kind: 'prepare', regionId: targetId, version, memberVersion }))
@@ -105,6 +112,17 @@ function disconnectedStore(
 ): number | undefined {
   const { storeId } = regions.store;
   return [...region.stores.values()].find((id) => id !== storeId && !book.isConnected(id));
+}
+
+/** Describes a store of the region whose disk may keep it from applying the prepare entry, for which the source would wait in vain. */
+function diskFaultIn({ fitness, store }: Regions, { region, regionId }: Peer): string | undefined {
+  for (const id of region.stores.values()) {
+    const handicap =
+      id === store.storeId ? fitness.ownHandicap(regionId) : fitness.handicapOf(id, regionId);
+    const faults = (handicap ?? 0) & DISK_FAULTS;
+    if (faults !== 0) return `store ${id} ${describeHandicap(faults, regionId)}`;
+  }
+  return undefined;
 }
 
 /**

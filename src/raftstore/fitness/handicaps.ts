@@ -21,6 +21,8 @@ export const STALLED = 16;
  */
 export const LESSER_FAULTS = SLOW_DISK | NO_PD;
 
+export const DISK_FAULTS = SLOW_DISK | FULL_DISK | STALLED;
+
 const DESCRIPTIONS: readonly (readonly [number, string])[] = [
   [STALLED, 'cannot use its disk'],
   [BAD_REPLICA, 'has a corrupt replica'],

@@ -21,6 +21,23 @@ describe('the alarm pd-unreachable', () => {
   });
 });
 
+describe('a merge', () => {
+  it('is refused while the disk of a follower hangs, because it would block the source in vain', async () => {
+    const world = new FaultWorld(1, 1);
+    const client = await world.start(2000);
+    const hung = IDS.find((id) => ![world.leader(1), world.leader(2)].includes(id)) as number;
+    world.store(hung).delaySyncs(3_600_000);
+    await world.settled(writeBoth(client));
+    await world.pass(4000);
+    const call = { kind: 'merge', into: 1 } as const;
+    const request = { leftMs: 1000, regionId: 2, rangeVersion: 0, term: 0, requestId: undefined };
+    const { store } = world.node(world.leader(2));
+    const { failure } = await world.settled(store.handle({ ...request, call }, () => false));
+    expect(failure?.message).toBe(`Cannot merge: store ${hung} cannot use its disk`);
+    expect(await world.longestOutage(2000, () => writeBoth(client))).toBeLessThan(500);
+  });
+});
+
 describe('a leader that is unfit', () => {
   it('hands over when it cannot reach PD, and is not made leader again', async () => {
     const world = new FaultWorld(1, 1);
