@@ -21,6 +21,8 @@ import type { World } from './world/world.js';
 /** The errors with which a store may exit while its disk is full or has failed a sync. */
 const DISK_ERRORS: ReadonlySet<string> = new Set(['NOKV_IO', 'NOKV_NO_SPACE', 'NOKV_READ_ONLY']);
 
+const LOG_MISMATCH = 'raft log does not have the applied entry';
+
 export const STORE_PORT = 20_170;
 
 export interface Store {
@@ -224,6 +226,23 @@ export class Cluster {
     }
   }
 
+  /** Gives a stopped store an empty disk, with which it joins again. */
+  wipe(store: Store): void {
+    this.#counts.lostDisks++;
+    this.#world.note(`the disk of ${store.machine.name} is lost, and the store joins again`);
+    store.machine.replaceDisk();
+    store.isWiped = true;
+  }
+
+  /** Gives a stopped store an older image of its disk. */
+  restore(store: Store, image: MemFs): void {
+    this.#counts.oldImages++;
+    this.#world.note(`${store.machine.name} gets an older image of its disk`);
+    image.setCapacity(undefined);
+    store.machine.replaceDisk(image);
+    store.isRestored = true;
+  }
+
   /** Kills the store, and keeps it down until `release`. */
   hold(store: Store): void {
     this.#world.note(`${store.machine.name} is stopped`);
@@ -337,7 +356,12 @@ export class Cluster {
     // A store cannot open with corrupt system rows or footers. The corruption then turns out to have been in the page cache only.
     const isUndone =
       error instanceof CorruptionError && store.flips?.undo(store.machine.disk) === true;
-    if (isUndone || ((store.excuses > 0 || hadExcuse) && isOfDisk)) this.#startLater(store, 1000);
+    // Recovery takes a corrupt value at the end of the WAL for a torn write, and drops the batches from there on. If the Raft log no
+    // longer has their entries, the store refuses to start, and its operator lets it rejoin with an empty disk.
+    const isBehindLog = !isUndone && store.flips !== undefined && text.includes(LOG_MISMATCH);
+    if (isBehindLog) this.wipe(store);
+    if (isUndone || isBehindLog || ((store.excuses > 0 || hadExcuse) && isOfDisk))
+      this.#startLater(store, 1000);
     else this.fail(new Violation('store-runs', `${process.name} ended by itself: ${text}`));
   }
 

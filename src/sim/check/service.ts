@@ -33,6 +33,8 @@ export type Round = (client: SimClient, keys: readonly string[], value: string) 
 /** Writes and reads each key, and then all keys in one transaction. */
 const writeAndRead: Round = async (client, keys, value) => {
   for (const key of keys) {
+    // The earlier value may lie in a file that has become corrupt since.
+    await client.get(key);
     await client.set(key, value);
     // A write of an earlier round may have been in doubt, so the row may have any value.
     if ((await client.get(key)) === undefined)

@@ -53,5 +53,5 @@ export class CorruptionStorm {
 }
 
 /** False for the tables of a snapshot transfer, and for the corrupt files that the store keeps. */
-const isInTree = (path: string): boolean =>
+export const isInTree = (path: string): boolean =>
   path.startsWith(`${WORKDIR}/vlog/`) || path.lastIndexOf('/') === WORKDIR.length;

@@ -10,7 +10,6 @@ import { NokvError } from '../../base/errors.js';
 import { shortfallOf } from '../check/redundancy.js';
 import type { Store } from '../cluster.js';
 import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../env/mem-crash.js';
-import type { MemFs } from '../env/mem-fs.js';
 import { pick } from '../pick.js';
 import { mayRebuildPd, replicasOf } from '../plan.js';
 import type { SimGroup, SimOperator, SimSurvey } from '../program.js';
@@ -41,29 +40,15 @@ export class DiskStorm {
       }
       if (isOver()) return;
       cluster.hold(store);
-      if (random.chance(1, 3)) this.#wipe(store);
-      else if (await this.#othersCatchUp(store)) this.#restore(store, image);
+      if (random.chance(1, 3)) {
+        cluster.wipe(store);
+        this.#maybeStrikePd();
+      } else if (await this.#othersCatchUp(store)) {
+        cluster.restore(store, image);
+        this.#maybeStrikePd();
+      }
       cluster.release(store, random.below(400));
     }
-  }
-
-  #wipe(store: Store): void {
-    const { counts, note } = this.#host;
-    counts.lostDisks++;
-    note(`the disk of ${store.machine.name} is lost, and the store joins again`);
-    store.machine.replaceDisk();
-    store.isWiped = true;
-    this.#maybeStrikePd();
-  }
-
-  #restore(store: Store, image: MemFs): void {
-    const { counts, note } = this.#host;
-    counts.oldImages++;
-    note(`${store.machine.name} gets an older image of its disk`);
-    image.setCapacity(undefined);
-    store.machine.replaceDisk(image);
-    store.isRestored = true;
-    this.#maybeStrikePd();
   }
 
   #maybeStrikePd(): void {

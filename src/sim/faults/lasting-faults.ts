@@ -8,12 +8,17 @@ import { KIB } from '../../base/limits.js';
 import { type Round, ServiceCheck } from '../check/service.js';
 import { Cluster, type Store } from '../cluster.js';
 import { Counts } from '../counts.js';
+import { KEEP_UNSYNCED } from '../env/mem-crash.js';
 import { pick } from '../pick.js';
 import { drawPlan, type FaultKind, type Plan } from '../plan.js';
 import type { ClusterProgram } from '../program.js';
+import { EVENT_KINDS } from '../world/event-kind.js';
 import { World } from '../world/world.js';
+import { isInTree } from './corruption-storm.js';
+import { Flips } from './flips.js';
 
 export interface Scene {
+  readonly world: World;
   readonly cluster: Cluster;
   /** The node that the fault strikes. Usually it leads a region, or PD. */
   readonly victim: Store;
@@ -37,6 +42,8 @@ export interface LastingFault {
 }
 
 const NEVER_MS = 3_600_000;
+/** The distance between two flipped bytes. It is below the size of a value in the value log. */
+const FLIP_GAP = 256;
 
 /** Cuts the links between the victim and some nodes, in one or both directions. */
 function cut({ cluster, victim, random }: Scene, others: readonly Store[]): void {
@@ -49,6 +56,29 @@ function cut({ cluster, victim, random }: Scene, others: readonly Store[]): void
 
 function leaveRoom({ machine: { disk } }: Store, bytes: number): void {
   disk.setCapacity(disk.usedBytes + bytes);
+}
+
+/** Flips bytes all over the victim's tables and value-log segments, now and every second. */
+function keepCorrupting(scene: Scene): void {
+  const { world, victim, random } = scene;
+  const { disk } = victim.machine;
+  const flips = (victim.flips ??= new Flips());
+  for (const path of disk.paths().filter((one) => /\.(?:sst|vlog)$/.test(one) && isInTree(one))) {
+    const bytes = disk.peek(path)?.length ?? 0;
+    for (let offset = random.below(FLIP_GAP); offset < bytes; offset += FLIP_GAP)
+      flips.add(disk, path, offset, 1 + random.below(255));
+  }
+  world.at(world.nowUs + 1_000_000, undefined, EVENT_KINDS.fault, () => keepCorrupting(scene));
+}
+
+/** Takes an image of the victim's disk, and restarts the victim from it a second later. */
+function setBack({ world, cluster, victim }: Scene): void {
+  const image = victim.machine.disk.crashClone(KEEP_UNSYNCED);
+  world.at(world.nowUs + 1_000_000, undefined, EVENT_KINDS.fault, () => {
+    cluster.hold(victim);
+    cluster.restore(victim, image);
+    cluster.release(victim, 100);
+  });
 }
 
 /** On full disks, reads and deletes work, and a put is refused at once with an error that names the cause. */
@@ -115,6 +145,32 @@ export const LASTING_FAULTS: readonly LastingFault[] = [
   },
   { name: 'has failed a sync', kind: 'sync', strike: ({ victim }) => victim.machine.failSync() },
   {
+    name: 'keeps corrupting its files',
+    kind: 'corrupt',
+    isForStores: true,
+    strike: keepCorrupting,
+  },
+  {
+    name: 'cannot read its tables and values',
+    kind: 'corrupt',
+    isForStores: true,
+    strike: ({ victim }) => {
+      for (const path of ['.sst', '.vlog'])
+        victim.machine.disk.injectFault({ op: 'read', path, errno: 'EIO', times: Infinity });
+    },
+  },
+  {
+    name: 'has lost its disk',
+    kind: 'image',
+    isForStores: true,
+    strike: ({ cluster, victim }) => {
+      cluster.hold(victim);
+      cluster.wipe(victim);
+      cluster.release(victim, 0);
+    },
+  },
+  { name: 'is set back to an old image', kind: 'image', isForStores: true, strike: setBack },
+  {
     name: 'and all other stores have full disks',
     kind: 'full',
     isForStores: true,
@@ -172,6 +228,7 @@ export async function runLastingFault(
     // The victim may exit with a disk error. The supervisor then restarts it, as a service manager would.
     victim.excuses++;
     fault.strike({
+      world,
       cluster,
       victim,
       peers: sort.filter((node) => node !== victim),
