@@ -63,6 +63,9 @@ const LOCKED_FAMILIES: ReadonlyMap<number, number> = new Map(
   ROW_FAMILIES.map((family) => [locksOf(family), family]),
 );
 
+/** A read error may pass. A region that has no other replica could not recover from giving up its rows until the store restarts. */
+const LOAD_ATTEMPTS = 3;
+
 export class LockTable {
   readonly #byName: Map<string, HeldLock>;
   readonly #byStart: Map<number, Map<string, HeldLock>>;
@@ -71,12 +74,16 @@ export class LockTable {
   constructor(db: ClusterDb, { start, end, state }: RegionMeta) {
     this.#byName = new Map();
     this.#byStart = new Map();
-    try {
-      for (const [family, name] of LOCKS_FAMILIES) this.#load(db, family, name, { start, end });
-    } catch (error) {
-      if (!(error instanceof CorruptionError)) throw error;
-      if (state === 'live') db.lost.add([keyRangeOf({ start, end })], error, false);
-      db.salvager.report(error);
+    for (let attempt = 1; attempt <= LOAD_ATTEMPTS; attempt++) {
+      try {
+        for (const [family, name] of LOCKS_FAMILIES) this.#load(db, family, name, { start, end });
+        return;
+      } catch (error) {
+        if (!(error instanceof CorruptionError)) throw error;
+        const isLost = attempt === LOAD_ATTEMPTS && state === 'live';
+        if (isLost) db.lost.add([keyRangeOf({ start, end })], error, false);
+        db.salvager.report(error);
+      }
     }
   }
 

@@ -133,6 +133,8 @@ export class SafePointFloor {
   /** The safe point of a region for the report to PD. */
   reportedFor(peer: Peer): number {
     const { region, term } = peer;
+    // The lost rows may include locks. A healthy replica needs their commit records to resolve them, so PD must release nothing.
+    if (this.#host.db.lost.errorIn(region) !== undefined) return 0;
     if (!peer.isLeader || peer.hibernateUntilMs === 0) return region.safePoint;
     let lowest = this.of(region);
     for (const [peerId, storeId] of region.stores) {
