@@ -49,6 +49,7 @@ export interface RegionChangesHost {
     readonly locks: LockTable;
     readonly region: RegionMeta;
     readonly safePoint: number;
+    readonly isLeader: boolean;
   };
   readonly stored: StoredChanges;
   /** A lost range may have held a lock, without which the resolved version would pass a commit that is still to come. */
@@ -275,14 +276,17 @@ export class RegionChanges {
   async #catchUpScan(watcher: Watcher, upTo: number): Promise<void> {
     const { pending, call, after } = watcher;
     const above = aboveOf(after);
+    const { peer } = this.#host;
     const isWanted = (): boolean => {
-      if (above < this.#host.peer.safePoint) throw historyGone();
+      // The scan may wait long for its turn. A replica that no longer leads may have been removed, and its rows deleted.
+      if (!peer.isLeader) return false;
+      if (above < peer.safePoint) throw historyGone();
       return !pending.isGone() && this.#nowMs < pending.untilMs;
     };
     this.#watchers.delete(watcher);
     try {
       if (await this.#host.stored.read(call, above, upTo, isWanted)) this.#tryToAnswer(watcher);
-      else pending.resolve(OVERLOADED);
+      else pending.resolve(peer.isLeader ? OVERLOADED : NOT_LEADER);
     } catch (error) {
       pending.resolve(refusedFor(error));
     }

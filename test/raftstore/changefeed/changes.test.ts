@@ -1,11 +1,13 @@
 /** What a region tells of its changes, question by question. */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
+import { StoredChanges } from '../../../src/raftstore/changefeed/stored-changes.js';
 import type {
   ChangePosition,
   ChangesCall,
   ChangesResult,
 } from '../../../src/rpc/messages/changes.js';
+import { patch } from '../../patch.js';
 import type { StoreGroup } from '../store-group.js';
 import { bytes, TwoRegions } from '../two-regions.js';
 
@@ -92,6 +94,42 @@ describe('changes of a region', () => {
     await group.pass(5_000);
     await world.compactAll();
     expect(shown(await ask(group, to))).toBe('NOKV_HISTORY_GONE');
+    await world.close();
+  });
+
+  it('are not read from a replica that was removed while the scan was queued', async () => {
+    const world = await new TwoRegions(2, { limits: { keptBytes: 1, keptBytesMax: 1 } }).start();
+    const { group } = world;
+    await world.write('a', '1');
+    const { to } = await told(world);
+    for (let i = 0; i < 5; i++) await world.write('b', String(i));
+    await group.pass(3_000);
+    await world.compactAll();
+    for (const id of [1, 2, 3]) group.kill(id);
+    await group.startAll();
+    await world.lead(1, 1);
+    const queued: (() => void)[] = [];
+    const undo = patch(
+      StoredChanges.prototype,
+      'read',
+      (original) =>
+        async function (this: StoredChanges, ...args) {
+          await new Promise<void>((resolve) => queued.push(resolve));
+          return original.apply(this, args);
+        },
+    );
+    onTestFinished(undo);
+    const asked = group.ask(group.stores.get(1)!, changesCall(to), undefined, 20_000);
+    await group.until(() => queued.length > 0);
+    await world.lead(1, 2);
+    await group.do({ kind: 'members', isAdded: false, storeId: 1, peerId: 0, address: '' });
+    await group.until(() =>
+      group.logs.get(1)!.lines.some(({ event }) => event === 'orphaned data deleted'),
+    );
+    queued[0]?.();
+    await group.pass(500);
+    const { result, failure } = await asked;
+    expect(result ?? failure?.code).toBe('NOKV_NOT_LEADER');
     await world.close();
   });
 
