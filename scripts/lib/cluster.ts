@@ -235,7 +235,7 @@ export async function withCluster<T>(
   use: (cluster: Cluster) => Promise<T>,
 ): Promise<T> {
   // The default action of SIGTERM would skip the exit handler that kills the nodes.
-  process.once('SIGTERM', () => process.exit(1));
+  if (!process.listeners('SIGTERM').includes(exitAsFailed)) process.once('SIGTERM', exitAsFailed);
   const home = mkdtempSync(join(tmpdir(), 'nokv-cluster-'));
   const cluster = await Cluster.start(home, options);
   const check = (): void => {
@@ -252,6 +252,10 @@ export async function withCluster<T>(
     if (cluster.problem === undefined) rmSync(home, { recursive: true, force: true });
     else console.error(`The logs and workdirs are in ${home}`);
   }
+}
+
+function exitAsFailed(): void {
+  process.exit(1);
 }
 
 function isListening(port: number): Promise<boolean> {

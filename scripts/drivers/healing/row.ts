@@ -48,7 +48,8 @@ export async function runRow(
     pdFlags: ['--no-balance'],
   } as const;
   const run = async (cluster: Cluster): Promise<void> => {
-    const load = await Load.connect(cluster.addresses);
+    // The client learns the other stores from the victim, which so becomes its first choice for requests that any store can answer.
+    const load = await Load.connect(cluster.addresses.slice(0, 1));
     try {
       await setUp(cluster, load, fault, role === 'leader' ? 1 : 2);
       await measure(cluster, load, fault, settings, row);
