@@ -27,6 +27,8 @@ const UNRESPONSIVE_MS = 1_200;
 /** The shortest interval between two status broadcasts that look for a new leader. */
 const BROADCAST_INTERVAL_MS = 500;
 const STATUS_TIMEOUT_MS = 5_000;
+/** After a request without a region has failed, such requests prefer no leader for this long. A leader without PD steps down sooner. */
+const LEADER_PAUSE_MS = 10_000;
 
 /** Tells whether a request for a region that waits on this connection should be sent to another node. */
 export type IsStuck = (connection: ClientConnection, regionId: number) => boolean;
@@ -40,6 +42,12 @@ export class Nodes {
   readonly #records: RecordHolder;
   /** Index of the endpoint to try first when the leader is unknown. */
   #nextEndpoint: number;
+  /**
+   * The node that last answered as the leader of a region. It gets the requests without a region, such as those for timestamps, because
+   * leadership moves away from slow and cut-off stores.
+   */
+  #lastLeader: ClientConnection | undefined = undefined;
+  #leaderPausedUntilMs = Number.NEGATIVE_INFINITY;
   #lastBroadcastMs: number;
   #isClosed = false;
   /** The keys of the last broadcast. A new connection asks for them too, because that broadcast may have dialled it. */
@@ -111,8 +119,15 @@ export class Nodes {
   connection(regionId: number, isForAnyReplica = false): ClientConnection | undefined {
     const nowMs = this.#env.clock.monotonicMs();
     const leader = isForAnyReplica ? undefined : this.#leaderEndpoint(regionId, nowMs);
-    if (leader === undefined) return this.#anyReplica(regionId, nowMs);
-    return leader.connection;
+    if (leader !== undefined) return leader.connection;
+    const anyLeader = regionId === 0 && !isForAnyReplica ? this.#anyLeader(nowMs) : undefined;
+    return anyLeader ?? this.#anyReplica(regionId, nowMs);
+  }
+
+  #anyLeader(nowMs: number): ClientConnection | undefined {
+    const leader = this.#lastLeader;
+    if (leader?.isOpen !== true || nowMs < this.#leaderPausedUntilMs) return undefined;
+    return isUnresponsive(leader, nowMs) ? undefined : leader;
   }
 
   /** Converts a time of this client's monotonic clock to the clock of each connected node. Each result is a lower bound. */
@@ -157,6 +172,7 @@ export class Nodes {
     const index = endpoints.findIndex((endpoint) => endpoint.connection === connection);
     this.routes.forgetLeader(regionId, endpoints[index]?.storeId ?? 0);
     this.#nextEndpoint = (index + 1) % endpoints.length;
+    if (regionId === 0) this.#leaderPausedUntilMs = this.#env.clock.monotonicMs() + LEADER_PAUSE_MS;
     // The region may have moved to stores that this client does not know yet.
     this.routes.doubtLeader(regionId);
     this.#broadcastThrottled(this.#env.clock.monotonicMs());
@@ -239,7 +255,9 @@ export class Nodes {
     if (regionId === 0 && this.routes.list.length > 0) return false;
     if (leaderStore === 0 || term < this.routes.leaderOf(regionId).term) return false;
     this.routes.recordLeader(regionId, leaderStore, term);
-    return leaderStore !== connection.caller.node.storeId;
+    if (leaderStore !== connection.caller.node.storeId) return true;
+    if (regionId !== 0) this.#lastLeader = connection;
+    return false;
   }
 
   /** The first connection determines the cluster id, and later handshakes demand it. @throws NokvError NOKV_REFUSED */

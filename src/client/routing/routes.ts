@@ -63,6 +63,8 @@ export class Routes {
       this.#learnRange(region);
       this.recordLeader(region.regionId, region.leaderStore, region.term);
     }
+    // Region 0 stands for the only region until a route is known. No later response would correct its leader.
+    if (this.list.length > 0) this.#leaders.delete(0);
   }
 
   #learnRange({ regionId, rangeVersion, memberVersion, members, ...range }: RegionStatus): void {

@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { FaultWorld, IDS, writeBoth } from './fault-world.js';
 
 describe('the alarm pd-unreachable', () => {
@@ -81,6 +81,18 @@ describe('a leader that is unfit', () => {
     await world.longestOutage(15_000, () => client.put('a', 'x'));
     expect(world.leader()).not.toBe(old);
     expect(world.alarms(old)).toEqual(['disk-slow']);
+  });
+
+  it.each(IDS)('gets no more requests for timestamps when store %i is slow', async (slow) => {
+    const world = new FaultWorld(9, 1);
+    const client = await world.start();
+    world.store(slow).delaySyncs(500);
+    await world.longestOutage(10_000, () => writeBoth(client));
+    expect([...world.leaders(1), ...world.leaders(2)]).not.toContain(slow);
+    // The engine syncs a new WAL segment on the store's own thread, so any request to this store may wait for its disk.
+    const handle = vi.spyOn(world.node(slow).store, 'handle');
+    await world.longestOutage(2000, () => writeBoth(client));
+    expect(handle.mock.calls.map(([{ call }]) => call.kind)).not.toContain('timestamp');
   });
 
   it('hands over the leadership of PD when its disk is slow', async () => {
