@@ -17,6 +17,7 @@ import type {
 } from '../../base/env.js';
 import { SILENT_LOG } from '../../base/env.js';
 import { IoError, NokvError } from '../../base/errors.js';
+import { clientContextOf } from './client-context.js';
 import { admitSocket, budgetConnections, isShortOfDescriptors } from './descriptor-budget.js';
 import { ThrottledLog } from '../../base/throttled-log.js';
 import { logHandshakeFailures, validityProblem } from './connection-failures.js';
@@ -118,24 +119,18 @@ const DIAL_OPTIONS = { noDelay: true, keepAlive: true, allowHalfOpen: true };
 /** Starts a TLS connection. `own` is the client's certificate, if it has one. */
 async function tlsSocket(
   address: ListenAddress,
-  { ca, key, cert }: DialTls,
+  tls: DialTls,
   lookup: LookupFunction,
 ): Promise<{ readonly socket: Socket; readonly own: X509Certificate | undefined }> {
   const { connect } = await import('node:tls');
-  const { X509Certificate } = await import('node:crypto');
-  if (key !== undefined) (await import('../shared-secret.js')).noteClientKey();
-  const identity =
-    key === undefined || cert === undefined
-      ? {}
-      : { key: Buffer.from(key), cert: Buffer.from(cert) };
+  if (tls.key !== undefined) (await import('../shared-secret.js')).noteClientKey();
   const { isIP } = await import('node:net');
   // Send the host name by SNI, which selects the server behind a shared address.
   const name = 'host' in address && isIP(address.host) === 0 ? { servername: address.host } : {};
-  const options = { ...address, ...DIAL_OPTIONS, ...identity, ...name, lookup };
+  const options = { ...address, ...DIAL_OPTIONS, ...name, lookup };
   try {
-    const own = identity.cert && new X509Certificate(identity.cert);
-    if (ca !== 'public') new X509Certificate(Buffer.from(ca));
-    const socket = connect(ca === 'public' ? options : { ...options, ca: Buffer.from(ca) });
+    const { secureContext, own } = await clientContextOf(tls);
+    const socket = connect({ ...options, secureContext });
     // In Node 20 and 22, tls.connect() ignores the options noDelay and keepAlive.
     return { socket: socket.setNoDelay(true).setKeepAlive(true), own };
   } catch (cause) {
