@@ -34,8 +34,8 @@ export interface RegionsHost extends PeerHost {
   readonly log: RaftLog;
   readonly cluster: ClusterState;
   readonly fitness: Fitness;
-  /** Starts a Raft snapshot for a follower of this leader. Returns undefined if the store cannot send one now. */
-  createSnapshot(leader: Peer): Snapshot | undefined;
+  /** Starts a Raft snapshot for the peer `to` of this leader's region. Returns undefined if the store cannot send one now. */
+  createSnapshot(leader: Peer, to: number): Snapshot | undefined;
 }
 
 /** A replica that has a peer id on this store, but no Raft participant yet. */
@@ -183,7 +183,7 @@ export class Regions {
     log.hardState = new HardState(term, vote, committed);
     log.members = region.members;
     const peer = new Peer(this.#host, log, region, parent);
-    log.snapshotSource = () => this.#host.createSnapshot(peer);
+    log.snapshotSource = (to) => this.#host.createSnapshot(peer, to);
     this.#peers.set(region.regionId, peer);
     return peer;
   }

@@ -121,6 +121,7 @@ export class Store implements StoreService {
   readonly #db: ClusterDb;
   readonly #log: RaftLog;
   readonly #transport: Transport;
+  readonly #sizes: StoreSizes;
   readonly #joiner: Joiner;
   readonly #destroyer: Destroyer;
   readonly #orphanedData: OrphanedDataCleaner;
@@ -157,6 +158,7 @@ export class Store implements StoreService {
     this.#db = db;
     this.#log = log;
     this.#transport = transport;
+    this.#sizes = new StoreSizes(env, db);
     const book = (this.addressBook = new AddressBook(
       transport,
       options.storeId,
@@ -189,6 +191,7 @@ export class Store implements StoreService {
       transport,
       directory: env.fs.join(db.db.workdir, INCOMING_DIRECTORY),
       installer: this.#installer,
+      space: regions.space,
     });
     this.#hibernation = new Hibernation({ clock, times, transport, floor: regions.floor });
     this.#merges = new Merges({ clock, regions, joiner, destroyer, book, transport });
@@ -215,6 +218,8 @@ export class Store implements StoreService {
       transport,
       others: () => this.addressBook.others,
     });
+    const sizes = this.#sizes;
+    const space = new DiskSpace({ storeId, db, log, logShare, fitness, transport, sizes });
     return new Regions({
       env,
       db,
@@ -225,12 +230,15 @@ export class Store implements StoreService {
       requestIds: new RequestIds(env),
       logShare,
       fitness,
-      space: new DiskSpace({ storeId, db, log, logShare, fitness, transport }),
+      space,
       stalledReply: () => this.#stall.writeReply,
       stored: new StoredChanges(db, env.clock),
       floor: new SafePointFloor({ env, db, cluster }),
       clocks: new NodeClocks(env.clock, storeId, storedTimeOffset(db)),
-      createSnapshot: (leader) => this.#sender.offer(leader),
+      createSnapshot: (leader, to) =>
+        space.maySendSnapshot(leader.region, leader.storeOf(to))
+          ? this.#sender.offer(leader)
+          : undefined,
       onWork: (peer) => {
         this.#wakeFor(peer);
       },
@@ -281,7 +289,7 @@ export class Store implements StoreService {
       joiner: this.#joiner,
       book: addressBook,
       transport: this.#transport,
-      sizes: new StoreSizes(this.#env, this.#db),
+      sizes: this.#sizes,
       host: options.host ?? hostOf(addressBook.addressOf(options.storeId)),
       nowMs: () => clock.monotonicMs(),
       trouble: () => this.trouble,

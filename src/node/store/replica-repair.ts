@@ -5,6 +5,7 @@ import { DuplicateStores } from '../../raftstore/repair/duplicate-stores.js';
 import { LostReplicas } from '../../raftstore/repair/lost-replicas.js';
 import { ObsoleteReplicas } from '../../raftstore/repair/obsolete-replicas.js';
 import type { RepairHost } from '../../raftstore/repair/repair-host.js';
+import { StarvedReplicas } from '../../raftstore/repair/starved-replicas.js';
 import type { PeerTransport } from '../../rpc/net/peer-transport.js';
 import { type NodeCredentials, storeCalls } from './store-calls.js';
 
@@ -25,13 +26,21 @@ export function startReplicaRepair(
   const isRunning = (): boolean => !isStopped && store.failure === '';
   const host: RepairHost = {
     ...{ env, times, regions, book, admin, destroyer },
+    requestSnapshot: (peer) => {
+      store.repair.requestSnapshot(peer);
+    },
     connectionTo: (storeId) => transport.connectionTo(storeId),
     call: async (storeId, call, regionId, address = book.addressOf(storeId)) => {
       const status = isRunning() ? await callStore(storeId, address, call, regionId) : undefined;
       return isRunning() ? status : undefined;
     },
   };
-  const repairs = [new LostReplicas(host), new ObsoleteReplicas(host), new DuplicateStores(host)];
+  const repairs = [
+    new LostReplicas(host),
+    new ObsoleteReplicas(host),
+    new DuplicateStores(host),
+    new StarvedReplicas(host),
+  ];
   const schedule = (): Timer =>
     env.clock.setTimer(ROUND_TICKS * times.tickMs, () => {
       timer = schedule();

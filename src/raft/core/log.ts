@@ -245,8 +245,8 @@ export class RaftLog {
   }
 
   /** Returns the latest snapshot, or undefined if it is temporarily unavailable. */
-  snapshot(): Snapshot | undefined {
-    return this.unstable.snapshot ?? this.storage.snapshot();
+  snapshot(to?: number): Snapshot | undefined {
+    return this.unstable.snapshot ?? this.storage.snapshot(to);
   }
 
   restore(snapshot: Snapshot): void {

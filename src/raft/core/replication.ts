@@ -52,7 +52,7 @@ function maybeSendSnapshot(r: Raft, progress: Progress): boolean {
     r.logger.debug(`ignore sending snapshot to ${to} since it is not recently active`);
     return false;
   }
-  const snapshot = r.log.snapshot();
+  const snapshot = r.log.snapshot(progress.id);
   if (snapshot === undefined) {
     r.logger.debug(
       `${hex(r.id)} failed to send snapshot to ${to} because snapshot is temporarily unavailable`,

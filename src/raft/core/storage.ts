@@ -36,6 +36,6 @@ export interface RaftStorage {
   /** Index of the first entry that is there; what is before it is in the snapshot. */
   firstIndex(): number;
 
-  /** Returns the latest snapshot, or undefined if it is temporarily unavailable. */
-  snapshot(): Snapshot | undefined;
+  /** Returns the latest snapshot, or undefined if it is temporarily unavailable. `to` is the id of the follower that needs it. */
+  snapshot(to?: number): Snapshot | undefined;
 }

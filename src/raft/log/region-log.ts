@@ -60,7 +60,7 @@ export class RegionLog implements RaftStorage {
   /** Set before the replica is built. */
   members: ConfState;
   /** Called when a follower needs entries that were truncated. */
-  snapshotSource: () => Snapshot | undefined;
+  snapshotSource: (to: number) => Snapshot | undefined;
   #offset: number;
   #offsetTerm: number;
   #slots: Slot[];
@@ -123,8 +123,8 @@ export class RegionLog implements RaftStorage {
     return this.#offset + 1;
   }
 
-  snapshot(): Snapshot | undefined {
-    return this.snapshotSource();
+  snapshot(to = 0): Snapshot | undefined {
+    return this.snapshotSource(to);
   }
 
   /** The entry before the first one that is there. */

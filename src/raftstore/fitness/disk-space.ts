@@ -7,17 +7,20 @@
  * 1. The Raft log is kept shorter, and memtables are flushed early, which frees their WAL segments.
  * 2. Below two reserves, the store is full. It hands its leaderships over (handover.ts). A region refuses all writes except deletes unless
  *    its leader and a majority of its voters have space.
- * 3. Below one reserve, the store takes no more entries for the regions that have a majority without it.
+ * 3. Below one reserve, the store takes no more entries for the regions that have a majority without it. A Raft snapshot may only borrow
+ *    from the reserve. That is how such a replica gets its space back after deletes (repair/starved-replicas.ts).
  */
 import { NokvError } from '../../base/errors.js';
 import { GIB, KIB, MIB } from '../../base/limits.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
+import type { DiskUse } from '../../engine/write/disk-room.js';
 import type { RaftLog } from '../../raft/log/raft-log.js';
 import type { Call } from '../../rpc/messages/calls.js';
 import { PD_REGION } from '../../rpc/pd-region.js';
 import type { Transport } from '../../rpc/services.js';
 import type { LogBudget } from '../lifecycle/log-budget.js';
 import { type RegionMeta, voterStores } from '../region/metadata.js';
+import type { StoreSizes } from '../status/store-sizes.js';
 import type { Fitness } from './fitness.js';
 
 /** The reserve is that of the engine, and at least this much, or as much as RESERVE_SEGMENTS of a log with small segments. */
@@ -33,6 +36,8 @@ const COPIES = 3;
 const WRITER_SHARE = 1 / 3;
 /** The engine refuses every write below this room. */
 const BRIM_BYTES = 64 * KIB;
+/** A replica that its region needs for a majority may keep a snapshot that leaves only this share of the reserve. */
+const LAST_RESERVE_SHARE = 1 / 4;
 /** Long enough for the store to hand its leaderships over. */
 const TOO_SMALL_TICKS = 50;
 /** A write counts as a delete if it puts at most this much for each row that it deletes, as the Redis gateway does for its records. */
@@ -45,6 +50,7 @@ export interface DiskSpaceHost {
   readonly logShare: LogBudget;
   readonly fitness: Fitness;
   readonly transport: Pick<Transport, 'isConnected'>;
+  readonly sizes: StoreSizes;
 }
 
 export class DiskSpace {
@@ -74,11 +80,7 @@ export class DiskSpace {
   tick(): void {
     const { db, log, logShare } = this.#host;
     this.#recentBytes /= 2;
-    const { freeBytes, unflushedBytes, reserveBytes } = db.diskUse();
-    const reserve = Math.max(
-      reserveBytes,
-      Math.min(RESERVE_MIN, RESERVE_SEGMENTS * log.segmentBytes),
-    );
+    const { freeBytes, unflushedBytes, reserveBytes: reserve } = this.#measure();
     const spare = freeBytes - unflushedBytes - 2 * reserve;
     // A full store needs a margin to count as free again. Otherwise every truncation of its log would move leaders.
     if (this.#tooSmallTicks > 0) this.#tooSmallTicks--;
@@ -89,6 +91,8 @@ export class DiskSpace {
         ? Infinity
         : SPARE_UNIT * Math.floor(spare / SPARE_UNIT);
     this.isBrimful = freeBytes - unflushedBytes < BRIM_BYTES;
+    // A replica that falls behind is compared with its leader by size, and only tables give good estimates.
+    if (spare < -reserve && !this.#isExhausted) this.#flush();
     this.#isExhausted = spare < -reserve;
     if (spare <= PLENTY) {
       this.description = `${db.db.workdir} has ${mib(freeBytes)} free, and the store keeps ${mib(2 * reserve + unflushedBytes)} in reserve`;
@@ -97,6 +101,13 @@ export class DiskSpace {
     logShare.limitTo(logBytesMax);
     log.limitSegmentsTo(logBytesMax / 4);
     if (unflushedBytes > Math.max(spare, reserve / 4)) this.#flush();
+  }
+
+  #measure(): DiskUse {
+    const { db, log } = this.#host;
+    const use = db.diskUse();
+    const reserveMin = Math.min(RESERVE_MIN, RESERVE_SEGMENTS * log.segmentBytes);
+    return { ...use, reserveBytes: Math.max(use.reserveBytes, reserveMin) };
   }
 
   #flush(): void {
@@ -160,8 +171,55 @@ export class DiskSpace {
   /** False if this store should ignore new entries of the region to protect its reserve. The leader sends them again. */
   takesEntries(region: RegionMeta): boolean {
     if (!this.#isExhausted || region.regionId === PD_REGION) return true;
-    // Without a majority that has space, the leader admits only deletes, and it needs this store for them.
-    return this.#votersBySpace(region).filter(({ spare }) => spare > 0).length < quorumOf(region);
+    return !this.#hasMajorityWithout(region, this.#host.storeId);
+  }
+
+  /** Frees the value-log segments of the rows that a snapshot has replaced. Otherwise they would wait for the next compaction. */
+  onSnapshotInstalled(): void {
+    const { db } = this.#host.db;
+    if (this.spareBytes === Infinity || !db.options.valueLogGc) return;
+    // After a failure, background collection still frees the sealed segments.
+    db.collectValueLog().catch(() => undefined);
+  }
+
+  /** The approximate size of this store's replica. */
+  bytesOf(region: RegionMeta): number {
+    return this.#host.sizes.bytesOf(region);
+  }
+
+  /**
+   * True if the disk has room for `moreBytes` of a Raft snapshot, of which `storedBytes` are on the disk already. The snapshot may use
+   * the reserve as far as its installation gives the space back, by deleting the replica that `region` describes.
+   */
+  takesSnapshot(region: RegionMeta, storedBytes: number, moreBytes: number): boolean {
+    if (this.spareBytes === Infinity || region.regionId === PD_REGION) return true;
+    // The last tick's measurement is too old, because a transfer can write more than the reserve between two ticks.
+    const { freeBytes, unflushedBytes, reserveBytes } = this.#measure();
+    const room = freeBytes - unflushedBytes - moreBytes;
+    if (room < BRIM_BYTES) return false;
+    const replaced = this.bytesOf(region);
+    const kept = this.#isNeeded(region, this.#host.storeId) ? LAST_RESERVE_SHARE : 1;
+    return storedBytes + moreBytes <= replaced || room + replaced >= kept * reserveBytes;
+  }
+
+  /**
+   * False if a snapshot of a region that this store leads could fill the disk of the other store. The transfer would probably fail, and
+   * would hold up the snapshots for healthy stores. The other store asks for the snapshot if it has room after all.
+   */
+  maySendSnapshot(region: RegionMeta, storeId: number): boolean {
+    const spare = this.#host.fitness.spareBytesOf(storeId) ?? Infinity;
+    if (spare === Infinity || region.regionId === PD_REGION) return true;
+    return this.bytesOf(region) < spare || this.#isNeeded(region, storeId);
+  }
+
+  #isNeeded(region: RegionMeta, storeId: number): boolean {
+    return voterStores(region).includes(storeId) && !this.#hasMajorityWithout(region, storeId);
+  }
+
+  /** Without a majority that has space, the leader admits only deletes, and it needs the full stores for them. */
+  #hasMajorityWithout(region: RegionMeta, storeId: number): boolean {
+    const others = this.#votersBySpace(region).filter((voter) => voter.storeId !== storeId);
+    return others.filter(({ spare }) => spare > 0).length >= quorumOf(region);
   }
 
   /** The voters that this store reaches, and itself, with the most spare space first. A store that has not reported has plenty. */

@@ -5,7 +5,7 @@ import type { NodeStatus } from '../../rpc/messages/status.js';
 import type { AdminCommands } from '../admin/admin-commands.js';
 import type { AddressBook } from '../cluster/address-book.js';
 import type { Destroyer } from '../lifecycle/destroy.js';
-import type { RaftTimes } from '../peer.js';
+import type { Peer, RaftTimes } from '../peer.js';
 import type { Regions } from '../regions.js';
 
 export interface RepairHost {
@@ -15,6 +15,8 @@ export interface RepairHost {
   readonly book: AddressBook;
   readonly admin: AdminCommands;
   readonly destroyer: Destroyer;
+  /** Asks the peer's leader for a Raft snapshot. The request may be lost. */
+  readonly requestSnapshot: (peer: Peer) => void;
   /** Identifies the open connection to a store; 0 if there is none. */
   readonly connectionTo: (storeId: number) => number;
   /**

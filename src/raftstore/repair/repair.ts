@@ -128,7 +128,9 @@ export class Repair {
   #serveRequests(): void {
     const { fitness } = this.#host.regions;
     for (const [leader, peerId] of this.#requests) {
-      const isWanted = fitness.isReplicaUnfit(leader.storeOf(peerId), leader.regionId);
+      const storeId = leader.storeOf(peerId);
+      const isStarved = (fitness.spareBytesOf(storeId) ?? Infinity) !== Infinity;
+      const isWanted = isStarved || fitness.isReplicaUnfit(storeId, leader.regionId);
       const isDue = isWanted && leader.isLeader && leader.corruption === '';
       if (!isDue || this.#offerSnapshot(leader, peerId)) this.#requests.delete(leader);
     }
@@ -162,7 +164,7 @@ export class Repair {
       corrupt.add(peer.regionId);
       regions.alarms.raise('corrupt-replica', peer.corruption, peer.regionId);
       regions.fitness.setReplicaUnfit(peer.regionId, true);
-      this.#requestSnapshot(peer);
+      if (db.lost.errorIn(peer.region) !== undefined) this.requestSnapshot(peer);
     }
     for (const regionId of this.#corrupt) {
       if (corrupt.has(regionId)) continue;
@@ -187,11 +189,12 @@ export class Repair {
     return (lost.errorIn(region) ?? this.#suspects.get(region.regionId)?.error)?.message ?? '';
   }
 
-  #requestSnapshot(peer: Peer): void {
+  /** Asks the leader for a Raft snapshot. The leader serves corrupt replicas, and those that lack disk space (starved-replicas.ts). */
+  requestSnapshot(peer: Peer): void {
     const { db, transport } = this.#host;
     const { regionId, peerId } = peer.region;
     const storeId = peer.storeOf(peer.leader);
-    if (peer.isLeader || storeId === 0 || db.lost.errorIn(peer.region) === undefined) return;
+    if (peer.isLeader || storeId === 0) return;
     // An installation may have to rewrite a table that waits for its salvage, and would then fail after the whole transfer.
     if ([...db.salvager.files.values()].some(({ refused }) => refused.length === 0)) return;
     if ((transport.versionOf?.(storeId) ?? REPAIR_PROTOCOL) < REPAIR_PROTOCOL) return;

@@ -6,6 +6,7 @@
  * when nothing arrives. A store receives one snapshot at a time, and queues the other offers.
  */
 import type { Env, FsFile } from '../../base/env.js';
+import { NokvError } from '../../base/errors.js';
 import { writeWhole } from '../../log/write-whole.js';
 import type { Transport } from '../../rpc/services.js';
 import type { SnapshotChunk } from '../../rpc/messages/peer.js';
@@ -14,6 +15,7 @@ import { clearDirectory } from './clear-directory.js';
 import type { SnapshotInstaller } from './install.js';
 import { CHUNK_BYTES, PullWindow } from './pull-window.js';
 import { decodeTicket } from './ticket.js';
+import type { DiskSpace } from '../fitness/disk-space.js';
 import type { Peer } from '../peer.js';
 import type { RegionMeta } from '../region/metadata.js';
 
@@ -36,6 +38,8 @@ interface Incoming {
   /** The leader's region metadata at the snapshot's index. */
   readonly region: RegionMeta;
   readonly paths: string[];
+  /** The size of all files so far. */
+  bytes: number;
   /** The byte offset of the next chunk in the current file. */
   at: number;
   /** The offset in the current file up to which chunks have been requested. */
@@ -54,6 +58,7 @@ export interface SnapshotReceiverHost {
   /** The scratch directory for the received files, inside the workdir. */
   readonly directory: string;
   readonly installer: SnapshotInstaller;
+  readonly space: DiskSpace;
 }
 
 export class SnapshotReceiver {
@@ -95,6 +100,7 @@ export class SnapshotReceiver {
       ticket,
       region,
       paths: [],
+      bytes: 0,
       at: 0,
       requested: 0,
       handle: undefined,
@@ -197,6 +203,7 @@ export class SnapshotReceiver {
    */
   #writeChunk(incoming: Incoming, { files, file, fileBytes, data }: SnapshotChunk): void {
     if (file < files) {
+      this.#mustHaveRoom(incoming, data.length);
       const { fs } = this.#host.env;
       if (incoming.handle === undefined) {
         const path = fs.join(this.#host.directory, `${incoming.ticket}-${file}.sst`);
@@ -205,6 +212,7 @@ export class SnapshotReceiver {
       }
       writeWhole(incoming.handle, data, 0, data.length, incoming.at);
       incoming.at += data.length;
+      incoming.bytes += data.length;
       this.#window.countChunk();
       if (incoming.at >= fileBytes) {
         incoming.handle.close();
@@ -216,6 +224,15 @@ export class SnapshotReceiver {
       void this.#install(incoming);
     } else if (incoming.handle === undefined) this.#pull(incoming, false);
     else this.#fillWindow(incoming, fileBytes);
+  }
+
+  #mustHaveRoom({ peer, region, bytes }: Incoming, chunkBytes: number): void {
+    const { space } = this.#host;
+    // The snapshot has the current members, and the peer has the range whose data will be replaced.
+    const { members, stores } = region;
+    if (space.takesSnapshot({ ...peer.region, members, stores }, bytes, chunkBytes)) return;
+    const message = `Cannot receive the snapshot, because it would use the reserve: ${space.description}`;
+    throw new NokvError('NOKV_NO_SPACE', message, { retryable: true });
   }
 
   /** Requests further chunks of the current file. */
@@ -237,6 +254,7 @@ export class SnapshotReceiver {
       const event = isInstalled ? 'snapshot installed' : 'snapshot no longer needed';
       this.#host.env.log.write('info', event, { region: regionId, applied });
       if (this.#incoming === incoming) this.#end();
+      if (isInstalled) this.#host.space.onSnapshotInstalled();
       this.#pull(incoming, true);
       // A later leader that has offered a snapshot meanwhile now probes the replica again, and continues from its log if it can.
       const later = this.#waiting.find((one) => one.peer === peer);

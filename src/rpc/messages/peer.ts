@@ -141,7 +141,7 @@ export interface FitnessMessage {
 /** A store with more unfit replicas than this reports all of its replicas as unfit. */
 export const UNFIT_REGIONS_MAX = 1_000;
 
-/** A corrupt replica asks its leader for a Raft snapshot (raftstore/repair/repair.ts). Since protocol version 4. */
+/** A replica that is corrupt or lacks disk space asks its leader for a Raft snapshot (raftstore/repair). Since protocol version 4. */
 export interface RepairMessage {
   readonly regionId: number;
   /** The sender's peer id. */

@@ -7,6 +7,7 @@ import { putCall } from '../store-group.js';
 import { FaultWorld, IDS } from './fault-world.js';
 
 const SMALL_LOG = { raftLog: { segmentBytes: 32 * KIB, cacheBytes: MIB } };
+const SHORT_LOG = { keptBytes: 32 * KIB, keptBytesMax: 128 * KIB };
 const random = new Prng(1);
 const VALUE = Uint8Array.from({ length: 20 * KIB }, () => random.below(256));
 
@@ -56,15 +57,62 @@ describe('one full disk', () => {
 
   it('keeps the reserve of a follower while the other stores take writes', async () => {
     const world = new FaultWorld(2, 0, SMALL_LOG);
-    const client = await world.start();
-    const follower = IDS.find((id) => id !== world.leader()) as number;
-    leaveRoom(world, follower, MIB);
-    for (let i = 0; i < 80; i++) {
-      await world.settled(client.put(`row/${i}`, VALUE));
-      await world.pass(100);
-    }
-    expect(world.alarms(follower)).toEqual(['disk-full']);
+    const [, follower] = await withFullFollower(world);
     expect(world.store(follower).disk.freeBytes('/store')).toBeGreaterThan(128 * KIB);
+  });
+});
+
+/** Starts a cluster in which one follower has used up its space, and the other stores have written as much again since. */
+async function withFullFollower(world: FaultWorld): Promise<[ClusterClient, number]> {
+  world.world.simulation = new SeedHooks({ historyMs: 5000 }, random);
+  const client = await world.start();
+  const follower = IDS.find((id) => id !== world.leader()) as number;
+  leaveRoom(world, follower, MIB);
+  for (let i = 0; i < 80; i++) {
+    await world.settled(client.put(`row/${i}`, VALUE));
+    await world.pass(100);
+  }
+  expect(world.alarms(follower)).toEqual(['disk-full']);
+  return [client, follower];
+}
+
+const hasCaughtUp = (world: FaultWorld, id: number): boolean =>
+  world.peer(id).region.applied === world.peer(world.leader()).region.applied;
+
+describe('a follower with a full disk', () => {
+  it('gets its space back when the rows are deleted', async () => {
+    const world = new FaultWorld(8, 0, SMALL_LOG);
+    const [client, follower] = await withFullFollower(world);
+    for (let i = 3; i < 80; i++) await world.settled(client.del(`row/${i}`));
+    await world.until(
+      () => world.alarms(follower).length === 0 && hasCaughtUp(world, follower),
+      90_000,
+    );
+  });
+
+  it('is sent no snapshot until it has room for one', async () => {
+    const world = new FaultWorld(9, 0, { ...SMALL_LOG, limits: SHORT_LOG });
+    const [, follower] = await withFullFollower(world);
+    const { disk } = world.store(follower);
+    expect(world.peer(world.leader()).log.offset).toBeGreaterThan(
+      world.peer(follower).log.lastIndex(),
+    );
+    // A transfer may have begun while the region was smaller.
+    await world.pass(5000);
+    const { snapshotFailure } = world.peer(follower);
+    await world.pass(40_000);
+    expect(world.peer(follower).snapshotFailure).toBe(snapshotFailure);
+    disk.setCapacity(undefined);
+    await world.until(() => hasCaughtUp(world, follower), 10_000);
+  });
+
+  it('abandons a snapshot before it takes the reserve', async () => {
+    const world = new FaultWorld(10, 0, { ...SMALL_LOG, limits: SHORT_LOG });
+    const [, follower] = await withFullFollower(world);
+    // The leader believes that there is room, as does one of an earlier release.
+    world.node(world.leader()).regions.fitness.spareBytesOf = () => undefined;
+    await world.until(() => world.peer(follower).snapshotFailure !== undefined, 30_000);
+    expect(world.peer(follower).snapshotFailure?.reason).toMatch(/would use the reserve/);
   });
 });
 
