@@ -7,9 +7,12 @@
  *   msgpack  JSON values, Date, bigint, undefined, Map, Set and typed arrays (msgpack.ts)
  *   ordered  for keys: the bytes sort in the same order as the values (ordered.ts)
  */
+import { isAscii } from 'node:buffer';
+import { bufferOver } from '../base/bytes.js';
 import { closestName } from '../base/closest-name.js';
 import { isBytes } from '../base/realms.js';
 import { isUtf8Text } from '../base/utf8.js';
+import { checkJsonSize, endangeredHeapBytes } from './decoded-size.js';
 import { decodeMsgpack, encodeMsgpack } from './msgpack.js';
 import { decodeOrdered, encodeOrdered, type OrderedKey } from './ordered.js';
 import { decodeUtf8 } from './utf8.js';
@@ -78,6 +81,15 @@ function jsonOf(value: unknown): string {
   return text;
 }
 
+function decodeJson(bytes: Uint8Array): unknown {
+  const heapBytes = endangeredHeapBytes(bytes.length);
+  if (heapBytes === undefined) return JSON.parse(decodeUtf8(bytes));
+  checkJsonSize(bytes, heapBytes);
+  // Node keeps a long Latin-1 string outside the heap, which leaves the whole heap to the decoded value.
+  const buffer = bufferOver(bytes.buffer, bytes.byteOffset, bytes.length);
+  return JSON.parse(isAscii(bytes) ? buffer.toString('latin1') : decodeUtf8(bytes));
+}
+
 export const BYTES: Coder = {
   label: 'bytes',
   encode: bytesOf,
@@ -88,11 +100,7 @@ export const BYTES: Coder = {
 const CODERS: Readonly<Record<EncodingName, Coder>> = {
   bytes: BYTES,
   utf8: { label: 'utf8', encode: textOf, decode: decodeUtf8, prefixOf: textOf },
-  json: {
-    label: 'json',
-    encode: jsonOf,
-    decode: (bytes) => JSON.parse(decodeUtf8(bytes)) as unknown,
-  },
+  json: { label: 'json', encode: jsonOf, decode: decodeJson },
   msgpack: { label: 'msgpack', encode: encodeMsgpack, decode: decodeMsgpack },
   ordered: {
     label: 'ordered',

@@ -9,11 +9,11 @@ const ARRAY_32 = 0xdd;
 const FIXEXT_2 = 0xd5;
 /** msgpackr's extension type that defines a record. With FIXEXT_2, its last byte also follows each use of the record. */
 const RECORD_TYPE = 0x72;
-const FIRST_SIZED = 0xc4;
+export const FIRST_SIZED = 0xc4;
 
 /** For each type from FIRST_SIZED on: the size of its length field, and of the other bytes that follow its first. */
 // prettier-ignore
-const LAYOUTS: readonly (readonly [number, number])[] = [
+export const LAYOUTS: readonly (readonly [number, number])[] = [
   [1, 0], [2, 0], [4, 0], // bin
   [1, 1], [2, 1], [4, 1], // ext
   [0, 4], [0, 8], // float

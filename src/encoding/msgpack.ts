@@ -22,6 +22,7 @@ import * as pack from 'msgpackr/pack';
 import { bufferOver } from '../base/bytes.js';
 import { isBytes, isError } from '../base/realms.js';
 import { isUtf8Text } from '../base/utf8.js';
+import { checkMsgpackSize, endangeredHeapBytes } from './decoded-size.js';
 import { checkArrayLengths } from './msgpack-lengths.js';
 
 /** The msgpackr entry point without native code and streams. It has no type declarations, hence the cast. */
@@ -85,12 +86,14 @@ export function encodeMsgpack(value: unknown): Uint8Array {
   return packr.pack(packable(value));
 }
 
-/** @throws Error if the bytes are not valid MessagePack */
+/** @throws Error if the bytes are not valid MessagePack; RangeError if the value cannot fit into the heap */
 export function decodeMsgpack(bytes: Uint8Array): unknown {
   if (bytes.length === 1 && bytes[0] === NEVER_USED) throw new Error('it is no MessagePack');
   // Decoded byte arrays get the class of the input, so pass a plain Uint8Array.
   const plain = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
   checkArrayLengths(plain);
+  const heapBytes = endangeredHeapBytes(plain.length);
+  if (heapBytes !== undefined) checkMsgpackSize(plain, heapBytes);
   return packr.unpack(plain);
 }
 
