@@ -33,8 +33,11 @@ export interface SegmentUse {
   entryBytes: number;
 }
 
-/** The heap that an entry takes until it is truncated: its Slot, and the RecordPlace if its record holds no other entry. */
-export const SLOT_BYTES = 160;
+/**
+ * The heap that an entry takes until it is truncated, rounded up: its Slot (80 bytes), the RecordPlace if its record holds no other
+ * entry (56), their boxed numbers, and its element of the array of slots.
+ */
+export const SLOT_BYTES = 200;
 
 export interface Slot {
   readonly type: EntryType;
