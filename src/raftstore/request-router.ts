@@ -103,7 +103,7 @@ function newHandlers(host: RequestRouterHost): Handlers {
     digest: withPeer((call, { rangeVersion }, peer) =>
       installer.isInstallingFor(peer)
         ? OVERLOADED
-        : digestPage(clock, db, peer, call, rangeVersion),
+        : digestPage({ clock, db, cluster: regions.cluster }, peer, call, rangeVersion),
     ),
     // Reads, writes and transactions.
     get: throughRaft,

@@ -6,10 +6,13 @@
 import type { Clock } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
-import { digestEmptyKey } from '../../engine/digest/empty-key.js';
+import { digestEmptyKey, REDIS_EMPTY_KEY } from '../../engine/digest/empty-key.js';
 import { sumOf } from '../../engine/digest/row-digest.js';
 import { FAMILY_DEFAULT } from '../../engine/key.js';
 import type { DigestCall } from '../../rpc/messages/admin.js';
+import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../rpc/messages/cluster-record.js';
+import type { ClusterState } from '../cluster/cluster-state.js';
+import { containsKey } from '../region/contains.js';
 import type { RegionMeta } from '../region/metadata.js';
 import { wallMsOf } from '../region/timestamp.js';
 import { found, refused, refusedFor, type Reply } from '../responses.js';
@@ -21,13 +24,18 @@ const PAGE_MS = 5;
 /** A page also ends after this many steps of the iteration. */
 const PAGE_STEPS = 16;
 
+export interface DigestHost {
+  readonly clock: Clock;
+  readonly db: ClusterDb;
+  readonly cluster: Pick<ClusterState, 'allows'>;
+}
+
 /**
  * `rangeVersion` is the epoch version that the caller expects, or 0 for any. It keeps replicas from answering for different
  * ranges.
  */
 export function digestPage(
-  clock: Clock,
-  db: ClusterDb,
+  host: DigestHost,
   { region, locks, safePoint }: Pick<Peer, 'region' | 'locks' | 'safePoint'>,
   call: DigestCall,
   rangeVersion: number,
@@ -39,7 +47,7 @@ export function digestPage(
     const message = 'Cannot compute a digest: the replica is behind';
     return refused('NOKV_BUSY', message, { isRetryable: true });
   }
-  if (db.lost.errorIn(region) !== undefined) {
+  if (host.db.lost.errorIn(region) !== undefined) {
     const message = 'Cannot compute a digest: the replica is being repaired';
     return refused('NOKV_BUSY', message, { isRetryable: true });
   }
@@ -53,13 +61,13 @@ export function digestPage(
     // The newest state of a hibernating region stays readable, although its version may be below the store's floor.
     if (version < Math.min(safePoint, region.maxVersion) || timeMs < wallMsOf(safePoint))
       throw snapshotTooOld(safePoint);
-    return found({ kind: 'digest', ...readPage(clock, db, region, call) });
+    return found({ kind: 'digest', ...readPage(host, region, call) });
   } catch (error) {
     return refusedFor(error);
   }
 }
 
-function readPage(clock: Clock, db: ClusterDb, region: RegionMeta, call: DigestCall) {
+function readPage({ clock, db, cluster }: DigestHost, region: RegionMeta, call: DigestCall) {
   const { family, rowsMax, at } = call;
   const [start, end] = [call.start ?? region.start, call.end ?? region.end];
   const range = {
@@ -77,11 +85,21 @@ function readPage(clock: Clock, db: ClusterDb, region: RegionMeta, call: DigestC
       isMore = walk.step(rowsMax);
     }
     const next = isMore ? walk.nextKey : undefined;
-    if (start !== undefined || family !== FAMILY_DEFAULT) return { totals: walk.digest, next };
+    const isFirstPage = call.start === undefined && family === FAMILY_DEFAULT;
+    if (!isFirstPage || !countsEmptyKey(cluster, region)) return { totals: walk.digest, next };
     return { totals: sumOf(walk.digest, digestEmptyKey(db.reader, at.timeMs, at.version)), next };
   } finally {
     walk.close();
   }
+}
+
+/**
+ * The empty Redis key counts in the region that stores it, because the stores of any other region may lack it or lag. Older releases
+ * count it in the first region, and all replicas must follow one rule, so theirs holds until the upgrade has finished.
+ */
+function countsEmptyKey(cluster: DigestHost['cluster'], region: RegionMeta): boolean {
+  if (!cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4)) return region.start === undefined;
+  return containsKey(region, REDIS_EMPTY_KEY);
 }
 
 function snapshotTooOld(safePoint: number): NokvError {

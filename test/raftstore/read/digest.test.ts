@@ -1,13 +1,14 @@
 /** Replicas tell a digest of their rows at one moment, each from its own. */
 import { describe, expect, it } from 'vitest';
-import { FAMILY_DEFAULT, FAMILY_WRITE } from '../../../src/engine/key.js';
+import { REDIS_EMPTY_KEY } from '../../../src/engine/digest/empty-key.js';
+import { FAMILY_DEFAULT, FAMILY_NOTES, FAMILY_WRITE } from '../../../src/engine/key.js';
 import { NO_ROWS, type RowTotals, sumOf } from '../../../src/engine/digest/row-digest.js';
 import type { DigestCall } from '../../../src/rpc/messages/admin.js';
 import type { RpcResponse } from '../../../src/rpc/messages/calls.js';
 import type { ReadSnapshot } from '../../../src/rpc/messages/kv.js';
 import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
 import { IDS, StoreGroup } from '../store-group.js';
-import { TwoRegions } from '../two-regions.js';
+import { put, TwoRegions } from '../two-regions.js';
 
 const LONG = 'x'.repeat(30_000);
 const ANY = 1e9;
@@ -117,6 +118,27 @@ describe('digests of replicas', () => {
     expect(await two.settle(id, 'a', 'commit', version)).toBe('committed');
     const { result } = await page(group, storeId, { at });
     expect(result).toMatchObject({ kind: 'digest', totals: { rows: 1, maxVersion: version } });
+    await two.close();
+  });
+
+  it('count the empty Redis key in the region that stores it, once no older release can be asked', async () => {
+    const two = await new TwoRegions(5).start();
+    const { group } = two;
+    const operations = [{ ...put('', 'value'), family: FAMILY_NOTES, key: REDIS_EMPTY_KEY }];
+    await two.ask('redis/empty', { kind: 'write', conditions: [], operations });
+    const opened = group.stores.get(await two.leaderOf(2)) as OpenedStore;
+    const at = { version: await two.timestamp(), timeMs: group.clock.nowMs(), regionId: 0 };
+    const rowsOf = async (regionId: number, start?: Uint8Array): Promise<number | undefined> => {
+      const all = { family: FAMILY_DEFAULT, start, end: undefined, rowsMax: ANY };
+      const call: DigestCall = { kind: 'digest', ...all, applied: 0, at };
+      const { result } = await group.ask(opened, call, undefined, 2000, 0, regionId);
+      return result?.kind === 'digest' ? result.totals.rows : undefined;
+    };
+    expect([await rowsOf(1), await rowsOf(2), await rowsOf(2, Buffer.from('n'))]).toEqual([
+      0, 1, 0,
+    ]);
+    opened.cluster.allows = (version) => version <= 1;
+    expect([await rowsOf(1), await rowsOf(2)]).toEqual([1, 0]);
     await two.close();
   });
 
