@@ -73,7 +73,7 @@ interface AppliedWork extends Work {
 interface Batch {
   readonly regions: Map<Peer, RegionMeta>;
   readonly operations: BatchOperation[];
-  peerOf(regionId: number): Peer | undefined;
+  readonly host: Pick<ApplierHost, 'log' | 'peerOf'>;
 }
 
 /** A batch takes no more work beyond this size, because all other regions wait for it. */
@@ -139,7 +139,7 @@ export class Applier {
   async #applySome(): Promise<void> {
     const operations: BatchOperation[] = [];
     const regions = new Map<Peer, RegionMeta>();
-    const batch: Batch = { regions, operations, peerOf: (regionId) => this.#host.peerOf(regionId) };
+    const batch: Batch = { regions, operations, host: this.#host };
     const works: AppliedWork[] = [];
     let bytes = 0;
     let count = 0;
@@ -310,7 +310,7 @@ function applyRangeChange(
   const next = applyMergeStep(current, merge, index);
   if (merge.kind !== 'commit' || next.merged === current.merged) return next;
   const { regionId, dependsOn: dependency } = merge.source;
-  const source = batch.peerOf(regionId);
+  const source = batch.host.peerOf(regionId);
   const region = source && (batch.regions.get(source) ?? source.region);
   // Every store reported the source as ready before the commit was proposed, so this store has lost the source since. Without its data
   // the target is incomplete. The replica is destroyed like a removed one, and its leader replaces it (repair/lost-replicas.ts).
@@ -319,6 +319,10 @@ function applyRangeChange(
     region?.state !== 'live' ||
     region.dependsOn?.index !== dependency?.index
   ) {
+    batch.host.log.write('error', 'replica has lost data', {
+      region: current.regionId,
+      message: `it must take over region ${regionId}, of which this store has no prepared replica`,
+    });
     return { ...current, state: 'gone' };
   }
   batch.regions.set(source, { ...region, state: 'gone' });

@@ -1,5 +1,5 @@
 /** Leaders replace the replicas that a store has lost, and stores drop the replicas of regions that no longer exist. */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { MERGED_MAX } from '../../../src/raftstore/region/merge.js';
 import { regionsCutAt } from '../../simulated-world.js';
 import { addressOf, DEAD_MS, RepairWorld } from '../repair-world.js';
@@ -46,8 +46,12 @@ describe('a store that comes back from an older disk image', () => {
     // A new leader knows nothing of what store 3 has acknowledged, and sends it the log.
     world.kill(3);
     await world.run((admin) => admin.transferLeader(1, 2));
+    const note = vi.spyOn(world.world, 'note');
     await world.restore(3, image);
     await world.until(() => world.isWhole(ALL), 2 * REPAIR_MS);
+    expect(note).toHaveBeenCalledWith(
+      expect.stringMatching(/error replica has lost data .*"region":1.*take over region 2/),
+    );
     expect(world.nodes.get(3)?.store.failure).toBe('');
     expect(await world.getFrom(3, 'x')).toBe('in the source');
   });
