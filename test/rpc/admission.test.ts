@@ -99,6 +99,31 @@ describe('a node with little memory', () => {
     expect((await get(8192)).outcome).toBe('done');
   });
 
+  it('stops serving the reads of a client that does not take its responses', async () => {
+    const rpc = new RpcWorld(1);
+    const service = new FakeService();
+    const env = withMemory(rpc.env(NODE), { heapBytes: 64 * MIB, totalBytes: GIB });
+    await rpc.serve(env, NODE, service);
+    const values = [{ value: Buffer.alloc(MIB), version: 1, expiresAt: 0 }];
+    const at = { version: 1, timeMs: 1, regionId: 1 };
+    const result = { kind: 'get', values, at, nowMs: 1 } as const;
+    let served = 0;
+    service.reply = ({ room }) => {
+      served++;
+      room?.add(result);
+      return { ...answerOf(0), result };
+    };
+    const connection = await rpc.connect(rpc.env('10.0.0.9'), NODE);
+    connection.caller.channel.connection.pause();
+    for (let i = 0; i < 60; i++) {
+      ask(connection, getOf([KEY])).catch(() => undefined);
+      await rpc.world.run(5);
+    }
+    // The connection may leave 4 MiB unsent, and the sockets hold up to 1 MiB more.
+    expect(served).toBeGreaterThanOrEqual(4);
+    expect(served).toBeLessThanOrEqual(6);
+  });
+
   it('closes a client whose incomplete frame exceeds the memory for all of them', async () => {
     const rpc = new RpcWorld(1);
     const env = withMemory(rpc.env(NODE), { heapBytes: 64 * MIB, totalBytes: 64 * MIB });
