@@ -92,6 +92,8 @@ export interface ClusterSurvey {
   /** The alarms of the stores and PD members that answer. */
   readonly alarms: readonly AlarmSurvey[];
   readonly stalledRepairs: readonly StalledRepair[];
+  /** The ids of the regions of which every voter is corrupt, so that none can repair the others. */
+  readonly corruptRegions: readonly number[];
   /** The regions that have a leader and still failed their probe, with the reason. */
   readonly failedProbes: readonly { readonly regionId: number; readonly reason: string }[];
   /** Descriptions of what the survey could not check. */

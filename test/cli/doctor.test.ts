@@ -150,12 +150,12 @@ describe('diagnoseCluster', () => {
       tookMs: 700_000,
     })),
   });
-  const corruptFor = (ageMs: number): Statuses => {
+  const corruptFor = (ageMs: number, names = ['s2']): Statuses => {
     const alarms = [{ kind: 'corrupt-replica', regionId: 1, detail: '', ageMs }];
     return new Map(
       [...led()].map(([name, status]) => [
         name,
-        status && name === 's2' ? { ...status, alarms } : status,
+        status && names.includes(name) ? { ...status, alarms } : status,
       ]),
     );
   };
@@ -180,6 +180,8 @@ describe('diagnoseCluster', () => {
     ['repair-stalled few-voters replica-behind', replacing, operators('running')],
     ['', led(), operators('failed', 'failed')],
     ['corrupt-replica', corruptFor(1_000)],
+    ['corrupt-replica', corruptFor(1_000, ['s1', 's2'])],
+    ['corrupt-replica no-healthy-replica', corruptFor(1_000, ['s1', 's2', 's3'])],
     ['corrupt-replica repair-stalled', corruptFor(700_000)],
     ['replica-behind', led({ applied: 900 })],
     ['old-lock', led({ oldestLock: timestampOf(NOW_MS - 120_000) })],

@@ -158,12 +158,23 @@ function possibleFindings(survey: ClusterSurvey, cluster: string): Finding[] {
 }
 
 function probeFindings(
-  { failedProbes, stalledRepairs, unchecked }: ClusterSurvey,
+  { corruptRegions, failedProbes, stalledRepairs, unchecked }: ClusterSurvey,
   cluster: string,
 ): Finding[] {
   const explain = (regionId = 0): string =>
     `nokv regions ${regionId === 0 ? '' : `explain ${regionId} `}--cluster ${cluster}`;
   return [
+    {
+      id: 'no-healthy-replica',
+      severity: 'error',
+      summary: 'Every replica of some regions is corrupt, so the cluster cannot repair them.',
+      evidence: corruptRegions.slice(0, REGION_IDS_MAX).map((regionId) => `region ${regionId}`),
+      advice:
+        'Keep the workdirs of their stores: each replica may hold keys that the others have lost. List the lost keys of each store with ' +
+        '"nokv check". Export each range while a store that has it leads ("nokv regions transfer-leader", "nokv export --from --to"), ' +
+        'and import the rows into a new cluster. Or restore a backup.',
+      commands: [explain(corruptRegions[0])],
+    },
     {
       id: 'probe-failed',
       severity: 'error',

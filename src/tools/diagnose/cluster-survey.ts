@@ -32,7 +32,7 @@ import { alarmTexts, nodeNameOf } from '../../rpc/messages/alarm-text.js';
 import { pdStoreId } from '../../rpc/pd-region.js';
 import { gapsOf } from './key-gaps.js';
 import type { ProbeResult } from './probe-cluster.js';
-import { stalledRepairs } from './stalled-repairs.js';
+import { corruptRegions, stalledRepairs } from './stalled-repairs.js';
 
 /** PD's report, or the error that prevented it. Undefined if the cluster has no PD. */
 export type ControlPlaneAnswer = StoresReport | Error | undefined;
@@ -71,6 +71,7 @@ export function clusterSurvey(
     gaps: areGapsReal ? gapsOf(regions) : [],
     alarms: nodes.flatMap(({ storeId, alarms }) => alarmTexts(storeId, alarms)),
     stalledRepairs: stalledRepairs(statuses, surveyed, operators),
+    corruptRegions: corruptRegions(statuses),
     failedProbes: Array.from(examination?.failures ?? [], ([regionId, reason]) => ({
       regionId,
       reason,

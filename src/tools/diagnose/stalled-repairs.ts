@@ -1,6 +1,6 @@
 /** Finds the repairs of a cluster that make no progress, for `nokv doctor`. Pure. */
 import type { RegionSurvey, StalledRepair } from '../../base/survey.js';
-import type { Statuses } from '../../client/admin/cluster-status.js';
+import { observedRegions, type Statuses } from '../../client/admin/cluster-status.js';
 import type { AlarmKind } from '../../rpc/messages/alarms.js';
 import type { ReportedOperator } from '../../rpc/messages/pd.js';
 
@@ -28,6 +28,23 @@ export function stalledRepairs(
     ...oldAlarms(statuses),
     ...stuckOperators(operators.filter(({ regionId }) => degraded.has(regionId))),
   ];
+}
+
+/** Returns the ids of the regions of which every voter has the alarm `corrupt-replica`. */
+export function corruptRegions(statuses: Statuses): number[] {
+  const corrupt = new Set(
+    [...statuses.values()].flatMap((status) =>
+      (status?.alarms ?? [])
+        .filter(({ kind }) => kind === 'corrupt-replica')
+        .map(({ regionId }) => `${status?.storeId}/${regionId}`),
+    ),
+  );
+  if (corrupt.size === 0) return [];
+  return observedRegions(statuses).flatMap(({ regionId, best }) => {
+    const voters = best.status.members.filter(({ role }) => role !== 'learner');
+    const isCorrupt = voters.every(({ storeId }) => corrupt.has(`${storeId}/${regionId}`));
+    return voters.length > 0 && isCorrupt ? [regionId] : [];
+  });
 }
 
 function oldAlarms(statuses: Statuses): StalledRepair[] {

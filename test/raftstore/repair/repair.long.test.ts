@@ -4,7 +4,7 @@ import { CorruptionError } from '../../../src/base/errors.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM, locksOf } from '../../../src/engine/key.js';
 import { IDS } from '../store-group.js';
 import { bytes, put } from '../two-regions.js';
-import { CorruptGroup, valueOf } from './corrupt-group.js';
+import { CorruptGroup, KEYS, valueOf } from './corrupt-group.js';
 
 const isChunk = ({ kind }: { readonly kind: string }): boolean => kind === 'piece';
 
@@ -221,6 +221,26 @@ describe('a corrupt replica', () => {
     expect(await world.write('a20', 'new')).toBe('NOKV_CORRUPTION');
     expect([await world.write('a01', 'new'), await world.read('a01')]).toEqual(['done', 'new']);
     for (const id of IDS) expect(world.disk(id).list('/store/corrupt')).toHaveLength(1);
+    await world.close();
+  });
+
+  it('drops no row if every replica has lost other keys, and serves each from a leader that has it', async () => {
+    const world = await new CorruptGroup(13).start();
+    const lostKeys = ['a02', 'a20', 'a33'];
+    for (const id of IDS)
+      world.store(id).store.repair.onCorruption(world.corruptBlock(id, lostKeys[id - 1] as string));
+    await world.group.pass(5_000);
+    const readable = new Set<string>();
+    for (const id of IDS) {
+      expect(world.corruptRegions(id)).toEqual([1]);
+      expect(world.disk(id).list('/store/corrupt')).toHaveLength(1);
+      await world.lead(1, id);
+      expect(await world.read(lostKeys[id - 1] as string)).toBe('NOKV_CORRUPTION');
+      const other = lostKeys[id % 3] as string;
+      expect(await world.read(other)).toBe(valueOf(other));
+      for (const key of KEYS) if ((await world.read(key)) === valueOf(key)) readable.add(key);
+    }
+    expect(readable.size).toBe(KEYS.length);
     await world.close();
   });
 });
