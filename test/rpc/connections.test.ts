@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { Connection, Env } from '../../src/base/env.js';
+import type { Connection, Env, Net } from '../../src/base/env.js';
 import { sharedSecretOf } from '../../src/env/shared-secret.js';
 import { MSG_HEARTBEAT, Message } from '../../src/raft/core/index.js';
 import type { PeerMessage } from '../../src/rpc/messages/peer.js';
@@ -170,6 +170,13 @@ describe('serveRpc', () => {
 });
 
 describe('ClientConnection', () => {
+  it('reports a timeout, and not a reset, if a frozen node never answers the handshake', async () => {
+    const ignore = (): void => undefined;
+    const deaf = { onData: ignore, onDrain: ignore, onEnd: ignore, onClose: ignore };
+    await rpc.settled((node.net as Net).listen({ host: ONE, port: PORT }, undefined, () => deaf));
+    await expect(rpc.connect(client, ONE)).rejects.toMatchObject({ errno: 'ETIMEDOUT' });
+  });
+
   it('notices a node that is cut off, or has lost its power, within seconds', async () => {
     await rpc.serve(node, ONE, service);
     const reasons: string[] = [];

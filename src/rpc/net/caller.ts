@@ -322,7 +322,8 @@ export class Caller implements ChannelHost {
 
   onClosed(given: Error | undefined): void {
     this.#timer?.cancel();
-    const isReset = given === undefined || (given instanceof IoError && !this.#isOpen);
+    const isCutShort = given instanceof IoError && given.errno !== 'ETIMEDOUT' && !this.#isOpen;
+    const isReset = given === undefined || isCutShort;
     const reason = isReset ? this.#lost() : given;
     if (this.#isOpen) this.#host.onClosed(reason);
     else this.#opening?.reject(reason);
