@@ -1,6 +1,6 @@
 /** Puts an alarm into words, for doctor, `/health` and the cluster page. */
 import { isPdStore, pdMemberOf } from '../pd-region.js';
-import { type Alarm, type AlarmRule, ruleOf } from './alarms.js';
+import { type Alarm, type AlarmKind, type AlarmRule, ruleOf } from './alarms.js';
 
 export interface AlarmText extends Alarm, AlarmRule {
   /** The node that raised the alarm, such as "store 3" or "PD member 1". */
@@ -15,9 +15,19 @@ export interface AlarmText extends Alarm, AlarmRule {
 const READ_ONLY_COMMAND =
   /nokv (?:regions explain \d+|regions verify|pd operators|(?:regions|stores)(?! [a-z])|top)/g;
 
-/** The commands for a store or a data region do not apply to PD. */
-const MEMBER_HELP =
-  'Check the disk of this member. If the alarm stays, stop the member, empty its workdir, and start it with: nokv pd --join';
+const REBUILD_MEMBER =
+  'Check the disk of this member. If the alarm stays and the other members are healthy, stop this one, move its workdir away, and start it with --join';
+
+/** The help for a PD member, where that of the rule suggests a command for a store or a data region. */
+const MEMBER_HELP: ReadonlyMap<string, string> = new Map<AlarmKind, string>([
+  ['corrupt-replica', REBUILD_MEMBER],
+  ['corrupt-store', REBUILD_MEMBER],
+  ['replica-mismatch', REBUILD_MEMBER],
+  ['lost-replica', 'Start the member that has lost its disk with --join'],
+  ['disk-full', 'Free or add disk space. The member then resumes by itself'],
+  ['disk-slow', 'Check the disk of this member'],
+  ['disk-error', 'Check the disk of this member, and the kernel log of its machine'],
+]);
 
 export const nodeNameOf = (storeId: number): string =>
   isPdStore(storeId) ? `PD member ${pdMemberOf(storeId)}` : `store ${storeId}`;
@@ -28,11 +38,10 @@ function alarmText(storeId: number, alarm: Alarm): AlarmText {
   const node = nodeNameOf(storeId);
   const hasRegion = alarm.regionId !== 0 && !isPdStore(storeId);
   const help =
-    isPdStore(storeId) && /\b(REGION|STORE)\b/.test(rule.help)
-      ? MEMBER_HELP
-      : rule.help
-          .replaceAll('REGION', hasRegion ? String(alarm.regionId) : '$&')
-          .replace(/\bSTORE\b/g, String(storeId));
+    (isPdStore(storeId) ? MEMBER_HELP.get(alarm.kind) : undefined) ??
+    rule.help
+      .replaceAll('REGION', hasRegion ? String(alarm.regionId) : '$&')
+      .replace(/\bSTORE\b/g, String(storeId));
   const text = `${node} ${rule.meaning}${hasRegion ? ` (region ${alarm.regionId})` : ''}: ${alarm.detail}`;
   return { ...alarm, ...rule, node, text, help, commands: help.match(READ_ONLY_COMMAND) ?? [] };
 }
