@@ -1,6 +1,7 @@
 /** The findings of processes and clusters. Those of workdirs: doctor-workdir.built.test.ts. */
 import { describe, expect, it } from 'vitest';
 import { diagnoseCluster } from '../../src/cli/doctor/cluster-checks.js';
+import { diagnosisLines } from '../../src/cli/doctor/diagnosis-text.js';
 import { diagnoseProcess } from '../../src/cli/doctor/process-checks.js';
 import { alarmTexts } from '../../src/rpc/messages/alarm-text.js';
 import { RUN_MANUALLY } from '../../src/sim/env/inline-executor.js';
@@ -191,6 +192,14 @@ describe('diagnoseCluster', () => {
       cluster: 's1',
     });
     expect(findings.map(({ id }) => id).join(' ')).toBe(ids);
+  });
+
+  it('prints the command of an alarm on one line, with the connection flags', () => {
+    const alarms = alarmTexts(2, [{ kind: 'disk-full', regionId: 0, detail: '', ageMs: 0 }]);
+    const survey = { ...clusterSurvey(led(), undefined, NOW_MS), alarms };
+    const flags = { cluster: 's1', 'tls-ca': `/${'long/'.repeat(20)}ca.pem` };
+    const lines = diagnosisLines(diagnoseCluster(survey, flags), false).map((line) => line.trim());
+    expect(lines).toContain(`nokv stores drain 2 --cluster s1 --tls-ca ${flags['tls-ca']}`);
   });
 
   it('names the keys whose only store is down', () => {

@@ -13,9 +13,15 @@ export function alarmFindings(alarms: readonly AlarmSurvey[], cluster?: string):
       severity: severity === 'failure' ? 'error' : 'warning',
       summary: `A node ${meaning}.`,
       evidence: own.map(({ text, ageMs }) => `${text} (for ${formatDuration(ageMs)})`),
-      advice: cluster === undefined ? help : help.replaceAll('ADDRESSES', () => cluster),
+      advice: cluster === undefined ? help : withCluster(help, cluster),
       commands:
         cluster === undefined ? [] : commands.map((command) => `${command} --cluster ${cluster}`),
     };
   });
+}
+
+/** Completes the command at the end of an alarm's help with the connection flags. */
+function withCluster(help: string, cluster: string): string {
+  if (!help.includes(': nokv ')) return help;
+  return `${help.replace(/ --cluster ADDRESSES$/, '')} --cluster ${cluster}`;
 }

@@ -34,7 +34,9 @@ const REGION_RULES: readonly RegionRule[] = [
     id: 'replica-down',
     severity: 'warning',
     summary: 'Replicas are down. One more failure may stop their regions.',
-    advice: 'Restart the store. Replace or remove a replica only if its data is permanently lost.',
+    advice:
+      'If the store has an alarm, follow the advice for that alarm. Otherwise restart the store. ' +
+      'Replace or remove a replica only if its data is permanently lost.',
   },
   {
     trouble: 'cut-off-peer',
@@ -107,7 +109,7 @@ function possibleFindings(survey: ClusterSurvey, cluster: string): Finding[] {
       severity: 'error',
       summary: 'PD does not answer. Transactions cannot get timestamps.',
       evidence: survey.controlPlane === 'down' ? [survey.controlPlaneError] : [],
-      advice: `Restart a majority of the "nokv pd" processes. ${LOCAL_START}`,
+      advice: `If a member has an alarm, follow the advice for that alarm. Otherwise restart a majority of the "nokv pd" processes. ${LOCAL_START}`,
       commands: [],
     },
     {

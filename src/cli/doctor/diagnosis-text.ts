@@ -27,11 +27,14 @@ export function diagnosisLines(diagnosis: Diagnosis, mayColor: boolean): string[
 function findingLines(finding: Finding, mayColor: boolean): string[] {
   const { id, severity, summary, evidence, advice, commands } = finding;
   const head = labelled(severity.toUpperCase(), `${id}: ${summary}`);
+  const [, prose = advice, command] = /^(.*?:) (nokv .*)$/.exec(advice) ?? [];
+  const hasOwnLine = command !== undefined && !commands.includes(command);
   return [
     ...head.map((line) => (mayColor ? chalk[COLORS[severity]](line) : line)),
     ...evidence.flatMap((line) => labelled('  seen', line)),
-    ...labelled('  do', advice),
-    ...commands.flatMap((command) => labelled('  run', command, Infinity)),
+    ...labelled('  do', prose),
+    ...(hasOwnLine ? labelled('', command, Infinity) : []),
+    ...commands.flatMap((line) => labelled('  run', line, Infinity)),
   ];
 }
 
