@@ -1,11 +1,14 @@
 /** What all server commands have in common: the first start on a new volume, SIGHUP and the log. */
-import { mkdirSync } from 'node:fs';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { temporaryDirectory } from '../env/temp-directory.js';
 import { freePort } from '../ports.js';
+import { hasFile } from '../requires.js';
 import { ServerProcess } from './server-process.js';
-import { nokv } from './spawn.js';
+import { cleanEnv, nokv, RUN_JS } from './spawn.js';
 
 /** A directory like the root of a new ext4 volume, whose lost+found only root can read. */
 function newVolume(): string {
@@ -54,4 +57,22 @@ it('a database is created, repaired and migrated on new volumes', () => {
     const { status, stderr } = nokv(line.split(' '));
     expect(status, stderr).toBe(0);
   }
+});
+
+it.runIf(hasFile('/dev/full'))('a store serves although its log is on a full disk', async () => {
+  const address = `127.0.0.1:${await freePort()}`;
+  const full = openSync('/dev/full', 'w');
+  const args = ['serve', '--store', '1', '--init', '--workdir', newVolume(), '--addr', address];
+  const child = spawn(process.execPath, [RUN_JS, ...args], {
+    env: cleanEnv(),
+    stdio: ['ignore', full, full],
+  });
+  closeSync(full);
+  onTestFinished(() => void child.kill('SIGKILL'));
+  const ended = once(child, 'exit');
+  const put = (): number | null =>
+    child.exitCode ?? nokv(['put', 'a', '1', '--cluster', address]).status;
+  await expect.poll(put, { timeout: 30_000 }).toBe(0);
+  child.kill('SIGTERM');
+  expect(await ended).toEqual([0, null]);
 });

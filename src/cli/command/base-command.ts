@@ -10,7 +10,7 @@
  *   3. An error prints its code, message and hint. Only an internal error under DEBUG prints a stack.
  *   4. When the reader closes standard output, the command stops within one batch, with status 0.
  *      When the reader stalls, a signal still stops the command (io/output.ts).
- *   5. A failed write to standard output is a normal error with an exit status. Errors on standard error are ignored.
+ *   5. A failed write to standard output is a normal error with an exit status, except in a server. Errors on standard error are ignored.
  *   6. Piped input never fills in a missing argument.
  */
 import { Command } from '@oclif/core/command';
@@ -136,17 +136,20 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
     ready: object,
     lines: readonly string[],
   ): Promise<void> {
+    // A server must run although its log is on a full disk. `output` installs a listener too, so it is created first.
+    const { output } = this;
+    process.stdout.removeAllListeners('error').on('error', () => undefined);
     await serveUntilFailure(served, async () => {
       const { version } = this.config;
       if (this.jsonEnabled())
         await this.jsonLine({ event: 'ready', ...ready, nokv_version: version });
-      else for (const line of [...lines, `version  ${version}`]) await this.output.line(line);
-      await this.output.flush();
+      else for (const line of [...lines, `version  ${version}`]) await output.line(line);
+      await output.flush();
       await this.interrupted();
       this.logEvent('stopping');
     });
     if (this.jsonEnabled()) await this.jsonLine({ end: true });
-    else await this.output.line('stopped');
+    else await output.line('stopped');
   }
 
   /** Keeps a server running after SIGHUP, which logrotate, `systemctl reload` and a closing terminal send. */
