@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { Registry } from '../../src/pd/registry.js';
 import { TrafficHistory } from '../../src/pd/dashboard/traffic-history.js';
-import { clusterView, trafficView } from '../../src/pd/dashboard/views.js';
+import type { ClusterView } from '../../src/pd/dashboard/view-types.js';
+import { clusterView, clusterViewJson, trafficView } from '../../src/pd/dashboard/views.js';
 import type { RegionStatus } from '../../src/rpc/messages/status.js';
 import { SimClock } from '../../src/sim/env/sim-clock.js';
 import { regionOf, statusOf } from './reports.js';
@@ -27,6 +28,22 @@ describe('what the page is told', () => {
     const region = { ...regionOf(7, '', 'm'), bytes: 99, traffic, members };
     expect(viewOf(region)).toEqual([7, '', 'm', 1, [1, 3], 99, 1, 2, 3, 4, '']);
     expect(viewOf(region, 60_000)).toEqual([7, '', 'm', 0, [1, 3], 99, 0, 0, 0, 0, 'no leader']);
+  });
+
+  it.each([
+    ['', [regionOf(1, '', 'm'), regionOf(2, 'm', '')]],
+    ['from the first key to the last key', []],
+    ['from g to before m', [regionOf(1, '', 'g'), regionOf(2, 'm', '')]],
+    ['from the first key to before g; from m to the last key', [regionOf(2, 'g', 'm')]],
+  ])('has an alarm for the keys that no region covers: "%s"', async (gaps, regions) => {
+    const registry = new Registry([], 0);
+    registry.applyReport(statusOf(1, regions), 0);
+    const head = clusterView('c', registry, NOTHING, 0, []);
+    const json = await clusterViewJson(new SimClock(), head, registry.routes, 0);
+    const { alarms = [] } = JSON.parse(json) as ClusterView;
+    expect(alarms.map(({ text }) => text)).toEqual(
+      gaps === '' ? [] : [`no region leader has reported these keys: ${gaps}`],
+    );
   });
 
   it('shows keys as text, and the beginning of long ones', () => {

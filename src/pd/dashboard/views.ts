@@ -15,6 +15,7 @@ import {
   SPAN_MS,
   type TrafficHistory,
 } from './traffic-history.js';
+import { KeyGaps } from './key-gaps.js';
 import type { ClusterView, RegionView, TrafficView } from './view-types.js';
 
 /** The name of the view of stores and regions. The other views are named after the traffic measures. */
@@ -60,9 +61,11 @@ export async function clusterViewJson(
   let healthyLeft = listedMax - troubled.size;
   const unlisted = { regions: 0, problems: 0, bytes: 0, writes: 0, reads: 0 };
   const parts: string[] = [];
+  const gaps = new KeyGaps(shown);
   await forEachSlice(clock, all, (slice) => {
     const listed: RegionView[] = [];
     for (const known of slice) {
+      gaps.visit(known.route);
       if (troubled.has(known) || healthyLeft-- > 0) {
         listed.push(regionView(known, nowMs));
         continue;
@@ -79,6 +82,7 @@ export async function clusterViewJson(
   });
   const rest = {
     ...head,
+    alarms: [...gaps.alarms(), ...(head.alarms ?? [])],
     regions: undefined,
     unlisted: unlisted.regions > 0 ? unlisted : undefined,
   };
