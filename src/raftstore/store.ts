@@ -370,6 +370,7 @@ export class Store implements StoreService {
       env: this.#env,
       isSyncHung: () => this.syncer.isHung,
       isRotating: () => this.#truncator.isRotating,
+      placeError: () => this.#log.checkPlace(),
       applyError: () => this.#applier.stuckBy,
       engineFailure: () => this.#db.db.parts.failure(),
       onFailure: (error) => {

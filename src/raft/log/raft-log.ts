@@ -14,7 +14,7 @@ import { ByteWriter } from '../../base/byte-writer.js';
 import { checksum } from '../../base/checksum.js';
 import { viewOf } from '../../base/codec.js';
 import type { Env, FsFile } from '../../base/env.js';
-import { CorruptionError } from '../../base/errors.js';
+import { CorruptionError, NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import { createLogFile, RecordLogWriter } from '../../log/record-log-writer.js';
 import {
@@ -335,6 +335,20 @@ export class RaftLog {
   /** The live segments, oldest first. */
   get segmentFiles(): readonly { readonly fileNumber: number; readonly path: string }[] {
     return this.#segments;
+  }
+
+  /** Returns an error if the open segment is no longer in the workdir. A failed lookup proves nothing, so it returns none. */
+  checkPlace(): NokvError | undefined {
+    const { path } = this.#segments.at(-1) as Segment;
+    try {
+      if (this.#env.fs.stat(path) !== undefined) return undefined;
+    } catch (error) {
+      if (error instanceof NokvError) return undefined;
+      throw error;
+    }
+    return new NokvError('NOKV_IO', `Cannot write ${path}: the file was moved or deleted`, {
+      hint: 'Put the file back, or treat the disk as lost; see docs/operations/self-healing.md',
+    });
   }
 
   get segmentCount(): number {

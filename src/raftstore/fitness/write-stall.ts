@@ -1,6 +1,7 @@
 /**
- * Tracks why a store temporarily cannot write: its disk is full or hangs, or the process lacks file descriptors. A stalled store keeps
- * running its turns, so it still sends heartbeats, confirms reads and learns of new leaders. It only adds no more entries to its log.
+ * Tracks why a store temporarily cannot write: its disk is full or hangs, its workdir is gone, or the process lacks file descriptors. A
+ * stalled store keeps running its turns, so it still sends heartbeats, confirms reads and learns of new leaders. It only adds no more
+ * entries to its log.
  */
 import type { Env } from '../../base/env.js';
 import { lacksDescriptors, NokvError } from '../../base/errors.js';
@@ -30,6 +31,8 @@ export interface WriteStallHost {
   readonly env: Pick<Env, 'clock' | 'fs' | 'log' | 'net'>;
   isSyncHung(): boolean;
   isRotating(): boolean;
+  /** The result of `RaftLog.checkPlace`. */
+  placeError(): NokvError | undefined;
   /** The error with which the current apply batch keeps failing. */
   applyError(): NokvError | undefined;
   /** The permanent failure of the engine, if there was one. */
@@ -42,6 +45,8 @@ export class WriteStall {
   readonly #host: WriteStallHost;
   /** The error with which the current record of the Raft log keeps failing. */
   #logError: NokvError | undefined;
+  /** Set while the Raft log is not in the workdir. Writes to its open segment would succeed, but no restart would find them. */
+  #placeError: NokvError | undefined;
   #loggedMessage = '';
   /** A file that a request could not open for lack of descriptors. Each tick tries it again. */
   #unopenedPath: string | undefined;
@@ -57,7 +62,7 @@ export class WriteStall {
   }
 
   get #error(): NokvError | undefined {
-    return this.#logError ?? this.#host.applyError();
+    return this.#placeError ?? this.#logError ?? this.#host.applyError();
   }
 
   get #isHung(): boolean {
@@ -69,9 +74,9 @@ export class WriteStall {
     return this.#isHung ? DISK_SILENT : (this.#error?.message ?? '');
   }
 
-  /** True while a record waits to be written. */
+  /** True while a record waits to be written, or would be lost. */
   get isLogFailing(): boolean {
-    return this.#logError !== undefined;
+    return this.#logError !== undefined || this.#placeError !== undefined;
   }
 
   /** True while a hung rotation keeps the store from running turns, so that its peers cannot know whether they still lead. */
@@ -139,6 +144,7 @@ export class WriteStall {
   tick(alarms: Alarms): void {
     const nowMs = this.#host.env.clock.monotonicMs();
     this.#isRetryDue = true;
+    this.#placeError = this.#host.placeError();
     if (!this.#host.isRotating()) this.#notRotatingMs = nowMs;
     this.#isBlocked = nowMs - this.#notRotatingMs > ROTATION_MS_MAX;
     const { reason } = this;

@@ -39,6 +39,23 @@ describe('a merge', () => {
 });
 
 describe('a leader that is unfit', () => {
+  it('hands over and acknowledges no entries while its Raft log is missing from the workdir', async () => {
+    const world = new FaultWorld(1, 0);
+    const client = await world.start();
+    const old = world.leader();
+    const { disk } = world.store(old);
+    disk.rename('/store/raft', '/moved');
+    await world.until(() => world.leaders().some((id) => id !== old), 5000);
+    expect(world.alarms(old)).toEqual(['disk-error']);
+    const lastIndex = world.peer(old).log.lastIndex();
+    await world.settled(writeBoth(client));
+    await world.pass(500);
+    expect(world.peer(old).log.lastIndex()).toBe(lastIndex);
+    disk.rename('/moved', '/store/raft');
+    await world.until(() => world.peer(old).log.lastIndex() > lastIndex, 5000);
+    expect(world.alarms(old)).toEqual([]);
+  });
+
   it('hands over when it cannot reach PD, and is not made leader again', async () => {
     const world = new FaultWorld(1, 1);
     const client = await world.start(2000);
