@@ -9,7 +9,7 @@ interface Result {
 export default class StoresRejoin extends InspectingCommand<typeof StoresRejoin> {
   static override summary = 'Empty a stopped store, so that it fetches its replicas again.';
   static override description =
-    'Use it when a store does not start because its manifest or Raft log is corrupt, and after you have restored an older image of ' +
+    'Use it when a store does not start because a file is corrupt or missing, and after you have restored an older image of ' +
     'its disk. The command refuses unless every key has a leader and a healthy majority on the other stores. It moves the old files ' +
     'to a subdirectory of the workdir, and deletes nothing. If it is interrupted, run it again. Then start the store as usual. See ' +
     'docs/operations/self-healing.md.';
@@ -30,6 +30,7 @@ export default class StoresRejoin extends InspectingCommand<typeof StoresRejoin>
     await this.text(`store ${storeId} is empty, and gets its replicas back when you start it`);
     if (oldFiles !== undefined) {
       await this.text(`the old files are in ${oldFiles}`);
+      await this.output.flush();
       this.note('Delete them once "nokv doctor --cluster" reports a healthy cluster');
     }
     return { store_id: storeId, old_files: oldFiles ?? null };

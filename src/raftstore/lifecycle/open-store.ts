@@ -77,10 +77,13 @@ export async function openStore(
   options: OpenStoreOptions,
   transport: Transport,
 ): Promise<OpenedStore> {
-  refuseHalfSetAside(env.fs, workdir);
+  const others = [...options.addresses].flatMap(([id, address]) =>
+    id === options.storeId ? [] : [address],
+  );
+  refuseHalfSetAside(env.fs, workdir, others);
   prepare(env, workdir, options);
   const explained = (error: unknown): unknown =>
-    withRejoinHint(error, workdir, options.isPdMember === true);
+    withRejoinHint(error, workdir, options.isPdMember === true, others);
   const engine = { ...options.engine, createIfMissing: isNew(options) };
   const db = await openClusterDb(env, workdir, engine, options.modes).catch((error: unknown) => {
     throw explained(error);

@@ -12,12 +12,15 @@ import { readMode, writeMode } from '../../engine/files/mode-file.js';
 
 const PREFIX = 'set-aside-';
 const PARTIAL_NAME = `${PREFIX}partial`;
+/** A command needs only one store that answers. */
+const ADDRESSES_MAX = 3;
 
 const stays = (name: string): boolean =>
   name === MODE_NAME || name === LOCK_NAME || name.startsWith(PREFIX) || isStrayName(name);
 
-export const rejoinCommand = (workdir: string): string =>
-  `nokv stores rejoin --workdir ${shellWord(workdir)} --cluster ADDRESSES`;
+/** `others` are the addresses of the other stores. A store that has joined may know none before it has opened its workdir. */
+export const rejoinCommand = (workdir: string, others: readonly string[]): string =>
+  `nokv stores rejoin --workdir ${shellWord(workdir)} --cluster ${shellWord(others.slice(0, ADDRESSES_MAX).join(',') || 'ADDRESSES')}`;
 
 /**
  * Leaves the workdir without a database, and continues an attempt that was interrupted. The caller holds the lock of the workdir.
@@ -42,11 +45,11 @@ export function setAside(fs: Fs, workdir: string): string | undefined {
 }
 
 /** @throws NokvError NOKV_REFUSED if only some of the files have been set aside */
-export function refuseHalfSetAside(fs: Fs, workdir: string): void {
+export function refuseHalfSetAside(fs: Fs, workdir: string, others: readonly string[]): void {
   if (fs.stat(workdir)?.isDirectory !== true) return;
   if (fs.stat(fs.join(workdir, PARTIAL_NAME)) === undefined) return;
   throw new NokvError('NOKV_REFUSED', 'Cannot start: "nokv stores rejoin" did not finish', {
     details: { workdir },
-    hint: `Run it again: ${rejoinCommand(workdir)}`,
+    hint: `Run it again: ${rejoinCommand(workdir, others)}`,
   });
 }

@@ -34,7 +34,9 @@ describe('rejoinStore', () => {
     const { disk } = world.machine(3);
     const name = disk.list(folder).find((one) => pattern.test(one)) as string;
     disk.rot(`${folder}/${name}`, 70, 0xff);
-    const hint = expect.stringContaining('nokv stores rejoin --workdir /store') as string;
+    const hint = expect.stringMatching(
+      /nokv stores rejoin --workdir \/store --cluster 10\.0\.0\.1:\d+,10\.0\.0\.2:\d+$/,
+    ) as string;
     await expect(world.startStore(3)).rejects.toMatchObject({ code: 'NOKV_CORRUPTION', hint });
     world.kill(3);
     expect(await rejoin(world)).toEqual({ storeId: 3, oldFiles: '/store/set-aside-1' });
