@@ -109,7 +109,9 @@ function possibleFindings(survey: ClusterSurvey, cluster: string): Finding[] {
       severity: 'error',
       summary: 'PD does not answer. Transactions cannot get timestamps.',
       evidence: survey.controlPlane === 'down' ? [survey.controlPlaneError] : [],
-      advice: `If a member has an alarm, follow the advice for that alarm. Otherwise restart a majority of the "nokv pd" processes. ${LOCAL_START}`,
+      advice:
+        'If a member has an alarm, follow the advice for that alarm. ' +
+        `Otherwise restart a majority of the "nokv pd" processes. ${LOCAL_START}`,
       commands: [],
     },
     {

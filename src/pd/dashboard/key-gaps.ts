@@ -35,7 +35,8 @@ export class KeyGaps {
     const more = gaps.length > LISTED_MAX ? `; and ${gaps.length - LISTED_MAX} more ranges` : '';
     const text = `no region leader has reported these keys: ${gaps.slice(0, LISTED_MAX).join('; ')}${more}`;
     const help =
-      'This is normal for a few seconds after a start or a split. If it lasts, start the stores that are down, and run: nokv doctor --cluster ADDRESSES';
+      'This is normal for a few seconds after a start or a split. ' +
+      'If it lasts, start the stores that are down, and run: nokv doctor --cluster ADDRESSES';
     return [{ kind: 'keys-unserved', severity: 'failure', text, help, ageMs: 0 }];
   }
 }

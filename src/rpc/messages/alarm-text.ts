@@ -16,7 +16,8 @@ const READ_ONLY_COMMAND =
   /nokv (?:regions explain \d+|regions verify|pd operators|(?:regions|stores)(?! [a-z])|top)/g;
 
 const REBUILD_MEMBER =
-  'Check the disk of this member. If the alarm stays and the other members are healthy, stop this one, move its workdir away, and start it with --join';
+  'Check the disk of this member. If the alarm stays and the other members are healthy, ' +
+  'stop this one, move its workdir away, and start it with --join';
 
 /** The help for a PD member, where that of the rule suggests a command for a store or a data region. */
 const MEMBER_HELP: ReadonlyMap<string, string> = new Map<AlarmKind, string>([
