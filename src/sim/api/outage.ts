@@ -4,7 +4,7 @@ import { encodeValue } from '../nokv/rows.js';
 import { Violation } from '../violation.js';
 import { RowReader } from './row-reader.js';
 import { RowWriter } from './row-writer.js';
-import { type Actor, PATIENT_MS, type Stage } from './stage.js';
+import { type Actor, type Outcome, PATIENT_MS, type Stage } from './stage.js';
 
 /** The default timeout of a client. A lock that is not extended lasts half as long. */
 const SINGLE_ROW_MS = 10_000;
@@ -12,6 +12,21 @@ const SINGLE_ROW_MS = 10_000;
 /** Requires a cluster with PD that no other fault strikes. */
 export function startOutage(stage: Stage): void {
   stage.spawn('outage', (actor) => commitWithoutPd(stage, actor));
+}
+
+/**
+ * A seed may let its stores forget request ids so early that one lost packet makes a put `unknown`. Such a put is repeated, but must
+ * succeed within the time of the first one.
+ */
+async function putRow({ world, plan }: Stage, writer: RowWriter, key: string): Promise<Outcome> {
+  const { requestIdLifetimeMs, deduplicatedWritesMax } = plan.knobs;
+  const mayForget = (requestIdLifetimeMs ?? deduplicatedWritesMax) !== undefined;
+  const endUs = world.nowUs + SINGLE_ROW_MS * 1000;
+  for (;;) {
+    const outcome = await writer.write(new Map([[key, writer.newValue()]]));
+    if (world.nowUs > endUs) return 'unknown';
+    if (outcome !== 'unknown' || !mayForget) return outcome;
+  }
 }
 
 async function commitWithoutPd(stage: Stage, actor: Actor): Promise<void> {
@@ -41,7 +56,7 @@ async function commitWithoutPd(stage: Stage, actor: Actor): Promise<void> {
     await actor.env.clock.sleep(500);
     for (const key of keys) {
       const read = await stage.attempt(() => reader.read('get', key));
-      const put = read === 'done' && (await writer.write(new Map([[key, writer.newValue()]])));
+      const put = read === 'done' && (await putRow(stage, writer, key));
       if (put === 'done') continue;
       const call = read === 'done' ? 'put' : 'get';
       throw new Violation('progress', `a ${call} of ${key} fails while PD is away`);
