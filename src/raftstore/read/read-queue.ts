@@ -46,7 +46,12 @@ import {
 import type { RegionClock } from '../time/region-clock.js';
 import type { HeldLock } from '../txn/lock-table.js';
 import { isRefused, type TimestampAssigner } from '../write/timestamp-assignment.js';
-import { type ReadTimes, type RegionReader, TIME_UNKNOWN } from './region-reader.js';
+import {
+  CLOCK_LAG_MS_MAX,
+  type ReadTimes,
+  type RegionReader,
+  TIME_UNKNOWN,
+} from './region-reader.js';
 import type { PendingRequest } from '../write/write-queue.js';
 
 export interface ReadQueueHost {
@@ -78,6 +83,11 @@ export interface ReadQueueHost {
   timestamp(): Promise<number>;
   /** Handles a read as if it had just arrived. */
   retry(read: PendingRequest): void;
+}
+
+interface PendingRead extends PendingRequest {
+  /** The leader's time when the read first had to wait for an expiry. The read keeps it, because more rows may expire meanwhile. */
+  readonly firstMs?: number;
 }
 
 interface ConfirmedReads {
@@ -120,9 +130,6 @@ interface LockAhead {
 }
 type Found = Result | Proposal | NotYet | LockAhead;
 
-/** A snapshot whose time is further ahead of the leader's clock is refused instead of waited for. */
-const CLOCK_LAG_MS_MAX = 1_000;
-
 const staleSnapshot = (reason: string): NokvError =>
   new NokvError('NOKV_CHANGED', `Cannot read at this snapshot: ${reason}`, {
     hint: 'Start the read again',
@@ -131,7 +138,7 @@ const staleSnapshot = (reason: string): NokvError =>
 export class ReadQueue {
   readonly #host: ReadQueueHost;
   /** The reads that the next ReadIndex request will cover. */
-  #waiting: PendingRequest[];
+  #waiting: PendingRead[];
   /** The reads whose ReadIndex request is in flight, by the number in its context. */
   readonly #confirming: Map<number, readonly PendingRequest[]>;
   #lastNumber: number;
@@ -235,7 +242,7 @@ export class ReadQueue {
     }
   }
 
-  #answer(read: PendingRequest): void {
+  #answer(read: PendingRead): void {
     if (read.isGone() || read.request.room?.isFull === true) {
       read.resolve(read.isGone() ? EXPIRED : NO_RESPONSE_ROOM);
       return;
@@ -244,12 +251,13 @@ export class ReadQueue {
       const { call, rangeVersion } = read.request;
       // The range may have changed while the read waited.
       checkEpoch(this.#host.row, rangeVersion);
-      const result = this.#read(call);
+      const result = this.#read(call, read.firstMs);
       if (result === TIME_UNKNOWN) {
         this.#mustReachTimeSoon(call);
         // The read is repeated after an entry has replicated the leader's time.
         this.#host.replicateTime();
-        this.#waiting.push(read);
+        if (this.#settledMs() < this.#host.row.nowMs) this.#host.wantTimestamp();
+        this.#waiting.push({ firstMs: this.#host.clock.nowMs(), ...read });
       } else if (result === NEEDS_TIMESTAMP) {
         this.#host.wantTimestamp();
         this.#waiting.push(read);
@@ -287,7 +295,7 @@ export class ReadQueue {
   }
 
   /** Evaluates a read. Returns its result, or what it has to wait for. @throws the refusal of the read */
-  #read(call: Call): Found {
+  #read(call: Call, firstMs: number | undefined): Found {
     checkNotLost(this.#host.db.lost, this.#host.row, call);
     if (call.kind === 'validate') return this.#validate(call);
     if (call.kind !== 'get' && call.kind !== 'scan') throw new RaftError('invalid', 'no such read');
@@ -300,7 +308,22 @@ export class ReadQueue {
       this.#closeUntilMs = this.#host.env.clock.monotonicMs() + CLOSE_VERSIONS_MS;
     }
     const at = this.#snapshotOf(call.at, times);
-    return typeof at === 'symbol' ? at : this.#readAt(call, at, times);
+    if (typeof at === 'symbol') return at;
+    if (at?.regionId === 0) return this.#readAt(call, at, times);
+    const regionMs = this.#settledMs();
+    const leaderMs = Math.max(regionMs, firstMs ?? times.leaderMs);
+    return this.#readAt(call, at, { regionMs, leaderMs });
+  }
+
+  /**
+   * The time up to which rows have expired for every later read. A later transaction judges expiry by its timestamp, and the region's
+   * time can be slightly ahead of PD's. So the time must be replicated, and PD must have issued a timestamp for it.
+   */
+  #settledMs(): number {
+    const { row: region, order, usesPdTimestamps } = this.#host;
+    if (!usesPdTimestamps || order.isLocalOrder) return region.nowMs;
+    const issuedMs = wallMsOf(order.highest(region));
+    return Math.max(Math.min(region.nowMs, issuedMs), region.nowMs - CLOCK_LAG_MS_MAX);
   }
 
   #readAt(call: GetCall | ScanCall, at: ReadSnapshot | undefined, times: ReadTimes): Found {

@@ -55,6 +55,9 @@ export interface ReadTimes {
   readonly leaderMs: number;
 }
 
+/** A read waits at most this long for another clock, which is the leader's or PD's, to reach a time. */
+export const CLOCK_LAG_MS_MAX = 1_000;
+
 /** A read of no keys. It succeeds only after a quorum has confirmed the leader. */
 export const NO_ROWS: GetCall = {
   kind: 'get',
@@ -165,8 +168,8 @@ export class RegionReader {
   ): readonly Uint8Array[] | undefined {
     const range = { kind: 'scan', family, start, end, isReverse: false, isKeysOnly: true } as const;
     const limits = { rowsMax: this.#clearRowsMax, bytesMax: CLEAR_BYTES_MAX, at: undefined };
-    // No client sees this result, so rows that have expired only by the leader's clock are simply deleted with the others.
-    const times = { regionMs: nowMs, leaderMs: 0 };
+    // Rows that have only just expired are deleted with the others, because they may not have expired yet by PD's time.
+    const times = { regionMs: nowMs - CLOCK_LAG_MS_MAX, leaderMs: 0 };
     const found = this.scan({ ...range, ...limits }, times, maxVersion);
     if (found === TIME_UNKNOWN || found.kind !== 'scan' || !found.isEnd) return undefined;
     return found.rows.map(({ key }) => key);
