@@ -100,3 +100,13 @@ export const FORGOTTEN = refused(
   'Cannot tell whether the write was applied: its first attempt is too old to be deduplicated',
   { outcome: 'unknown' },
 );
+
+/**
+ * A first attempt looks too old to be deduplicated. If a retry has overtaken it, the client is in doubt already. Otherwise this was
+ * the only attempt, and the client sends a new one.
+ */
+export const STALE_ATTEMPT = refused(
+  'NOKV_BUSY',
+  'Cannot accept the request: it is too old to be deduplicated',
+  { isRetryable: true },
+);

@@ -2,7 +2,7 @@
 import { NokvError, TimeoutError } from '../../base/errors.js';
 import type { Call, Request, Result, RpcResponse } from '../../rpc/messages/calls.js';
 import type { PrewriteCall } from '../../rpc/messages/txn.js';
-import type { Caller } from '../../rpc/net/caller.js';
+import { type Caller, WORST_DRIFT } from '../../rpc/net/caller.js';
 import type { PendingRequest, ClientConnection } from '../../rpc/net/client-connection.js';
 import { costOf } from '../../rpc/request-cost.js';
 
@@ -137,7 +137,8 @@ export class PendingCall implements PendingRequest {
     const command = {
       client: this.#owner.clientId,
       number: write.number,
-      sentMs: caller.nodeClockAt(write.firstSentMs),
+      // If this time were too late, a store that has evicted the id would apply the write a second time.
+      sentMs: caller.nodeClockAt(write.firstSentMs, WORST_DRIFT),
       isRepeated: write.isInDoubt,
     };
     return {

@@ -33,6 +33,7 @@ import {
   OVERLOADED,
   refused,
   refusedFor,
+  STALE_ATTEMPT,
   type Reply,
   written,
 } from '../responses.js';
@@ -405,7 +406,7 @@ export class WriteQueue implements AdminProposer {
     }
     if (deduplication.covers(requestId.sentMs)) return false;
     this.#host.simulation?.reach('request id has expired');
-    write.resolve(FORGOTTEN);
+    write.resolve(requestId.isRepeated ? FORGOTTEN : STALE_ATTEMPT);
     return true;
   }
 

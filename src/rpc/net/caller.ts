@@ -64,8 +64,10 @@ export interface CallerHost {
   onClosed(reason: Error): void;
 }
 
-/** The assumed upper bound of the relative drift between the clocks of two machines. */
-const DRIFT = 0.001;
+/** The relative drift between the clocks of two machines in normal operation, at most. */
+const USUAL_DRIFT = 0.001;
+/** The same while their clocks are being corrected. chrony slews a clock by up to 8.3 %, and the monotonic clock follows. */
+export const WORST_DRIFT = 0.25;
 
 /**
  * Connects to a node, and resolves when the handshake is complete.
@@ -144,10 +146,10 @@ export class Caller implements ChannelHost {
     return (this.#records as RecordExchange).remote.record;
   }
 
-  /** Converts a time of the local monotonic clock to the node's monotonic clock. The result is a lower bound. */
-  nodeClockAt(ms: number): number {
+  /** Converts a time of the local monotonic clock to the node's. The result is a lower bound if the clocks drift by at most `drift`. */
+  nodeClockAt(ms: number, drift = USUAL_DRIFT): number {
     const since = ms - this.#nodeClockHeardMs;
-    return this.#nodeClockMs + since * (since > 0 ? 1 - DRIFT : 1 + DRIFT);
+    return this.#nodeClockMs + since * (since > 0 ? 1 - drift : 1 + drift);
   }
 
   /** Records a reading of the node's clock from the input that has just arrived. */

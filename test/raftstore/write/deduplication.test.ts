@@ -55,6 +55,16 @@ describe('a write that is sent again', () => {
     return { ...id, isRepeated: true };
   }
 
+  it('is refused without doubt if it is a first attempt that only looks old', async () => {
+    const two = await new TwoRegions(1).start();
+    const id = await writeAndOverwrite(two);
+    for (const { regions } of two.group.stores.values()) regions.requestIds.expire(Infinity);
+    const { outcome, failure } = await send(two, { ...id, isRepeated: false }, 2);
+    expect([outcome, failure?.isRetryable]).toEqual(['none', true]);
+    expect(await two.read('x')).toBe('second');
+    await two.close();
+  });
+
   it('gets its first result from the next leader, and the outcome unknown once its id has expired', async () => {
     const two = await new TwoRegions(1).start();
     const id = await writeAndOverwrite(two);
