@@ -21,12 +21,13 @@
 import { compareBytes } from '../../base/bytes.js';
 import type { Env } from '../../base/env.js';
 import { ClosedError, NokvError } from '../../base/errors.js';
-import type { KeyRange } from '../compaction/drop-rules.js';
+import { type KeyRange, rangesMeet } from '../compaction/drop-rules.js';
 import type { CompactionRunner } from '../background/compaction-runner.js';
 import { tableName } from '../files/file-names.js';
 import type { FormatGate } from '../write/format-gate.js';
 import type { LoggedMemtable } from '../write/logged-memtable.js';
 import type { FamilyName } from '../options.js';
+import { hasNewerEntry } from '../read/newer-entries.js';
 import type { ReadState } from '../read/read-view.js';
 import { checkNames } from '../requests.js';
 import { settledFile } from '../files/settled-path.js';
@@ -283,9 +284,10 @@ export class Ingester {
     const ranges = [...replaced, ...placed.map(({ meta: { lower, upper } }) => ({ lower, upper }))];
     if (this.#isInMemory(ranges)) await this.#host.flush();
     const { compaction } = this.#host;
-    const cutter = await this.#host
-      .background()
-      .betweenCompactions(() => compaction.cutterOf(replaced));
+    // A new replica has no old rows. The tables that merely span its range are not rewritten, and their compactions may go on.
+    const cutter = this.#isVacant(replaced)
+      ? compaction.cutterOf([])
+      : await this.#host.background().betweenCompactions(() => compaction.cutterOf(replaced));
     try {
       const cut = await cutter.run();
       const queue = this.#host.mustWrite();
@@ -353,6 +355,23 @@ export class Ingester {
       throw error;
     } finally {
       for (const claim of held) claims.release(claim);
+    }
+  }
+
+  /** True if no table has an entry in the ranges, or a range tombstone that may reach into them. */
+  #isVacant(ranges: readonly KeyRange[]): boolean {
+    const state = this.#host.state();
+    if (state === undefined) throw new ClosedError('ingest');
+    const deleting = state.tree.version.levels.flat().filter((meta) => meta.rangeTombstones > 0);
+    const isUsed = (range: KeyRange): boolean =>
+      deleting.some((meta) => rangesMeet(meta, range)) ||
+      hasNewerEntry(state, range.lower, range.upper, -1);
+    try {
+      return !ranges.some(isUsed);
+    } catch (error) {
+      // The cut drops a corrupt table that lies inside the ranges without reading it.
+      if (error instanceof NokvError) return false;
+      throw error;
     }
   }
 

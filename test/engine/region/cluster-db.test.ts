@@ -126,6 +126,42 @@ describe('rows of a replica', () => {
     await to.db.close();
   });
 
+  it('are installed in a vacant range without rewriting the tables that span it', async () => {
+    const [here, there] = [1, 2].map((seed) => createSimEnv(seed, undefined, { startJob })) as [
+      SimEnv,
+      SimEnv,
+    ];
+    const replicaWith = async (env: SimEnv, keys: readonly string[]): Promise<ClusterDb> => {
+      env.fs.makeDirectory(WORKDIR);
+      writeMode(env.fs, WORKDIR, { mode: 'cluster' });
+      const db = await openClusterDb(env, WORKDIR, OPTIONS);
+      const row = {
+        kind: KIND_PUT,
+        family: FAMILY_DEFAULT,
+        expiresAt: 0,
+        version: FIRST_VERSION,
+      } as const;
+      await db.db.commit(
+        keys.map((key) => ({ ...row, key: utf8.encode(key), value: utf8.encode(key) })),
+        'os',
+      );
+      await db.db.flush();
+      return db;
+    };
+    const [from, to] = [await replicaWith(here, ['m']), await replicaWith(there, ['a', 'z'])];
+    const tables = (): number[] =>
+      to.reader.state.tree.version.levels.flat().map(({ fileNumber }) => fileNumber);
+    const [start, end, before] = [utf8.encode('b'), utf8.encode('n'), tables()];
+    const paths = await exportAll(from, start, end, 0);
+    carry(here, there, paths);
+    await to.installRows(start, end, paths, []);
+    expect(tables()).toEqual(expect.arrayContaining(before));
+    for (const key of ['a', 'm', 'z'])
+      expect(text(to.reader.get(FAMILY_DEFAULT, utf8.encode(key), 0))).toBe(key);
+    await from.db.close();
+    await to.db.close();
+  });
+
   it('are not exported to the end when the database closes', async () => {
     const env = await embedded(1, new Prng(1));
     const db = await openClusterDb(env, WORKDIR, OPTIONS);
