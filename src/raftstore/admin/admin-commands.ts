@@ -3,7 +3,8 @@
  * leadership and epoch, and passes each command to the file of its operation.
  *
  * The response to an accepted command is the status of the store. It means that the leader has started the operation, not that the
- * operation has finished. The sender polls the status for that, and repeats the command if a change of leader has lost it.
+ * operation has finished. The sender polls the status for that, and repeats the command if a change of leader has lost it. For the
+ * commands that move replicas and leaders, the status has only the region concerned, because PD sends many of them.
  */
 import type {
   ChangePeerCall,
@@ -43,12 +44,16 @@ export class AdminCommands {
     const wake = (peer: Peer): void => {
       host.regions.schedule(peer);
     };
-    const status = (): Reply => this.status();
+    const status = (regionId: number): Reply => this.#statusOf(regionId);
     this.#confChanges = new ConfChanges({ ...host, pd: host.regions.timestamps, wake, status });
   }
 
   status(near?: NearKeys): Reply {
     return found({ kind: 'status', status: nodeStatus(this.#host, near) });
+  }
+
+  #statusOf(regionId: number): Reply {
+    return found({ kind: 'status', status: nodeStatus(this.#host, undefined, regionId) });
   }
 
   nodeStatus(): NodeStatus {
@@ -74,7 +79,10 @@ export class AdminCommands {
       case 'members':
         return this.#confChanges.request(peer, call);
       case 'lead':
-        return transferLeader(peer, call.storeId, this.#host.regions.fitness) ?? this.status();
+        return (
+          transferLeader(peer, call.storeId, this.#host.regions.fitness) ??
+          this.#statusOf(peer.regionId)
+        );
       case 'drop-history':
         return peer.dropHistory() ?? this.status();
     }
@@ -104,7 +112,7 @@ export class AdminCommands {
         await joiner.join(call.clusterId, regionId, parentOfJoin(regions, call));
         transport.clusterId = call.clusterId;
       }
-      return this.status();
+      return this.#statusOf(regionId);
     } catch (error) {
       return refusedFor(error);
     }

@@ -56,7 +56,7 @@ export interface LostReplica {
 export interface ConfChangesHost extends GuardHost {
   readonly book: AddressBook;
   /** Builds the response to an accepted command. */
-  readonly status: () => Reply;
+  readonly status: (regionId: number) => Reply;
 }
 
 /** Runs the configuration changes of all leaders on a store. */
@@ -88,12 +88,12 @@ export class ConfChanges {
     if (typeof planned === 'string') {
       return refused('NOKV_INVALID', `Cannot change the members: ${planned}`);
     }
-    return planned === undefined ? status() : this.#start(leader, planned);
+    return planned === undefined ? status(leader.regionId) : this.#start(leader, planned);
   }
 
   async #start(leader: Peer, planned: PlannedChange): Promise<Reply> {
     const hazard = await this.#guard.propose(leader, planned);
-    return hazard === undefined ? this.#host.status() : refusalOf(hazard, planned);
+    return hazard === undefined ? this.#host.status(leader.regionId) : refusalOf(hazard, planned);
   }
 
   /** Records which members on a store the leaders are to replace, in place of the earlier ones. */

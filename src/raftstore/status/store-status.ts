@@ -54,12 +54,14 @@ function peersNear(peers: readonly Peer[], near: NearKeys): Peer[] {
   return regionsNear(initialized, startOf, near);
 }
 
-/** With `near`, the status has only the replicas near those keys. */
-export function nodeStatus(from: StatusHost, near?: NearKeys): NodeStatus {
+/** With `near`, the status has only the replicas near those keys. With `regionId`, it has only the replica of that region. */
+export function nodeStatus(from: StatusHost, near?: NearKeys, regionId?: number): NodeStatus {
   const { regions, book, sizes, host } = from;
   const { clusterId, storeId } = regions.store;
   const [trouble, nowMs] = [from.trouble(), from.nowMs()];
-  const peers = [...regions.peers.values()];
+  const isWanted = (one: { readonly regionId: number }): boolean =>
+    regionId === undefined || one.regionId === regionId;
+  const peers = [...regions.peers.values()].filter(isWanted);
   const stores = book.list(new Set(peers.flatMap((peer) => [...peer.region.stores.values()])));
   const running = (near === undefined ? peers : peersNear(peers, near)).map((peer) => {
     const status = regionStatus(peer, from);
@@ -67,13 +69,15 @@ export function nodeStatus(from: StatusHost, near?: NearKeys): NodeStatus {
     const traffic = peer.traffic.rates(nowMs);
     return { ...status, bytes, traffic, problem: status.problem || trouble };
   });
-  const waiting = [...regions.pending.values()].map(({ regionId, peerId, problem, role }) => ({
-    ...NO_REPLICA,
-    regionId,
-    peerId,
-    role,
-    problem: problem === '' ? 'waiting for the other stores to bootstrap' : problem,
-  }));
+  const waiting = [...regions.pending.values()]
+    .filter(isWanted)
+    .map(({ regionId: id, peerId, problem, role }) => ({
+      ...NO_REPLICA,
+      regionId: id,
+      peerId,
+      role,
+      problem: problem === '' ? 'waiting for the other stores to bootstrap' : problem,
+    }));
   const { freeBytes } = sizes;
   return {
     clusterId,
