@@ -8,7 +8,7 @@
  *            empty regions, and one has data. The lost store holds three quarters of the regions.
  *   pd       Sends the reports of synthetic stores to a real PD, polls its cluster page, and requests one timestamp after the other.
  *            The stores are unbalanced, and one falls silent, so that all schedulers have work. The `cold_` figures are from the first
- *            ten seconds, in which the empty PD learns the regions.
+ *            20 seconds, in which the empty PD learns the regions.
  *   store    Compares the memory and CPU time of stores with many hibernating regions to those of stores with one region.
  *
  *   --only LIST         of those above, default all

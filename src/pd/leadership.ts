@@ -11,6 +11,7 @@ import type {
   StoresReport,
   TimestampCall,
 } from '../rpc/messages/pd.js';
+import type { ReportedStatus } from '../rpc/messages/status.js';
 import { OperatorController, type StoreCaller } from './operator-controller.js';
 import { healthMetrics } from './health-metrics.js';
 import { TsoAllocator } from './tso/allocator.js';
@@ -19,8 +20,10 @@ import type { OwnRegion } from './own-region.js';
 import { MEMBERS_VIEW } from '../rpc/pd-region.js';
 import { type PdRow, readSafePoints, SAFE_POINTS_ROW, safePointsRow } from './pd-rows.js';
 import { Registry } from './registry.js';
+import { ReportQueue } from './report-queue.js';
 import { HISTORY_MS, HISTORY_STEPS, nextSafePoints } from './safe-points.js';
 import { DEFAULT_SCHEDULE, type ScheduleOptions } from './schedule/snapshot.js';
+import { forEachSlice, SLICE_LENGTH } from './slices.js';
 import { StoreCommands } from './store-commands.js';
 import { TrafficHistory } from './dashboard/traffic-history.js';
 import { CLUSTER_VIEW, clusterView, clusterViewJson, trafficView } from './dashboard/views.js';
@@ -57,7 +60,8 @@ export class Leadership {
   readonly #storeCommands: StoreCommands;
   readonly #traffic: TrafficHistory;
   readonly #controller: OperatorController | undefined;
-  /** When the latest report from any store arrived. */
+  readonly #reports = new ReportQueue((status, arrivedMs) => this.#applyReport(status, arrivedMs));
+  /** When the latest report from any store was applied. */
   #reportedMs: number;
   #roundMs: number;
   #isPersisting: boolean;
@@ -124,19 +128,35 @@ export class Leadership {
     return this.allocator.timestamps({ count, above });
   }
 
-  /** Processes the periodic report of a store, and returns the current safe points. */
-  report({ status, oldest }: ReportCall): SafePoints {
+  /** Processes the periodic report of a store, and resolves to the current safe points. */
+  async report({ status, oldest }: ReportCall): Promise<SafePoints> {
     const nowMs = this.#env.clock.monotonicMs();
     this.#reads.record(nowMs, oldest);
+    this.allocator.recordClock(status);
+    await this.#reports.add(status, nowMs);
+    return this.safePoints;
+  }
+
+  /** The schedulers and the safe points advance only between two reports, so they never act on a part of one. */
+  async #applyReport(status: ReportedStatus, arrivedMs: number): Promise<void> {
+    const { clock } = this.#env;
+    const peerIds: number[] = [];
+    await forEachSlice(clock, status.regions, (regions) => {
+      for (const { peerId } of regions) peerIds.push(peerId);
+      this.registry.applyRegions(status, regions, arrivedMs);
+      this.allocator.applyRegions(regions);
+    });
+    this.registry.applyStore(status, peerIds, arrivedMs);
+    this.allocator.applyStore(status);
+    // The event loop gets a turn after a large report, and between two reports of any size.
+    if (status.regions.length > SLICE_LENGTH || !this.#reports.isEmpty) await clock.nextTurn();
+    const nowMs = clock.monotonicMs();
     // Either this process was paused or all stores were unreachable. Neither is evidence that a particular store has died.
     if (nowMs - this.#reportedMs > AWAY_MS) this.registry.resetSilence(nowMs);
     this.#reportedMs = nowMs;
-    this.registry.applyReport(status, nowMs);
-    void this.#traffic.sample(this.registry.routes, nowMs, this.#env.clock.nowMs());
-    this.allocator.applyReport(status);
+    void this.#traffic.sample(this.registry.routes, nowMs, clock.nowMs());
     this.#controller?.tick(nowMs);
     if (nowMs - this.#roundMs >= ROUND_MS && !this.#isPersisting) void this.#persist(nowMs);
-    return this.safePoints;
   }
 
   /** The metrics of the PD leader. */

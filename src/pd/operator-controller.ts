@@ -82,8 +82,9 @@ const SNAPSHOT_MS = 300_000;
 const COOLDOWN_MS = 5_000;
 const FAILED_COOLDOWN_MS = 30_000;
 const ENDED_MAX = 100;
-/** The minimum interval between two scheduling rounds. */
+/** The minimum interval between two scheduling rounds. It grows with the regions, whose reports need most of the thread. */
 const ROUND_MS = 20;
+const ROUND_MS_PER_REGION = 1 / 2_000;
 
 export class OperatorController {
   readonly #host: OperatorControllerHost;
@@ -111,7 +112,7 @@ export class OperatorController {
   /** Advances the running operators and starts new ones. Every report of a store triggers it. `nowMs` is monotonic. */
   tick(nowMs: number): void {
     const { registry, options, drained } = this.#host;
-    if (nowMs - this.#roundMs < ROUND_MS) return;
+    if (nowMs - this.#roundMs < Math.max(ROUND_MS, ROUND_MS_PER_REGION * registry.routes.length)) return;
     this.#roundMs = nowMs;
     for (const running of [...this.#running.values()]) {
       this.#advance(running, registry.routeOf(running.operator.regionId)?.route, nowMs);

@@ -13,7 +13,7 @@ import type { OpenedStore } from '../raftstore/lifecycle/open-store.js';
 import type { Peer } from '../raftstore/peer.js';
 import { NO_ROWS, RegionReader, TIME_UNKNOWN } from '../raftstore/read/region-reader.js';
 import type { Call, RequestId } from '../rpc/messages/calls.js';
-import type { RowOperation } from '../rpc/messages/kv.js';
+import type { RowOperation, ScanCall } from '../rpc/messages/kv.js';
 import type { InitialRegion } from '../raftstore/region/initial-regions.js';
 import { PD_REGION, pdMemberOf } from '../rpc/pd-region.js';
 import { keyOf, type PdRow } from './pd-rows.js';
@@ -144,11 +144,22 @@ export class OwnRegion {
 
   /** Returns the rows of the local replica, which may lag behind the leader. @throws NokvError if this member has no replica */
   rows(): readonly PdRow[] {
+    return this.#scan(ALL_ROWS);
+  }
+
+  /** Returns one row of the local replica, without reading the others. @throws as `rows` */
+  row(name: string): PdRow | undefined {
+    return this.#scan({ ...ALL_ROWS, start: keyOf(name), rowsMax: 1 }).find(
+      (row) => row.name === name,
+    );
+  }
+
+  #scan(call: ScanCall): readonly PdRow[] {
     const peer = this.#peer;
     // An empty list would be wrong here: a leader takes it for a new PD and starts from scratch.
     if (peer === undefined) throw this.notLeader();
     const times = { regionMs: peer.region.nowMs, leaderMs: 0 };
-    const found = this.#reader.scan(ALL_ROWS, times, peer.region.maxVersion);
+    const found = this.#reader.scan(call, times, peer.region.maxVersion);
     if (found === TIME_UNKNOWN || found.kind !== 'scan') return unreachable('pd: rows expire');
     const text = new TextDecoder();
     return found.rows.map(({ key, value }) => ({ name: text.decode(key), value }));

@@ -16,10 +16,13 @@ import {
   type RecordHolder,
   type Remote,
 } from '../rpc/messages/cluster-record.js';
-import type { NodeStatus, RegionStatus } from '../rpc/messages/status.js';
+import type { RegionStatus, ReportedStatus } from '../rpc/messages/status.js';
 import type { OwnRegion } from './own-region.js';
 import { IDENTITY_ROW, numberRow, readNumber } from './pd-rows.js';
-import type { KnownRoute } from './routes.js';
+import type { Registry } from './registry.js';
+import { SLICE_LENGTH } from './slices.js';
+
+type KnownRoutes = Pick<Registry, 'routes' | 'routeOf'>;
 
 /** How often a member without an identity looks for the row. */
 const POLL_MS = 500;
@@ -56,16 +59,16 @@ export class PdIdentity implements RecordHolder {
   async admit(
     term: number,
     store: Remote,
-    status: NodeStatus,
-    routes: () => readonly KnownRoute[],
+    status: ReportedStatus,
+    known: KnownRoutes,
   ): Promise<void> {
     const { identity } = store.record;
-    if (this.record.identity === 0 || identity === 0) checkReplicas(status, routes());
+    if (this.record.identity === 0 || identity === 0) checkReplicas(status, known);
     // A store without replicas proves nothing about the cluster of the routes that PD already has.
     if (
       this.record.identity === 0 &&
       identity !== 0 &&
-      (routes().length === 0 || namesKnownPeer(status, routes()))
+      (known.routes.length === 0 || namesKnownPeer(status, known))
     ) {
       const committed = this.#committed() || (await this.#commit(term, identity));
       await this.#cluster.merge(
@@ -85,7 +88,7 @@ export class PdIdentity implements RecordHolder {
   /** The identity in this member's replica of the PD region, or 0. */
   #committed(): number {
     if (!this.#region.isBootstrapped) return 0;
-    return readNumber(this.#region.rows().find(({ name }) => name === IDENTITY_ROW));
+    return readNumber(this.#region.row(IDENTITY_ROW));
   }
 
   #poll(): void {
@@ -110,12 +113,12 @@ export class PdIdentity implements RecordHolder {
  * Tells clusters apart while one side has no identity. Peer ids are random, so a store is foreign if PD knows regions for the keys of
  * its replicas, but none of the members that they name. @throws NokvError NOKV_REFUSED
  */
-function checkReplicas(status: NodeStatus, routes: readonly KnownRoute[]): void {
-  if (namesKnownPeer(status, routes)) return;
+function checkReplicas(status: ReportedStatus, known: KnownRoutes): void {
+  if (namesKnownPeer(status, known)) return;
   const { storeId, regions } = status;
-  const live = regions.filter(({ members }) => members.length > 0);
+  const live = regions.slice(0, regions.length).filter(({ members }) => members.length > 0);
   const isRouted = (region: RegionStatus): boolean =>
-    routes.some(
+    known.routes.some(
       ({ route }) => isBelow(route.start, region.end) && isBelow(region.start, route.end),
     );
   if (!live.some(isRouted)) return;
@@ -123,9 +126,21 @@ function checkReplicas(status: NodeStatus, routes: readonly KnownRoute[]): void 
   throw new NokvError('NOKV_REFUSED', message, { hint: 'Check the addresses in --pd' });
 }
 
-function namesKnownPeer({ regions }: NodeStatus, routes: readonly KnownRoute[]): boolean {
-  const known = new Set(routes.flatMap(({ route }) => route.members.map(({ peerId }) => peerId)));
-  return regions.some(({ members }) => members.some(({ peerId }) => known.has(peerId)));
+function namesKnownPeer({ regions }: ReportedStatus, known: KnownRoutes): boolean {
+  if (regions.length === 0) return false;
+  // Every report of an older release is checked, because its stores have no identity. One of the first replicas nearly always decides.
+  const hasKnownMember = ({ regionId, members }: RegionStatus): boolean =>
+    known
+      .routeOf(regionId)
+      ?.route.members.some(({ peerId }) => members.some((member) => member.peerId === peerId)) ===
+    true;
+  if (regions.slice(0, SLICE_LENGTH).some(hasKnownMember)) return true;
+  const peerIds = new Set(
+    known.routes.flatMap(({ route }) => route.members.map(({ peerId }) => peerId)),
+  );
+  return regions
+    .slice(0, regions.length)
+    .some(({ members }) => members.some(({ peerId }) => peerIds.has(peerId)));
 }
 
 /** True if a range that begins at `start` has keys below `end`. Undefined means no bound. */

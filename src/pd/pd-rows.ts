@@ -39,11 +39,14 @@ export interface PdRow {
 
 export const keyOf = (name: string): Uint8Array => utf8.encode(name);
 
+/** All rows are encoded in one buffer, because a PD that learns a large cluster writes one row per region. */
+const scratch = new ByteWriter();
+
 function rowOf(name: string, write: (writer: ByteWriter) => void): PdRow {
-  const writer = new ByteWriter(64);
-  writer.u8(FORMAT);
-  write(writer);
-  return { name, value: writer.copy() };
+  scratch.reset();
+  scratch.u8(FORMAT);
+  write(scratch);
+  return { name, value: scratch.copy() };
 }
 
 /** @throws FormatError, CorruptionError */

@@ -90,10 +90,9 @@ export class PdService implements StoreService {
         return this.#serve(async () => {
           const leadership = await this.#loadedLeadership();
           if (caller !== undefined && caller.storeId !== 0) {
-            const routes = () => leadership.registry.routes;
-            await this.records.admit(leadership.term, caller, call.status, routes);
+            await this.records.admit(leadership.term, caller, call.status, leadership.registry);
           }
-          return { kind: 'report', ...leadership.report(call) };
+          return { kind: 'report', ...(await leadership.report(call)) };
         });
       case 'record':
         return answerRecordCall(this.#cluster, this.#env.clock, call);

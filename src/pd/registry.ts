@@ -11,6 +11,7 @@ import {
   NO_REPLICA,
   type NodeStatus,
   type RegionStatus,
+  type ReportedStatus,
   type StoreAddress,
 } from '../rpc/messages/status.js';
 import {
@@ -112,25 +113,42 @@ export class Registry {
     return regionsNear(this.#routes.all, ({ route }) => route.start, near).map(regionStatusOf);
   }
 
-  /** Applies the report of a store: its address and facts, and the regions that it leads. */
-  applyReport(status: NodeStatus, nowMs: number): void {
-    const { storeId, stores, regions } = status;
-    const address = stores.find((store) => store.storeId === storeId)?.address ?? '';
-    if (isAddress(address) && !isWildcard(address)) {
-      this.#stores.set(storeId, {
-        address,
-        heardMs: nowMs,
-        facts: factsOf(status, nowMs, this.#stores.get(status.storeId)?.facts),
-      });
-    } else {
-      // PD cannot call a store that does not know its own address, but it must not declare that store dead.
-      const known = this.#stores.get(storeId);
-      if (known !== undefined) this.#stores.set(storeId, { ...known, heardMs: nowMs });
-    }
+  /** Applies a whole report of a store at once. */
+  applyReport(status: NodeStatus, reportedMs: number): void {
+    this.applyRegions(status, status.regions, reportedMs);
+    this.applyStore(
+      status,
+      status.regions.map(({ peerId }) => peerId),
+      reportedMs,
+    );
+  }
+
+  /** Applies some replicas of a report. Only those that the store leads count. */
+  applyRegions(
+    { storeId, stores }: ReportedStatus,
+    regions: readonly RegionStatus[],
+    reportedMs: number,
+  ): void {
     for (const region of regions) {
       if (!isLed(region, storeId)) continue;
-      this.#routes.applyReport(region, nowMs);
-      for (const member of region.members) this.#expect(member.storeId, stores, nowMs);
+      this.#routes.applyReport(region, reportedMs);
+      for (const member of region.members) this.#expect(member.storeId, stores, reportedMs);
+    }
+  }
+
+  /** Ends a report with the address and the facts of its store. `peerIds` are those of all its replicas. */
+  applyStore(status: ReportedStatus, peerIds: readonly number[], reportedMs: number): void {
+    const { storeId, stores } = status;
+    const known = this.#stores.get(storeId);
+    // The silence timer may have been reset while the report was waiting.
+    const heardMs = Math.max(reportedMs, known?.heardMs ?? reportedMs);
+    const address = stores.find((store) => store.storeId === storeId)?.address ?? '';
+    if (isAddress(address) && !isWildcard(address)) {
+      const facts = factsOf(status, peerIds, reportedMs, known?.facts);
+      this.#stores.set(storeId, { address, heardMs, facts });
+    } else if (known !== undefined) {
+      // PD cannot call a store that does not know its own address, but it must not declare that store dead.
+      this.#stores.set(storeId, { ...known, heardMs });
     }
   }
 
@@ -208,12 +226,15 @@ const regionStatusOf = ({ route, status }: KnownRoute): RegionStatus =>
 const isLed = ({ role, leaderStore }: RegionStatus, storeId: number): boolean =>
   role === 'leader' && leaderStore === storeId;
 
-function factsOf(status: NodeStatus, reportedMs: number, last: StoreFacts | undefined): StoreFacts {
-  const { host, freeBytes, regions } = status;
-  const isSame =
-    last?.peerIds.size === regions.length &&
-    regions.every(({ peerId }) => last.peerIds.has(peerId));
-  const peerIds = isSame ? last.peerIds : new Set(regions.map(({ peerId }) => peerId));
+function factsOf(
+  status: ReportedStatus,
+  ids: readonly number[],
+  reportedMs: number,
+  last: StoreFacts | undefined,
+): StoreFacts {
+  const { host, freeBytes } = status;
+  const isSame = last?.peerIds.size === ids.length && ids.every((id) => last.peerIds.has(id));
+  const peerIds = isSame ? last.peerIds : new Set(ids);
   const previous = last && { peerIds: last.peerIds, reportedMs: last.reportedMs };
   // Stores of protocol version 3 send no clock.
   const replacesLost = status.clock !== undefined;

@@ -138,11 +138,13 @@ function isSameRoute(a: Route, b: Route): boolean {
 
 /** Returns the entry for a route that is new or has changed. It takes over the history of the previous entry. */
 function nextOf(known: KnownRoute | undefined, report: RegionStatus, heardMs: number): KnownRoute {
-  // The keys are copied, because they are views of a much larger network buffer.
+  // The keys are views of a much larger network buffer. The other objects are copied too: if some that the decoder has built survive,
+  // V8 allocates all later ones in the old generation.
   const status: RegionStatus = {
     ...report,
     start: report.start && new Uint8Array(report.start),
     end: report.end && new Uint8Array(report.end),
+    members: report.members.map((one) => ({ ...one })),
     progress: report.progress.map((one) => ({ ...one })),
     traffic: { ...report.traffic },
   };

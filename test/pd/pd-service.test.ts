@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { PD_REGION, pdStoreId } from '../../src/rpc/pd-region.js';
 import { Registry } from '../../src/pd/registry.js';
 import { timestampOf } from '../../src/raftstore/region/timestamp.js';
@@ -47,6 +47,36 @@ describe('PdService', () => {
     const facts = { host: 'host-2', freeBytes: 5, peerIds: new Set([11, 12]) };
     const known = { address: '10.0.0.2:20170', heardMs: 7, facts };
     expect(registry.known.get(2)).toMatchObject(known);
+  });
+
+  it('serves timestamps while it applies a large report, and skips a report that a newer one has replaced', async () => {
+    const pd = await started(1, 1);
+    await pd.settled(pd.client().timestamps(1, 0));
+    const key = (i: number): string => (i % 5_000 === 0 ? '' : `k${10_000 + i}`);
+    const large = statusOf(
+      1,
+      Array.from({ length: 5_000 }, (_, i) => regionOf(i + 1, key(i), key(i + 1))),
+    );
+    const { service } = pd.members.get(1)!;
+    const handle = (call: Call): Promise<RpcResponse> =>
+      service.handle(
+        { leftMs: 1000, regionId: 0, rangeVersion: 0, term: 0, requestId: undefined, call },
+        () => false,
+      );
+    const replaced = { ...statusOf(2, []), regions: { length: 1, slice: vi.fn(() => []) } };
+    const statuses = [large, replaced, { ...statusOf(2, []), freeBytes: 7 }];
+    const reports = Promise.all(
+      statuses.map((status) => handle({ kind: 'report', status, oldest: 0 })),
+    );
+    const { registry } = service.leadership!;
+    const routesAtTimestamp = handle({ kind: 'timestamp', count: 1, above: 0, oldest: 0 }).then(
+      () => registry.routes.length,
+    );
+    expect(await pd.settled(routesAtTimestamp)).toBeLessThan(5_000);
+    expect(await pd.settled(reports)).toMatchObject(statuses.map(() => ({ outcome: 'done' })));
+    expect(registry.isComplete).toBe(true);
+    expect(replaced.regions.slice).not.toHaveBeenCalled();
+    expect(registry.known.get(2)?.facts?.freeBytes).toBe(7);
   });
 
   it('tells at every member where stores and regions are, also after a failover', async () => {

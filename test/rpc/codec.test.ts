@@ -4,6 +4,7 @@ import { readU32, writeU32 } from '../../src/base/codec.js';
 import { NokvError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
 import { readResponse, writeResponse } from '../../src/rpc/messages/response-codec.js';
+import type { Request } from '../../src/rpc/messages/calls.js';
 import { FieldReader } from '../../src/rpc/messages/field-reader.js';
 import { FRAME_BYTES_MAX_CALL, KIND_RESPONSE, KIND_REQUEST } from '../../src/rpc/format.js';
 import { FrameReader } from '../../src/rpc/net/frame-reader.js';
@@ -33,10 +34,19 @@ class Receiver {
   }
 }
 
+/** Decodes the replicas of a report as PD does: in slices, and only if the message is valid. */
+function withRegionsDecoded(request: Request, isValid: boolean): Request {
+  const { call } = request;
+  if (call.kind !== 'report' || !isValid) return request;
+  const { regions } = call.status;
+  const all = [...regions.slice(0, 1), ...regions.slice(1, regions.length + 1)];
+  return { ...request, call: { ...call, status: { ...call.status, regions: all } } };
+}
+
 function decode(kind: number, fields: FieldReader): unknown {
   switch (kind) {
     case KIND_REQUEST:
-      return { id: fields.read(), request: readRequest(fields) };
+      return { id: fields.read(), request: withRegionsDecoded(readRequest(fields), fields.ok) };
     case KIND_RESPONSE:
       return { id: fields.read(), answer: readResponse(fields) };
     default: {

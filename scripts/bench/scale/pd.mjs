@@ -1,14 +1,15 @@
 /** Measures the timestamp latency and the costs of a real PD that gets the reports of synthetic stores. */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
+import { constants, setPriority } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';
 import { withCluster } from '../../lib/cluster.ts';
 import { addressOf } from '../../lib/proxy.ts';
 import { costsOf, rateOf, rounded } from './costs.mjs';
 import { linkTo } from './pd-link.mjs';
 
-/** In this time every store reports twice. The empty PD learns the routes, in no particular order, and persists them. */
-const COLD_START_MS = 10_000;
+/** In this time the empty PD learns the routes, in no particular order, and persists them. */
+const COLD_START_MS = 20_000;
 
 export function measurePd({ regions, stores, seconds }) {
   const pdFlags = ['--serve-without-reports', '--dead-after', '11s'];
@@ -20,6 +21,8 @@ export function measurePd({ regions, stores, seconds }) {
     // The reports are encoded in another process, so that they do not delay the timestamp requests of this one.
     const plan = JSON.stringify({ address: addressOf(pd), regions, stores });
     const reporters = fork(new URL('reporters.mjs', import.meta.url), [plan]);
+    // Real stores have their own machines. Here they must at least not take a core away from PD or from this process.
+    setPriority(reporters.pid, constants.priority.PRIORITY_LOW);
     const reportsSoFar = async () => {
       reporters.send('count');
       return (await once(reporters, 'message'))[0];
@@ -43,13 +46,16 @@ export function measurePd({ regions, stores, seconds }) {
         regions: known.reduce((sum, { leaders }) => sum + leaders, 0),
         stores: known.length,
         running_operators: operators.filter(({ state }) => state === 'running').length,
+        reported_replicas_per_s: rounded((1000 * replicas) / (after.ms - before.ms)),
         failed_requests: sent.failures - sentBefore.failures,
         cold_wait_p999_ms: rounded(coldWaits[Math.floor(coldWaits.length * 0.999)]),
         cold_wait_max_ms: rounded(coldWaits.at(-1)),
         timestamps: waits.length,
         wait_p50_ms: rounded(waits[waits.length >> 1]),
+        wait_p99_ms: rounded(waits[Math.floor(waits.length * 0.99)]),
         wait_p999_ms: rounded(waits[Math.floor(waits.length * 0.999)]),
         wait_max_ms: rounded(waits.at(-1)),
+        waits_over_20_ms: waits.filter((ms) => ms > 20).length,
         cpu_ms_per_s: rounded(rateOf('cpuMs', before, after)),
         kib_per_region: rounded((after.residentBytes - empty.residentBytes) / 1024 / regions),
         report_bytes_per_replica: rounded((after.readBytes - before.readBytes) / replicas),

@@ -66,7 +66,7 @@ export class TrafficHistory {
     }
     const current = span;
     current.samples++;
-    await forEachSlice(this.#clock, routes, (slice) => {
+    await forEachSlice(this.#clock, routes.slice(), (slice) => {
       add(current, slice);
     });
   }

@@ -8,12 +8,12 @@ import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { wallMsOf } from '../../raftstore/region/timestamp.js';
 import type { TimeSource } from '../../raftstore/time/region-clock.js';
-import type { NodeStatus } from '../../rpc/messages/status.js';
+import type { RegionStatus, ReportedStatus } from '../../rpc/messages/status.js';
 import { DurableBound } from './durable-bound.js';
 import { Ids } from './ids.js';
 import type { OwnRegion } from '../own-region.js';
 import { IDS_ROW, type PdRow, readNumber, TIMESTAMPS_ROW } from '../pd-rows.js';
-import { highestTimestamp, idsIn, missingKeys } from './recovery.js';
+import { highestRead, highestWritten, missingKeys } from './recovery.js';
 import type { Registry } from '../registry.js';
 import { TimestampQueue } from './timestamp-queue.js';
 import { Timestamps, type TimestampDemand } from './timestamps.js';
@@ -128,19 +128,30 @@ export class TsoAllocator {
     });
   }
 
-  /** Processes the report of a store. The caller has already applied the report to the registry. */
-  applyReport(status: NodeStatus): void {
-    const { env, region, registry } = this.#host;
-    region.clocks.record(status.storeId, status.clock?.wallMs);
-    region.clocks.raiseOffset(status.clock?.offsetMs ?? 0);
-    for (const id of idsIn(status)) this.#ids.markUsed(id);
-    if (this.#recovery !== 'reports') {
-      for (const { role, maxVersion } of status.regions) {
-        if (role === 'leader') this.#timestamps.advancePast(maxVersion);
-      }
-      return;
+  /** Records the clock of a store. The caller does this when the report arrives, because the reading counts as current. */
+  recordClock({ storeId, clock }: ReportedStatus): void {
+    const { clocks } = this.#host.region;
+    clocks.record(storeId, clock?.wallMs);
+    clocks.raiseOffset(clock?.offsetMs ?? 0);
+  }
+
+  /** Processes some replicas of a report, including followers and replicas that wait for a split. */
+  applyRegions(regions: readonly RegionStatus[]): void {
+    for (const { regionId, mergesInto, role, maxVersion } of regions) {
+      this.#ids.markUsed(regionId);
+      if (mergesInto !== 0) this.#ids.markUsed(mergesInto);
+      if (this.#recovery !== 'reports' && role === 'leader')
+        this.#timestamps.advancePast(maxVersion);
     }
-    this.#timestamps.resumeAbove(highestTimestamp(status));
+    if (this.#recovery === 'reports') this.#timestamps.resumeAbove(highestWritten(regions));
+  }
+
+  /** Ends a report. The caller has passed all its replicas to `applyRegions`, and has applied the report to the registry. */
+  applyStore(status: ReportedStatus): void {
+    const { env, registry } = this.#host;
+    for (const { storeId } of [status, ...status.stores]) this.#ids.markUsed(storeId);
+    if (this.#recovery !== 'reports') return;
+    this.#timestamps.resumeAbove(highestRead(status));
     if (!registry.isComplete) return;
     // A range that has changed proves an earlier PD, even if all regions with ids from it were merged away.
     const isRebuilt =

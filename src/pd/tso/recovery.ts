@@ -5,30 +5,24 @@
 import { readableKey } from '../../base/escaped-text.js';
 import { compareArrays } from '../../base/bytes.js';
 import { timestampOf, TIME_MS_MAX } from '../../raftstore/region/timestamp.js';
-import type { NodeStatus } from '../../rpc/messages/status.js';
+import type { RegionStatus, ReportedStatus } from '../../rpc/messages/status.js';
 import type { KnownRoute } from '../routes.js';
 
 const NO_KEY = new Uint8Array(0);
 
-/** The highest timestamp that a store may have written or read at, as far as its report shows. */
-export function highestTimestamp({ regions, clock }: NodeStatus): number {
+/** The highest timestamp that a store may have read at, as far as its report shows. */
+export function highestRead({ clock }: ReportedStatus): number {
   // Reads leave no version behind, but the time of a region is never earlier than a timestamp that it has served.
-  const readMs = clock === undefined ? 0 : Math.min(clock.timeMs + 1, TIME_MS_MAX);
-  let highest = timestampOf(readMs);
+  return timestampOf(clock === undefined ? 0 : Math.min(clock.timeMs + 1, TIME_MS_MAX));
+}
+
+/** The highest timestamp that these replicas have recorded. */
+export function highestWritten(regions: readonly RegionStatus[]): number {
+  let highest = 0;
   for (const { maxVersion, safePoint, oldestLock } of regions) {
     highest = Math.max(highest, maxVersion, safePoint, oldestLock);
   }
   return highest;
-}
-
-/** The ids that a report mentions, including those of followers and of replicas that wait for a split. */
-export function* idsIn({ storeId, stores, regions }: NodeStatus): Iterable<number> {
-  yield storeId;
-  for (const store of stores) yield store.storeId;
-  for (const { regionId, mergesInto } of regions) {
-    yield regionId;
-    if (mergesInto !== 0) yield mergesInto;
-  }
 }
 
 /** Says which keys PD still waits for. Requires that the reported routes do not cover all keys. */

@@ -11,7 +11,7 @@ import type {
   StoresStep,
   StoreState,
 } from './pd.js';
-import { readStatus, withStatusTrailer, writeStatus } from './status-codec.js';
+import { readReportedStatus, withStatusTrailer, writeStatus } from './status-codec.js';
 import {
   CALL_IDS,
   CALL_REPORT,
@@ -75,7 +75,7 @@ export function readPdCall(reader: FieldReader, tag: number): PdCall | undefined
     case CALL_IDS:
       return { kind: 'ids', count: reader.read() };
     case CALL_REPORT: {
-      const [status, oldest] = [readStatus(reader), reader.read()];
+      const [status, oldest] = [readReportedStatus(reader), reader.read()];
       return { kind: 'report', status: withStatusTrailer(status, reader), oldest };
     }
     case CALL_STORES:

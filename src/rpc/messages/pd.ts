@@ -1,5 +1,5 @@
 /** Calls to PD, and their results. pd-codec.ts encodes them. A client sends them to any store, which forwards them to PD. */
-import type { NodeStatus } from './status.js';
+import type { NodeStatus, ReportedStatus } from './status.js';
 
 /** Allocates consecutive timestamps. */
 export interface TimestampCall {
@@ -26,7 +26,7 @@ export interface AllocationResult {
 /** A store's heartbeat to PD. It is sent every second, or every few seconds by a store with thousands of regions. */
 export interface ReportCall {
   readonly kind: 'report';
-  readonly status: NodeStatus;
+  readonly status: ReportedStatus;
   /** The oldest timestamp at which the store's clients still read, or 0. */
   readonly oldest: number;
 }

@@ -1,7 +1,14 @@
 /** The wire format of a node's status (docs/internals/formats/rpc.md). */
 import type { Alarm } from './alarms.js';
-import type { Member, NodeStatus, RegionStatus, Traffic } from './status.js';
-import type { FieldReader } from './field-reader.js';
+import type {
+  Member,
+  NodeStatus,
+  RegionStatus,
+  ReportedStatus,
+  Sliceable,
+  Traffic,
+} from './status.js';
+import { FieldReader } from './field-reader.js';
 import { VERSION_OF_STATUS_TRAILER } from '../format.js';
 import type { FrameWriter } from '../net/frame-writer.js';
 
@@ -17,7 +24,7 @@ const REPLICA_ROLES = [
   'removed',
 ] as const;
 
-export function writeStatus(writer: FrameWriter, status: NodeStatus): void {
+export function writeStatus(writer: FrameWriter, status: ReportedStatus): void {
   writer.text(status.clusterId);
   writer.varint(status.storeId);
   writer.text(status.host);
@@ -27,14 +34,15 @@ export function writeStatus(writer: FrameWriter, status: NodeStatus): void {
     writer.varint(storeId);
     writer.text(address);
   }
-  writer.varint(status.regions.length);
-  for (const region of status.regions) writeRegion(writer, region);
+  const { regions } = status;
+  writer.varint(regions.length);
+  for (const region of regions.slice(0, regions.length)) writeRegion(writer, region);
 }
 
 /** Ends a message that carries a status. The fields that protocol 4 added follow all others, if the receiver can read them. */
 export function writeStatusTrailer(
   writer: FrameWriter,
-  { clock, alarms }: NodeStatus,
+  { clock, alarms }: ReportedStatus,
   protocol: number,
 ): void {
   if (protocol < VERSION_OF_STATUS_TRAILER || (clock === undefined && alarms === undefined)) return;
@@ -53,7 +61,7 @@ export function writeStatusTrailer(
 }
 
 /** Returns the status with the fields of the trailer that ends the message, if there is one. */
-export function withStatusTrailer(status: NodeStatus, reader: FieldReader): NodeStatus {
+export function withStatusTrailer<T extends ReportedStatus>(status: T, reader: FieldReader): T {
   if (reader.isDone) return status;
   return {
     ...status,
@@ -113,13 +121,49 @@ function writeRegion(writer: FrameWriter, region: RegionStatus): void {
 }
 
 export function readStatus(reader: FieldReader): NodeStatus {
+  return { ...readNode(reader), regions: reader.list(readRegion) };
+}
+
+/** Validates all fields as `readStatus` does, but leaves the replicas encoded. The result keeps the buffer of the message. */
+export function readReportedStatus(reader: FieldReader): ReportedStatus {
+  return { ...readNode(reader), regions: new EncodedRegions(reader) };
+}
+
+class EncodedRegions implements Sliceable<RegionStatus> {
+  readonly length: number;
+  readonly #bytes: Uint8Array;
+  /** The offset of each replica, followed by the end of the last one. */
+  readonly #offsets: Uint32Array;
+
+  constructor(reader: FieldReader) {
+    this.length = reader.listLength();
+    // Views of a plain array are cheaper to create than views of a Buffer.
+    this.#bytes = new Uint8Array(reader.bytes.buffer, reader.bytes.byteOffset, reader.end);
+    this.#offsets = new Uint32Array(this.length + 1);
+    this.#offsets[0] = reader.at;
+    for (let i = 1; i <= this.length && reader.ok; i++) {
+      skipRegion(reader);
+      this.#offsets[i] = reader.at;
+    }
+  }
+
+  slice(from: number, to: number): RegionStatus[] {
+    const offsetOf = (index: number): number =>
+      this.#offsets[Math.min(index, this.length)] as number;
+    const reader = new FieldReader(this.#bytes, offsetOf(from), offsetOf(to));
+    const regions: RegionStatus[] = [];
+    while (reader.at < reader.end && reader.ok) regions.push(readRegion(reader));
+    return regions;
+  }
+}
+
+function readNode(reader: FieldReader): Omit<NodeStatus, 'regions'> {
   return {
     clusterId: reader.text(),
     storeId: reader.read(),
     host: reader.text(),
     freeBytes: reader.read(),
     stores: reader.list((from) => ({ storeId: from.read(), address: from.text() })),
-    regions: reader.list(readRegion),
   };
 }
 
@@ -153,6 +197,34 @@ function readRegion(reader: FieldReader): RegionStatus {
     traffic: readTraffic(reader),
     problem: reader.text(),
   };
+}
+
+/** Reads the same fields as `readRegion` and checks them in the same way, but builds no objects. */
+function skipRegion(reader: FieldReader): void {
+  reader.read();
+  skipOptional(reader);
+  skipOptional(reader);
+  reader.skipNumbers(2);
+  for (let members = reader.listLength(); members > 0; members--) {
+    reader.skipNumbers(2);
+    reader.oneOf(MEMBER_ROLES);
+  }
+  reader.read();
+  reader.oneOf(REPLICA_ROLES);
+  reader.skipNumbers(6);
+  for (let peers = reader.listLength(); peers > 0; peers--) {
+    reader.skipNumbers(2);
+    reader.bool();
+  }
+  reader.bool();
+  reader.skipNumbers(9);
+  reader.text();
+}
+
+function skipOptional(reader: FieldReader): void {
+  const length = Math.max(0, reader.read() - 1);
+  if (length > reader.end - reader.at) reader.ok = false;
+  else reader.at += length;
 }
 
 function readTraffic(reader: FieldReader): Traffic {

@@ -107,6 +107,18 @@ export interface NodeClock {
   readonly timeMs: number;
 }
 
+/** A list that is read in parts. An array is one, and so is a list that decodes its items only when they are read. */
+export interface Sliceable<T> {
+  readonly length: number;
+  /** Returns the items from index `from` up to `to`, or to the end of the list if that comes first. */
+  slice(from: number, to: number): readonly T[];
+}
+
+/** A status in a report to PD. PD decodes the replicas slice by slice, because its thread also serves timestamps. */
+export interface ReportedStatus extends Omit<NodeStatus, 'regions'> {
+  readonly regions: Sliceable<RegionStatus>;
+}
+
 export interface NodeStatus {
   readonly clusterId: string;
   readonly storeId: number;
