@@ -13,8 +13,8 @@
  *
  *   --only LIST         of those above, default all
  *   --against DIR       also runs `repair` with the nodes of another built checkout
- *   --empty N           regions of the empty run, 200
- *   --mib N             data of the other run, 256, in regions of 32 MiB
+ *   --empty N           regions of the empty run, 200; 0 skips the run
+ *   --mib N             data of the other run, 256, in regions of 32 MiB; 0 skips the run
  *   --regions N         regions of `pd`, 100000
  *   --stores N          stores of `pd`, 100
  *   --seconds N         duration of the measurement of `pd`, 15
@@ -44,8 +44,8 @@ const options = orUsage(import.meta.url, () => {
     throw new RangeError(`--only takes ${PARTS.join(', ')}`);
   return {
     parts,
-    empty: integerOf(flags, 'empty', 4, 10_000),
-    mib: integerOf(flags, 'mib', 1, 100_000),
+    empty: integerOf(flags, 'empty', 0, 10_000),
+    mib: integerOf(flags, 'mib', 0, 100_000),
     regions: integerOf(flags, 'regions', 10, 1_000_000),
     stores: integerOf(flags, 'stores', 5, 1_000),
     seconds: integerOf(flags, 'seconds', 1, 3_600),
@@ -66,6 +66,7 @@ if (options.parts.includes('repair')) {
     { regions: options.empty, mib: 0 },
     { regions, mib: options.mib },
   ]) {
+    if (run.regions === 0) continue;
     const own = await measureRepair(run);
     print({ measure: 'repair', ...own });
     if (flags.against === undefined) continue;
