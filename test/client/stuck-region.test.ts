@@ -1,5 +1,6 @@
 /** A region that makes no progress must not hold up a client's calls to the other regions of the same store. */
 import { expect, it } from 'vitest';
+import { RUNNING_MAX } from '../../src/client/routing/call-queue.js';
 import { intercept, text } from './intercept.js';
 import { SplitWorld } from './split-world.js';
 
@@ -22,4 +23,22 @@ it('serves one region while large writes to another are stuck', async () => {
   const values = await world.settled(Promise.all([db.get('z'), db.get('z')]));
   expect([values.map(text), released]).toEqual([['before', 'before'], 0]);
   await world.settled(Promise.all(stuck));
+});
+
+it('serves one region while the calls to another exceed the limit on running calls', async () => {
+  const world = await new SplitWorld(1, ['n'], {}, [1]).start();
+  const db = await world.connect();
+  await world.settled(db.put('z', 'before'));
+  await world.settled(db.getMany(['a', 'z']));
+  const { clock } = world.clientEnv();
+  let isStuck = true;
+  const end = clock.sleep(4000).then(() => (isStuck = false));
+  intercept(async (call, handle) => {
+    if (call.kind === 'get' && text(call.keys[0]) === 'a') await end;
+    return handle();
+  });
+  const stuck = Array.from({ length: 2 * RUNNING_MAX + 1 }, () => db.get('a'));
+  const values = await world.settled(Promise.all([db.get('z'), db.get('z')]));
+  expect([values.map(text), isStuck]).toEqual([['before', 'before'], true]);
+  expect(new Set(await world.settled(Promise.all(stuck)))).toEqual(new Set([undefined]));
 });

@@ -4,8 +4,8 @@
  *
  * A call goes through these states:
  *
- *   waiting  The limit on running calls is reached, or the window of the call's region is full (congestion-window.ts). The call waits in
- *            a backlog, which refuses it with BusyError if it cannot be sent in time (backlog.ts).
+ *   waiting  No running slot is free (running-slots.ts), or the window of the call's region is full (congestion-window.ts). The call
+ *            waits in a backlog, which refuses it with BusyError if it cannot be sent in time (backlog.ts).
  *   sent     A request is in flight on a connection.
  *   idle     The call waits for a connection, or for its backoff after a retryable failure.
  *
@@ -29,14 +29,13 @@ import type { Call, Failure, Result, RpcResponse } from '../../rpc/messages/call
 import type { ClientConnection } from '../../rpc/net/client-connection.js';
 import { VERSION_OF_CHANGES, VERSION_OF_ESTIMATES } from '../../rpc/format.js';
 import { isNewWork, isOverload } from '../../rpc/request-cost.js';
-import { Backlog } from './backlog.js';
 import type { IsStuck, Nodes } from './nodes.js';
 import { type CallOwner, type CallPlan, PendingCall, WriteAttempts } from './pending-call.js';
 import { noRoute } from './routes.js';
+import { RunningSlots, type SlotsHost } from './running-slots.js';
 import { CongestionWindow } from './congestion-window.js';
 
 export const RUNNING_MAX = 1024;
-const RUNNING_BYTES_MAX = 64 * MIB;
 /** The limit on unsettled calls, running or waiting. Further calls are rejected with BusyError. */
 const CALLS_MAX = 100_000;
 const CALLS_BYTES_MAX = 256 * MIB;
@@ -52,7 +51,6 @@ export class CallQueue implements CallOwner {
   readonly clientId: number;
   readonly #env: Env;
   readonly timeoutMs: number;
-  readonly #runningMax: number;
   #nodes: Nodes | undefined;
   /**
    * All unsettled calls in the order of their start. That is also the order of their deadlines, except for the calls in
@@ -61,13 +59,9 @@ export class CallQueue implements CallOwner {
   readonly #calls: Set<PendingCall>;
   readonly #shortDeadlines: Set<PendingCall>;
   #bytes: number;
-  /** The calls that wait for a running slot. */
-  readonly #waiting: Backlog;
-  #isStartingWaiting: boolean;
+  readonly #slots: RunningSlots;
   /** The congestion windows, by connection and region id. */
   readonly #windows: Map<ClientConnection, Map<number, CongestionWindow>>;
-  #running: number;
-  #runningBytes: number;
   /** Running calls that wait for a connection or for the end of their backoff. */
   #idle: PendingCall[];
   /** The sequence number of the latest write. Together with `clientId`, it forms that write's request id. */
@@ -82,16 +76,21 @@ export class CallQueue implements CallOwner {
     this.clientId = (env.random.u32() % 2 ** 21) * 2 ** 32 + env.random.u32() + 1;
     this.#env = env;
     this.timeoutMs = timeoutMs;
-    this.#runningMax = runningMax;
     this.#nodes = undefined;
     this.#calls = new Set();
     this.#shortDeadlines = new Set();
     this.#bytes = 0;
-    this.#waiting = new Backlog(timeoutMs);
-    this.#isStartingWaiting = false;
+    const host: SlotsHost = {
+      nowMs: () => this.nowMs(),
+      send: (pending) => {
+        this.#send(pending);
+      },
+      shed: (pending) => {
+        this.#shed(pending);
+      },
+    };
+    this.#slots = new RunningSlots(host, runningMax, timeoutMs);
     this.#windows = new Map();
-    this.#running = 0;
-    this.#runningBytes = 0;
     this.#idle = [];
     this.#lastNumber = 0;
     this.#isPolling = false;
@@ -169,8 +168,7 @@ export class CallQueue implements CallOwner {
     if (deadlineMs < latestMs) this.#shortDeadlines.add(pending);
     this.#bytes += bytes;
     if (isExempt) this.#send(pending);
-    else if (this.#hasRoom(bytes) && this.#waiting.isEmpty) this.#start(pending);
-    else if (!this.#waiting.offer(pending, this.nowMs())) this.#shed(pending);
+    else this.#slots.admit(pending);
     if (!this.#isPolling) void this.#poll();
     return pending;
   }
@@ -180,33 +178,6 @@ export class CallQueue implements CallOwner {
     if (pending.isSettled) return;
     if (pending.connection !== undefined) this.#cancelAttempt(pending, pending.connection);
     this.#settle(pending);
-  }
-
-  #hasRoom(bytes: number): boolean {
-    if (this.#running === 0) return true;
-    return this.#running < this.#runningMax && this.#runningBytes + bytes <= RUNNING_BYTES_MAX;
-  }
-
-  #start(pending: PendingCall): void {
-    pending.hasRun = true;
-    this.#running++;
-    this.#runningBytes += pending.bytes;
-    this.#send(pending);
-  }
-
-  #startWaiting(): void {
-    // A call that is refused in the loop leads here again.
-    if (this.#isStartingWaiting) return;
-    this.#isStartingWaiting = true;
-    const waiting = this.#waiting;
-    for (let next = waiting.head; next !== undefined; next = waiting.head) {
-      const isTooLate = waiting.isTooLate(next, this.nowMs());
-      if (!isTooLate && !this.#hasRoom(next.bytes)) break;
-      waiting.shift();
-      if (isTooLate) this.#shed(next);
-      else this.#start(next);
-    }
-    this.#isStartingWaiting = false;
   }
 
   /**
@@ -321,8 +292,7 @@ export class CallQueue implements CallOwner {
     if (failure === undefined) window?.onSuccess(pending, this.nowMs());
     else if (isOverload(failure)) window?.onOverload(pending, this.nowMs());
     else window?.release(pending);
-    if (failure === undefined && pending.hasRun && !this.#waiting.isEmpty)
-      this.#waiting.recordSuccess(pending, this.nowMs());
+    if (failure === undefined && pending.hasRun) this.#slots.recordSuccess(pending);
     this.#endAttempt(pending, response, connection);
     if (window !== undefined) this.#sendBacklog(window);
   }
@@ -395,6 +365,7 @@ export class CallQueue implements CallOwner {
       if (isStuck !== undefined) this.#resendStuck(isStuck);
       this.resumeIdle();
       this.#pollWindows();
+      this.#slots.detectStalls(nowMs);
     }
     this.#isPolling = false;
   }
@@ -440,12 +411,7 @@ export class CallQueue implements CallOwner {
     this.#calls.delete(pending);
     this.#shortDeadlines.delete(pending);
     this.#bytes -= pending.bytes;
-    // A call that never left the waiting queue holds no running slot.
-    if (pending.hasRun) {
-      this.#running--;
-      this.#runningBytes -= pending.bytes;
-    }
-    if (!this.#waiting.isEmpty) this.#startWaiting();
+    this.#slots.release(pending);
     if (this.#calls.size === 0) this.#onDrained();
   }
 
