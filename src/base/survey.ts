@@ -104,6 +104,8 @@ export interface ClusterSurvey {
 
 /** An alarm of a node, as rpc/messages/alarm-text.ts words it. */
 export interface AlarmSurvey {
+  /** The node that raised the alarm, such as "store 3". */
+  readonly node: string;
   readonly kind: string;
   readonly severity: 'failure' | 'warning';
   readonly meaning: string;

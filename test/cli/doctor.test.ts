@@ -194,6 +194,12 @@ describe('diagnoseCluster', () => {
     expect(findings.map(({ id }) => id).join(' ')).toBe(ids);
   });
 
+  it('does not contradict the alarm disk-full with the smaller reserve of the engine', () => {
+    const alarms = alarmTexts(2, [{ kind: 'disk-full', regionId: 0, detail: '', ageMs: 0 }]);
+    const { findings } = diagnoseCluster({ ...clusterSurvey(full, undefined, NOW_MS), alarms }, {});
+    expect(findings.map(({ summary }) => summary)).toEqual(['A node has a full disk.']);
+  });
+
   it('prints the command of an alarm on one line, with the connection flags', () => {
     const alarms = alarmTexts(2, [{ kind: 'disk-full', regionId: 0, detail: '', ageMs: 0 }]);
     const survey = { ...clusterSurvey(led(), undefined, NOW_MS), alarms };

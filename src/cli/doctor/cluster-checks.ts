@@ -85,14 +85,20 @@ export function diagnoseCluster(survey: ClusterSurvey, flags: ClusterFlags): Dia
   );
   const cluster = [target, ...files].map(shellWord).join(' ');
   const overview = `${formatCountOf(stores.length, 'store')}, ${formatCountOf(regions.length, 'region')}, control plane: ${controlPlane}`;
+  // The alarm names the reserve of the store, which is larger than that of its engine.
+  const fullNodes = new Set(
+    survey.alarms.filter(({ kind }) => kind === 'disk-full').map(({ node }) => node),
+  );
   return diagnosisOf({ kind: 'cluster', target, overview }, [
     ...alarmFindings(survey.alarms, cluster),
     ...[...possibleFindings(survey, cluster), ...probeFindings(survey, cluster)].filter(
       ({ evidence }) => evidence.length > 0,
     ),
-    ...stores.map((store) =>
-      checkDisk(store, `The disk of store ${store.id}`, `nokv top --cluster ${cluster}`),
-    ),
+    ...stores
+      .filter(({ id }) => !fullNodes.has(`store ${id}`))
+      .map((store) =>
+        checkDisk(store, `The disk of store ${store.id}`, `nokv top --cluster ${cluster}`),
+      ),
     ...REGION_RULES.map((rule) => checkRegions(rule, survey, cluster)),
   ]);
 }
