@@ -79,7 +79,13 @@ describe('rejoinStore', () => {
     const world = await new RepairWorld({ hasPd: true, regions }).start();
     for (const id of [3, ...stopped]) world.kill(id);
     const before = world.machine(3).disk.list(WORKDIR);
-    await expect(rejoin(world)).rejects.toThrow(reason);
+    const refused = rejoin(world);
+    await expect(refused).rejects.toThrow(reason);
+    // `nokv repair` refuses the workdir of a store.
+    await expect(refused).rejects.toHaveProperty(
+      'hint',
+      expect.stringContaining('nokv export --workdir'),
+    );
     expect(world.machine(3).disk.list(WORKDIR)).toEqual(
       expect.arrayContaining(before.filter((name) => name !== 'LOCK')),
     );
