@@ -382,7 +382,7 @@ export class Store implements StoreService {
   #newRepair(): Repair {
     return new Repair({
       ...{ env: this.#env, db: this.#db, regions: this.regions },
-      ...{ transport: this.#transport, activity: this.#activity, sender: this.#sender },
+      ...{ transport: this.#transport, sender: this.#sender },
       send: (leader, message) => {
         this.#send(leader, message);
       },

@@ -20,7 +20,6 @@ import type { Failure } from '../../rpc/messages/calls.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../rpc/messages/cluster-record.js';
 import type { RepairMessage } from '../../rpc/messages/peer.js';
 import type { Transport } from '../../rpc/services.js';
-import type { FollowerActivity } from '../admin/follower-activity.js';
 import type { Peer } from '../peer.js';
 import type { Regions } from '../regions.js';
 import { clearDirectory } from '../snapshot/clear-directory.js';
@@ -36,7 +35,6 @@ export interface RepairHost {
   readonly db: ClusterDb;
   readonly regions: Regions;
   readonly transport: Transport;
-  readonly activity: FollowerActivity;
   readonly sender: SnapshotSender;
   send(leader: Peer, message: Message): void;
   /** Stops the store. */
@@ -201,19 +199,15 @@ export class Repair {
     transport.send(storeId, { kind: 'repair', note: { regionId, peerId } });
   }
 
-  /** True if a healthy voter answers the leader and can catch up from its log. Otherwise the corrupt replica keeps leading. */
+  /**
+   * True if another voter is not known to be corrupt. It may be down or behind at the moment, but some follower has every committed
+   * entry, so the client should wait for it.
+   */
   #hasSuccessor(leader: Peer): boolean {
-    const { regions, activity } = this.#host;
+    const { fitness } = this.#host.regions;
     const { members, peerId, regionId } = leader.region;
-    const { progress } = leader.node.status();
-    const others = progress.all.filter(({ id }) => id !== peerId && members.voters.includes(id));
-    const answering = others.filter(({ id }) => !activity.isSilent(leader, id));
-    // The leader is cut off, and the others may have elected a new one.
-    if (answering.length === 0) return others.length > 0;
-    return answering.some(
-      ({ id, next }) =>
-        !regions.fitness.isReplicaUnfit(leader.storeOf(id), regionId) &&
-        next >= leader.log.firstIndex(),
+    return members.voters.some(
+      (id) => id !== peerId && !fitness.isReplicaUnfit(leader.storeOf(id), regionId),
     );
   }
 

@@ -208,6 +208,20 @@ describe('a corrupt replica', () => {
     await world.close();
   });
 
+  it('lets the reader retry while its only healthy successor is away', async () => {
+    const world = await new CorruptGroup(12).start();
+    for (const id of [1, 2]) world.corruptBlock(id, 'a20');
+    world.store(2).store.repair.replace(1, 'it is corrupt too');
+    world.group.isLost = ({ kind }) => kind === 'repair';
+    world.group.kill(3, 1);
+    await world.group.pass(3_000);
+    expect(await world.read('a20')).toBe('NOKV_NOT_LEADER');
+    world.group.isLost = () => false;
+    await world.group.start(3);
+    await world.untilRepaired();
+    await world.close();
+  });
+
   it('keeps serving its other keys if no replica is healthy, and keeps the corrupt file', async () => {
     const world = await new CorruptGroup(12).start();
     for (const id of IDS) world.corruptBlock(id, 'a20');
