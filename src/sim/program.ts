@@ -74,6 +74,8 @@ export interface SimGroup {
   readonly members: readonly (SimMember & {
     readonly isHealthy: boolean;
     readonly match: number;
+    /** The end of the log, as the member itself reports it. */
+    readonly lastIndex: number;
   })[];
 }
 

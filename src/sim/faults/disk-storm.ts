@@ -30,14 +30,12 @@ export class DiskStorm {
   }
 
   async run(isOver: () => boolean): Promise<void> {
-    const { cluster, random, sleep, plan } = this.#host;
+    const { cluster, random, sleep } = this.#host;
     while (!isOver()) {
       const store = pick(random, ...cluster.stores);
       const image = store.machine.disk.crashClone(pick(random, KEEP_UNSYNCED, LOSE_UNSYNCED));
       await sleep(random.below(pick(random, 300, 2_000, 6_000)));
-      while (!isOver() && shortfallOf(await this.#survey(), replicasOf(plan)) !== '') {
-        await sleep(POLL_MS);
-      }
+      while (!isOver() && !(await this.#isRepaired())) await sleep(POLL_MS);
       if (isOver()) return;
       cluster.hold(store);
       if (random.chance(1, 3)) {
@@ -49,6 +47,19 @@ export class DiskStorm {
       }
       cluster.release(store, random.below(400));
     }
+  }
+
+  /** A restored replica looks healthy until its leader notices the loss, so each replica must also have what it had acknowledged. */
+  async #isRepaired(): Promise<boolean> {
+    const surveys = [await this.#survey(), await this.#survey()];
+    if (surveys.some((survey) => shortfallOf(survey, replicasOf(this.#host.plan)) !== ''))
+      return false;
+    const [before = [], now = []] = surveys.map((survey) =>
+      survey?.groups.flatMap(({ members }) => members),
+    );
+    return before.every(({ peerId, match }) =>
+      now.some((one) => one.peerId === peerId && one.lastIndex >= match),
+    );
   }
 
   #maybeStrikePd(): void {

@@ -68,15 +68,23 @@ function surveyOf(cluster: ClusterStatus): SimSurvey | undefined {
 }
 
 function groupOf(cluster: ClusterStatus, { status }: ObservedReplica): SimGroup {
-  const { regionId, term, rangeVersion, memberVersion, lastIndex, progress } = status;
+  const { regionId, term, rangeVersion, memberVersion, progress } = status;
   const members = status.members.map(({ peerId, storeId, role }) => {
     const own = cluster.replica(regionId, storeId)?.status;
     const match = progress.find((one) => one.storeId === storeId)?.match ?? 0;
     const isRunning = own?.peerId === peerId && own.term === term && own.problem === '';
     const isHealthy = isRunning && match > 0 && own.lastIndex >= status.firstIndex - 1;
-    return { peerId, storeId, isVoter: role === 'voter', isHealthy, match };
+    return {
+      peerId,
+      storeId,
+      isVoter: role === 'voter',
+      isHealthy,
+      match,
+      lastIndex: own?.lastIndex ?? 0,
+    };
   });
-  return { regionId, epoch: `${term} ${rangeVersion} ${memberVersion}`, lastIndex, members };
+  const epoch = `${term} ${rangeVersion} ${memberVersion}`;
+  return { regionId, epoch, lastIndex: status.lastIndex, members };
 }
 
 /** Checks that a newly added store holds the region's data, unless the store is down by now. @throws Violation */
