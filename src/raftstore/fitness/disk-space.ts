@@ -92,7 +92,7 @@ export class DiskSpace {
         : SPARE_UNIT * Math.floor(spare / SPARE_UNIT);
     this.isBrimful = freeBytes - unflushedBytes < BRIM_BYTES;
     // A replica that falls behind is compared with its leader by size, and only tables give good estimates.
-    if (spare < -reserve && !this.#isExhausted) this.#flush();
+    if (spare < -reserve && !this.#isExhausted && !this.isBrimful) this.#flush();
     this.#isExhausted = spare < -reserve;
     if (spare <= PLENTY) {
       this.description = `${db.db.workdir} has ${mib(freeBytes)} free, and the store keeps ${mib(2 * reserve + unflushedBytes)} in reserve`;

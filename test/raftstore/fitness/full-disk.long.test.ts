@@ -140,6 +140,27 @@ describe('full disks on all stores', () => {
     expect(IDS.flatMap((id) => world.alarms(id))).toEqual([]);
   });
 
+  it('allow restarts and deletes when the reserve has outgrown the free space', async () => {
+    const world = new FaultWorld(11, 0, { ...SMALL_LOG, engine: { memtableBytes: 8 * MIB } });
+    const client = await world.start();
+    const keys = Array.from({ length: 8 }, (_, i) => `row/${i}`);
+    const value = new Uint8Array(512 * KIB);
+    for (const key of keys) await world.settled(client.put(key, value));
+    for (const id of IDS) world.store(id).die({ kind: 'kill' });
+    for (const id of IDS) leaveRoom(world, id, 256 * KIB);
+    await world.settled(Promise.all(IDS.map((id) => world.startStore(id))));
+    // The stores truncate their logs, and another program takes that space too.
+    await world.pass(3000);
+    for (const id of IDS) {
+      leaveRoom(world, id, 256 * KIB);
+      const { freeBytes, reserveBytes } = world.node(id).db.diskUse();
+      expect(reserveBytes).toBeGreaterThan(freeBytes);
+    }
+    await world.pass(500);
+    for (const key of keys) await world.settled(client.del(key));
+    expect(await world.settled(client.get('row/0'))).toBeUndefined();
+  });
+
   it('still serve reads when another program has taken the last byte', async () => {
     const world = new FaultWorld(4, 0);
     const client = await world.start(3000);
