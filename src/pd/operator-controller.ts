@@ -112,7 +112,8 @@ export class OperatorController {
   /** Advances the running operators and starts new ones. Every report of a store triggers it. `nowMs` is monotonic. */
   tick(nowMs: number): void {
     const { registry, options, drained } = this.#host;
-    if (nowMs - this.#roundMs < Math.max(ROUND_MS, ROUND_MS_PER_REGION * registry.routes.length)) return;
+    if (nowMs - this.#roundMs < Math.max(ROUND_MS, ROUND_MS_PER_REGION * registry.routes.length))
+      return;
     this.#roundMs = nowMs;
     for (const running of [...this.#running.values()]) {
       this.#advance(running, registry.routeOf(running.operator.regionId)?.route, nowMs);

@@ -138,8 +138,8 @@ function isSameRoute(a: Route, b: Route): boolean {
 
 /** Returns the entry for a route that is new or has changed. It takes over the history of the previous entry. */
 function nextOf(known: KnownRoute | undefined, report: RegionStatus, heardMs: number): KnownRoute {
-  // The keys are views of a much larger network buffer. The other objects are copied too: if some that the decoder has built survive,
-  // V8 allocates all later ones in the old generation.
+  // The keys are views of a much larger network buffer. The other objects are copied too: if those of the decoder survive, V8 may
+  // allocate all later ones in the old generation.
   const status: RegionStatus = {
     ...report,
     start: report.start && new Uint8Array(report.start),
@@ -165,7 +165,8 @@ function nextOf(known: KnownRoute | undefined, report: RegionStatus, heardMs: nu
 }
 
 function recordReport(known: Mutable<KnownRoute>, report: RegionStatus, heardMs: number): void {
-  const share = Math.min(1, (heardMs - known.heardMs) / AVERAGE_MS);
+  // The report of a new leader may have arrived before the last one of its predecessor.
+  const share = Math.min(1, Math.max(0, heardMs - known.heardMs) / AVERAGE_MS);
   known.load += share * (report.traffic.reads + report.traffic.writes - known.load);
   known.heardMs = heardMs;
   known.isMissingMember = report.progress.some(({ isActive }) => !isActive);
