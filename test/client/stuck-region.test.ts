@@ -42,3 +42,24 @@ it('serves one region while the calls to another exceed the limit on running cal
   expect([values.map(text), isStuck]).toEqual([['before', 'before'], true]);
   expect(new Set(await world.settled(Promise.all(stuck)))).toEqual(new Set([undefined]));
 });
+
+it('serves one region while the stuck calls to another begin with an estimate', async () => {
+  const world = await new SplitWorld(1, ['n'], {}, [1]).start();
+  const db = await world.connect();
+  await world.settled(db.put('z', 'before'));
+  await world.settled(db.getMany(['a', 'z']));
+  const { clock } = world.clientEnv();
+  let [isStuck, hasArrived] = [true, false];
+  const end = clock.sleep(4000).then(() => (isStuck = false));
+  intercept(async (call, handle) => {
+    hasArrived ||= call.kind === 'estimate';
+    if (call.kind === 'estimate' || (call.kind === 'get' && text(call.keys[0]) === 'a')) await end;
+    return handle();
+  });
+  const estimate = db.estimate({ prefix: 'a' });
+  await world.until(() => hasArrived);
+  const stuck = Array.from({ length: RUNNING_MAX }, () => db.get('a'));
+  expect([text(await world.settled(db.get('z'))), isStuck]).toEqual(['before', true]);
+  await world.settled(Promise.all(stuck));
+  await world.settled(estimate);
+});

@@ -5,7 +5,6 @@
  * Such a stalled region therefore moves, with its running and waiting calls, to a second pool of slots. Its first success moves it back.
  */
 import { MIB } from '../../base/limits.js';
-import { isNewWork } from '../../rpc/request-cost.js';
 import { Backlog } from './backlog.js';
 import type { PendingCall } from './pending-call.js';
 
@@ -106,7 +105,7 @@ export class RunningSlots {
   #start(pool: Pool, pending: PendingCall): void {
     let region = this.#regions.get(pending.regionId);
     if (region === undefined) {
-      const progressMs = isNewWork(pending.call) ? this.#host.nowMs() : Infinity;
+      const progressMs = pending.call.kind === 'changes' ? Infinity : this.#host.nowMs();
       this.#regions.set(pending.regionId, (region = { calls: 0, bytes: 0, pool, progressMs }));
     }
     pending.hasRun = true;
