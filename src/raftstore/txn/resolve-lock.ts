@@ -129,8 +129,10 @@ function readResolutions(
   mayBeRepeated: boolean,
 ): Resolution[] {
   return Array.from(context.locks.of(startTs, context.draft.changes), (lock) => {
-    const isWritten = commitTs > 0 && !(mayBeRepeated && isLateLock(context, lock, commitTs));
-    return { lock, stored: isWritten ? readLockRow(context, lock) : undefined };
+    const stored = commitTs > 0 ? readLockRow(context, lock) : undefined;
+    // Before the first commit, a duplicate can add locks only for the deletions of a range clear.
+    const mayBeLate = stored !== undefined && (mayBeRepeated || stored.value === undefined);
+    return { lock, stored: mayBeLate && isLateLock(context, lock, commitTs) ? undefined : stored };
   });
 }
 
@@ -155,7 +157,8 @@ function addResolutions(
 
 /**
  * True for a lock that a delayed duplicate of a prewrite has set after the commit. A region without the primary key has no commit record
- * by which it could refuse that prewrite. The key of a genuine lock has no version at or above commitTs.
+ * by which it could refuse that prewrite. The duplicate of a range clear can also arrive before the commit, and lock a row that was
+ * inserted after commitTs. The key of a genuine lock has no version at or above commitTs.
  */
 function isLateLock({ db, locks, draft }: TxnContext, lock: HeldLock, commitTs: number): boolean {
   const { family, key } = lock;
