@@ -143,7 +143,9 @@ function possibleFindings(survey: ClusterSurvey, cluster: string): Finding[] {
       severity: 'warning',
       summary: 'Stores do not answer.',
       evidence: storesIn('down'),
-      advice: `Check the network, or restart them with their existing disks. ${LOCAL_START}`,
+      advice:
+        'Check the network, and their logs: a store that is short of file descriptors closes new connections. Restart those that ' +
+        `are not running, with their existing disks. ${LOCAL_START}`,
       commands: [`nokv regions --cluster ${cluster}`],
     },
     {

@@ -70,7 +70,7 @@ function replaceDead(plan: Plan, region: PlannedRegion, { storeId, silentMs }: P
 function explain(plan: Plan, region: PlannedRegion): void {
   const silent = region.voters.filter((id) => (plan.stores.get(id)?.silentMs ?? 0) > SILENT_MS);
   if (2 * silent.length >= region.voters.length && silent.length > 0) {
-    const reason = `nobody leads: ${storesText(silent)} must run again`;
+    const reason = `the region has no leader: ${storesText(silent)} must run again`;
     plan.refuse(region, { kind: 'lead', from: 0, reason });
     return;
   }

@@ -3,7 +3,7 @@ import type { OperatorState, ReportedOperator } from '../../rpc/messages/pd.js';
 import type { Finding, RegionCase } from './region-case.js';
 
 const WHAT: Readonly<Record<ReportedOperator['kind'], (operator: ReportedOperator) => string>> = {
-  lead: ({ to }) => `transfer leadership to store ${to}`,
+  lead: ({ to }) => (to === 0 ? 'give the region a leader' : `transfer leadership to store ${to}`),
   move: ({ from, to }) => `move a replica from store ${from} to store ${to}`,
   add: ({ to }) => `add a replica on store ${to}`,
   remove: ({ from }) => `remove the replica on store ${from}`,
