@@ -164,6 +164,8 @@ export class FileScrub {
       if (result.next === undefined || !isLive()) return;
       [from, isInvalid] = [result.next, result.isInvalid];
     }
+    // An idle store may keep pointers in its memtable for a long time.
+    await this.#db.flush();
     for (const meta of tree.current.version.levels.flat()) {
       if (!meta.valueLog.some((reference) => reference.fileNumber === fileNumber)) continue;
       const table = { path: tree.tablePath(meta.fileNumber), meta };

@@ -85,6 +85,19 @@ describe('the scrub', () => {
     expect(new Set((await scrub()).found.map(({ offset }) => offset)).size).toBe(2);
   });
 
+  it('reports a corrupt value to which only the memtable points', async () => {
+    const { group, disk, scrub } = await started();
+    await group.put('newest', 'v'.repeat(200));
+    await group.pass();
+    const path = disk
+      .paths()
+      .filter((one) => one.endsWith('.vlog'))
+      .sort()
+      .at(-1) as string;
+    disk.rot(path, (disk.stat(path)?.bytes ?? 0) - 50, 4);
+    expect((await scrub()).files).toEqual([path]);
+  });
+
   it('ignores an invalid end of a value-log segment to which nothing points', async () => {
     const { disk, pathOf, scrub } = await started();
     const file = disk.open(pathOf('.vlog'), 'update');
