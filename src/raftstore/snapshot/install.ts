@@ -67,7 +67,7 @@ export class SnapshotInstaller {
    * @throws (rejects) NokvError NOKV_BUSY if the range is not free; the errors of ClusterDb.installRows
    */
   async install(peer: Peer, snapshot: RegionMeta, paths: readonly string[]): Promise<boolean> {
-    const { db, regions, destroyer, isRunning, drained, onEnd } = this.#host;
+    const { db, regions, isRunning, drained } = this.#host;
     // During the transfer the peer may have been removed, or may have caught up. Entries that it has acknowledged must not be dropped.
     if (!regions.isCurrent(peer) || peer.coversSnapshot(snapshot)) return false;
     this.#checkRangeFree(snapshot);
@@ -98,14 +98,23 @@ export class SnapshotInstaller {
     } finally {
       this.#paused.clear();
       // The entries after the index of a repair snapshot may have removed the peer meanwhile.
-      if (isRunning() && regions.isCurrent(peer)) {
-        regions.startPeer(isInstalled ? region : peer.region);
-        for (const source of sources) {
-          if (isInstalled) destroyer.destroyMerged(source, true);
-          else regions.startPeer(source.region);
-        }
-        onEnd();
+      if (isRunning() && regions.isCurrent(peer))
+        this.#resume(isInstalled ? region : peer.region, sources, isInstalled);
+    }
+  }
+
+  /** Replaces the paused peers. If a new peer cannot read its locks or its log, the store stops, because nothing else would start it. */
+  #resume(region: RegionMeta, sources: readonly Peer[], isInstalled: boolean): void {
+    const { regions, destroyer, onEnd, onFailure } = this.#host;
+    try {
+      regions.startPeer(region);
+      for (const source of sources) {
+        if (isInstalled) destroyer.destroyMerged(source, true);
+        else regions.startPeer(source.region);
       }
+      onEnd();
+    } catch (error) {
+      onFailure(error);
     }
   }
 

@@ -4,7 +4,8 @@
  */
 import { compareArrays } from '../../base/bytes.js';
 import type { BatchOperation } from '../../engine/batch.js';
-import { CorruptionError } from '../../base/errors.js';
+import { CorruptionError, IoError } from '../../base/errors.js';
+import { unreadableFileOf } from '../../engine/inspect/bad-sectors.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { keyRangeOf } from '../../engine/region/lost-ranges.js';
 import { KIND_PUT } from '../../engine/entry.js';
@@ -70,7 +71,7 @@ export class LockTable {
   readonly #byName: Map<string, HeldLock>;
   readonly #byStart: Map<number, Map<string, HeldLock>>;
 
-  /** Loads the region's locks from the engine. If some are unreadable, all rows of the region count as lost. @throws FormatError */
+  /** Loads the region's locks from the engine. If some are unreadable, all rows of the region count as lost. @throws FormatError, IoError */
   constructor(db: ClusterDb, { start, end, state }: RegionMeta) {
     this.#byName = new Map();
     this.#byStart = new Map();
@@ -78,8 +79,9 @@ export class LockTable {
       try {
         for (const [family, name] of LOCKS_FAMILIES) this.#load(db, family, name, { start, end });
         return;
-      } catch (error) {
-        if (!(error instanceof CorruptionError)) throw error;
+      } catch (cause) {
+        const error = cause instanceof IoError ? unreadableFileOf(cause) : cause;
+        if (!(error instanceof CorruptionError)) throw cause;
         const isLost = attempt === LOAD_ATTEMPTS && state === 'live';
         if (isLost) db.lost.add([keyRangeOf({ start, end })], error, false);
         db.salvager.report(error);

@@ -1,6 +1,6 @@
 /** A store that meets corruption gives up its leaderships, and fetches the affected replicas again. */
 import { describe, expect, it } from 'vitest';
-import { CorruptionError } from '../../../src/base/errors.js';
+import { CorruptionError, IoError } from '../../../src/base/errors.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM, locksOf } from '../../../src/engine/key.js';
 import { IDS } from '../store-group.js';
 import { bytes, put } from '../two-regions.js';
@@ -81,6 +81,20 @@ describe('a bad sector', () => {
 });
 
 describe('a repair', () => {
+  it('stops the store if the repaired replica cannot start, so that a restart revives it', async () => {
+    const world = await new CorruptGroup(1).start();
+    const { regions, store } = world.store(2);
+    regions.startPeer = () => {
+      throw new IoError({ op: 'open', path: '/store/00009.sst', errno: 'EMFILE' });
+    };
+    store.repair.onCorruption(world.corruptBlock(2, 'a20'));
+    await world.group.until(() => store.failure.includes('EMFILE'));
+    world.group.kill(2, 1);
+    await world.group.start(2);
+    await world.untilRepaired();
+    await world.close();
+  });
+
   it('covers both regions of a shared block, through a power cut between them', async () => {
     const world = await new CorruptGroup(4).start();
     const { group } = world;
