@@ -300,6 +300,7 @@ export class Peer {
       ...{ clock: env.clock, peer: this, stored, logShare },
       nowMs: () => this.clock.nowMs(),
       lost: this.#host.db.lost,
+      latestTimestamp: () => this.#timestamps?.latest ?? 0,
       isGiven: (ts: number) => this.#timestamps?.isIssued(ts, this.clock.nowMs()) !== false,
       writes: this.#writes,
       wake: () => {

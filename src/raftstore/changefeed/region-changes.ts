@@ -21,7 +21,7 @@ import type { RowRange } from '../../rpc/messages/kv.js';
 import type { RegionLog } from '../../raft/log/region-log.js';
 import type { RegionEntry } from '../region/entry.js';
 import type { RegionMeta } from '../region/metadata.js';
-import { TIMESTAMP_MIN } from '../region/timestamp.js';
+import { TIMESTAMP_MIN, wallMsOf } from '../region/timestamp.js';
 import {
   found as foundReply,
   NOT_LEADER,
@@ -57,6 +57,8 @@ export interface RegionChangesHost {
   readonly logShare: Pick<LogBudget, 'bytesEach'>;
   /** The region time in wall milliseconds. */
   nowMs(): number;
+  /** The last timestamp that the store has received from PD, or 0 if the region assigns its own versions. */
+  latestTimestamp(): number;
   /** True if PD may have issued this version already. */
   isGiven(version: number): boolean;
   /** `closeUpTo` is called at every turn until the version is closed. */
@@ -84,6 +86,8 @@ interface Watcher {
 const READ_BYTES_MAX = 2 * MIB;
 /** The cache is dropped after this time without a request. */
 const CACHE_IDLE_MS = 60_000;
+/** A watch begins at a version that is at most this old, because the safe point would soon pass an older one, or has passed it. */
+const START_AGE_MS_MAX = 30_000;
 const WATCHERS_MAX = 100_000;
 /** The longest delay of a timer. */
 const WAIT_MS_MAX = 2 ** 31 - 1;
@@ -98,6 +102,8 @@ export class RegionChanges {
   #timer: Timer | undefined;
   #timerMs: number;
   #lastRequestMs: number;
+  /** The version that the next turn closes so that a watch can begin, or 0. */
+  #startGoal = 0;
 
   /** `from` is the changefeed of the parent if the region is being created by a split. */
   constructor(host: RegionChangesHost, from?: RegionChanges) {
@@ -152,8 +158,17 @@ export class RegionChanges {
       // This replica started after that moment, so it knows neither the version nor the locks of that time.
       return beginning(Math.min(region.maxVersion, Math.max(region.safePoint, TIMESTAMP_MIN)), 0);
     }
+    const latest = this.#host.latestTimestamp();
+    if (wallMsOf(latest) - wallMsOf(region.maxVersion) > START_AGE_MS_MAX) {
+      // An idle region first advances its version. The client repeats its request with the same `sinceMs`.
+      this.#startGoal = latest;
+      this.#host.wake();
+      return OVERLOADED;
+    }
+    // No row has been written or locked up to `limit` since that moment, so the watch skips the versions that were only closed.
+    const { limit } = past;
+    const version = Math.max(past.version, Math.min(region.maxVersion, limit));
     // `closed` tells the client the limit, which it recognizes by being different from the version.
-    const { version, limit } = past;
     if (limit === Infinity) return beginning(version, version);
     return beginning(version, limit === version ? limit - 1 : limit);
   }
@@ -192,7 +207,8 @@ export class RegionChanges {
 
   /** Closes the versions that watchers are waiting for. The leader calls this once per turn. */
   closeAwaitedVersions(): void {
-    let goal = 0;
+    let goal = this.#startGoal;
+    this.#startGoal = 0;
     for (const watcher of this.#watchers) goal = Math.max(goal, goalOf(watcher));
     if (goal > this.#row.maxVersion) this.#host.writes.closeUpTo(goal);
   }
