@@ -71,7 +71,10 @@ export class LockTable {
   readonly #byName: Map<string, HeldLock>;
   readonly #byStart: Map<number, Map<string, HeldLock>>;
 
-  /** Loads the region's locks from the engine. If some are unreadable, all rows of the region count as lost. @throws FormatError, IoError */
+  /**
+   * Loads the region's locks from the engine. If some are unreadable, all rows of the region count as lost.
+   * @throws FormatError, IoError
+   */
   constructor(db: ClusterDb, { start, end, state }: RegionMeta) {
     this.#byName = new Map();
     this.#byStart = new Map();
