@@ -255,7 +255,7 @@ export class WriteQueue implements AdminProposer {
         return;
       }
       this.#batches.shift();
-      const left = this.#proposeAll(next.writes, next.timestamp === 0 ? Infinity : next.count);
+      const left = this.#proposeAll(next.writes, entriesMaxOf(next, order.highest(region)));
       if (left.length === 0) continue;
       const again = { writes: left, count: 0, isAnswered: false, timestamp: 0 };
       this.#batches.unshift(again);
@@ -560,6 +560,14 @@ export class WriteQueue implements AdminProposer {
     this.#bytes = [...this.#all()].reduce((sum, { bytes }) => sum + bytes, 0);
     return over;
   }
+}
+
+/**
+ * How many entries a batch may propose. Their versions count up from `highest`, and must not pass the next timestamp of PD, or a later
+ * transaction would miss them. A read that has overtaken the batch raises `highest`, and only the version just above it is then safe.
+ */
+function entriesMaxOf({ timestamp, count }: TimestampBatch, highest: number): number {
+  return timestamp === 0 ? Infinity : Math.max(1, timestamp + count - highest);
 }
 
 /** Answers a write whose caller has stopped waiting, so that the server releases it. Returns true if it did. */
