@@ -442,8 +442,9 @@ export class WriteQueue implements AdminProposer {
    * call again.
    */
   closeUpTo(version: number): void {
-    const { order, row: region, timestamps, wake } = this.#host;
-    if (version <= order.lastVersion(region)) return;
+    const { order, row: region, timestamps, proposals, wake } = this.#host;
+    // The last proposed version counts only while entries are in flight, because another leader may have overwritten its entry.
+    if (version <= (proposals.count > 0 ? order.lastVersion(region) : region.maxVersion)) return;
     if (timestamps === undefined || order.isSyncedWithPd || order.isLocalOrder) {
       this.#proposeEntry(this.newDraft(), [], { closed: version });
       return;
