@@ -626,7 +626,7 @@ export class Store implements StoreService {
     const { regionId, rangeVersion, memberVersion } = peer.region;
     const storeId = peer.storeOf(message.to);
     if (storeId === 0) return;
-    if (message.type === MSG_SNAP) this.#sender.sentTo(message.to);
+    if (message.type === MSG_SNAP) this.#sender.sentTo(peer, message.to);
     const envelope = { regionId, rangeVersion, memberVersion, message };
     this.#transport.send(storeId, { kind: 'raft', envelope });
   }

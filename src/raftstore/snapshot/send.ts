@@ -137,8 +137,10 @@ export class SnapshotSender {
   }
 
   /** Records the follower to which the core has sent the snapshot message. */
-  sentTo(peerId: number): void {
-    if (this.#offer !== undefined) this.#offer.peerId = peerId;
+  sentTo(leader: Peer, peerId: number): void {
+    if (this.#offer?.peer === leader) this.#offer.peerId = peerId;
+    // The export has failed already. Without a report, the core would wait for this snapshot until the next election.
+    else leader.reportSnapshot(peerId, false);
   }
 
   /** True while a snapshot of this leader is in transfer. */

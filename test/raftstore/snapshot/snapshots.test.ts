@@ -1,6 +1,8 @@
 /** A member that needs what the log has no more gets a whole copy, while the others go on. */
 import { describe, expect, it } from 'vitest';
+import { IoError } from '../../../src/base/errors.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
+import type { ClusterDb } from '../../../src/engine/region/cluster-db.js';
 import { problemOf } from '../../../src/raftstore/status/store-status.js';
 import { IDS, StoreGroup } from '../store-group.js';
 
@@ -55,6 +57,19 @@ describe('a member that is further behind than the logs reach', () => {
     await group.startAll(false);
     await group.put('k2', 'reopened');
     await group.until(() => rowsOf(group, behind)[2] === 'reopened');
+    await group.closeAll();
+  });
+
+  it('gets another snapshot if the export fails before the offer is sent', async () => {
+    const { group, behind } = await followerBehind(1);
+    const db = group.leader()?.db as ClusterDb;
+    db.beginExport = () => {
+      Reflect.deleteProperty(db, 'beginExport');
+      return Promise.reject(new IoError({ op: 'open', path: '00092.wal', errno: 'EMFILE' }));
+    };
+    group.cutOff.clear();
+    await group.until(() => eventsOf(group, behind).includes('snapshot installed'));
+    expect(Object.hasOwn(db, 'beginExport')).toBe(false);
     await group.closeAll();
   });
 
