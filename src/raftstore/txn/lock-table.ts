@@ -78,6 +78,8 @@ export class LockTable {
   constructor(db: ClusterDb, { start, end, state }: RegionMeta) {
     this.#byName = new Map();
     this.#byStart = new Map();
+    // An uninitialized peer has no bounds, but it has no rows either.
+    if (state !== 'live') return;
     for (let attempt = 1; attempt <= LOAD_ATTEMPTS; attempt++) {
       try {
         for (const [family, name] of LOCKS_FAMILIES) this.#load(db, family, name, { start, end });
@@ -85,8 +87,7 @@ export class LockTable {
       } catch (cause) {
         const error = cause instanceof IoError ? unreadableFileOf(cause) : cause;
         if (!(error instanceof CorruptionError)) throw cause;
-        const isLost = attempt === LOAD_ATTEMPTS && state === 'live';
-        if (isLost) db.lost.add([keyRangeOf({ start, end })], error, false);
+        if (attempt === LOAD_ATTEMPTS) db.lost.add([keyRangeOf({ start, end })], error, false);
         db.salvager.report(error);
       }
     }

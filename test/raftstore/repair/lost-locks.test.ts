@@ -4,6 +4,7 @@ import { FAMILY_DEFAULT, locksOf } from '../../../src/engine/key.js';
 import { Salvager } from '../../../src/engine/region/salvager.js';
 import type { KnownRoute } from '../../../src/pd/routes.js';
 import { nextSafePoints } from '../../../src/pd/safe-points.js';
+import { emptyRegion } from '../../../src/raftstore/lifecycle/initial-metadata.js';
 import { patch } from '../../patch.js';
 import { CorruptGroup, valueOf } from './corrupt-group.js';
 
@@ -87,5 +88,18 @@ it('serves the only copy of a region after one bad read', async () => {
     valueOf('a01'),
     'NOKV_KEY_LOCKED',
   ]);
+  await world.close();
+});
+
+it('reads no locks of other regions for an uninitialized peer, which a failed read would make vanish', async () => {
+  const world = await new CorruptGroup(1).start();
+  await world.lock(world.transaction(await world.timestamp(), 'b'), 'b', LARGE);
+  const { db, regions } = world.store(1);
+  await world.finish(db.db.flush());
+  const fault = world
+    .disk(1)
+    .injectFault({ op: 'read', path: '.sst', errno: 'EMFILE', times: Infinity });
+  expect(regions.startPeer(emptyRegion(77, 7, new Map())).locks.isEmpty).toBe(true);
+  fault.cancel();
   await world.close();
 });
