@@ -284,12 +284,14 @@ export class Cluster {
     const hadExcuse = store.excuses > 0;
     const { name } = process;
     this.#world.note(`${name} starts`);
+    // The store may crash before it has recorded that it gave up a replica. That replica is still a member, and may catch up and lead.
+    const givenUp = new Set<number>();
     const onLeader = (term: number, peerId: number, regionId: number): void => {
       if (process.isDead) return;
       const region = this.#regions === undefined ? '' : ` of region ${regionId}`;
       this.#world.note(`${name} leads in term ${term}${region}`);
       this.#onLeader(store, regionId, term);
-      if (this.#removed.has(peerId)) {
+      if (this.#removed.has(peerId) || givenUp.has(peerId)) {
         this.fail(new Violation('removed-for-good', `${name} leads as peer ${peerId}`));
       }
     };
@@ -324,8 +326,8 @@ export class Cluster {
       onMembers: () => {
         this.onChange?.();
       },
-      onRemoved: (peerId: number) => {
-        this.#removed.add(peerId);
+      onRemoved: (peerId: number, isMember = false) => {
+        (isMember ? givenUp : this.#removed).add(peerId);
       },
     };
     this.#program.runStore(start, onLeader).catch(onEnd);

@@ -142,8 +142,8 @@ export interface StoreStart {
   readonly onCopy: () => void;
   /** Called when a membership change takes effect on the store. */
   readonly onMembers: () => void;
-  /** Called when one of the store's replicas is permanently removed. */
-  readonly onRemoved: (peerId: number) => void;
+  /** Called when the store destroys a replica. `isMember` is true if the replica has lost data, and its region still lists it. */
+  readonly onRemoved: (peerId: number, isMember?: boolean) => void;
 }
 
 /** The start parameters of a PD member. */

@@ -122,6 +122,8 @@ class WatchedLog implements Log {
   readonly #onLeader: OnLeader;
   readonly #events: Events;
   readonly #onFailure: (error: unknown) => void;
+  /** The regions whose replicas the store is about to destroy, because they have lost data. */
+  readonly #lostRegions = new Set<number>();
 
   constructor(log: Log, onLeader: OnLeader, events: Events, onFailure: (error: unknown) => void) {
     this.#events = events;
@@ -142,8 +144,11 @@ class WatchedLog implements Log {
       this.#events.onCopy?.();
     } else if (event === 'region membership changed') {
       this.#events.onMembers?.();
+    } else if (event === 'replica has lost data') {
+      this.#lostRegions.add(Number(fields?.['region']));
     } else if (event === 'replica removed') {
-      this.#events.onRemoved?.(Number(fields?.['peer']));
+      const isMember = this.#lostRegions.delete(Number(fields?.['region']));
+      this.#events.onRemoved?.(Number(fields?.['peer']), isMember);
     } else if (event === 'operator done') {
       this.#events.onMove?.();
     } else if (String(fields?.['reason']).includes('another cluster')) {
