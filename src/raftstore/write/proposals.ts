@@ -84,6 +84,14 @@ export class Proposals {
     return this.#list.length;
   }
 
+  /** True if an entry in flight writes or closes this version or a later one. An entry whose conditions all failed does neither. */
+  reaches(version: number): boolean {
+    return this.#list.some(
+      ({ entry: { closed = 0, operations } }) =>
+        closed >= version || operations.some((one) => one.version >= version),
+    );
+  }
+
   add(proposal: Proposal): void {
     this.#list.push(proposal);
     this.bytes += proposal.data.length;

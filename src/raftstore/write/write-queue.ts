@@ -431,7 +431,8 @@ export class WriteQueue implements AdminProposer {
   /** Advances the version of an idle region to the latest timestamp from PD, so that a read gets a recent snapshot. */
   catchUp(): void {
     const { order, row: region, timestamps, proposals } = this.#host;
-    if (timestamps === undefined || !order.isSyncedWithPd || proposals.count > 0) return;
+    if (timestamps === undefined || !order.isSyncedWithPd) return;
+    if (proposals.reaches(region.maxVersion + 1)) return;
     order.observe(timestamps.latest);
     const closed = order.highest(region);
     if (closed > region.maxVersion) this.#proposeEntry(this.newDraft(), [], { closed });
@@ -443,8 +444,8 @@ export class WriteQueue implements AdminProposer {
    */
   closeUpTo(version: number): void {
     const { order, row: region, timestamps, proposals, wake } = this.#host;
-    // The last proposed version counts only while entries are in flight, because another leader may have overwritten its entry.
-    if (version <= (proposals.count > 0 ? order.lastVersion(region) : region.maxVersion)) return;
+    // The last proposed version proves nothing, because another leader may have overwritten its entry.
+    if (version <= region.maxVersion || proposals.reaches(version)) return;
     if (timestamps === undefined || order.isSyncedWithPd || order.isLocalOrder) {
       this.#proposeEntry(this.newDraft(), [], { closed: version });
       return;

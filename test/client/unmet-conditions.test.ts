@@ -1,0 +1,58 @@
+/** A write whose condition fails takes an entry but no version. A stream of such writes must not hold up reads and watches. */
+import { expect, it } from 'vitest';
+import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
+import { text } from './intercept.js';
+import { SplitWorld } from './split-world.js';
+
+/** Runs `call` while another client tries every millisecond to insert the existing key `a`, so that an entry is always in flight. */
+async function amidUnmetConditions<T>(world: SplitWorld, call: () => Promise<T>): Promise<T> {
+  // Replication takes longer than the interval between two writes.
+  const hosts = ['10.0.0.1', '10.0.0.2', '10.0.0.3'];
+  for (const link of hosts.flatMap((from) => hosts.map((to) => world.net.link(from, to)))) {
+    link.options = { ...link.options, delayUs: 5_000 };
+  }
+  const contender = await world.connect();
+  const { clock } = world.clientEnv();
+  const contend = (): void => {
+    contender.put('a', 'other', { ifAbsent: true }).catch(() => undefined);
+    timer = clock.setTimer(1, contend);
+  };
+  let timer = clock.setTimer(1, contend);
+  await world.world.run(50);
+  return world.settled(call(), 3_000).finally(() => timer.cancel());
+}
+
+it('reads from a region whose last write is old', async () => {
+  const world = await new SplitWorld(1, ['n']).start();
+  const db = await world.connect({ timeoutMs: 2_000 });
+  await world.settled(db.put('a', 'held'));
+  await world.world.run(32_000);
+  expect(text(await amidUnmetConditions(world, () => db.get('a')))).toBe('held');
+});
+
+it('resumes a watch at a leader whose last write was overwritten in an earlier term', async () => {
+  const world = await new SplitWorld(1, ['n']).start();
+  const admin = new ClusterAdmin(world.addresses, { env: world.clientEnv() });
+  const db = await world.connect();
+  await world.world.run(2_000);
+  await world.settled(admin.transferLeader(1, 1));
+  await world.settled(admin.transferLeader(2, 2));
+  const hasty = await world.connect({ timeoutMs: 100 });
+  const first = db.watch();
+  await world.settled(hasty.put('a', 'seen'));
+  const after = (await world.settled(first.next())).value?.token as string;
+  await first.return();
+  await world.settled(db.put('z', 'wanted'));
+  for (const other of ['10.0.0.2', '10.0.0.3']) {
+    world.net.link('10.0.0.1', other).cut();
+    world.net.link(other, '10.0.0.1').cut();
+  }
+  await expect(world.settled(hasty.put('a', 'lost'))).rejects.toMatchObject({ outcome: 'unknown' });
+  await world.world.run(2_000);
+  world.net.healAll();
+  await world.world.run(2_000);
+  await world.settled(admin.transferLeader(1, 1));
+
+  const { value: change } = await amidUnmetConditions(world, () => db.watch({ after }).next());
+  expect(change?.type === 'put' && text(change.value)).toBe('wanted');
+});
