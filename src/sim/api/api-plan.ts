@@ -22,6 +22,8 @@ export function fitToApi(plan: Plan, random: Prng, hasPdFaults: boolean): Plan {
   // The split of the only region needs clients that sleep through it.
   const workloads = new Set(plan.api.workloads);
   if (hasPd && startsWhole) workloads.add('idle');
+  // Few blackouts meet a commit of the Redis gateway, so every seed that has them runs the gateway.
+  if (hasPd && plan.commitFaults.includes('blackout')) workloads.add('redis');
   return {
     ...plan,
     api: { hasTrueClocks, workloads: [...workloads] },
