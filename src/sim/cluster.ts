@@ -319,7 +319,8 @@ export class Cluster {
       stores: store.hasJoined ? new Map([[store.id, this.addressOf(store)]]) : this.#firstAddresses,
       isNew: this.#isNew,
       isJoining: (store.hasJoined && store.isLost) || store.isWiped === true,
-      isRestored: store.isRestored === true,
+      // After a crash, recovery drops the batches behind a corrupt value at the end of the WAL, which also sets the disk back.
+      isRestored: store.isRestored === true || store.flips !== undefined,
       onCopy: () => {
         this.#counts.copies++;
       },
