@@ -237,7 +237,7 @@ export class Store implements StoreService {
       clocks: new NodeClocks(env.clock, storeId, storedTimeOffset(db)),
       createSnapshot: (leader, to) =>
         space.maySendSnapshot(leader.region, leader.storeOf(to))
-          ? this.#sender.offer(leader)
+          ? this.#sender.offer(leader, to)
           : undefined,
       onWork: (peer) => {
         this.#wakeFor(peer);

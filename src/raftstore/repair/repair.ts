@@ -144,7 +144,7 @@ export class Repair {
     const message = new Message(MSG_SNAP, peerId);
     message.from = leader.region.peerId;
     message.term = leader.term;
-    message.snapshot = sender.offer(leader);
+    message.snapshot = sender.offer(leader, peerId);
     if (message.snapshot !== undefined) this.#host.send(leader, message);
     return message.snapshot !== undefined;
   }

@@ -97,9 +97,10 @@ export class SnapshotSender {
    * Starts a snapshot for the Raft core of a leader. Returns undefined if the store cannot send one now; the core asks again
    * later.
    */
-  offer(peer: Peer): Snapshot | undefined {
-    // The receiver must learn from the metadata how much history is gone. The leader records the floor in its next turn.
-    if (this.#host.regions.floor.isAbove(peer.region)) {
+  offer(peer: Peer, to: number): Snapshot | undefined {
+    // A new replica must learn from the metadata how much history is gone, so the leader first records the floor in its next turn. A voter
+    // has recorded or confirmed every safe point that PD has released, and the leader may need that voter to commit the entry.
+    if (this.#host.regions.floor.isAbove(peer.region) && !peer.region.members.voters.includes(to)) {
       this.#host.regions.schedule(peer);
       return;
     }

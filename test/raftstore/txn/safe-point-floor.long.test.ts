@@ -105,3 +105,26 @@ describe('a hibernating region', () => {
     await two.close();
   });
 });
+
+describe('a leader that cannot record the floor without a follower', () => {
+  it('sends that voter its snapshot first', async () => {
+    const two = await new TwoRegions(1, {
+      limits: { keptBytes: 2000, keptBytesMax: 4000 },
+    }).start();
+    const { group, pd } = two;
+    await two.lead(1, 1);
+    group.cutOff.add(3);
+    for (let i = 0; i < 60; i++) await two.write(`a${i}`, 'x'.repeat(200));
+    // Store 3 answers again, but gets no snapshot until the floor has risen.
+    group.isLost = ({ kind }) => kind === 'pull';
+    group.cutOff.clear();
+    await group.pass(1_000);
+    group.kill(2, 1);
+    pd.points = { safePoint: await two.timestamp(), released: 0 };
+    await group.pass(30_000);
+    group.isLost = () => false;
+    await group.until(() => two.peerOn(3, 1)?.region.safePoint === pd.points.safePoint, 1_000);
+    expect(await two.write('a', 'new')).toBe('done');
+    await two.close();
+  });
+});
