@@ -4,7 +4,7 @@ import { LostReplicas } from '../../../src/raftstore/repair/lost-replicas.js';
 import { NOKV_PROGRAM } from '../../../src/sim/nokv/program.js';
 import { runSeed } from '../../../src/sim/run-seed.js';
 
-const SEED = 1;
+const SEED = 3;
 const OPTIONS = { faults: ['image'], stormMs: 5_000 } as const;
 
 describe('a simulated cluster whose disks are set back', () => {
