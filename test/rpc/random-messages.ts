@@ -147,7 +147,16 @@ export class RandomMessages {
   /** Of transactions over several regions, and to the control plane. */
   #record(): ClusterRecord {
     const [version, revision] = [1 + this.#random.below(9), this.#random.below(1000)];
-    return { identity: this.#int(), version, isolation: this.#oneOf(ISOLATIONS), revision };
+    const setting = () => ({ value: this.#int(), revision: this.#random.below(1000) });
+    return {
+      identity: this.#int(),
+      version,
+      isolation: this.#oneOf(ISOLATIONS),
+      revision,
+      history: setting(),
+      restore: setting(),
+      bannedStores: this.#list(() => this.#int()).slice(0, 256),
+    };
   }
 
   #clusterCall(): Call {

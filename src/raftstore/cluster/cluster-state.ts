@@ -9,6 +9,7 @@ import type { BatchOperation } from '../../engine/batch.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { FAMILY_SYSTEM } from '../../engine/key.js';
 import {
+  BANNED_STORES_MAX,
   CLUSTER_VERSION_MAX,
   type ClusterRecord,
   identityText,
@@ -124,6 +125,10 @@ export function checkMergeable(own: ClusterRecord, other: ClusterRecord): void {
   if (own.identity !== 0 && own.identity !== other.identity) {
     const message = `Cannot change the cluster record: the node has the identity ${identityText(own.identity)}`;
     throw new NokvError('NOKV_REFUSED', message, { hint: 'Check the address of the node' });
+  }
+  if (mergeRecords(own, other).bannedStores.length > BANNED_STORES_MAX) {
+    const message = `Cannot change the cluster record: a cluster can ban at most ${BANNED_STORES_MAX} stores`;
+    throw new NokvError('NOKV_REFUSED', message, { hint: 'Restore a backup into a new cluster' });
   }
   if (other.version > CLUSTER_VERSION_MAX) {
     const message = `Cannot take part in cluster version ${other.version}: this build supports up to ${CLUSTER_VERSION_MAX}`;

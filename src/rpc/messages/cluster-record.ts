@@ -1,5 +1,5 @@
 /**
- * The cluster record: the identity, the cluster version and the default isolation of a cluster. Every store and every PD member
+ * The cluster record: the identity, the version, the settings and the banned stores of a cluster. Every store and every PD member
  * keeps a durable copy. Nodes exchange their copies on each connection and merge them, so the record needs no leader and
  * survives the loss of PD. See docs/operations/upgrading.md and docs/internals/formats/cluster-rows.md.
  */
@@ -18,6 +18,17 @@ export const CLUSTER_VERSION_MAX = 2;
 export const ISOLATIONS = ['snapshot', 'serializable'] as const;
 export type DefaultIsolation = (typeof ISOLATIONS)[number];
 
+/** The most stores that a cluster can ban. The record must fit into a frame of the handshake. */
+export const BANNED_STORES_MAX = 256;
+
+/** A number that operators change. The copy with the higher revision wins, and at the same revision the higher value. */
+export interface Setting {
+  readonly value: number;
+  readonly revision: number;
+}
+
+const UNSET: Setting = { value: 0, revision: 0 };
+
 export interface ClusterRecord {
   /** A random number that never changes once it is set. 0 means that the node does not know it yet. */
   readonly identity: number;
@@ -27,6 +38,12 @@ export interface ClusterRecord {
   readonly isolation: DefaultIsolation;
   /** Orders the changes of `isolation`. 0 means that the node has not learned the setting yet. */
   readonly revision: number;
+  /** The history window in milliseconds, or 0 for the default. */
+  readonly history: Setting;
+  /** The id of the restore that is filling the cluster, or 0 if there is none. */
+  readonly restore: Setting;
+  /** The ids of the stores that a recovery has banned, in ascending order. The list only grows. */
+  readonly bannedStores: readonly number[];
 }
 
 /** The record of a new workdir that has not heard from its cluster yet. */
@@ -35,6 +52,9 @@ export const BLANK_RECORD: ClusterRecord = {
   version: CLUSTER_VERSION_MIN,
   isolation: 'serializable',
   revision: 0,
+  history: UNSET,
+  restore: UNSET,
+  bannedStores: [],
 };
 
 /** Stands for the record of a workdir that has none, and of a node whose protocol cannot send one. */
@@ -43,7 +63,7 @@ export const LEGACY_RECORD: ClusterRecord = { ...BLANK_RECORD, isolation: 'snaps
 /** The record of a cluster that is created or migrated by this build. */
 export function newClusterRecord(identity: number): ClusterRecord {
   const revision = LEGACY_RECORD.revision + 1;
-  return { identity, version: CLUSTER_VERSION_MAX, isolation: 'serializable', revision };
+  return { ...BLANK_RECORD, identity, version: CLUSTER_VERSION_MAX, revision };
 }
 
 /** The other end of a connection. */
@@ -74,9 +94,28 @@ export function mergeRecords(own: ClusterRecord, other: ClusterRecord): ClusterR
   const order =
     other.revision - own.revision ||
     ISOLATIONS.indexOf(other.isolation) - ISOLATIONS.indexOf(own.isolation);
-  if (order <= 0 && identity === own.identity && version === own.version) return own;
   const { isolation, revision } = order > 0 ? other : own;
-  return { identity, version, isolation, revision };
+  const merged: ClusterRecord = {
+    identity,
+    version,
+    isolation,
+    revision,
+    history: laterSetting(own.history, other.history),
+    restore: laterSetting(own.restore, other.restore),
+    bannedStores: unionOf(own.bannedStores, other.bannedStores),
+  };
+  const fields = Object.keys(merged) as (keyof ClusterRecord)[];
+  return fields.every((field) => merged[field] === own[field]) ? own : merged;
+}
+
+function laterSetting(own: Setting, other: Setting): Setting {
+  return (other.revision - own.revision || other.value - own.value) > 0 ? other : own;
+}
+
+/** Returns `own` itself if `other` adds nothing. */
+function unionOf(own: readonly number[], other: readonly number[]): readonly number[] {
+  const added = other.filter((storeId) => !own.includes(storeId));
+  return added.length === 0 ? own : [...new Set([...own, ...added])].sort((a, b) => a - b);
 }
 
 /** An identity as messages, commands and watch tokens show it. */
@@ -137,12 +176,18 @@ export interface RecordResult {
   readonly nokvVersion: string;
 }
 
-/** Writes the four fields, for a message or a row. */
+/** Writes the fields, for a message or a row. */
 export function writeRecord(writer: { varint(value: number): void }, record: ClusterRecord): void {
   writer.varint(record.identity);
   writer.varint(record.version);
   writer.varint(ISOLATIONS.indexOf(record.isolation));
   writer.varint(record.revision);
+  for (const { value, revision } of [record.history, record.restore]) {
+    writer.varint(value);
+    writer.varint(revision);
+  }
+  writer.varint(record.bannedStores.length);
+  for (const storeId of record.bannedStores) writer.varint(storeId);
 }
 
 /** Clears `reader.ok` if a field is out of range. */
@@ -153,8 +198,28 @@ export function readRecord(reader: ByteReader): ClusterRecord {
   if (isolation === undefined || version < CLUSTER_VERSION_MIN || revision > REVISION_MAX) {
     reader.ok = false;
   }
-  return { identity, version, isolation: isolation ?? 'snapshot', revision };
+  return {
+    identity,
+    version,
+    isolation: isolation ?? 'snapshot',
+    revision,
+    history: readSetting(reader),
+    restore: readSetting(reader),
+    bannedStores: readBannedStores(reader),
+  };
 }
 
-/** The isolation can be changed this many times. */
+function readSetting(reader: ByteReader): Setting {
+  const setting = { value: reader.read(), revision: reader.read() };
+  if (setting.revision > REVISION_MAX) reader.ok = false;
+  return setting;
+}
+
+function readBannedStores(reader: ByteReader): number[] {
+  const count = reader.read();
+  if (count > BANNED_STORES_MAX) reader.ok = false;
+  return reader.ok ? Array.from({ length: count }, () => reader.read()) : [];
+}
+
+/** Each setting can be changed this many times. */
 const REVISION_MAX = 2 ** 32;
