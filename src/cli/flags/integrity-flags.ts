@@ -1,8 +1,7 @@
 /** The flags of `serve` and `pd` for the scrub and for the comparison of replicas. */
 import { custom } from '@oclif/core/flags';
-import { parseBytes } from '../../base/byte-size.js';
 import { NokvError } from '../../base/errors.js';
-import { KIB, MIB } from '../../base/limits.js';
+import { MIB } from '../../base/limits.js';
 import {
   DAY_MS,
   DEFAULT_COMPARE,
@@ -10,11 +9,11 @@ import {
   type SweepLimits,
 } from '../../base/sweep-limits.js';
 import { parseDuration } from '../format/units.js';
+import { rateFlag } from './rate-flag.js';
 
 const helpGroup = 'BACKGROUND CHECKS';
 const INTERVAL_MS_MIN = 1_000;
 const INTERVAL_MS_MAX = 365 * DAY_MS;
-const RATE_MIN = 64 * KIB;
 
 const intervalFlag = custom<number>({
   helpValue: 'DURATION',
@@ -25,15 +24,6 @@ const intervalFlag = custom<number>({
       'NOKV_INVALID',
       `An interval of ${text} is out of range: give 1s to 365d, or 0 to disable the check`,
     );
-  },
-});
-
-const rateFlag = custom<number>({
-  helpValue: 'SIZE',
-  parse: (text) => {
-    const bytes = parseBytes(text);
-    if (bytes >= RATE_MIN) return Promise.resolve(bytes);
-    throw new NokvError('NOKV_INVALID', `A rate of ${text} is too low: the minimum is 64KiB`);
   },
 });
 
