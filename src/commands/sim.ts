@@ -1,5 +1,5 @@
 import { availableParallelism } from 'node:os';
-import { boolean, custom, integer } from '@oclif/core/flags';
+import { boolean, custom, integer, string } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { formatCount } from '../cli/format/units.js';
@@ -8,6 +8,7 @@ import { FAULT_KINDS, type FaultKind } from '../sim/plan.js';
 import { perMinuteOf, plainCounts, plainReport } from '../sim/report-json.js';
 import { runSeedsBeside } from '../sim/run-beside.js';
 import { runSeeds, type SimReport } from '../sim/run-seeds.js';
+import { DEFAULT_SCENARIO, SCENARIOS } from '../sim/scenarios/scenarios.js';
 
 const JOBS_MAX = 8;
 const KINDS = FAULT_KINDS.join(', ');
@@ -39,6 +40,12 @@ export default class Sim extends BaseCommand<typeof Sim> {
     '<%= config.bin %> sim --seeds 20 --faults pd,cut',
   ];
   static override flags = {
+    scenario: string({
+      description: 'what each seed simulates',
+      env: 'NOKV_SCENARIO',
+      options: [DEFAULT_SCENARIO, ...SCENARIOS.keys()],
+      default: DEFAULT_SCENARIO,
+    }),
     seed: integer({
       description: 'the first seed',
       env: 'NOKV_SEED',
@@ -92,6 +99,7 @@ export default class Sim extends BaseCommand<typeof Sim> {
     let report: SimReport;
     try {
       const settings = {
+        scenario: flags.scenario,
         seed,
         seeds,
         faults,

@@ -94,7 +94,8 @@ export class Cluster {
   /** The leader of each region and term. */
   readonly #leaders: Map<string, Store>;
 
-  constructor(world: World, plan: Plan, program: ClusterProgram, counts: Counts) {
+  /** `prefix` begins the names of the machines. A second cluster of a run needs one, because the names select the random numbers. */
+  constructor(world: World, plan: Plan, program: ClusterProgram, counts: Counts, prefix = '') {
     this.#world = world;
     this.#program = program;
     this.#counts = counts;
@@ -110,7 +111,7 @@ export class Cluster {
       isAwaited: false,
       hasJoined: plan.isMigrated || i >= first,
       excuses: 0,
-      machine: this.#newMachine(plan, `store-${i + 1}`, `10.0.0.${i + 1}`),
+      machine: this.#newMachine(plan, `${prefix}store-${i + 1}`, `10.0.0.${i + 1}`),
     }));
     this.pdMembers = Array.from({ length: plan.pdMembers }, (_, i) => ({
       id: i + 1,
@@ -119,7 +120,7 @@ export class Cluster {
       isAwaited: false,
       hasJoined: false,
       excuses: 0,
-      machine: this.#newMachine(plan, `pd-${i + 1}`, `10.0.3.${i + 1}`),
+      machine: this.#newMachine(plan, `${prefix}pd-${i + 1}`, `10.0.3.${i + 1}`),
     }));
     this.clients = [];
     this.users = [];

@@ -34,7 +34,7 @@ export async function runSeedsBeside(
   processes: number,
   run: RunCommand = runInProcess,
 ): Promise<SimReport> {
-  const { seed: first, seeds, faults, stormMs, onSeed } = settings;
+  const { seed: first, seeds, faults, stormMs, onSeed, scenario } = settings;
   const { signal = new AbortController().signal } = settings;
   const kinds = faults.length === FAULT_KINDS.length ? 'all' : faults.join(',') || 'none';
   const reports: Plain[] = [];
@@ -49,6 +49,7 @@ export async function runSeedsBeside(
       const count = Math.min(size, seeds - chunk * size);
       const args = ['sim', '--seed', String(first + chunk * size), '--seeds', String(count)];
       const rest = ['--faults', kinds, '--seconds', `${stormMs / 1000}`];
+      if (scenario !== undefined) rest.push('--scenario', scenario);
       const report = await run([...args, ...rest], signal);
       reports[chunk] = report;
       // After a failure, later chunks no longer matter.

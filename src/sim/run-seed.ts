@@ -30,7 +30,7 @@ import { mergeRegions, splitRegions } from './workloads/splitter.js';
 import { Storm } from './faults/storm.js';
 import { Trace } from './world/trace.js';
 import { Users } from './workloads/users.js';
-import { Violation } from './violation.js';
+import { Violation, violationOf } from './violation.js';
 import { SimUser } from './workloads/workload.js';
 import { World } from './world/world.js';
 
@@ -89,9 +89,7 @@ export async function runSeed(
     await runMembershipDrill(world, program, faults);
     await maybeRunLastingFault(world, program, faults, run.counts);
   } catch (error) {
-    const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
-    violation =
-      error instanceof Violation ? error : new Violation('store-runs', `nobody handled: ${text}`);
+    violation = violationOf(error, 'store-runs', 'the run');
   }
   run.counts.ordered = plan.pdMembers > 0 ? 1 : 0;
   run.counts.apiSeeds = plan.api === undefined ? 0 : 1;
@@ -397,9 +395,7 @@ class SeedRun {
         isGone = true;
       },
       (error: unknown) => {
-        const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
-        const violation = new Violation('typed-errors', `the ${name} ended with ${text}`);
-        this.#cluster.fail(error instanceof Violation ? error : violation);
+        this.#cluster.fail(violationOf(error, 'typed-errors', `the ${name}`));
       },
     );
     return () => isGone;

@@ -7,9 +7,13 @@ import { NOKV_PROGRAM } from './nokv/program.js';
 import { FAULT_KINDS, type FaultKind, type Plan } from './plan.js';
 import type { ClusterProgram } from './program.js';
 import { runSeed } from './run-seed.js';
+import { runScenario } from './scenarios/scenario.js';
+import { DEFAULT_SCENARIO, SCENARIOS } from './scenarios/scenarios.js';
 import type { Promised } from './violation.js';
 
 export interface SimSettings {
+  /** The name of a scenario. Default: DEFAULT_SCENARIO. */
+  readonly scenario?: string;
   /** The first seed. The others are the consecutive numbers. */
   readonly seed: number;
   readonly seeds: number;
@@ -54,6 +58,8 @@ export async function runSeeds(
   program: ClusterProgram = NOKV_PROGRAM,
 ): Promise<SimReport> {
   const { seed: first, seeds, faults, stormMs, onLine, onSeed, signal } = settings;
+  const scenario = SCENARIOS.get(settings.scenario ?? DEFAULT_SCENARIO);
+  const options = { faults, stormMs, onLine };
   const meter = new ProcessMeter();
   const startMs = meter.cpuMs();
   const counts = new Counts();
@@ -64,7 +70,9 @@ export async function runSeeds(
   while (done < seeds && failure === undefined) {
     signal?.throwIfAborted();
     const seed = first + done;
-    const result = await runSeed(seed, program, { faults, stormMs, onLine });
+    const result = await (scenario === undefined
+      ? runSeed(seed, program, options)
+      : runScenario(scenario, seed, program, options));
     counts.add(result.counts);
     addBranches(branches, result.branches);
     hash = result.hash;
@@ -87,10 +95,12 @@ export async function runSeeds(
   return { seeds: done, counts, branches, cpuSeconds, hash, failure, quiet };
 }
 
-function replayOf(seed: number, { faults, stormMs }: SimSettings): string {
+function replayOf(seed: number, settings: SimSettings): string {
+  const { faults, stormMs, scenario = DEFAULT_SCENARIO } = settings;
+  const named = scenario === DEFAULT_SCENARIO ? '' : ` --scenario ${scenario}`;
   const kinds =
     faults.length === FAULT_KINDS.length ? '' : ` --faults ${faults.join(',') || 'none'}`;
-  return `nokv sim --seed ${seed}${kinds} --seconds ${stormMs / 1000}`;
+  return `nokv sim${named} --seed ${seed}${kinds} --seconds ${stormMs / 1000}`;
 }
 
 /** The minimum average number of operations per seed. */
@@ -131,8 +141,13 @@ export function quietnessOf(
   counts: Counts,
   branches: Readonly<BranchCounts>,
   seeds: number,
-  { faults, stormMs }: SimSettings,
+  { faults, stormMs, scenario = DEFAULT_SCENARIO }: SimSettings,
 ): string[] {
+  const mustCount = SCENARIOS.get(scenario)?.mustCount;
+  if (mustCount !== undefined) {
+    const missing = seeds < SEEDS_FOR_KINDS ? [] : mustCount.filter((name) => counts[name] === 0);
+    return missing.map((name) => `no ${name} in ${seeds} seeds`);
+  }
   const problems: string[] = [];
   const share = (seeds * stormMs) / 20_000;
   if (counts.operations < OPERATIONS_LEAST * share) {

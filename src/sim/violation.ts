@@ -40,3 +40,10 @@ export class Violation extends Error {
     this.promise = promise;
   }
 }
+
+/** Returns `error` if it is a Violation. Otherwise returns a violation of `promise` that says what `actor` ended with. */
+export function violationOf(error: unknown, promise: Promised, actor: string): Violation {
+  if (error instanceof Violation) return error;
+  const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
+  return new Violation(promise, `${actor} ended with ${text}`);
+}

@@ -1,0 +1,6 @@
+/** The scenarios of `nokv sim --scenario`, beside the default run of run-seed.ts. */
+import type { Scenario } from './scenario.js';
+
+export const DEFAULT_SCENARIO = 'cluster';
+
+export const SCENARIOS: ReadonlyMap<string, Scenario> = new Map<string, Scenario>([]);
