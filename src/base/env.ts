@@ -5,6 +5,7 @@
  */
 import type { MemorySize } from './memory-size.js';
 import type { Failpoints } from './failpoints.js';
+import type { ObjectStore, S3Options } from './object-store.js';
 import type { SimulationHooks } from './simulation.js';
 
 /** Time. The wall clock may jump; the monotonic one does not. */
@@ -293,6 +294,8 @@ export interface Env {
   readonly memory?: Memory | undefined;
   /** Absent in an environment without networking. */
   readonly net?: Net | undefined;
+  /** Opens a backup target of the form `s3://bucket/prefix`. Absent in an environment without S3. */
+  readonly openS3?: ((url: string, options: S3Options) => Promise<ObjectStore>) | undefined;
   /** Absent if no other thread reads the database. */
   readonly threads?: Threads | undefined;
   /** Receives RECOVERY_METRIC lines during open. Absent unless tracing was requested. */

@@ -10,6 +10,36 @@ export interface StoredObject {
   readonly bytes: number;
 }
 
+/** The content of an object that may be too large for memory. */
+export interface ObjectSource {
+  readonly bytes: number;
+  /** Returns exactly this range. The store reads each byte once and in order, and it stores nothing if a read fails. */
+  read(start: number, length: number): Promise<Uint8Array>;
+}
+
+/** What lies at a target. Locks and unfinished objects do not count. The last four complete the message "it is ...". */
+export type TargetContent =
+  | 'absent'
+  | 'empty'
+  | 'a file'
+  | 'a database'
+  | 'a directory with other files'
+  | 'a prefix with other objects';
+
+/** How to reach an S3 target. The standard `AWS_*` variable applies where a field is undefined. A directory needs none of them. */
+export interface S3Options {
+  /** The URL of an S3-compatible server. Default: `AWS_ENDPOINT_URL_S3`, `AWS_ENDPOINT_URL`, or else Amazon S3. */
+  readonly endpoint?: string | undefined;
+  /** Default: `AWS_REGION`, `AWS_DEFAULT_REGION`, or else `us-east-1`. */
+  readonly region?: string | undefined;
+  /** Default: `AWS_ACCESS_KEY_ID`. */
+  readonly accessKeyId?: string | undefined;
+  /** Default: `AWS_SECRET_ACCESS_KEY`. */
+  readonly secretAccessKey?: string | undefined;
+  /** Default: `AWS_SESSION_TOKEN`. */
+  readonly sessionToken?: string | undefined;
+}
+
 /** An exclusive lock on a part of a target. */
 export interface TargetLock {
   /** Call this before a step that commits or deletes something. @throws (rejects) LockedError if the lock has been lost */
@@ -21,16 +51,31 @@ export interface TargetLock {
 export interface ObjectStore {
   /** The target as messages show it. It contains no credentials. */
   readonly location: string;
-  /** Stores an object atomically and durably, and replaces any object of that name. */
+  /** The absolute path of a target that is a directory. */
+  readonly directory: string | undefined;
+  /** Stores an object atomically and durably, and replaces any object of that name. Two puts of one name must not overlap. */
   put(name: string, bytes: Uint8Array, signal?: AbortSignal): Promise<void>;
+  /** Like `put`, but holds only a part of the object in memory at a time. */
+  putFrom(name: string, source: ObjectSource, signal?: AbortSignal): Promise<void>;
   /** Returns the content of an object, or undefined if it does not exist. */
   get(name: string, signal?: AbortSignal): Promise<Uint8Array | undefined>;
+  /** Like `get`, for a range of at least one byte. The result is shorter if the object ends earlier. */
+  getRange(
+    name: string,
+    start: number,
+    length: number,
+    signal?: AbortSignal,
+  ): Promise<Uint8Array | undefined>;
+  /** Tells what lies at the target without listing all of it. */
+  content(signal?: AbortSignal): Promise<TargetContent>;
   /** Returns all objects in a folder and its subfolders, sorted by name. `folder` is empty or ends with `/`. */
   list(folder: string, signal?: AbortSignal): Promise<StoredObject[]>;
   /** Like `list`, but returns only the objects that lie directly in the folder. */
   listDirect(folder: string, signal?: AbortSignal): Promise<StoredObject[]>;
   /** Deletes an object if it exists. */
   remove(name: string, signal?: AbortSignal): Promise<void>;
+  /** Frees the space of interrupted puts in a folder and its subfolders. The caller holds the lock that guards the folder. */
+  discardUnfinished(folder: string, signal?: AbortSignal): Promise<void>;
   /** Locks a folder. The lock of a process that has died is taken over. @throws (rejects) LockedError */
   lock(folder: string, signal?: AbortSignal): Promise<TargetLock>;
   /** Releases connections. Idempotent. */

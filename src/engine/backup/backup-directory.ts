@@ -10,9 +10,9 @@ import { NokvError } from '../../base/errors.js';
 import { lockPatiently } from '../../base/patient-lock.js';
 import { writeWhole } from '../../log/write-whole.js';
 import { makeDurableDirectory } from '../files/durable-directory.js';
-import { BACKUPS_NAME, CURRENT_NAME, LOCK_NAME } from '../files/file-names.js';
-import { isStrayName } from '../../base/stray-names.js';
+import { BACKUPS_NAME } from '../files/file-names.js';
 import type { VersionEdit } from '../manifest/version-edit.js';
+import { contentOf } from './directory-store.js';
 import {
   type BackupHead,
   type BackupRecord,
@@ -29,6 +29,7 @@ import {
   TEMPORARY,
   UNFINISHED_NAME,
 } from './format.js';
+import { unmarkedTarget } from './target.js';
 
 /** A listed backup, with either its header or the error that reading it caused. */
 export interface ListedBackup {
@@ -58,13 +59,8 @@ export class BackupDirectory {
    * @throws NokvError NOKV_NOT_FOUND; NOKV_INVALID if it is not a backup directory; FormatError, CorruptionError
    */
   static open(fs: Fs, path: string): BackupDirectory {
-    if (fs.stat(path) === undefined) throw noBackups(path, 'it is not there');
     const marker = fs.join(path, BACKUPS_NAME);
-    if (fs.stat(marker) === undefined) {
-      if (fs.stat(path)?.isDirectory === true && othersIn(fs, path) === undefined)
-        throw noBackups(path, 'it is empty');
-      throw notBackups(fs, path);
-    }
+    if (fs.stat(marker) === undefined) throw unmarkedTarget(path, contentOf(fs, path));
     checkMarker(fs.readFile(marker), marker);
     return new BackupDirectory(fs, path, undefined);
   }
@@ -77,12 +73,11 @@ export class BackupDirectory {
   static async claim(env: Env, path: string, mayCreate: boolean): Promise<BackupDirectory> {
     const { fs } = env;
     if (!mayCreate) BackupDirectory.open(fs, path);
-    const stat = fs.stat(path);
-    if (stat?.isDirectory === false) throw notBackups(fs, path);
-    if (stat === undefined) makeDurableDirectory(fs, path);
     const marker = fs.join(path, BACKUPS_NAME);
-    if (fs.stat(marker) === undefined && othersIn(fs, path) !== undefined)
-      throw notBackups(fs, path);
+    const content = contentOf(fs, path);
+    if (content === 'absent') makeDurableDirectory(fs, path);
+    else if (content !== 'empty' && fs.stat(marker) === undefined)
+      throw unmarkedTarget(path, content);
     const lock = await lockPatiently(() => fs.lockDirectory(path), env.clock, env.log);
     try {
       const directory = new BackupDirectory(fs, path, lock);
@@ -244,32 +239,4 @@ export class BackupDirectory {
     fs.rename(temporary, fs.join(this.path, name));
     fs.syncDirectory(this.path);
   }
-}
-
-/** Returns the name of any entry other than lock files, an unfinished marker, and entries that file systems add by themselves. */
-export function othersIn(fs: Fs, path: string): string | undefined {
-  return fs
-    .list(path)
-    .find((name) => !isOfLock(name) && !isStrayName(name) && name !== `${BACKUPS_NAME}.tmp`);
-}
-
-function isOfLock(name: string): boolean {
-  return name === LOCK_NAME || name.startsWith(`${LOCK_NAME}.`);
-}
-
-function noBackups(path: string, why: string): NokvError {
-  return new NokvError('NOKV_NOT_FOUND', `Cannot read backups of ${path}: ${why}`, {
-    details: { directory: path },
-    hint: 'Check the path; "nokv backup create" makes the first backup in it',
-  });
-}
-
-function notBackups(fs: Fs, path: string): NokvError {
-  const isDirectory = fs.stat(path)?.isDirectory === true;
-  const isDatabase = isDirectory && fs.stat(fs.join(path, CURRENT_NAME)) !== undefined;
-  const what = isDatabase ? 'a database' : isDirectory ? 'a directory with other files' : 'a file';
-  return new NokvError('NOKV_INVALID', `Cannot use ${path} for backups: it is ${what}`, {
-    details: { directory: path },
-    hint: 'Name a directory of backups; to start one, name a directory that is empty or absent',
-  });
 }

@@ -23,6 +23,8 @@ import {
 
 export const BACKUP_FORMAT = 1;
 export const FILES_DIRECTORY = 'files';
+/** Holds one folder for the tables of each cluster backup. */
+export const TABLES_FOLDER = 'tables/';
 /** Exists while the directory is being changed. */
 export const UNFINISHED_NAME = 'UNFINISHED';
 export const TEMPORARY = /\.tmp$/;
