@@ -44,7 +44,7 @@ type ScanResult = Extract<Result, { readonly kind: 'scan' }>;
 
 /**
  * An open scan. Iterate over it with `for await`, or call `next` or `take` and then `close`. It reads one snapshot, and can
- * reject with NOKV_CHANGED when that snapshot is more than about ten minutes old.
+ * reject with NOKV_CHANGED when that snapshot is older than the cluster's history window.
  */
 export class ClusterScan implements AsyncIterable<Row> {
   readonly #run: (call: ScanCall) => Promise<Result>;

@@ -10,7 +10,7 @@ import type {
 
 /** Options for reading a past state. At most one of them may be set. */
 export interface AsOf {
-  /** Reads the state at this wall time, in milliseconds since 1970. It may be up to ten minutes ago. Default: the present. */
+  /** Reads the state at this wall time, in milliseconds since 1970. It must lie in the cluster's history window. Default: the present. */
   readonly asOf?: number;
   /**
    * Allows a stale read: any replica may respond, with the state of this many milliseconds ago (100 to 600,000). By default, the

@@ -1,15 +1,18 @@
+import { NokvError } from '../base/errors.js';
 import { workdirFlag } from '../cli/flags/common-flags.js';
-import { formatBytes, formatPercent } from '../cli/format/units.js';
+import { formatBytes, formatDuration, formatPercent } from '../cli/format/units.js';
 import { InspectingCommand } from '../cli/command/inspecting-command.js';
+import { createNodeEnv } from '../env/node-env.js';
+import { type KeptHistory, readKeptHistory } from '../tools/inspect/kept-history.js';
 import { readSpace } from '../tools/inspect/workdir.js';
 
-type Report = ReturnType<typeof readSpace>;
+type Report = ReturnType<typeof readSpace> & { history_window_ms?: number };
 
 export default class Space extends InspectingCommand<typeof Space> {
   static override summary = 'Show disk usage by category, and how to reclaim space.';
   static override description =
     'The categories add up to the exact size of the directory. The command reads every table once. It opens the workdir read-only, ' +
-    'so the workdir may be in use.';
+    'so the workdir may be in use. For a store, it also shows how much of the space the history window of the cluster keeps.';
   static override examples = [
     '<%= config.bin %> space --workdir ./data',
     '<%= config.bin %> space --workdir ./data --json',
@@ -17,12 +20,20 @@ export default class Space extends InspectingCommand<typeof Space> {
   static override flags = { workdir: workdirFlag };
 
   override async run(): Promise<Report> {
-    const report = readSpace(this.flags.workdir);
+    const kept = await keptHistoryOf(this.flags.workdir);
+    const report = readSpace(this.flags.workdir, kept);
     const { total_bytes: total, free_bytes: free } = report;
     await this.text(
       `TOTAL ON DISK  ${formatBytes(total)} (${total} bytes), ` +
         `free ${free === null ? '-' : formatBytes(free)}`,
     );
+    if (kept !== undefined) {
+      const { history_bytes: bytes = 0 } = report;
+      await this.text(
+        `HISTORY        ${formatBytes(bytes)} (${formatPercent(bytes, total)}) for a window of ${formatDuration(kept.windowMs)}; ` +
+          '"nokv cluster history" changes it',
+      );
+    }
     await this.text('');
     await this.table(
       [
@@ -50,6 +61,16 @@ export default class Space extends InspectingCommand<typeof Space> {
       ]),
     );
     await this.showFindings(report.findings);
-    return report;
+    return kept === undefined ? report : { ...report, history_window_ms: kept.windowMs };
   }
+}
+
+/** Returns undefined for an embedded database, and for a corrupt workdir, whose problems the report lists. */
+function keptHistoryOf(workdir: string): Promise<KeptHistory | undefined> {
+  return readKeptHistory(createNodeEnv({ keepAccessTimes: true }), workdir).catch(
+    (error: unknown) => {
+      if (error instanceof NokvError) return undefined;
+      throw error;
+    },
+  );
 }

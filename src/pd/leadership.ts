@@ -4,6 +4,7 @@
  * deposed leader are refused.
  */
 import type { Env } from '../base/env.js';
+import { defaultHistoryMs, historyMsOf } from '../rpc/messages/history-window.js';
 import type {
   ReportCall,
   SafePoints,
@@ -21,7 +22,7 @@ import { MEMBERS_VIEW } from '../rpc/pd-region.js';
 import { type PdRow, readSafePoints, SAFE_POINTS_ROW, safePointsRow } from './pd-rows.js';
 import { Registry } from './registry.js';
 import { ReportQueue } from './report-queue.js';
-import { HISTORY_MS, HISTORY_STEPS, nextSafePoints } from './safe-points.js';
+import { HISTORY_STEPS, nextSafePoints } from './safe-points.js';
 import { DEFAULT_SCHEDULE, type ScheduleOptions } from './schedule/snapshot.js';
 import { forEachSlice, SLICE_LENGTH } from './slices.js';
 import { StoreCommands } from './store-commands.js';
@@ -56,7 +57,7 @@ export class Leadership {
   readonly #env: Env;
   readonly #region: OwnRegion;
   readonly #reads: OldestReads;
-  readonly #historyMs: number;
+  readonly #defaultHistoryMs: number;
   readonly #storeCommands: StoreCommands;
   readonly #traffic: TrafficHistory;
   readonly #controller: OperatorController | undefined;
@@ -89,8 +90,8 @@ export class Leadership {
       rows: byName,
       servesWithoutReports,
     });
-    this.#historyMs = env.simulation?.knob('historyMs', HISTORY_MS) ?? HISTORY_MS;
-    this.#reads = new OldestReads(nowMs, this.#historyMs / HISTORY_STEPS);
+    this.#defaultHistoryMs = defaultHistoryMs(env.simulation);
+    this.#reads = new OldestReads(nowMs, this.#defaultHistoryMs / HISTORY_STEPS);
     const { deadMs } = scheduling?.options ?? DEFAULT_SCHEDULE;
     const write = (some: readonly PdRow[]): Promise<void> => region.write(term, some);
     this.#storeCommands = new StoreCommands(this.registry, rows, deadMs, write);
@@ -226,7 +227,10 @@ export class Leadership {
     if (oldestRead === undefined || timeMs === undefined) return this.safePoints;
     const { routes, isComplete } = this.registry;
     const facts = { nowMs: timeMs, oldestRead, routes, isComplete };
-    const next = nextSafePoints(this.safePoints, { ...facts, historyMs: this.#historyMs });
+    // A new leader that has missed a change of the window learns it from the stores while `#reads` still has no answer.
+    const historyMs = historyMsOf(this.#region.record, this.#defaultHistoryMs);
+    const stepMs = this.#defaultHistoryMs / HISTORY_STEPS;
+    const next = nextSafePoints(this.safePoints, { ...facts, historyMs, stepMs });
     const { safePoint, released } = this.safePoints;
     return next.safePoint === safePoint && next.released === released ? this.safePoints : next;
   }

@@ -10,6 +10,7 @@ import { FAMILY_DEFAULT } from '../engine/key.js';
 import { voterStores } from '../raftstore/region/metadata.js';
 import type { NodeClocks } from '../raftstore/time/node-clocks.js';
 import type { OpenedStore } from '../raftstore/lifecycle/open-store.js';
+import type { ClusterRecord } from '../rpc/messages/cluster-record.js';
 import type { Peer } from '../raftstore/peer.js';
 import { NO_ROWS, RegionReader, TIME_UNKNOWN } from '../raftstore/read/region-reader.js';
 import type { Call, RequestId } from '../rpc/messages/calls.js';
@@ -58,6 +59,11 @@ export class OwnRegion {
   /** The name of the cluster that this PD serves. */
   get clusterId(): string {
     return this.#opened.store.clusterId;
+  }
+
+  /** This member's copy of the cluster record. */
+  get record(): ClusterRecord {
+    return this.#opened.cluster.record;
   }
 
   /** False until the members have bootstrapped the region. */

@@ -1,17 +1,17 @@
 /**
  * Computes the cluster-wide safe points for MVCC garbage collection. The functions are pure.
  *
- *   1. The safe point follows the present at a distance of ten minutes, but stays below the startTs of every running transaction.
+ *   1. The safe point follows the present by the history window, but stays below the startTs of every running transaction.
  *   2. Each region records the safe point in its metadata. From then on it refuses prewrites with a startTs at or below it.
  *   3. The remaining locks of such transactions are resolved. When no region has one left, PD releases the safe point, and compaction
  *      may drop the versions below it. Dropping them earlier could remove the commit record that decides a lock.
  */
 import { EPOCH_MS, timestampOf } from '../raftstore/region/timestamp.js';
+import { HISTORY_MS } from '../rpc/messages/history-window.js';
 import type { SafePoints } from '../rpc/messages/pd.js';
 import type { KnownRoute } from './routes.js';
 
-export const HISTORY_MS = 600_000;
-/** The safe point advances in this many steps per history period, because each step costs one Raft entry in every region that is awake. */
+/** The safe point advances in this many steps per default window, because each step costs one Raft entry in every region that is awake. */
 export const HISTORY_STEPS = 10;
 
 export interface HistoryFacts {
@@ -22,12 +22,14 @@ export interface HistoryFacts {
   readonly routes: readonly KnownRoute[];
   /** True if the regions whose leaders have reported cover the whole key space. */
   readonly isComplete: boolean;
-  /** Default: HISTORY_MS. */
+  /** The history window. Default: HISTORY_MS. */
   readonly historyMs?: number;
+  /** The smallest advance of a safe point. Default: HISTORY_MS / HISTORY_STEPS. */
+  readonly stepMs?: number;
 }
 
-const stepOf = ({ historyMs = HISTORY_MS }: HistoryFacts): number =>
-  timestampOf(EPOCH_MS + historyMs / HISTORY_STEPS);
+const stepOf = ({ stepMs = HISTORY_MS / HISTORY_STEPS }: HistoryFacts): number =>
+  timestampOf(EPOCH_MS + stepMs);
 
 /** Returns the next safe points. They are never lower than `present`. */
 export function nextSafePoints(present: SafePoints, facts: HistoryFacts): SafePoints {

@@ -13,6 +13,7 @@ import type { Env } from '../base/env.js';
 import { CorruptionError, ProposalDroppedError, RaftError } from '../base/errors.js';
 import { MIB } from '../base/limits.js';
 import type { ClusterDb } from '../engine/region/cluster-db.js';
+import type { ClusterState } from './cluster/cluster-state.js';
 import {
   type Entries,
   type Entry,
@@ -80,6 +81,7 @@ export interface RaftTimes {
 export interface PeerHost {
   readonly env: Pick<Env, 'clock' | 'random' | 'log' | 'raftDebugLog' | 'simulation'>;
   readonly db: ClusterDb;
+  readonly cluster: ClusterState;
   readonly times: RaftTimes;
   /** The store's size budget for Raft logs. */
   readonly logShare: LogBudget;
@@ -175,7 +177,7 @@ export class Peer {
         : parent.#deduplication.split();
     this.#proposals = new Proposals();
     this.#order = new TimestampAssigner(this.clock);
-    this.#safePoint = new SafePoint(env.simulation);
+    this.#safePoint = new SafePoint(host.cluster, env.simulation);
     this.locks = new LockTable(db, region);
     this.traffic = new TrafficMeter(env.clock.monotonicMs());
     const reader = new RegionReader(db, region.regionId, this.traffic, env.simulation);

@@ -32,7 +32,6 @@ import type { StoreTimestamps } from './time/store-timestamps.js';
 
 export interface RegionsHost extends PeerHost {
   readonly log: RaftLog;
-  readonly cluster: ClusterState;
   readonly fitness: Fitness;
   /** Starts a Raft snapshot for the peer `to` of this leader's region. Returns undefined if the store cannot send one now. */
   createSnapshot(leader: Peer, to: number): Snapshot | undefined;

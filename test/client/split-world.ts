@@ -1,4 +1,5 @@
 /** A whole cluster on simulated machines: three stores, regions that are cut at some keys, a control plane, and clients. */
+import type { Env } from '../../src/base/env.js';
 import { connectWithEnv, type ClusterClient, type ConnectOptions } from '../../src/client/index.js';
 import { type ClusterNode, type NodeOptions, startNode } from '../../src/node/store/node.js';
 import { type PdMember, startPdMember } from '../../src/node/pd/member.js';
@@ -18,6 +19,8 @@ type Overrides = Pick<
 
 export class SplitWorld extends SimulatedWorld {
   readonly nodes = new Map<number, ClusterNode>();
+  /** The Env of each store's last process, through which a test can read its workdir. */
+  readonly storeEnvs = new Map<number, Env>();
   pd: PdMember | undefined;
   readonly #cuts: readonly string[];
   readonly #overrides: Overrides;
@@ -57,7 +60,9 @@ export class SplitWorld extends SimulatedWorld {
   }
 
   async startStore(storeId: number, isFirstStart = false): Promise<void> {
-    const node = await startNode(this.machineAt(hostOf(storeId)).start().env, {
+    const { env } = this.machineAt(hostOf(storeId)).start();
+    this.storeEnvs.set(storeId, env);
+    const node = await startNode(env, {
       workdir: '/store',
       clusterId: 'c-1',
       storeId,

@@ -371,6 +371,9 @@ describe('the cluster version', () => {
     const nodes = () => [...cluster.stores.values(), ...cluster.members.values()];
     expect(nodes().map(storeRowFormat)).toEqual([1, 1, 1, 1]);
     expect(nodes().some((node) => node.cluster.allows(2))).toBe(false);
+    await expect(cluster.command((admin) => admin.setHistory(60_000))).rejects.toThrow(
+      'needs cluster version 2',
+    );
 
     await raise();
     expect(nodes().map(storeRowFormat)).toEqual([2, 2, 2, 2]);

@@ -44,7 +44,7 @@ export const timeFlag = custom<number>({
 /** `--as-of` for the commands that read rows from a cluster. */
 export const readTimeFlag = custom<number>({
   description:
-    'with --cluster, read the snapshot at this time, up to ten minutes ago: -5m, a date, or milliseconds since 1970 (default: ' +
+    'with --cluster, read the snapshot at this time, within the history window: -5m, a date, or milliseconds since 1970 (default: ' +
     'now)',
   env: 'NOKV_READ_AS_OF',
   helpValue: 'TIME',

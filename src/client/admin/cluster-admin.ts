@@ -25,6 +25,7 @@ import {
   type ClusterSettings,
   raiseVersion,
   readSettings,
+  setHistory,
   setIsolation,
   type VersionChange,
 } from './cluster-settings.js';
@@ -150,6 +151,10 @@ export class ClusterAdmin {
 
   setIsolation(isolation: DefaultIsolation): Promise<ClusterSettings> {
     return this.#run((session) => setIsolation(session, isolation));
+  }
+
+  setHistory(historyMs: number): Promise<ClusterSettings> {
+    return this.#run((session) => setHistory(session, historyMs));
   }
 
   realignTime(): Promise<Realignment> {

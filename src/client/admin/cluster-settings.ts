@@ -1,15 +1,17 @@
-/** Reads and changes the cluster record on all nodes of a cluster, for `nokv cluster info`, `upgrade` and `isolation`. */
+/** Reads and changes the cluster record on all nodes of a cluster, for `nokv cluster info`, `upgrade`, `isolation` and `history`. */
 import { hasCode, NokvError } from '../../base/errors.js';
 import { isPdStore, pdMemberOf, pdStoreId } from '../../rpc/pd-region.js';
 import {
   BLANK_RECORD,
   CLUSTER_VERSION_MAX,
   CLUSTER_VERSION_MIN,
+  CLUSTER_VERSION_OF_PROTOCOL_4,
   type ClusterRecord,
   type DefaultIsolation,
   LEGACY_RECORD,
   mergeRecords,
 } from '../../rpc/messages/cluster-record.js';
+import { HISTORY_MS_MAX, HISTORY_MS_MIN } from '../../rpc/messages/history-window.js';
 import type { NodeStatus, StoreAddress } from '../../rpc/messages/status.js';
 import type { AdminSession } from './admin-session.js';
 import { withoutRemovedStores } from './removed-stores.js';
@@ -113,6 +115,36 @@ export async function setIsolation(
   });
   const record = { ...before.record, isolation, revision: before.record.revision + 1 };
   return write(what, before, record, session);
+}
+
+/**
+ * Changes the history window. A majority of the stores must answer, as for `setIsolation`.
+ * @throws NokvError NOKV_INVALID outside the limits; NOKV_REFUSED without that majority, or below cluster version 2
+ */
+export async function setHistory(
+  session: AdminSession,
+  historyMs: number,
+): Promise<ClusterSettings> {
+  const what = 'change the history window';
+  if (!Number.isInteger(historyMs) || historyMs < HISTORY_MS_MIN || historyMs > HISTORY_MS_MAX) {
+    throw new NokvError('NOKV_INVALID', `Cannot ${what}: it must be from 1 minute to 30 days`, {
+      hint: 'Write it like 30m, 12h or 7d',
+    });
+  }
+  const before = await readWithIdentity(session, ({ nodes, record }) => {
+    if (!hasMajority(nodes)) {
+      const reasons = nodes.filter(({ problem }) => problem !== '').map(reasonOf);
+      throw new NokvError('NOKV_REFUSED', `Cannot ${what}: ${reasons.join('; ')}`, {
+        hint: 'Start these nodes first',
+      });
+    }
+    if (record.version >= CLUSTER_VERSION_OF_PROTOCOL_4) return;
+    throw new NokvError('NOKV_REFUSED', `Cannot ${what}: it needs cluster version 2`, {
+      hint: 'Upgrade all nodes, and run "nokv cluster upgrade"',
+    });
+  });
+  const history = { value: historyMs, revision: before.record.history.revision + 1 };
+  return write(what, before, { ...before.record, history }, session);
 }
 
 /** Reads the settings until every node that answers knows the identity. `check` throws to stop. */

@@ -2,7 +2,7 @@
  * Computes and compares the digests of all replicas of a cluster, for `nokv regions verify`. Each region is read at a snapshot that
  * includes every acknowledged write. Each store hashes its own rows, so no rows cross the network.
  *
- * Stores keep old versions for ten minutes. A region that takes longer continues at a newer snapshot. Its replicas are still
+ * Stores keep old versions for the history window. A region that takes longer continues at a newer snapshot. Its replicas are still
  * comparable, because all of them read each page at the same snapshot, but the digests no longer describe one state of the data.
  */
 import { unlessAborted } from '../../base/aborted.js';

@@ -1,8 +1,10 @@
 import { clusterFlags } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { formatDuration } from '../../cli/format/units.js';
+import { historyMsOf } from '../../rpc/messages/history-window.js';
 
 export default class ClusterInfo extends InspectingCommand<typeof ClusterInfo> {
-  static override summary = 'Show the identity, version and default isolation of a cluster.';
+  static override summary = 'Show the identity, version and settings of a cluster.';
   static override description =
     'Also lists the release of every store and PD member, and the newest cluster version that each supports. See ' +
     'docs/operations/upgrading.md.';
@@ -24,6 +26,7 @@ export default class ClusterInfo extends InspectingCommand<typeof ClusterInfo> {
     await this.text(`identity    ${identity ?? 'none yet'}`);
     await this.text(`version     ${record.version}`);
     await this.text(`isolation   ${record.isolation}`);
+    await this.text(`history     ${formatDuration(historyMsOf(record))}`);
     for (const { name: node, address, versionMax, nokvVersion, problem } of nodes) {
       const release = nokvVersion === undefined ? '' : `  nokv ${nokvVersion}`;
       const state =
@@ -36,6 +39,7 @@ export default class ClusterInfo extends InspectingCommand<typeof ClusterInfo> {
       identity,
       version: record.version,
       isolation: record.isolation,
+      history_ms: historyMsOf(record),
       nodes: nodes.map((node) => ({
         name: node.name,
         address: node.address,

@@ -6,7 +6,7 @@ export default class RegionsDropHistory extends InspectingCommand<typeof Regions
   static override summary = 'Stop keeping all old versions of a migrated database.';
   static override description =
     'If an application wrote its own versions before the migration, the cluster keeps every version, including new ones. After ' +
-    'this command it keeps only the newest version of each row and those of the last ten minutes. This cannot be undone.';
+    'this command it keeps only the newest version of each row and those within the history window. This cannot be undone.';
   static override examples = [
     '<%= config.bin %> regions drop-history --cluster 127.0.0.1:20170',
     '<%= config.bin %> regions drop-history --json',

@@ -24,6 +24,7 @@ import { MergingCursor } from '../iterators/merging.js';
 import { ArenaPool } from '../memtable/arena-pool.js';
 import { indexBytesFor, Memtable } from '../memtable/memtable.js';
 import { type RangeTombstone, RangeTombstones } from '../range-tombstones.js';
+import type { History } from '../read/snapshot.js';
 import type { TableReader } from '../sst/table-reader.js';
 import { pointerFileNumber, pointerLength } from '../vlog/value-pointer.js';
 import type { Inspection } from './open-inspection.js';
@@ -37,16 +38,20 @@ export interface JudgedEntries {
   tombstones: number;
   /** Bytes of value-log records that live entries point to, by segment. */
   readonly liveValues: Map<number, number>;
+  /** The part of `old` and of `tombstones` that a node keeps for reads of the past. */
+  history: number;
+  /** Bytes of value-log records that those entries point to. */
+  historyValues: number;
   /** Tables that are corrupt: nothing of them is judged. */
   readonly unreadable: Set<number>;
 }
 
-/** Reads all tables. A corrupt one becomes a finding, and the rest is judged without it. */
-export function judgeEntries(inspection: Inspection): JudgedEntries {
+/** Reads all tables. A corrupt one becomes a finding, and the rest is judged without it. `kept` is the safe point of a node. */
+export function judgeEntries(inspection: Inspection, kept?: History): JudgedEntries {
   const unreadable = new Set<number>();
   for (;;) {
     try {
-      return judge(inspection, unreadable);
+      return judge(inspection, unreadable, kept);
     } catch (error) {
       if (!(error instanceof CorruptionError)) throw error;
       inspection.findings.addError(error);
@@ -57,11 +62,19 @@ export function judgeEntries(inspection: Inspection): JudgedEntries {
   }
 }
 
-function judge(inspection: Inspection, unreadable: Set<number>): JudgedEntries {
+function judge(inspection: Inspection, unreadable: Set<number>, kept?: History): JudgedEntries {
   const tables = [...inspection.tables.values()].filter(
     (table) => !unreadable.has(table.meta.fileNumber),
   );
-  const sums: JudgedEntries = { live: 0, old: 0, tombstones: 0, liveValues: new Map(), unreadable };
+  const sums: JudgedEntries = {
+    live: 0,
+    old: 0,
+    tombstones: 0,
+    history: 0,
+    historyValues: 0,
+    liveValues: new Map(),
+    unreadable,
+  };
   const firstLogged = firstSeqOf(inspection.wals);
   const tombstones = new RangeTombstones([
     ...inspection.wals.flatMap(tombstonesOfLog),
@@ -74,7 +87,7 @@ function judge(inspection: Inspection, unreadable: Set<number>): JudgedEntries {
   try {
     for (const table of tables) sources.push(openCursor(table));
     merge = new MergingCursor(sources);
-    const judge = new EntryJudge(sums, tombstones, firstLogged, inspection.env.clock.nowMs());
+    const judge = new EntryJudge(sums, tombstones, firstLogged, inspection.env.clock.nowMs(), kept);
     for (merge.first(); merge.valid; merge.next()) judge.add(merge);
     keepUnjudgedValues(inspection, tables, sums);
     return sums;
@@ -108,14 +121,19 @@ class EntryJudge {
   readonly #tombstones: RangeTombstones;
   readonly #firstLogged: number;
   readonly #nowMs: number;
+  readonly #kept: History | undefined;
   #key = new Uint8Array(0);
+  /** True once the key has had an entry at or below the safe point. No read sees the entries after that one. */
+  #isSettled = false;
 
   constructor(
     sums: JudgedEntries,
     tombstones: RangeTombstones,
     firstLogged: number,
     nowMs: number,
+    kept: History | undefined,
   ) {
+    this.#kept = kept;
     this.#sums = sums;
     this.#tombstones = tombstones;
     this.#firstLogged = firstLogged;
@@ -129,6 +147,8 @@ class EntryJudge {
     const isShadowed =
       key.length === keyLength && equalBytes(key, 0, keyBytes, keyStart, keyLength);
     if (!isShadowed) this.#key = keyBytes.slice(keyStart, keyStart + keyLength);
+    const isReachable = !isShadowed || !this.#isSettled;
+    this.#isSettled = !isReachable || version === seq || version <= (this.#kept?.version ?? 0);
     if (seq >= this.#firstLogged) return;
     const bytes = keyLength + entry.valueLength;
     const isHidden =
@@ -137,7 +157,36 @@ class EntryJudge {
       this.#tombstones.covers(keyBytes, keyStart, keyLength, version, seq, SEQ_MAX, SEQ_MAX);
     if (kind === KIND_DELETE) this.#sums.tombstones += bytes;
     else if (isHidden) this.#sums.old += bytes;
-    else this.#addLive(entry, bytes);
+    else return this.#addLive(entry, bytes);
+    if (!isReachable || !this.#isHistory(entry)) return;
+    this.#sums.history += bytes;
+    if (kind === KIND_VALUE_POINTER)
+      this.#sums.historyValues += pointerLength(entry.valueBytes, entry.valueStart);
+  }
+
+  /** True if a read at or after the safe point may need this entry, which no newer entry at or below the safe point hides. */
+  #isHistory({
+    keyBytes,
+    keyStart,
+    keyLength,
+    version,
+    seq,
+    kind,
+    expiresAt,
+  }: EntryCursor): boolean {
+    const kept = this.#kept;
+    if (kept === undefined || version === seq) return false;
+    if (version > kept.version) return true;
+    if (kind === KIND_DELETE || (expiresAt !== NO_EXPIRY && expiresAt <= kept.wallMs)) return false;
+    return !this.#tombstones.covers(
+      keyBytes,
+      keyStart,
+      keyLength,
+      version,
+      seq,
+      SEQ_MAX,
+      kept.version,
+    );
   }
 
   #addLive(entry: EntryCursor, bytes: number): void {

@@ -8,6 +8,7 @@
  *
  * Cost: reads all keys and inline values of all tables once.
  */
+import type { History } from '../read/snapshot.js';
 import { VALUE_LOG_HEADER_BYTES } from '../vlog/format.js';
 import { isInUse } from './check-workdir.js';
 import { type JudgedEntries, judgeEntries } from './entry-judge.js';
@@ -50,12 +51,14 @@ export interface SpaceReport {
     readonly returns_bytes: number;
     readonly note: string;
   }[];
+  /** Only for a node: the part of `old_versions`, `tombstones` and `value_log_garbage` that the history window keeps. */
+  readonly history_bytes?: number;
   readonly findings: readonly Finding[];
 }
 
-/** `inspection` has everything open. `ratio`: share of garbage from which a segment is collected. */
-export function spaceReport(inspection: Inspection, ratio: number): SpaceReport {
-  const judged = judgeEntries(inspection);
+/** `inspection` has everything open. `ratio`: share of garbage from which a segment is collected. `kept`: the safe point of a node. */
+export function spaceReport(inspection: Inspection, ratio: number, kept?: History): SpaceReport {
+  const judged = judgeEntries(inspection, kept);
   const sums = new Sums();
   const tables = new Set(inspection.version.levels.flat().map((meta) => meta.fileNumber));
   for (const file of inspection.files) countFile(inspection, judged, tables, file, sums);
@@ -72,6 +75,7 @@ export function spaceReport(inspection: Inspection, ratio: number): SpaceReport 
       note,
     })),
     actions: actionsOf(inspection, judged, sums, ratio),
+    ...(kept === undefined ? {} : { history_bytes: sums.history }),
     findings: inspection.findings.all,
   };
 }
@@ -112,6 +116,7 @@ class Sums {
   readonly #bytes = new Map<SpaceCategory, number>();
   /** Data blocks of readable tables, not yet divided. */
   data = 0;
+  history = 0;
 
   add(category: SpaceCategory, bytes: number): void {
     this.#bytes.set(category, this.of(category) + bytes);
@@ -195,13 +200,17 @@ function liveValueBytes({ wals }: Inspection, judged: JudgedEntries, fileNumber:
 }
 
 /** Divides the data block bytes in proportion to the entry bytes. The rounding remainder counts as live. */
-function divideData({ live, old, tombstones }: JudgedEntries, sums: Sums): void {
+function divideData(
+  { live, old, tombstones, history, historyValues }: JudgedEntries,
+  sums: Sums,
+): void {
   const whole = live + old + tombstones;
   const share = (part: number): number =>
     whole === 0 ? 0 : Math.floor((sums.data * part) / whole);
   sums.add('old_versions', share(old));
   sums.add('tombstones', share(tombstones));
   sums.add('live_data', sums.data - share(old) - share(tombstones));
+  sums.history = share(history) + historyValues;
 }
 
 /** An estimate of each action by itself. */
@@ -236,7 +245,10 @@ function actionsOf(
     },
     {
       action: 'compact',
-      returns_bytes: sums.of('old_versions') + sums.of('tombstones') + afterCompaction,
+      returns_bytes: Math.max(
+        0,
+        sums.of('old_versions') + sums.of('tombstones') + afterCompaction - sums.history,
+      ),
       note: 'old versions and tombstones, and the value-log segments that they keep',
     },
   ];

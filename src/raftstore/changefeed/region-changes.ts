@@ -405,7 +405,7 @@ const historyGone = (): NokvError =>
     'NOKV_HISTORY_GONE',
     'Cannot resume the watch: the changes after this token are no longer kept',
     {
-      hint: 'Read the rows again, and start a new watch. A cluster keeps changes for ten minutes',
+      hint: 'Read the rows again, and start a new watch. "nokv cluster history" sets how long changes are kept',
     },
   );
 

@@ -105,6 +105,6 @@ function countsEmptyKey(cluster: DigestHost['cluster'], region: RegionMeta): boo
 function snapshotTooOld(safePoint: number): NokvError {
   return new NokvError('NOKV_CHANGED', 'Cannot compute a digest: the snapshot is too old', {
     details: { oldest_ms: wallMsOf(safePoint) },
-    hint: 'Old versions and expired rows are kept for ten minutes. Start again with a later time',
+    hint: 'Start again with a later time. "nokv cluster history" sets how long old versions and expired rows are kept',
   });
 }

@@ -29,7 +29,7 @@ export function staleSnapshotAt(
     'NOKV_CHANGED',
     'Cannot read: the snapshot is older than the history that the cluster keeps',
     {
-      hint: 'A cluster keeps old versions for ten minutes',
+      hint: '"nokv cluster history" shows and sets how long old versions are kept',
     },
   );
 }

@@ -63,5 +63,5 @@ export function applySplit(
   return { parent: { ...region, end: key, rangeVersion }, created };
 }
 
-/** How many parents the metadata remembers. Old ones are not needed, because a read snapshot lives for ten minutes. */
+/** How many parents the metadata remembers. A read at a snapshot of an older one is refused, and starts again. */
 export const PARENTS_MAX = 64;

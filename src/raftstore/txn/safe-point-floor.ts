@@ -17,10 +17,10 @@ import { KIND_PUT } from '../../engine/entry.js';
 import { FAMILY_SYSTEM } from '../../engine/key.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../rpc/messages/cluster-record.js';
+import { defaultHistoryMs, HISTORY_MS } from '../../rpc/messages/history-window.js';
 import type { HibernateMessage } from '../../rpc/messages/peer.js';
 import { assignsOwnTimestamps, type RegionMeta } from '../region/metadata.js';
 import { decodeNumberRow, encodeNumberRow, SAFE_POINT_KEY } from '../region/store-rows.js';
-import { HISTORY_MS } from './safe-point.js';
 
 /** The floor follows PD's safe point after this delay, in which the regions that are awake record it without delaying a request. */
 const DELAY_MS = 5_000;
@@ -71,8 +71,7 @@ export class SafePointFloor {
   /** @throws CorruptionError, FormatError */
   constructor(host: SafePointFloorHost) {
     this.#host = host;
-    this.#timeScale =
-      (host.env.simulation?.knob('historyMs', HISTORY_MS) ?? HISTORY_MS) / HISTORY_MS;
+    this.#timeScale = defaultHistoryMs(host.env.simulation) / HISTORY_MS;
     this.#value = storedFloor(host.db);
   }
 

@@ -2,17 +2,21 @@
  * The GC safe point of a region that assigns its own versions; all other regions get theirs from PD. Compaction may drop the MVCC
  * history below the safe point. The leader proposes it in an entry, so all replicas agree on it.
  *
- * A read uses the newest version at its start as its snapshot, and may continue for HISTORY_MS. The safe point is therefore the
- * version that was the newest HISTORY_MS ago. The timestamp of that moment would be too high: in a region that had been idle for
+ * A read uses the newest version at its start as its snapshot, and may continue for the history window. The safe point is therefore
+ * the version that was the newest one window ago. The timestamp of that moment would be too high: in a region that had been idle for
  * an hour, a read that began then still uses a version that is an hour old.
+ *
+ * A new leader knows no earlier versions. It waits for the default window at most, and then uses the oldest version that it knows.
+ * If it waited for a window of a week, a region that changes its leader every day would never drop anything. The safe point never
+ * passes the timestamp of one window ago, so a read at a time within the window is always served.
  */
 import type { SimulationHooks } from '../../base/simulation.js';
+import type { ClusterRecord } from '../../rpc/messages/cluster-record.js';
+import { defaultHistoryMs, historyMsOf } from '../../rpc/messages/history-window.js';
 import { timestampOf } from '../region/timestamp.js';
 import type { RegionMeta } from '../region/metadata.js';
 
-/** How long a scan or a snapshot stays readable. */
-export const HISTORY_MS = 600_000;
-/** The safe point advances this many times per HISTORY_MS. */
+/** The safe point advances this many times per default window. */
 const STEPS = 10;
 
 interface Mark {
@@ -22,13 +26,14 @@ interface Mark {
 }
 
 export class SafePoint {
-  /** One mark per step, oldest first. Only the first one can be HISTORY_MS old or older. */
-  #marks: readonly Mark[];
+  /** One mark per step, oldest first. Only the first one can be as old as the window. */
+  readonly #marks: Mark[];
+  readonly #defaultMs: number;
+  readonly #cluster: { readonly record: ClusterRecord };
 
-  readonly #historyMs: number;
-
-  constructor(simulation?: SimulationHooks) {
-    this.#historyMs = simulation?.knob('historyMs', HISTORY_MS) ?? HISTORY_MS;
+  constructor(cluster: { readonly record: ClusterRecord }, simulation?: SimulationHooks) {
+    this.#cluster = cluster;
+    this.#defaultMs = defaultHistoryMs(simulation);
     this.#marks = [];
   }
 
@@ -41,15 +46,16 @@ export class SafePoint {
     nowMs: number,
     regionMs: number,
   ): number {
-    const last = this.#marks.at(-1);
-    if (last !== undefined && nowMs - last.ms < this.#historyMs / STEPS) return 0;
-    const marks = [...this.#marks, { ms: nowMs, version: maxVersion }];
-    const first = marks.findLastIndex(({ ms }) => nowMs - ms >= this.#historyMs);
-    this.#marks = marks.slice(Math.max(0, first));
-    if (first < 0 || keepsHistory) return 0;
+    const marks = this.#marks;
+    const last = marks.at(-1);
+    if (last !== undefined && nowMs - last.ms < this.#defaultMs / STEPS) return 0;
+    const historyMs = historyMsOf(this.#cluster.record, this.#defaultMs);
+    marks.push({ ms: nowMs, version: maxVersion });
+    marks.splice(0, marks.findIndex(({ ms }) => nowMs - ms < historyMs) - 1);
+    const oldest = marks[0] as Mark;
+    if (nowMs - oldest.ms < Math.min(historyMs, this.#defaultMs) || keepsHistory) return 0;
     // A version may lie in the future if the clock of an earlier leader was ahead.
-    const old = timestampOf(regionMs - this.#historyMs);
-    const next = Math.min((marks[first] as Mark).version, old);
+    const next = Math.min(oldest.version, timestampOf(regionMs - historyMs));
     return next > safePoint ? next : 0;
   }
 }

@@ -49,6 +49,7 @@ import {
 import { workdirStats } from '../../engine/inspect/workdir-stats.js';
 import { encodeKey, FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_WRITE } from '../../engine/key.js';
 import { type FamilyName, resolveOptions } from '../../engine/options.js';
+import type { History } from '../../engine/read/snapshot.js';
 import type { WorkdirStats } from '../../engine/stats.js';
 import type { SegmentReport } from '../../engine/vlog/gc-picker.js';
 import { createNodeEnv } from '../../env/node-env.js';
@@ -99,10 +100,10 @@ export function readValueLog(workdir: string, ratio: number): ValueLogReport {
   return inspect(workdir, { tables: false }, (inspection) => valueLogReport(inspection, ratio));
 }
 
-/** Returns a breakdown of the workdir's disk usage. @throws NokvError NOKV_NOT_FOUND */
-export function readSpace(workdir: string): SpaceReport {
+/** Returns a breakdown of the workdir's disk usage. `kept` is the safe point of a node. @throws NokvError NOKV_NOT_FOUND */
+export function readSpace(workdir: string, kept?: History): SpaceReport {
   const ratio = resolveOptions({}).valueLogGcRatio;
-  return inspect(workdir, {}, (inspection) => spaceReport(inspection, ratio));
+  return inspect(workdir, {}, (inspection) => spaceReport(inspection, ratio, kept));
 }
 
 /** Returns the properties of every table in a workdir. @throws NokvError NOKV_NOT_FOUND */

@@ -9,7 +9,7 @@ import { encodedBytesOf, encodeMessageRow, MESSAGE_ROWS } from './message-row.js
 
 /** The size limit of one write. A single message may exceed it. */
 const WRITE_BYTES = MIB;
-/** This is longer than the cluster keeps history, so a lagging reader gets either all changes or an error. */
+/** Compaction keeps an expired row until the safe point has passed it, so a lagging reader gets either all changes or an error. */
 const ROW_TTL_MS = 15 * 60_000;
 
 interface Parcel {
