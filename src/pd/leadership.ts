@@ -16,7 +16,7 @@ import type { ReportedStatus } from '../rpc/messages/status.js';
 import { OperatorController, type StoreCaller } from './operator-controller.js';
 import { healthMetrics } from './health-metrics.js';
 import { TsoAllocator } from './tso/allocator.js';
-import { OldestReads } from './oldest-reads.js';
+import { OldestReads } from '../raftstore/txn/oldest-reads.js';
 import type { OwnRegion } from './own-region.js';
 import { MEMBERS_VIEW } from '../rpc/pd-region.js';
 import { type PdRow, readSafePoints, SAFE_POINTS_ROW, safePointsRow } from './pd-rows.js';

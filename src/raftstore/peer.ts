@@ -43,6 +43,7 @@ import { loadDeduplicationTable, type DeduplicationTable } from './write/dedupli
 import type { RequestIds } from './write/request-ids.js';
 import type { DiskSpace } from './fitness/disk-space.js';
 import type { LogBudget } from './lifecycle/log-budget.js';
+import { HeldHistory } from './txn/held-history.js';
 import { LockView } from './txn/lock-view.js';
 import type { NodeClocks } from './time/node-clocks.js';
 import { Proposals } from './write/proposals.js';
@@ -135,6 +136,7 @@ export class Peer {
   /** Assigns the MVCC version and the time of each entry that this peer proposes. */
   readonly #order: TimestampAssigner;
   readonly #safePoint: SafePoint;
+  readonly #held: HeldHistory;
   readonly #writes: WriteQueue;
   readonly #reads: ReadQueue;
   readonly #changes: RegionChanges;
@@ -184,6 +186,7 @@ export class Peer {
     this.#writes = this.#newWrites(reader);
     this.#reads = this.#newReads(reader);
     this.#changes = this.#newChanges(parent);
+    this.#held = new HeldHistory(env.simulation);
     this.#newPeerStores = new Map();
     this.#nextMaintenanceMs = 0;
     this.#problem = '';
@@ -287,6 +290,10 @@ export class Peer {
       },
       catchUp: () => {
         this.#writes.catchUp();
+      },
+      hold: (version) => {
+        this.#held.record(this.#term, this.#host.env.clock.monotonicMs(), version);
+        this.#host.timestamps?.recordOldestRead(version);
       },
       timestamp: () => this.#timestamps?.next(1, 0) ?? Promise.resolve(0),
       retry: (read) => {
@@ -601,7 +608,11 @@ export class Peer {
     const [region, log] = [this.#region, this.log];
     const safePoint =
       this.#timestamps === undefined
-        ? this.#safePoint.next(region, nowMs, this.clock.nowMs())
+        ? this.#held.limit(
+            this.#term,
+            nowMs,
+            this.#safePoint.next(region, nowMs, this.clock.nowMs()),
+          )
         : this.#safePointFromPd(this.#timestamps.safePoints);
     let keepFrom = 0;
     if (this.#host.logShare.isLong(log)) {

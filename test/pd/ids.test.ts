@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Ids } from '../../src/pd/tso/ids.js';
-import { OldestReads } from '../../src/pd/oldest-reads.js';
+import { OldestReads } from '../../src/raftstore/txn/oldest-reads.js';
 
 function raise(ids: Ids): number {
   const bound = ids.boundFor(1);

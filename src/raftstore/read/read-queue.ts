@@ -29,9 +29,10 @@ import type { ReadState } from '../../raft/core/index.js';
 import { containsRead } from '../region/contains.js';
 import { spannedSeveralRegions } from '../region/merge.js';
 import type { RegionMeta } from '../region/metadata.js';
-import { wallMsOf } from '../region/timestamp.js';
+import { timestampOf, wallMsOf } from '../region/timestamp.js';
 import { checkNotLost } from '../repair/lost-rows.js';
 import { EXPIRED, found, NO_RESPONSE_ROOM, NOT_LEADER, refusedFor } from '../responses.js';
+import { heldBy } from '../txn/held-history.js';
 import { keyLocked } from '../txn/lock-view.js';
 import { staleSnapshotAt } from './stale-read.js';
 import type { Proposal, Proposals } from '../write/proposals.js';
@@ -79,6 +80,8 @@ export interface ReadQueueHost {
   wantTimestamp(): void;
   /** Proposes an entry that advances the region's version to the present. */
   catchUp(): void;
+  /** Keeps the safe point below a version for the next minute. */
+  hold(version: number): void;
   /** Returns a new timestamp from PD, or 0 if PD does not answer. */
   timestamp(): Promise<number>;
   /** Handles a read as if it had just arrived. */
@@ -309,10 +312,22 @@ export class ReadQueue {
     }
     const at = this.#snapshotOf(call.at, times);
     if (typeof at === 'symbol') return at;
+    const held = call.kind === 'get' ? heldBy(call) : undefined;
+    if (held !== undefined && !this.#hold(held)) return IS_BEHIND;
     if (at?.regionId === 0) return this.#readAt(call, at, times);
     const regionMs = this.#settledMs();
     const leaderMs = Math.max(regionMs, firstMs ?? times.leaderMs);
     return this.#readAt(call, at, { regionMs, leaderMs });
+  }
+
+  /**
+   * Records a client's hold on a snapshot. Returns false if a region that assigns its own versions must first close the snapshot with
+   * an entry. After a split, its versions follow PD's timestamps, which stay above its versions but may be behind its clock.
+   */
+  #hold({ version }: ReadSnapshot): boolean {
+    const { row: region, usesPdTimestamps } = this.#host;
+    this.#host.hold(version);
+    return usesPdTimestamps || version <= region.maxVersion || version > timestampOf(region.nowMs);
   }
 
   /**

@@ -428,11 +428,12 @@ export class WriteQueue implements AdminProposer {
     this.#proposeEntry(draft, [], { closed: timestamps?.latest ?? draft.version });
   }
 
-  /** Advances the version of an idle region to the latest timestamp from PD, so that a read gets a recent snapshot. */
+  /** Advances the version of an idle region to the present, so that a read gets a recent snapshot. */
   catchUp(): void {
     const { order, row: region, timestamps, proposals } = this.#host;
-    if (timestamps === undefined || !order.isSyncedWithPd) return;
     if (proposals.reaches(region.maxVersion + 1)) return;
+    if (timestamps === undefined) this.closeUpToNow();
+    if (timestamps === undefined || !order.isSyncedWithPd) return;
     order.observe(timestamps.latest);
     const closed = order.highest(region);
     if (closed > region.maxVersion) this.#proposeEntry(this.newDraft(), [], { closed });

@@ -11,9 +11,11 @@ export class OldestReads {
   #marks: { readonly ms: number; oldest: number }[];
   readonly #sinceMs: number;
   readonly #keptMs: number;
+  readonly #waitMs: number;
 
-  /** `nowMs` is monotonic, here and in all methods. */
-  constructor(nowMs: number, keptMs = KEPT_MS) {
+  /** `nowMs` is monotonic, here and in all methods. A report counts for `keptMs`, and `at` has no answer for the first `waitMs`. */
+  constructor(nowMs: number, keptMs = KEPT_MS, waitMs = keptMs) {
+    this.#waitMs = waitMs;
     this.#keptMs = keptMs;
     this.#marks = [];
     this.#sinceMs = nowMs;
@@ -36,7 +38,7 @@ export class OldestReads {
    * that was reported only to the previous leader may still be running.
    */
   at(nowMs: number): number | undefined {
-    if (nowMs - this.#sinceMs <= this.#keptMs + STEP_MS) return undefined;
+    if (nowMs - this.#sinceMs <= this.#waitMs + STEP_MS) return undefined;
     const recent = this.#marks.filter(({ ms }) => nowMs - ms <= this.#keptMs + STEP_MS);
     return recent.reduce((least, { oldest }) => Math.min(least || oldest, oldest), 0);
   }

@@ -1,0 +1,66 @@
+/** A hold keeps a snapshot readable for many history windows, and the history goes when the holder does. */
+import { expect, it } from 'vitest';
+import { Prng } from '../../src/base/prng.js';
+import { holdHistory, isHistoryGone } from '../../src/client/history-hold.js';
+import { resultOf } from '../../src/client/routing/cluster-calls.js';
+import { reachCluster } from '../../src/client/routing/reach-cluster.js';
+import { FAMILY_DEFAULT } from '../../src/engine/key.js';
+import type { ReadSnapshot } from '../../src/rpc/messages/kv.js';
+import { SeedHooks } from '../../src/sim/hooks.js';
+import { text } from './intercept.js';
+import { SplitWorld } from './split-world.js';
+
+const HISTORY_MS = 10_000;
+const times = { tickMs: 250, electionTicks: 6, heartbeatTicks: 2, hibernateTicks: 10 };
+
+it.each([
+  ['a region that sets its own safe point', []],
+  ['regions that follow the safe point of PD', ['n']],
+])('holds the history of %s through leader changes', async (_, cuts) => {
+  const world = new SplitWorld(1, cuts, { times });
+  world.world.simulation = new SeedHooks({ historyMs: HISTORY_MS }, new Prng(1));
+  await world.start();
+  const [db, env] = [await world.connect(), world.clientEnv()];
+  const { calls } = await world.settled(reachCluster(env, world.addresses));
+  const read = async (at: ReadSnapshot): Promise<string | undefined> => {
+    const keys = [Buffer.from('z')];
+    const call = { kind: 'get', family: FAMILY_DEFAULT, keys, bytesMax: 100, at } as const;
+    const [found] = resultOf('get', await world.settled(calls.run('get', call, 0))).values;
+    return found && text(found.value);
+  };
+  const overwriteFor = async (ms: number): Promise<void> => {
+    for (let left = ms; left > 0; left -= HISTORY_MS) {
+      await world.settled(db.put('z', 'later'));
+      await world.world.run(HISTORY_MS);
+    }
+  };
+  await world.settled(db.put('z', 'first'));
+  const hold = await world.settled(holdHistory(env, calls));
+  const first = hold.at;
+  await world.settled(db.put('z', 'second'));
+  await world.world.run(100);
+  const second = await world.settled(holdHistory(env, calls, { asOf: env.clock.nowMs() - 50 }));
+  second.release();
+  expect(Math.abs(hold.wallMs - env.clock.nowMs())).toBeLessThan(1_000);
+
+  for (const storeId of [1, 2, 3]) {
+    world.kill(storeId);
+    await overwriteFor(HISTORY_MS);
+    await world.settled(world.startStore(storeId));
+    await overwriteFor(2 * HISTORY_MS);
+  }
+  expect([await read(first), await read(second.at)]).toEqual(['first', 'second']);
+
+  const later = await world.settled(holdHistory(env, calls));
+  later.release();
+  hold.advance(later.at.version);
+  await overwriteFor(80_000);
+  expect(await read(first).catch(isHistoryGone)).toBe(true);
+  expect(await read(later.at)).toBe('later');
+
+  // A client that is closed or dead renews nothing.
+  await world.settled(calls.close());
+  await overwriteFor(80_000);
+  const past = world.settled(db.get('z', { asOf: later.wallMs }));
+  expect(await past.catch(isHistoryGone)).toBe(true);
+});
