@@ -10,6 +10,7 @@ import type { Call, Request, RpcResponse } from '../rpc/messages/calls.js';
 import type { Transport } from '../rpc/services.js';
 import type { AdminCommands } from './admin/admin-commands.js';
 import { olderMemberRefusal } from './admin/upgrade-guard.js';
+import { restoreRefusal } from './cluster/restore-gate.js';
 import type { Bootstrap } from './lifecycle/bootstrap.js';
 import type { Peer } from './peer.js';
 import { digestPage } from './read/digest.js';
@@ -140,7 +141,7 @@ export class RequestRouter {
     const peer = findPeer(regions.peers, request);
     const handler = this.#handlers[request.call.kind] as Handler<Call>;
     let reply = await new Promise<Reply>((resolve) => {
-      const outcome = handler(request.call, request, peer);
+      const outcome = this.#gateRefusal(request, peer) ?? handler(request.call, request, peer);
       if (outcome !== ENQUEUE) {
         resolve(outcome);
         return;
@@ -150,6 +151,8 @@ export class RequestRouter {
       regions.schedule(peer as Peer);
     });
     if (peer !== undefined) reply = this.#checkDiskError(peer, request.call, reply);
+    // A restore may have begun while a read or a watcher waited.
+    if (isRowResult(reply)) reply = this.#gateRefusal(request, peer) ?? reply;
     if (isLeaderStatus && reply.outcome === 'done') reply = admin.status();
     const leaderStore = peer?.storeOf(peer.leader) ?? 0;
     if (reply === NOT_LEADER && leaderStore === 0) reply = NO_LEADER;
@@ -157,6 +160,10 @@ export class RequestRouter {
     const { outcome, result, failure } = toWallTime(reply, offsetMs);
     const [clockMs, term] = [clock.monotonicMs(), peer?.term ?? 0];
     return { outcome, result, failure, clockMs, leaderStore, term };
+  }
+
+  #gateRefusal(request: Request, peer: Peer | undefined): Reply | undefined {
+    return restoreRefusal(this.#host.regions.cluster, request, peer?.isLeader !== true);
   }
 
   /** If the request has failed on a file of this store, starts the recovery, and makes the client retry at the next leader. */
@@ -173,6 +180,10 @@ export class RequestRouter {
     // A digest is about this very replica, so no other one can answer in its place.
     return isServedElsewhere && call.kind !== 'digest' ? CORRUPT_REPLICA : reply;
   }
+}
+
+function isRowResult({ result }: Reply): boolean {
+  return result?.kind === 'get' || result?.kind === 'scan' || result?.kind === 'changes';
 }
 
 /** Makes `resolve` count the result at once, so that the next read of the same turn knows whether it has room. */

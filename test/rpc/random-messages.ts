@@ -154,7 +154,15 @@ export class RandomMessages {
       isolation: this.#oneOf(ISOLATIONS),
       revision,
       history: setting(),
-      restore: setting(),
+      restore: {
+        ...setting(),
+        run: this.#int(),
+        step: this.#int(),
+        backup: this.#int(),
+        atMs: this.#random.below(2 ** 30),
+        finishedId: this.#int(),
+        finishedTs: this.#int(),
+      },
       bannedStores: this.#list(() => this.#int()).slice(0, 256),
     };
   }

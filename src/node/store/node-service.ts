@@ -100,6 +100,8 @@ export class NodeService implements StoreService, RecordHolder {
   receive(fromStore: number, notes: readonly PeerMessage[]): void {
     for (const one of notes)
       if (one.kind === 'identity') this.#receiveIdentity(fromStore, one.note);
+    // Raft repeats lost messages. A store without an identity needs its replicas to find one, so it goes on and only refuses clients.
+    if (this.#cluster.isBehindRestore && this.record.identity !== 0) return;
     this.#store.receive(fromStore, notes);
   }
 

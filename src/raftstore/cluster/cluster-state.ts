@@ -10,12 +10,15 @@ import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { FAMILY_SYSTEM } from '../../engine/key.js';
 import {
   BANNED_STORES_MAX,
+  BLANK_RECORD,
   CLUSTER_VERSION_MAX,
   type ClusterRecord,
   identityText,
   LEGACY_RECORD,
   mergeRecords,
 } from '../../rpc/messages/cluster-record.js';
+import { laterRestore, NO_RESTORE, type RestoreState } from '../../rpc/messages/restore-state.js';
+import { isPdStore } from '../../rpc/pd-region.js';
 import { decodeRecordRow, RECORD_KEY, type RecordRow } from './record-row.js';
 import type { StoreRow } from '../region/store-rows.js';
 import { recordPut, storePut } from '../lifecycle/initial-metadata.js';
@@ -28,6 +31,8 @@ export class ClusterState {
   /** Resolves when the last change that was requested has ended. */
   #changing: Promise<void>;
   #isLearning: boolean;
+  /** The record of another node with the latest state of a restore, until this store's own record has caught up. */
+  #heard: ClusterRecord | undefined;
 
   /** @throws FormatError if the cluster version is newer than this build; CorruptionError */
   constructor(db: ClusterDb, log: Log, store: StoreRow) {
@@ -49,6 +54,35 @@ export class ClusterState {
 
   get record(): ClusterRecord {
     return this.#row.record;
+  }
+
+  /** The restore that concerns this node's rows. A PD member only passes the state on. */
+  get restore(): RestoreState {
+    return isPdStore(this.#store.storeId) ? NO_RESTORE : this.record.restore;
+  }
+
+  /**
+   * True if the store's gate is open although another node has reported a later restore. Until that state is durable here, the store
+   * must serve no rows and accept no entries: it could otherwise show a part of the restored rows, even after a restart.
+   */
+  get isBehindRestore(): boolean {
+    const heard = this.#heard;
+    if (heard === undefined) return false;
+    const { identity, restore } = this.record;
+    const isOurs = identity === 0 || identity === heard.identity;
+    if (isOurs && laterRestore(restore, heard.restore) !== restore) return restore.value === 0;
+    this.#heard = undefined;
+    return false;
+  }
+
+  /** Notes the restore in the record of another node, before `learn` has stored it. A new workdir believes any node. */
+  hearOfRestore(other: ClusterRecord): void {
+    const { identity, revision, restore } = this.record;
+    const isOurs =
+      identity === 0 ? revision === BLANK_RECORD.revision : identity === other.identity;
+    const known = this.isBehindRestore ? (this.#heard?.restore ?? restore) : restore;
+    const isLater = laterRestore(known, other.restore) !== known;
+    if (isOurs && isLater && !isPdStore(this.#store.storeId)) this.#heard = other;
   }
 
   /** The identity that this store proposes for a cluster that has none yet, or 0. */

@@ -24,6 +24,7 @@ const NO_IDENTITY = refused(
 export function observeNode(cluster: ClusterState, remote: Remote, isTrusted: boolean): void {
   const { record } = cluster;
   checkRemote(record, remote);
+  cluster.hearOfRestore(remote.record);
   const isAdopted = isTrusted && record.identity === 0;
   if (record.identity !== remote.record.identity && !isAdopted) return;
   checkMergeable(record, remote.record);

@@ -10,6 +10,8 @@
  *    leads next is bound by rule 2, and the confirmations prove that no replica has a lock that the leader does not know.
  * 5. If a confirmation is overdue, the leader wakes and proposes the safe point.
  *
+ * The end of a restore is a floor too, for all regions. So no replica shows a state from before it, not even one that lags.
+ *
  * The floor is a new row, so it stays 0 below cluster version 2, and all regions then propose the safe point.
  */
 import type { Env } from '../../base/env.js';
@@ -19,6 +21,7 @@ import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../rpc/messages/cluster-record.js';
 import { defaultHistoryMs, HISTORY_MS } from '../../rpc/messages/history-window.js';
 import type { HibernateMessage } from '../../rpc/messages/peer.js';
+import type { ClusterState } from '../cluster/cluster-state.js';
 import { assignsOwnTimestamps, type RegionMeta } from '../region/metadata.js';
 import { decodeNumberRow, encodeNumberRow, SAFE_POINT_KEY } from '../region/store-rows.js';
 
@@ -30,7 +33,7 @@ const OVERDUE_MS = 45_000;
 export interface SafePointFloorHost {
   readonly env: Pick<Env, 'clock' | 'log' | 'simulation'>;
   readonly db: ClusterDb;
-  readonly cluster: { allows(version: number): boolean };
+  readonly cluster: Pick<ClusterState, 'allows' | 'restore'>;
 }
 
 /** The part of a peer that the floor reads. */
@@ -80,15 +83,16 @@ export class SafePointFloor {
     return this.#value;
   }
 
-  /** The floor of a replica. It is 0 for a region that does not take its safe point from PD. */
+  /** The floor of a replica. PD's safe point counts only for a region that takes its safe point from PD. */
   of(region: RegionMeta): number {
-    if (this.#value === 0 || region.state !== 'live') return 0;
-    return region.keepsHistory || assignsOwnTimestamps(region) ? 0 : this.#value;
+    if (region.state !== 'live') return 0;
+    const isSpared = this.#value === 0 || region.keepsHistory || assignsOwnTimestamps(region);
+    return Math.max(isSpared ? 0 : this.#value, this.#host.cluster.restore.finishedTs);
   }
 
   /** True if the replica must serve nothing until its region has recorded the floor. */
   isAbove(region: RegionMeta): boolean {
-    return this.#value > region.safePoint && this.of(region) > 0;
+    return this.of(region) > region.safePoint;
   }
 
   /** The store calls this at every tick with the last safe point from PD. */

@@ -48,6 +48,8 @@ export interface Request {
   /** The request id, if the call is a write. */
   readonly requestId: RequestId | undefined;
   readonly call: Call;
+  /** The `run` of the restore that sends the request (restore-state.ts). Other clients send none. */
+  readonly restoreRun?: number | undefined;
   /** The server sets this on a read that it has received. It is not part of the message. */
   room?: ResponseRoom;
 }

@@ -6,6 +6,13 @@
 import type { ByteReader } from '../../base/byte-reader.js';
 import { NokvError } from '../../base/errors.js';
 import { VERSION_OF_CLUSTER_RECORD } from '../format.js';
+import {
+  laterRestore,
+  NO_RESTORE,
+  readRestore,
+  type RestoreState,
+  writeRestore,
+} from './restore-state.js';
 
 /** The version of a cluster that was created before cluster versions existed. It admits nodes of protocol version 3. */
 export const CLUSTER_VERSION_MIN = 1;
@@ -40,8 +47,7 @@ export interface ClusterRecord {
   readonly revision: number;
   /** The history window in milliseconds, or 0 for the default. */
   readonly history: Setting;
-  /** The id of the restore that is filling the cluster, or 0 if there is none. */
-  readonly restore: Setting;
+  readonly restore: RestoreState;
   /** The ids of the stores that a recovery has banned, in ascending order. The list only grows. */
   readonly bannedStores: readonly number[];
 }
@@ -53,7 +59,7 @@ export const BLANK_RECORD: ClusterRecord = {
   isolation: 'serializable',
   revision: 0,
   history: UNSET,
-  restore: UNSET,
+  restore: NO_RESTORE,
   bannedStores: [],
 };
 
@@ -79,6 +85,8 @@ export interface Remote {
 export interface RecordHolder {
   /** The current copy. A change replaces the object, and connections then send it to the other side. */
   readonly record: ClusterRecord;
+  /** Set by the client that restores a backup. Its connections send this number with every request, which lets them pass the gate. */
+  readonly restoreRun?: number | undefined;
   /**
    * Checks the other side and learns from its record. A connection calls this when it opens, and about once a second afterwards.
    * @throws NokvError NOKV_REFUSED to close the connection
@@ -101,7 +109,7 @@ export function mergeRecords(own: ClusterRecord, other: ClusterRecord): ClusterR
     isolation,
     revision,
     history: laterSetting(own.history, other.history),
-    restore: laterSetting(own.restore, other.restore),
+    restore: laterRestore(own.restore, other.restore),
     bannedStores: unionOf(own.bannedStores, other.bannedStores),
   };
   const fields = Object.keys(merged) as (keyof ClusterRecord)[];
@@ -182,10 +190,9 @@ export function writeRecord(writer: { varint(value: number): void }, record: Clu
   writer.varint(record.version);
   writer.varint(ISOLATIONS.indexOf(record.isolation));
   writer.varint(record.revision);
-  for (const { value, revision } of [record.history, record.restore]) {
-    writer.varint(value);
-    writer.varint(revision);
-  }
+  writer.varint(record.history.value);
+  writer.varint(record.history.revision);
+  writeRestore(writer, record.restore);
   writer.varint(record.bannedStores.length);
   for (const storeId of record.bannedStores) writer.varint(storeId);
 }
@@ -204,7 +211,7 @@ export function readRecord(reader: ByteReader): ClusterRecord {
     isolation: isolation ?? 'snapshot',
     revision,
     history: readSetting(reader),
-    restore: readSetting(reader),
+    restore: readRestore(reader, REVISION_MAX),
     bannedStores: readBannedStores(reader),
   };
 }

@@ -8,7 +8,7 @@ import type { FieldReader } from './field-reader.js';
 import { readKvCall, writeKvCall } from './kv-codec.js';
 import { readPdCall, writePdCall } from './pd-codec.js';
 import { writeStatusTrailer } from './status-codec.js';
-import { CALL_CHANGES } from './tags.js';
+import { CALL_CHANGES, CALL_OF_RESTORE } from './tags.js';
 import { readTxnCall, writeTxnCall } from './txn-codec.js';
 
 /** `protocol` is the protocol version of the connection. */
@@ -31,6 +31,10 @@ export function writeRequest(
     writer.varint(requestId.number);
     writer.clock(requestId.sentMs);
     writer.bool(requestId.isRepeated);
+  }
+  if (request.restoreRun !== undefined) {
+    writer.u8(CALL_OF_RESTORE);
+    writer.varint(request.restoreRun);
   }
   writeCall(writer, request.call);
   if (request.call.kind === 'report') writeStatusTrailer(writer, request.call.status, protocol);
@@ -68,14 +72,15 @@ function writeCall(writer: FrameWriter, call: Call): void {
 
 /** Reads a request. The caller has already read its id. */
 export function readRequest(reader: FieldReader): Request {
-  return {
-    leftMs: reader.read(),
-    regionId: reader.read(),
-    rangeVersion: reader.read(),
-    term: reader.read(),
-    requestId: reader.bool() ? readCommand(reader) : undefined,
-    call: readCall(reader),
-  };
+  const leftMs = reader.read();
+  const regionId = reader.read();
+  const rangeVersion = reader.read();
+  const term = reader.read();
+  const requestId = reader.bool() ? readCommand(reader) : undefined;
+  const tag = reader.u8();
+  const restoreRun = tag === CALL_OF_RESTORE ? reader.read() : undefined;
+  const call = readCall(reader, restoreRun === undefined ? tag : reader.u8());
+  return { leftMs, regionId, rangeVersion, term, requestId, call, restoreRun };
 }
 
 function readCommand(reader: FieldReader): RequestId {
@@ -87,8 +92,7 @@ function readCommand(reader: FieldReader): RequestId {
   };
 }
 
-function readCall(reader: FieldReader): Call {
-  const tag = reader.u8();
+function readCall(reader: FieldReader, tag: number): Call {
   if (tag === CALL_CHANGES) return readChangesCall(reader);
   const call =
     readKvCall(reader, tag) ??

@@ -28,6 +28,8 @@ export const CALL_RECORD = 24;
 export const CALL_REALIGN_TIME = 25;
 /** A StatusCall for the regions near some keys. */
 export const CALL_STATUS_NEAR = 30;
+/** Precedes the tag of a call that a restore sends. */
+export const CALL_OF_RESTORE = 48;
 
 export const RESULT_FAILURE = 0;
 export const RESULT_WRITE = 1;

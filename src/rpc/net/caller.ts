@@ -152,6 +152,11 @@ export class Caller implements ChannelHost {
     return this.#nodeClockMs + since * (since > 0 ? 1 - drift : 1 + drift);
   }
 
+  /** The number with which this caller passes the gate of a restore, if it is that restore. */
+  get restoreRun(): number | undefined {
+    return this.#identity.records?.restoreRun;
+  }
+
   /** Records a reading of the node's clock from the input that has just arrived. */
   recordClock(clockMs: number): void {
     this.#nodeClockMs = clockMs;

@@ -95,7 +95,7 @@ export class ClientConnection implements CallerHost {
     for (const id of unsent) {
       const pending = this.#pending.get(id);
       if (pending === undefined) this.#pending.delete(id);
-      else writeRequest(writer, id, pending.request(this.caller), this.caller.node.version);
+      else writeRequest(writer, id, this.#requestOf(pending), this.caller.node.version);
     }
     for (const id of this.#cancelled.splice(0)) {
       if (!this.#pending.has(id)) continue;
@@ -103,6 +103,12 @@ export class ClientConnection implements CallerHost {
       writer.varint(id);
       writer.end();
     }
+  }
+
+  #requestOf(pending: PendingRequest): Request {
+    const request = pending.request(this.caller);
+    const { restoreRun } = this.caller;
+    return restoreRun === undefined ? request : { ...request, restoreRun };
   }
 
   receive(kind: number, fields: FieldReader): void {

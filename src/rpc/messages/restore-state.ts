@@ -1,0 +1,68 @@
+/** The part of the cluster record that describes the restore of a backup into the cluster. See docs/internals/restore.md. */
+import type { ByteReader } from '../../base/byte-reader.js';
+
+export interface RestoreState {
+  /** The id of the restore that is filling the cluster, or 0 if there is none. Stores refuse ordinary clients while it is set. */
+  readonly value: number;
+  /** Orders the changes of this state. */
+  readonly revision: number;
+  /** Identifies the one process that the stores serve. A process that takes over from another one has a higher number. */
+  readonly run: number;
+  /** How far the restore has come (backup/restore-session.ts). At step 0 it has written nothing. */
+  readonly step: number;
+  /** The id of the backup and the point in time (0 for none) that the operator has chosen. Only messages use them. */
+  readonly backup: number;
+  readonly atMs: number;
+  /** The id of the last restore that has ended, or 0. */
+  readonly finishedId: number;
+  /** The timestamp at which that restore ended. Stores serve no earlier state, because it may be incomplete. */
+  readonly finishedTs: number;
+}
+
+/** The fields in their order on the wire and on disk. Of two copies, the one with the higher value in the first different field wins. */
+const FIELDS = [
+  'revision',
+  'finishedTs',
+  'step',
+  'run',
+  'value',
+  'finishedId',
+  'backup',
+  'atMs',
+] as const satisfies readonly (keyof RestoreState)[];
+
+/** The `value` of a restore whose rows are being deleted again. */
+export const ABANDONED_RESTORE = 1;
+
+export const NO_RESTORE: RestoreState = restoreStateOf(() => 0);
+
+function restoreStateOf(next: () => number): RestoreState {
+  const entries = FIELDS.map((field) => [field, next()] as const);
+  return Object.fromEntries(entries) as Record<keyof RestoreState, number>;
+}
+
+/** Returns `own` itself unless `other` wins. */
+export function laterRestore(own: RestoreState, other: RestoreState): RestoreState {
+  const field = FIELDS.find((name) => own[name] !== other[name]);
+  return field !== undefined && other[field] > own[field] ? other : own;
+}
+
+/** Describes a running restore, such as "backup 7 is being restored". */
+export function restoreText({ value, backup, atMs }: RestoreState): string {
+  if (value === ABANDONED_RESTORE) return 'the rows of an abandoned restore are being deleted';
+  const what = atMs === 0 ? `backup ${backup}` : `the state of ${new Date(atMs).toISOString()}`;
+  return `${what} is being restored`;
+}
+
+export function writeRestore(writer: { varint(value: number): void }, state: RestoreState): void {
+  for (const field of FIELDS) writer.varint(state[field]);
+}
+
+/** Clears `reader.ok` if a field is out of range. */
+export function readRestore(reader: ByteReader, revisionMax: number): RestoreState {
+  const state = restoreStateOf(() => reader.read());
+  if (state.revision > revisionMax || Number.isNaN(new Date(state.atMs).getTime())) {
+    reader.ok = false;
+  }
+  return state;
+}
