@@ -96,6 +96,8 @@ export interface ClusterSurvey {
   readonly corruptRegions: readonly number[];
   /** The regions that have a leader and still failed their probe, with the reason. */
   readonly failedProbes: readonly { readonly regionId: number; readonly reason: string }[];
+  /** Describes the restore that keeps clients out of the cluster. Absent if there is none, or if the survey did not ask. */
+  readonly restore?: string | undefined;
   /** Descriptions of what the survey could not check. */
   readonly unchecked: readonly string[];
   /** Returns the output of `nokv regions explain`. Each call examines all regions. */

@@ -13,6 +13,7 @@ import { olderMemberRefusal } from './admin/upgrade-guard.js';
 import { restoreRefusal } from './cluster/restore-gate.js';
 import type { Bootstrap } from './lifecycle/bootstrap.js';
 import type { Peer } from './peer.js';
+import { contentDigestPage } from './read/content-digest.js';
 import { digestPage } from './read/digest.js';
 import { estimateRegion } from './read/estimate.js';
 import { NO_ROWS } from './read/region-reader.js';
@@ -105,6 +106,9 @@ function newHandlers(host: RequestRouterHost): Handlers {
       installer.isInstallingFor(peer)
         ? OVERLOADED
         : digestPage({ clock, db, cluster: regions.cluster }, peer, call, rangeVersion),
+    ),
+    'content-digest': withPeer((call, _request, peer) =>
+      contentDigestPage({ clock, db }, peer, call, regions.clocks.offsetMs),
     ),
     // Reads, writes and transactions.
     get: throughRaft,
@@ -224,6 +228,7 @@ function firstKeyOf(call: Call): Uint8Array | undefined {
   if (call.kind === 'scan' || call.kind === 'changes' || call.kind === 'estimate') {
     return call.start ?? new Uint8Array(0);
   }
+  if (call.kind === 'content-digest') return call.start ?? new Uint8Array(0);
   if (call.kind === 'settle') return call.key;
   if (call.kind !== 'write' && call.kind !== 'lock') return undefined;
   return call.operations[0]?.key ?? call.conditions[0]?.key;

@@ -103,6 +103,7 @@ function samplesAt(ts: number, nowMs: number): Record<Call['kind'], readonly Cal
     get: moments.map((one) => ({ kind: 'get', family, keys: [key], bytesMax: 100, at: one })),
     scan: moments.map((one) => ({ kind: 'scan', ...page, at: one })),
     estimate: [{ kind: 'estimate', ...range }],
+    'content-digest': [{ kind: 'content-digest', ...range, timeMs: 1 }],
     changes: [
       { ...changes, after: { version: ts, key } },
       { ...changes, after: undefined },

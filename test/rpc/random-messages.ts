@@ -176,7 +176,10 @@ export class RandomMessages {
         return { kind: 'record', merge: this.#maybe(() => this.#record()) };
       case 12:
         return {
-          kind: 'estimate',
+          ...this.#oneOf([
+            { kind: 'estimate' },
+            { kind: 'content-digest', timeMs: version },
+          ] as const),
           family: primary.family,
           start: this.#maybe(() => this.#bytes()),
           end: this.#maybe(() => this.#bytes()),
@@ -287,6 +290,7 @@ export class RandomMessages {
         return { client: this.#int(), number: this.#int(), sentMs: this.#clock(), isRepeated };
       }),
       call: this.#call(),
+      restoreRun: this.#maybe(() => this.#int()),
     };
   }
 

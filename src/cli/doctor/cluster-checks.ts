@@ -139,6 +139,16 @@ function possibleFindings(survey: ClusterSurvey, cluster: string): Finding[] {
       commands: [],
     },
     {
+      id: 'restore-unfinished',
+      severity: 'error',
+      summary: 'The restore of a backup has not finished. The stores refuse all other clients.',
+      evidence: survey.restore === undefined ? [] : [survey.restore],
+      advice:
+        'If "nokv backup restore" no longer runs, run it again with the same flags. To give up, and delete the rows that it has ' +
+        'restored, run it with --abandon.',
+      commands: [],
+    },
+    {
       id: 'store-down',
       severity: 'warning',
       summary: 'Stores do not answer.',

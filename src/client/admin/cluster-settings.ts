@@ -12,6 +12,7 @@ import {
   mergeRecords,
 } from '../../rpc/messages/cluster-record.js';
 import { HISTORY_MS_MAX, HISTORY_MS_MIN } from '../../rpc/messages/history-window.js';
+import type { RestoreState } from '../../rpc/messages/restore-state.js';
 import type { NodeStatus, StoreAddress } from '../../rpc/messages/status.js';
 import type { AdminSession } from './admin-session.js';
 import { withoutRemovedStores } from './removed-stores.js';
@@ -131,7 +132,23 @@ export async function setHistory(
       hint: 'Write it like 30m, 12h or 7d',
     });
   }
-  const before = await readWithIdentity(session, ({ nodes, record }) => {
+  const before = await readForChange(what, session);
+  const history = { value: historyMs, revision: before.record.history.revision + 1 };
+  return write(what, before, { ...before.record, history }, session);
+}
+
+/** Stores the state of a restore, and returns the settings afterwards. A later state of another process wins. @throws as `write` */
+export function setRestore(
+  session: AdminSession,
+  before: ClusterSettings,
+  restore: RestoreState,
+): Promise<ClusterSettings> {
+  return write('record the state of the restore', before, { ...before.record, restore }, session);
+}
+
+/** Reads the settings for a change that needs cluster version 2. @throws NokvError NOKV_REFUSED below it, or without a majority */
+export function readForChange(what: string, session: AdminSession): Promise<ClusterSettings> {
+  return readWithIdentity(session, ({ nodes, record }) => {
     if (!hasMajority(nodes)) {
       const reasons = nodes.filter(({ problem }) => problem !== '').map(reasonOf);
       throw new NokvError('NOKV_REFUSED', `Cannot ${what}: ${reasons.join('; ')}`, {
@@ -143,8 +160,6 @@ export async function setHistory(
       hint: 'Upgrade all nodes, and run "nokv cluster upgrade"',
     });
   });
-  const history = { value: historyMs, revision: before.record.history.revision + 1 };
-  return write(what, before, { ...before.record, history }, session);
 }
 
 /** Reads the settings until every node that answers knows the identity. `check` throws to stop. */

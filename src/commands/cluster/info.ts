@@ -2,6 +2,7 @@ import { clusterFlags } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { formatDuration } from '../../cli/format/units.js';
 import { historyMsOf } from '../../rpc/messages/history-window.js';
+import { restoreText } from '../../rpc/messages/restore-state.js';
 
 export default class ClusterInfo extends InspectingCommand<typeof ClusterInfo> {
   static override summary = 'Show the identity, version and settings of a cluster.';
@@ -27,6 +28,8 @@ export default class ClusterInfo extends InspectingCommand<typeof ClusterInfo> {
     await this.text(`version     ${record.version}`);
     await this.text(`isolation   ${record.isolation}`);
     await this.text(`history     ${formatDuration(historyMsOf(record))}`);
+    const restore = record.restore.value === 0 ? null : restoreText(record.restore);
+    if (restore !== null) await this.text(`restore     ${restore}; clients are refused`);
     for (const { name: node, address, versionMax, nokvVersion, problem } of nodes) {
       const release = nokvVersion === undefined ? '' : `  nokv ${nokvVersion}`;
       const state =
@@ -40,6 +43,7 @@ export default class ClusterInfo extends InspectingCommand<typeof ClusterInfo> {
       version: record.version,
       isolation: record.isolation,
       history_ms: historyMsOf(record),
+      restore,
       nodes: nodes.map((node) => ({
         name: node.name,
         address: node.address,

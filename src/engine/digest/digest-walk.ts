@@ -25,8 +25,13 @@ export class DigestWalk {
   #hasBegun: boolean;
 
   /** Made by `EntryReader.digest()`. */
-  constructor(cursor: VisibleCursor, valueLog: ValueLogReader, hold: Hold) {
-    this.digest = new RowDigest();
+  constructor(
+    cursor: VisibleCursor,
+    valueLog: ValueLogReader,
+    hold: Hold,
+    digest = new RowDigest(),
+  ) {
+    this.digest = digest;
     this.#cursor = cursor;
     this.#valueLog = valueLog;
     this.#hold = hold;

@@ -8,6 +8,7 @@
 import { ClosedError } from '../../base/errors.js';
 import { SEQ_MAX } from '../../base/limits.js';
 import { DigestWalk } from '../digest/digest-walk.js';
+import type { RowDigest } from '../digest/row-digest.js';
 import type { VisibleCursor } from '../iterators/visible.js';
 import type { KeyBuffer } from '../key.js';
 import { KeyWalk } from './key-walk.js';
@@ -129,9 +130,9 @@ export class EntryReader {
   }
 
   /** Returns a walk that digests the rows of a range, with expiry evaluated at `atMs`. The caller must close it. */
-  digest(options: ScanOptions, atMs: number): DigestWalk {
+  digest(options: ScanOptions, atMs: number, into?: RowDigest): DigestWalk {
     const { cursor, hold } = this.#open(options, atMs);
-    return new DigestWalk(cursor, this.#host.valueLog, hold);
+    return new DigestWalk(cursor, this.#host.valueLog, hold, into);
   }
 
   #mustBeOpen(call: string): ReadState {

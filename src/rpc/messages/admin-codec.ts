@@ -14,6 +14,7 @@ import { readRecord, writeRecord } from './cluster-record.js';
 import { readSnapshot, writeSnapshot, writeRange } from './kv-codec.js';
 import { readStatus, withStatusTrailer, writeStatus } from './status-codec.js';
 import {
+  CALL_CONTENT_DIGEST,
   CALL_DIGEST,
   CALL_DROP_HISTORY,
   CALL_FORGET,
@@ -90,6 +91,11 @@ export function writeAdminCall(writer: FrameWriter, call: AdminCall): void {
       writer.varint(call.applied);
       writeSnapshot(writer, call.at);
       return;
+    case 'content-digest':
+      writer.u8(CALL_CONTENT_DIGEST);
+      writeRange(writer, call);
+      writer.varint(call.timeMs);
+      return;
     case 'record':
       writer.u8(CALL_RECORD);
       writer.bool(call.merge !== undefined);
@@ -150,6 +156,14 @@ export function readAdminCall(reader: FieldReader, tag: number): AdminCall | und
         rowsMax: reader.read(),
         applied: reader.read(),
         at: readSnapshot(reader),
+      };
+    case CALL_CONTENT_DIGEST:
+      return {
+        kind: 'content-digest',
+        family: reader.u8(),
+        start: reader.optional(),
+        end: reader.optional(),
+        timeMs: reader.read(),
       };
     case CALL_DROP_HISTORY:
       return { kind: 'drop-history' };

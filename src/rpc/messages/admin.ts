@@ -109,6 +109,21 @@ export interface DigestCall {
   readonly at: ReadSnapshot;
 }
 
+/**
+ * Computes one page of the digest of a range as a backup defines it: without versions, and with expiry in wall time. It goes to the leader
+ * of the region that contains `start`, and the result is a DigestResult.
+ */
+export interface ContentDigestCall {
+  readonly kind: 'content-digest';
+  readonly family: number;
+  /** Inclusive. */
+  readonly start: Uint8Array | undefined;
+  /** Exclusive. */
+  readonly end: Uint8Array | undefined;
+  /** The wall time at which expiry is evaluated. */
+  readonly timeMs: number;
+}
+
 /** The digest of a set of rows, as engine/digest/row-digest.ts computes it. */
 export interface DigestTotals {
   readonly low: number;
@@ -140,6 +155,7 @@ export type AdminCall =
   | JoinCall
   | ForgetCall
   | DigestCall
+  | ContentDigestCall
   | RealignTimeCall
   | RecordCall;
 export type AdminResult = StatusResult | DigestResult | RecordResult;

@@ -30,6 +30,7 @@ export const CALL_REALIGN_TIME = 25;
 export const CALL_STATUS_NEAR = 30;
 /** Precedes the tag of a call that a restore sends. */
 export const CALL_OF_RESTORE = 48;
+export const CALL_CONTENT_DIGEST = 49;
 
 export const RESULT_FAILURE = 0;
 export const RESULT_WRITE = 1;

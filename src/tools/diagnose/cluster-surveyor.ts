@@ -11,6 +11,7 @@ import { type AdminOptions, ClusterAdmin } from '../../client/admin/cluster-admi
 import { LIST_STORES } from '../../client/admin/stores.js';
 import type { Statuses } from '../../client/admin/cluster-status.js';
 import type { ReportedStore } from '../../rpc/messages/pd.js';
+import { laterRestore, NO_RESTORE, restoreText } from '../../rpc/messages/restore-state.js';
 import type { NodeStatus } from '../../rpc/messages/status.js';
 import { PD_REGION } from '../../rpc/pd-region.js';
 import { probeCluster } from './probe-cluster.js';
@@ -72,10 +73,11 @@ export class ClusterSurveyor {
       mayWriteAt: (storeId: number) => answer === undefined || reporting.has(storeId),
     };
     const { statuses, ...probes } = await probeCluster(host, first);
-    return clusterSurvey(statuses, answer, clock.nowMs(), members, {
+    const survey = clusterSurvey(statuses, answer, clock.nowMs(), members, {
       ...probes,
       members: memberStatuses,
     });
+    return { ...survey, restore: await runningRestore(admin, statuses) };
   }
 
   async #collect(): Promise<Collected> {
@@ -145,6 +147,21 @@ async function withReportedStores(
     }),
   );
   return statuses;
+}
+
+/** Describes the restore in the records of the stores that answer. A store of an older release has no record. */
+async function runningRestore(
+  admin: ClusterAdmin,
+  statuses: Statuses,
+): Promise<string | undefined> {
+  const addresses = [...statuses.keys()].filter((address) => statuses.get(address) !== undefined);
+  const answers = addresses.map((address) =>
+    admin.call('record', address, { kind: 'record', merge: undefined }).catch(() => undefined),
+  );
+  const restore = (await Promise.all(answers))
+    .map((answer) => answer?.record.restore ?? NO_RESTORE)
+    .reduce(laterRestore, NO_RESTORE);
+  return restore.value === 0 ? undefined : restoreText(restore);
 }
 
 async function statusesOfMembers(
