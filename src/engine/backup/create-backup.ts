@@ -28,6 +28,7 @@ import type { TableMeta } from '../table-meta.js';
 import { BackupDirectory } from './backup-directory.js';
 import { FileTaker, type Source } from './file-taker.js';
 import { type BackupInfo, infoOf } from './list-backups.js';
+import { readRunNote } from './log/run-note.js';
 import { writeMemtable } from './memtable-table.js';
 import { type HeldSegment, type PinnedState, pinState } from './pinned-state.js';
 
@@ -127,6 +128,7 @@ class BackupRun {
   async #run(refresh: () => void): Promise<BackupResult> {
     const pinned = await pinState(this.#parts, refresh, this.#onAbort);
     this.#pinned = pinned;
+    const follower = readRunNote(this.#env.fs, this.#parts.workdir);
     this.#options.signal?.throwIfAborted();
     const taker = new FileTaker(
       this.#parts,
@@ -150,6 +152,7 @@ class BackupRun {
       database: this.#parts.tree.manifest.identity,
       databaseCreatedMs: creationTimeOf(this.#env.fs, this.#parts.workdir),
       workdirFormat: this.#parts.tree.formatVersion,
+      follower,
       files: taker.files,
     };
     this.#backups.add(head, snapshotEdit(version, createdMs, 'backup'));

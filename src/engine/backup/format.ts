@@ -61,6 +61,8 @@ export interface BackupHead {
   readonly databaseCreatedMs: number | undefined;
   /** The format version of the workdir. Undefined in records without `database`. */
   readonly workdirFormat: number | undefined;
+  /** The run of the change log's follower that the database had, if any (log/run-note.ts). */
+  readonly follower?: string | undefined;
   /** The files of the backup, by their names in `files/`. */
   readonly files: ReadonlyMap<string, StoredFile>;
 }
@@ -178,6 +180,7 @@ export function decodeHead(bytes: Uint8Array, file: string): BackupHead {
     database: typeof database === 'string' && IDENTITY.test(database) ? database : undefined,
     databaseCreatedMs: typeof databaseCreatedMs === 'number' ? databaseCreatedMs : undefined,
     workdirFormat: checkedWorkdirFormat(workdirFormat, file),
+    follower: typeof fields['follower'] === 'string' ? fields['follower'] : undefined,
     files: storedFilesOf(files, file),
   };
 }

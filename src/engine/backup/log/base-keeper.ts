@@ -1,0 +1,104 @@
+/**
+ * Takes the full backups of a follower, while the log is being written: one whenever the chain has no base, and periodic ones. The keeper
+ * learns from the target whether there is a base, as a restore would. It therefore also replaces a base that was deleted, or that a
+ * missing chunk has cut off.
+ */
+import type { Env } from '../../../base/env.js';
+import { NokvError } from '../../../base/errors.js';
+import type { ObjectStore } from '../../../base/object-store.js';
+import { backupsOf, firstBase, readFullBackups } from './bases.js';
+import { Chain } from './chain.js';
+import { spansOf } from './coverage.js';
+import { backoffMs, Pause } from './pause.js';
+
+const CHECK_EVERY_MS = 3_600_000;
+const RETRY_FIRST_MS = 1000;
+const RETRY_MAX_MS = 300_000;
+
+export interface KeeperHost {
+  readonly env: Env;
+  readonly store: ObjectStore;
+  readonly signal: AbortSignal;
+  readonly fullBackupEveryMs: number;
+  /** The chain that is being written, or undefined after a gap. */
+  chain(): string | undefined;
+  /** Takes a full backup, and resolves when the log has passed it. */
+  fullBackup(): Promise<void>;
+  onChecked(): void;
+  onError(error: NokvError): void;
+}
+
+export class BaseKeeper {
+  /** The chain that had a base at the last check. */
+  basedChain: string | undefined;
+  readonly #host: KeeperHost;
+  readonly #pause: Pause;
+  #failures = 0;
+  /** The backups in a row that have not become the base of their chain. */
+  #useless = 0;
+
+  constructor(host: KeeperHost) {
+    this.#host = host;
+    this.#pause = new Pause(host.env.clock);
+  }
+
+  /** Call this when a chain has begun, and after an abort. */
+  wake(): void {
+    this.#pause.wake();
+  }
+
+  /** Runs until the signal aborts. */
+  async run(): Promise<void> {
+    const { signal } = this.#host;
+    while (!signal.aborted) await this.#pause.wait(await this.#tryStep());
+  }
+
+  async #tryStep(): Promise<number> {
+    try {
+      const pauseMs = await this.#step();
+      this.#failures = 0;
+      return pauseMs;
+    } catch (error) {
+      if (this.#host.signal.aborted) return 0;
+      if (!(error instanceof NokvError)) throw error;
+      this.#host.onError(error);
+      return backoffMs(++this.#failures, RETRY_FIRST_MS, RETRY_MAX_MS);
+    }
+  }
+
+  /** Returns the pause before the next step. */
+  async #step(): Promise<number> {
+    const host = this.#host;
+    const chain = host.chain();
+    if (chain === undefined) return CHECK_EVERY_MS;
+    const dueMs = await this.#untilDueMs(chain);
+    if (dueMs > 0) return Math.min(dueMs, CHECK_EVERY_MS);
+    const startMs = host.env.clock.monotonicMs();
+    await host.fullBackup();
+    if (host.chain() !== chain) return 0;
+    await this.#untilDueMs(chain);
+    this.#useless = this.basedChain === chain ? 0 : this.#useless + 1;
+    if (this.#useless > 0) return backoffMs(this.#useless, RETRY_FIRST_MS, CHECK_EVERY_MS);
+    const leftMs = startMs + host.fullBackupEveryMs - host.env.clock.monotonicMs();
+    return Math.max(0, Math.min(leftMs, CHECK_EVERY_MS));
+  }
+
+  /** Checks the target, and returns the time until the next full backup is due. */
+  async #untilDueMs(id: string): Promise<number> {
+    const { env, fullBackupEveryMs } = this.#host;
+    const baseMs = await this.#newestBaseMs(id);
+    this.basedChain = baseMs === undefined ? undefined : id;
+    this.#host.onChecked();
+    return baseMs === undefined ? 0 : baseMs + fullBackupEveryMs - env.clock.nowMs();
+  }
+
+  async #newestBaseMs(id: string): Promise<number | undefined> {
+    const { store, signal } = this.#host;
+    const chain = await Chain.open(store, id, signal);
+    if (chain === undefined) return undefined;
+    const { value: span } = await spansOf(chain).next();
+    if (span === undefined) return undefined;
+    const backups = backupsOf(chain, (await readFullBackups(store, signal)).backups);
+    return (await firstBase(chain, backups.reverse(), span.from))?.backup.createdMs;
+  }
+}

@@ -1,0 +1,131 @@
+/**
+ * Finds the full backups that can be the base of a restore from a chain. Nothing links a backup to a chain: its record has its source and
+ * its sequence number, and that number is its exact position in the log.
+ *
+ * A database reuses sequence numbers after a power loss, and so does a copy of it. Its backup is therefore a base only if the record
+ * names a run of the follower, and the chain shows that this run has logged everything that the backup holds.
+ */
+import type { ObjectStore } from '../../../base/object-store.js';
+import { decodeClusterRecord, isClusterRecord } from '../cluster-backup.js';
+import { decodeRecord, recordName } from '../format.js';
+import { backupIds, locationOf } from '../target.js';
+import { type Chain, isUnreadable } from './chain.js';
+import type { SourceIdentity } from './change-source.js';
+import { type ChunkEnd, type ChunkInfo, type ClosedChunk, NO_RUN } from './chunk.js';
+import { readAhead } from './read-ahead.js';
+
+export interface FullBackup {
+  readonly id: number;
+  readonly createdMs: number;
+  readonly source: Pick<SourceIdentity, 'kind' | 'id'>;
+  readonly sequence: number;
+  /** The run that must have logged `sequence`. Undefined for the backup of a database that had no follower. */
+  readonly run: string | undefined;
+}
+
+export interface FullBackups {
+  /** Oldest first. */
+  readonly backups: readonly FullBackup[];
+  /** False if a record is unreadable. */
+  readonly isComplete: boolean;
+}
+
+export async function readFullBackups(
+  store: ObjectStore,
+  signal?: AbortSignal,
+): Promise<FullBackups> {
+  const backups: FullBackup[] = [];
+  let isComplete = true;
+  const ids = await backupIds(store, signal);
+  const read = (id: number): Promise<Uint8Array | undefined> => store.get(recordName(id), signal);
+  for await (const [id, bytes] of readAhead(ids, read, () => 0)) {
+    try {
+      if (bytes !== undefined) backups.push(decode(id, bytes, locationOf(store, recordName(id))));
+    } catch (error) {
+      if (!isUnreadable(error)) throw error;
+      isComplete = false;
+    }
+  }
+  return { backups: backups.sort((a, b) => a.createdMs - b.createdMs), isComplete };
+}
+
+function decode(id: number, bytes: Uint8Array, file: string): FullBackup {
+  if (isClusterRecord(bytes)) {
+    const { createdMs, identity, timestamp } = decodeClusterRecord(bytes, file);
+    const source = { kind: 'cluster', id: String(identity) } as const;
+    return { id, createdMs, source, sequence: timestamp, run: NO_RUN };
+  }
+  const { createdMs, database = '', follower, version } = decodeRecord(bytes, file);
+  const source = { kind: 'database', id: database } as const;
+  return { id, createdMs, source, sequence: version.lastSeq, run: follower };
+}
+
+export function isSameSource(a: FullBackup['source'], b: FullBackup['source']): boolean {
+  return a.kind === b.kind && a.id === b.id;
+}
+
+export function backupsOf({ source }: Chain, backups: readonly FullBackup[]): FullBackup[] {
+  return backups.filter((backup) => isSameSource(backup.source, source));
+}
+
+/** True if a chunk ends at or after the state of a backup. */
+function isPast(end: ChunkEnd, backup: FullBackup): boolean {
+  return end.checkpointMs >= backup.createdMs && end.sequence >= backup.sequence;
+}
+
+/**
+ * Walks from `last` back to a backup, and calls `visit` with each chunk that may have changes after the backup. Returns the number of
+ * the oldest chunk that must exist for this, or undefined if the backup is not a base of that path.
+ */
+export async function traceBack(
+  chain: Chain,
+  last: ClosedChunk,
+  backup: FullBackup,
+  visit?: (chunk: ChunkInfo) => void,
+): Promise<number | undefined> {
+  let isProven = false;
+  let isConnected = false;
+  for await (const chunk of chain.backFrom(last)) {
+    const { end } = chunk;
+    if (end !== undefined) {
+      isProven ||= end.run === backup.run && end.sequence >= backup.sequence;
+      isConnected ||= end.sequence <= backup.sequence;
+      if (isProven && isConnected) return chunk.number;
+      if (!isProven && !isPast(end, backup)) return undefined;
+    }
+    if (!isConnected) visit?.(chunk);
+  }
+  return undefined;
+}
+
+/**
+ * Returns the number of the oldest chunk that a restore from a backup needs, or undefined if the backup is not a base. Only the chunks
+ * with the numbers `from` to `to` are considered.
+ */
+export async function locate(
+  chain: Chain,
+  backup: FullBackup,
+  from = 0,
+  to = Infinity,
+): Promise<number | undefined> {
+  if (backup.run === undefined || chain.tip === undefined) return undefined;
+  if (!isPast(chain.tip.end, backup)) return undefined;
+  const past = await chain.first((end) => isPast(end, backup), from);
+  return past === undefined || past.number > to ? undefined : traceBack(chain, past, backup);
+}
+
+/** Returns the first of `backups` that is a base, with the result of `locate`. */
+export async function firstBase(
+  chain: Chain,
+  backups: readonly FullBackup[],
+  from?: number,
+  to?: number,
+): Promise<{ readonly backup: FullBackup; readonly floor: number } | undefined> {
+  const oldest = await chain.first(() => true, from);
+  for (const backup of backups) {
+    if (oldest === undefined || backup.sequence < oldest.end.sequence) continue;
+    const floor = await locate(chain, backup, from, to);
+    if (floor !== undefined) return { backup, floor };
+  }
+  return undefined;
+}

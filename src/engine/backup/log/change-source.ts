@@ -1,0 +1,100 @@
+/**
+ * What the change log records, and what its follower needs from a database or a cluster. See docs/internals/change-log.md.
+ *
+ * Every transaction has a wall time and a sequence number. The time selects where a restore ends. The sequence number selects where it
+ * begins: a restore skips the transactions whose sequence number is at most that of its full backup.
+ */
+
+/**
+ * `family` is FAMILY_DEFAULT, FAMILY_LOCK or FAMILY_WRITE, or FAMILY_NOTES for the empty Redis key. Keys are user keys. `expiresAt` is
+ * wall time in milliseconds, or NO_EXPIRY. A range is [start, end), and an undefined `end` is the end of the family.
+ */
+export type LoggedChange =
+  | {
+      readonly type: 'put';
+      readonly family: number;
+      readonly key: Uint8Array;
+      readonly value: Uint8Array;
+      readonly expiresAt: number;
+    }
+  | { readonly type: 'del'; readonly family: number; readonly key: Uint8Array }
+  | {
+      readonly type: 'deleteRange';
+      readonly family: number;
+      readonly start: Uint8Array;
+      readonly end: Uint8Array | undefined;
+    };
+
+/** A transaction, or a part of one. The parts of a large transaction have the same time and sequence number. */
+export interface LoggedTransaction {
+  /** Wall time in milliseconds. The log raises a time that is below an earlier one, or not above the last checkpoint. */
+  readonly timeMs: number;
+  /** A cluster's commit timestamp, or a database's sequence number. It is comparable to the same number of a full backup. */
+  readonly sequence: number;
+  readonly changes: readonly LoggedChange[];
+}
+
+/** A position between two transactions, from which a source can resume. */
+export interface LogPoint {
+  /** Every transaction with a time of at most this is before the point. */
+  readonly checkpointMs: number;
+  /** Exactly the transactions with a sequence number of at most this are before the point. */
+  readonly sequence: number;
+  /** Whatever else the source needs to resume. The log does not interpret it. */
+  readonly position: string;
+}
+
+/** The wall times strictly between `afterMs` and `beforeMs`. */
+export interface Stretch {
+  readonly afterMs: number;
+  readonly beforeMs: number;
+}
+
+export interface ChangeBatch {
+  /** In commit order. */
+  readonly transactions: readonly LoggedTransaction[];
+  /** The point after these transactions. Undefined if the source cannot resume there, as in the middle of a transaction. */
+  readonly point: LogPoint | undefined;
+  /** True if the source is behind. The follower then asks again at once, and otherwise after about a second. */
+  readonly hasMore: boolean;
+  /** Set if some of these transactions happened at unknown times in this stretch. They carry the time `beforeMs`. */
+  readonly unknown?: Stretch | undefined;
+}
+
+export interface SourceIdentity {
+  readonly kind: 'database' | 'cluster';
+  /** The `database` or `identity` that the records of the source's full backups have. */
+  readonly id: string;
+  /** A workdir or an address, for messages only. */
+  readonly name: string;
+}
+
+/** A source should end a batch at about this size. */
+export const BATCH_BYTES = 4 * 1024 * 1024;
+
+/**
+ * The follower calls `begin` or `resume`, and then `next` repeatedly, one call at a time. After any error, of the source or of the
+ * target, it waits and starts again with `resume` at the last point that the target has.
+ *
+ * A source reports a gap by rejecting `resume` or `next` with NOKV_HISTORY_GONE. The follower then ends the chain with that error's
+ * message, and calls `begin`. While the target is down, the follower calls nothing, so the source must itself limit the history that
+ * it holds.
+ */
+export interface ChangeSource {
+  readonly identity: SourceIdentity;
+  /**
+   * Set if sequence numbers can be reused, as in a copy of a workdir. A full backup then belongs to the log only if its record names
+   * this run of the follower. It has 16 hexadecimal digits.
+   */
+  readonly run?: string | undefined;
+  /** Starts to read at the present, and returns that point. */
+  begin(signal: AbortSignal): Promise<LogPoint>;
+  /** Starts to read after `point`, and forgets any earlier read position. */
+  resume(point: LogPoint, signal: AbortSignal): Promise<void>;
+  /** Returns the next changes without waiting for new ones. An idle source returns no transactions and a later point. */
+  next(signal: AbortSignal): Promise<ChangeBatch>;
+  /** Reports that the target has everything before `point`, so that the source may release that history. */
+  stored(point: LogPoint): void;
+  /** Adds an ordinary full backup of the present state to the target. It runs concurrently with the other calls. */
+  fullBackup(signal: AbortSignal): Promise<unknown>;
+}

@@ -1,0 +1,18 @@
+/** The measurements of a change log's follower. The counters start with the follower. */
+
+export interface FollowerStats {
+  /** The age of the newest state that the target can restore. Until there is one, it is the time since the follower started. */
+  readonly lagMs: number;
+  /** The wall time of that state. */
+  readonly checkpointMs: number | undefined;
+  /** The chunks that were written, and their size. */
+  readonly chunks: number;
+  readonly bytes: number;
+  readonly fullBackups: number;
+  /** How often the log had to start again from a new full backup. */
+  readonly gaps: number;
+  /** The failed attempts to write the log or a full backup. */
+  readonly errors: number;
+  /** The message of the last error or gap. Undefined once the log is written again. */
+  readonly lastError: string | undefined;
+}

@@ -1,0 +1,44 @@
+/**
+ * The names of the change log's objects. See docs/internals/formats/change-log.md.
+ *
+ *   log/<chain>.chain                       the source of the chain
+ *   log/<chain>/<folder>/<...>.chunk        the chunks (chunk.ts)
+ *   log/<chain>/head                        an empty chunk that follows a recent one; the only object that is ever replaced
+ *   log/<chain>/unknown-<after>-<before>    a stretch of time that cannot be restored
+ *   log/<chain>/floor-<number>              the chunks below this number were pruned
+ *   log/<chain>/end                         why the chain has ended
+ */
+
+export const LOG_FOLDER = 'log/';
+/** A folder fits into one page of an S3 listing, which has 1,000 names. */
+export const FOLDER_CHUNKS = 900; // on disk, frozen
+
+export const padded = (number: number): string => String(number).padStart(10, '0');
+export const folderOf = (number: number): number => Math.floor(number / FOLDER_CHUNKS);
+
+/** The counter orders the chains of a target. The random part keeps two writers apart. */
+export function chainId(counter: number, random: string): string {
+  return `${String(counter).padStart(6, '0')}-${random}`;
+}
+
+export const counterOf = (chain: string): number => Number.parseInt(chain, 10);
+export const chainName = (chain: string): string => `${LOG_FOLDER}${chain}.chain`;
+export const chainFolder = (chain: string): string => `${LOG_FOLDER}${chain}/`;
+export const headName = (chain: string): string => `${chainFolder(chain)}head`;
+export const endName = (chain: string): string => `${chainFolder(chain)}end`;
+
+export function chunkFolder(chain: string, folder: number): string {
+  return `${chainFolder(chain)}${String(folder).padStart(7, '0')}/`;
+}
+
+export function floorName(chain: string, number: number): string {
+  return `${chainFolder(chain)}floor-${number}`;
+}
+
+export function unknownName(chain: string, afterMs: number, beforeMs: number): string {
+  return `${chainFolder(chain)}unknown-${afterMs}-${beforeMs}`;
+}
+
+export const CHAIN_NAME = /^log\/(\d{6,15}-[0-9a-f]{16})\.chain$/;
+export const FLOOR_NAME = /\/floor-(\d{1,16})$/;
+export const UNKNOWN_NAME = /\/unknown-(\d{1,16})-(\d{1,16})$/;

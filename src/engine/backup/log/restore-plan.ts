@@ -1,0 +1,228 @@
+/**
+ * Plans a restore to a point in time: a full backup, and the logged changes after it. Planning lists the chunks in between, so a missing
+ * one is found before anything is written. A corrupt one is found when the changes are read.
+ */
+import { NokvError } from '../../../base/errors.js';
+import type { ObjectStore } from '../../../base/object-store.js';
+import {
+  backupsOf,
+  firstBase,
+  type FullBackup,
+  isSameSource,
+  readFullBackups,
+  traceBack,
+} from './bases.js';
+import { type Chain, openChains } from './chain.js';
+import type { LoggedChange, SourceIdentity, Stretch } from './change-source.js';
+import { type Chunk, type ChunkInfo, corruptLog, transactionsOf } from './chunk.js';
+import { type CoveredWindow, timeText, windowsOf } from './coverage.js';
+import { folderOf } from './layout.js';
+import { readAhead } from './read-ahead.js';
+
+const WINDOWS_SHOWN = 5;
+
+export interface PlanOptions {
+  /** The full backup to start from. Default: the newest one before the time. */
+  readonly backupId?: number | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface ReplayOptions {
+  readonly signal?: AbortSignal | undefined;
+  readonly onProgress?: ((bytesDone: number, bytesTotal: number) => void) | undefined;
+}
+
+export interface RestorePlan {
+  readonly backupId: number;
+  readonly timeMs: number;
+  readonly source: SourceIdentity;
+  /** The size of the chunks that `changes` reads. */
+  readonly logBytes: number;
+  /**
+   * Yields the changes to apply to the backup, in order. A page is not a transaction, but the whole stream ends between two
+   * transactions. Applying the stream again from its start, on top of any part of it, gives the same state.
+   * @throws CorruptionError if a chunk is missing, corrupt or misplaced; FormatError; the errors of the store
+   */
+  changes(options?: ReplayOptions): AsyncIterable<readonly LoggedChange[]>;
+}
+
+/**
+ * `time` is wall time in milliseconds, or 'latest' for the end of the last window.
+ * @throws (rejects) NokvError NOKV_NOT_FOUND if the time is not covered, NOKV_INVALID if several sources cover it; CorruptionError if the
+ * log is damaged before that time; the errors of the store
+ */
+export async function planRestoreAt(
+  store: ObjectStore,
+  time: number | 'latest',
+  { backupId, signal }: PlanOptions = {},
+): Promise<RestorePlan> {
+  const { chains, problems } = await openChains(store, signal);
+  const all = (await readFullBackups(store, signal)).backups;
+  const backups = all.filter(({ id }) => backupId === undefined || id === backupId);
+  const timeMs = time === 'latest' ? await latestOf(store, chains, backups, problems) : time;
+  const plans: Plan[] = [];
+  for (const chain of chains) {
+    const plan = await planIn(chain, backups, timeMs);
+    if (plan !== undefined) plans.push(plan);
+  }
+  const best = plans.sort((a, b) => a.backup.createdMs - b.backup.createdMs).at(-1);
+  if (best === undefined) {
+    const found = await windowsOf(chains, backups, Infinity);
+    const reaching = chains.filter(
+      ({ tip }) => tip !== undefined && tip.end.checkpointMs >= timeMs,
+    );
+    const damage = found.problems.find(({ message }) =>
+      reaching.some(({ id }) => message.includes(id)),
+    );
+    throw notCovered(store, timeText(timeMs), found.windows, problems[0] ?? damage);
+  }
+  mustBeOneSource(store, plans);
+  return best;
+}
+
+/** Refuses if damage hides later changes, because the caller would otherwise take an older state for the last one. */
+async function latestOf(
+  store: ObjectStore,
+  chains: readonly Chain[],
+  backups: readonly FullBackup[],
+  unreadable: readonly NokvError[],
+): Promise<number> {
+  const { windows, problems } = await windowsOf(chains, backups);
+  const last = windows.at(-1);
+  const isEnd = chains.some(({ tip }) => tip?.end.checkpointMs === last?.toMs);
+  const damage = unreadable[0] ?? (isEnd ? undefined : problems[0]);
+  if (last === undefined || damage !== undefined)
+    throw notCovered(store, 'the end of the log', windows, damage);
+  mustBeOneSource(store, windows);
+  return last.toMs;
+}
+
+async function planIn(
+  chain: Chain,
+  backups: readonly FullBackup[],
+  timeMs: number,
+): Promise<Plan | undefined> {
+  if (chain.tip === undefined || chain.tip.end.checkpointMs < timeMs) return undefined;
+  if (chain.unknown.some((stretch) => isIn(stretch, timeMs))) return undefined;
+  const earlier = backupsOf(chain, backups).filter(({ createdMs }) => createdMs <= timeMs);
+  const backup = (await firstBase(chain, earlier.reverse()))?.backup;
+  if (backup === undefined) return undefined;
+  const last = await chain.first(
+    ({ checkpointMs, sequence }) => checkpointMs >= timeMs && sequence >= backup.sequence,
+  );
+  if (last === undefined) return undefined;
+  const plan = new Plan(chain, backup, timeMs);
+  const floor = await traceBack(chain, last, backup, (chunk) => plan.prepend(chunk));
+  return floor === undefined ? undefined : plan;
+}
+
+const isIn = ({ afterMs, beforeMs }: Stretch, timeMs: number): boolean =>
+  afterMs < timeMs && timeMs < beforeMs;
+
+class Plan implements RestorePlan {
+  readonly backupId: number;
+  readonly timeMs: number;
+  readonly source: SourceIdentity;
+  logBytes = 0;
+  readonly backup: FullBackup;
+  readonly #chain: Chain;
+  /** The path through the chain, newest folder first. Only its ends in each folder are kept, so that a long log needs little memory. */
+  readonly #legs: { readonly last: ChunkInfo; from: number }[] = [];
+
+  constructor(chain: Chain, backup: FullBackup, timeMs: number) {
+    this.backupId = backup.id;
+    this.timeMs = timeMs;
+    this.source = chain.source;
+    this.backup = backup;
+    this.#chain = chain;
+  }
+
+  prepend(chunk: ChunkInfo): void {
+    const leg = this.#legs.at(-1);
+    if (leg !== undefined && folderOf(leg.from) === folderOf(chunk.number)) leg.from = chunk.number;
+    else this.#legs.push({ last: chunk, from: chunk.number });
+    this.logBytes += chunk.bytes;
+  }
+
+  async *changes({ signal, onProgress }: ReplayOptions = {}): AsyncGenerator<LoggedChange[]> {
+    const read = (info: ChunkInfo): Promise<Chunk> => this.#chain.read(info, signal);
+    let done = 0;
+    for (const { last, from } of [...this.#legs].reverse()) {
+      const path = await this.#path(last, from);
+      for await (const [info, chunk] of readAhead(path, read, ({ bytes }) => bytes)) {
+        signal?.throwIfAborted();
+        const changes = this.#changesOf(chunk);
+        if (changes.length > 0) yield changes;
+        onProgress?.((done += info.bytes), this.logBytes);
+      }
+    }
+  }
+
+  async #path(last: ChunkInfo, from: number): Promise<ChunkInfo[]> {
+    const path: ChunkInfo[] = [];
+    for await (const chunk of this.#chain.backFrom(last)) {
+      path.push(chunk);
+      if (chunk.number === from) return path.reverse();
+    }
+    throw this.#chain.missingBefore(path.at(-1) ?? last);
+  }
+
+  #changesOf(chunk: Chunk): LoggedChange[] {
+    const file = this.#chain.locationOf(chunk.info.name);
+    const { unknown } = chunk.header;
+    // Planning has checked the marks. This check remains in case a mark was lost.
+    if (unknown !== undefined && isIn(unknown, this.timeMs)) {
+      const hint = `Restore to ${timeText(unknown.afterMs)} or ${timeText(unknown.beforeMs)}`;
+      throw corruptLog(
+        'the times of these changes are unknown, but the log lacks that mark',
+        file,
+        hint,
+      );
+    }
+    return transactionsOf(chunk, file)
+      .filter(({ timeMs, sequence }) => timeMs <= this.timeMs && sequence > this.backup.sequence)
+      .flatMap(({ changes }) => changes);
+  }
+}
+
+function mustBeOneSource(
+  { location }: ObjectStore,
+  candidates: readonly { readonly source: SourceIdentity }[],
+): void {
+  const first = candidates[0]?.source;
+  const other = candidates.find(({ source }) => first && !isSameSource(source, first))?.source;
+  if (first === undefined || other === undefined) return;
+  throw new NokvError(
+    'NOKV_INVALID',
+    `Cannot choose a log in ${location}: it has logs of several sources, ${first.name} and ${other.name}`,
+    {
+      hint: 'Give a time that only one of them covers, or the id of the full backup to start from; see "nokv backup list"',
+      details: { directory: location },
+    },
+  );
+}
+
+function notCovered(
+  { location }: ObjectStore,
+  time: string,
+  windows: readonly CoveredWindow[],
+  damage: NokvError | undefined,
+): NokvError {
+  const shown = windows
+    .slice(-WINDOWS_SHOWN)
+    .map(({ fromMs, toMs }) => `${timeText(fromMs)} to ${timeText(toMs)}`);
+  const more = windows.length > WINDOWS_SHOWN ? ', and earlier windows' : '';
+  const covers = shown.length === 0 ? 'covers no time' : `covers only ${shown.join(', ')}${more}`;
+  const message = `Cannot restore to ${time}: the change log in ${location} ${covers}`;
+  const details = { directory: location, latestMs: windows.at(-1)?.toMs ?? null };
+  const hint =
+    shown.length === 0
+      ? 'Restore a full backup instead; a log needs "nokv backup follow" and its first full backup'
+      : 'Choose a time that "nokv backup list" shows as covered, or restore a full backup by its id';
+  if (damage === undefined) return new NokvError('NOKV_NOT_FOUND', message, { hint, details });
+  return new NokvError('NOKV_CORRUPTION', `${message}. ${damage.message}`, {
+    hint,
+    details,
+    cause: damage,
+  });
+}
