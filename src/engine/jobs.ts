@@ -14,6 +14,12 @@ import { runSalvage, type SalvageJob } from './compaction/salvage-job.js';
 import type { TableAccess } from './compaction/table-access.js';
 import { type ExportJob, runExport } from './external/export-history.js';
 import { type IngestJob, runIngest } from './external/ingest-job.js';
+import {
+  type CheckTableJob,
+  runCheckTable,
+  runStamp,
+  type StampJob,
+} from './external/stamp-job.js';
 import { runFlush } from './background/flush-job.js';
 import { FrugalFs } from './files/frugal-fs.js';
 import { runScrub, type ScrubJob } from './scrub/scrub-job.js';
@@ -69,6 +75,10 @@ function startIn(memory: JobMemory, job: Job, outer: JobEnv): Generator<void, un
     case 'ingest':
       // Bypass FrugalFs, which reopens files by path: an external file could be replaced between two opens.
       return runIngest(job as IngestJob, outer);
+    case 'check-table':
+      return runCheckTable(job as CheckTableJob, memory.cache);
+    case 'stamp':
+      return runStamp(job as StampJob, env, memory);
     case 'backup':
       return runBackupFile(job as BackupFileJob, outer.fs);
     case 'scrub':

@@ -32,12 +32,13 @@ export const ROW_FAMILIES: readonly number[] = [
 export const locksOf = (family: number): number => family + 1;
 /** Returns the family in which a cluster stores the commit records of transactions, keyed by their primary key. */
 export const commitRecordsOf = (family: number): number => family + 2;
+/** The pieces in which a value that is too large for a Raft entry reaches the replicas, as versions of the value's key. */
+export const FAMILY_PIECES = 0x50;
 /** All families of a region's data, in ascending order. Raft snapshots and replica comparisons cover them together. */
-export const REGION_FAMILIES: readonly number[] = ROW_FAMILIES.flatMap((family) => [
-  family,
-  locksOf(family),
-  commitRecordsOf(family),
-]);
+export const REGION_FAMILIES: readonly number[] = [
+  ...ROW_FAMILIES.flatMap((family) => [family, locksOf(family), commitRecordsOf(family)]),
+  FAMILY_PIECES,
+];
 /** Hidden bookkeeping (import positions and the like); no scan of a user family shows it. */
 export const FAMILY_SYSTEM = 0xf0;
 
@@ -46,6 +47,7 @@ const FAMILY_NAMES: Readonly<Record<number, string>> = {
   [FAMILY_LOCK]: 'lock',
   [FAMILY_WRITE]: 'write',
   [FAMILY_NOTES]: 'notes',
+  [FAMILY_PIECES]: 'pieces',
   [FAMILY_SYSTEM]: 'system',
 };
 

@@ -9,6 +9,9 @@
  * Splits, merges and configuration changes take effect here. The pure functions in region/ compute the new metadata, and the host
  * creates or destroys peers once the batch is visible.
  *
+ * An entry that ingests rows needs slow work before its batch (ingest/apply-ingest.ts). That work begins when all earlier entries of
+ * its region are applied, and the entries of other regions are applied meanwhile.
+ *
  * A batch that fails with a transient error is retried unchanged before any other. Skipping a part of it would leave a silent
  * gap.
  */
@@ -23,10 +26,11 @@ import { KIND_DELETE, KIND_PUT } from '../engine/entry.js';
 import { FAMILY_SYSTEM, REGION_FAMILIES } from '../engine/key.js';
 import type { Durability } from '../engine/options.js';
 import type { LogPosition } from '../log/record-log.js';
-import { decodeEntryChange, type Entry, type Message } from '../raft/core/index.js';
+import { decodeEntryChange, type Entry, ENTRY_NORMAL, type Message } from '../raft/core/index.js';
+import { prepareIngest } from './ingest/apply-ingest.js';
 import { applyConfChange } from './region/conf-change.js';
 import { applyMergeStep } from './region/merge.js';
-import { decodeRegionEntry, type RegionEntry } from './region/entry.js';
+import { decodeRegionEntry, hasIngest, type RegionEntry } from './region/entry.js';
 import { encodeRegionMeta, type RegionMeta } from './region/metadata.js';
 import { applySplit } from './region/split.js';
 import { encodeLogRow, LOG_KEY, regionKey } from './region/store-rows.js';
@@ -61,6 +65,8 @@ interface Work {
 interface AppliedWork extends Work {
   readonly region: RegionMeta;
   readonly entries: readonly Entry[];
+  /** False if later entries of the message are still queued. */
+  readonly isWhole: boolean;
   /** The entries that took effect, decoded. */
   readonly decoded: readonly RegionEntry[];
   /** The regions that splits created. */
@@ -87,8 +93,12 @@ export class Applier {
   #inFlight: readonly Work[];
   #isRunning: boolean;
   #isStopped: boolean;
-  /** The transient error with which the current batch keeps failing, or undefined. */
-  stuckBy: NokvError | undefined;
+  /** For each peer whose next entry is a prepared ingest, the writes that its batch must add. */
+  readonly #prepared = new WeakMap<Peer, readonly BatchOperation[]>();
+  /** The peers whose preparation is running. */
+  readonly #preparing = new Set<Peer>();
+  /** The transient errors with which the current batch or a preparation keeps failing. */
+  readonly #errors = new Map<unknown, NokvError>();
 
   constructor(host: ApplierHost) {
     this.#host = host;
@@ -96,7 +106,11 @@ export class Applier {
     this.#inFlight = [];
     this.#isRunning = false;
     this.#isStopped = false;
-    this.stuckBy = undefined;
+  }
+
+  /** A transient error that keeps the applier from making progress, or undefined. */
+  get stuckBy(): NokvError | undefined {
+    return this.#errors.size === 0 ? undefined : [...this.#errors.values()][0];
   }
 
   add(peer: Peer, message: Message): void {
@@ -104,17 +118,18 @@ export class Applier {
   }
 
   get isIdle(): boolean {
-    return !this.#isRunning && this.#queue.length === 0;
+    return !this.#isRunning && this.#queue.length === 0 && this.#preparing.size === 0;
   }
 
   /** True if entries of this peer are queued or being written. */
   hasWorkFor(peer: Peer): boolean {
+    if (this.#preparing.has(peer)) return true;
     return [...this.#inFlight, ...this.#queue].some((work) => work.peer === peer);
   }
 
   /** Starts to apply the queued entries, unless the applier is running already. */
   kick(): void {
-    if (this.#isRunning || this.#isStopped || this.#queue.length === 0) return;
+    if (this.#isRunning || !this.#canApply) return;
     this.#isRunning = true;
     void this.#run();
   }
@@ -125,9 +140,13 @@ export class Applier {
     this.#queue = [];
   }
 
+  get #canApply(): boolean {
+    return !this.#isStopped && this.#queue.some(({ peer }) => !this.#preparing.has(peer));
+  }
+
   async #run(): Promise<void> {
     try {
-      while (this.#queue.length > 0 && !this.#isStopped) await this.#applySome();
+      while (this.#canApply) await this.#applySome();
     } catch (error) {
       this.#isStopped = true;
       this.#host.onFailure(error);
@@ -136,27 +155,73 @@ export class Applier {
     }
   }
 
+  /** Moves queued entries into the batch. The entries of a peer stay in the queue from its first ingest that is not prepared yet. */
+  #fill(batch: Batch): AppliedWork[] {
+    const works: AppliedWork[] = [];
+    const left: Work[] = [];
+    const waiting = new Set(this.#preparing);
+    let bytes = 0;
+    for (const queued of this.#queue) {
+      const { peer, message } = queued;
+      // Nothing may be written for a replica after its `gone` metadata, which an earlier entry of this same batch may have set.
+      const before = batch.regions.get(peer) ?? peer.region;
+      if (before.state === 'gone') continue;
+      if (bytes > BATCH_BYTES || waiting.has(peer)) {
+        left.push(queued);
+        continue;
+      }
+      const all = message.entries.filter(({ index }) => index > before.applied);
+      const prepared = this.#prepared.get(peer);
+      this.#prepared.delete(peer);
+      const stop = all.findIndex(
+        (entry, i) => isIngest(entry) && (i > 0 || prepared === undefined),
+      );
+      if (stop >= 0) {
+        waiting.add(peer);
+        left.push(queued);
+      }
+      if (stop === 0) {
+        if (!batch.regions.has(peer)) void this.#prepare(peer, all[0] as Entry);
+        continue;
+      }
+      const entries = stop < 0 ? all : all.slice(0, stop);
+      for (const operation of prepared ?? []) {
+        batch.operations.push(operation);
+        bytes += operation.value.length;
+      }
+      const work = addToBatch({ peer, message, entries, isWhole: stop < 0 }, before, batch);
+      for (const { data } of entries) bytes += data.length;
+      batch.regions.set(peer, work.region);
+      works.push(work);
+    }
+    if (!this.#isStopped) this.#queue = left;
+    return works;
+  }
+
+  /** Prepares the ingest entry that follows the applied index of a peer, and then resumes the applier. Never rejects. */
+  async #prepare(peer: Peer, { data, index }: Entry): Promise<void> {
+    this.#preparing.add(peer);
+    try {
+      const entry = decodeRegionEntry(data, `entry ${index} of region ${peer.regionId}`);
+      const ingest = entry.rangeVersion === peer.region.rangeVersion ? entry.ingest : undefined;
+      const operations = await this.#retry(async () =>
+        ingest === undefined ? [] : prepareIngest(this.#host, ingest, entry.version),
+      );
+      this.#prepared.set(peer, operations);
+    } catch (error) {
+      this.#isStopped = true;
+      this.#host.onFailure(error);
+    }
+    this.#preparing.delete(peer);
+    this.kick();
+  }
+
   async #applySome(): Promise<void> {
     const operations: BatchOperation[] = [];
     const regions = new Map<Peer, RegionMeta>();
-    const batch: Batch = { regions, operations, host: this.#host };
-    const works: AppliedWork[] = [];
-    let bytes = 0;
-    let count = 0;
-    // Nothing may be written for a replica after its `gone` metadata.
-    this.#queue = this.#queue.filter(({ peer }) => peer.region.state !== 'gone');
-    for (const { peer, message } of this.#queue) {
-      if (bytes > BATCH_BYTES) break;
-      count++;
-      // An earlier entry of this same batch may have removed the replica.
-      const before = regions.get(peer) ?? peer.region;
-      if (before.state === 'gone') continue;
-      const work = addToBatch(peer, message, before, batch);
-      for (const { data } of message.entries) bytes += data.length;
-      regions.set(peer, work.region);
-      works.push(work);
-    }
-    this.#inFlight = this.#queue.splice(0, count);
+    const works = this.#fill({ regions, operations, host: this.#host });
+    if (works.length === 0 && this.#queue.length > 0) return;
+    this.#inFlight = works;
     for (const region of regions.values()) {
       operations.push(systemPut(regionKey(region.regionId), encodeRegionMeta(region)));
     }
@@ -180,36 +245,43 @@ export class Applier {
     if (isEpochChanged) hitFailpoints(this.#host.failpoints, 'before', works);
     await this.#commit(operations, isEpochChanged ? 'disk' : 'os');
     if (isEpochChanged) hitFailpoints(this.#host.failpoints, 'after', works);
-    for (const { peer, message, region, entries, decoded, sources } of works) {
+    for (const { peer, message, region, entries, decoded, sources, isWhole } of works) {
       if (region.memberVersion !== peer.region.memberVersion) {
         logMembers(this.#host.log, peer.region, region);
       }
       peer.onApplied(entries, region, decoded, sources, regions.get(peer) === region);
       for (const source of sources.values()) this.#host.onMerged(source);
-      this.#host.onApplied(peer, message);
+      if (isWhole || region.state === 'gone') this.#host.onApplied(peer, message);
     }
     for (const { region, parent } of local) this.#host.onSplit(region, parent);
     this.#inFlight = [];
   }
 
-  async #commit(operations: readonly BatchOperation[], durability: Durability): Promise<void> {
-    const { clock, db, log } = this.#host;
+  #commit(operations: readonly BatchOperation[], durability: Durability): Promise<void> {
+    return this.#retry(() => this.#host.db.db.commit(operations, durability));
+  }
+
+  /** Repeats a write until it succeeds, or fails for good. */
+  async #retry<T>(write: () => Promise<T>): Promise<T> {
+    const { clock, log } = this.#host;
     for (;;) {
       try {
-        await db.db.commit(operations, durability);
-        this.stuckBy = undefined;
-        return;
+        const result = await write();
+        this.#errors.delete(write);
+        return result;
       } catch (error) {
         if (!isTransient(error) || this.#isStopped) throw error;
         if (this.stuckBy === undefined) {
           log.write('warn', 'cannot apply committed entries, retrying', { message: error.message });
         }
-        this.stuckBy = error;
+        this.#errors.set(write, error);
         await clock.sleep(RETRY_MS);
       }
     }
   }
 }
+
+const isIngest = ({ type, data }: Entry): boolean => type === ENTRY_NORMAL && hasIngest(data);
 
 /** Hits the failpoints of the splits and merge steps in a batch. */
 function hitFailpoints(
@@ -238,17 +310,21 @@ function logMembers(log: Log, previous: RegionMeta, region: RegionMeta): void {
 }
 
 /**
- * Adds the writes of the entries in `message` to the batch, and computes the new metadata.
+ * Adds the writes of the entries of `work` to the batch, and computes the new metadata.
  * @throws RaftError if the replica must stop
  */
-function addToBatch(peer: Peer, message: Message, before: RegionMeta, batch: Batch): AppliedWork {
+function addToBatch(
+  work: Pick<AppliedWork, 'peer' | 'message' | 'entries' | 'isWhole'>,
+  before: RegionMeta,
+  batch: Batch,
+): AppliedWork {
+  const { peer, message, entries, isWhole } = work;
   let { applied, appliedTerm, maxVersion, nowMs, safePoint, keepFrom, refused } = before;
   let { keepsHistory } = before;
   let changed = before;
   const decoded: RegionEntry[] = [];
   const created: RegionMeta[] = [];
   const sources = new Map<number, Peer>();
-  const entries = message.entries.filter(({ index }) => index > applied);
   for (const entry of entries) {
     assert(entry.index === applied + 1, 'applier: entry indexes are consecutive');
     applied = entry.index;
@@ -276,14 +352,18 @@ function addToBatch(peer: Peer, message: Message, before: RegionMeta, batch: Bat
       batch.operations.push(operation);
       maxVersion = Math.max(maxVersion, operation.version);
     }
-    maxVersion = Math.max(maxVersion, change.closed ?? 0);
+    maxVersion = Math.max(
+      maxVersion,
+      change.closed ?? 0,
+      change.ingest === undefined ? 0 : change.version,
+    );
     if (change.safePoint > safePoint) keepsHistory = false;
     safePoint = Math.max(safePoint, change.safePoint);
     keepFrom = Math.max(keepFrom, change.keepFrom);
   }
   const applyState = { applied, appliedTerm, maxVersion, nowMs, safePoint, keepFrom, refused };
   const region = { ...changed, ...applyState, keepsHistory };
-  return { peer, message, region, entries, decoded, created, sources };
+  return { peer, message, region, entries, isWhole, decoded, created, sources };
 }
 
 /**

@@ -30,6 +30,7 @@ import { encodeRegionEntry, type RegionEntry } from './region/entry.js';
 import { assertAdvances } from './region/invariants.js';
 import { assignsOwnTimestamps, type RegionMeta } from './region/metadata.js';
 import { isRepairedBy } from './repair/lost-rows.js';
+import { isBulkCall } from '../rpc/messages/ingest.js';
 import type { SafePoints } from '../rpc/messages/pd.js';
 import {
   EXPIRED,
@@ -488,7 +489,12 @@ export class Peer {
       pending.resolve(NOT_LEADER);
     } else if (rangeVersion !== 0 && rangeVersion !== this.#region.rangeVersion) {
       pending.resolve(refused('NOKV_EPOCH', 'Cannot answer: the range of the region has changed'));
-    } else if (call.kind === 'write' || call.kind === 'lock' || call.kind === 'settle') {
+    } else if (
+      call.kind === 'write' ||
+      call.kind === 'lock' ||
+      call.kind === 'settle' ||
+      isBulkCall(call)
+    ) {
       this.#writes.take(pending);
     } else if (call.kind === 'changes') {
       if (isBelowFloor) pending.resolve(OVERLOADED);

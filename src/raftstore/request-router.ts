@@ -7,10 +7,13 @@ import { lacksDescriptors } from '../base/errors.js';
 import { unreadableFileOf } from '../engine/inspect/bad-sectors.js';
 import type { ClusterDb } from '../engine/region/cluster-db.js';
 import type { Call, Request, RpcResponse } from '../rpc/messages/calls.js';
+import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../rpc/messages/cluster-record.js';
+import { type BulkCall, isBulkCall, keysOfBulkCall } from '../rpc/messages/ingest.js';
 import type { Transport } from '../rpc/services.js';
 import type { AdminCommands } from './admin/admin-commands.js';
 import { olderMemberRefusal } from './admin/upgrade-guard.js';
 import { restoreRefusal } from './cluster/restore-gate.js';
+import { tableRefusal } from './ingest/evaluate-ingest.js';
 import type { Bootstrap } from './lifecycle/bootstrap.js';
 import type { Peer } from './peer.js';
 import { contentDigestPage } from './read/content-digest.js';
@@ -62,6 +65,10 @@ type Handler<C> = (call: C, request: Request, peer: Peer | undefined) => Outcome
 type PeerHandler<C> = (call: C, request: Request, peer: Peer) => Outcome;
 type Handlers = { readonly [C in Call as C['kind']]: Handler<C> };
 
+const INGEST_NEEDS_UPGRADE = refused('NOKV_REFUSED', 'Cannot ingest: the cluster is not upgraded', {
+  hint: 'Update all nodes, and run "nokv cluster upgrade"',
+});
+
 function newHandlers(host: RequestRouterHost): Handlers {
   const { clock, db, transport, regions, admin, clockExchange, installer } = host;
 
@@ -82,6 +89,11 @@ function newHandlers(host: RequestRouterHost): Handlers {
       host.blockedReply() ?? futureTimestampRefusal(call, peer, clock.nowMs(), regions.timestamps);
     return refusal ?? olderMemberRefusal(call, peer, transport) ?? ENQUEUE;
   });
+
+  const bulkWrite: Handler<BulkCall> = (call, request, peer) =>
+    regions.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4)
+      ? throughRaft(call, request, peer)
+      : INGEST_NEEDS_UPGRADE;
 
   return {
     // Requests to the store itself.
@@ -118,6 +130,9 @@ function newHandlers(host: RequestRouterHost): Handlers {
     lock: throughRaft,
     settle: throughRaft,
     validate: throughRaft,
+    ingest: bulkWrite,
+    piece: bulkWrite,
+    assemble: bulkWrite,
     // The node's service handles `record`, and PD's handles `report`. If one arrives here, the peer's read queue rejects it.
     record: throughRaft,
     report: throughRaft,
@@ -142,10 +157,15 @@ export class RequestRouter {
     const request = isLeaderStatus
       ? { ...received, call: NO_ROWS }
       : toClusterTime(received, offsetMs);
+    // Only a leader proposes a table, and only one that it has checked. The peer may be replaced during the check.
+    const isTableForLeader =
+      request.call.kind === 'ingest' && findPeer(regions.peers, request)?.isLeader === true;
+    const badTable = isTableForLeader ? await tableRefusal(this.#host.db, request.call) : undefined;
     const peer = findPeer(regions.peers, request);
     const handler = this.#handlers[request.call.kind] as Handler<Call>;
     let reply = await new Promise<Reply>((resolve) => {
-      const outcome = this.#gateRefusal(request, peer) ?? handler(request.call, request, peer);
+      const outcome =
+        this.#gateRefusal(request, peer) ?? badTable ?? handler(request.call, request, peer);
       if (outcome !== ENQUEUE) {
         resolve(outcome);
         return;
@@ -230,6 +250,7 @@ function firstKeyOf(call: Call): Uint8Array | undefined {
   }
   if (call.kind === 'content-digest') return call.start ?? new Uint8Array(0);
   if (call.kind === 'settle') return call.key;
+  if (isBulkCall(call)) return keysOfBulkCall(call)[0];
   if (call.kind !== 'write' && call.kind !== 'lock') return undefined;
   return call.operations[0]?.key ?? call.conditions[0]?.key;
 }

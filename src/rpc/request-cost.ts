@@ -1,6 +1,7 @@
 /** The cost of a request, by which a node limits the work that it admits, and a client the work that it sends to a node. */
 import { KIB, MIB } from '../base/limits.js';
 import type { Call, Failure } from './messages/calls.js';
+import { isBulkCall } from './messages/ingest.js';
 
 /** The work of a request without any payload, as an equivalent number of bytes. */
 const REQUEST_COST = KIB;
@@ -25,8 +26,11 @@ export function costOf(call: Call, bytes: number): number {
 }
 
 /** True for the calls that bring a node new work. Admission control may delay or refuse them. */
-export function isNewWork({ kind }: Call): boolean {
-  return kind === 'get' || kind === 'write' || kind === 'scan' || kind === 'lock';
+export function isNewWork(call: Call): boolean {
+  const { kind } = call;
+  return (
+    kind === 'get' || kind === 'write' || kind === 'scan' || kind === 'lock' || isBulkCall(call)
+  );
 }
 
 export const isOverload = ({ code, details }: Failure): boolean =>

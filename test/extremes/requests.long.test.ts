@@ -10,6 +10,7 @@ import { NO_REPLICA } from '../../src/rpc/messages/status.js';
 import type { PrewriteCall, ResolveCall } from '../../src/rpc/messages/txn.js';
 import { ClientConnection } from '../../src/rpc/net/client-connection.js';
 import { TurnOutbox } from '../../src/rpc/net/turn-outbox.js';
+import { tableOf } from '../backup/plain-tables.js';
 import { ExtremeWorld, LAYOUTS } from './extreme-world.js';
 import { MANY, variantsOf } from './variants.js';
 
@@ -99,6 +100,9 @@ function samplesAt(ts: number, nowMs: number): Record<Call['kind'], readonly Cal
       { ...settle, step: 'commit', commitTs: ts + 1 },
       ...(['roll-back', 'ask', 'extend'] as const).map((step) => ({ ...settle, step })),
     ],
+    ingest: [{ kind: 'ingest', family, first: key, last: key, table: tableOf([['d', 'v']]) }],
+    piece: [{ kind: 'piece', key, bytes: value }],
+    assemble: [[], [ts]].map((pieces) => ({ kind: 'assemble', family, key, pieces, expiresAt: 0 })),
     validate: [{ kind: 'validate', unchanged, startTs: ts, commitTs: ts + 1 }],
     get: moments.map((one) => ({ kind: 'get', family, keys: [key], bytesMax: 100, at: one })),
     scan: moments.map((one) => ({ kind: 'scan', ...page, at: one })),

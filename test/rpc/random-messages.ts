@@ -82,6 +82,7 @@ export class RandomMessages {
   #call(): Call {
     const family = this.#random.below(256);
     if (this.#random.chance(1, 3)) return this.#clusterCall();
+    if (this.#random.chance(1, 8)) return this.#bulkCall(family);
     switch (this.#random.below(4)) {
       case 0:
         return this.#random.chance(1, 2)
@@ -118,6 +119,21 @@ export class RandomMessages {
       default:
         return { kind: 'write', ...this.#write() };
     }
+  }
+
+  #bulkCall(family: number): Call {
+    const [key, bytes] = [this.#bytes(), this.#bytes()];
+    return this.#oneOf<Call>([
+      { kind: 'ingest', family, first: key, last: this.#bytes(), table: bytes },
+      { kind: 'piece', key, bytes },
+      {
+        kind: 'assemble',
+        family,
+        key,
+        pieces: this.#list(() => this.#int()),
+        expiresAt: this.#int(),
+      },
+    ]);
   }
 
   #unchanged(): Unchanged[] {
@@ -369,6 +385,7 @@ export class RandomMessages {
 
   #result(): Result {
     const found = () => ({ value: this.#bytes(), expiresAt: this.#int() });
+    if (this.#random.chance(1, 20)) return { kind: 'piece', version: this.#int() };
     switch (this.#random.below(14)) {
       case 13:
         return {

@@ -26,8 +26,9 @@ import {
 } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import type { Call, Failure, Result, RpcResponse } from '../../rpc/messages/calls.js';
+import { isBulkCall } from '../../rpc/messages/ingest.js';
 import type { ClientConnection } from '../../rpc/net/client-connection.js';
-import { VERSION_OF_CHANGES, VERSION_OF_ESTIMATES } from '../../rpc/format.js';
+import { VERSION_OF_CHANGES, VERSION_OF_ESTIMATES, VERSION_OF_INGEST } from '../../rpc/format.js';
 import { isNewWork, isOverload } from '../../rpc/request-cost.js';
 import type { IsStuck, Nodes } from './nodes.js';
 import { type CallOwner, type CallPlan, PendingCall, WriteAttempts } from './pending-call.js';
@@ -160,7 +161,8 @@ export class CallQueue implements CallOwner {
       reject(tooMany(this.#calls.size));
       return undefined;
     }
-    if (call.kind === 'write' && write.number === 0) write.number = ++this.#lastNumber;
+    const hasId = call.kind === 'write' || call.kind === 'ingest' || call.kind === 'assemble';
+    if (hasId && write.number === 0) write.number = ++this.#lastNumber;
     const latestMs = this.nowMs() + this.timeoutMs;
     const deadlineMs = Math.min(what.deadlineMs, latestMs);
     const pending = new PendingCall(this, { ...what, deadlineMs }, resolve, reject);
@@ -433,16 +435,21 @@ function outcomeOf({ write }: PendingCall): Outcome {
 const LATER_CALLS = {
   changes: { since: VERSION_OF_CHANGES, name: 'watch', ability: 'report changes' },
   estimate: { since: VERSION_OF_ESTIMATES, name: 'estimate', ability: 'estimate ranges' },
+  ingest: { since: VERSION_OF_INGEST, name: 'ingest', ability: 'ingest tables' },
 };
 
 /** Returns an error if the node's protocol version lacks this call, and undefined otherwise. */
-function tooOld({ caller }: ClientConnection, { kind }: Call): NokvError | undefined {
-  if (kind !== 'changes' && kind !== 'estimate') return undefined;
+function tooOld({ caller }: ClientConnection, call: Call): NokvError | undefined {
+  const kind = isBulkCall(call) ? 'ingest' : call.kind;
+  if (kind !== 'changes' && kind !== 'estimate' && kind !== 'ingest') return undefined;
   const { since, name, ability } = LATER_CALLS[kind];
   const { storeId, version } = caller.node;
   if (version >= since) return undefined;
   const message = `Cannot ${name}: store ${storeId} runs a version of nokv that cannot ${ability}`;
-  return new NokvError('NOKV_REFUSED', message, { hint: 'Update the nodes of the cluster' });
+  const upgrade = kind === 'ingest' ? ', and run "nokv cluster upgrade"' : '';
+  return new NokvError('NOKV_REFUSED', message, {
+    hint: `Update the nodes of the cluster${upgrade}`,
+  });
 }
 
 function tooMany(limit: number): BusyError {

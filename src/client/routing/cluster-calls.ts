@@ -19,9 +19,11 @@
 import { compareArrays } from '../../base/bytes.js';
 import type { Env } from '../../base/env.js';
 import { ClosedError, ConflictError, hasCode, NokvError, TimeoutError } from '../../base/errors.js';
+import { containsKey } from '../../raftstore/region/contains.js';
 import { wallMsOf } from '../../raftstore/region/timestamp.js';
 import type { Call, Result } from '../../rpc/messages/calls.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../rpc/messages/cluster-record.js';
+import { type BulkCall, keysOfBulkCall } from '../../rpc/messages/ingest.js';
 import type {
   EstimateCall,
   FoundValue,
@@ -473,6 +475,30 @@ export class ClusterCalls {
         await this.#refresh('commit', endMs, error);
       }
     }
+  }
+
+  /**
+   * Sends a table, or a step of a large value, to the region that contains its keys. Resolves to undefined if no single region does. An
+   * attempt that `sent` holds in doubt may still have written the rows then.
+   */
+  async writeBulk(call: BulkCall, bytes: number, sent: WriteAttempts): Promise<Result | undefined> {
+    const endMs = this.nowMs() + this.#queue.timeoutMs;
+    const [first, last] = keysOfBulkCall(call);
+    for (;;) {
+      const route = await this.#routeOf('ingest', first, endMs);
+      if (route !== undefined && !containsKey(route, last)) return undefined;
+      try {
+        return await this.#send('ingest', call, bytes, route, endMs, sent);
+      } catch (error) {
+        if (!isStaleEpoch(error)) throw error;
+        await this.#refresh('ingest', endMs, error);
+      }
+    }
+  }
+
+  /** Returns the end of the region that contains the key, according to the cached routes. Undefined stands for no end. */
+  async regionEndOf(key: Uint8Array): Promise<Uint8Array | undefined> {
+    return (await this.#routeOf('ingest', key, this.nowMs() + this.#queue.timeoutMs))?.end;
   }
 
   async #requestTimestamps(call: TimestampCall, endMs: number): Promise<number> {

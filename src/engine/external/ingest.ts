@@ -37,6 +37,7 @@ import type { Tree } from '../tree.js';
 import { builtTableOf } from './built-table.js';
 import { type IngestJob, type PlacedTable, removeTables } from './ingest-job.js';
 import { type IngestPlan, planIngest } from './ingest-plan.js';
+import type { StampJob } from './stamp-job.js';
 
 export interface IngestOptions {
   /**
@@ -153,6 +154,28 @@ export class Ingester {
    */
   replace(ranges: readonly KeyRange[], paths: readonly string[]): Promise<IngestResult> {
     return this.#track(this.#ingest(paths, { move: true }, ranges));
+  }
+
+  /** Ingests the table that a stamp job writes into the workdir. @throws as Db.ingest */
+  ingestStamped(job: Omit<StampJob, 'kind' | 'directory' | 'target'>): Promise<void> {
+    return this.#track(this.#ingestStamped(job));
+  }
+
+  async #ingestStamped(given: Omit<StampJob, 'kind' | 'directory' | 'target'>): Promise<void> {
+    const { env, tree, core } = this.#host;
+    this.#host.mustWrite();
+    const fileNumber = tree.reserveFileNumbers(1);
+    const target = tree.tablePath(fileNumber);
+    const job: StampJob = { ...given, kind: 'stamp', directory: tree.workdir, target };
+    try {
+      const placed = (await tree.runJob(() => env.executor.run(INGEST_LANE, job))) as PlacedTable;
+      core.format.admitTable(placed.meta);
+      await this.#install([placed], fileNumber);
+    } catch (error) {
+      tree.abandonFile(target);
+      throw error;
+    }
+    this.#host.background().kick();
   }
 
   /** Resolves when none runs. */

@@ -85,10 +85,10 @@ export class EntryReader {
   }
 
   /** Returns true if `get` would find a value. Does not read the value log. */
-  has(family: number, key: Uint8Array, atMs: number): boolean {
+  has(family: number, key: Uint8Array, atMs: number, versionMax = SEQ_MAX): boolean {
     const state = this.#mustBeOpen('has');
     this.#key.encode(family, key);
-    return this.#reader.has(state, this.#key, this.#visibleSeq(), SEQ_MAX, atMs);
+    return this.#reader.has(state, this.#key, this.#visibleSeq(), versionMax, atMs);
   }
 
   /** Returns the version of a key's newest entry, including deletes, or 0 if it has none. @throws CorruptionError, ClosedError */
@@ -111,6 +111,11 @@ export class EntryReader {
   /** The sequence number of the entry that the last read found. That read must have found one. */
   get seq(): number {
     return this.#reader.foundSeq;
+  }
+
+  /** The version of the entry that `has` just found. */
+  get version(): number {
+    return this.#reader.foundVersion;
   }
 
   /** The value length of the entry that `has` just found. */

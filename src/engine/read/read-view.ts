@@ -375,6 +375,11 @@ export class PointReader {
     return this.#best.seq;
   }
 
+  /** The version of the entry that the last `get` or `has` found, if it found one. */
+  get foundVersion(): number {
+    return this.#best.version;
+  }
+
   /** Returns the value length of the entry that `has` just found. */
   foundValueBytes(key: KeyBuffer): number {
     const { kind, bytes, start, length } = this.#best;

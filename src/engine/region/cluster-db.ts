@@ -4,6 +4,7 @@
  * snapshots.
  */
 import { assert } from '../../base/assert.js';
+import { detach } from '../../base/bytes.js';
 import type { Env } from '../../base/env.js';
 import { CorruptionError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
@@ -15,9 +16,12 @@ import type { Core } from '../core.js';
 import { type DiskUse, diskUse, hasRoomToSpare } from '../write/disk-room.js';
 import type { EntryReader } from '../read/entry-reader.js';
 import type { ExportJob } from '../external/export-history.js';
+import type { KeySpan } from '../external/plain-table.js';
+import type { CheckTableJob, Stamp } from '../external/stamp-job.js';
 import { writeSystemRows } from '../external/system-rows.js';
 import { INCOMING_DIRECTORY, REGION_ROWS, SYSTEM_ROWS } from '../files/file-names.js';
-import { encodeKey, REGION_FAMILIES } from '../key.js';
+import { newIdentity } from '../files/unique-identity.js';
+import { encodeKey, FAMILY_PIECES, REGION_FAMILIES } from '../key.js';
 import type { LoggedMemtable } from '../write/logged-memtable.js';
 import type { Version } from '../manifest/version.js';
 import { MEMBER_MODES } from '../files/mode-file.js';
@@ -230,6 +234,44 @@ export class ClusterDb {
     this.lost.remove(keyRangeOf({ start, end }), known);
   }
 
+  /** Reads all rows of a plain table in a worker. @throws (rejects) the errors of `runCheckTable`; ClosedError */
+  async checkTable(
+    table: Uint8Array,
+    { family, first, last }: KeySpan,
+    limits: Pick<CheckTableJob, 'rowsMax' | 'rowBytesMax'>,
+  ): Promise<void> {
+    const span = { family, first: forWorker(first), last: forWorker(last) };
+    const job: CheckTableJob = { kind: 'check-table', table: forWorker(table), span, ...limits };
+    await this.#core.env.executor.run(CHECK_LANE, job);
+  }
+
+  /** Durably ingests the rows of a table that has passed `checkTable`. @throws the errors of `Db.ingest`. The database is unchanged then. */
+  async ingestTable(table: Uint8Array, stamp: Stamp): Promise<void> {
+    const { env, options } = this.#core;
+    const { ingester } = this.db;
+    assert(ingester !== undefined, 'cluster db: it is not read-only');
+    const [identity, settings] = [newIdentity(env.random), tableSettings(options)];
+    await ingester.ingestStamped({ ...stamp, table: forWorker(table), identity, settings });
+  }
+
+  /** The length of the piece of a large value that has exactly this version, or undefined. @throws CorruptionError, IoError */
+  pieceBytes(key: Uint8Array, version: number): number | undefined {
+    const { reader } = this;
+    // The expiry of a piece only lets compaction drop it, so it is not evaluated here.
+    const isFound = reader.has(FAMILY_PIECES, key, 1, version) && reader.version === version;
+    return isFound ? reader.valueBytes : undefined;
+  }
+
+  /** The content of that piece, or undefined. @throws CorruptionError, IoError */
+  readPiece(key: Uint8Array, version: number): Uint8Array | undefined {
+    try {
+      if (this.pieceBytes(key, version) === undefined) return undefined;
+      return this.reader.get(FAMILY_PIECES, key, 1, version);
+    } catch (error) {
+      throw this.#reported(error);
+    }
+  }
+
   /** Returns the error, after passing it to the salvager if it is corruption. */
   #reported(error: unknown): unknown {
     if (error instanceof CorruptionError) this.salvager.report(error);
@@ -282,6 +324,12 @@ export class ClusterDb {
 /** The size of one part of an export, in tables. Only one part is on disk at a time, which is 256 MiB by default. */
 const TABLES_PER_PART = 4;
 const EXPORT_LANE = 'export';
+const CHECK_LANE = 'check';
+
+/** A job copies the whole buffer behind an array, so a small view of a large buffer is copied first. */
+function forWorker(bytes: Uint8Array): Uint8Array {
+  return bytes.buffer.byteLength > 2 * bytes.length ? detach(bytes, 0, bytes.length) : bytes;
+}
 
 /** The initial safe point, which keeps everything until the regions report theirs. */
 const ALL_HISTORY: History = { version: 0, wallMs: 0 };

@@ -229,7 +229,7 @@ export class TableReader {
    * @throws CorruptionError, IoError, FormatError.
    */
   static openAlone(
-    fs: Fs,
+    fs: Pick<Fs, 'open'>,
     path: string,
     cache: BlockCache,
     options: TableReaderOptions = NO_OPTIONS,

@@ -36,7 +36,8 @@ export class RecentChanges {
 
   /**
    * Builds the cache from the end of the applied log. It stops at the last change of the range, because before that, other
-   * regions wrote some of these keys. An entry has a higher version than all earlier ones, which gives `from`.
+   * regions wrote some of these keys. It also stops at an ingest, whose rows are only in the engine.
+   * An entry has a higher version than all earlier ones, which gives `from`.
    * @throws CorruptionError, IoError
    */
   static read(log: RegionLog, region: RegionMeta, bytesMax: number): RecentChanges {
@@ -48,7 +49,7 @@ export class RecentChanges {
       if (entry === undefined) break;
       if (entry.type !== ENTRY_NORMAL || entry.data.length === 0) continue;
       const decoded = decodeRegionEntry(entry.data, `entry ${index} of region ${region.regionId}`);
-      if (decoded.rangeVersion !== region.rangeVersion) break;
+      if (decoded.rangeVersion !== region.rangeVersion || decoded.ingest !== undefined) break;
       found.push(decoded);
       bytes += entry.data.length;
       recent.from = Math.min(recent.from, decoded.version - 1);

@@ -189,6 +189,8 @@ export class RegionChanges {
       this.refuseAll(refused('NOKV_EPOCH', 'Cannot answer: the range of the region has changed'));
       return;
     }
+    // An entry does not list the rows that it ingests, so the watchers read them from the engine.
+    if (entries.some(({ ingest }) => ingest !== undefined)) this.#recent = undefined;
     const changed: ChangedRows[] = [];
     // Without the cache, the changes of these entries are not examined, so every watcher has to look for itself.
     const isUnknown = this.#recent === undefined;
@@ -389,7 +391,8 @@ const aboveOf = ({ version, key }: ChangePosition): number =>
 /** The lowest version of a row that the entries write; Infinity if they write none. */
 function oldestChangeOf(entries: readonly RegionEntry[]): number {
   let oldest = Infinity;
-  for (const { operations } of entries) {
+  for (const { operations, ingest, version: own } of entries) {
+    if (ingest !== undefined) oldest = Math.min(oldest, own);
     for (const { family, version } of operations) {
       if (version < oldest && ROW_FAMILIES.includes(family)) oldest = version;
     }

@@ -16,6 +16,9 @@ const IS_GATED: Readonly<Record<Call['kind'], boolean>> = {
   write: true,
   lock: true,
   validate: true,
+  ingest: true,
+  piece: true,
+  assemble: true,
   'content-digest': true,
   // A transaction that has taken its locks may finish. The restore meets these locks when it checks that the cluster is empty.
   settle: false,

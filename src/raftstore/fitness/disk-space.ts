@@ -16,6 +16,7 @@ import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import type { DiskUse } from '../../engine/write/disk-room.js';
 import type { RaftLog } from '../../raft/log/raft-log.js';
 import type { Call } from '../../rpc/messages/calls.js';
+import { isBulkCall } from '../../rpc/messages/ingest.js';
 import { PD_REGION } from '../../rpc/pd-region.js';
 import type { Transport } from '../../rpc/services.js';
 import type { LogBudget } from '../lifecycle/log-budget.js';
@@ -241,7 +242,7 @@ const mib = (bytes: number): string => `${(bytes / MIB).toFixed(1)} MiB`;
 
 /** True for a request that does not add to the data: a delete, a mere check of conditions, or the end of a transaction. */
 function isDelete(call: Call): boolean {
-  if (call.kind !== 'write' && call.kind !== 'lock') return true;
+  if (call.kind !== 'write' && call.kind !== 'lock') return !isBulkCall(call);
   let allowance = PUT_BYTES_PER_DELETE * (call.clears?.length ?? 0);
   for (const operation of call.operations) {
     if (operation.type === 'put') allowance -= operation.key.length + operation.value.length + 1;

@@ -6,6 +6,7 @@ import { compareArrays } from '../../base/bytes.js';
 import type { BatchOperation } from '../../engine/batch.js';
 import type { GetCall, ReadSnapshot, RowRange, ScanCall } from '../../rpc/messages/kv.js';
 import type { RowKey, ValidateCall } from '../../rpc/messages/txn.js';
+import { spanHolds, spanMeets } from '../region/ingest.js';
 import type { RegionMeta } from '../region/metadata.js';
 import { wallMsOf } from '../region/timestamp.js';
 import { keyLocked } from '../txn/lock-view.js';
@@ -134,7 +135,12 @@ export class ReadRules {
     if (lock !== undefined && lock.start !== own && lock.start <= version) {
       return this.#unlockingEntry(name, lock, nowMs);
     }
-    if (version === NEWEST || this.#proposals.row(family, key) === undefined) return undefined;
+    if (version === NEWEST) return undefined;
+    if (this.#proposals.hasIngests) {
+      const ingest = this.#proposals.lastIngest((span) => spanHolds(span, family, key), version);
+      if (ingest !== undefined) return ingest;
+    }
+    if (this.#proposals.row(family, key) === undefined) return undefined;
     return this.#proposals.last(
       (one) => one.family === family && one.version <= version && isKey(one, key),
     );
@@ -161,7 +167,12 @@ export class ReadRules {
       const lock = locks.find(range);
       if (lock !== undefined)
         return this.#unlockingEntry(rowName(lock.family, lock.key), lock, nowMs);
-      const change = version === NEWEST ? undefined : changes.find(range);
+      if (version === NEWEST) return undefined;
+      if (this.#proposals.hasIngests) {
+        const ingest = this.#proposals.lastIngest((span) => spanMeets(span, range), version);
+        if (ingest !== undefined) return ingest;
+      }
+      const change = changes.find(range);
       return change && this.#proposals.last((one) => one === change);
     };
   }

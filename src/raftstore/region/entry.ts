@@ -5,7 +5,7 @@
  * Replicas therefore cannot diverge because their clocks or builds differ.
  *
  *   format, kind, epoch version, data version, time, safe point, keep-from, request ids with their results,
- *   split or merge step, operations, rejected timestamps, closed timestamp
+ *   split, merge step or ingest, operations, rejected timestamps, closed timestamp
  *
  * A replica that meets an unknown format or kind stops. It never skips the entry.
  */
@@ -14,6 +14,13 @@ import { ByteWriter } from '../../base/byte-writer.js';
 import { CorruptionError, FormatError } from '../../base/errors.js';
 import type { BatchOperation } from '../../engine/batch.js';
 import { KIND_DELETE, KIND_PUT } from '../../engine/entry.js';
+import {
+  type Ingest,
+  ingestBytes,
+  readTableIngest,
+  readValueIngest,
+  writeIngest,
+} from './ingest.js';
 import type { MergeStep } from './merge.js';
 import { decodeRegionMeta, encodeRegionMeta, type RefusedTimestamps } from './metadata.js';
 import type { Split } from './split.js';
@@ -23,7 +30,10 @@ const FORMAT = 1;
 const KIND_ROWS = 1;
 const KIND_SPLIT = 2;
 const KIND_MERGE = 3;
-const KIND_MAX = KIND_MERGE;
+/** The entry ingests a table, or a value from its pieces. Both kinds need cluster version 2. */
+const KIND_TABLE = 4;
+const KIND_VALUE = 5;
+const KIND_MAX = KIND_VALUE;
 /** The position in this list is the step's code in an entry. */
 const MERGE_STEPS: readonly MergeStep['kind'][] = ['prepare', 'commit', 'rollback'];
 /** This flag in the kind of an operation says that the operation has its own version, instead of the entry's. */
@@ -59,14 +69,16 @@ export interface RegionEntry {
   readonly split?: Split | undefined;
   /** A merge step. Such an entry has no operations. */
   readonly merge?: MergeStep | undefined;
+  /** Rows that the entry writes at its version, without listing them as operations. */
+  readonly ingest?: Ingest | undefined;
 }
 
 /** Returns a new buffer, which the Raft log may retain. */
 export function encodeRegionEntry(entry: RegionEntry): Uint8Array {
   const writer = new ByteWriter(maxEncodedSize(entry));
   writer.u8(FORMAT);
-  const { split, merge } = entry;
-  writer.u8(split !== undefined ? KIND_SPLIT : merge !== undefined ? KIND_MERGE : KIND_ROWS);
+  const { split, merge, ingest } = entry;
+  writer.u8(kindOf(entry));
   writer.varint(entry.rangeVersion);
   writer.varint(entry.version);
   writer.varint(entry.timeMs);
@@ -80,6 +92,7 @@ export function encodeRegionEntry(entry: RegionEntry): Uint8Array {
   }
   if (split !== undefined) writeSplit(writer, split);
   if (merge !== undefined) writeMerge(writer, merge);
+  if (ingest !== undefined) writeIngest(writer, ingest);
   writer.varint(entry.operations.length);
   for (const { kind, family, key, value, expiresAt, version } of entry.operations) {
     const isOwn = version !== entry.version;
@@ -99,6 +112,36 @@ export function encodeRegionEntry(entry: RegionEntry): Uint8Array {
     writer.varint(closed);
   }
   return writer.bytes.subarray(0, writer.length);
+}
+
+function kindOf({ split, merge, ingest }: RegionEntry): number {
+  if (ingest !== undefined) return 'table' in ingest ? KIND_TABLE : KIND_VALUE;
+  return split !== undefined ? KIND_SPLIT : merge !== undefined ? KIND_MERGE : KIND_ROWS;
+}
+
+/** True if an encoded entry has an ingest. */
+export function hasIngest(bytes: Uint8Array): boolean {
+  return bytes[0] === FORMAT && (bytes[1] === KIND_TABLE || bytes[1] === KIND_VALUE);
+}
+
+/** Reads the fields that only entries of this kind have. */
+function readFieldsOfKind(
+  reader: ByteReader,
+  kind: number,
+  where: string,
+): Pick<RegionEntry, 'split' | 'merge' | 'ingest'> {
+  switch (kind) {
+    case KIND_SPLIT:
+      return { split: readSplit(reader) };
+    case KIND_MERGE:
+      return { merge: readMerge(reader, where) };
+    case KIND_TABLE:
+      return { ingest: readTableIngest(reader) };
+    case KIND_VALUE:
+      return { ingest: readValueIngest(reader) };
+    default:
+      return {};
+  }
 }
 
 function writeSplit(writer: ByteWriter, { key, regionId, peers }: Split): void {
@@ -146,7 +189,7 @@ function readMerge(reader: ByteReader, where: string): MergeStep {
 function maxEncodedSize(entry: RegionEntry): number {
   let size = 64 + 20 * entry.commands.length;
   for (const { key, value } of entry.operations) size += 32 + key.length + value.length;
-  return size;
+  return entry.ingest === undefined ? size : size + ingestBytes(entry.ingest);
 }
 
 const NO_VALUE = new Uint8Array(0);
@@ -155,12 +198,7 @@ const NO_VALUE = new Uint8Array(0);
 export function decodeRegionEntry(bytes: Uint8Array, where: string): RegionEntry {
   const reader = new ByteReader(bytes, 0, bytes.length);
   const { kind: entryKind, ...head } = decodeHead(reader, where);
-  const change =
-    entryKind === KIND_SPLIT
-      ? { split: readSplit(reader) }
-      : entryKind === KIND_MERGE
-        ? { merge: readMerge(reader, where) }
-        : {};
+  const change = readFieldsOfKind(reader, entryKind, where);
   const operations: BatchOperation[] = [];
   for (let left = reader.read(); left > 0 && reader.ok; left--) {
     const flags = reader.u8();

@@ -34,6 +34,10 @@ function shiftCall(call: Call, byMs: number): Call {
       const operations = call.operations.map(shiftPut);
       return { ...call, operations, ...(unchanged === undefined ? {} : { unchanged }) };
     }
+    case 'ingest':
+      return { ...call, expiryShiftMs: byMs };
+    case 'assemble':
+      return shiftExpiry(call, byMs);
     case 'validate':
       return { ...call, unchanged: call.unchanged.map((read) => shiftExpiry(read, byMs)) };
     case 'get':

@@ -9,6 +9,7 @@ import type { BatchOperation } from '../../engine/batch.js';
 import { KIND_PUT } from '../../engine/entry.js';
 import type { Entries } from '../../raft/core/index.js';
 import type { RequestRecord, RegionEntry } from '../region/entry.js';
+import type { Ingest } from '../region/ingest.js';
 import type { Reply } from '../responses.js';
 import type { TransactionChanges } from '../txn/lock-table.js';
 import { rowName } from '../row-name.js';
@@ -51,6 +52,8 @@ export class Proposals {
   #rows: Map<string, PendingRow> | undefined;
   /** The number of proposals that change locks or commit records. */
   #lockEntries: number;
+  /** The number of proposals that ingest rows. */
+  #ingests = 0;
   /** The waiters of all proposals and of the current draft, by client id. */
   readonly #waitersByClient: Map<number, Waiter[]>;
 
@@ -80,6 +83,22 @@ export class Proposals {
     return this.#list.map(({ changes }) => changes).filter(({ isEmpty }) => !isEmpty);
   }
 
+  get hasIngests(): boolean {
+    return this.#ingests > 0;
+  }
+
+  /** Returns the last proposal up to `version` with an ingest that matches. `row`, `operations` and `last` do not show ingested rows. */
+  lastIngest(isSuch: (ingest: Ingest) => boolean, version = Infinity): Proposal | undefined {
+    return this.#list.findLast(
+      ({ entry }) => entry.ingest !== undefined && entry.version <= version && isSuch(entry.ingest),
+    );
+  }
+
+  /** The highest safe point that an entry in flight sets, or 0. */
+  get safePoint(): number {
+    return this.#list.reduce((highest, { entry }) => Math.max(highest, entry.safePoint), 0);
+  }
+
   get count(): number {
     return this.#list.length;
   }
@@ -87,8 +106,10 @@ export class Proposals {
   /** True if an entry in flight writes or closes this version or a later one. An entry whose conditions all failed does neither. */
   reaches(version: number): boolean {
     return this.#list.some(
-      ({ entry: { closed = 0, operations } }) =>
-        closed >= version || operations.some((one) => one.version >= version),
+      ({ entry }) =>
+        (entry.closed ?? 0) >= version ||
+        (entry.ingest !== undefined && entry.version >= version) ||
+        entry.operations.some((one) => one.version >= version),
     );
   }
 
@@ -96,6 +117,7 @@ export class Proposals {
     this.#list.push(proposal);
     this.bytes += proposal.data.length;
     if (!proposal.changes.isEmpty) this.#lockEntries++;
+    if (proposal.entry.ingest !== undefined) this.#ingests++;
     if (this.#rows !== undefined) addRows(this.#rows, proposal);
   }
 
@@ -182,6 +204,7 @@ export class Proposals {
       settled.push({ proposal, isApplied });
       this.bytes -= proposal.data.length;
       if (!proposal.changes.isEmpty) this.#lockEntries--;
+      if (proposal.entry.ingest !== undefined) this.#ingests--;
       for (const waiter of proposal.waiters) this.forget(waiter);
       if (isApplied) this.#dropRows(proposal);
       else this.#rows = undefined;

@@ -27,6 +27,7 @@ import {
 import type { PrewriteCall, RowKey, TransactionId } from '../../rpc/messages/txn.js';
 import { FRAME_BYTES_MAX_CALL } from '../../rpc/format.js';
 import type { RequestRecord } from '../region/entry.js';
+import type { Ingest } from '../region/ingest.js';
 import type { RegionMeta } from '../region/metadata.js';
 import { keyLocked, type LockView } from '../txn/lock-view.js';
 import type { Proposals } from './proposals.js';
@@ -114,7 +115,7 @@ function checkLockBytes(
   throw invalid(`the locks of the transaction take ${bytes} bytes, more than ${ENTRY_BYTES_MAX}`);
 }
 
-function checkKey(family: number, key: Uint8Array): void {
+export function checkKey(family: number, key: Uint8Array): void {
   familyNameOf(family);
   if (key.length <= KEY_BYTES_MAX) return;
   throw invalid(`a key of ${key.length} bytes, more than ${KEY_BYTES_MAX}`);
@@ -145,6 +146,8 @@ export class EntryDraft {
   /** The encoded locks that this entry sets, by the `rowName` of the locked key. */
   readonly lockRows: Map<string, Uint8Array>;
   bytes: number;
+  /** An entry with an ingest takes no other request. */
+  ingest: Ingest | undefined;
 
   constructor(version: number, timeMs: number) {
     this.version = version;
@@ -154,6 +157,7 @@ export class EntryDraft {
     this.changes = new TransactionChanges();
     this.lockRows = new Map();
     this.bytes = 0;
+    this.ingest = undefined;
   }
 
   add(operation: BatchOperation): void {

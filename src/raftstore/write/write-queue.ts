@@ -5,7 +5,7 @@
  * 2. In a cluster with several regions, all writes of one turn wait for one timestamp request to PD (timestamp-assignment.ts). The
  *    steps of a transaction carry their own timestamps and normally skip this stage.
  * 3. The leader looks up the request id (deduplication.ts), and answers a repeated request with the first result.
- * 4. The leader evaluates the request into plain row changes (write-evaluator.ts, or the files in txn/). It adds them to a draft
+ * 4. The leader evaluates the request into plain row changes (write-evaluator.ts, or the files in txn/ and ingest/). It adds them to a draft
  *    entry, which many requests share.
  * 5. The leader proposes the entry to Raft and tracks it (proposals.ts), so that later requests are evaluated on top of it.
  * 6. `onApplied` responds when the entry has been applied on this store, or has been overwritten by another leader.
@@ -19,9 +19,17 @@ import { MIB } from '../../base/limits.js';
 import type { SimulationHooks } from '../../base/simulation.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import type { Call, Request, Result } from '../../rpc/messages/calls.js';
+import { type BulkCall, isBulkCall } from '../../rpc/messages/ingest.js';
 import type { PrewriteCall, ResolveCall } from '../../rpc/messages/txn.js';
 import type { Entry } from '../../raft/core/index.js';
 import type { DiskSpace } from '../fitness/disk-space.js';
+import {
+  addIngest,
+  addPiece,
+  admitBulkCall,
+  checkBulkCall,
+  checkNoIngestInFlight,
+} from '../ingest/evaluate-ingest.js';
 import type { RegionEntry } from '../region/entry.js';
 import type { RegionMeta } from '../region/metadata.js';
 import { checkNotLost } from '../repair/lost-rows.js';
@@ -364,8 +372,12 @@ export class WriteQueue implements AdminProposer {
   #evaluate(write: PendingWrite, draft: EntryDraft): Waiter {
     const { row: region, db, locks, writes, proposals } = this.#host;
     const { untilMs, resolve, request } = write;
-    const { call, requestId } = request;
-    if (call.kind !== 'settle') mustHoldAll(region, call as Write);
+    const { call } = request;
+    if (isBulkCall(call)) return this.#evaluateBulk(write, call, draft);
+    if (call.kind !== 'settle') {
+      mustHoldAll(region, call as Write);
+      checkNoIngestInFlight(proposals, call as Write);
+    }
     this.#host.space.admit(region, call, write.bytes);
     checkNotLost(db.lost, region, call);
     if (call.kind === 'lock' || call.kind === 'settle') {
@@ -375,11 +387,31 @@ export class WriteQueue implements AdminProposer {
     if (call.kind !== 'write')
       throw new NokvError('NOKV_INVALID', 'Cannot write: the request is not a write');
     this.#host.traffic.keys.record(call.operations[0]?.key);
-    const unmet = writes.evaluate(call, draft, region);
+    return this.#waiterOf(write, draft, writes.evaluate(call, draft, region));
+  }
+
+  #evaluateBulk(write: PendingWrite, call: BulkCall, draft: EntryDraft): Waiter {
+    const { row: region, db, locks, writes, proposals, space } = this.#host;
+    const context = { db, locks, writes, region, draft };
+    const bytes = admitBulkCall(context, call, proposals);
+    space.admit(region, call, bytes);
+    if (call.kind !== 'piece') {
+      addIngest(context, call, bytes);
+      return this.#waiterOf(write, draft, -1);
+    }
+    addPiece(context, call);
+    const reply = found({ kind: 'piece', version: draft.version });
+    const { untilMs, resolve } = write;
+    return { client: 0, number: 0, unmet: -1, untilMs, reply, resolve };
+  }
+
+  /** Records the result of a write under its request id. */
+  #waiterOf({ untilMs, resolve, request }: PendingWrite, draft: EntryDraft, unmet: number): Waiter {
+    const { requestId } = request;
     const [client, number] = [requestId?.client ?? 0, requestId?.number ?? 0];
     if (requestId !== undefined) draft.commands.push({ client, number, unmet });
     const waiter = { client, number, unmet, untilMs, reply: written(unmet), resolve };
-    proposals.remember(waiter);
+    this.#host.proposals.remember(waiter);
     return waiter;
   }
 
@@ -473,7 +505,7 @@ export class WriteQueue implements AdminProposer {
     // An entry after a range change has no effect, and a prepared merge source takes only the entries of its merge.
     if (this.isChangingRange || (region.dependsOn !== undefined && more.merge === undefined))
       return;
-    const { version, timeMs, commands, operations, changes } = draft;
+    const { version, timeMs, commands, operations, changes, ingest } = draft;
     const { from, to } = order.refused;
     const isNew = from !== region.refused.from || to !== region.refused.to;
     const entry: RegionEntry = {
@@ -485,6 +517,7 @@ export class WriteQueue implements AdminProposer {
       commands,
       operations,
       ...(isNew ? { refused: order.refused } : {}),
+      ...(ingest === undefined ? {} : { ingest }),
       ...more,
     };
     const data = this.#tryToPropose(entry);
@@ -500,7 +533,8 @@ export class WriteQueue implements AdminProposer {
     proposals.add(proposal);
     this.#host.traffic.addWrites(operations.length, draft.bytes);
     if (more.split !== undefined || more.merge !== undefined) this.#rangeChange = proposal;
-    order.proposed(operations.length > 0 ? version : (more.closed ?? 0), timeMs);
+    const hasRows = operations.length > 0 || ingest !== undefined;
+    order.proposed(hasRows ? version : (more.closed ?? 0), timeMs);
   }
 
   /** An entry that cannot be encoded has reached no log. Its writes are refused, and the store goes on. */
@@ -597,6 +631,7 @@ function evaluateTxnStep(context: TxnContext, call: PrewriteCall | ResolveCall):
 
 /** Validates a request, so that every replica can apply its entry, and returns its size. @throws NokvError NOKV_INVALID */
 function checkCommand(call: Call): number {
+  if (isBulkCall(call)) return checkBulkCall(call);
   if (call.kind === 'lock' || call.kind === 'settle') checkTransaction(call.transaction);
   if (call.kind === 'write' || call.kind === 'lock') return checkWrite(call);
   const isBad = call.kind === 'settle' && (call.step === 'commit') !== call.commitTs > 0;
@@ -633,8 +668,8 @@ function mustHoldAll(region: RegionMeta, write: Write): void {
   for (const range of write.clears ?? []) checkRangeInRegion(region, range);
 }
 
-function isFull({ bytes, operations }: EntryDraft, call: Call): boolean {
-  if (bytes >= ENTRY_BYTES) return true;
+function isFull({ bytes, operations, ingest }: EntryDraft, call: Call): boolean {
+  if (bytes >= ENTRY_BYTES || ingest !== undefined || isBulkCall(call)) return true;
   if (call.kind !== 'write' && call.kind !== 'lock') return false;
   const { conditions, unchanged = [] } = call;
   return (conditions.length + unchanged.length) * operations.length > 100_000;

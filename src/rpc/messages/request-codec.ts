@@ -5,6 +5,7 @@ import { readAdminCall, writeAdminCall } from './admin-codec.js';
 import type { Call, Request, RequestId } from './calls.js';
 import { readChangesCall, writeChangesCall } from './changes-codec.js';
 import type { FieldReader } from './field-reader.js';
+import { readBulkCall, writeBulkCall } from './ingest-codec.js';
 import { readKvCall, writeKvCall } from './kv-codec.js';
 import { readPdCall, writePdCall } from './pd-codec.js';
 import { writeStatusTrailer } from './status-codec.js';
@@ -48,6 +49,11 @@ function writeCall(writer: FrameWriter, call: Call): void {
     case 'scan':
     case 'estimate':
       writeKvCall(writer, call);
+      return;
+    case 'ingest':
+    case 'piece':
+    case 'assemble':
+      writeBulkCall(writer, call);
       return;
     case 'lock':
     case 'settle':
@@ -97,6 +103,7 @@ function readCall(reader: FieldReader, tag: number): Call {
   const call =
     readKvCall(reader, tag) ??
     readTxnCall(reader, tag) ??
+    readBulkCall(reader, tag) ??
     readPdCall(reader, tag) ??
     readAdminCall(reader, tag);
   if (call === undefined) reader.ok = false;

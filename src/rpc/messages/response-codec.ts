@@ -9,7 +9,7 @@ import type { FieldReader } from './field-reader.js';
 import { readKvResult, writeKvResult } from './kv-codec.js';
 import { readPdResult, writePdResult } from './pd-codec.js';
 import { writeStatusTrailer } from './status-codec.js';
-import { RESULT_CHANGES, RESULT_FAILURE } from './tags.js';
+import { RESULT_CHANGES, RESULT_FAILURE, RESULT_PIECE } from './tags.js';
 import { readTxnResult, writeTxnResult } from './txn-codec.js';
 
 /** The index is the value on the wire. */
@@ -59,6 +59,10 @@ function writeResult(writer: FrameWriter, result: Result): void {
     case 'scan':
     case 'estimate':
       writeKvResult(writer, result);
+      return;
+    case 'piece':
+      writer.u8(RESULT_PIECE);
+      writer.varint(result.version);
       return;
     case 'lock':
     case 'settle':
@@ -123,6 +127,7 @@ function readDetails(reader: FieldReader): Details {
 
 function readResult(reader: FieldReader, tag: number): Result {
   if (tag === RESULT_CHANGES) return readChanges(reader);
+  if (tag === RESULT_PIECE) return { kind: 'piece', version: reader.read() };
   const result =
     readKvResult(reader, tag) ??
     readTxnResult(reader, tag) ??

@@ -31,6 +31,9 @@ export const CALL_STATUS_NEAR = 30;
 /** Precedes the tag of a call that a restore sends. */
 export const CALL_OF_RESTORE = 48;
 export const CALL_CONTENT_DIGEST = 49;
+export const CALL_INGEST = 34;
+export const CALL_PIECE = 35;
+export const CALL_ASSEMBLE = 36;
 
 export const RESULT_FAILURE = 0;
 export const RESULT_WRITE = 1;
@@ -47,3 +50,4 @@ export const RESULT_VIEW = 11;
 export const RESULT_CHANGES = 12;
 export const RESULT_ESTIMATE = 13;
 export const RESULT_RECORD = 14;
+export const RESULT_PIECE = 18;

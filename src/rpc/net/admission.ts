@@ -143,7 +143,7 @@ export class Admission {
 
   #budgetOf(call: Call): Budget | undefined {
     if (!isNewWork(call)) return undefined;
-    return call.kind === 'write' || call.kind === 'lock' ? this.#writes : this.#reads;
+    return call.kind === 'get' || call.kind === 'scan' ? this.#reads : this.#writes;
   }
 
   /** Reports lasting overload. A burst that is over within a few seconds is not reported. */

@@ -1,0 +1,65 @@
+/**
+ * A replica's side of an ingest: the slow work that precedes the apply batch of such an entry (docs/internals/cluster-ingest.md).
+ *
+ * A table goes into the engine before the applied index does. Its rows have a version above all that the region has applied, so no read sees
+ * them early. After a crash in between, the replica ingests the table again, which only adds duplicates of the same versions.
+ */
+import type { Clock } from '../../base/env.js';
+import { CorruptionError, IoError } from '../../base/errors.js';
+import type { BatchOperation } from '../../engine/batch.js';
+import { KIND_PUT } from '../../engine/entry.js';
+import { unreadableFileOf } from '../../engine/inspect/bad-sectors.js';
+import { encodeKey, FAMILY_DEFAULT, keySuccessor } from '../../engine/key.js';
+import type { ClusterDb } from '../../engine/region/cluster-db.js';
+import type { Ingest, ValueIngest } from '../region/ingest.js';
+
+export interface IngestHost {
+  readonly clock: Clock;
+  readonly db: ClusterDb;
+}
+
+/**
+ * Returns the writes that the entry's apply batch must add. All earlier entries of the region must be applied. The call may be repeated after
+ * an error. @throws (rejects) the errors of a write
+ */
+export async function prepareIngest(
+  host: IngestHost,
+  ingest: Ingest,
+  version: number,
+): Promise<readonly BatchOperation[]> {
+  const { db } = host;
+  if ('table' in ingest) {
+    await db.ingestTable(ingest.table, { version, expiryShiftMs: ingest.expiryShiftMs });
+    return [];
+  }
+  const { family, first: key, expiresAt } = ingest;
+  try {
+    const value = await assemble(host, ingest);
+    return [{ kind: KIND_PUT, family, key, value, expiresAt, version }];
+  } catch (cause) {
+    const error = cause instanceof IoError ? unreadableFileOf(cause) : cause;
+    if (!(error instanceof CorruptionError)) throw cause;
+    // The replica refuses to read the key, and fetches a Raft snapshot (repair/repair.ts).
+    const lower = encodeKey(FAMILY_DEFAULT, key);
+    db.lost.add([{ lower, upper: keySuccessor(lower) }], error, true);
+    await db.lost.save();
+    return [];
+  }
+}
+
+/** @throws (rejects) CorruptionError if a piece is corrupt, or if this replica has lagged so long that it has collected one as garbage */
+async function assemble({ clock, db }: IngestHost, ingest: ValueIngest): Promise<Uint8Array> {
+  const value = new Uint8Array(ingest.bytes);
+  let at = 0;
+  for (const version of ingest.pieces) {
+    const piece = db.readPiece(ingest.first, version);
+    if (piece === undefined) {
+      const place = { file: db.db.workdir, offset: 0 };
+      throw new CorruptionError('a piece of a large value is missing', place);
+    }
+    value.set(piece, at);
+    at += piece.length;
+    await clock.nextTurn();
+  }
+  return value;
+}
