@@ -28,7 +28,11 @@ import {
 import type { RegionLog } from '../raft/log/region-log.js';
 import { encodeRegionEntry, type RegionEntry } from './region/entry.js';
 import { assertAdvances } from './region/invariants.js';
-import { assignsOwnTimestamps, type RegionMeta } from './region/metadata.js';
+import {
+  assignsOwnTimestamps,
+  type RefusedTimestamps,
+  type RegionMeta,
+} from './region/metadata.js';
 import { isRepairedBy } from './repair/lost-rows.js';
 import { isBulkCall } from '../rpc/messages/ingest.js';
 import type { SafePoints } from '../rpc/messages/pd.js';
@@ -127,6 +131,7 @@ export class Peer {
   readonly clock: RegionClock;
   readonly locks: LockTable;
   readonly traffic: TrafficMeter;
+  readonly changes: RegionChanges;
   /** The error that makes this replica corrupt, or ''. The store's Repair sets it (repair/repair.ts). */
   corruption = '';
   /** The store ids, by peer id, of peers that joined through a configuration change that this replica has not applied yet. */
@@ -140,7 +145,6 @@ export class Peer {
   readonly #held: HeldHistory;
   readonly #writes: WriteQueue;
   readonly #reads: ReadQueue;
-  readonly #changes: RegionChanges;
   #region: RegionMeta;
   #role: StateType;
   #term: number;
@@ -186,7 +190,7 @@ export class Peer {
     const reader = new RegionReader(db, region.regionId, this.traffic, env.simulation);
     this.#writes = this.#newWrites(reader);
     this.#reads = this.#newReads(reader);
-    this.#changes = this.#newChanges(parent);
+    this.changes = this.#newChanges(parent);
     this.#held = new HeldHistory(env.simulation);
     this.#newPeerStores = new Map();
     this.#nextMaintenanceMs = 0;
@@ -317,7 +321,7 @@ export class Peer {
         this.#host.onWork(this);
       },
     };
-    return new RegionChanges(host, parent && parent.#changes);
+    return new RegionChanges(host, parent && parent.changes);
   }
 
   /** The region metadata and apply state as of the last applied entry. */
@@ -366,11 +370,28 @@ export class Peer {
     return this.#role === STATE_LEADER;
   }
 
+  /** True if this peer leads and has applied an entry of its own term, and with it all that earlier leaders have committed. */
+  get leadsWithWholeLog(): boolean {
+    return this.isLeader && this.#problem === '' && this.#region.appliedTerm === this.#term;
+  }
+
+  /** True if this leader has received a write or proposed an entry that it has not applied yet. */
+  get hasWritesInProgress(): boolean {
+    return (
+      !this.#writes.isEmpty || this.#proposals.count > 0 || !this.hasAllUpTo(this.log.lastIndex())
+    );
+  }
+
+  /** The timestamps that this leader refuses, including changes of the interval that no entry has recorded yet. */
+  get refused(): RefusedTimestamps {
+    return this.#order.refused;
+  }
+
   /** True if the peer needs a turn. */
   get hasWork(): boolean {
     if (this.#problem !== '') return false;
     if (this.#writes.hasWork || this.#reads.count > 0 || this.node.hasReady()) return true;
-    return !this.isLeader && this.#changes.count > 0;
+    return !this.isLeader && this.changes.count > 0;
   }
 
   /** Ends hibernation, and restarts the count of idle ticks. */
@@ -498,7 +519,7 @@ export class Peer {
       this.#writes.take(pending);
     } else if (call.kind === 'changes') {
       if (isBelowFloor) pending.resolve(OVERLOADED);
-      else this.#changes.take(pending);
+      else this.changes.take(pending);
     } else if (this.#reads.count >= PENDING_REQUESTS_MAX) {
       pending.resolve(OVERLOADED);
     } else {
@@ -597,7 +618,7 @@ export class Peer {
     // The fate of the entries of earlier leaders is unknown until an entry of this term is applied.
     if (this.#region.appliedTerm === this.#term) {
       this.#writes.propose();
-      this.#changes.closeAwaitedVersions();
+      this.changes.closeAwaitedVersions();
     }
     this.#reads.requestReadIndex();
   }
@@ -638,7 +659,7 @@ export class Peer {
    * watchers records every safe point, because their positions advance with its entries.
    */
   #safePointFromPd({ safePoint }: SafePoints): number {
-    const isSpared = this.#changes.count === 0 && this.#host.floor.spares(this);
+    const isSpared = this.changes.count === 0 && this.#host.floor.spares(this);
     return this.#region.keepsHistory || isSpared ? 0 : safePoint;
   }
 
@@ -734,14 +755,14 @@ export class Peer {
     if (region.appliedTerm !== appliedTerm) this.#order.reset(region);
     this.#writes.onApplied(entries, region, rangeVersion);
     this.#reads.answer();
-    this.#changes.applied(decoded, region.rangeVersion !== rangeVersion);
+    this.changes.applied(decoded, region.rangeVersion !== rangeVersion);
   }
 
   /** Takes over the in-memory state of a merge source, so that this region keeps the promises that the source made to its clients. */
   #absorb(source: Peer): void {
     this.#deduplication.absorb(source.#deduplication);
     this.locks.absorb(source.locks);
-    this.#changes.absorb(source.#changes);
+    this.changes.absorb(source.changes);
     this.#order.reset(this.#region);
     this.#writes.discardTimestamps();
   }
@@ -750,7 +771,7 @@ export class Peer {
   #refuseAll(): void {
     this.#writes.refuseAll();
     this.#reads.refuseAll();
-    this.#changes.refuseAll();
+    this.changes.refuseAll();
   }
 
   #expire(nowMs: number): void {
@@ -770,7 +791,7 @@ export class Peer {
     this.#writes.refuseAll();
     this.#expire(Number.POSITIVE_INFINITY);
     this.#reads.close();
-    this.#changes.refuseAll();
+    this.changes.refuseAll();
   }
 
   /** Wakes the peer and runs a call into the Raft core. A rejection by the core is ignored; any other error stops the peer. */

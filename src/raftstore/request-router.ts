@@ -12,6 +12,9 @@ import { type BulkCall, isBulkCall, keysOfBulkCall } from '../rpc/messages/inges
 import type { Transport } from '../rpc/services.js';
 import type { AdminCommands } from './admin/admin-commands.js';
 import { olderMemberRefusal } from './admin/upgrade-guard.js';
+import { HistoryReader } from './changefeed/history-reader.js';
+import { survey } from './changefeed/survey.js';
+import type { AddressBook } from './cluster/address-book.js';
 import { restoreRefusal } from './cluster/restore-gate.js';
 import { tableRefusal } from './ingest/evaluate-ingest.js';
 import type { Bootstrap } from './lifecycle/bootstrap.js';
@@ -28,6 +31,7 @@ import { futureTimestampRefusal } from './request-checks.js';
 import {
   CORRUPT_REPLICA,
   NO_LEADER,
+  NO_RESPONSE_ROOM,
   NOT_LEADER,
   OVERLOADED,
   refused,
@@ -43,6 +47,7 @@ export interface RequestRouterHost {
   readonly db: ClusterDb;
   readonly transport: Transport;
   readonly regions: Regions;
+  readonly book: AddressBook;
   readonly bootstrap: Bootstrap;
   readonly admin: AdminCommands;
   readonly clockExchange: ClockExchange;
@@ -101,6 +106,7 @@ function newHandlers(host: RequestRouterHost): Handlers {
     join: (call, { regionId }) => admin.joinOrForget(call, regionId || WHOLE_REGION),
     forget: (call, { regionId }) => admin.joinOrForget(call, regionId || WHOLE_REGION),
     'realign-time': () => host.stoppedReply() ?? clockExchange.realign(() => admin.status()),
+    ...followerHandlers(host),
     // Requests that the store forwards to PD.
     timestamp: (call) => forwardAllocation(regions.timestamps, call),
     ids: (call) => forwardAllocation(regions.timestamps, call),
@@ -136,6 +142,18 @@ function newHandlers(host: RequestRouterHost): Handlers {
     // The node's service handles `record`, and PD's handles `report`. If one arrives here, the peer's read queue rejects it.
     record: throughRaft,
     report: throughRaft,
+  };
+}
+
+/** The requests of a backup follower, each of which concerns many regions. */
+function followerHandlers(host: RequestRouterHost): Pick<Handlers, 'survey' | 'history'> {
+  const { clock, db, regions, book } = host;
+  const history = new HistoryReader(host);
+  return {
+    survey: (call) => host.stoppedReply() ?? survey({ clock, regions, book, lost: db.lost }, call),
+    history: (call, { leftMs, room }) =>
+      host.stoppedReply() ??
+      (room?.isFull === true ? NO_RESPONSE_ROOM : history.read(call, leftMs)),
   };
 }
 

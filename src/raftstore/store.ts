@@ -398,6 +398,7 @@ export class Store implements StoreService {
       db: this.#db,
       transport: this.#transport,
       regions: this.regions,
+      book: this.addressBook,
       bootstrap: this.bootstrap,
       admin: this.#admin,
       clockExchange: this.#clocks,

@@ -25,6 +25,8 @@ export const VERSION_OF_STATUS_TRAILER = 4;
 export const VERSION_OF_FITNESS = 4;
 /** From this version on, a status request can select the regions near some keys. */
 export const VERSION_OF_NEARBY_REGIONS = 4;
+/** From this version on, a store answers the calls of a backup follower. */
+export const VERSION_OF_FOLLOWERS = 4;
 /** From this version on, a store ingests tables. */
 export const VERSION_OF_INGEST = 4;
 export const NONCE_BYTES = 16;

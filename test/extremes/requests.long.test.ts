@@ -112,6 +112,13 @@ function samplesAt(ts: number, nowMs: number): Record<Call['kind'], readonly Cal
       { ...changes, after: { version: ts, key } },
       { ...changes, after: undefined },
     ],
+    survey: [{ kind: 'survey', timestamp: ts }],
+    history: [1, 2].map((term) => ({
+      kind: 'history',
+      parts: [{ regionId: 1, term, ...range, after: { version: 1, key } }],
+      upTo: ts,
+      bytesMax: 100,
+    })),
     digest: [{ kind: 'digest', ...range, rowsMax: 10, applied: 1, at }],
     status: [{ kind: 'status' }],
     lead: [{ kind: 'lead', storeId: 9 }],

@@ -2,7 +2,7 @@
 import { Prng } from '../../src/base/prng.js';
 import { ConfState, Entry, Message, NO_DATA, Snapshot } from '../../src/raft/core/index.js';
 import type { Call, Failure, Request, Result, RpcResponse } from '../../src/rpc/messages/calls.js';
-import type { ChangePosition } from '../../src/rpc/messages/changes.js';
+import type { ChangePosition, ChangesResult } from '../../src/rpc/messages/changes.js';
 import { type ClusterRecord, ISOLATIONS } from '../../src/rpc/messages/cluster-record.js';
 import type {
   ReadSnapshot,
@@ -201,7 +201,7 @@ export class RandomMessages {
           end: this.#maybe(() => this.#bytes()),
         };
       case 11:
-        return this.#changesCall();
+        return this.#random.chance(1, 2) ? this.#changesCall() : this.#followCall();
       case 10:
         return { kind: 'view', name: this.#oneOf(['', 'naïve 🐟']) };
       case 9: {
@@ -267,7 +267,7 @@ export class RandomMessages {
     };
   }
 
-  #changes(): Result {
+  #changes(): ChangesResult {
     let version = 0;
     const rows = this.#list(() => {
       version += this.#random.below(2 ** 31);
@@ -276,6 +276,48 @@ export class RandomMessages {
       return { version, key: this.#bytes(), value, expiresAt };
     });
     return { kind: 'changes', rows, to: this.#place(), closed: this.#int() };
+  }
+
+  #followCall(): Call {
+    if (this.#random.chance(1, 2)) return { kind: 'survey', timestamp: this.#int() };
+    const parts = this.#list(() => ({
+      ...{ regionId: this.#int(), term: this.#int(), family: this.#random.below(256) },
+      start: this.#maybe(() => this.#bytes()),
+      end: this.#maybe(() => this.#bytes()),
+      after: this.#place(),
+    }));
+    return { kind: 'history', parts, upTo: this.#int(), bytesMax: this.#int() };
+  }
+
+  #followResult(): Result {
+    const unordered = { from: this.#int(), to: this.#int() };
+    if (this.#random.chance(1, 2)) {
+      const pages = this.#list(() => {
+        return { rows: this.#changes().rows, next: this.#maybe(() => this.#place()), unordered };
+      });
+      return { kind: 'history', pages };
+    }
+    const primary = { family: this.#random.below(256), key: this.#bytes() };
+    return {
+      kind: 'survey',
+      restoreRevision: this.#int(),
+      stores: this.#list(() => ({ storeId: this.#int(), address: '[::1]:20170' })),
+      ...{ offsetMs: this.#int(), bans: this.#int(), isRestoring: this.#random.chance(1, 2) },
+      terms: this.#list(() => ({ regionId: this.#int(), peerId: this.#int(), term: this.#int() })),
+      resolved: this.#list(() => ({
+        ...{ regionId: this.#int(), rangeVersion: this.#int(), term: this.#int(), unordered },
+        ...{ maxVersion: this.#int(), safePoint: this.#int(), ownTimeMs: this.#int() },
+        start: this.#maybe(() => this.#bytes()),
+        end: this.#maybe(() => this.#bytes()),
+        voters: this.#list(() => this.#int()),
+        votersOutgoing: this.#list(() => this.#int()),
+      })),
+      locks: this.#list(() => ({
+        transaction: { startTs: this.#int(), primary },
+        key: this.#bytes(),
+        isExpired: this.#random.chance(1, 2),
+      })),
+    };
   }
 
   #status(): NodeStatus {
@@ -402,7 +444,7 @@ export class RandomMessages {
           next: this.#maybe(() => this.#bytes()),
         };
       case 11:
-        return this.#changes();
+        return this.#random.chance(1, 2) ? this.#changes() : this.#followResult();
       case 10:
         return { kind: 'view', json: this.#oneOf(['{}', '"🐟"']) };
       case 9:

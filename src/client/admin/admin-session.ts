@@ -10,6 +10,7 @@ import { addressOf } from '../../rpc/address.js';
 import {
   VERSION_OF_CLOCKS,
   VERSION_OF_CLUSTER_RECORD,
+  VERSION_OF_FOLLOWERS,
   VERSION_OF_RELAYED_VIEWS,
 } from '../../rpc/format.js';
 import type { JoinCall } from '../../rpc/messages/admin.js';
@@ -29,6 +30,7 @@ const STATUS = { kind: 'status' } as const;
 const MIN_PROTOCOL: Partial<Record<Call['kind'], number>> = {
   view: VERSION_OF_RELAYED_VIEWS,
   record: VERSION_OF_CLUSTER_RECORD,
+  survey: VERSION_OF_FOLLOWERS,
   'realign-time': VERSION_OF_CLOCKS,
 };
 

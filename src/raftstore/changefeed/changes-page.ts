@@ -9,6 +9,10 @@ import {
 } from '../../rpc/messages/changes.js';
 import type { FoundChanges } from './stored-changes.js';
 
+/** The highest version of which all changes lie before a position. */
+export const aboveOf = ({ version, key }: ChangePosition): number =>
+  key === undefined ? version : version - 1;
+
 /** Returns the index of the first change after a position. The changes are sorted by version, and then by key. */
 export function firstAfter(rows: readonly ChangedRow[], { version, key }: ChangePosition): number {
   const isBehind = (row: ChangedRow): boolean =>

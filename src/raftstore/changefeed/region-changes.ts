@@ -30,7 +30,7 @@ import {
   refusedFor,
   type Reply,
 } from '../responses.js';
-import { firstAfter, pageOf } from './changes-page.js';
+import { aboveOf, firstAfter, pageOf } from './changes-page.js';
 import { keyLocked } from '../txn/lock-view.js';
 import type { LogBudget } from '../lifecycle/log-budget.js';
 import { VersionHistory } from './version-history.js';
@@ -277,17 +277,18 @@ export class RegionChanges {
 
   /** Returns the changes up to `upTo`, or a prefix of them. Returns undefined if they first have to be read from the engine. */
   #find({ call, after }: Watcher, upTo: number): FoundChanges | undefined {
-    const { peer, stored } = this.#host;
     const above = aboveOf(after);
+    return this.findRecent(call, above, upTo) ?? this.#host.stored.find(call, above, upTo);
+  }
+
+  /** Returns the changes with versions in (above, upTo], or undefined if the cache does not reach back that far. */
+  findRecent(range: RowRange, above: number, upTo: number): FoundChanges | undefined {
     if (above >= upTo) return { above, upTo, rows: [] };
-    this.#recent ??= RecentChanges.read(peer.log, peer.region, READ_BYTES_MAX);
-    if (above >= this.#recent.from) {
-      return { above, upTo, rows: this.#recent.find(call, above, upTo) };
-    }
-    const found = stored.find(call, above);
-    if (found === undefined || found.upTo <= upTo) return found;
-    const rows = found.rows.filter(({ version }) => version <= upTo);
-    return { above, upTo, rows };
+    const { log, region } = this.#host.peer;
+    this.#lastRequestMs = this.#nowMs;
+    this.#recent ??= RecentChanges.read(log, region, READ_BYTES_MAX);
+    if (above < this.#recent.from) return undefined;
+    return { above, upTo, rows: this.#recent.find(range, above, upTo) };
   }
 
   /** Runs a catch-up scan for a watcher, and then tries again to answer it. */
@@ -383,10 +384,6 @@ export class RegionChanges {
 
 /** The version that the region must have closed before the watcher can be answered. */
 const goalOf = ({ call, after }: Watcher): number => Math.max(call.upTo, after.version);
-
-/** The highest version of which the watcher has received all changes. */
-const aboveOf = ({ version, key }: ChangePosition): number =>
-  key === undefined ? version : version - 1;
 
 /** The lowest version of a row that the entries write; Infinity if they write none. */
 function oldestChangeOf(entries: readonly RegionEntry[]): number {

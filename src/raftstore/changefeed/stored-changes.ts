@@ -36,11 +36,13 @@ export class StoredChanges {
     this.#last = Promise.resolve();
   }
 
-  /** Returns the result of the last scan if it covers this range and the versions just after `above`. */
-  find(range: RowRange, above: number): FoundChanges | undefined {
+  /** Returns the result of the last scan if it covers this range and the versions just after `above`. It ends at `upTo` or earlier. */
+  find(range: RowRange, above: number, upTo: number): FoundChanges | undefined {
     const found = this.#found;
     if (found === undefined || above < found.above || above >= found.upTo) return undefined;
-    return isSameRange(found.range, range) ? found : undefined;
+    if (!isSameRange(found.range, range)) return undefined;
+    if (found.upTo <= upTo) return found;
+    return { above, upTo, rows: found.rows.filter(({ version }) => version <= upTo) };
   }
 
   /**
@@ -62,7 +64,7 @@ export class StoredChanges {
   ): Promise<boolean> {
     const range = { family, start: start?.slice(), end: end?.slice() };
     // An earlier scan in the queue may have produced the same result.
-    if (this.find(range, above) !== undefined) return isWanted();
+    if (this.find(range, above, upTo) !== undefined) return isWanted();
     const walk = this.#db.changesSince(family, range, { above, upTo, bytesMax: BYTES_MAX });
     for (let isMore = true; isMore;) {
       if (!isWanted()) return false;

@@ -13,6 +13,7 @@ const IS_GATED: Readonly<Record<Call['kind'], boolean>> = {
   scan: true,
   estimate: true,
   changes: true,
+  history: true,
   write: true,
   lock: true,
   validate: true,
@@ -22,6 +23,7 @@ const IS_GATED: Readonly<Record<Call['kind'], boolean>> = {
   'content-digest': true,
   // A transaction that has taken its locks may finish. The restore meets these locks when it checks that the cluster is empty.
   settle: false,
+  survey: false,
   digest: false,
   status: false,
   lead: false,

@@ -172,6 +172,11 @@ export class WriteQueue implements AdminProposer {
     );
   }
 
+  /** True if no write is queued, and no timestamp is requested. */
+  get isEmpty(): boolean {
+    return this.#waiting.length + this.#batches.length === 0;
+  }
+
   take(pending: PendingRequest): void {
     let bytes: number;
     try {

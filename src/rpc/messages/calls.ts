@@ -1,6 +1,6 @@
 /**
  * The envelopes of an RPC. A Request carries one Call, and its response carries a Result or a Failure. The calls are defined by subject in
- * kv.ts, ingest.ts, txn.ts, changes.ts, admin.ts and pd.ts.
+ * kv.ts, ingest.ts, txn.ts, changes.ts, follow.ts, admin.ts and pd.ts.
  *
  * A write carries a request id, so that a client can resend it safely. A region that finds the id in its deduplication table repeats the
  * original response. If the table no longer reaches back far enough, the outcome is `unknown`.
@@ -10,14 +10,16 @@
 import type { Details, NokvErrorCode } from '../../base/errors.js';
 import type { AdminCall, AdminResult } from './admin.js';
 import type { ChangesCall, ChangesResult } from './changes.js';
+import type { FollowCall, FollowResult } from './follow.js';
 import type { BulkCall, PieceResult } from './ingest.js';
 import type { KvCall, KvResult } from './kv.js';
 import type { PdCall, PdResult } from './pd.js';
 import type { TxnCall, TxnResult } from './txn.js';
 
-export type Call = KvCall | BulkCall | TxnCall | ChangesCall | AdminCall | PdCall;
+export type Call = KvCall | BulkCall | TxnCall | ChangesCall | FollowCall | AdminCall | PdCall;
 
-export type Result = KvResult | PieceResult | TxnResult | ChangesResult | AdminResult | PdResult;
+export type Result =
+  KvResult | PieceResult | TxnResult | ChangesResult | FollowResult | AdminResult | PdResult;
 
 /** The request id of a write. It stays the same when the write is resent, and is never used for another write. */
 export interface RequestId {

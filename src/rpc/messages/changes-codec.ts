@@ -27,10 +27,19 @@ export function readChangesCall(reader: FieldReader): ChangesCall {
   };
 }
 
-/** The versions of a page are close together, so each is encoded as the difference from the previous one. */
 export function writeChanges(writer: FrameWriter, { rows, to, closed }: ChangesResult): void {
   writePlace(writer, to);
   writer.varint(closed);
+  writeRows(writer, rows);
+}
+
+export function readChanges(reader: FieldReader): ChangesResult {
+  const [to, closed] = [readPlace(reader), reader.read()];
+  return { kind: 'changes', rows: readRows(reader), to, closed };
+}
+
+/** The versions of a page are close together, so each is encoded as the difference from the previous one. */
+export function writeRows(writer: FrameWriter, rows: readonly ChangedRow[]): void {
   writer.varint(rows.length);
   let last = 0;
   for (const { version, key, value, expiresAt } of rows) {
@@ -42,23 +51,21 @@ export function writeChanges(writer: FrameWriter, { rows, to, closed }: ChangesR
   }
 }
 
-export function readChanges(reader: FieldReader): ChangesResult {
-  const [to, closed] = [readPlace(reader), reader.read()];
+export function readRows(reader: FieldReader): ChangedRow[] {
   let version = 0;
-  const rows = reader.list((from): ChangedRow => {
+  return reader.list((from): ChangedRow => {
     version += from.read();
     if (!Number.isSafeInteger(version)) from.ok = false;
     const [key, value] = [from.sized(), from.optional()];
     return { version, key, value, expiresAt: value === undefined ? 0 : from.read() };
   });
-  return { kind: 'changes', rows, to, closed };
 }
 
-function writePlace(writer: FrameWriter, { version, key }: ChangePosition): void {
+export function writePlace(writer: FrameWriter, { version, key }: ChangePosition): void {
   writer.varint(version);
   writer.optional(key);
 }
 
-const readPlace = (reader: FieldReader): ChangePosition => {
+export const readPlace = (reader: FieldReader): ChangePosition => {
   return { version: reader.read(), key: reader.optional() };
 };

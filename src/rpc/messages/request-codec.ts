@@ -5,6 +5,7 @@ import { readAdminCall, writeAdminCall } from './admin-codec.js';
 import type { Call, Request, RequestId } from './calls.js';
 import { readChangesCall, writeChangesCall } from './changes-codec.js';
 import type { FieldReader } from './field-reader.js';
+import { readFollowCall, writeFollowCall } from './follow-codec.js';
 import { readBulkCall, writeBulkCall } from './ingest-codec.js';
 import { readKvCall, writeKvCall } from './kv-codec.js';
 import { readPdCall, writePdCall } from './pd-codec.js';
@@ -64,6 +65,10 @@ function writeCall(writer: FrameWriter, call: Call): void {
       writer.u8(CALL_CHANGES);
       writeChangesCall(writer, call);
       return;
+    case 'survey':
+    case 'history':
+      writeFollowCall(writer, call);
+      return;
     case 'timestamp':
     case 'ids':
     case 'report':
@@ -103,6 +108,7 @@ function readCall(reader: FieldReader, tag: number): Call {
   const call =
     readKvCall(reader, tag) ??
     readTxnCall(reader, tag) ??
+    readFollowCall(reader, tag) ??
     readBulkCall(reader, tag) ??
     readPdCall(reader, tag) ??
     readAdminCall(reader, tag);

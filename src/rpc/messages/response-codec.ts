@@ -6,6 +6,7 @@ import { readAdminResult, writeAdminResult } from './admin-codec.js';
 import type { Failure, Result, RpcResponse } from './calls.js';
 import { readChanges, writeChanges } from './changes-codec.js';
 import type { FieldReader } from './field-reader.js';
+import { readFollowResult, writeFollowResult } from './follow-codec.js';
 import { readKvResult, writeKvResult } from './kv-codec.js';
 import { readPdResult, writePdResult } from './pd-codec.js';
 import { writeStatusTrailer } from './status-codec.js';
@@ -72,6 +73,10 @@ function writeResult(writer: FrameWriter, result: Result): void {
       writer.u8(RESULT_CHANGES);
       writeChanges(writer, result);
       return;
+    case 'survey':
+    case 'history':
+      writeFollowResult(writer, result);
+      return;
     case 'numbers':
     case 'report':
     case 'stores':
@@ -131,6 +136,7 @@ function readResult(reader: FieldReader, tag: number): Result {
   const result =
     readKvResult(reader, tag) ??
     readTxnResult(reader, tag) ??
+    readFollowResult(reader, tag) ??
     readPdResult(reader, tag) ??
     readAdminResult(reader, tag);
   if (result === undefined) reader.ok = false;

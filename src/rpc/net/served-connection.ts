@@ -473,7 +473,13 @@ function remoteOf({ storeId, versionMax }: Hello): Remote {
  */
 function withinLimits(request: Request, room: ResponseRoom): Request {
   const { call } = request;
-  if (call.kind !== 'get' && call.kind !== 'scan' && call.kind !== 'changes') return request;
+  if (
+    call.kind !== 'get' &&
+    call.kind !== 'scan' &&
+    call.kind !== 'changes' &&
+    call.kind !== 'history'
+  )
+    return request;
   request.room = room;
   if (call.bytesMax <= RESULT_BYTES_MAX) return request;
   return { ...request, call: { ...call, bytesMax: RESULT_BYTES_MAX } };
