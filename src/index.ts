@@ -78,7 +78,13 @@ export async function startMetricsServer(
   return server.startMetricsServer(db, options);
 }
 
-export { listBackups, pruneBackups, restoreBackup, verifyBackups } from './api/backups.js';
+export {
+  describeBackups,
+  listBackups,
+  pruneBackups,
+  restoreBackup,
+  verifyBackups,
+} from './api/backups.js';
 /** Loads options from a TOML file: `open(dir, await loadOptions('nokv.toml'))`. Only this call loads the TOML parser. */
 export { loadOptions } from './api/open-workdir.js';
 /** Like `open`, but with a custom environment: the caller supplies the log, file system, clock and executor. */
@@ -117,14 +123,14 @@ export type {
 } from './base/env.js';
 export type { BackupOptions, BackupResult } from './engine/backup/create-backup.js';
 export type {
-  BackupDamage,
   BackupEntry,
   BackupInfo,
-  PruneOptions,
-  PruneResult,
-  VerifyOptions,
-  VerifyReport,
+  DescribeOptions,
+  TargetDescription,
 } from './engine/backup/list-backups.js';
+export type { PruneOptions, PruneResult } from './engine/backup/prune-backups.js';
+export type { BackupDamage, VerifyOptions, VerifyReport } from './engine/backup/verify-backups.js';
+export type { S3Options } from './base/object-store.js';
 export type { RestoreOptions } from './engine/backup/restore-backup.js';
 export type { StoredEntry } from './engine/read/entry-scan.js';
 export type { Db } from './api/open.js';

@@ -1,4 +1,4 @@
-/** Backup functions on the local file system, for programs and for "nokv backup". Use `Db.backup` to back up an open database. */
+/** Backup functions for programs and for "nokv backup". Use `Db.backup` to back up an open database. */
 import type { Env } from '../base/env.js';
 import { hasCode } from '../base/errors.js';
 import {
@@ -9,20 +9,23 @@ import {
 import {
   type BackupEntry,
   type BackupInfo,
+  type DescribeOptions,
+  describeWith,
   listWith,
-  type PruneOptions,
-  type PruneResult,
-  pruneWith,
+  type TargetDescription,
+} from '../engine/backup/list-backups.js';
+import { type PruneOptions, type PruneResult, pruneWith } from '../engine/backup/prune-backups.js';
+import { type RestoreOptions, restoreWith } from '../engine/backup/restore-backup.js';
+import {
   type VerifyOptions,
   type VerifyReport,
   verifyWith,
-} from '../engine/backup/list-backups.js';
-import { type RestoreOptions, restoreWith } from '../engine/backup/restore-backup.js';
+} from '../engine/backup/verify-backups.js';
 import { openDb } from '../engine/db.js';
 import { createNodeEnv } from '../env/node-env.js';
 
 /**
- * Adds a backup of `workdir` to `directory`. Another process may be writing to the workdir.
+ * Adds a backup of `workdir` to `directory`, which may be `s3://bucket/prefix`. Another process may be writing to the workdir.
  * @throws the errors of `Db.backup`; NokvError NOKV_NOT_FOUND if there is no database
  */
 export async function backupWorkdir(
@@ -75,6 +78,14 @@ export function restoreBackup(
 /** Lists the backups in a directory, oldest first. @throws NokvError NOKV_NOT_FOUND, NOKV_INVALID; FormatError */
 export function listBackups(directory: string): BackupEntry[] {
   return listWith(createNodeEnv(), directory);
+}
+
+/** Like `listBackups`, but for a directory or `s3://bucket/prefix`. @throws the errors of `listBackups` */
+export function describeBackups(
+  target: string,
+  options: DescribeOptions = {},
+): Promise<TargetDescription> {
+  return describeWith(createNodeEnv(), target, options);
 }
 
 /** Reads every file of the backups and reports the corrupt ones. @throws the errors of `listBackups`; IoError */

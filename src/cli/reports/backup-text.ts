@@ -1,14 +1,14 @@
 /** The shared flags and output of the `nokv backup` commands. */
 import { integer, string } from '@oclif/core/flags';
-import { formatBytes, formatCount } from '../format/units.js';
+import { formatBytes, formatCount, formatDuration } from '../format/units.js';
 import type { Column } from '../format/table.js';
 
-/** `--backups DIR` for the commands that read existing backups. */
+/** `--backups TARGET` for the commands that read existing backups. */
 export const backupsFlag = string({
-  aliases: ['from'],
-  description: 'directory that holds the backups',
+  aliases: ['from', 'target'],
+  description: 'directory or s3://bucket/prefix that holds the backups',
   env: 'NOKV_BACKUPS',
-  helpValue: 'DIR',
+  helpValue: 'TARGET',
   required: true,
 });
 
@@ -35,6 +35,7 @@ export interface ReportedBackup {
   workdir: string;
   files: number;
   bytes: number;
+  cluster?: { id: string; timestamp: number; rows: number };
 }
 
 /** A backup as "nokv backup list --json" prints it. */
@@ -48,20 +49,64 @@ interface Info {
   readonly workdir: string;
   readonly files: number;
   readonly bytes: number;
+  readonly cluster?: ReportedBackup['cluster'];
 }
 
-export function reportedBackup({ id, createdMs, workdir, files, bytes }: Info): ReportedBackup {
-  return { id, created: new Date(createdMs).toISOString(), workdir, files, bytes };
+export function reportedBackup(info: Info): ReportedBackup {
+  const { id, createdMs, workdir, files, bytes, cluster } = info;
+  const created = new Date(createdMs).toISOString();
+  return { id, created, workdir, files, bytes, ...(cluster === undefined ? {} : { cluster }) };
 }
 
 export function backupRow(backup: ListedBackupReport): string[] {
-  const { id, created, workdir, files, bytes, database } = backup;
+  const { id, created, workdir, files, bytes, database, cluster } = backup;
   return [
     String(id),
     created,
     formatCount(files),
     formatBytes(bytes),
-    workdir,
+    cluster === undefined ? workdir : `cluster ${cluster.id}`,
     String(database ?? '-'),
+  ];
+}
+
+/** The change log as --json prints it. */
+export interface ReportedLog {
+  windows: { from: string; to: string; source: string }[];
+  lag_ms: number | null;
+  end_reason: string | null;
+  problems: string[];
+}
+
+interface Coverage {
+  readonly windows: readonly {
+    readonly fromMs: number;
+    readonly toMs: number;
+    readonly source: { readonly name: string };
+  }[];
+  readonly lagMs: number | undefined;
+  readonly endReason: string | undefined;
+  readonly problems: readonly Error[];
+}
+
+export function reportedLog({ windows, lagMs, endReason, problems }: Coverage): ReportedLog {
+  return {
+    windows: windows.map(({ fromMs, toMs, source }) => ({
+      from: new Date(fromMs).toISOString(),
+      to: new Date(toMs).toISOString(),
+      source: source.name,
+    })),
+    lag_ms: lagMs ?? null,
+    end_reason: endReason ?? null,
+    problems: problems.map(({ message }) => message),
+  };
+}
+
+export function logLines({ windows, lag_ms, end_reason, problems }: ReportedLog): string[] {
+  return [
+    ...windows.map(({ from, to, source }) => `change log covers ${from} to ${to} of ${source}`),
+    lag_ms === null ? 'change log covers no time yet' : `change log lag: ${formatDuration(lag_ms)}`,
+    ...(end_reason === null ? [] : [`change log has ended: ${end_reason}`]),
+    ...problems.map((problem) => `change log is damaged: ${problem}`),
   ];
 }

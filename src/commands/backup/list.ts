@@ -3,31 +3,40 @@ import {
   backupRow,
   backupsFlag,
   type ListedBackupReport,
+  logLines,
   reportedBackup,
+  type ReportedLog,
+  reportedLog,
 } from '../../cli/reports/backup-text.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
+import { backupTargetFlags, targetOptionsOf } from '../../cli/flags/backup-target-flags.js';
 import { tableLines } from '../../cli/format/table.js';
-import { listBackups } from '../../api/backups.js';
+import { describeBackups } from '../../api/backups.js';
 
 interface Report {
   backups: (ListedBackupReport | { id: number; error: string })[];
+  log?: ReportedLog;
 }
 
 export default class BackupList extends BaseCommand<typeof BackupList> {
-  static override summary = 'List the backups in a directory, oldest first.';
+  static override summary =
+    'List the backups in a target, and the times that its change log covers.';
   static override description =
-    'SIZE is what a restore would write. Backups share files, so the directory is smaller than the sum. DATABASE is the same for ' +
-    'all backups of one database; the numbers follow the oldest backups, so a prune may change them. A backup with an unreadable ' +
-    'record is listed with the reason. The command reads no data; `nokv backup verify` does.';
+    'The oldest backup comes first. SIZE is what a restore would read. The backups of a workdir share files, so the target is smaller ' +
+    'than the sum. DATABASE is the same for all backups of one database or cluster; the numbers follow the oldest backups, so a prune ' +
+    'may change them. A backup with an unreadable record is listed with the reason.\n\n' +
+    'If the target has a change log, the command shows the windows that `restore --at` accepts, and the lag, which is the time since ' +
+    'the end of the last window. The command reads no data; `nokv backup verify` does.';
   static override examples = [
     '<%= config.bin %> backup list --backups /mnt/backups/shop',
-    '<%= config.bin %> backup list --backups /mnt/backups/shop --json',
+    '<%= config.bin %> backup list --from s3://backups/shop --json',
   ];
-  static override flags = { backups: backupsFlag };
+  static override flags = { backups: backupsFlag, ...backupTargetFlags };
 
   override async run(): Promise<Report> {
-    const listed = listBackups(this.flags.backups);
-    const backups = listed.map((one) =>
+    const { flags, signal } = this;
+    const found = await describeBackups(flags.backups, { ...targetOptionsOf(flags), signal });
+    const backups = found.backups.map((one) =>
       'error' in one ? one : { ...reportedBackup(one), database: one.database ?? null },
     );
     if (backups.length === 0) this.log('no backup yet');
@@ -35,6 +44,9 @@ export default class BackupList extends BaseCommand<typeof BackupList> {
       'error' in one ? [String(one.id), one.error] : backupRow(one),
     );
     if (rows.length > 0) for await (const line of tableLines(BACKUP_COLUMNS, rows)) this.log(line);
-    return { backups };
+    if (found.log === undefined) return { backups };
+    const log = reportedLog(found.log);
+    for (const line of ['', ...logLines(log)]) this.log(line);
+    return { backups, log };
   }
 }

@@ -1,7 +1,9 @@
 import { boolean, integer } from '@oclif/core/flags';
 import { backupsFlag } from '../../cli/reports/backup-text.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
+import { backupTargetFlags, targetOptionsOf } from '../../cli/flags/backup-target-flags.js';
 import { formatBytes, formatCountOf } from '../../cli/format/units.js';
+import { startProgress } from '../../cli/io/progress.js';
 import { pruneBackups } from '../../api/backups.js';
 
 interface Report {
@@ -9,24 +11,27 @@ interface Report {
   removed: readonly number[];
   removed_bytes: number;
   damaged: readonly number[];
+  kept_for_log?: readonly number[];
+  removed_chunks?: number;
 }
 
 export default class BackupPrune extends BaseCommand<typeof BackupPrune> {
-  static override summary = 'Remove all but the newest backups of each database.';
+  static override summary = 'Remove all but the newest backups of each database or cluster.';
   static override description =
     'A database at another path, or a new database at the same path, counts separately. A service that starts on an empty volume ' +
-    'therefore never pushes out real backups. Files that no remaining backup needs are removed too.\n\n' +
+    'therefore never pushes out real backups. Files that no remaining backup needs are removed too, and so are those of ' +
+    'interrupted backups. The change log stays from the oldest remaining backup on. A follower may keep running.\n\n' +
     'A backup with a missing or wrongly sized file is reported and does not count, so an older one is kept as well. The command ' +
-    'reads no data; run `nokv backup verify` first to find other corruption. It exits with status 5 if a backup into the directory ' +
+    'reads no data; run `nokv backup verify` first to find other corruption. It exits with status 5 if a backup into the target ' +
     'is running.';
   static override examples = [
     '<%= config.bin %> backup prune --backups /mnt/backups/shop --keep 30',
-    '<%= config.bin %> backup prune --backups /mnt/backups/shop --keep 7 --json',
+    '<%= config.bin %> backup prune --from s3://backups/shop --keep 7 --json',
   ];
   static override flags = {
     backups: backupsFlag,
     keep: integer({
-      description: 'number of backups to keep per database',
+      description: 'number of backups to keep per database or cluster',
       env: 'NOKV_KEEP',
       helpValue: 'N',
       min: 1,
@@ -38,25 +43,41 @@ export default class BackupPrune extends BaseCommand<typeof BackupPrune> {
       env: 'NOKV_ACROSS_DATABASES',
       default: false,
     }),
+    ...backupTargetFlags,
   };
 
   override async run(): Promise<Report> {
-    const { backups, keep, 'across-databases': acrossDatabases } = this.flags;
-    const result = await pruneBackups(backups, keep, { acrossDatabases });
-    const { kept, removed, removedBytes, damaged = [] } = result;
+    const { flags, signal } = this;
+    const { backups, keep, 'across-databases': acrossDatabases } = flags;
+    const label = 'Pruning';
+    const progress = await startProgress({ label, format: formatBytes, isQuiet: flags.quiet });
+    const onProgress = (done: number): void => progress.update(done);
+    const options = { ...targetOptionsOf(flags), acrossDatabases, signal, onProgress };
+    const result = await pruneBackups(backups, keep, options).finally(() => progress.stop());
+    const { kept, removed, removedBytes, damaged = [], keptForLog = [], removedChunks } = result;
+    const chunks = removedChunks ? ` and ${formatCountOf(removedChunks, 'log chunk')}` : '';
     this.log(
-      `removed ${formatCountOf(removed.length, 'backup')}, ${formatBytes(removedBytes)}; ${kept.length} left`,
+      `removed ${formatCountOf(removed.length, 'backup')}${chunks}, ${formatBytes(removedBytes)}; ${kept.length} left`,
     );
+    if (keptForLog.length > 0)
+      this.note(`kept because the change log needs them: ${keptForLog.join(', ')}`);
     if (damaged.length > 0) {
       this.note(
         `damaged backups do not count towards --keep: ${damaged.join(', ')}; see "nokv backup verify"`,
       );
     }
-    if (kept.length - damaged.length > keep) {
+    if (kept.length - damaged.length - keptForLog.length > keep) {
       this.note(
         `more than ${keep} are left: some are of other databases, or cannot be read; see "nokv backup list"`,
       );
     }
-    return { kept, removed, removed_bytes: removedBytes, damaged };
+    return {
+      kept,
+      removed,
+      removed_bytes: removedBytes,
+      damaged,
+      ...(keptForLog.length === 0 ? {} : { kept_for_log: keptForLog }),
+      ...(removedChunks === undefined ? {} : { removed_chunks: removedChunks }),
+    };
   }
 }

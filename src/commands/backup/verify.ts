@@ -1,6 +1,14 @@
 import { NokvError } from '../../base/errors.js';
-import { backupsFlag, idFlag } from '../../cli/reports/backup-text.js';
+import {
+  backupsFlag,
+  idFlag,
+  logLines,
+  type ReportedLog,
+  reportedLog,
+} from '../../cli/reports/backup-text.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
+import { backupTargetFlags, targetOptionsOf } from '../../cli/flags/backup-target-flags.js';
+import { rateLimitFlag } from '../../cli/flags/rate-flag.js';
 import { formatBytes, formatCountOf } from '../../cli/format/units.js';
 import { startProgress } from '../../cli/io/progress.js';
 import { verifyBackups } from '../../api/backups.js';
@@ -11,6 +19,7 @@ interface Report {
   files: number;
   bytes: number;
   damage: readonly { file: string; what: string; backups: readonly number[] }[];
+  log?: ReportedLog & { chunks: number; bytes: number };
 }
 
 export default class BackupVerify extends BaseCommand<typeof BackupVerify> {
@@ -18,12 +27,18 @@ export default class BackupVerify extends BaseCommand<typeof BackupVerify> {
   static override description =
     'Run it regularly: unlike `nokv backup create`, it also reads the files that only older backups need. It changes nothing and ' +
     'takes no lock. If a file is corrupt or missing, the command names it and the backups that need it, and exits with status 6. ' +
-    'The next backup without --quick replaces a corrupt file if the database still has it, which also repairs the older backups.';
+    'The next backup without --quick replaces a corrupt file if the database still has it, which also repairs the older backups.\n\n' +
+    'Without --id, the command also reads the change log, and shows the windows that its intact chunks cover.';
   static override examples = [
     '<%= config.bin %> backup verify --backups /mnt/backups/shop',
-    '<%= config.bin %> backup verify --backups /mnt/backups/shop --id 12 --json',
+    '<%= config.bin %> backup verify --from s3://backups/shop --id 12 --json',
   ];
-  static override flags = { backups: backupsFlag, id: idFlag };
+  static override flags = {
+    backups: backupsFlag,
+    id: idFlag,
+    'rate-limit': rateLimitFlag,
+    ...backupTargetFlags,
+  };
 
   override async run(): Promise<Report> {
     const { flags, signal } = this;
@@ -33,12 +48,10 @@ export default class BackupVerify extends BaseCommand<typeof BackupVerify> {
       isQuiet: flags.quiet,
     });
     const onProgress = (done: number): void => progress.update(done);
-    const found = await verifyBackups(flags.backups, { id: flags.id, signal, onProgress }).finally(
-      () => {
-        progress.stop();
-      },
-    );
-    const { isSound, damage, ...figures } = found;
+    const transfer = { ...targetOptionsOf(flags), bytesPerSecond: flags['rate-limit'] };
+    const options = { ...transfer, id: flags.id, signal, onProgress };
+    const found = await verifyBackups(flags.backups, options).finally(() => progress.stop());
+    const { isSound, damage, log, ...figures } = found;
     const word = isSound ? 'sound' : 'DAMAGED';
     this.log(
       `${word}   ${formatCountOf(found.backups.length, 'backup')}, ${formatCountOf(found.files, 'file')}, ${formatBytes(found.bytes)}`,
@@ -55,6 +68,20 @@ export default class BackupVerify extends BaseCommand<typeof BackupVerify> {
         }),
       );
     }
-    return { is_sound: isSound, ...figures, damage };
+    const report = { is_sound: isSound, ...figures, damage };
+    if (log === undefined) return report;
+    const { chunks, bytes, problems } = log;
+    this.log(`change log has ${formatCountOf(chunks, 'chunk')}, ${formatBytes(bytes)}`);
+    for (const line of logLines(reportedLog(log))) this.log(line);
+    const [problem] = problems;
+    if (first === undefined && problem !== undefined) {
+      this.failWith(
+        new NokvError('NOKV_CORRUPTION', `Damage found in the change log: ${problem.message}`, {
+          hint: 'Only the listed windows can be restored; a new full backup begins a new window',
+          details: { findings: problems.length },
+        }),
+      );
+    }
+    return { ...report, log: { ...reportedLog(log), chunks, bytes } };
   }
 }

@@ -6,50 +6,52 @@
  * no record names it, but nothing is deleted while any record is unreadable.
  */
 import type { DirectoryLock, Env, Fs } from '../../base/env.js';
-import { NokvError } from '../../base/errors.js';
+import { CorruptionError, IoError } from '../../base/errors.js';
 import { lockPatiently } from '../../base/patient-lock.js';
 import { writeWhole } from '../../log/write-whole.js';
 import { makeDurableDirectory } from '../files/durable-directory.js';
 import { BACKUPS_NAME } from '../files/file-names.js';
 import type { VersionEdit } from '../manifest/version-edit.js';
+import { BlockCache } from '../cache/block-cache.js';
+import { TableReader } from '../sst/table-reader.js';
+import type { TableMeta } from '../table-meta.js';
+import { type Catalog, decodeEntry, neededNames, unreadableEntry } from './catalog.js';
+import type { Destination, Transfer } from './destination.js';
 import { contentOf } from './directory-store.js';
+import type { BackupFileJob, BackupFileResult } from './file-copy.js';
 import {
   type BackupHead,
-  type BackupRecord,
   checkMarker,
-  decodeHead,
-  decodeRecord,
   encodeMarker,
   encodeRecord,
   FILES_DIRECTORY,
+  FILES_FOLDER,
   parseStoredName,
   recordId,
   recordName,
   type StoredFile,
+  storedName,
   TEMPORARY,
   UNFINISHED_NAME,
 } from './format.js';
 import { unmarkedTarget } from './target.js';
 
-/** A listed backup, with either its header or the error that reading it caused. */
-export interface ListedBackup {
-  readonly id: number;
-  readonly head: BackupHead | undefined;
-  readonly error: NokvError | undefined;
-}
-
-export class BackupDirectory {
+export class BackupDirectory implements Destination {
   readonly path: string;
   readonly files: string;
+  readonly scratch: Fs;
   readonly #fs: Fs;
+  /** The paths of the files that `keep` created. */
+  readonly #created: string[];
   #lock: DirectoryLock | undefined;
-  /** True if an earlier change of the directory was interrupted, so there may be unreferenced files. */
   wasCutOff: boolean;
 
   private constructor(fs: Fs, path: string, lock: DirectoryLock | undefined) {
     this.path = path;
     this.files = fs.join(path, FILES_DIRECTORY);
+    this.scratch = fs;
     this.#fs = fs;
+    this.#created = [];
     this.#lock = lock;
     this.wasCutOff = false;
   }
@@ -66,13 +68,12 @@ export class BackupDirectory {
   }
 
   /**
-   * Locks a directory for changing it, and creates it if `mayCreate`. Deletes the temporary files of an interrupted backup, but
+   * Locks a directory for changing it, and creates it if necessary. Deletes the temporary files of an interrupted backup, but
    * keeps its complete files.
    * @throws LockedError; the errors of `open`
    */
-  static async claim(env: Env, path: string, mayCreate: boolean): Promise<BackupDirectory> {
+  static async claim(env: Env, path: string): Promise<BackupDirectory> {
     const { fs } = env;
-    if (!mayCreate) BackupDirectory.open(fs, path);
     const marker = fs.join(path, BACKUPS_NAME);
     const content = contentOf(fs, path);
     if (content === 'absent') makeDurableDirectory(fs, path);
@@ -114,59 +115,26 @@ export class BackupDirectory {
   }
 
   /** Returns the ids of the backups in ascending order. */
-  ids(): number[] {
+  #ids(): number[] {
     const ids = this.#fs.list(this.path).map(recordId);
     return ids.filter((id) => id !== undefined).sort((a, b) => a - b);
   }
 
-  /** Oldest first. */
-  list(): ListedBackup[] {
-    return this.ids().map((id) => {
-      const path = this.#recordPath(id);
+  catalog(): Catalog {
+    return this.#ids().map((id) => {
+      const path = this.#fs.join(this.path, recordName(id));
       try {
-        return {
-          id,
-          head: { ...decodeHead(this.#fs.readFile(path), path), id },
-          error: undefined,
-        };
+        return decodeEntry(id, this.#fs.readFile(path), path);
       } catch (error) {
-        if (!(error instanceof NokvError)) throw error;
-        return { id, head: undefined, error };
+        return unreadableEntry(id, error);
       }
     });
   }
 
-  /** @throws CorruptionError, FormatError, IoError */
-  read(id: number): BackupRecord {
-    const path = this.#recordPath(id);
-    return { ...decodeRecord(this.#fs.readFile(path), path), id };
-  }
-
-  /** Reads every record, oldest first. `errors` says by id why the others cannot be read. */
-  readAll(): { readonly records: BackupRecord[]; readonly errors: Map<number, NokvError> } {
-    const records: BackupRecord[] = [];
-    const errors = new Map<number, NokvError>();
-    for (const id of this.ids()) {
-      try {
-        records.push(this.read(id));
-      } catch (error) {
-        if (!(error instanceof NokvError)) throw error;
-        errors.set(id, error);
-      }
-    }
-    return { records, errors };
-  }
-
-  #recordPath(id: number): string {
-    return this.#fs.join(this.path, recordName(id));
-  }
-
-  /** Returns one more than the highest existing id. */
   nextId(): number {
-    return 1 + (this.ids().at(-1) ?? 0);
+    return 1 + (this.#ids().at(-1) ?? 0);
   }
 
-  /** Returns the stored files whose length matches their name. */
   stored(): StoredFile[] {
     return this.#fs.list(this.files).flatMap((name) => {
       const stored = parseStoredName(name);
@@ -180,47 +148,75 @@ export class BackupDirectory {
     return this.#fs.join(this.files, name);
   }
 
-  /** Commits a backup by writing its record. Its files must already be in place and synced. */
-  add(head: BackupHead, edit: VersionEdit): void {
+  async isSound(stored: StoredFile, transfer: Transfer): Promise<boolean> {
+    const { bytes } = stored;
+    const from = this.pathOf(storedName(stored));
+    const job = { kind: 'backup', from, to: undefined, start: 0, bytes, mayLink: false } as const;
+    try {
+      const { crc32 } = await transfer.run(job);
+      await transfer.pace(bytes);
+      return crc32 === stored.crc32;
+    } catch (error) {
+      if (error instanceof IoError || error instanceof CorruptionError) return false;
+      throw error;
+    }
+  }
+
+  metaOf(stored: StoredFile): Promise<TableMeta> {
+    const path = this.pathOf(storedName(stored));
+    const reader = TableReader.openAlone(this.#fs, path, new BlockCache(0));
+    reader.close();
+    return Promise.resolve(reader.meta);
+  }
+
+  async prepare(
+    job: BackupFileJob,
+    fileNumber: number,
+    transfer: Transfer,
+  ): Promise<BackupFileResult> {
+    const result = await transfer.run(job, fileNumber);
+    await transfer.pace(job.bytes);
+    return result;
+  }
+
+  /** A corrupt file is replaced by a rename, never overwritten, because it may be a hard link to a file of the database. */
+  keep(job: BackupFileJob, stored: StoredFile): Promise<void> {
+    const path = this.pathOf(storedName(stored));
+    const isNew = this.#fs.stat(path) === undefined;
+    this.#fs.rename(job.to as string, path);
+    if (isNew) this.#created.push(path);
+    return Promise.resolve();
+  }
+
+  undo(): Promise<void> {
+    for (const path of this.#created.splice(0)) this.#fs.remove(path);
+    return Promise.resolve();
+  }
+
+  add(head: BackupHead, edit: VersionEdit): Promise<void> {
     this.#fs.syncDirectory(this.files);
     this.#publish(recordName(head.id), encodeRecord(head, edit));
+    return Promise.resolve();
   }
 
-  /** Deletes the record of a backup. `removeUnused` then deletes its files. */
-  forget(id: number): void {
-    this.#fs.remove(this.#recordPath(id));
-    this.#fs.syncDirectory(this.path);
-  }
-
-  /**
-   * Deletes the files that no backup needs and `keep` rejects, and returns their size. Deletes nothing if any record is
-   * unreadable, because that record may need them.
-   */
-  removeUnused(keep: (stored: StoredFile) => boolean = () => false): number {
-    const used = new Set<string>();
-    for (const { head } of this.list()) {
-      if (head === undefined) return 0;
-      for (const name of head.files.keys()) used.add(name);
-    }
-    let bytes = 0;
+  removeUnused(isWanted: (stored: StoredFile) => boolean): Promise<void> {
+    const needed = neededNames(this.catalog());
     for (const name of this.#fs.list(this.files)) {
       const stored = parseStoredName(name);
-      if (stored === undefined || used.has(name) || keep(stored)) continue;
-      this.#fs.remove(this.pathOf(name));
-      bytes += stored.bytes;
+      if (stored === undefined || needed?.has(FILES_FOLDER + name) !== false) continue;
+      if (!isWanted(stored)) this.#fs.remove(this.pathOf(name));
     }
-    return bytes;
+    return Promise.resolve();
   }
 
-  /** Marks the change of the directory as complete. */
   finish(): void {
     this.#fs.remove(this.#fs.join(this.path, UNFINISHED_NAME));
   }
 
-  /** Releases the lock. Idempotent. */
-  close(): void {
+  close(): Promise<void> {
     this.#lock?.release();
     this.#lock = undefined;
+    return Promise.resolve();
   }
 
   #publish(name: string, bytes: Uint8Array): void {
@@ -237,6 +233,8 @@ export class BackupDirectory {
     }
     file.close();
     fs.rename(temporary, fs.join(this.path, name));
+    // The record now refers to the new files, so they must stay even if the sync fails.
+    this.#created.length = 0;
     fs.syncDirectory(this.path);
   }
 }

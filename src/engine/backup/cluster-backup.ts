@@ -15,11 +15,9 @@ import { CorruptionError, FormatError, NokvError } from '../../base/errors.js';
 import type { ObjectStore } from '../../base/object-store.js';
 import { type BackupTotals, sumOfTotals } from '../digest/backup-digest.js';
 import { FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_NOTES, FAMILY_WRITE } from '../key.js';
-import { recordName } from './format.js';
+import { recordName, TABLES_FOLDER } from './format.js';
 
 export const CLUSTER_RECORD_VERSION = 2;
-/** The folder of a target that holds the tables of cluster backups, in one subfolder for each run. */
-export const TABLES_FOLDER = 'tables/';
 /** The column families of a backup, in the order of its tables. Of FAMILY_NOTES, a backup holds only the empty Redis key. */
 export const BACKUP_FAMILIES: readonly number[] = [
   FAMILY_DEFAULT,
@@ -72,6 +70,8 @@ const DIGEST = /^[0-9a-f]{16}$/;
 
 export const tableName = (run: string, number: number): string =>
   `${TABLES_FOLDER}${run}/${String(number).padStart(6, '0')}.sst`;
+
+export const isTableName = (name: string): boolean => TABLE_NAME.test(name);
 
 /** The order of the tables in a record. */
 export const compareTables = (a: BackupTable, b: BackupTable): number =>

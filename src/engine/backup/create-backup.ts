@@ -1,10 +1,10 @@
 /**
- * Adds a backup of an open database to a backup directory:
+ * Adds a backup of an open database to a backup target:
  *
  *   1. Flush the memtables, if the disk allows it, and pin the resulting state.
  *   2. Write whatever is still in memtables to tables that belong to the backup.
- *   3. Verify and share the files that earlier backups already have. Link or copy each other file, read it back and verify it.
- *   4. Rename the record into place. From this point the backup exists.
+ *   3. Verify and share the files that earlier backups already have. Verify each other file, and link, copy or upload it.
+ *   4. Store the record. From this point the backup exists.
  *   5. Delete the files that no backup needs.
  *
  * A backup that is interrupted before step 4 leaves complete files, which the next backup reuses, and temporary ones, which it
@@ -15,6 +15,7 @@ import { CHECKSUM_CRC32 } from '../../base/crc32.js';
 import type { Env, Fs } from '../../base/env.js';
 import { ClosedError, hasCode, NokvError } from '../../base/errors.js';
 import { LEVEL_COUNT } from '../../base/limits.js';
+import type { ObjectStore } from '../../base/object-store.js';
 import { shellWord } from '../../base/shell-word.js';
 import { segmentPath } from '../files/file-names.js';
 import { FIRST_RECORD_AT, type LoggedMemtable } from '../write/logged-memtable.js';
@@ -22,17 +23,19 @@ import { creationTimeOf } from '../manifest/manifest-reader.js';
 import { EMPTY_VERSION, snapshotEdit, type Version } from '../manifest/version.js';
 import { readMode, STANDALONE } from '../files/mode-file.js';
 import type { DbParts } from '../parts.js';
-import { checkNames } from '../requests.js';
 import { settledPath } from '../files/settled-path.js';
 import type { TableMeta } from '../table-meta.js';
 import { BackupDirectory } from './backup-directory.js';
+import type { Destination } from './destination.js';
 import { FileTaker, type Source } from './file-taker.js';
 import { type BackupInfo, infoOf } from './list-backups.js';
 import { readRunNote } from './log/run-note.js';
 import { writeMemtable } from './memtable-table.js';
+import { ObjectDestination } from './object-destination.js';
 import { type HeldSegment, type PinnedState, pinState } from './pinned-state.js';
+import { checkTargetOptions, type TransferOptions, withTarget } from './target.js';
 
-export interface BackupOptions {
+export interface BackupOptions extends TransferOptions {
   /** Aborts the backup, which then rejects with the signal's reason. The next backup reuses the files that were already copied. */
   readonly signal?: AbortSignal | undefined;
   /** Called after each file with the bytes done so far and the total bytes. */
@@ -52,49 +55,56 @@ export interface BackupResult extends BackupInfo {
   readonly replacedFiles: number;
 }
 
-const OPTION_NAMES = new Set(['signal', 'onProgress', 'link', 'quick']);
+const OPTION_NAMES = new Set(['signal', 'onProgress', 'link', 'quick', 'bytesPerSecond', 's3']);
 
 /** `refresh` brings a read-only database up to date. @throws the errors of `Db.backup` */
 export async function createBackup(
   parts: DbParts,
   refresh: () => void,
-  directory: string,
+  target: string,
   options: BackupOptions = {},
 ): Promise<BackupResult> {
-  checkNames(options, OPTION_NAMES);
-  if (typeof directory !== 'string' || directory === '') {
-    throw new NokvError(
-      'NOKV_INVALID',
-      'Cannot back up: the backup location must be the path of a directory',
-    );
-  }
+  checkTargetOptions(options, OPTION_NAMES);
+  return withTarget(parts.env, target, options, (store) =>
+    backupToStore(parts, refresh, store, options),
+  );
+}
+
+/** Like `createBackup`, for an open target. */
+export async function backupToStore(
+  parts: DbParts,
+  refresh: () => void,
+  store: ObjectStore,
+  options: BackupOptions = {},
+): Promise<BackupResult> {
   if (parts.state() === undefined) throw new ClosedError('back up');
   options.signal?.throwIfAborted();
   const { env, workdir } = parts;
   mustBeStandalone(env.fs, workdir);
-  const path = settledPath(env.fs, directory);
-  mustBeApart(env.fs, workdir, path);
-  const backups = await BackupDirectory.claim(env, path, true);
+  const { directory } = store;
+  if (directory !== undefined) mustBeApart(env.fs, workdir, directory);
+  const backups = await (directory === undefined
+    ? ObjectDestination.claim(env, store, options.signal)
+    : BackupDirectory.claim(env, directory));
   const run = new BackupRun(parts, backups, options);
   try {
     return await run.run(refresh);
   } finally {
     run.end();
-    backups.close();
+    await backups.close();
   }
 }
 
 class BackupRun {
   readonly #parts: DbParts;
   readonly #env: Env;
-  readonly #backups: BackupDirectory;
+  readonly #backups: Destination;
   readonly #options: BackupOptions;
   readonly #cancel: Int32Array<SharedArrayBuffer>;
   readonly #onAbort: () => void;
   #pinned: PinnedState | undefined;
-  #taker: FileTaker | undefined;
 
-  constructor(parts: DbParts, backups: BackupDirectory, options: BackupOptions) {
+  constructor(parts: DbParts, backups: Destination, options: BackupOptions) {
     this.#parts = parts;
     this.#env = parts.env;
     this.#backups = backups;
@@ -105,15 +115,14 @@ class BackupRun {
     };
     options.signal?.addEventListener('abort', this.#onAbort, { once: true });
     this.#pinned = undefined;
-    this.#taker = undefined;
   }
 
   async run(refresh: () => void): Promise<BackupResult> {
     try {
       return await this.#run(refresh);
     } catch (error) {
-      // Keep the complete files for the next backup, unless the disk is full.
-      if (hasCode(error, 'NOKV_NO_SPACE')) this.#taker?.undo();
+      // Keep the complete files for the next backup, unless the target is full.
+      if (hasCode(error, 'NOKV_NO_SPACE')) await this.#backups.undo();
       this.#options.signal?.throwIfAborted();
       throw error;
     }
@@ -129,20 +138,15 @@ class BackupRun {
     const pinned = await pinState(this.#parts, refresh, this.#onAbort);
     this.#pinned = pinned;
     const follower = readRunNote(this.#env.fs, this.#parts.workdir);
-    this.#options.signal?.throwIfAborted();
-    const taker = new FileTaker(
-      this.#parts,
-      this.#backups,
-      pinned,
-      { mayLink: this.#options.link !== false, isQuick: this.#options.quick === true },
-      this.#cancel,
-    );
-    this.#taker = taker;
+    const { link, quick, bytesPerSecond, signal } = this.#options;
+    signal?.throwIfAborted();
+    const options = { mayLink: link !== false, isQuick: quick === true, bytesPerSecond, signal };
+    const taker = new FileTaker(this.#parts, this.#backups, pinned, options, this.#cancel);
     const recent = await this.#takeMemtables(pinned, taker);
     pinned.releaseMemtables();
     const version = versionOf(pinned, recent);
     const sources = this.#sourcesOf(version, pinned, new Set(recent));
-    if (this.#backups.wasCutOff) taker.removeUnused(sources);
+    if (this.#backups.wasCutOff) await taker.removeUnused(sources);
     await this.#takeAll(sources, taker);
     const { createdMs } = pinned;
     const head = {
@@ -155,8 +159,8 @@ class BackupRun {
       follower,
       files: taker.files,
     };
-    this.#backups.add(head, snapshotEdit(version, createdMs, 'backup'));
-    if (this.#backups.wasCutOff) this.#backups.removeUnused();
+    await this.#backups.add(head, snapshotEdit(version, createdMs, 'backup'));
+    if (this.#backups.wasCutOff) await this.#backups.removeUnused(() => false);
     this.#backups.finish();
     const { newFiles, copiedBytes, linkedBytes, replacedFiles } = taker;
     return { ...infoOf(head), newFiles, copiedBytes, linkedBytes, replacedFiles };
@@ -174,7 +178,7 @@ class BackupRun {
 
   /** Writes the memtables to tables in the backup. Each takes the number of its WAL segment, which no real table has. */
   async #takeMemtables(pinned: PinnedState, taker: FileTaker): Promise<TableMeta[]> {
-    const { fs } = this.#env;
+    const fs = this.#backups.scratch;
     const { blockBytes, filterBitsPerKey } = this.#parts.options;
     const { createdMs, seq } = pinned;
     const metas: TableMeta[] = [];
@@ -286,7 +290,7 @@ function mustBeStandalone(fs: Fs, workdir: string): void {
     'NOKV_MODE',
     `Cannot back up ${workdir}: it is in mode "${mode}", a replica, and restoring a copy would roll back its Raft votes and log`,
     {
-      hint: 'Other replicas are its backup; "nokv export --cluster HOST:PORT" writes the rows of the cluster to a file',
+      hint: 'Back up the whole cluster with "nokv backup create --cluster HOST:PORT"',
       details: { workdir, found: mode },
     },
   );

@@ -159,8 +159,14 @@ export class DirectoryStore implements ObjectStore {
     unlessAbsent(() => {
       fs.remove(path);
       fs.syncDirectory(parent);
-      if (name.split('/').length > 2 && fs.list(parent).length === 0) fs.removeDirectory(parent);
     });
+    const folders = name.split('/').slice(0, -1);
+    try {
+      for (; folders.length > 1; folders.pop()) fs.removeDirectory(this.#pathOf(folders.join('/')));
+    } catch (error) {
+      // The folder is not empty.
+      if (!(error instanceof IoError)) throw error;
+    }
   }
 }
 

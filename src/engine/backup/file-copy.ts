@@ -21,7 +21,7 @@ export type CopyFs = Pick<Fs, 'open' | 'link' | 'remove' | 'stat'>;
 export interface BackupFileJob {
   readonly kind: 'backup';
   readonly from: string;
-  /** The path to create. If it equals `from`, the file is validated in place. If it is undefined, only the checksum is computed. */
+  /** The path to create. If it equals `from`, the file is validated in place. If it is undefined, the job only reads `from`. */
   readonly to: string | undefined;
   /** The job takes [start, start + bytes). That is the whole file, unless the file is still being written. */
   readonly start: number;
@@ -56,19 +56,18 @@ export function* runBackupFile(
     if (Atomics.load(new Int32Array(job.cancel), 0) !== 0) throw new ClosedError('back up');
   };
   if (to === undefined) {
+    const sum = yield* sumOf(fs, from, start, bytes, mustGoOn);
     return {
-      crc32: yield* sumOf(fs, from, start, bytes, mustGoOn),
+      crc32: sum,
       isLinked: false,
-      soundBytes: bytes,
+      soundBytes: yield* checkContent(job, fs, from, mustGoOn),
     };
   }
   let isDone = false;
   const isLinked = job.mayLink && maybeLink(fs, from, to);
   try {
     const isCopy = !isLinked && from !== to;
-    const written = isCopy
-      ? yield* copyFile(fs, { from, start, to, at: 0, bytes }, mustGoOn)
-      : undefined;
+    const written = isCopy ? yield* copyFile(fs, { from, start, to, bytes }, mustGoOn) : undefined;
     const read = yield* readBack(fs, job, to, isLinked, mustGoOn);
     if (written !== undefined && written !== read) {
       const what = 'the copy has a different checksum when it is read back';
@@ -98,30 +97,29 @@ function maybeLink(fs: CopyFs, from: string, to: string): boolean {
   }
 }
 
-export interface FileRange {
+interface FileRange {
   readonly from: string;
-  /** Offsets in both files. The target is a new file when `at` is 0. */
   readonly start: number;
-  readonly to: string;
-  readonly at: number;
   readonly bytes: number;
+  /** The new file. */
+  readonly to: string;
 }
 
 /**
  * Copies a range and returns its CRC-32. Syncs the data, but not the directory entry of a new file. @throws IoError,
  * CorruptionError
  */
-export function* copyFile(
+function* copyFile(
   fs: Pick<Fs, 'open'>,
-  { from, start, to, at, bytes }: FileRange,
+  { from, start, to, bytes }: FileRange,
   mustGoOn: () => void,
 ): Generator<void, number, void> {
   const source = fs.open(from, 'read');
   try {
-    const target = fs.open(to, at === 0 ? 'create' : 'update');
+    const target = fs.open(to, 'create');
     try {
       const sum = yield* pieces(source, start, bytes, mustGoOn, (piece, count, done) => {
-        writeWhole(target, piece, 0, count, at + done);
+        writeWhole(target, piece, 0, count, done);
       });
       target.syncBlocking();
       return sum;
@@ -134,7 +132,7 @@ export function* copyFile(
 }
 
 /** Reads a range of a file piece by piece and returns its CRC-32. @throws CorruptionError if the file is too short */
-export function* pieces(
+function* pieces(
   file: FsFile,
   start: number,
   bytes: number,

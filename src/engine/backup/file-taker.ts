@@ -1,18 +1,16 @@
 /**
- * Puts the files of a pinned state into a backup directory. Files that are already there are verified and shared, and the others
- * are linked or copied. A corrupt file is replaced by a rename, never overwritten, because it may be a hard link to a file of the
- * database.
+ * Puts the files of a pinned state into a backup target. Files that are already there are verified and shared, and the others are
+ * linked, copied or uploaded.
  *
  * The active value-log segment grows from one backup to the next. The pieces that earlier backups have are compared with it, and
  * only the new tail is copied. Once the segment is sealed, it is stored as a whole.
  */
 import type { Env, Fs, FsFile, OpenMode } from '../../base/env.js';
-import { ClosedError, CorruptionError, IoError } from '../../base/errors.js';
-import { BlockCache } from '../cache/block-cache.js';
+import { ClosedError, CorruptionError } from '../../base/errors.js';
+import { RateLimiter } from '../../base/rate-limiter.js';
 import type { DbParts } from '../parts.js';
-import { TableReader } from '../sst/table-reader.js';
 import type { TableMeta } from '../table-meta.js';
-import type { BackupDirectory } from './backup-directory.js';
+import type { Destination, Transfer } from './destination.js';
 import {
   type BackupFileJob,
   type BackupFileResult,
@@ -29,6 +27,13 @@ export interface Source extends Pick<StoredFile, 'kind' | 'fileNumber' | 'identi
   readonly table?: TableMeta;
 }
 
+interface TakerOptions {
+  readonly mayLink: boolean;
+  readonly isQuick: boolean;
+  readonly bytesPerSecond: number | undefined;
+  readonly signal: AbortSignal | undefined;
+}
+
 const BACKUP_LANE = 'backup';
 /** A segment that is stored in this many pieces is copied again as one. */
 const PIECES_MAX = 64;
@@ -42,7 +47,7 @@ export class FileTaker {
   linkedBytes: number;
   readonly #parts: DbParts;
   readonly #env: Env;
-  readonly #backups: BackupDirectory;
+  readonly #backups: Destination;
   readonly #pinned: PinnedState;
   readonly #mayLink: boolean;
   readonly #isQuick: boolean;
@@ -50,15 +55,14 @@ export class FileTaker {
   /** The files of earlier backups, including interrupted ones. A key has several if a replacement got a different checksum. */
   readonly #known: Map<string, StoredFile[]>;
   readonly #pieces: StoredFile[];
-  /** The names of the files that this backup created. */
-  readonly #created: string[];
+  readonly #transfer: Transfer;
 
   /** A non-zero `cancel` makes the running call throw a ClosedError. */
   constructor(
     parts: DbParts,
-    backups: BackupDirectory,
+    backups: Destination,
     pinned: PinnedState,
-    { mayLink, isQuick }: { readonly mayLink: boolean; readonly isQuick: boolean },
+    { mayLink, isQuick, bytesPerSecond, signal }: TakerOptions,
     cancel: Int32Array<SharedArrayBuffer>,
   ) {
     this.files = new Map();
@@ -75,7 +79,18 @@ export class FileTaker {
     this.#cancel = cancel;
     this.#known = new Map();
     this.#pieces = [];
-    this.#created = [];
+    const limiter = new RateLimiter(parts.env.clock, bytesPerSecond);
+    this.#transfer = {
+      run: (job, fileNumber) => this.#run({ ...job, cancel: cancel.buffer }, fileNumber),
+      fileOf: (fileNumber) => {
+        pinned.mustBeHeld();
+        return pinned.fileOf(fileNumber);
+      },
+      pace: async (bytes) => {
+        await limiter.take(bytes, signal);
+        pinned.mustBeHeld();
+      },
+    };
     for (const stored of backups.stored()) {
       if (stored.kind === 'part') this.#pieces.push(stored);
       else this.#known.set(keyOf(stored), [...this.#knownAs(stored), stored]);
@@ -87,7 +102,7 @@ export class FileTaker {
     return this.#backups.pathOf(`${fileNumber}-${identity}.tmp`);
   }
 
-  /** Adds a table that the directory already has to this backup. Returns undefined if there is no intact copy. */
+  /** Adds a table that the target already has to this backup. Returns undefined if there is no intact copy. */
   async shareTable(fileNumber: number, identity: string): Promise<TableMeta | undefined> {
     const table = { kind: 'sst', fileNumber, identity } as const;
     const stored = await this.#firstSound(this.#knownAs(table));
@@ -96,11 +111,8 @@ export class FileTaker {
       this.#known.delete(keyOf(table));
       return undefined;
     }
-    const path = this.#backups.pathOf(storedName(stored));
-    const reader = TableReader.openAlone(this.#env.fs, path, new BlockCache(0));
-    reader.close();
     this.#share(stored);
-    return reader.meta;
+    return this.#backups.metaOf(stored, this.#transfer);
   }
 
   /** Adds a file to the backup. @throws CorruptionError if the file is corrupt; IoError, ClosedError */
@@ -125,29 +137,11 @@ export class FileTaker {
   async #firstSound(copies: readonly StoredFile[]): Promise<StoredFile | undefined> {
     const [first] = copies;
     if (first === undefined || (this.#isQuick && copies.length === 1)) return first;
-    for (const copy of copies) if (await this.#isSound(copy)) return copy;
+    for (const copy of copies) if (await this.#backups.isSound(copy, this.#transfer)) return copy;
     const file = this.#backups.pathOf(storedName(first));
     this.#env.log.write('warn', 'file of an earlier backup is corrupt', { file });
     this.replacedFiles++;
     return undefined;
-  }
-
-  async #isSound(stored: StoredFile): Promise<boolean> {
-    try {
-      const { crc32 } = await this.#run({
-        kind: 'backup',
-        from: this.#backups.pathOf(storedName(stored)),
-        to: undefined,
-        start: 0,
-        bytes: stored.bytes,
-        mayLink: false,
-        cancel: this.#cancel.buffer,
-      });
-      return crc32 === stored.crc32;
-    } catch (error) {
-      if (error instanceof IoError || error instanceof CorruptionError) return false;
-      throw error;
-    }
   }
 
   async #takePieces(source: Source): Promise<void> {
@@ -160,7 +154,7 @@ export class FileTaker {
     ) {
       const { crc32 } = await this.#run(
         { ...this.#jobOf(source, end), to: undefined, bytes: next.bytes },
-        source,
+        source.fileNumber,
       );
       // The piece may differ from the segment, because the bytes of a failed write can be overwritten later.
       if (crc32 !== next.crc32) break;
@@ -197,9 +191,12 @@ export class FileTaker {
   /** Links or copies a file from `start` on, and gives it its name. */
   async #store(source: Source, start: number, isNew = true): Promise<void> {
     const { kind, fileNumber, identity } = source;
-    const { fs } = this.#env;
     const job = { ...this.#jobOf(source, start), ...(isNew ? {} : { mayLink: false }) };
-    const { crc32, isLinked, soundBytes } = await this.#run(job, source);
+    const { crc32, isLinked, soundBytes } = await this.#backups.prepare(
+      job,
+      fileNumber,
+      this.#transfer,
+    );
     if (job.segment !== undefined && soundBytes < job.bytes) {
       const { tables } = this.#pinned;
       await this.inSteps(checkValuesBehind(tables, this.#parts.valueLog, fileNumber, soundBytes));
@@ -212,11 +209,7 @@ export class FileTaker {
       bytes: job.bytes,
       crc32,
     };
-    const name = storedName(stored);
-    const path = this.#backups.pathOf(name);
-    // A corrupt file with this name may belong to other backups, so `undo` must not delete its replacement.
-    if (fs.stat(path) === undefined) this.#created.push(name);
-    fs.rename(job.to as string, path);
+    await this.#backups.keep(job, stored, this.#transfer);
     this.#share(stored);
     this.newFiles++;
     if (isLinked) this.linkedBytes += job.bytes;
@@ -240,10 +233,10 @@ export class FileTaker {
   }
 
   /**
-   * Runs a job in a worker or, for a read-only database, in this thread, which has the files open. Without `source`, the job
+   * Runs a job in a worker or, for a read-only database, in this thread, which has the files open. Without `fileNumber`, the job
    * reads a file of the backup directory.
    */
-  async #run(job: BackupFileJob, source?: Source): Promise<BackupFileResult> {
+  async #run(job: BackupFileJob, fileNumber?: number): Promise<BackupFileResult> {
     this.#pinned.mustBeHeld();
     try {
       const { tree, options } = this.#parts;
@@ -252,14 +245,14 @@ export class FileTaker {
         return (await tree.runJob(() => executor.run(BACKUP_LANE, job))) as BackupFileResult;
       }
       const open =
-        source === undefined
+        fileNumber === undefined
           ? fs
-          : withOpenFile(fs, job, () => this.#pinned.fileOf(source.fileNumber));
+          : withOpenFile(fs, job, () => this.#pinned.fileOf(fileNumber));
       return await this.inSteps(runBackupFile(job, open));
     } catch (error) {
       // The linked path may name a different file by now. Retry by copying, which reads the open file.
       if (!job.mayLink || !(error instanceof CorruptionError)) throw error;
-      return this.#run({ ...job, mayLink: false }, source);
+      return this.#run({ ...job, mayLink: false }, fileNumber);
     }
   }
 
@@ -273,18 +266,13 @@ export class FileTaker {
   }
 
   /** Deletes the files of an interrupted backup that this backup cannot reuse. */
-  removeUnused(sources: readonly Source[]): void {
+  removeUnused(sources: readonly Source[]): Promise<void> {
     const wanted = new Set(sources.map((source) => `${source.fileNumber} ${source.identity}`));
-    this.#backups.removeUnused((stored) => {
+    return this.#backups.removeUnused((stored) => {
       return (
         this.files.has(storedName(stored)) || wanted.has(`${stored.fileNumber} ${stored.identity}`)
       );
     });
-  }
-
-  /** Deletes the files that this backup created. */
-  undo(): void {
-    for (const name of this.#created.splice(0)) this.#env.fs.remove(this.#backups.pathOf(name));
   }
 }
 

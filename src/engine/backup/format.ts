@@ -23,6 +23,7 @@ import {
 
 export const BACKUP_FORMAT = 1;
 export const FILES_DIRECTORY = 'files';
+export const FILES_FOLDER = `${FILES_DIRECTORY}/`;
 /** Holds one folder for the tables of each cluster backup. */
 export const TABLES_FOLDER = 'tables/';
 /** Exists while the directory is being changed. */
@@ -148,8 +149,8 @@ function crcLine(sum: number): string {
   return `${sum.toString(16).padStart(8, '0')}\n`;
 }
 
-/** Like `decodeRecord`, but does not decode the version. @throws CorruptionError, FormatError */
-export function decodeHead(bytes: Uint8Array, file: string): BackupHead {
+/** @throws CorruptionError, FormatError */
+function decodeHead(bytes: Uint8Array, file: string): BackupHead {
   const at = Math.max(0, bytes.length - CRC_BYTES);
   const expected = new TextDecoder().decode(bytes.subarray(at));
   const actual = crcLine(crc32Of(bytes.subarray(0, at)));

@@ -26,7 +26,7 @@ const ENTRY_COST = 64;
 export function* writeMemtable(
   memtable: Memtable,
   seqMax: number,
-  fs: Fs,
+  fs: Pick<Fs, 'open' | 'remove'>,
   path: string,
   options: TableBuilderOptions,
 ): Generator<void, TableMeta | undefined, void> {

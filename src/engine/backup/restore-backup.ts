@@ -10,7 +10,10 @@
  */
 import type { Env, Fs } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
+import type { ObjectStore } from '../../base/object-store.js';
 import { lockPatiently } from '../../base/patient-lock.js';
+import { RateLimiter } from '../../base/rate-limiter.js';
+import { writeWhole } from '../../log/write-whole.js';
 import { isCutOffRestore } from '../recovery/cut-off-restore.js';
 import { makeDurableDirectory, syncDirectoryNames } from '../files/durable-directory.js';
 import {
@@ -21,17 +24,23 @@ import {
   VALUE_LOG_DIRECTORY,
 } from '../files/file-names.js';
 import { ManifestLog } from '../manifest/manifest-log.js';
-import { checkNames } from '../requests.js';
 import { settledPath } from '../files/settled-path.js';
 import { manifestInit } from '../tree.js';
-import { BackupDirectory } from './backup-directory.js';
+import { type CatalogEntry, readCatalog, readEntry } from './catalog.js';
 import { othersIn } from './directory-store.js';
-import { copyFile } from './file-copy.js';
-import type { BackupRecord, StoredFile } from './format.js';
-import { mayBeOfOneDatabase } from './lineage.js';
-import { type BackupInfo, checksumMismatch, infoOf } from './list-backups.js';
+import { type BackupRecord, FILES_FOLDER, type StoredFile } from './format.js';
+import { mayBeOfOneSource } from './lineage.js';
+import { type BackupInfo, infoOf } from './list-backups.js';
+import { readObject } from './read-object.js';
+import {
+  backupIds,
+  checkTarget,
+  checkTargetOptions,
+  type TransferOptions,
+  withTarget,
+} from './target.js';
 
-export interface RestoreOptions {
+export interface RestoreOptions extends TransferOptions {
   /** The id of the backup to restore. Default: the newest. */
   readonly id?: number | undefined;
   /** Aborts the restore and deletes what it has written. */
@@ -39,17 +48,16 @@ export interface RestoreOptions {
   readonly onProgress?: ((bytesDone: number, bytesTotal: number) => void) | undefined;
 }
 
-const OPTION_NAMES = new Set(['id', 'signal', 'onProgress']);
+const OPTION_NAMES = new Set(['id', 'signal', 'onProgress', 'bytesPerSecond', 's3']);
 
 /** Implements `restoreBackup` with an environment of the caller's choice. */
 export async function restoreWith(
   env: Env,
-  directory: string,
+  source: string,
   target: string,
   options: RestoreOptions = {},
 ): Promise<BackupInfo> {
-  checkNames(options, OPTION_NAMES);
-  const { fs } = env;
+  checkTargetOptions(options, OPTION_NAMES);
   if (typeof target !== 'string' || target === '') {
     throw new NokvError(
       'NOKV_INVALID',
@@ -57,15 +65,32 @@ export async function restoreWith(
     );
   }
   options.signal?.throwIfAborted();
-  const backups = BackupDirectory.open(fs, settledPath(fs, directory));
-  const record = chosen(backups, options.id);
+  return withTarget(env, source, options, async (store) => {
+    const entry = await chooseBackup(store, options.id, options.signal);
+    if (entry.kind === 'workdir')
+      return restoreWorkdirBackup(env, store, entry.record, target, options);
+    throw new NokvError('NOKV_INVALID', `Cannot restore backup ${entry.id}: it is of a cluster`, {
+      hint: 'Restore it with "nokv backup restore"',
+    });
+  });
+}
+
+/** Restores the backup of a workdir from an open target into the workdir `target`. `options.id` is ignored. */
+export async function restoreWorkdirBackup(
+  env: Env,
+  store: ObjectStore,
+  record: BackupRecord,
+  target: string,
+  options: RestoreOptions = {},
+): Promise<BackupInfo> {
+  const { fs } = env;
   const workdir = settledPath(fs, target);
   mustBeFree(fs, workdir);
   const isNew = fs.stat(workdir) === undefined;
   if (isNew) makeDurableDirectory(fs, workdir);
   else syncDirectoryNames(fs, workdir);
   const lock = await lockPatiently(() => fs.lockDirectory(workdir), env.clock, env.log);
-  const restore = new Restore(env, backups, record, workdir, options);
+  const restore = new Restore(env, store, record, workdir, options);
   try {
     mustBeFree(fs, workdir);
     await restore.run();
@@ -78,36 +103,44 @@ export async function restoreWith(
   return infoOf(record);
 }
 
-/** @throws NokvError NOKV_NOT_FOUND, NOKV_INVALID; CorruptionError, FormatError */
-function chosen(backups: BackupDirectory, id: number | undefined): BackupRecord {
-  const ids = backups.ids();
-  const newest = ids.at(-1);
-  const wanted = id ?? newest;
-  if (wanted !== undefined && ids.includes(wanted)) {
-    if (id === undefined) mustBeOfOne(backups);
-    return backups.read(wanted);
-  }
+/**
+ * Checks the target, and returns the backup with this id, or else the newest.
+ * @throws (rejects) NokvError NOKV_NOT_FOUND, NOKV_INVALID; CorruptionError, FormatError
+ */
+export async function chooseBackup(
+  store: ObjectStore,
+  id: number | undefined,
+  signal?: AbortSignal,
+): Promise<Exclude<CatalogEntry, { kind: 'unreadable' }>> {
+  await checkTarget(store, signal);
+  const entry = await (id === undefined
+    ? newestEntry(store, signal)
+    : readEntry(store, id, signal));
+  if (entry?.kind === 'unreadable') throw entry.error;
+  if (entry !== undefined) return entry;
+  const newest = (await backupIds(store, signal)).at(-1);
   const what = id === undefined ? 'it has none yet' : `it has no backup ${id}`;
-  throw new NokvError('NOKV_NOT_FOUND', `Cannot restore from ${backups.path}: ${what}`, {
+  throw new NokvError('NOKV_NOT_FOUND', `Cannot restore from ${store.location}: ${what}`, {
     hint:
       newest === undefined ? 'An interrupted backup cannot be restored' : 'See "nokv backup list"',
-    details: {
-      directory: backups.path,
-      id: id ?? null,
-      newest: newest ?? null,
-    },
+    details: { directory: store.location, id: id ?? null, newest: newest ?? null },
   });
 }
 
 /** "The newest" means nothing where several databases have their backups: it may be that of a service that started on an empty volume. */
-function mustBeOfOne(backups: BackupDirectory): void {
-  if (mayBeOfOneDatabase(backups.readAll().records)) return;
+async function newestEntry(
+  store: ObjectStore,
+  signal: AbortSignal | undefined,
+): Promise<CatalogEntry | undefined> {
+  const catalog = await readCatalog(store, signal);
+  if (mayBeOfOneSource(catalog)) return catalog.at(-1);
+  const place = store.directory === undefined ? 'target' : 'directory';
   throw new NokvError(
     'NOKV_INVALID',
-    'Cannot restore the newest backup: the directory has backups of several databases',
+    `Cannot restore the newest backup: the ${place} has backups of several databases`,
     {
       hint: 'Choose a backup by its id; "nokv backup list" shows the database of each backup',
-      details: { directory: backups.path },
+      details: { directory: store.location },
     },
   );
 }
@@ -130,20 +163,22 @@ function mustBeFree(fs: Fs, workdir: string): void {
 
 class Restore {
   readonly #env: Env;
-  readonly #backups: BackupDirectory;
+  readonly #store: ObjectStore;
+  readonly #limiter: RateLimiter;
   readonly #record: BackupRecord;
   readonly #workdir: string;
   readonly #options: RestoreOptions;
 
   constructor(
     env: Env,
-    backups: BackupDirectory,
+    store: ObjectStore,
     record: BackupRecord,
     workdir: string,
     options: RestoreOptions,
   ) {
     this.#env = env;
-    this.#backups = backups;
+    this.#store = store;
+    this.#limiter = new RateLimiter(env.clock, options.bytesPerSecond);
     this.#record = record;
     this.#workdir = workdir;
     this.#options = options;
@@ -191,7 +226,7 @@ class Restore {
       const parent = fs.join(to, '..');
       if (!directories.has(parent)) fs.makeDirectory(parent);
       directories.add(parent);
-      await this.#copy(this.#backups.pathOf(name), to, stored);
+      await this.#copy(FILES_FOLDER + name, to, stored);
       done += stored.bytes;
       this.#options.onProgress?.(done, total);
     }
@@ -199,13 +234,19 @@ class Restore {
     if (version.valueLog.size > 0) fs.syncDirectory(fs.join(this.#workdir, VALUE_LOG_DIRECTORY));
   }
 
-  async #copy(from: string, to: string, { start: at, bytes, crc32 }: StoredFile): Promise<void> {
-    const { fs, clock } = this.#env;
-    const mustGoOn = (): void => this.#options.signal?.throwIfAborted();
-    const steps = copyFile(fs, { from, start: 0, to, at, bytes }, mustGoOn);
-    let step = steps.next();
-    for (; step.done !== true; step = steps.next()) await clock.nextTurn();
-    if (step.value !== crc32) throw checksumMismatch(from, crc32, step.value);
+  async #copy(name: string, to: string, stored: StoredFile): Promise<void> {
+    const { signal } = this.#options;
+    const file = this.#env.fs.open(to, stored.start === 0 ? 'create' : 'update');
+    const take = (piece: Uint8Array, offset: number): Promise<void> => {
+      writeWhole(file, piece, 0, piece.length, stored.start + offset);
+      return this.#limiter.take(piece.length, signal);
+    };
+    try {
+      await readObject(this.#store, { ...stored, name }, take, signal);
+      await file.sync();
+    } finally {
+      file.close();
+    }
   }
 
   #pathOf({ kind, fileNumber }: StoredFile): string {

@@ -7,12 +7,18 @@ import { NokvError } from '../../base/errors.js';
 import type { ObjectStore, S3Options, TargetContent, TargetLock } from '../../base/object-store.js';
 import { BACKUPS_NAME } from '../files/file-names.js';
 import { settledPath } from '../files/settled-path.js';
+import { checkNames } from '../requests.js';
 import { DirectoryStore } from './directory-store.js';
-import { checkMarker, encodeMarker, FILES_DIRECTORY, recordId, TABLES_FOLDER } from './format.js';
+import { checkMarker, encodeMarker, FILES_FOLDER, recordId, TABLES_FOLDER } from './format.js';
 
 export interface TargetOptions {
   /** The endpoint, region and credentials of an `s3://` target. Default: the standard `AWS_*` variables. */
   readonly s3?: S3Options | undefined;
+}
+
+export interface TransferOptions extends TargetOptions {
+  /** Limits the average rate at which data is transferred. Default: no limit. */
+  readonly bytesPerSecond?: number | undefined;
 }
 
 /** The lock of a target, held in order to add or prune backups. */
@@ -21,12 +27,21 @@ export interface TargetClaim extends TargetLock {
   readonly nextId: number;
 }
 
+const S3_NAMES = new Set(['endpoint', 'region', 'accessKeyId', 'secretAccessKey', 'sessionToken']);
 /** Two letters at least, so that a Windows drive is not taken for a scheme. */
 const URL_SCHEME = /^([a-z][a-z0-9+.-]+):\/\//i;
 
 /** True if the target is not the path of a directory. */
 export function isUrl(target: string): boolean {
   return URL_SCHEME.test(target);
+}
+
+/** Checks that an options object has only the given names, and a valid rate. @throws NokvError NOKV_INVALID; TypeError */
+export function checkTargetOptions(options: TransferOptions, names: ReadonlySet<string>): void {
+  checkNames(options, names);
+  const { bytesPerSecond = 0 } = options;
+  if (typeof bytesPerSecond !== 'number' || !(bytesPerSecond >= 0))
+    throw new TypeError('Cannot limit the rate: bytesPerSecond must be a number of at least 0');
 }
 
 /** Opens a target without reading or creating anything. The caller closes the store. @throws (rejects) NokvError NOKV_INVALID */
@@ -43,7 +58,9 @@ export async function openTarget(
   }
   const scheme = URL_SCHEME.exec(target)?.[1]?.toLowerCase();
   if (scheme === undefined) return new DirectoryStore(env, settledPath(env.fs, target));
-  if (scheme === 's3' && env.openS3 !== undefined) return env.openS3(target, options.s3 ?? {});
+  const { s3 = {} } = options;
+  checkNames(s3, S3_NAMES);
+  if (scheme === 's3' && env.openS3 !== undefined) return env.openS3(target, s3);
   throw new NokvError('NOKV_INVALID', `Cannot use a ${scheme}:// URL for backups`, {
     hint: 'Name a directory or s3://bucket/prefix; the URL of an S3 server goes into --s3-endpoint or AWS_ENDPOINT_URL',
   });
@@ -91,7 +108,7 @@ export async function claimTarget(store: ObjectStore, signal?: AbortSignal): Pro
   const lock = await store.lock('', signal);
   try {
     if (!wasMarked) await store.put(BACKUPS_NAME, encodeMarker(), signal);
-    for (const folder of [`${FILES_DIRECTORY}/`, TABLES_FOLDER])
+    for (const folder of [FILES_FOLDER, TABLES_FOLDER])
       await store.discardUnfinished(folder, signal);
     const nextId = 1 + ((await backupIds(store, signal)).at(-1) ?? 0);
     return { nextId, confirm: () => lock.confirm(), release: () => lock.release() };

@@ -2,7 +2,9 @@
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../../src/api/open.js';
 import { BackupDirectory } from '../../../src/engine/backup/backup-directory.js';
-import { listWith, pruneWith, verifyWith } from '../../../src/engine/backup/list-backups.js';
+import { listWith } from '../../../src/engine/backup/list-backups.js';
+import { pruneWith } from '../../../src/engine/backup/prune-backups.js';
+import { verifyWith } from '../../../src/engine/backup/verify-backups.js';
 import { restoreWith } from '../../../src/engine/backup/restore-backup.js';
 import { writeMode } from '../../../src/engine/files/mode-file.js';
 import { randomSteps } from '../../../src/sim/env/inline-executor.js';
@@ -315,11 +317,11 @@ describe('refused with a reason', () => {
     const { db, env } = await openOn();
     await db.put('k', 'v');
     await db.backup(BACKUPS);
-    const held = await BackupDirectory.claim(env, BACKUPS, true);
+    const held = await BackupDirectory.claim(env, BACKUPS);
     await expect(db.backup(BACKUPS)).rejects.toMatchObject({
       code: 'NOKV_LOCKED',
     });
-    held.close();
+    await held.close();
     await expect(restoreWith(env, BACKUPS, '/db')).rejects.toThrow('it is not empty');
     await expect(restoreWith(env, BACKUPS, '/x', { id: 9 })).rejects.toMatchObject({
       code: 'NOKV_NOT_FOUND',

@@ -1,7 +1,8 @@
 /** A crash at every file operation of a backup: earlier ones stay whole, one that was cut off is none, and the next goes on. */
 import { expect, it } from 'vitest';
 import { BackupDirectory } from '../../../src/engine/backup/backup-directory.js';
-import { verifyWith } from '../../../src/engine/backup/list-backups.js';
+import { workdirRecords } from '../../../src/engine/backup/catalog.js';
+import { verifyWith } from '../../../src/engine/backup/verify-backups.js';
 import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { filesBelow, fingerprint } from '../../crash/simulation.js';
@@ -55,11 +56,11 @@ async function checkCrash({ disk, promised }: Crash): Promise<void> {
   const before =
     disk.stat(`${BACKUPS}/NOKV-BACKUPS`) === undefined
       ? []
-      : BackupDirectory.open(disk, BACKUPS).list();
+      : BackupDirectory.open(disk, BACKUPS).catalog();
   // The last one may have got its name just before the crash.
   expect([promised.length, promised.length + 1]).toContain(before.length);
-  for (const { id, head } of before) {
-    expect(head).toBeDefined();
+  for (const { id, kind } of before) {
+    expect(kind).toBe('workdir');
     const rows = await restoredRows(disk, id);
     if (id <= promised.length) expect(rows).toEqual(promised[id - 1]);
   }
@@ -70,9 +71,8 @@ async function checkCrash({ disk, promised }: Crash): Promise<void> {
   expect(id).toBe(before.length + 1);
   expect(await restoredRows(disk)).toEqual(rows);
   expect((await verifyWith(env, BACKUPS)).damage).toEqual([]);
-  const needed = BackupDirectory.open(disk, BACKUPS)
-    .list()
-    .flatMap(({ head }) => [...(head?.files.keys() ?? [])]);
+  const records = workdirRecords(BackupDirectory.open(disk, BACKUPS).catalog());
+  const needed = records.flatMap(({ files }) => [...files.keys()]);
   expect(disk.list(`${BACKUPS}/files`)).toEqual([...new Set(needed)].sort());
   expect(disk.list(BACKUPS).filter((name) => !/^\d+\.backup$/.test(name))).toEqual([
     'NOKV-BACKUPS',

@@ -2,7 +2,9 @@
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../../src/api/open.js';
 import { BackupDirectory } from '../../../src/engine/backup/backup-directory.js';
-import { listWith, pruneWith } from '../../../src/engine/backup/list-backups.js';
+import { workdirRecords } from '../../../src/engine/backup/catalog.js';
+import { listWith } from '../../../src/engine/backup/list-backups.js';
+import { pruneWith } from '../../../src/engine/backup/prune-backups.js';
 import { restoreWith } from '../../../src/engine/backup/restore-backup.js';
 import { snapshotEdit } from '../../../src/engine/manifest/version.js';
 import { startJob } from '../../../src/engine/jobs.js';
@@ -34,20 +36,22 @@ class Host {
 
   /** Turns the records into those of an older build, or gives them the identity from before an older build changed it. */
   async forgetIdentities(database?: string): Promise<void> {
-    const backups = await BackupDirectory.claim(this.env, BACKUPS, false);
+    const backups = await BackupDirectory.claim(this.env, BACKUPS);
     const unknown = { database, databaseCreatedMs: undefined, workdirFormat: undefined };
-    for (const { version, ...head } of backups.readAll().records) {
-      backups.add({ ...head, ...unknown }, snapshotEdit(version, head.createdMs, 'backup'));
+    for (const { version, ...head } of workdirRecords(backups.catalog())) {
+      await backups.add({ ...head, ...unknown }, snapshotEdit(version, head.createdMs, 'backup'));
     }
     backups.finish();
-    backups.close();
+    await backups.close();
   }
 
   /** Removes a file of a backup, or cuts it to length 0. */
   damage(id: number, how: 'missing' | 'empty'): void {
     const { fs } = this.env;
     const backups = BackupDirectory.open(fs, BACKUPS);
-    const [name = ''] = backups.read(id).files.keys();
+    const [name = ''] = workdirRecords(backups.catalog())
+      .find((one) => one.id === id)!
+      .files.keys();
     fs.remove(backups.pathOf(name));
     if (how === 'empty') fs.open(backups.pathOf(name), 'create').close();
   }

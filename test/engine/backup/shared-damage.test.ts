@@ -1,7 +1,8 @@
 /** A new backup does not inherit the damage of an earlier one. */
 import { expect, it, vi } from 'vitest';
 import { IoError } from '../../../src/base/errors.js';
-import { listWith, verifyWith } from '../../../src/engine/backup/list-backups.js';
+import { listWith } from '../../../src/engine/backup/list-backups.js';
+import { verifyWith } from '../../../src/engine/backup/verify-backups.js';
 import { BACKUPS, flip, openOn, restoredRows, rowsOf } from './backup-fixture.js';
 
 const LARGE = { memtableBytes: 1 << 20, valueLogFileBytes: 65_536 };

@@ -1,7 +1,7 @@
 /** Backups written by older builds, byte for byte, are restored to what they held, and get others beside them. */
 import { expect, it } from 'vitest';
 import { openDb } from '../../../src/api/open.js';
-import { verifyWith } from '../../../src/engine/backup/list-backups.js';
+import { verifyWith } from '../../../src/engine/backup/verify-backups.js';
 import { restoreWith } from '../../../src/engine/backup/restore-backup.js';
 import { text } from '../db-fixture.js';
 import { diskOf } from './golden-disk.js';

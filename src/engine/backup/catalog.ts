@@ -1,0 +1,88 @@
+/** The records of a backup target, of both versions, and the objects that they need. A record that cannot be read is an entry too. */
+import { CorruptionError, FormatError, IoError, type NokvError } from '../../base/errors.js';
+import type { ObjectStore, StoredObject } from '../../base/object-store.js';
+import {
+  type ClusterBackupRecord,
+  decodeClusterRecord,
+  isClusterRecord,
+} from './cluster-backup.js';
+import { type BackupRecord, decodeRecord, FILES_FOLDER, recordName } from './format.js';
+import { backupIds, locationOf } from './target.js';
+
+export type CatalogEntry =
+  | { readonly kind: 'workdir'; readonly id: number; readonly record: BackupRecord }
+  | { readonly kind: 'cluster'; readonly id: number; readonly record: ClusterBackupRecord }
+  | { readonly kind: 'unreadable'; readonly id: number; readonly error: NokvError };
+
+/** Oldest first. */
+export type Catalog = readonly CatalogEntry[];
+
+/** An object as a record describes it. */
+export interface NeededObject extends StoredObject {
+  readonly crc32: number;
+}
+
+/** The number of records that are read at the same time. */
+const READS_MAX = 16;
+
+export function decodeEntry(id: number, bytes: Uint8Array, file: string): CatalogEntry {
+  try {
+    return isClusterRecord(bytes)
+      ? { kind: 'cluster', id, record: { ...decodeClusterRecord(bytes, file), id } }
+      : { kind: 'workdir', id, record: { ...decodeRecord(bytes, file), id } };
+  } catch (error) {
+    return unreadableEntry(id, error);
+  }
+}
+
+/** Returns the entry for an error that concerns only this record. Rethrows any other error, such as an unreachable server. */
+export function unreadableEntry(id: number, error: unknown): CatalogEntry {
+  if (error instanceof CorruptionError || error instanceof FormatError || error instanceof IoError)
+    return { kind: 'unreadable', id, error };
+  throw error;
+}
+
+/** Returns undefined if there is no such backup. */
+export async function readEntry(
+  store: ObjectStore,
+  id: number,
+  signal?: AbortSignal,
+): Promise<CatalogEntry | undefined> {
+  try {
+    const bytes = await store.get(recordName(id), signal);
+    return bytes && decodeEntry(id, bytes, locationOf(store, recordName(id)));
+  } catch (error) {
+    signal?.throwIfAborted();
+    return unreadableEntry(id, error);
+  }
+}
+
+export async function readCatalog(store: ObjectStore, signal?: AbortSignal): Promise<Catalog> {
+  const ids = await backupIds(store, signal);
+  const entries: (CatalogEntry | undefined)[] = [];
+  for (let at = 0; at < ids.length; at += READS_MAX) {
+    const reads = ids.slice(at, at + READS_MAX).map((id) => readEntry(store, id, signal));
+    entries.push(...(await Promise.all(reads)));
+  }
+  return entries.filter((entry) => entry !== undefined);
+}
+
+export function workdirRecords(catalog: Catalog): BackupRecord[] {
+  return catalog.flatMap((entry) => (entry.kind === 'workdir' ? [entry.record] : []));
+}
+
+export function neededObjects(entry: CatalogEntry): readonly NeededObject[] {
+  if (entry.kind === 'unreadable') return [];
+  if (entry.kind === 'cluster') return entry.record.tables;
+  return [...entry.record.files].map(([name, { bytes, crc32 }]) => ({
+    name: FILES_FOLDER + name,
+    bytes,
+    crc32,
+  }));
+}
+
+/** Returns the names of all objects that the backups need, or undefined if a record is unreadable, because it may need any object. */
+export function neededNames(catalog: Catalog): Set<string> | undefined {
+  if (catalog.some(({ kind }) => kind === 'unreadable')) return undefined;
+  return new Set(catalog.flatMap(neededObjects).map(({ name }) => name));
+}
