@@ -148,6 +148,7 @@ export class Leadership {
       this.allocator.applyRegions(regions);
     });
     this.registry.applyStore(status, peerIds, arrivedMs);
+    this.registry.ban(this.#region.record.bannedStores);
     this.allocator.applyStore(status);
     // The event loop gets a turn after a large report, and between two reports of any size.
     if (status.regions.length > SLICE_LENGTH || !this.#reports.isEmpty) await clock.nextTurn();
@@ -175,6 +176,7 @@ export class Leadership {
    */
   async stores(call: StoresCall): Promise<StoresReport> {
     const nowMs = this.#env.clock.monotonicMs();
+    this.registry.ban(this.#region.record.bannedStores);
     await this.#storeCommands.run(call, nowMs);
     return {
       stores: this.#storeCommands.report(nowMs),

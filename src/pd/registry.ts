@@ -64,6 +64,8 @@ export class Registry {
   /** The persisted address of each store, by store id. */
   #storedAddresses: Map<number, string>;
 
+  #banned: readonly number[] = [];
+
   /** `nowMs` is monotonic, here and in all methods. @throws FormatError, CorruptionError */
   constructor(rows: readonly PdRow[], nowMs: number) {
     const stores = rows.filter(isStore).map(readStore);
@@ -154,7 +156,7 @@ export class Registry {
 
   /** Registers the store of a member if it has never reported, so that PD can declare it dead. It may have died before PD started. */
   #expect(storeId: number, addresses: readonly StoreAddress[], nowMs: number): void {
-    if (this.#stores.has(storeId)) return;
+    if (this.#stores.has(storeId) || this.#banned.includes(storeId)) return;
     const known = addresses.find((store) => store.storeId === storeId)?.address ?? '';
     const address = isAddress(known) && !isWildcard(known) ? known : '';
     this.#stores.set(storeId, { address, heardMs: nowMs, facts: undefined });
@@ -173,6 +175,12 @@ export class Registry {
       const isUnused = this.shares.of(storeId).replicas === 0;
       if (nowMs - heardMs > FORGET_MS && isUnused) this.#stores.delete(storeId);
     }
+  }
+
+  /** Removes the stores that a recovery has banned. Their leaders drop the replicas there, and the schedulers then add new ones. */
+  ban(storeIds: readonly number[]): void {
+    this.#banned = storeIds;
+    for (const storeId of storeIds) this.#stores.delete(storeId);
   }
 
   /** Removes a store. The caller has checked that the store is stopped and has no replicas. */

@@ -370,7 +370,7 @@ function addToBatch(
  * Leaders of earlier releases did not check the primary key of a transaction, so their logs may hold a commit record with an oversized
  * key or a foreign family. No row depends on such a record. Every replica skips it, because applying it would stop the store at each start.
  */
-function isStorable({ family, key }: BatchOperation): boolean {
+export function isStorable({ family, key }: BatchOperation): boolean {
   return key.length <= KEY_BYTES_MAX && REGION_FAMILIES.includes(family);
 }
 

@@ -27,6 +27,7 @@ import type { Fitness } from './fitness/fitness.js';
 import { regionPut } from './lifecycle/initial-metadata.js';
 import type { LogBudget } from './lifecycle/log-budget.js';
 import { Peer, type PeerHost } from './peer.js';
+import { storedFrozenPeers } from './recovery/frozen-row.js';
 import { Alarms } from './status/alarms.js';
 import type { StoreTimestamps } from './time/store-timestamps.js';
 
@@ -63,6 +64,8 @@ export class Regions {
   readonly floor: PeerHost['floor'];
   /** The store's connection to PD. Undefined in a cluster without PD. */
   readonly timestamps: StoreTimestamps | undefined;
+  /** The peer ids of the replicas that a recovery has taken out of Raft (recovery/recovery.ts). */
+  readonly frozen: Set<number>;
   readonly #host: RegionsHost;
   readonly #peers: Map<number, Peer>;
   readonly #pending: Map<number, PendingReplica>;
@@ -78,6 +81,7 @@ export class Regions {
     this.clocks = host.clocks;
     this.floor = host.floor;
     this.timestamps = host.timestamps;
+    this.frozen = storedFrozenPeers(host.db);
     this.#peers = new Map();
     this.#pending = new Map();
   }
@@ -100,6 +104,10 @@ export class Regions {
   /** False if the peer has been destroyed, or if another Peer object has replaced it. */
   isCurrent(peer: Peer): boolean {
     return this.#peers.get(peer.regionId) === peer;
+  }
+
+  isFrozen({ region }: Peer): boolean {
+    return this.frozen.size > 0 && region.state === 'live' && this.frozen.has(region.peerId);
   }
 
   /** Asks the store to process the peer in its next turn. */

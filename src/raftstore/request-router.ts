@@ -25,6 +25,7 @@ import { estimateRegion } from './read/estimate.js';
 import { NO_ROWS } from './read/region-reader.js';
 import { containsKey } from './region/contains.js';
 import { WHOLE_REGION } from './region/initial-regions.js';
+import type { Recovery } from './recovery/recovery.js';
 import type { Regions } from './regions.js';
 import type { Repair } from './repair/repair.js';
 import { futureTimestampRefusal } from './request-checks.js';
@@ -38,6 +39,7 @@ import {
   type Reply,
 } from './responses.js';
 import type { SnapshotInstaller } from './snapshot/install.js';
+import { FROZEN_PROBLEM } from './status/store-status.js';
 import type { ClockExchange } from './time/clock-exchange.js';
 import { forwardAllocation, forwardToPd } from './time/store-timestamps.js';
 import { toClusterTime, toWallTime } from './time/wall-times.js';
@@ -53,6 +55,7 @@ export interface RequestRouterHost {
   readonly clockExchange: ClockExchange;
   readonly installer: SnapshotInstaller;
   readonly repair: Repair;
+  readonly recovery: Recovery;
   /** The reply of a store that has closed or failed. Undefined while the store runs. */
   stoppedReply(): Reply | undefined;
   /** The reply of a store that cannot process requests while its disk hangs. Undefined at other times. */
@@ -63,6 +66,8 @@ export interface RequestRouterHost {
 
 /** A handler returns this to pass the request to the queues of its peer, which reply later. */
 const ENQUEUE = Symbol('enqueue');
+
+const FROZEN = refused('NOKV_NOT_LEADER', `Cannot answer: the replica is ${FROZEN_PROBLEM}`, { isRetryable: true });
 
 type Outcome = Reply | Promise<Reply> | typeof ENQUEUE;
 /** `peer` is the local peer that the request addresses, if there is one. */
@@ -80,9 +85,10 @@ function newHandlers(host: RequestRouterHost): Handlers {
   /** Wraps a handler that needs a running store and a peer. */
   const withPeer =
     <C>(handler: PeerHandler<C>): Handler<C> =>
-    (call, request, peer) =>
-      host.stoppedReply() ??
-      (peer === undefined ? noPeerReply(host, request.regionId) : handler(call, request, peer));
+    (call, request, peer) => {
+      if (peer === undefined) return host.stoppedReply() ?? noPeerReply(host, request.regionId);
+      return host.stoppedReply() ?? (regions.isFrozen(peer) ? FROZEN : handler(call, request, peer));
+    };
 
   const adminCommand = withPeer<Parameters<AdminCommands['handle']>[1]>((call, request, peer) => {
     regions.schedule(peer);
@@ -107,6 +113,7 @@ function newHandlers(host: RequestRouterHost): Handlers {
     forget: (call, { regionId }) => admin.joinOrForget(call, regionId || WHOLE_REGION),
     'realign-time': () => host.stoppedReply() ?? clockExchange.realign(() => admin.status()),
     ...followerHandlers(host),
+    recover: (call) => host.recovery.handle(call),
     // Requests that the store forwards to PD.
     timestamp: (call) => forwardAllocation(regions.timestamps, call),
     ids: (call) => forwardAllocation(regions.timestamps, call),

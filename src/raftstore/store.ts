@@ -17,6 +17,7 @@ import { CorruptionError, hasCode, NokvError } from '../base/errors.js';
 import { FAMILY_SYSTEM } from '../engine/key.js';
 import { type ClusterDb, INCOMING_DIRECTORY } from '../engine/region/cluster-db.js';
 import type { Request, RpcResponse } from '../rpc/messages/calls.js';
+import { bannedError } from '../rpc/messages/cluster-record.js';
 import type { Pd } from '../rpc/messages/pd.js';
 import type { PeerMessage, RaftEnvelope } from '../rpc/messages/peer.js';
 import type { StoreService, Transport } from '../rpc/services.js';
@@ -54,6 +55,7 @@ import { LogSyncer } from './lifecycle/log-syncer.js';
 import { LogTruncator } from './lifecycle/log-truncation.js';
 import { OrphanedDataCleaner } from './lifecycle/orphaned-data.js';
 import type { Peer, RaftTimes } from './peer.js';
+import { Recovery } from './recovery/recovery.js';
 import { assertDisjoint } from './region/invariants.js';
 import { decodeRegionMeta } from './region/metadata.js';
 import { regionKey } from './region/store-rows.js';
@@ -135,6 +137,7 @@ export class Store implements StoreService {
   readonly #merges: Merges;
   readonly #hibernation: Hibernation;
   readonly #clocks: ClockExchange;
+  readonly #recovery: Recovery;
   readonly #router: RequestRouter;
   readonly #lostLog = new LostLogDetector();
   readonly #stall: WriteStall;
@@ -169,7 +172,7 @@ export class Store implements StoreService {
     const broadcast = (message: PeerMessage): void => {
       for (const storeId of book.others) transport.send(storeId, message);
     };
-    const isInstalling = (): boolean => this.#installer.isBusy;
+    const isInstalling = (): boolean => this.#installer.isBusy || this.#recovery.isRebuilding;
     this.#orphanedData = new OrphanedDataCleaner({ db, log: env.log, regions, isInstalling });
     this.bootstrap = new Bootstrap({ ...parts, log: env.log, raftLog: log, regions, broadcast });
     const joiner = (this.#joiner = new Joiner(env.random, regions, this.bootstrap));
@@ -205,6 +208,7 @@ export class Store implements StoreService {
       activity: this.#activity,
     });
     this.repair = this.#newRepair();
+    this.#recovery = this.#newRecovery();
     this.#router = this.#newRouter();
     this.#scheduleTick();
   }
@@ -335,6 +339,7 @@ export class Store implements StoreService {
       destroyer: this.#destroyer,
       orphanedData: this.#orphanedData,
       isRunning: () => !this.#isClosed && this.#failure === '',
+      isRebuilding: () => this.#recovery.isRebuilding,
       drained: (peer) => this.#drained(peer),
       onEnd: () => {
         for (const peer of this.peers) this.addressBook.fill(peer.region.addresses);
@@ -392,6 +397,19 @@ export class Store implements StoreService {
     });
   }
 
+  #newRecovery(): Recovery {
+    return new Recovery({
+      ...{ env: this.#env, db: this.#db, log: this.#log, regions: this.regions },
+      ...{ book: this.addressBook, destroyer: this.#destroyer, orphanedData: this.#orphanedData },
+      stoppedReply: () => this.#stoppedReply(),
+      isBusy: () => this.#installer.isBusy || this.#truncator.isRotating,
+      drained: (peer) => this.#drained(peer),
+      onFailure: (error) => {
+        this.#fail(error);
+      },
+    });
+  }
+
   #newRouter(): RequestRouter {
     return new RequestRouter({
       clock: this.#env.clock,
@@ -404,6 +422,7 @@ export class Store implements StoreService {
       clockExchange: this.#clocks,
       installer: this.#installer,
       repair: this.repair,
+      recovery: this.#recovery,
       stoppedReply: () => this.#stoppedReply(),
       blockedReply: () => this.#stall.blockedReply,
       onUnopenedFile: (path) => {
@@ -450,7 +469,8 @@ export class Store implements StoreService {
   }
 
   receive(fromStore: number, notes: readonly PeerMessage[]): void {
-    if (this.#isClosed) return;
+    // The connection of a store that was just banned may stay open for another second.
+    if (this.#isClosed || this.regions.cluster.record.bannedStores.includes(fromStore)) return;
     this.#hibernation.recordMessageFrom(fromStore);
     for (const message of notes) this.#receiveOne(fromStore, message);
     this.#wake();
@@ -506,7 +526,7 @@ export class Store implements StoreService {
     if (memberVersion > peer.region.memberVersion) peer.rememberPeerStore(message.from, fromStore);
     if (peer.storeOf(message.from) !== fromStore) return;
     if (LEADER_MESSAGES.includes(message.type)) peer.recordLeaderContact();
-    if (this.#installer.isInstallingFor(peer)) return;
+    if (this.#isPaused(peer)) return;
     if (message.type === MSG_SNAP) {
       if (!peer.isLeader) this.#receiver.receiveOffer(fromStore, peer, message);
       return;
@@ -607,9 +627,14 @@ export class Store implements StoreService {
     }
   }
 
-  /** False if the peer has been destroyed or replaced, or if a snapshot is being installed for it. */
+  /** False if the peer has been destroyed or replaced, or is paused. */
   #isActive(peer: Peer): boolean {
-    return !this.#installer.isInstallingFor(peer) && this.regions.isCurrent(peer);
+    return !this.#isPaused(peer) && this.regions.isCurrent(peer);
+  }
+
+  /** A paused peer gets no ticks, messages or turns. */
+  #isPaused(peer: Peer): boolean {
+    return this.#installer.isInstallingFor(peer) || this.regions.isFrozen(peer);
   }
 
   /** Resolves when the applier has no more entries of the peer, or the store has closed. */
@@ -666,6 +691,7 @@ export class Store implements StoreService {
   #tick(): void {
     if (INVARIANTS || this.#env.simulation !== undefined) this.#checkInvariants();
     if (this.#failure !== '') return;
+    this.addressBook.ban(this.regions.cluster.record.bannedStores);
     this.#destroyer.tick();
     this.bootstrap.tick();
     this.#sender.tick();
@@ -675,7 +701,7 @@ export class Store implements StoreService {
     this.#hibernation.tick();
     this.#clocks.tick();
     this.#handover.tick();
-    for (const peer of this.peers) if (!this.#installer.isInstallingFor(peer)) this.#tickPeer(peer);
+    for (const peer of this.peers) if (!this.#isPaused(peer)) this.#tickPeer(peer);
     this.#merges.tick();
     this.repair.tick();
     this.#orphanedData.tick();
@@ -750,9 +776,21 @@ export class Store implements StoreService {
       this.#failure = `Cannot go on: ${message}. ${REJOIN_HINT}`;
       this.regions.alarms.raise('corrupt-store', message);
     }
-    this.#env.log.write('error', 'store stopped', { message });
     const code = hasCode(error, 'NOKV_CORRUPTION') ? 'NOKV_CORRUPTION' : 'NOKV_READ_ONLY';
-    this.#onFailed(new NokvError(code, this.#failure, { cause: error, hint: RESTART_HINT }));
+    this.#stop(new NokvError(code, this.#failure, { cause: error, hint: RESTART_HINT }), message);
+  }
+
+  /** Stops the store for good, because it has learned that a recovery has banned it. */
+  stopBanned(): void {
+    if (this.#isClosed || this.#failure !== '') return;
+    const reason = bannedError('Cannot go on', this.options.storeId);
+    this.#failure = reason.message;
+    this.#stop(reason, reason.message);
+  }
+
+  #stop(reason: NokvError, message: string): void {
+    this.#env.log.write('error', 'store stopped', { message });
+    this.#onFailed(reason);
     this.#applier.stop();
     for (const peer of this.peers) peer.close();
   }

@@ -23,6 +23,8 @@ export interface Transport {
   clusterId: string;
   /** Sets the address of a new store, or of one that has moved. The address must be valid for `addressOf`. */
   setAddress(toStore: number, address: string): void;
+  /** Closes the connection to a store, and stops reconnecting. */
+  forget?(toStore: number): void;
   /** Queues a message. All messages of one turn of the event loop are sent together. */
   send(toStore: number, note: PeerMessage): void;
   /** True if the connection to this store is open. */

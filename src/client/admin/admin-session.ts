@@ -31,6 +31,7 @@ const MIN_PROTOCOL: Partial<Record<Call['kind'], number>> = {
   view: VERSION_OF_RELAYED_VIEWS,
   record: VERSION_OF_CLUSTER_RECORD,
   survey: VERSION_OF_FOLLOWERS,
+  recover: VERSION_OF_CLUSTER_RECORD,
   'realign-time': VERSION_OF_CLOCKS,
 };
 

@@ -9,6 +9,7 @@ import { VERSION_OF_NEARBY_REGIONS } from '../../rpc/format.js';
 import type { NearKeys } from '../../rpc/messages/admin.js';
 import type { Request, RpcResponse } from '../../rpc/messages/calls.js';
 import {
+  bannedError,
   ClientRecord,
   type ClusterRecord,
   type RecordHolder,
@@ -75,6 +76,7 @@ export class Nodes {
       identity: () => this.#identity,
       admit: (connection) => this.#bindToCluster(connection),
       onOpen: (connection) => {
+        this.#closeBanned();
         void this.#requestStatus(connection);
         onReady();
       },
@@ -270,6 +272,14 @@ export class Nodes {
       throw new NokvError('NOKV_REFUSED', message, { hint: 'Check the addresses' });
     }
     this.#identity = { ...this.#identity, clusterId };
+  }
+
+  /** Banned stores that cannot reach the cluster may serve as a majority of their own. A new connection can bring the news of their ban. */
+  #closeBanned(): void {
+    for (const { storeId, connection } of this.#pool.endpoints) {
+      if (this.record.bannedStores.includes(storeId))
+        connection?.caller.close(bannedError('Cannot connect', storeId));
+    }
   }
 
   /** An address that the user gave is kept beside the one that the store advertises, because either may be the reachable one. */

@@ -23,6 +23,7 @@ import { PdMembersRow } from './pd-members-row.js';
 import { AutoSplitter, REGION_BYTES, REGION_ROWS } from '../../raftstore/admin/split.js';
 import { callOnce } from '../../rpc/net/call-once.js';
 import {
+  bannedError,
   type ClusterRecord,
   pinnedTo,
   type RecordHolder,
@@ -121,6 +122,7 @@ export async function startNode(env: Env, options: NodeOptions): Promise<Cluster
     };
     const bare = await openStore(env, options.workdir, storeOptions, transport);
     opened = withIntegrityChecks(env, bare, options);
+    if (bare.cluster.record.bannedStores.includes(storeId)) throw bannedError('Cannot start', storeId);
     await refuseDuplicate(env, opened, options);
     service = new NodeService(env, opened, transport);
     pd?.discoverMembers(new PdMembersRow(opened, env.log, addresses));

@@ -12,7 +12,8 @@
  * 4. Every replica applies each step: region/conf-change.ts computes the new metadata. A replica that is no longer a member is
  *    destroyed.
  *
- * The leader also starts a change by itself, for a member that its store has lost (`lostChangeOf`, repair/lost-replicas.ts).
+ * The leader also starts a change by itself, for a member that its store has lost (`lostChangeOf`, repair/lost-replicas.ts),
+ * and for a member on a store that a recovery has banned.
  *
  * Each step passes through change-guard.ts, which refuses it if it would endanger the quorum. The planning functions here are pure.
  */
@@ -112,12 +113,27 @@ export class ConfChanges {
     return undefined;
   }
 
+  /** Plans the next step in the removal of a member on a banned store. */
+  #bannedChange({ region }: Peer): PlannedChange | undefined {
+    const { bannedStores } = this.#host.regions.cluster.record;
+    if (bannedStores.length === 0 || region.members.votersOutgoing.length > 0) return undefined;
+    const members = [...region.stores].filter(([, storeId]) => bannedStores.includes(storeId));
+    const isLearner = ([id]: readonly [number, number]): boolean => region.members.learners.includes(id);
+    // Voters go first, because they count against the quorum.
+    const [peerId, storeId] = members.find((one) => !isLearner(one)) ?? members[0] ?? [];
+    if (peerId === undefined || storeId === undefined) return undefined;
+    if (isLearner([peerId, storeId])) return learnerRemoval(region, storeId, this.#host.book);
+    const call = { kind: 'members', isAdded: false, storeId, peerId, address: '' } as const;
+    const planned = memberChangeOf(region, call, this.#host.book);
+    return typeof planned === 'object' ? planned : undefined;
+  }
+
   /** Proposes the next step of a change in progress, if one is due. */
   tick(leader: Peer): void {
     const { activity, book } = this.#host;
     const { learners, votersOutgoing } = leader.region.members;
     const isChanging = learners.length + votersOutgoing.length + leader.region.leaving.size > 0;
-    const repair = this.#lostChange(leader);
+    const repair = this.#lostChange(leader) ?? this.#bannedChange(leader);
     if (!isChanging && repair === undefined) return;
     const status = leader.node.status();
     if (status.leadTransferee !== 0 || this.#stepping.has(leader)) return;

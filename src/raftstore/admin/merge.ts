@@ -197,7 +197,7 @@ export class Merges {
   /** Reports the state of a source replica to the other stores. It is called when the prepare entry is applied, and then at every tick. */
   report(source: Peer): void {
     const { dependsOn: dependency, stores } = source.region;
-    if (dependency === undefined) return;
+    if (dependency === undefined || this.#host.regions.isFrozen(source)) return;
     const target = this.#live(dependency.regionId);
     const { rangeVersion = 0 } = target?.region ?? {};
     if (rangeVersion > dependency.version) {

@@ -16,6 +16,7 @@ export class AddressBook {
   readonly #configured: ReadonlySet<number>;
   readonly #addresses: Map<number, string>;
   readonly #former = new Map<number, string>();
+  #banned: readonly number[] = [];
 
   constructor(transport: Transport, storeId: number, configured: ReadonlyMap<number, string>) {
     this.#transport = transport;
@@ -38,14 +39,26 @@ export class AddressBook {
     return [...this.#addresses.keys()].filter((id) => id !== this.#storeId);
   }
 
-  /** Sets the address of a store and connects to it. Returns false if the address is invalid or the book is full. */
+  /** Sets the address of a store and connects to it. Returns false if the address is invalid, the store is banned or the book is full. */
   learn(storeId: number, address: string): boolean {
     if (storeId === this.#storeId || address === this.addressOf(storeId)) return true;
+    if (this.#banned.includes(storeId)) return false;
     if (!isAddress(address) || this.#addresses.size >= STORES_MAX) return false;
     if (this.#addresses.has(storeId)) this.#former.set(storeId, this.addressOf(storeId));
     this.#addresses.set(storeId, address);
     this.#transport.setAddress(storeId, address);
     return true;
+  }
+
+  /** Forgets the banned stores, and refuses their addresses from now on. */
+  ban(storeIds: readonly number[]): void {
+    if (storeIds === this.#banned) return;
+    this.#banned = storeIds;
+    for (const storeId of storeIds) {
+      this.#addresses.delete(storeId);
+      this.#former.delete(storeId);
+      this.#transport.forget?.(storeId);
+    }
   }
 
   /** The previous address of each store that has announced another one, until repair/duplicate-stores.ts has checked it. */

@@ -117,7 +117,7 @@ export class Destroyer {
   /** Destroys a peer that a configuration change has removed. */
   destroyRemoved(peer: Peer): void {
     const { regions, env } = this.#host;
-    if (!regions.isCurrent(peer)) return;
+    if (!regions.isCurrent(peer) || regions.isFrozen(peer)) return;
     regions.stopPeer(peer);
     env.log.write('info', 'replica removed', {
       region: peer.regionId,
@@ -156,7 +156,7 @@ export class Destroyer {
   /** Destroys the peer of a region that was merged into another one. `isPersisted` says that its stored metadata is `gone` already. */
   destroyMerged(source: Peer, isPersisted: boolean): void {
     const { regions, env, orphanedData } = this.#host;
-    if (!regions.isCurrent(source)) return;
+    if (!regions.isCurrent(source) || (regions.isFrozen(source) && !isPersisted)) return;
     source.markGone();
     regions.stopPeer(source);
     const gone = source.region;
@@ -178,6 +178,13 @@ export class Destroyer {
           });
         },
       );
+  }
+
+  /** Destroys a peer that a recovery has replaced. Its stored metadata is `gone` already, or it has no data. */
+  destroyReplaced(peer: Peer): void {
+    peer.markGone();
+    this.#host.regions.stopPeer(peer);
+    this.#dropLog(peer.regionId);
   }
 
   /** Destroys the pending replica of a region that was merged into another one, because no leader will ever add it. */

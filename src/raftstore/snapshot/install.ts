@@ -28,6 +28,8 @@ export interface SnapshotInstallerHost {
   readonly orphanedData: OrphanedDataCleaner;
   /** False once the store has closed or failed. */
   isRunning(): boolean;
+  /** True while a recovery is writing new regions, whose ranges no snapshot may take. */
+  isRebuilding(): boolean;
   /** Resolves when the applier has no more entries of the peer. */
   drained(peer: Peer): Promise<void>;
   /** Called after the peers have been restarted, whether or not the installation succeeded. */
@@ -57,7 +59,8 @@ export class SnapshotInstaller {
 
   /** True if the range of a snapshot overlaps neither another region nor orphaned data that is being deleted. */
   isRangeFree(snapshot: RegionMeta): boolean {
-    const { regions, orphanedData } = this.#host;
+    const { regions, orphanedData, isRebuilding } = this.#host;
+    if (isRebuilding()) return false;
     return regions.findOverlap(snapshot) === undefined && !orphanedData.isDeleting(snapshot);
   }
 
@@ -69,7 +72,7 @@ export class SnapshotInstaller {
   async install(peer: Peer, snapshot: RegionMeta, paths: readonly string[]): Promise<boolean> {
     const { db, regions, isRunning, drained } = this.#host;
     // During the transfer the peer may have been removed, or may have caught up. Entries that it has acknowledged must not be dropped.
-    if (!regions.isCurrent(peer) || peer.coversSnapshot(snapshot)) return false;
+    if (!regions.isCurrent(peer) || regions.isFrozen(peer) || peer.coversSnapshot(snapshot)) return false;
     this.#checkRangeFree(snapshot);
     let region = { ...snapshot, peerId: peer.region.peerId, origin: snapshot.applied };
     this.#pause(peer);

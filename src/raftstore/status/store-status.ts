@@ -44,6 +44,8 @@ export interface StatusHost {
   readonly trouble: () => string;
 }
 
+export const FROZEN_PROBLEM = 'frozen by a recovery; if "nokv recover apply" has stopped, run it again';
+
 const NO_KEY = new Uint8Array(0);
 
 /** The initialized peers near some keys. */
@@ -150,6 +152,6 @@ function regionStatus(peer: Peer, from: StatusHost): Omit<RegionStatus, 'bytes' 
     safePoint: from.regions.floor.reportedFor(peer),
     oldestLock: peer.locks.oldest,
     mergesInto: region.dependsOn?.regionId ?? 0,
-    problem: problemOf(peer),
+    problem: from.regions.isFrozen(peer) ? FROZEN_PROBLEM : problemOf(peer),
   };
 }

@@ -5,6 +5,7 @@
  * written only once. See prewrite.ts for the whole protocol.
  */
 import { assert } from '../../base/assert.js';
+import type { BatchOperation } from '../../engine/batch.js';
 import { KIND_PUT } from '../../engine/entry.js';
 import { locksOf, commitRecordsOf } from '../../engine/key.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
@@ -85,21 +86,24 @@ export function decide(
   commitTs: number,
 ): TxnStatus {
   const { draft } = context;
-  const { startTs, primary } = transaction;
+  const { startTs } = transaction;
   assert(commitTs === 0 || commitTs > startTs, 'resolve-lock: commitTs is above startTs');
   const resolutions = readResolutions(context, startTs, commitTs, false);
-  const record = { startTs, commitTs };
-  draft.changes.commitRecords.set(startTs, record);
-  draft.add({
+  draft.changes.commitRecords.set(startTs, { startTs, commitTs });
+  draft.add(commitRecordPut(transaction, commitTs));
+  return addResolutions(context, startTs, commitTs, resolutions);
+}
+
+export function commitRecordPut({ startTs, primary }: TransactionId, commitTs: number): BatchOperation {
+  return {
     kind: KIND_PUT,
     family: commitRecordsOf(primary.family),
     key: primary.key,
-    value: encodeCommitRecord(record),
+    value: encodeCommitRecord({ startTs, commitTs }),
     // Compaction drops the record with the MVCC history of its time. By then no region holds a lock of the transaction.
     expiresAt: wallMsOf(startTs) + 1,
     version: startTs,
-  });
-  return addResolutions(context, startTs, commitTs, resolutions);
+  };
 }
 
 /** Removes all locks of a transaction in this region, and writes their values at `commitTs` unless that is 0. */

@@ -12,6 +12,7 @@ import {
 } from './admin.js';
 import { readRecord, writeRecord } from './cluster-record.js';
 import { readSnapshot, writeSnapshot, writeRange } from './kv-codec.js';
+import { readRecoverCall, readRecoverResult, writeRecoverCall, writeRecoverResult } from './recover-codec.js';
 import { readStatus, withStatusTrailer, writeStatus } from './status-codec.js';
 import {
   CALL_CONTENT_DIGEST,
@@ -25,11 +26,13 @@ import {
   CALL_MERGE,
   CALL_REALIGN_TIME,
   CALL_RECORD,
+  CALL_RECOVER,
   CALL_SPLIT,
   CALL_STATUS,
   CALL_STATUS_NEAR,
   RESULT_DIGEST,
   RESULT_RECORD,
+  RESULT_RECOVER,
   RESULT_STATUS,
 } from './tags.js';
 
@@ -43,6 +46,10 @@ export function writeAdminCall(writer: FrameWriter, call: AdminCall): void {
       return;
     case 'realign-time':
       writer.u8(CALL_REALIGN_TIME);
+      return;
+    case 'recover':
+      writer.u8(CALL_RECOVER);
+      writeRecoverCall(writer, call);
       return;
     case 'status':
       writeStatusCall(writer, call);
@@ -169,6 +176,8 @@ export function readAdminCall(reader: FieldReader, tag: number): AdminCall | und
       return { kind: 'drop-history' };
     case CALL_REALIGN_TIME:
       return { kind: 'realign-time' };
+    case CALL_RECOVER:
+      return readRecoverCall(reader);
     case CALL_RECORD:
       return { kind: 'record', merge: reader.bool() ? readRecord(reader) : undefined };
     default:
@@ -181,6 +190,10 @@ export function writeAdminResult(writer: FrameWriter, result: AdminResult): void
     case 'status':
       writer.u8(RESULT_STATUS);
       writeStatus(writer, result.status);
+      return;
+    case 'recover':
+      writer.u8(RESULT_RECOVER);
+      writeRecoverResult(writer, result);
       return;
     case 'digest': {
       const { low, high, rows, bytes, maxVersion } = result.totals;
@@ -204,6 +217,8 @@ export function readAdminResult(reader: FieldReader, tag: number): AdminResult |
       return { kind: 'status', status: withStatusTrailer(readStatus(reader), reader) };
     case RESULT_DIGEST:
       return { kind: 'digest', totals: readTotals(reader), next: reader.optional() };
+    case RESULT_RECOVER:
+      return readRecoverResult(reader);
     case RESULT_RECORD:
       return {
         kind: 'record',

@@ -4,6 +4,7 @@
  */
 import type { RecordCall, RecordResult } from './cluster-record.js';
 import type { ReadSnapshot } from './kv.js';
+import type { RecoverCall, RecoverResult } from './recover.js';
 import type { NodeStatus } from './status.js';
 
 /**
@@ -157,5 +158,6 @@ export type AdminCall =
   | DigestCall
   | ContentDigestCall
   | RealignTimeCall
+  | RecoverCall
   | RecordCall;
-export type AdminResult = StatusResult | DigestResult | RecordResult;
+export type AdminResult = StatusResult | DigestResult | RecoverResult | RecordResult;

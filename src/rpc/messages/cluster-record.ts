@@ -129,8 +129,8 @@ function unionOf(own: readonly number[], other: readonly number[]): readonly num
 /** An identity as messages, commands and watch tokens show it. */
 export const identityText = (identity: number): string => identity.toString(16).padStart(13, '0');
 
-/** @throws NokvError NOKV_REFUSED if `remote` belongs to another cluster, or is too old for the cluster version */
-export function checkRemote(own: ClusterRecord, { protocol, record }: Remote): void {
+/** @throws NokvError NOKV_REFUSED if `remote` belongs to another cluster, is banned, or is too old for the cluster version */
+export function checkRemote(own: ClusterRecord, { storeId, protocol, record }: Remote): void {
   if (own.identity !== 0 && record.identity !== 0 && own.identity !== record.identity) {
     const [found, wanted] = [identityText(record.identity), identityText(own.identity)];
     const message = `Cannot connect: the other node belongs to another cluster (identity ${found}, not ${wanted})`;
@@ -139,10 +139,21 @@ export function checkRemote(own: ClusterRecord, { protocol, record }: Remote): v
       details: { found, wanted },
     });
   }
+  const isBanned = own.bannedStores.includes(storeId) || record.bannedStores.includes(storeId);
+  if (isBanned) throw bannedError('Cannot connect', storeId);
   if (own.version >= CLUSTER_VERSION_OF_PROTOCOL_4 && protocol < VERSION_OF_CLUSTER_RECORD) {
     const message = `Cannot connect: cluster version ${own.version} refuses nodes of protocol version ${protocol}`;
     throw new NokvError('NOKV_REFUSED', message, { hint: 'Upgrade nokv on the older node' });
   }
+}
+
+/** `cannot` begins the message, such as "Cannot connect". */
+export function bannedError(cannot: string, storeId: number): NokvError {
+  const message = `${cannot}: "nokv recover" has declared store ${storeId} lost, and has banned it for good`;
+  return new NokvError('NOKV_REFUSED', message, {
+    hint: 'Wipe the workdir of that store, and start it with --join and a new store id; see docs/operations/disasters.md',
+    details: { storeId },
+  });
 }
 
 /** The copy of a process that only calls nodes. It binds the process to the first cluster that names its identity. */

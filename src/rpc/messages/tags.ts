@@ -30,6 +30,7 @@ export const CALL_REALIGN_TIME = 25;
 export const CALL_STATUS_NEAR = 30;
 export const CALL_SURVEY = 38;
 export const CALL_HISTORY = 39;
+export const CALL_RECOVER = 42;
 /** Precedes the tag of a call that a restore sends. */
 export const CALL_OF_RESTORE = 48;
 export const CALL_CONTENT_DIGEST = 49;
@@ -55,3 +56,4 @@ export const RESULT_RECORD = 14;
 export const RESULT_SURVEY = 20;
 export const RESULT_HISTORY = 21;
 export const RESULT_PIECE = 18;
+export const RESULT_RECOVER = 23;

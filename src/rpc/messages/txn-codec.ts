@@ -84,12 +84,12 @@ export function readTxnResult(reader: FieldReader, tag: number): TxnResult | und
   }
 }
 
-function writeTransaction(writer: FrameWriter, { startTs, primary }: TransactionId): void {
+export function writeTransaction(writer: FrameWriter, { startTs, primary }: TransactionId): void {
   writer.varint(startTs);
   writer.u8(primary.family);
   writer.sized(primary.key);
 }
 
-function readTransaction(reader: FieldReader): TransactionId {
+export function readTransaction(reader: FieldReader): TransactionId {
   return { startTs: reader.read(), primary: { family: reader.u8(), key: reader.sized() } };
 }

@@ -59,6 +59,11 @@ export class PeerTransport implements Transport {
     else this.#links.set(toStore, this.#linkTo(toStore, addressOf(address)));
   }
 
+  forget(toStore: number): void {
+    this.#links.get(toStore)?.close();
+    this.#links.delete(toStore);
+  }
+
   #linkTo(wantedStoreId: number, address: ListenAddress): PeerLink {
     const { storeId, tls, secret, stores } = this.#options;
     const own = stores.find((store) => store.storeId === storeId)?.address ?? '';

@@ -279,6 +279,8 @@ export class ServedConnection implements ChannelHost {
 
   /** An older node cannot check the cluster version itself, so the refusal tells it why. */
   #isTooOld(hello: Hello): boolean {
+    // A newer node is checked after the welcome, from whose record a banned store learns of its ban.
+    if (hello.versionMax >= VERSION_OF_CLUSTER_RECORD) return false;
     try {
       checkRemote((this.#state.service.records ?? NO_HOLDER).record, remoteOf(hello));
       return false;

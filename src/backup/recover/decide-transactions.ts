@@ -1,0 +1,36 @@
+/**
+ * Decides the transactions whose primary key is in a frozen range and that still hold a lock somewhere. No reader and no lock janitor can
+ * roll them back meanwhile, because only the region of the primary key decides, and that region returns together with these decisions.
+ */
+import type { AdminSession } from '../../client/admin/admin-session.js';
+import { containsKey } from '../../raftstore/region/contains.js';
+import type { KeySpan, TxnDecision, TxnEvidence } from '../../rpc/messages/recover.js';
+import type { StoreAddress } from '../../rpc/messages/status.js';
+import type { UnservedRange } from './assessment.js';
+import { sendStep } from './survivors.js';
+
+/**
+ * A transaction commits if any survivor has its commit record or one of its committed keys, and is rolled back otherwise. The result leaves
+ * out those whose record is already in the copy that is kept. @throws as `sendStep`
+ */
+export async function decideTransactions(
+  session: AdminSession,
+  stores: readonly StoreAddress[],
+  ranges: readonly UnservedRange[],
+): Promise<TxnDecision[]> {
+  const lists = await Promise.all(stores.map((store) => sendStep(session, store, { step: 'locks' })));
+  const holders = new Map(lists.flatMap((list) => list.transactions).map((one) => [one.startTs, one]));
+  const transactions = [...holders.values()].filter(({ primary }) => rangeOf(ranges, primary.key));
+  if (transactions.length === 0) return [];
+  const found = await Promise.all(stores.map((store) => sendStep(session, store, { step: 'outcomes', transactions })));
+  return transactions.flatMap((transaction, i) => {
+    const evidence = found.map((result) => result.evidence[i] as TxnEvidence);
+    const commitTs = Math.max(...evidence.map((one) => one.commitTs));
+    const keeper = rangeOf(ranges, transaction.primary.key)?.source?.replica.storeId;
+    const recorded = evidence[stores.findIndex(({ storeId }) => storeId === keeper)]?.recorded;
+    return recorded === commitTs ? [] : [{ transaction, commitTs }];
+  });
+}
+
+export const rangeOf = <T extends KeySpan>(ranges: readonly T[], key: Uint8Array): T | undefined =>
+  ranges.find((range) => containsKey(range, key));

@@ -1,0 +1,38 @@
+/**
+ * The file of a recovery plan: a JSON object with the fields `format`, `plan` and `checksum`. The checksum covers the parsed plan, so an
+ * editor or a shell may change the white space, the line ends and the encoding, but nothing else.
+ */
+import { checksum, CHECKSUM_CRC32 } from '../../base/checksum.js';
+import { NokvError } from '../../base/errors.js';
+import type { RecoveryPlan } from './plan.js';
+
+const FORMAT = 'nokv-recovery-plan-1';
+
+function checksumOf(plan: unknown): number {
+  const bytes = new TextEncoder().encode(JSON.stringify(plan));
+  return checksum(CHECKSUM_CRC32, 0, bytes, 0, bytes.length);
+}
+
+export function encodePlan(plan: RecoveryPlan): string {
+  return `${JSON.stringify({ format: FORMAT, plan, checksum: checksumOf(plan) }, undefined, 2)}\n`;
+}
+
+/** `file` names the bytes in errors. @throws NokvError NOKV_INVALID */
+export function decodePlan(bytes: Uint8Array, file: string): RecoveryPlan {
+  const invalid = (reason: string): NokvError =>
+    new NokvError('NOKV_INVALID', `Cannot read the recovery plan ${file}: ${reason}`, {
+      hint: 'Write a new one with "nokv recover plan"',
+      details: { file },
+    });
+  // Windows PowerShell saves text as UTF-16. The decoder drops the byte order mark of either encoding.
+  const encoding = bytes[0] === 0xff && bytes[1] === 0xfe ? 'utf-16le' : 'utf-8';
+  let parsed: { readonly format?: unknown; readonly plan?: unknown; readonly checksum?: unknown } | null;
+  try {
+    parsed = JSON.parse(new TextDecoder(encoding).decode(bytes)) as typeof parsed;
+  } catch {
+    throw invalid('it is cut off, or is not JSON');
+  }
+  if (parsed?.format !== FORMAT) throw invalid('it is not a plan of this release');
+  if (!parsed.plan || parsed.checksum !== checksumOf(parsed.plan)) throw invalid('it has been edited');
+  return parsed.plan as RecoveryPlan;
+}

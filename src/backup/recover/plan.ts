@@ -1,0 +1,97 @@
+/** `nokv recover plan`: says which ranges have lost their majority, and what a recovery would keep of them. It changes nothing. */
+import type { Env } from '../../base/env.js';
+import { NokvError } from '../../base/errors.js';
+import { readableKey } from '../../base/escaped-text.js';
+import { type AdminCredentials, AdminSession } from '../../client/admin/admin-session.js';
+import { identityText } from '../../rpc/messages/cluster-record.js';
+import type { KeySpan } from '../../rpc/messages/recover.js';
+import type { NodeClock, StoreAddress } from '../../rpc/messages/status.js';
+import { isPdStore } from '../../rpc/pd-region.js';
+import type { UnservedRange } from './assessment.js';
+import { findSurvivors, type Survivors } from './survivors.js';
+import { RangeWatch } from './watch-ranges.js';
+
+/** The copy from which a range is rebuilt. */
+export interface PlannedSource {
+  readonly storeId: number;
+  readonly regionId: number;
+  readonly rangeVersion: number;
+  readonly lastTerm: number;
+  readonly lastIndex: number;
+  /** The wall time of the copy's last entry in milliseconds, or 0 if it has none. Later writes may be lost. */
+  readonly lastWriteMs: number;
+  readonly isCorrupt: boolean;
+}
+
+/** The bounds are formatted by `readableKey`. Null is an open bound. */
+export interface ShownSpan {
+  readonly start: string | null;
+  readonly end: string | null;
+}
+
+export interface PlannedRange extends ShownSpan {
+  /** Null if no survivor has the range. */
+  readonly source: PlannedSource | null;
+}
+
+/** A plan is plain JSON data. */
+export interface RecoveryPlan {
+  readonly clusterId: string;
+  readonly identity: string;
+  readonly lostStores: readonly number[];
+  readonly survivors: readonly StoreAddress[];
+  readonly ranges: readonly PlannedRange[];
+}
+
+export interface RecoverOptions extends AdminCredentials {
+  /** Some nodes of the cluster. Without PD, each store that shares no region with the others must be among them. */
+  readonly addresses: readonly string[];
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** @throws NokvError NOKV_INVALID for a wrong list of stores; as `findSurvivors` and `sendStep`; the reason of `signal` */
+export async function planRecovery(env: Env, lostStores: readonly number[], options: RecoverOptions): Promise<RecoveryPlan> {
+  const lost = [...new Set(lostStores)].sort((a, b) => a - b);
+  if (lost.length === 0 || !lost.every((id) => Number.isSafeInteger(id) && id > 0 && !isPdStore(id)))
+    throw new NokvError('NOKV_INVALID', 'Cannot plan a recovery: give the ids of the lost stores');
+  const session = new AdminSession(env, options.addresses, options);
+  try {
+    return await planFor(session, await findSurvivors(session, lost), lost, options.signal);
+  } finally {
+    session.close();
+  }
+}
+
+export async function planFor(
+  session: AdminSession,
+  { clusterId, record, stores }: Survivors,
+  lostStores: readonly number[],
+  signal: AbortSignal | undefined,
+): Promise<RecoveryPlan> {
+  const { stuck } = await new RangeWatch(session, stores).settledSurvey(signal);
+  const offsetMs = Math.max(0, ...(await clocksOf(session, stores)).map((clock) => clock.offsetMs));
+  const ranges = stuck.map((range) => plannedRange(range, offsetMs));
+  return { clusterId, identity: identityText(record.identity), lostStores, survivors: stores, ranges };
+}
+
+export async function clocksOf(session: AdminSession, stores: readonly StoreAddress[]): Promise<NodeClock[]> {
+  const statuses = await Promise.all(stores.map(({ address }) => session.nodeStatus(address)));
+  return statuses.flatMap(({ clock }) => clock ?? []);
+}
+
+export function shownSpan({ start, end }: KeySpan): ShownSpan {
+  return { start: start ? readableKey(start) : null, end: end ? readableKey(end) : null };
+}
+
+export const isSameSpan = (a: ShownSpan, b: ShownSpan): boolean => a.start === b.start && a.end === b.end;
+
+export const spanText = ({ start, end }: ShownSpan): string => `[${start ?? '(start)'}, ${end ?? '(end)'})`;
+
+function plannedRange(range: UnservedRange, offsetMs: number): PlannedRange {
+  if (range.source === undefined) return { ...shownSpan(range), source: null };
+  const { storeId, isCorrupt } = range.source.replica;
+  const { regionId, rangeVersion, lastTerm, lastIndex, timeMs } = range.source.copy;
+  const lastWriteMs = Math.max(0, timeMs - offsetMs);
+  const source = { storeId, regionId, rangeVersion, lastTerm, lastIndex, lastWriteMs, isCorrupt };
+  return { ...shownSpan(range), source };
+}

@@ -1,0 +1,114 @@
+/** Finds the stores that have survived, checks that the others are really gone, and sends the steps of a recovery to a survivor. */
+import { NokvError } from '../../base/errors.js';
+import type { AdminSession } from '../../client/admin/admin-session.js';
+import { LIST_STORES } from '../../client/admin/stores.js';
+import { addressOf } from '../../rpc/address.js';
+import {
+  CLUSTER_VERSION_OF_PROTOCOL_4,
+  type ClusterRecord,
+  mergeRecords,
+} from '../../rpc/messages/cluster-record.js';
+import type { RecoverResult, RecoverStep } from '../../rpc/messages/recover.js';
+import type { NodeStatus, StoreAddress } from '../../rpc/messages/status.js';
+import { isPdStore } from '../../rpc/pd-region.js';
+
+export interface Survivors {
+  readonly clusterId: string;
+  /** The merged records of the survivors. */
+  readonly record: ClusterRecord;
+  /** The stores that belong to the cluster and answer, by ascending id. */
+  readonly stores: readonly StoreAddress[];
+}
+
+interface Answer extends StoreAddress {
+  readonly status: NodeStatus;
+  readonly record: ClusterRecord;
+}
+
+/** A step may write a long log tail, or search a long history. A store that dies breaks the connection much sooner. */
+const STEP_TIMEOUT_MS = 600_000;
+
+export const storesText = (ids: readonly number[]): string =>
+  `${ids.length === 1 ? 'store' : 'stores'} ${ids.join(', ')}`;
+
+/**
+ * Follows all addresses that the nodes and PD know. Stores that an earlier recovery has banned count as lost.
+ * @throws NokvError NOKV_REFUSED if a lost store answers, another store does not, or the cluster version is too low; the last failure if
+ * no address answers
+ */
+export async function findSurvivors(session: AdminSession, lost: readonly number[]): Promise<Survivors> {
+  const { answers, known } = await discover(session);
+  const record = answers.map((answer) => answer.record).reduce(mergeRecords);
+  const isBanned = (storeId: number): boolean => record.bannedStores.includes(storeId);
+  const running = new Map(answers.filter(({ storeId }) => !isBanned(storeId)).map((one) => [one.storeId, one]));
+  const alive = lost.filter((storeId) => running.has(storeId));
+  if (alive.length > 0) {
+    const where = alive.map((id) => `store ${id} answers at ${running.get(id)?.address}`).join(', ');
+    throw new NokvError('NOKV_REFUSED', `Cannot recover: a store that is named as lost is running: ${where}`, {
+      hint: 'If it has its data, take it out of --lost-stores. If it has lost its disk, stop its process',
+    });
+  }
+  const silent = [...known].filter((id) => !running.has(id) && !lost.includes(id) && !isBanned(id));
+  if (silent.length > 0) {
+    const message = `Cannot recover: no answer from ${storesText(silent.sort((a, b) => a - b))}`;
+    throw new NokvError('NOKV_REFUSED', message, {
+      hint: 'Start every store that still has its disk, and name all others in --lost-stores',
+      retryable: true,
+    });
+  }
+  if (record.version < CLUSTER_VERSION_OF_PROTOCOL_4) {
+    const message = `Cannot recover: the cluster version is ${record.version}, and a recovery needs ${CLUSTER_VERSION_OF_PROTOCOL_4}`;
+    throw new NokvError('NOKV_REFUSED', message, {
+      hint: '"nokv cluster upgrade" raises it while all stores run. For a cluster that has lost them, see docs/operations/disasters.md',
+    });
+  }
+  // A store that has just joined with an empty disk knows neither the cluster's identity nor any of its rows.
+  const members = [...running.values()].filter(
+    ({ record: own, status }) => own.identity !== 0 || status.regions.some(({ rangeVersion }) => rangeVersion > 0),
+  );
+  const stores = members.map(({ storeId, address }) => ({ storeId, address }));
+  return { clusterId: members[0]?.status.clusterId ?? '', record, stores: stores.sort((a, b) => a.storeId - b.storeId) };
+}
+
+/** Returns the stores that answer, and the ids of all stores that any node mentions. */
+async function discover(session: AdminSession): Promise<{ readonly answers: readonly Answer[]; readonly known: ReadonlySet<number> }> {
+  session.addresses.forEach(addressOf);
+  const [answers, known, tried] = [[] as Answer[], new Set<number>(), new Set<string>()];
+  let failure: unknown = new NokvError('NOKV_REFUSED', 'Cannot recover: no store answers', {
+    hint: 'Give the addresses of the surviving stores in --cluster',
+  });
+  const visit = async (address: string): Promise<void> => {
+    if (address === '' || tried.has(address)) return;
+    tried.add(address);
+    const listed: StoreAddress[] = [];
+    try {
+      const status = await session.nodeStatus(address);
+      listed.push(...status.stores);
+      if (!isPdStore(status.storeId)) {
+        const { record } = await session.call('record', address, { kind: 'record', merge: undefined });
+        const { storeId } = status;
+        answers.push({ storeId, address, status, record });
+        for (const member of status.regions.flatMap(({ members }) => members)) known.add(member.storeId);
+        // PD knows the stores that share no region with a survivor. It may be lost too, or there may be none.
+        listed.push(...(await session.call('stores', address, LIST_STORES)).stores);
+      }
+    } catch (error) {
+      if (!(error instanceof NokvError) || error.details['protocol'] !== undefined) throw error;
+      failure = error;
+    }
+    for (const { storeId } of listed) known.add(storeId);
+    await Promise.all(listed.map((store) => visit(store.address)));
+  };
+  await Promise.all(session.addresses.map(visit));
+  if (answers.length === 0) throw failure;
+  // The other stores must be able to reach a survivor, so its own address wins over one that the operator has given.
+  const isOwn = ({ storeId, address, status }: Answer): number =>
+    Number(status.stores.some((one) => one.storeId === storeId && one.address === address));
+  return { answers: answers.sort((a, b) => isOwn(a) - isOwn(b)), known };
+}
+
+/** @throws as `AdminSession.call` */
+export function sendStep(session: AdminSession, { storeId, address }: StoreAddress, step: RecoverStep): Promise<RecoverResult> {
+  const options = { expected: { clusterId: '', storeId }, timeoutMs: STEP_TIMEOUT_MS };
+  return session.call('recover', address, { kind: 'recover', ...step }, options);
+}

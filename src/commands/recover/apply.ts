@@ -1,0 +1,87 @@
+import { string as stringArgument } from '@oclif/core/args';
+import { boolean } from '@oclif/core/flags';
+import type { RecoveryReport } from '../../backup/recover/apply.js';
+import { NokvError } from '../../base/errors.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { clusterFlags, durationFlag } from '../../cli/flags/common-flags.js';
+import { formatCountOf } from '../../cli/format/units.js';
+
+const REGION_COLUMNS = ['START', 'END', 'REGION', 'REBUILT FROM'].map((title) => ({ title }));
+const TRANSACTION_COLUMNS = ['TRANSACTION', 'PRIMARY KEY', 'OUTCOME'].map((title) => ({ title }));
+
+export default class RecoverApply extends InspectingCommand<typeof RecoverApply> {
+  static override summary = 'Carry out a recovery plan. This can lose acknowledged writes.';
+  static override description =
+    'Bans the lost stores for good, and rebuilds each range without a majority from its most recent surviving copy. The other regions ' +
+    'keep serving. If the command is interrupted, run it again. See docs/operations/disasters.md.';
+  static override examples = [
+    '<%= config.bin %> recover apply plan.json --cluster 127.0.0.1:20170 --yes',
+    '<%= config.bin %> recover apply plan.json --yes --allow-empty-ranges',
+  ];
+  static override args = {
+    file: stringArgument({ description: 'the file that "recover plan" has written', required: true }),
+  };
+  static override flags = {
+    yes: boolean({
+      char: 'y',
+      description: 'accept the losses that the plan lists',
+      env: 'NOKV_RECOVER_YES',
+      default: false,
+    }),
+    'allow-empty-ranges': boolean({
+      description: 'turn the ranges that no surviving store has into empty regions',
+      env: 'NOKV_ALLOW_EMPTY_RANGES',
+      default: false,
+    }),
+    wait: durationFlag({
+      description: 'how long to wait for a step to succeed (default: 2m)',
+      env: 'NOKV_WAIT',
+    }),
+    ...clusterFlags,
+  };
+
+  override async run(): Promise<object> {
+    const { applyRecovery } = await import('../../backup/recover/apply.js');
+    const { decodePlan } = await import('../../backup/recover/plan-file.js');
+    const { credentialsOf, seedAddressesOf } = await import('../../client/connect-to.js');
+    const { readInputFile } = await import('../../env/input-file.js');
+    const { createNodeEnv } = await import('../../env/node-env.js');
+    const { flags, args, signal } = this;
+    const env = createNodeEnv();
+    const plan = decodePlan(readInputFile(env.fs, args.file), args.file);
+    if (!flags.yes) {
+      const message = 'Cannot recover without --yes: a recovery bans stores for good, and can lose acknowledged writes';
+      throw new NokvError('NOKV_INVALID', message, { hint: 'Read what "nokv recover plan" has printed, then add --yes' });
+    }
+    const options = {
+      ...{ addresses: seedAddressesOf(flags), ...credentialsOf(flags), signal },
+      ...{ allowEmptyRanges: flags['allow-empty-ranges'], waitMs: flags.wait },
+      onProgress: (text: string) => this.note(text),
+    };
+    const report = await this.keepAlive(applyRecovery(env, plan, options));
+    await this.#show(report);
+    return {
+      banned_stores: report.bannedStores,
+      regions: report.regions.map(({ start, end, regionId, storeId, isEmpty }) => {
+        return { start, end, region: regionId, store: storeId, is_empty: isEmpty };
+      }),
+      transactions: report.transactions.map(({ startTs, primaryKey, commitTs }) => {
+        return { start_ts: startTs, primary_key: primaryKey, commit_ts: commitTs === 0 ? null : commitTs };
+      }),
+    };
+  }
+
+  async #show({ bannedStores, regions, transactions }: RecoveryReport): Promise<void> {
+    const regionRows = regions.map(({ start, end, regionId, storeId, isEmpty }) => {
+      return [start ?? '(start)', end ?? '(end)', String(regionId), isEmpty ? 'nothing' : `store ${storeId}`];
+    });
+    if (regions.length > 0) await this.table(REGION_COLUMNS, regionRows);
+    const transactionRows = transactions.map(({ startTs, primaryKey, commitTs }) => {
+      return [String(startTs), primaryKey, commitTs === 0 ? 'rolled back' : 'committed'];
+    });
+    if (transactions.length > 0) await this.table(TRANSACTION_COLUMNS, transactionRows);
+    await this.text(`Rebuilt ${formatCountOf(regions.length, 'region')}. Every key has a region with a leader.`);
+    await this.text(`Banned stores: ${bannedStores.join(', ')}. Wipe their workdirs before those machines run again.`);
+    await this.text('To restore the redundancy, start stores with --join and new store ids.');
+  }
+}

@@ -1,0 +1,97 @@
+import { basename, dirname, resolve } from 'node:path';
+import { custom, string } from '@oclif/core/flags';
+import type { PlannedRange, RecoveryPlan } from '../../backup/recover/plan.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { clusterFlags } from '../../cli/flags/common-flags.js';
+import { formatCountOf, formatTime } from '../../cli/format/units.js';
+
+const storeIdsFlag = custom<readonly number[]>({
+  helpValue: 'IDS',
+  parse: (text) => {
+    if (/^ *[1-9]\d{0,11}( *, *[1-9]\d{0,11})* *$/.test(text)) return Promise.resolve(text.split(',').map(Number));
+    return Promise.reject(new Error('Expected store ids that are separated by commas, such as 2,3'));
+  },
+});
+
+const COLUMNS = ['START', 'END', 'REGION', 'KEPT COPY', 'MAY BE LOST'].map((title) => ({ title }));
+
+export default class RecoverPlan extends InspectingCommand<typeof RecoverPlan> {
+  static override summary = 'Plan the recovery of regions that have lost their majority.';
+  static override description =
+    'Lists the key ranges without a majority, the surviving copy of each, and the writes that may be lost. It changes nothing in the ' +
+    'cluster. All stores that are not named as lost must run, and the lost ones must not. See docs/operations/disasters.md.';
+  static override examples = [
+    '<%= config.bin %> recover plan --cluster 127.0.0.1:20170 --lost-stores 2,3 --out plan.json',
+    '<%= config.bin %> recover plan --lost-stores 2,3 --out plan.json --json',
+  ];
+  static override flags = {
+    'lost-stores': storeIdsFlag({
+      description: 'the stores whose data is gone for good, separated by commas',
+      env: 'NOKV_LOST_STORES',
+      required: true,
+    }),
+    out: string({
+      description: 'the file to write the plan to',
+      env: 'NOKV_PLAN_OUT',
+      helpValue: 'FILE',
+      required: true,
+    }),
+    ...clusterFlags,
+  };
+
+  override async run(): Promise<object> {
+    const { planRecovery } = await import('../../backup/recover/plan.js');
+    const { encodePlan } = await import('../../backup/recover/plan-file.js');
+    const { credentialsOf, seedAddressesOf } = await import('../../client/connect-to.js');
+    const { replaceText } = await import('../../engine/files/mode-file.js');
+    const { createNodeEnv } = await import('../../env/node-env.js');
+    const { flags, signal } = this;
+    const env = createNodeEnv();
+    const options = { addresses: seedAddressesOf(flags), ...credentialsOf(flags), signal };
+    const plan = await this.keepAlive(planRecovery(env, flags['lost-stores'], options));
+    const path = resolve(flags.out);
+    replaceText(env.fs, dirname(path), basename(path), encodePlan(plan));
+    await this.#show(plan);
+    return {
+      file: flags.out,
+      lost_stores: plan.lostStores,
+      surviving_stores: plan.survivors.map(({ storeId }) => storeId),
+      ranges: plan.ranges.map(rangeJson),
+    };
+  }
+
+  async #show({ ranges, lostStores }: RecoveryPlan): Promise<void> {
+    const empty = ranges.filter(({ source }) => source === null).length;
+    if (ranges.length === 0) await this.text('Every region still has its majority, so no write is lost.');
+    else {
+      await this.table(COLUMNS, ranges.map(rangeRow));
+      await this.text(`\n${formatCountOf(ranges.length, 'range')} without a majority. The recovery can lose acknowledged writes there,`);
+      await this.text('and with them parts of transactions that also wrote to other ranges.');
+    }
+    if (empty > 0) {
+      await this.text(`No store that answered has ${empty} of the ranges. If another store survives, add its address to --cluster.`);
+    }
+    await this.text(`The recovery bans these stores for good: ${lostStores.join(', ')}. To carry it out:`);
+    const allow = empty > 0 ? ' --allow-empty-ranges' : '';
+    await this.text(`  ${this.config.bin} recover apply ${this.flags.out} --cluster ${this.flags.cluster} --yes${allow}`);
+  }
+}
+
+function rangeRow({ start, end, source }: PlannedRange): readonly string[] {
+  const bounds = [start ?? '(start)', end ?? '(end)'];
+  if (source === null) return [...bounds, '-', 'none', 'all rows'];
+  const { regionId, storeId, lastWriteMs, isCorrupt } = source;
+  const writes = lastWriteMs === 0 ? 'all writes' : `writes after ${formatTime(lastWriteMs)}`;
+  return [...bounds, String(regionId), `store ${storeId}`, isCorrupt ? `${writes}, and corrupt rows` : writes];
+}
+
+function rangeJson({ start, end, source }: PlannedRange): object {
+  return {
+    start,
+    end,
+    region: source?.regionId ?? null,
+    store: source?.storeId ?? null,
+    last_write_ms: source?.lastWriteMs ?? null,
+    is_corrupt: source?.isCorrupt ?? false,
+  };
+}
