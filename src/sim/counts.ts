@@ -73,6 +73,12 @@ export class Counts {
   pdRebuilds = 0;
   /** Faults of one node that never ended, each in a cluster of its own. */
   lastingFaults = 0;
+  /** Regions that a recovery from a lost majority rebuilt, and those of them that no survivor had. */
+  recoveredRegions = 0;
+  emptyRegions = 0;
+  /** Transactions that such a recovery decided. */
+  rolledForward = 0;
+  rolledBack = 0;
   /** Disks that were read and compared. */
   replicas = 0;
   /** Keys whose history was too hard to decide. */

@@ -22,6 +22,8 @@ export type Promised =
   | 'safe-changes'
   /** A replica has the region's data by the time its addition is reported as complete. */
   | 'copy-first'
+  /** After a recovery from a lost majority, every write that a survivor had is there, and versions continue above the lost ones. */
+  | 'recovered'
   /** A peer id is never reused. */
   | 'ids-once'
   /** Writes and reads work again when the faults are over, and soon after a lasting fault of one node. */

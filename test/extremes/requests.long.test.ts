@@ -140,6 +140,11 @@ function samplesAt(ts: number, nowMs: number): Record<Call['kind'], readonly Cal
       },
     ],
     merge: [{ kind: 'merge', into: 9 }],
+    recover: [
+      { kind: 'recover', step: 'survey' },
+      { kind: 'recover', step: 'freeze', peerIds: [9] },
+      { kind: 'recover', step: 'outcomes', transactions: [transaction] },
+    ],
     'drop-history': [{ kind: 'drop-history' }],
     'realign-time': [{ kind: 'realign-time' }],
     timestamp: [{ kind: 'timestamp', count: 1, above: ts, oldest: ts }],

@@ -11,7 +11,9 @@ import type {
   WriteCall,
 } from '../../src/rpc/messages/kv.js';
 import type { PeerMessage } from '../../src/rpc/messages/peer.js';
+import { REPLICA_STATES } from '../../src/rpc/messages/recover.js';
 import type { NodeStatus, RegionStatus } from '../../src/rpc/messages/status.js';
+import type { TransactionId } from '../../src/rpc/messages/txn.js';
 
 export class RandomMessages {
   readonly #random: Prng;
@@ -189,6 +191,7 @@ export class RandomMessages {
     const version = this.#int();
     switch (this.#random.below(14)) {
       case 13:
+        if (this.#random.chance(1, 2)) return this.#recoverCall(transaction);
         return { kind: 'record', merge: this.#maybe(() => this.#record()) };
       case 12:
         return {
@@ -246,6 +249,23 @@ export class RandomMessages {
       default:
         return { kind: 'report', status: this.#status(), oldest: this.#int() };
     }
+  }
+
+  #recoverCall(transaction: TransactionId): Call {
+    const ids = (): number[] => this.#list(() => this.#int());
+    const step = this.#oneOf(['survey', 'freeze', 'locks', 'outcomes', 'rebuild'] as const);
+    if (step === 'freeze') return { kind: 'recover', step, peerIds: ids() };
+    if (step === 'outcomes') return { kind: 'recover', step, transactions: [transaction] };
+    if (step !== 'rebuild') return { kind: 'recover', step };
+    const regions = this.#list(() => ({
+      ...{ regionId: this.#int(), source: this.#int() },
+      start: this.#maybe(() => this.#bytes()),
+      end: this.#maybe(() => this.#bytes()),
+      learners: this.#list(() => ({ storeId: this.#int(), address: '10.0.0.9:20170' })),
+    }));
+    const decisions = [{ transaction, commitTs: this.#int() }];
+    const numbers = { frozen: ids(), abandoned: ids(), epoch: this.#int(), timestamp: this.#int() };
+    return { kind: 'recover', step, regions, decisions, ...numbers };
   }
 
   #place(): ChangePosition {
@@ -425,7 +445,28 @@ export class RandomMessages {
     return { kind: 'stores', stores, operators };
   }
 
+  #recoverResult(): Result {
+    const ids = (): number[] => this.#list(() => this.#int());
+    const copy = () => ({
+      start: this.#maybe(() => this.#bytes()),
+      end: this.#maybe(() => this.#bytes()),
+      ...{ regionId: this.#int(), rangeVersion: this.#int(), timeMs: this.#int() },
+      ...{ lastTerm: this.#int(), lastIndex: this.#int() },
+    });
+    const replica = {
+      ...{ regionId: this.#int(), peerId: this.#int(), term: this.#int() },
+      ...{ voters: ids(), outgoing: ids(), related: ids(), copies: this.#list(copy) },
+      state: this.#oneOf(REPLICA_STATES),
+      peers: this.#list(() => ({ peerId: this.#int(), storeId: this.#int() })),
+      isCorrupt: this.#random.chance(1, 2),
+    };
+    const primary = { family: this.#random.below(256), key: this.#bytes() };
+    const evidence = [{ commitTs: this.#int(), recorded: this.#maybe(() => this.#int()) }];
+    return { kind: 'recover', replicas: [replica], transactions: [{ startTs: this.#int(), primary }], evidence };
+  }
+
   #result(): Result {
+    if (this.#random.chance(1, 20)) return this.#recoverResult();
     const found = () => ({ value: this.#bytes(), expiresAt: this.#int() });
     if (this.#random.chance(1, 20)) return { kind: 'piece', version: this.#int() };
     switch (this.#random.below(14)) {

@@ -2,7 +2,7 @@
  * The file of a recovery plan: a JSON object with the fields `format`, `plan` and `checksum`. The checksum covers the parsed plan, so an
  * editor or a shell may change the white space, the line ends and the encoding, but nothing else.
  */
-import { checksum, CHECKSUM_CRC32 } from '../../base/checksum.js';
+import { crc32 } from '../../base/crc32.js';
 import { NokvError } from '../../base/errors.js';
 import type { RecoveryPlan } from './plan.js';
 
@@ -10,7 +10,7 @@ const FORMAT = 'nokv-recovery-plan-1';
 
 function checksumOf(plan: unknown): number {
   const bytes = new TextEncoder().encode(JSON.stringify(plan));
-  return checksum(CHECKSUM_CRC32, 0, bytes, 0, bytes.length);
+  return crc32(bytes, 0, bytes.length, 0);
 }
 
 export function encodePlan(plan: RecoveryPlan): string {

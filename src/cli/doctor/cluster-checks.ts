@@ -16,6 +16,10 @@ type ClusterFlags = Partial<Record<'cluster' | (typeof FILE_FLAGS)[number], stri
 const REGION_IDS_MAX = 12;
 const LOCAL_START = 'For a local cluster, run "nokv cluster start".';
 
+const RECOVER_ADVICE =
+  'If their disks are lost for good, run "nokv recover plan --lost-stores IDS --out FILE", and then "nokv recover apply FILE --yes"; ' +
+  'see docs/operations/disasters.md.';
+
 interface RegionRule extends Omit<Finding, 'evidence' | 'commands'> {
   readonly trouble: RegionTrouble;
 }
@@ -27,7 +31,7 @@ const REGION_RULES: readonly RegionRule[] = [
     severity: 'error',
     summary: 'Regions without a leader cannot be read or written.',
     advice:
-      'An election takes a few seconds. If it lasts longer, bring back a majority of the replicas.',
+      `An election takes a few seconds. If it lasts longer, bring back a majority of the replicas. ${RECOVER_ADVICE}`,
   },
   {
     trouble: 'down-peer',
@@ -135,7 +139,7 @@ function possibleFindings(survey: ClusterSurvey, cluster: string): Finding[] {
       severity: 'error',
       summary: 'No reachable store serves these keys.',
       evidence: survey.gaps,
-      advice: 'Restart the stores that are down, with their existing disks.',
+      advice: `Restart the stores that are down, with their existing disks. ${RECOVER_ADVICE}`,
       commands: [],
     },
     {

@@ -13,7 +13,7 @@ const storeIdsFlag = custom<readonly number[]>({
   },
 });
 
-const COLUMNS = ['START', 'END', 'REGION', 'KEPT COPY', 'MAY BE LOST'].map((title) => ({ title }));
+const COLUMNS = ['START', 'END', 'REGION', 'KEPT COPY', 'MAY BE LOST'].map((name) => ({ name }));
 
 export default class RecoverPlan extends InspectingCommand<typeof RecoverPlan> {
   static override summary = 'Plan the recovery of regions that have lost their majority.';

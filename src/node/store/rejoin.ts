@@ -72,6 +72,6 @@ function checkCluster(cluster: ClusterStatus, named: string, storeId: number): s
   if (need === '') return clusterId;
   throw refusal(
     `${need}, so this store may hold the last copy`,
-    'Start the other stores and try again. If they are lost too, save the rows of a remaining store with "nokv export --workdir DIR"',
+    'Start the other stores and try again. If they are lost too, start this store as it is, and run "nokv recover plan"',
   );
 }

@@ -98,6 +98,7 @@ export class ReplicaComparer {
     // The digests of older releases can differ while a transaction commits.
     if (
       peer?.region.state !== 'live' ||
+      store.regions.isFrozen(peer) ||
       !store.regions.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4)
     )
       return undefined;

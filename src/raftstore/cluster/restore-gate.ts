@@ -35,6 +35,7 @@ const IS_GATED: Readonly<Record<Call['kind'], boolean>> = {
   'drop-history': false,
   'realign-time': false,
   record: false,
+  recover: false,
   timestamp: false,
   ids: false,
   report: false,

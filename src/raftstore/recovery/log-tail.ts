@@ -7,7 +7,6 @@
  * the commit, because a leader proposes nothing else while it changes its range. Without such an entry, no write depends on the change.
  */
 import { compareArrays } from '../../base/bytes.js';
-import type { BatchOperation } from '../../engine/batch.js';
 import { decodeEntryChange, type Entry } from '../../raft/core/index.js';
 import type { RegionLog } from '../../raft/log/region-log.js';
 import type { RangeCopy } from '../../rpc/messages/recover.js';
@@ -21,6 +20,11 @@ export interface TailHost {
   /** The metadata of another replica on the same store. */
   regionOf(regionId: number): RegionMeta | undefined;
 }
+
+/** What an entry writes. */
+export type TailWrites = Pick<RegionEntry, 'operations' | 'ingest' | 'version'>;
+
+const NO_WRITES: TailWrites = { operations: [], version: 0 };
 
 export class LogTail {
   readonly #host: TailHost;
@@ -56,34 +60,34 @@ export class LogTail {
   }
 
   /** Returns the writes of the next entry, or undefined at the end of the tail. @throws CorruptionError, FormatError, IoError */
-  next(): readonly BatchOperation[] | undefined {
+  next(): TailWrites | undefined {
     const { log, region } = this.#host;
     const index = this.#own.lastIndex + 1;
     if (index > log.lastIndex()) return undefined;
     const [entry] = log.entries(index, index + 1, Infinity) as [Entry];
-    let operations: readonly BatchOperation[] | undefined = [];
+    let writes: TailWrites | undefined = NO_WRITES;
     if (decodeEntryChange(entry) !== undefined) this.#memberVersion++;
     else if (entry.data.length > 0) {
       const where = `entry ${index} of region ${region.regionId}`;
-      operations = this.#follow(decodeRegionEntry(entry.data, where));
+      writes = this.#follow(decodeRegionEntry(entry.data, where));
     }
-    if (operations !== undefined)
+    if (writes !== undefined)
       this.#own = { ...this.#own, lastTerm: entry.term, lastIndex: index };
-    return operations;
+    return writes;
   }
 
-  #follow(entry: RegionEntry): readonly BatchOperation[] | undefined {
+  #follow(entry: RegionEntry): TailWrites | undefined {
     const { rangeVersion, split, merge } = entry;
-    if (rangeVersion < this.#own.rangeVersion) return [];
+    if (rangeVersion < this.#own.rangeVersion) return NO_WRITES;
     if (rangeVersion > this.#own.rangeVersion && !this.#changeRange(rangeVersion)) return undefined;
     const isMerge = merge?.kind === 'commit' && merge.memberVersion === this.#memberVersion;
     if (split !== undefined || merge !== undefined)
       this.#unproven = split !== undefined || isMerge ? entry : undefined;
     const operations = entry.operations.filter(isStorable);
     for (const { version } of operations) this.maxVersion = Math.max(this.maxVersion, version);
-    this.maxVersion = Math.max(this.maxVersion, entry.closed ?? 0);
+    this.maxVersion = Math.max(this.maxVersion, entry.closed ?? 0, entry.ingest ? entry.version : 0);
     this.#own = { ...this.#own, timeMs: Math.max(this.#own.timeMs, entry.timeMs) };
-    return operations;
+    return { ...entry, operations };
   }
 
   /** Carries out the proven step. Returns false if it is a merge whose source this store has lost. */

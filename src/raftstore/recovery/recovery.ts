@@ -20,6 +20,7 @@ import type {
 import type { TransactionId } from '../../rpc/messages/txn.js';
 import { systemDelete, systemPut } from '../applier.js';
 import type { AddressBook } from '../cluster/address-book.js';
+import { prepareIngest } from '../ingest/apply-ingest.js';
 import type { Destroyer } from '../lifecycle/destroy.js';
 import { regionPut } from '../lifecycle/initial-metadata.js';
 import { gapsBetween, type OrphanedDataCleaner } from '../lifecycle/orphaned-data.js';
@@ -177,11 +178,15 @@ export class Recovery {
 
   /** Every write has an explicit version, so repeating them after a restart changes nothing. The batch of `rebuild` syncs them. */
   async #replayTails(): Promise<void> {
+    const { env, db } = this.#host;
     for (const peer of this.#frozenPeers()) {
       if (this.#replayed.has(peer)) continue;
       const tail = this.#tailOf(peer);
-      for (let writes = tail.next(); writes !== undefined; writes = tail.next())
-        if (writes.length > 0) await this.#host.db.db.commit(writes, 'os');
+      for (let writes = tail.next(); writes !== undefined; writes = tail.next()) {
+        const { ingest, version, operations } = writes;
+        const batch = [...(ingest ? await prepareIngest({ clock: env.clock, db }, ingest, version) : []), ...operations];
+        if (batch.length > 0) await db.db.commit(batch, 'os');
+      }
       this.#replayed.add(peer);
     }
   }

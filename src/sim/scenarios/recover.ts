@@ -1,0 +1,294 @@
+/**
+ * The scenario `recover`. A bank runs under splits, merges and replica moves until most stores are lost at once, usually while a survivor
+ * lags. An operator then recovers the cluster, and both the command and the survivors crash meanwhile. recover-checks.ts has the checks.
+ */
+import { applyRecovery, type RecoveryReport } from '../../backup/recover/apply.js';
+import { planRecovery, type RecoveryPlan } from '../../backup/recover/plan.js';
+import type { Env } from '../../base/env.js';
+import { NokvError } from '../../base/errors.js';
+import type { Prng } from '../../base/prng.js';
+import { type ClusterClient, connectWithEnv } from '../../client/index.js';
+import type { Store } from '../cluster.js';
+import { operate } from '../nokv/operator.js';
+import { rowsOf } from '../nokv/transactions.js';
+import { decodeValue, encodeValue } from '../nokv/rows.js';
+import { pick } from '../pick.js';
+import { drawPlan, type Plan } from '../plan.js';
+import type { SimOperator } from '../program.js';
+import type { SeedOptions } from '../run-seed.js';
+import { Violation } from '../violation.js';
+import { AMOUNT } from '../workloads/bank.js';
+import { ACCOUNTS } from '../workloads/keys.js';
+import type { Death, Machine } from '../world/machine.js';
+import { type DiskWrites, Expectation, readWrites } from './recover-checks.js';
+import type { Scenario, ScenarioRun } from './scenario.js';
+
+/** The limit of each phase in simulated time. */
+const PHASE_MS = 120_000;
+const KILL: Death = { kind: 'kill' };
+
+export const RECOVER: Scenario = {
+  mustCount: ['transfers', 'splits', 'merges', 'recoveredRegions', 'rolledBack', 'kills', 'powerCuts'],
+  drawPlan: drawRecoveryPlan,
+  run: (run) => new RecoveryRun(run).run(),
+};
+
+function drawRecoveryPlan(random: Prng, { stormMs }: SeedOptions): Plan {
+  const plan = drawPlan(random, [], stormMs);
+  const [stores, pdMembers] = [pick(random, 3, 5), pick(random, 0, 1, 1, 1, 3)];
+  const cuts = pdMembers === 0 ? [] : ACCOUNTS.slice(1).filter(() => random.chance(1, 2));
+  return {
+    ...plan,
+    ...{ stores, pdMembers, cuts, clients: 3, splitEveryMs: pdMembers === 0 ? 0 : 300 },
+    // The operator has a spare store, which takes replicas before the loss or replaces a lost store after it.
+    hasOperator: true,
+    isSpread: stores === 5 && pdMembers > 0 && random.chance(2, 3),
+    link: { ...plan.link, lossPerMille: Math.min(plan.link.lossPerMille, 1) },
+  };
+}
+
+/** Returns undefined if `work` fails with a NokvError. */
+async function attempt<T>(env: Env, work: () => Promise<T>): Promise<T | undefined> {
+  try {
+    return await work();
+  } catch (error) {
+    if (!(error instanceof NokvError)) throw error;
+    env.log.write('info', 'attempt failed', { message: error.message });
+    await env.clock.sleep(200);
+    return undefined;
+  }
+}
+
+async function insist<T extends object>(env: Env, work: () => Promise<T>): Promise<T> {
+  for (;;) {
+    const result = await attempt(env, work);
+    if (result !== undefined) return result;
+  }
+}
+
+class RecoveryRun {
+  readonly #run: ScenarioRun;
+  readonly #random: Prng;
+  readonly #operator: Machine;
+  readonly #users: Machine[] = [];
+  /** The two keys that each transfer inserts, one beside each of its accounts. */
+  readonly #receipts: (readonly [string, string])[] = [];
+  #lost: readonly Store[] = [];
+  #isIdle = false;
+
+  constructor(run: ScenarioRun) {
+    this.#run = run;
+    this.#random = run.world.random('recover');
+    this.#operator = run.newMachine('operator');
+  }
+
+  get #survivors(): readonly Store[] {
+    return this.#run.cluster.stores.filter((store) => !this.#lost.includes(store));
+  }
+
+  get #addresses(): readonly string[] {
+    return this.#survivors.map((store) => this.#run.cluster.addressOf(store));
+  }
+
+  async run(): Promise<void> {
+    const [run, random] = [this.#run, this.#random];
+    await this.#openBank();
+    await this.#work();
+    await this.#loseMajority();
+    await run.pass(pick(random, 0, 1500, 6000));
+    const ids = this.#lost.map(({ id }) => id);
+    const makePlan = (env: Env) => insist(env, () => planRecovery(env, ids, { addresses: this.#addresses }));
+    // A replica that lags behind a healthy region may still give up its rows. They count only from the second plan on.
+    await run.call(this.#operator, PHASE_MS, makePlan);
+    await run.pass(2000);
+    const plan = await run.call(this.#operator, PHASE_MS, makePlan);
+    const expected = new Expectation(await disksOf(this.#survivors), await disksOf(this.#lost));
+    await this.#recover(plan, makePlan);
+    await this.#checkBan();
+    await this.#check(expected);
+  }
+
+  #connect(env: Env): Promise<ClusterClient> {
+    return insist(env, () => connectWithEnv(env, this.#addresses, { timeoutMs: 3000 }));
+  }
+
+  async #openBank(): Promise<void> {
+    const { cluster } = this.#run;
+    cluster.startAll();
+    await this.#run.call(this.#operator, PHASE_MS, async (env) => {
+      const client = await this.#connect(env);
+      await insist(env, () =>
+        client.transaction((txn) => {
+          for (const account of ACCOUNTS) txn.put(account, encodeValue(String(AMOUNT)));
+          return {};
+        }),
+      );
+    });
+    cluster.settle();
+    cluster.startToJoin(cluster.stores.at(-1) as Store);
+  }
+
+  async #work(): Promise<void> {
+    const [run, random] = [this.#run, this.#random];
+    for (let i = 0; i < run.plan.clients; i++) {
+      const machine = run.newMachine(`client-${i + 1}`);
+      this.#users.push(machine);
+      run.start(machine, (env) => this.#transfer(env));
+    }
+    run.start(this.#operator, (env) => this.#administer(env));
+    await run.pass(300 + random.below(1500));
+    if (!random.chance(1, 8)) return;
+    run.world.note('the clients pause, so that the regions hibernate');
+    this.#isIdle = true;
+    await run.pass(4000);
+  }
+
+  async #transfer(env: Env): Promise<never> {
+    const client = await this.#connect(env);
+    const random = this.#random;
+    for (;;) {
+      await env.clock.sleep(this.#isIdle ? 1000 : random.below(40));
+      if (this.#isIdle) continue;
+      const first = random.below(ACCOUNTS.length);
+      const second = (first + 1 + random.below(ACCOUNTS.length - 1)) % ACCOUNTS.length;
+      const [from, to] = [ACCOUNTS[first] as string, ACCOUNTS[second] as string];
+      const moved = await attempt(env, () =>
+        client.transaction(async (txn) => {
+          const [has, had] = (await txn.getMany([from, to])).map((value) => Number(decodeValue(value) ?? 0));
+          const receipts = [`${from}/${this.#receipts.length}`, `${to}/${this.#receipts.length}`] as const;
+          this.#receipts.push(receipts);
+          txn.put(from, encodeValue(String((has as number) - 1)));
+          txn.put(to, encodeValue(String((had as number) + 1)));
+          for (const key of receipts) txn.put(key, encodeValue('1'));
+          return true;
+        }),
+      );
+      if (moved === true) this.#run.counts.transfers++;
+    }
+  }
+
+  /** Starts splits, merges and replica moves without waiting for them, so that the loss finds some under way. */
+  async #administer(env: Env): Promise<void> {
+    const operator = operate(env, this.#addresses);
+    while (!this.#isIdle) {
+      void attempt(env, () => this.#change(operator));
+      await env.clock.sleep(50 + this.#random.below(400));
+    }
+  }
+
+  async #change(operator: SimOperator): Promise<void> {
+    const { plan, counts, cluster } = this.#run;
+    const random = this.#random;
+    const region = pick(random, 1, ...(await operator.regions()));
+    const kind = plan.pdMembers === 0 ? 'move' : pick(random, 'split', 'split', 'merge', 'merge', 'move');
+    if (kind === 'split') {
+      await operator.split(pick(random, ...ACCOUNTS));
+      counts.splits++;
+    } else if (kind === 'merge') {
+      await operator.merge(region);
+      counts.merges++;
+    } else {
+      const [store, leaving] = [pick(random, ...cluster.stores), pick(random, ...cluster.stores)];
+      await operator.add(region, store.id, cluster.addressOf(store), random.chance(2, 3) ? leaving.id : undefined);
+      counts.additions++;
+    }
+  }
+
+  async #loseMajority(): Promise<void> {
+    const [run, random] = [this.#run, this.#random];
+    const { cluster, plan, world, counts } = run;
+    const order = cluster.stores.slice(0, plan.stores).map((store) => ({ store, rank: random.u32() }));
+    const stores = order.sort((a, b) => a.rank - b.rank).map(({ store }) => store);
+    const lost = stores.slice(0, plan.stores === 3 ? 2 : pick(random, 2, 3, 3, 4));
+    for (const { machine } of stores.slice(lost.length).filter(() => random.chance(1, 2))) {
+      world.note(`${machine.name} receives nothing from the stores that will be lost`);
+      for (const other of lost) cluster.net.link(other.machine.address, machine.address).cut();
+      await run.pass(random.below(pick(random, 30, 300, 1500)));
+    }
+    this.#lost = lost;
+    for (const store of lost) {
+      world.note(`${store.machine.name} is lost`);
+      store.isLost = true;
+      store.machine.die({ kind: 'power', policy: { choose: (piece) => piece.count - 1 } });
+      counts.lostDisks++;
+    }
+    cluster.net.healAll();
+    this.#operator.die(KILL);
+    for (const machine of this.#users.filter(() => random.chance(1, 2))) machine.die(KILL);
+    if (plan.pdMembers === 0 || !random.chance(1, 3)) return;
+    counts.pdRebuilds++;
+    cluster.rebuildPd(pick(random, 100, 20_000));
+  }
+
+  /** Runs `apply` until it succeeds. The first runs are killed, or meet a survivor that crashes at some write. */
+  async #recover(first: RecoveryPlan, makePlan: (env: Env) => Promise<RecoveryPlan>): Promise<void> {
+    const [run, random] = [this.#run, this.#random];
+    const { counts } = run;
+    let plan = first;
+    const apply = async (env: Env): Promise<RecoveryReport> => {
+      const options = { addresses: this.#addresses, allowEmptyRanges: true };
+      const report = await applyRecovery(env, plan, options).catch(async (error: unknown) => {
+        if (error instanceof NokvError && error.message.includes('out of date')) plan = await makePlan(env);
+        else if (error instanceof NokvError && error.code === 'NOKV_TIMEOUT') throw new Violation('progress', error.message);
+        throw error;
+      });
+      counts.recoveredRegions += report.regions.length;
+      counts.emptyRegions += report.regions.filter(({ isEmpty }) => isEmpty).length;
+      for (const { commitTs } of report.transactions) counts[commitTs > 0 ? 'rolledForward' : 'rolledBack']++;
+      return report;
+    };
+    for (let left = random.below(4); left > 0; left--) {
+      const task = run.start(this.#operator, (env) => insist(env, () => apply(env)));
+      const victim = pick(random, ...this.#survivors);
+      if (random.chance(2, 3) && victim.machine.isRunning) this.#crashSoon(victim);
+      await run.pass(random.below(pick(random, 700, 1500, 6000)), () => task.isDone);
+      this.#operator.die(KILL);
+    }
+    await run.call(this.#operator, 2 * PHASE_MS, (env) => insist(env, () => apply(env)));
+    for (const { machine } of this.#survivors) machine.cancelDeath();
+  }
+
+  #crashSoon(store: Store): void {
+    const [{ cluster, counts }, random] = [this.#run, this.#random];
+    const death: Death = random.chance(1, 2) ? KILL : { kind: 'power', policy: { seed: random.u32() } };
+    store.machine.dieAtCall(1 + random.below(14), death, () => {
+      counts[death.kind === 'kill' ? 'kills' : 'powerCuts']++;
+      cluster.release(store, random.below(500));
+    });
+  }
+
+  /** The lost stores come back with their old disks, and may be a majority of their old regions. */
+  async #checkBan(): Promise<void> {
+    const run = this.#run;
+    for (const store of this.#lost) run.cluster.startLost(store);
+    await run.until('a banned store does not stop', 20_000, () => this.#lost.every(({ machine }) => !machine.isRunning));
+  }
+
+  async #check(expected: Expectation): Promise<void> {
+    const run = this.#run;
+    for (const machine of this.#users) machine.die(KILL);
+    const rows = await run.call(this.#operator, PHASE_MS, async (env) => {
+      const client = await this.#connect(env);
+      for (const account of ACCOUNTS) await insist(env, () => client.put(`${account}!`, encodeValue('1')).then(() => ({})));
+      const found = await insist(env, () => rowsOf(client.scan({})));
+      const { difference } = await insist(env, async () => ({ difference: await operate(env, this.#addresses).compare() }));
+      if (difference !== '') throw new Violation('replicas-equal', difference);
+      return found;
+    });
+    const after = await disksOf(this.#survivors);
+    expected.checkRows(after);
+    expected.checkTransactions(this.#receipts, new Set(rows.keys()));
+    const total = ACCOUNTS.reduce((sum, account) => sum + Number(rows.get(account) ?? 0), 0);
+    if (expected.isComplete && total !== ACCOUNTS.length * AMOUNT)
+      throw new Violation('transactions', `nothing was lost, but the accounts have ${total}`);
+    const early = after.flatMap(({ applied }) => applied).find(({ key, version }) => key.endsWith('!') && version <= expected.maxVersion);
+    if (early) throw new Violation('recovered', `${early.key} got the version ${early.version}, which is not above all earlier ones`);
+    await run.cluster.compareReplicas();
+  }
+}
+
+async function disksOf(stores: readonly Store[]): Promise<DiskWrites[]> {
+  const disks: DiskWrites[] = [];
+  for (const { machine } of stores) disks.push(await readWrites(machine.disk));
+  return disks;
+}
