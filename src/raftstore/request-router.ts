@@ -67,7 +67,9 @@ export interface RequestRouterHost {
 /** A handler returns this to pass the request to the queues of its peer, which reply later. */
 const ENQUEUE = Symbol('enqueue');
 
-const FROZEN = refused('NOKV_NOT_LEADER', `Cannot answer: the replica is ${FROZEN_PROBLEM}`, { isRetryable: true });
+const FROZEN = refused('NOKV_NOT_LEADER', `Cannot answer: the replica is ${FROZEN_PROBLEM}`, {
+  isRetryable: true,
+});
 
 type Outcome = Reply | Promise<Reply> | typeof ENQUEUE;
 /** `peer` is the local peer that the request addresses, if there is one. */
@@ -87,7 +89,9 @@ function newHandlers(host: RequestRouterHost): Handlers {
     <C>(handler: PeerHandler<C>): Handler<C> =>
     (call, request, peer) => {
       if (peer === undefined) return host.stoppedReply() ?? noPeerReply(host, request.regionId);
-      return host.stoppedReply() ?? (regions.isFrozen(peer) ? FROZEN : handler(call, request, peer));
+      return (
+        host.stoppedReply() ?? (regions.isFrozen(peer) ? FROZEN : handler(call, request, peer))
+      );
     };
 
   const adminCommand = withPeer<Parameters<AdminCommands['handle']>[1]>((call, request, peer) => {

@@ -462,7 +462,12 @@ export class RandomMessages {
     };
     const primary = { family: this.#random.below(256), key: this.#bytes() };
     const evidence = [{ commitTs: this.#int(), recorded: this.#maybe(() => this.#int()) }];
-    return { kind: 'recover', replicas: [replica], transactions: [{ startTs: this.#int(), primary }], evidence };
+    return {
+      kind: 'recover',
+      replicas: [replica],
+      transactions: [{ startTs: this.#int(), primary }],
+      evidence,
+    };
   }
 
   #result(): Result {

@@ -66,16 +66,28 @@ const NEW_PLAN = 'Write a new plan with "nokv recover plan", and read it';
  * @throws NokvError NOKV_REFUSED if the plan does not fit the cluster any more, or has empty ranges that are not allowed; NOKV_TIMEOUT; as
  * `findSurvivors`; the reason of `signal`
  */
-export async function applyRecovery(env: Env, plan: RecoveryPlan, options: ApplyOptions): Promise<RecoveryReport> {
+export async function applyRecovery(
+  env: Env,
+  plan: RecoveryPlan,
+  options: ApplyOptions,
+): Promise<RecoveryReport> {
   const empty = plan.ranges.filter(({ source }) => source === null);
   if (empty.length > 0 && options.allowEmptyRanges !== true) {
-    throw new NokvError('NOKV_REFUSED', `Cannot recover: no surviving store has the keys in ${empty.map(spanText).join(', ')}`, {
-      hint: 'Restore a backup into a new cluster, or give up these keys with --allow-empty-ranges',
-    });
+    throw new NokvError(
+      'NOKV_REFUSED',
+      `Cannot recover: no surviving store has the keys in ${empty.map(spanText).join(', ')}`,
+      {
+        hint: 'Restore a backup into a new cluster, or give up these keys with --allow-empty-ranges',
+      },
+    );
   }
   const session = new AdminSession(env, options.addresses, options);
   // The plan may know survivors that the given addresses do not lead to. They are asked only once the cluster is known to be the plan's.
-  const all = new AdminSession(env, [...options.addresses, ...plan.survivors.map(({ address }) => address)], options);
+  const all = new AdminSession(
+    env,
+    [...options.addresses, ...plan.survivors.map(({ address }) => address)],
+    options,
+  );
   try {
     await checkIdentity(session, plan);
     const survivors = await findSurvivors(all, plan.lostStores);
@@ -88,14 +100,22 @@ export async function applyRecovery(env: Env, plan: RecoveryPlan, options: Apply
 }
 
 async function checkIdentity(session: AdminSession, plan: RecoveryPlan): Promise<void> {
-  const calls = session.addresses.map((address) => session.call('record', address, { kind: 'record', merge: undefined }));
+  const calls = session.addresses.map((address) =>
+    session.call('record', address, { kind: 'record', merge: undefined }),
+  );
   const results = await Promise.allSettled(calls);
-  const records = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value.record] : []));
+  const records = results.flatMap((result) =>
+    result.status === 'fulfilled' ? [result.value.record] : [],
+  );
   if (records.length === 0) throw (results[0] as PromiseRejectedResult).reason;
-  const other = records.find(({ identity }) => identity !== 0 && identityText(identity) !== plan.identity);
+  const other = records.find(
+    ({ identity }) => identity !== 0 && identityText(identity) !== plan.identity,
+  );
   if (other === undefined) return;
   const message = `Cannot recover: the plan is for another cluster (identity ${plan.identity}, not ${identityText(other.identity)})`;
-  throw new NokvError('NOKV_REFUSED', message, { hint: 'Check --cluster and the name of the plan' });
+  throw new NokvError('NOKV_REFUSED', message, {
+    hint: 'Check --cluster and the name of the plan',
+  });
 }
 
 /** The operator has agreed to the losses in the plan, and to no others. Once a store has the ban, the recovery can only go forward. */
@@ -105,13 +125,19 @@ async function checkPlan(
   plan: RecoveryPlan,
   signal: AbortSignal | undefined,
 ): Promise<void> {
-  const stale = (reason: string): NokvError => new NokvError('NOKV_REFUSED', `Cannot recover: the plan is out of date: ${reason}`, { hint: NEW_PLAN });
+  const stale = (reason: string): NokvError =>
+    new NokvError('NOKV_REFUSED', `Cannot recover: the plan is out of date: ${reason}`, {
+      hint: NEW_PLAN,
+    });
   if (plan.lostStores.every((storeId) => survivors.record.bannedStores.includes(storeId))) return;
   const { ranges } = await planFor(session, survivors, plan.lostStores, signal);
   for (const [i, planned] of plan.ranges.entries()) {
     const now = ranges[i];
-    if (now === undefined || !isSameSpan(now, planned)) throw stale(`the region of ${spanText(planned)} has changed`);
-    const isOlder = planned.source !== null && (now.source === null || comparePositions(now.source, planned.source) < 0);
+    if (now === undefined || !isSameSpan(now, planned))
+      throw stale(`the region of ${spanText(planned)} has changed`);
+    const isOlder =
+      planned.source !== null &&
+      (now.source === null || comparePositions(now.source, planned.source) < 0);
     if (isOlder) throw stale(`the survivors now have less of ${spanText(planned)}`);
   }
   const added = ranges[plan.ranges.length];
@@ -128,10 +154,18 @@ class Rounds {
   readonly #transactions: DecidedTransaction[] = [];
   #isBanned = false;
 
-  constructor(session: AdminSession, survivors: Survivors, plan: RecoveryPlan, options: ApplyOptions) {
+  constructor(
+    session: AdminSession,
+    survivors: Survivors,
+    plan: RecoveryPlan,
+    options: ApplyOptions,
+  ) {
     const { record } = survivors;
     this.#session = session;
-    this.#survivors = { ...survivors, record: mergeRecords(record, { ...record, bannedStores: plan.lostStores }) };
+    this.#survivors = {
+      ...survivors,
+      record: mergeRecords(record, { ...record, bannedStores: plan.lostStores }),
+    };
     this.#plan = plan;
     this.#options = options;
     this.#watch = new RangeWatch(session, survivors.stores);
@@ -144,7 +178,9 @@ class Rounds {
       signal?.throwIfAborted();
       const rebuilt = this.#regions.length;
       const state = await this.#round().catch((error: unknown) => {
-        const isTransient = error instanceof NokvError && (error.retryable || hasCode(error, 'NOKV_IO') || hasCode(error, 'NOKV_TIMEOUT'));
+        const isTransient =
+          error instanceof NokvError &&
+          (error.retryable || hasCode(error, 'NOKV_IO') || hasCode(error, 'NOKV_TIMEOUT'));
         if (!isTransient) throw error;
         return `waiting for a store: ${error.message}`;
       });
@@ -157,7 +193,11 @@ class Rounds {
         hint: 'Check the surviving stores with "nokv doctor", and run the command again',
       });
     }
-    return { bannedStores: this.#plan.lostStores, regions: this.#regions, transactions: this.#transactions };
+    return {
+      bannedStores: this.#plan.lostStores,
+      regions: this.#regions,
+      transactions: this.#transactions,
+    };
   }
 
   /** Takes the next step, and describes it. Returns undefined if the cluster is whole. */
@@ -165,16 +205,24 @@ class Rounds {
     if (!this.#isBanned) return this.#ban();
     const survey = await this.#watch.survey();
     const { replicas, leaders, unserved, stuck } = survey;
-    const running = [...new Set(stuck.flatMap((range) => [...range.replicas]))].filter(({ state }) => state !== 'frozen');
+    const running = [...new Set(stuck.flatMap((range) => [...range.replicas]))].filter(
+      ({ state }) => state !== 'frozen',
+    );
     // A replica that lags behind a split of a healthy region gives up the lost half by itself.
-    const lagging = running.find(({ regionId, peerId }) => leaders.get(regionId)?.peers.some((peer) => peer.peerId === peerId));
-    if (lagging) return `waiting for store ${lagging.storeId} to catch up in region ${lagging.regionId}`;
+    const lagging = running.find(({ regionId, peerId }) =>
+      leaders.get(regionId)?.peers.some((peer) => peer.peerId === peerId),
+    );
+    if (lagging)
+      return `waiting for store ${lagging.storeId} to catch up in region ${lagging.regionId}`;
     this.#checkEmptyRanges(survey);
     if (running.length > 0) return this.#freeze(running);
-    if (stuck.length > 0 || replicas.some(({ state }) => state === 'frozen')) return this.#rebuild(survey);
+    if (stuck.length > 0 || replicas.some(({ state }) => state === 'frozen'))
+      return this.#rebuild(survey);
     if (unserved.length > 0) return 'waiting for all regions to have a leader';
     const { bannedStores } = this.#survivors.record;
-    const isClean = [...leaders.values()].every(({ peers }) => peers.every(({ storeId }) => !bannedStores.includes(storeId)));
+    const isClean = [...leaders.values()].every(({ peers }) =>
+      peers.every(({ storeId }) => !bannedStores.includes(storeId)),
+    );
     return isClean ? undefined : 'waiting for the other regions to remove their lost replicas';
   }
 
@@ -182,14 +230,17 @@ class Rounds {
   async #ban(): Promise<string> {
     const { stores, record } = this.#survivors;
     const call = { kind: 'record', merge: record } as const;
-    await this.#onEach(stores, ({ storeId, address }) => this.#session.call('record', address, call, { expected: { clusterId: '', storeId } }));
+    await this.#onEach(stores, ({ storeId, address }) =>
+      this.#session.call('record', address, call, { expected: { clusterId: '', storeId } }),
+    );
     this.#isBanned = true;
     return `banning ${storesText(this.#plan.lostStores)}`;
   }
 
   #checkEmptyRanges({ stuck }: Survey): void {
     for (const span of stuck.filter(({ source }) => source === undefined).map(shownSpan)) {
-      if (this.#plan.ranges.some((planned) => planned.source === null && isSameSpan(planned, span))) continue;
+      if (this.#plan.ranges.some((planned) => planned.source === null && isSameSpan(planned, span)))
+        continue;
       const message = `Cannot recover: the plan is out of date: no surviving store has the keys in ${spanText(span)} any more`;
       throw new NokvError('NOKV_REFUSED', message, { hint: NEW_PLAN });
     }
@@ -197,7 +248,9 @@ class Rounds {
 
   async #freeze(replicas: readonly Replica[]): Promise<string> {
     await this.#onEach(this.#survivors.stores, async (store) => {
-      const peerIds = replicas.filter(({ storeId }) => storeId === store.storeId).map(({ peerId }) => peerId);
+      const peerIds = replicas
+        .filter(({ storeId }) => storeId === store.storeId)
+        .map(({ peerId }) => peerId);
       if (peerIds.length > 0) await sendStep(this.#session, store, { step: 'freeze', peerIds });
     });
     return 'freezing the replicas of the ranges without a majority';
@@ -219,13 +272,26 @@ class Rounds {
 
   #record(storeId: number, { regions, decisions }: RebuildStep): void {
     for (const region of regions)
-      this.#regions.push({ regionId: region.regionId, ...shownSpan(region), storeId, isEmpty: region.source === 0 });
+      this.#regions.push({
+        regionId: region.regionId,
+        ...shownSpan(region),
+        storeId,
+        isEmpty: region.source === 0,
+      });
     for (const { transaction, commitTs } of decisions)
-      this.#transactions.push({ startTs: transaction.startTs, primaryKey: readableKey(transaction.primary.key), commitTs });
+      this.#transactions.push({
+        startTs: transaction.startTs,
+        primaryKey: readableKey(transaction.primary.key),
+        commitTs,
+      });
   }
 
   /** Waits for all calls even if one fails, so that the next round does not overtake a step of this one. */
-  async #onEach(stores: readonly StoreAddress[], call: (store: StoreAddress) => Promise<unknown>): Promise<void> {
-    for (const result of await Promise.allSettled(stores.map(call))) if (result.status === 'rejected') throw result.reason;
+  async #onEach(
+    stores: readonly StoreAddress[],
+    call: (store: StoreAddress) => Promise<unknown>,
+  ): Promise<void> {
+    for (const result of await Promise.allSettled(stores.map(call)))
+      if (result.status === 'rejected') throw result.reason;
   }
 }

@@ -66,27 +66,44 @@ export function assess(replicas: readonly Replica[]): Assessment {
 }
 
 /** A hibernating leader does not notice that it has lost its followers or its term, so its own word is not enough. */
-function leadersOf(replicas: readonly Replica[], hasQuorum: (replica: Replica) => boolean): ReadonlyMap<number, Replica> {
-  const frozen = new Set(replicas.flatMap(({ state, peerId }) => (state === 'frozen' ? [peerId] : [])));
+function leadersOf(
+  replicas: readonly Replica[],
+  hasQuorum: (replica: Replica) => boolean,
+): ReadonlyMap<number, Replica> {
+  const frozen = new Set(
+    replicas.flatMap(({ state, peerId }) => (state === 'frozen' ? [peerId] : [])),
+  );
   const terms = new Map(replicas.map(({ peerId, term }) => [peerId, term]));
   const leaders = new Map<number, Replica>();
   for (const replica of replicas) {
     const { regionId, state, term, peers } = replica;
-    if (state !== 'leading' || !hasQuorum(replica) || term < (leaders.get(regionId)?.term ?? 0)) continue;
-    const isIntact = peers.every(({ peerId }) => !frozen.has(peerId) && (terms.get(peerId) ?? 0) <= term);
+    if (state !== 'leading' || !hasQuorum(replica) || term < (leaders.get(regionId)?.term ?? 0))
+      continue;
+    const isIntact = peers.every(
+      ({ peerId }) => !frozen.has(peerId) && (terms.get(peerId) ?? 0) <= term,
+    );
     if (isIntact) leaders.set(regionId, replica);
   }
   return leaders;
 }
 
 /** Cuts the key space at the bounds of all copies. The sources of each interval are sorted from the best to the worst. */
-function intervalsOf(replicas: readonly Replica[], leaders: ReadonlyMap<number, Replica>): readonly Interval[] {
+function intervalsOf(
+  replicas: readonly Replica[],
+  leaders: ReadonlyMap<number, Replica>,
+): readonly Interval[] {
   const sources = replicas.flatMap((replica) => replica.copies.map((copy) => ({ replica, copy })));
   const nameOf = (key: Uint8Array): string => Buffer.from(key).toString('latin1');
-  const keys = sources.flatMap(({ copy }) => [copy.start, copy.end]).filter((key): key is Uint8Array => (key?.length ?? 0) > 0);
+  const keys = sources
+    .flatMap(({ copy }) => [copy.start, copy.end])
+    .filter((key): key is Uint8Array => (key?.length ?? 0) > 0);
   const bounds = [...new Map(keys.map((key) => [nameOf(key), key])).values()].sort(compareArrays);
   const indexes = new Map(bounds.map((key, i) => [nameOf(key), i + 1]));
-  const intervals = [undefined, ...bounds].map((start): Interval => ({ start, sources: [], isServed: false }));
+  const intervals = [undefined, ...bounds].map((start): Interval => ({
+    start,
+    sources: [],
+    isServed: false,
+  }));
   for (const source of sources.sort(compareSources)) {
     const { replica, copy } = source;
     const isLeader = leaders.get(copy.regionId) === replica;

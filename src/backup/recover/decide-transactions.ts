@@ -18,11 +18,17 @@ export async function decideTransactions(
   stores: readonly StoreAddress[],
   ranges: readonly UnservedRange[],
 ): Promise<TxnDecision[]> {
-  const lists = await Promise.all(stores.map((store) => sendStep(session, store, { step: 'locks' })));
-  const holders = new Map(lists.flatMap((list) => list.transactions).map((one) => [one.startTs, one]));
+  const lists = await Promise.all(
+    stores.map((store) => sendStep(session, store, { step: 'locks' })),
+  );
+  const holders = new Map(
+    lists.flatMap((list) => list.transactions).map((one) => [one.startTs, one]),
+  );
   const transactions = [...holders.values()].filter(({ primary }) => rangeOf(ranges, primary.key));
   if (transactions.length === 0) return [];
-  const found = await Promise.all(stores.map((store) => sendStep(session, store, { step: 'outcomes', transactions })));
+  const found = await Promise.all(
+    stores.map((store) => sendStep(session, store, { step: 'outcomes', transactions })),
+  );
   return transactions.flatMap((transaction, i) => {
     const evidence = found.map((result) => result.evidence[i] as TxnEvidence);
     const commitTs = Math.max(...evidence.map((one) => one.commitTs));

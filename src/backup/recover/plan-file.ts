@@ -26,13 +26,18 @@ export function decodePlan(bytes: Uint8Array, file: string): RecoveryPlan {
     });
   // Windows PowerShell saves text as UTF-16. The decoder drops the byte order mark of either encoding.
   const encoding = bytes[0] === 0xff && bytes[1] === 0xfe ? 'utf-16le' : 'utf-8';
-  let parsed: { readonly format?: unknown; readonly plan?: unknown; readonly checksum?: unknown } | null;
+  let parsed: {
+    readonly format?: unknown;
+    readonly plan?: unknown;
+    readonly checksum?: unknown;
+  } | null;
   try {
     parsed = JSON.parse(new TextDecoder(encoding).decode(bytes)) as typeof parsed;
   } catch {
     throw invalid('it is cut off, or is not JSON');
   }
   if (parsed?.format !== FORMAT) throw invalid('it is not a plan of this release');
-  if (!parsed.plan || parsed.checksum !== checksumOf(parsed.plan)) throw invalid('it has been edited');
+  if (!parsed.plan || parsed.checksum !== checksumOf(parsed.plan))
+    throw invalid('it has been edited');
   return parsed.plan as RecoveryPlan;
 }

@@ -50,9 +50,16 @@ export interface RecoverOptions extends AdminCredentials {
 }
 
 /** @throws NokvError NOKV_INVALID for a wrong list of stores; as `findSurvivors` and `sendStep`; the reason of `signal` */
-export async function planRecovery(env: Env, lostStores: readonly number[], options: RecoverOptions): Promise<RecoveryPlan> {
+export async function planRecovery(
+  env: Env,
+  lostStores: readonly number[],
+  options: RecoverOptions,
+): Promise<RecoveryPlan> {
   const lost = [...new Set(lostStores)].sort((a, b) => a - b);
-  if (lost.length === 0 || !lost.every((id) => Number.isSafeInteger(id) && id > 0 && !isPdStore(id)))
+  if (
+    lost.length === 0 ||
+    !lost.every((id) => Number.isSafeInteger(id) && id > 0 && !isPdStore(id))
+  )
     throw new NokvError('NOKV_INVALID', 'Cannot plan a recovery: give the ids of the lost stores');
   const session = new AdminSession(env, options.addresses, options);
   try {
@@ -71,10 +78,19 @@ export async function planFor(
   const { stuck } = await new RangeWatch(session, stores).settledSurvey(signal);
   const offsetMs = Math.max(0, ...(await clocksOf(session, stores)).map((clock) => clock.offsetMs));
   const ranges = stuck.map((range) => plannedRange(range, offsetMs));
-  return { clusterId, identity: identityText(record.identity), lostStores, survivors: stores, ranges };
+  return {
+    clusterId,
+    identity: identityText(record.identity),
+    lostStores,
+    survivors: stores,
+    ranges,
+  };
 }
 
-export async function clocksOf(session: AdminSession, stores: readonly StoreAddress[]): Promise<NodeClock[]> {
+export async function clocksOf(
+  session: AdminSession,
+  stores: readonly StoreAddress[],
+): Promise<NodeClock[]> {
   const statuses = await Promise.all(stores.map(({ address }) => session.nodeStatus(address)));
   return statuses.flatMap(({ clock }) => clock ?? []);
 }
@@ -83,9 +99,11 @@ export function shownSpan({ start, end }: KeySpan): ShownSpan {
   return { start: start ? readableKey(start) : null, end: end ? readableKey(end) : null };
 }
 
-export const isSameSpan = (a: ShownSpan, b: ShownSpan): boolean => a.start === b.start && a.end === b.end;
+export const isSameSpan = (a: ShownSpan, b: ShownSpan): boolean =>
+  a.start === b.start && a.end === b.end;
 
-export const spanText = ({ start, end }: ShownSpan): string => `[${start ?? '(start)'}, ${end ?? '(end)'})`;
+export const spanText = ({ start, end }: ShownSpan): string =>
+  `[${start ?? '(start)'}, ${end ?? '(end)'})`;
 
 function plannedRange(range: UnservedRange, offsetMs: number): PlannedRange {
   if (range.source === undefined) return { ...shownSpan(range), source: null };

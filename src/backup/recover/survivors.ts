@@ -36,17 +36,28 @@ export const storesText = (ids: readonly number[]): string =>
  * @throws NokvError NOKV_REFUSED if a lost store answers, another store does not, or the cluster version is too low; the last failure if
  * no address answers
  */
-export async function findSurvivors(session: AdminSession, lost: readonly number[]): Promise<Survivors> {
+export async function findSurvivors(
+  session: AdminSession,
+  lost: readonly number[],
+): Promise<Survivors> {
   const { answers, known } = await discover(session);
   const record = answers.map((answer) => answer.record).reduce(mergeRecords);
   const isBanned = (storeId: number): boolean => record.bannedStores.includes(storeId);
-  const running = new Map(answers.filter(({ storeId }) => !isBanned(storeId)).map((one) => [one.storeId, one]));
+  const running = new Map(
+    answers.filter(({ storeId }) => !isBanned(storeId)).map((one) => [one.storeId, one]),
+  );
   const alive = lost.filter((storeId) => running.has(storeId));
   if (alive.length > 0) {
-    const where = alive.map((id) => `store ${id} answers at ${running.get(id)?.address}`).join(', ');
-    throw new NokvError('NOKV_REFUSED', `Cannot recover: a store that is named as lost is running: ${where}`, {
-      hint: 'If it has its data, take it out of --lost-stores. If it has lost its disk, stop its process',
-    });
+    const where = alive
+      .map((id) => `store ${id} answers at ${running.get(id)?.address}`)
+      .join(', ');
+    throw new NokvError(
+      'NOKV_REFUSED',
+      `Cannot recover: a store that is named as lost is running: ${where}`,
+      {
+        hint: 'If it has its data, take it out of --lost-stores. If it has lost its disk, stop its process',
+      },
+    );
   }
   const silent = [...known].filter((id) => !running.has(id) && !lost.includes(id) && !isBanned(id));
   if (silent.length > 0) {
@@ -64,14 +75,21 @@ export async function findSurvivors(session: AdminSession, lost: readonly number
   }
   // A store that has just joined with an empty disk knows neither the cluster's identity nor any of its rows.
   const members = [...running.values()].filter(
-    ({ record: own, status }) => own.identity !== 0 || status.regions.some(({ rangeVersion }) => rangeVersion > 0),
+    ({ record: own, status }) =>
+      own.identity !== 0 || status.regions.some(({ rangeVersion }) => rangeVersion > 0),
   );
   const stores = members.map(({ storeId, address }) => ({ storeId, address }));
-  return { clusterId: members[0]?.status.clusterId ?? '', record, stores: stores.sort((a, b) => a.storeId - b.storeId) };
+  return {
+    clusterId: members[0]?.status.clusterId ?? '',
+    record,
+    stores: stores.sort((a, b) => a.storeId - b.storeId),
+  };
 }
 
 /** Returns the stores that answer, and the ids of all stores that any node mentions. */
-async function discover(session: AdminSession): Promise<{ readonly answers: readonly Answer[]; readonly known: ReadonlySet<number> }> {
+async function discover(
+  session: AdminSession,
+): Promise<{ readonly answers: readonly Answer[]; readonly known: ReadonlySet<number> }> {
   session.addresses.forEach(addressOf);
   const [answers, known, tried] = [[] as Answer[], new Set<number>(), new Set<string>()];
   let failure: unknown = new NokvError('NOKV_REFUSED', 'Cannot recover: no store answers', {
@@ -85,10 +103,14 @@ async function discover(session: AdminSession): Promise<{ readonly answers: read
       const status = await session.nodeStatus(address);
       listed.push(...status.stores);
       if (!isPdStore(status.storeId)) {
-        const { record } = await session.call('record', address, { kind: 'record', merge: undefined });
+        const { record } = await session.call('record', address, {
+          kind: 'record',
+          merge: undefined,
+        });
         const { storeId } = status;
         answers.push({ storeId, address, status, record });
-        for (const member of status.regions.flatMap(({ members }) => members)) known.add(member.storeId);
+        for (const member of status.regions.flatMap(({ members }) => members))
+          known.add(member.storeId);
         // PD knows the stores that share no region with a survivor. It may be lost too, or there may be none.
         listed.push(...(await session.call('stores', address, LIST_STORES)).stores);
       }
@@ -108,7 +130,11 @@ async function discover(session: AdminSession): Promise<{ readonly answers: read
 }
 
 /** @throws as `AdminSession.call` */
-export function sendStep(session: AdminSession, { storeId, address }: StoreAddress, step: RecoverStep): Promise<RecoverResult> {
+export function sendStep(
+  session: AdminSession,
+  { storeId, address }: StoreAddress,
+  step: RecoverStep,
+): Promise<RecoverResult> {
   const options = { expected: { clusterId: '', storeId }, timeoutMs: STEP_TIMEOUT_MS };
   return session.call('recover', address, { kind: 'recover', ...step }, options);
 }

@@ -41,7 +41,9 @@ export class RangeWatch {
     const idOf = ({ source }: UnservedRange): number => source?.copy.regionId ?? 0;
     const sinceOf = (range: UnservedRange): number => before.get(idOf(range)) ?? nowMs;
     this.#sinceMs = new Map(assessment.unserved.map((range) => [idOf(range), sinceOf(range)]));
-    const stuck = assessment.unserved.filter((range) => !range.mayReturn || nowMs - sinceOf(range) >= PATIENCE_MS);
+    const stuck = assessment.unserved.filter(
+      (range) => !range.mayReturn || nowMs - sinceOf(range) >= PATIENCE_MS,
+    );
     return { ...assessment, stuck };
   }
 

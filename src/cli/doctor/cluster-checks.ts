@@ -30,8 +30,7 @@ const REGION_RULES: readonly RegionRule[] = [
     id: 'no-leader',
     severity: 'error',
     summary: 'Regions without a leader cannot be read or written.',
-    advice:
-      `An election takes a few seconds. If it lasts longer, bring back a majority of the replicas. ${RECOVER_ADVICE}`,
+    advice: `An election takes a few seconds. If it lasts longer, bring back a majority of the replicas. ${RECOVER_ADVICE}`,
   },
   {
     trouble: 'down-peer',

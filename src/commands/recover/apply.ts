@@ -19,7 +19,10 @@ export default class RecoverApply extends InspectingCommand<typeof RecoverApply>
     '<%= config.bin %> recover apply plan.json --yes --allow-empty-ranges',
   ];
   static override args = {
-    file: stringArgument({ description: 'the file that "recover plan" has written', required: true }),
+    file: stringArgument({
+      description: 'the file that "recover plan" has written',
+      required: true,
+    }),
   };
   static override flags = {
     yes: boolean({
@@ -50,8 +53,11 @@ export default class RecoverApply extends InspectingCommand<typeof RecoverApply>
     const env = createNodeEnv();
     const plan = decodePlan(readInputFile(env.fs, args.file), args.file);
     if (!flags.yes) {
-      const message = 'Cannot recover without --yes: a recovery bans stores for good, and can lose acknowledged writes';
-      throw new NokvError('NOKV_INVALID', message, { hint: 'Read what "nokv recover plan" has printed, then add --yes' });
+      const message =
+        'Cannot recover without --yes: a recovery bans stores for good, and can lose acknowledged writes';
+      throw new NokvError('NOKV_INVALID', message, {
+        hint: 'Read what "nokv recover plan" has printed, then add --yes',
+      });
     }
     const options = {
       ...{ addresses: seedAddressesOf(flags), ...credentialsOf(flags), signal },
@@ -66,22 +72,35 @@ export default class RecoverApply extends InspectingCommand<typeof RecoverApply>
         return { start, end, region: regionId, store: storeId, is_empty: isEmpty };
       }),
       transactions: report.transactions.map(({ startTs, primaryKey, commitTs }) => {
-        return { start_ts: startTs, primary_key: primaryKey, commit_ts: commitTs === 0 ? null : commitTs };
+        return {
+          start_ts: startTs,
+          primary_key: primaryKey,
+          commit_ts: commitTs === 0 ? null : commitTs,
+        };
       }),
     };
   }
 
   async #show({ bannedStores, regions, transactions }: RecoveryReport): Promise<void> {
     const regionRows = regions.map(({ start, end, regionId, storeId, isEmpty }) => {
-      return [start ?? '(start)', end ?? '(end)', String(regionId), isEmpty ? 'nothing' : `store ${storeId}`];
+      return [
+        start ?? '(start)',
+        end ?? '(end)',
+        String(regionId),
+        isEmpty ? 'nothing' : `store ${storeId}`,
+      ];
     });
     if (regions.length > 0) await this.table(REGION_COLUMNS, regionRows);
     const transactionRows = transactions.map(({ startTs, primaryKey, commitTs }) => {
       return [String(startTs), primaryKey, commitTs === 0 ? 'rolled back' : 'committed'];
     });
     if (transactions.length > 0) await this.table(TRANSACTION_COLUMNS, transactionRows);
-    await this.text(`Rebuilt ${formatCountOf(regions.length, 'region')}. Every key has a region with a leader.`);
-    await this.text(`Banned stores: ${bannedStores.join(', ')}. Wipe their workdirs before those machines run again.`);
+    await this.text(
+      `Rebuilt ${formatCountOf(regions.length, 'region')}. Every key has a region with a leader.`,
+    );
+    await this.text(
+      `Banned stores: ${bannedStores.join(', ')}. Wipe their workdirs before those machines run again.`,
+    );
     await this.text('To restore the redundancy, start stores with --join and new store ids.');
   }
 }

@@ -8,8 +8,11 @@ import { formatCountOf, formatTime } from '../../cli/format/units.js';
 const storeIdsFlag = custom<readonly number[]>({
   helpValue: 'IDS',
   parse: (text) => {
-    if (/^ *[1-9]\d{0,11}( *, *[1-9]\d{0,11})* *$/.test(text)) return Promise.resolve(text.split(',').map(Number));
-    return Promise.reject(new Error('Expected store ids that are separated by commas, such as 2,3'));
+    if (/^ *[1-9]\d{0,11}( *, *[1-9]\d{0,11})* *$/.test(text))
+      return Promise.resolve(text.split(',').map(Number));
+    return Promise.reject(
+      new Error('Expected store ids that are separated by commas, such as 2,3'),
+    );
   },
 });
 
@@ -62,18 +65,27 @@ export default class RecoverPlan extends InspectingCommand<typeof RecoverPlan> {
 
   async #show({ ranges, lostStores }: RecoveryPlan): Promise<void> {
     const empty = ranges.filter(({ source }) => source === null).length;
-    if (ranges.length === 0) await this.text('Every region still has its majority, so no write is lost.');
+    if (ranges.length === 0)
+      await this.text('Every region still has its majority, so no write is lost.');
     else {
       await this.table(COLUMNS, ranges.map(rangeRow));
-      await this.text(`\n${formatCountOf(ranges.length, 'range')} without a majority. The recovery can lose acknowledged writes there,`);
+      await this.text(
+        `\n${formatCountOf(ranges.length, 'range')} without a majority. The recovery can lose acknowledged writes there,`,
+      );
       await this.text('and with them parts of transactions that also wrote to other ranges.');
     }
     if (empty > 0) {
-      await this.text(`No store that answered has ${empty} of the ranges. If another store survives, add its address to --cluster.`);
+      await this.text(
+        `No store that answered has ${empty} of the ranges. If another store survives, add its address to --cluster.`,
+      );
     }
-    await this.text(`The recovery bans these stores for good: ${lostStores.join(', ')}. To carry it out:`);
+    await this.text(
+      `The recovery bans these stores for good: ${lostStores.join(', ')}. To carry it out:`,
+    );
     const allow = empty > 0 ? ' --allow-empty-ranges' : '';
-    await this.text(`  ${this.config.bin} recover apply ${this.flags.out} --cluster ${this.flags.cluster} --yes${allow}`);
+    await this.text(
+      `  ${this.config.bin} recover apply ${this.flags.out} --cluster ${this.flags.cluster} --yes${allow}`,
+    );
   }
 }
 
@@ -82,7 +94,12 @@ function rangeRow({ start, end, source }: PlannedRange): readonly string[] {
   if (source === null) return [...bounds, '-', 'none', 'all rows'];
   const { regionId, storeId, lastWriteMs, isCorrupt } = source;
   const writes = lastWriteMs === 0 ? 'all writes' : `writes after ${formatTime(lastWriteMs)}`;
-  return [...bounds, String(regionId), `store ${storeId}`, isCorrupt ? `${writes}, and corrupt rows` : writes];
+  return [
+    ...bounds,
+    String(regionId),
+    `store ${storeId}`,
+    isCorrupt ? `${writes}, and corrupt rows` : writes,
+  ];
 }
 
 function rangeJson({ start, end, source }: PlannedRange): object {

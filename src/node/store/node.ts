@@ -122,7 +122,8 @@ export async function startNode(env: Env, options: NodeOptions): Promise<Cluster
     };
     const bare = await openStore(env, options.workdir, storeOptions, transport);
     opened = withIntegrityChecks(env, bare, options);
-    if (bare.cluster.record.bannedStores.includes(storeId)) throw bannedError('Cannot start', storeId);
+    if (bare.cluster.record.bannedStores.includes(storeId))
+      throw bannedError('Cannot start', storeId);
     await refuseDuplicate(env, opened, options);
     service = new NodeService(env, opened, transport);
     pd?.discoverMembers(new PdMembersRow(opened, env.log, addresses));

@@ -118,7 +118,8 @@ export class ConfChanges {
     const { bannedStores } = this.#host.regions.cluster.record;
     if (bannedStores.length === 0 || region.members.votersOutgoing.length > 0) return undefined;
     const members = [...region.stores].filter(([, storeId]) => bannedStores.includes(storeId));
-    const isLearner = ([id]: readonly [number, number]): boolean => region.members.learners.includes(id);
+    const isLearner = ([id]: readonly [number, number]): boolean =>
+      region.members.learners.includes(id);
     // Voters go first, because they count against the quorum.
     const [peerId, storeId] = members.find((one) => !isLearner(one)) ?? members[0] ?? [];
     if (peerId === undefined || storeId === undefined) return undefined;

@@ -71,8 +71,7 @@ export class LogTail {
       const where = `entry ${index} of region ${region.regionId}`;
       writes = this.#follow(decodeRegionEntry(entry.data, where));
     }
-    if (writes !== undefined)
-      this.#own = { ...this.#own, lastTerm: entry.term, lastIndex: index };
+    if (writes !== undefined) this.#own = { ...this.#own, lastTerm: entry.term, lastIndex: index };
     return writes;
   }
 
@@ -85,7 +84,11 @@ export class LogTail {
       this.#unproven = split !== undefined || isMerge ? entry : undefined;
     const operations = entry.operations.filter(isStorable);
     for (const { version } of operations) this.maxVersion = Math.max(this.maxVersion, version);
-    this.maxVersion = Math.max(this.maxVersion, entry.closed ?? 0, entry.ingest ? entry.version : 0);
+    this.maxVersion = Math.max(
+      this.maxVersion,
+      entry.closed ?? 0,
+      entry.ingest ? entry.version : 0,
+    );
     this.#own = { ...this.#own, timeMs: Math.max(this.#own.timeMs, entry.timeMs) };
     return { ...entry, operations };
   }

@@ -30,14 +30,18 @@ export function checkRebuild(step: RebuildStep, storeId: number): void {
     throw invalidStep('two regions have the same id');
   regions.forEach((region, i) => {
     const before = regions[i - 1];
-    if (before && (before.end === undefined || compareArrays(before.end, region.start ?? NO_KEY) > 0))
+    if (
+      before &&
+      (before.end === undefined || compareArrays(before.end, region.start ?? NO_KEY) > 0)
+    )
       throw invalidStep('the ranges overlap or are not sorted');
     checkRegion(region, storeId);
   });
   for (const { transaction, commitTs } of decisions) {
     checkTransaction(transaction);
     const { startTs, primary } = transaction;
-    const isOrdered = (commitTs === 0 || commitTs > startTs) && Math.max(startTs, commitTs) <= timestamp;
+    const isOrdered =
+      (commitTs === 0 || commitTs > startTs) && Math.max(startTs, commitTs) <= timestamp;
     if (!isOrdered || !regions.some((region) => containsKey(region, primary.key)))
       throw invalidStep(`transaction ${startTs} does not belong to them`);
   }
@@ -89,8 +93,13 @@ export function rebuiltRegion(
     rangeVersion: epoch,
     memberVersion: epoch,
     stores: new Map([[peerId, storeId], ...others]),
-    addresses: new Map([{ storeId, address }, ...learners].map((one) => [one.storeId, one.address])),
-    members: new ConfState([peerId], [...others.keys()].sort((a, b) => a - b)),
+    addresses: new Map(
+      [{ storeId, address }, ...learners].map((one) => [one.storeId, one.address]),
+    ),
+    members: new ConfState(
+      [peerId],
+      [...others.keys()].sort((a, b) => a - b),
+    ),
     applied,
     appliedTerm: epoch,
     origin: applied,

@@ -79,7 +79,9 @@ export class Recovery {
   /** Never rejects. */
   handle(call: RecoverCall): Promise<Reply> {
     const reply = this.#lastStep
-      .then(async () => this.#host.stoppedReply() ?? found({ ...NOTHING, ...(await this.#run(call)) }))
+      .then(
+        async () => this.#host.stoppedReply() ?? found({ ...NOTHING, ...(await this.#run(call)) }),
+      )
       .catch(refusedFor);
     this.#lastStep = reply;
     return reply;
@@ -184,7 +186,10 @@ export class Recovery {
       const tail = this.#tailOf(peer);
       for (let writes = tail.next(); writes !== undefined; writes = tail.next()) {
         const { ingest, version, operations } = writes;
-        const batch = [...(ingest ? await prepareIngest({ clock: env.clock, db }, ingest, version) : []), ...operations];
+        const batch = [
+          ...(ingest ? await prepareIngest({ clock: env.clock, db }, ingest, version) : []),
+          ...operations,
+        ];
         if (batch.length > 0) await db.db.commit(batch, 'os');
       }
       this.#replayed.add(peer);
@@ -198,9 +203,13 @@ export class Recovery {
       const tables = this.#replayed.has(peer)
         ? this.#tailOf(peer)
             .skipAll()
-            .copies.map(({ start, end }) => new LockTable(this.#host.db, { ...peer.region, start, end }))
+            .copies.map(
+              ({ start, end }) => new LockTable(this.#host.db, { ...peer.region, start, end }),
+            )
         : [peer.locks];
-      for (const [, { start, primaryFamily, primaryKey }] of tables.flatMap((one) => [...one.all()]))
+      for (const [, { start, primaryFamily, primaryKey }] of tables.flatMap((one) => [
+        ...one.all(),
+      ]))
         holders.set(start, { startTs: start, primary: { family: primaryFamily, key: primaryKey } });
     }
     return [...holders.values()];
@@ -241,7 +250,8 @@ export class Recovery {
     const isTaken = running.some((peer) => peer.regionId === regionId);
     if (isTaken || others.some(({ region }) => overlaps(region, wanted)))
       throw busy(`another replica is in the way of region ${regionId}`);
-    const isSettled = regions.peers.has(regionId) || regions.pending.get(regionId)?.isWriting === false;
+    const isSettled =
+      regions.peers.has(regionId) || regions.pending.get(regionId)?.isWriting === false;
     if (!isSettled && regions.store.regions.includes(regionId))
       throw busy(`an earlier replica of region ${regionId} is being destroyed`);
     const peer = frozen.get(wanted.source);
@@ -254,7 +264,11 @@ export class Recovery {
   }
 
   /** The batch may have been written if it fails, so only a restart can tell which replicas the store has then. */
-  async #replace(frozen: readonly Peer[], created: readonly RegionMeta[], step: RebuildStep): Promise<void> {
+  async #replace(
+    frozen: readonly Peer[],
+    created: readonly RegionMeta[],
+    step: RebuildStep,
+  ): Promise<void> {
     const { env, regions, destroyer, book } = this.#host;
     const ids = new Set(created.map(({ regionId }) => regionId));
     const dropped = frozen.filter(({ regionId }) => !ids.has(regionId));
@@ -271,7 +285,10 @@ export class Recovery {
     try {
       for (const regionId of ids) this.#removeWaiting(regionId);
       const { store } = regions;
-      await regions.cluster.saveStore({ ...store, regions: [...new Set([...store.regions, ...ids])] }, rows);
+      await regions.cluster.saveStore(
+        { ...store, regions: [...new Set([...store.regions, ...ids])] },
+        rows,
+      );
       await this.#waitWhile(() => false);
       for (const peerId of this.#durable) regions.frozen.delete(peerId);
       this.#durable = new Set();
@@ -291,7 +308,10 @@ export class Recovery {
     this.#forgetAbandoned(new Set(step.abandoned));
     for (const { transaction, commitTs } of step.decisions) {
       const outcome = commitTs === 0 ? 'rolled back' : 'committed';
-      env.log.write('warn', 'transaction decided by a recovery', { startTs: transaction.startTs, outcome });
+      env.log.write('warn', 'transaction decided by a recovery', {
+        startTs: transaction.startTs,
+        outcome,
+      });
     }
   }
 
@@ -307,6 +327,7 @@ export class Recovery {
     for (const { regionId, peerId } of [...regions.pending.values()])
       if (peerIds.has(peerId)) destroyer.destroyPending(regionId);
     for (const peer of [...regions.peers.values()])
-      if (peer.region.state === 'empty' && peerIds.has(peer.region.peerId)) destroyer.destroyReplaced(peer);
+      if (peer.region.state === 'empty' && peerIds.has(peer.region.peerId))
+        destroyer.destroyReplaced(peer);
   }
 }

@@ -72,7 +72,8 @@ export class SnapshotInstaller {
   async install(peer: Peer, snapshot: RegionMeta, paths: readonly string[]): Promise<boolean> {
     const { db, regions, isRunning, drained } = this.#host;
     // During the transfer the peer may have been removed, or may have caught up. Entries that it has acknowledged must not be dropped.
-    if (!regions.isCurrent(peer) || regions.isFrozen(peer) || peer.coversSnapshot(snapshot)) return false;
+    if (!regions.isCurrent(peer) || regions.isFrozen(peer) || peer.coversSnapshot(snapshot))
+      return false;
     this.#checkRangeFree(snapshot);
     let region = { ...snapshot, peerId: peer.region.peerId, origin: snapshot.applied };
     this.#pause(peer);

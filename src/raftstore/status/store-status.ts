@@ -44,7 +44,8 @@ export interface StatusHost {
   readonly trouble: () => string;
 }
 
-export const FROZEN_PROBLEM = 'frozen by a recovery; if "nokv recover apply" has stopped, run it again';
+export const FROZEN_PROBLEM =
+  'frozen by a recovery; if "nokv recover apply" has stopped, run it again';
 
 const NO_KEY = new Uint8Array(0);
 

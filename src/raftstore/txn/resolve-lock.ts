@@ -94,7 +94,10 @@ export function decide(
   return addResolutions(context, startTs, commitTs, resolutions);
 }
 
-export function commitRecordPut({ startTs, primary }: TransactionId, commitTs: number): BatchOperation {
+export function commitRecordPut(
+  { startTs, primary }: TransactionId,
+  commitTs: number,
+): BatchOperation {
   return {
     kind: KIND_PUT,
     family: commitRecordsOf(primary.family),

@@ -12,7 +12,12 @@ import {
 } from './admin.js';
 import { readRecord, writeRecord } from './cluster-record.js';
 import { readSnapshot, writeSnapshot, writeRange } from './kv-codec.js';
-import { readRecoverCall, readRecoverResult, writeRecoverCall, writeRecoverResult } from './recover-codec.js';
+import {
+  readRecoverCall,
+  readRecoverResult,
+  writeRecoverCall,
+  writeRecoverResult,
+} from './recover-codec.js';
 import { readStatus, withStatusTrailer, writeStatus } from './status-codec.js';
 import {
   CALL_CONTENT_DIGEST,

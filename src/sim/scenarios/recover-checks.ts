@@ -46,7 +46,9 @@ export async function readWrites(image: MemFs): Promise<DiskWrites> {
     return { family: one.family, key: Buffer.from(one.key).toString(), version: one.version };
   };
   const applied = [...db.storedEntries()]
-    .filter(({ family, key }) => family !== FAMILY_SYSTEM && regions.some((one) => containsKey(one, key)))
+    .filter(
+      ({ family, key }) => family !== FAMILY_SYSTEM && regions.some((one) => containsKey(one, key)),
+    )
     .map(writeOf);
   const raftLog = RaftLog.open(env, WORKDIR, undefined);
   const logged = regions.flatMap(({ regionId, applied: index }) => {
@@ -71,7 +73,10 @@ export class Expectation {
   constructor(survivors: readonly DiskWrites[], lost: readonly DiskWrites[]) {
     const committed = [...survivors, ...lost].flatMap(({ applied }) => applied);
     const names = new Set(committed.map(nameOf));
-    this.#kept = survivors.flatMap(({ applied, logged }) => [...applied, ...logged.filter((one) => names.has(nameOf(one)))]);
+    this.#kept = survivors.flatMap(({ applied, logged }) => [
+      ...applied,
+      ...logged.filter((one) => names.has(nameOf(one))),
+    ]);
     this.isComplete = new Set(this.#kept.map(nameOf)).size === names.size;
     this.maxVersion = committed.reduce((max, { version }) => Math.max(max, version), 0);
   }
@@ -91,8 +96,13 @@ export class Expectation {
    * Checks that a transaction is only torn if no survivor had the missing part. `receipts` has the two keys that only one transaction
    * writes, and `rows` are the keys that exist. @throws Violation
    */
-  checkTransactions(receipts: readonly (readonly [string, string])[], rows: ReadonlySet<string>): void {
-    const locked = new Set(this.#kept.flatMap(({ family, key }) => (family === locksOf(FAMILY_DEFAULT) ? [key] : [])));
+  checkTransactions(
+    receipts: readonly (readonly [string, string])[],
+    rows: ReadonlySet<string>,
+  ): void {
+    const locked = new Set(
+      this.#kept.flatMap(({ family, key }) => (family === locksOf(FAMILY_DEFAULT) ? [key] : [])),
+    );
     for (const [one, other] of receipts.flatMap(([a, b]) => [[a, b] as const, [b, a] as const])) {
       if (rows.has(one) && !rows.has(other) && (locked.has(other) || this.isComplete))
         throw new Violation('transactions', `${one} has committed, but ${other} was rolled back`);

@@ -28,7 +28,15 @@ const PHASE_MS = 120_000;
 const KILL: Death = { kind: 'kill' };
 
 export const RECOVER: Scenario = {
-  mustCount: ['transfers', 'splits', 'merges', 'recoveredRegions', 'rolledBack', 'kills', 'powerCuts'],
+  mustCount: [
+    'transfers',
+    'splits',
+    'merges',
+    'recoveredRegions',
+    'rolledBack',
+    'kills',
+    'powerCuts',
+  ],
   drawPlan: drawRecoveryPlan,
   run: (run) => new RecoveryRun(run).run(),
 };
@@ -43,7 +51,14 @@ function drawRecoveryPlan(random: Prng, { stormMs }: SeedOptions): Plan {
     // The operator has a spare store, which takes replicas before the loss or replaces a lost store after it.
     hasOperator: true,
     isSpread: stores === 5 && pdMembers > 0 && random.chance(2, 3),
-    link: { ...plan.link, lossPerMille: Math.min(plan.link.lossPerMille, 1) },
+    // A transfer takes about twenty trips over the network, and many must fit into the short time before the loss.
+    link: {
+      delayUs: 100,
+      jitterUs: pick(random, 20, 200, 2000),
+      bytesPerUs: 100,
+      lossPerMille: pick(random, 0, 1),
+    },
+    syncUs: pick(random, 50, 500),
   };
 }
 
@@ -97,7 +112,8 @@ class RecoveryRun {
     await this.#loseMajority();
     await run.pass(pick(random, 0, 1500, 6000));
     const ids = this.#lost.map(({ id }) => id);
-    const makePlan = (env: Env) => insist(env, () => planRecovery(env, ids, { addresses: this.#addresses }));
+    const makePlan = (env: Env) =>
+      insist(env, () => planRecovery(env, ids, { addresses: this.#addresses }));
     // A replica that lags behind a healthy region may still give up its rows. They count only from the second plan on.
     await run.call(this.#operator, PHASE_MS, makePlan);
     await run.pass(2000);
@@ -154,8 +170,13 @@ class RecoveryRun {
       const [from, to] = [ACCOUNTS[first] as string, ACCOUNTS[second] as string];
       const moved = await attempt(env, () =>
         client.transaction(async (txn) => {
-          const [has, had] = (await txn.getMany([from, to])).map((value) => Number(decodeValue(value) ?? 0));
-          const receipts = [`${from}/${this.#receipts.length}`, `${to}/${this.#receipts.length}`] as const;
+          const [has, had] = (await txn.getMany([from, to])).map((value) =>
+            Number(decodeValue(value) ?? 0),
+          );
+          const receipts = [
+            `${from}/${this.#receipts.length}`,
+            `${to}/${this.#receipts.length}`,
+          ] as const;
           this.#receipts.push(receipts);
           txn.put(from, encodeValue(String((has as number) - 1)));
           txn.put(to, encodeValue(String((had as number) + 1)));
@@ -180,7 +201,8 @@ class RecoveryRun {
     const { plan, counts, cluster } = this.#run;
     const random = this.#random;
     const region = pick(random, 1, ...(await operator.regions()));
-    const kind = plan.pdMembers === 0 ? 'move' : pick(random, 'split', 'split', 'merge', 'merge', 'move');
+    const kind =
+      plan.pdMembers === 0 ? 'move' : pick(random, 'split', 'split', 'merge', 'merge', 'move');
     if (kind === 'split') {
       await operator.split(pick(random, ...ACCOUNTS));
       counts.splits++;
@@ -189,7 +211,12 @@ class RecoveryRun {
       counts.merges++;
     } else {
       const [store, leaving] = [pick(random, ...cluster.stores), pick(random, ...cluster.stores)];
-      await operator.add(region, store.id, cluster.addressOf(store), random.chance(2, 3) ? leaving.id : undefined);
+      await operator.add(
+        region,
+        store.id,
+        cluster.addressOf(store),
+        random.chance(2, 3) ? leaving.id : undefined,
+      );
       counts.additions++;
     }
   }
@@ -197,7 +224,9 @@ class RecoveryRun {
   async #loseMajority(): Promise<void> {
     const [run, random] = [this.#run, this.#random];
     const { cluster, plan, world, counts } = run;
-    const order = cluster.stores.slice(0, plan.stores).map((store) => ({ store, rank: random.u32() }));
+    const order = cluster.stores
+      .slice(0, plan.stores)
+      .map((store) => ({ store, rank: random.u32() }));
     const stores = order.sort((a, b) => a.rank - b.rank).map(({ store }) => store);
     const lost = stores.slice(0, plan.stores === 3 ? 2 : pick(random, 2, 3, 3, 4));
     for (const { machine } of stores.slice(lost.length).filter(() => random.chance(1, 2))) {
@@ -221,20 +250,26 @@ class RecoveryRun {
   }
 
   /** Runs `apply` until it succeeds. The first runs are killed, or meet a survivor that crashes at some write. */
-  async #recover(first: RecoveryPlan, makePlan: (env: Env) => Promise<RecoveryPlan>): Promise<void> {
+  async #recover(
+    first: RecoveryPlan,
+    makePlan: (env: Env) => Promise<RecoveryPlan>,
+  ): Promise<void> {
     const [run, random] = [this.#run, this.#random];
     const { counts } = run;
     let plan = first;
     const apply = async (env: Env): Promise<RecoveryReport> => {
       const options = { addresses: this.#addresses, allowEmptyRanges: true };
       const report = await applyRecovery(env, plan, options).catch(async (error: unknown) => {
-        if (error instanceof NokvError && error.message.includes('out of date')) plan = await makePlan(env);
-        else if (error instanceof NokvError && error.code === 'NOKV_TIMEOUT') throw new Violation('progress', error.message);
+        if (error instanceof NokvError && error.message.includes('out of date'))
+          plan = await makePlan(env);
+        else if (error instanceof NokvError && error.code === 'NOKV_TIMEOUT')
+          throw new Violation('progress', error.message);
         throw error;
       });
       counts.recoveredRegions += report.regions.length;
       counts.emptyRegions += report.regions.filter(({ isEmpty }) => isEmpty).length;
-      for (const { commitTs } of report.transactions) counts[commitTs > 0 ? 'rolledForward' : 'rolledBack']++;
+      for (const { commitTs } of report.transactions)
+        counts[commitTs > 0 ? 'rolledForward' : 'rolledBack']++;
       return report;
     };
     for (let left = random.below(4); left > 0; left--) {
@@ -250,7 +285,9 @@ class RecoveryRun {
 
   #crashSoon(store: Store): void {
     const [{ cluster, counts }, random] = [this.#run, this.#random];
-    const death: Death = random.chance(1, 2) ? KILL : { kind: 'power', policy: { seed: random.u32() } };
+    const death: Death = random.chance(1, 2)
+      ? KILL
+      : { kind: 'power', policy: { seed: random.u32() } };
     store.machine.dieAtCall(1 + random.below(14), death, () => {
       counts[death.kind === 'kill' ? 'kills' : 'powerCuts']++;
       cluster.release(store, random.below(500));
@@ -261,7 +298,9 @@ class RecoveryRun {
   async #checkBan(): Promise<void> {
     const run = this.#run;
     for (const store of this.#lost) run.cluster.startLost(store);
-    await run.until('a banned store does not stop', 20_000, () => this.#lost.every(({ machine }) => !machine.isRunning));
+    await run.until('a banned store does not stop', 20_000, () =>
+      this.#lost.every(({ machine }) => !machine.isRunning),
+    );
   }
 
   async #check(expected: Expectation): Promise<void> {
@@ -269,9 +308,12 @@ class RecoveryRun {
     for (const machine of this.#users) machine.die(KILL);
     const rows = await run.call(this.#operator, PHASE_MS, async (env) => {
       const client = await this.#connect(env);
-      for (const account of ACCOUNTS) await insist(env, () => client.put(`${account}!`, encodeValue('1')).then(() => ({})));
+      for (const account of ACCOUNTS)
+        await insist(env, () => client.put(`${account}!`, encodeValue('1')).then(() => ({})));
       const found = await insist(env, () => rowsOf(client.scan({})));
-      const { difference } = await insist(env, async () => ({ difference: await operate(env, this.#addresses).compare() }));
+      const { difference } = await insist(env, async () => ({
+        difference: await operate(env, this.#addresses).compare(),
+      }));
       if (difference !== '') throw new Violation('replicas-equal', difference);
       return found;
     });
@@ -281,8 +323,14 @@ class RecoveryRun {
     const total = ACCOUNTS.reduce((sum, account) => sum + Number(rows.get(account) ?? 0), 0);
     if (expected.isComplete && total !== ACCOUNTS.length * AMOUNT)
       throw new Violation('transactions', `nothing was lost, but the accounts have ${total}`);
-    const early = after.flatMap(({ applied }) => applied).find(({ key, version }) => key.endsWith('!') && version <= expected.maxVersion);
-    if (early) throw new Violation('recovered', `${early.key} got the version ${early.version}, which is not above all earlier ones`);
+    const early = after
+      .flatMap(({ applied }) => applied)
+      .find(({ key, version }) => key.endsWith('!') && version <= expected.maxVersion);
+    if (early)
+      throw new Violation(
+        'recovered',
+        `${early.key} got the version ${early.version}, which is not above all earlier ones`,
+      );
     await run.cluster.compareReplicas();
   }
 }

@@ -4,4 +4,6 @@ import type { Scenario } from './scenario.js';
 
 export const DEFAULT_SCENARIO = 'cluster';
 
-export const SCENARIOS: ReadonlyMap<string, Scenario> = new Map<string, Scenario>([['recover', RECOVER],]);
+export const SCENARIOS: ReadonlyMap<string, Scenario> = new Map<string, Scenario>([
+  ['recover', RECOVER],
+]);

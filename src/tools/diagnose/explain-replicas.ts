@@ -49,7 +49,10 @@ export function explainLeader(found: RegionCase): readonly Finding[] {
   const silent = away.filter(({ condition }) => condition === 'silent');
   const advice =
     silent.length === 0 ? '' : ' Restart the stopped stores with their existing workdirs.';
-  const lost = away.map(({ storeId }) => storeId).sort((a, b) => a - b).join(',');
+  const lost = away
+    .map(({ storeId }) => storeId)
+    .sort((a, b) => a - b)
+    .join(',');
   const recovery = ` If their data is lost for good, "nokv recover plan --lost-stores ${lost} --out FILE" shows what a recovery would keep.`;
   return [trouble(`${text}${advice}${recovery}`)];
 }
