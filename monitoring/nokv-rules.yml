@@ -75,6 +75,29 @@ groups:
         annotations:
           summary: 'Flushes or compactions of {{ $labels.instance }} fail'
           description: '"nokv stats" has the error; "nokv check" finds damage.'
+      - alert: NokvBackupLogBehind
+        expr: nokv_backup_log_lag_seconds > 60
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The change log of {{ $labels.instance }} is behind'
+          description: 'The backup target lacks the last {{ $value | humanizeDuration }}. The log of the process says why.'
+      - alert: NokvBackupFails
+        expr: increase(nokv_backup_log_errors_total[15m]) > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Backups of {{ $labels.instance }} keep failing'
+          description: 'The change log or a full backup cannot be written. The log of the process says why.'
+      - alert: NokvBackupLogGap
+        expr: increase(nokv_backup_log_gaps_total[1h]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The change log of {{ $labels.instance }} had to start again'
+          description: 'Some times cannot be restored. "nokv backup list" shows the covered windows.'
       - alert: NokvSlowSyncs
         expr: >-
           histogram_quantile(0.99, sum by (le, job, instance) (rate(nokv_sync_duration_seconds_bucket[5m]))) > 0.5

@@ -131,6 +131,8 @@ export type {
 export type { PruneOptions, PruneResult } from './engine/backup/prune-backups.js';
 export type { BackupDamage, VerifyOptions, VerifyReport } from './engine/backup/verify-backups.js';
 export type { S3Options } from './base/object-store.js';
+export type { BackupFollower, FollowBackupOptions } from './engine/backup/log/follow-database.js';
+export type { FollowerStats } from './engine/backup/log/follower-stats.js';
 export type { RestoreOptions } from './engine/backup/restore-backup.js';
 export type { StoredEntry } from './engine/read/entry-scan.js';
 export type { Db } from './api/open.js';

@@ -8,6 +8,11 @@ import {
   type BackupResult,
   createBackup,
 } from '../engine/backup/create-backup.js';
+import {
+  type BackupFollower,
+  followBackup,
+  type FollowBackupOptions,
+} from '../engine/backup/log/follow-database.js';
 import { EncodedDb } from './encoded-db.js';
 
 export class Db extends EncodedDb {
@@ -18,5 +23,15 @@ export class Db extends EncodedDb {
    */
   backup(directory: string, options?: BackupOptions): Promise<BackupResult> {
     return createBackup(this.parts, () => this.refresh(), directory, options);
+  }
+
+  /**
+   * Writes every change to a log in the backup target, about once a second, so that any time from now on can be restored. It takes a
+   * full backup when the log needs one. The promise resolves when the target has accepted the log; later errors are retried. `close`
+   * stops the follower. See docs/reference/api.md.
+   * @throws (rejects) NokvError NOKV_INVALID or NOKV_MODE; LockedError if the target has a follower; ReadOnlyError, IoError
+   */
+  followBackup(target: string, options?: FollowBackupOptions): Promise<BackupFollower> {
+    return followBackup(this.parts, target, options);
   }
 }

@@ -76,6 +76,10 @@ export class TypedDb extends DbView {
     return this.#db.backup(...args);
   }
 
+  followBackup(...args: Parameters<Db['followBackup']>): ReturnType<Db['followBackup']> {
+    return this.#db.followBackup(...args);
+  }
+
   refresh(): boolean {
     return this.#db.refresh();
   }

@@ -5,6 +5,7 @@
 import type { DirectoryLock, Env } from '../base/env.js';
 import { hasCode, IoError } from '../base/errors.js';
 import { runAll } from '../base/run-all.js';
+import type { FollowerStats } from './backup/log/follower-stats.js';
 import type { BlockCache } from './cache/block-cache.js';
 import type { TableCache } from './cache/table-cache.js';
 import { bucketName, VALUE_LOG_DIRECTORY, walName } from './files/file-names.js';
@@ -72,6 +73,8 @@ export class Core {
   mayUseReserve = false;
   /** True if the workdir of a cluster store is read like an embedded database, which is wrong while the store has lost ranges. */
   refusesLostRanges = false;
+  /** The follower that writes the change log to a backup target, if there is one. It has no stats while it starts. */
+  logFollower: { stats(): FollowerStats | undefined; stop(): Promise<void> } | undefined;
   readonly env: Env;
   readonly workdir: string;
   readonly options: Options;

@@ -577,6 +577,7 @@ export class Db {
     return runAll('Cannot close cleanly: see errors', [
       () => this.ingester?.drained(),
       () => this.#queue?.drain(),
+      () => this.#core.logFollower?.stop(),
       () => this.#flushForClose().catch(passFullDisk),
       () => this.#background?.close(),
       () => this.#endReads(),

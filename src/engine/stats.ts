@@ -3,6 +3,7 @@
  * closed workdir is inspected, the metrics that only a running process has are null.
  */
 import { type Background, SLOWDOWN_BYTES_PER_MS } from './background/background.js';
+import { backupLogStats } from './backup/log/follower-stats.js';
 import type { CompactionRunner } from './background/compaction-runner.js';
 import { DurationHistogram } from '../base/duration-histogram.js';
 import { KIB } from '../base/limits.js';
@@ -160,6 +161,7 @@ export function collectStats(input: StatsInput) {
   const levels = levelStats(version.levels, levelSource(input));
   const memtables = [state.active, ...state.sealed];
   const segments = input.compaction?.report(options.valueLogGcRatio) ?? [];
+  const following = core.logFollower?.stats();
   return {
     entries:
       levels.reduce((sum, level) => sum + level.entries, 0) +
@@ -198,6 +200,7 @@ export function collectStats(input: StatsInput) {
     },
     ...transactionStats(input),
     recovery: core.report,
+    ...(following === undefined ? {} : { backup_log: backupLogStats(following) }),
   };
 }
 

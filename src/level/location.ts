@@ -16,6 +16,7 @@ import {
 } from '../engine/files/file-names.js';
 import { hasDatabase } from '../engine/files/mode-file.js';
 import { settledPath } from '../engine/files/settled-path.js';
+import { RUN_NOTE_NAME } from '../engine/backup/log/run-note.js';
 import { INDEX_NAME } from '../engine/watch/index-file.js';
 import { RETENTION_NAME } from '../engine/watch/retention-file.js';
 import { createNodeEnv } from '../env/node-env.js';
@@ -96,7 +97,7 @@ function removeFiles({ fs }: Env, location: string): void {
   }
   removeIfEmpty(fs, values);
   const changes = fs.join(location, CHANGES_DIRECTORY);
-  for (const name of [INDEX_NAME, RETENTION_NAME]) {
+  for (const name of [INDEX_NAME, RETENTION_NAME, RUN_NOTE_NAME]) {
     if (namesIn(fs, changes).includes(name)) fs.remove(fs.join(changes, name));
   }
   removeDataFiles(fs, changes);

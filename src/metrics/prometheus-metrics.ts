@@ -346,6 +346,30 @@ const PROCESS: readonly Metric[] = [
   },
 ];
 
+const BACKUP_LOG: readonly Metric[] = [
+  gauge(
+    'backup_log_lag_seconds',
+    'Age of the newest state that the backup target can restore.',
+    at('backup_log.lag_ms', SECONDS),
+  ),
+  counter('backup_log_bytes', 'Bytes written to the change log.', at('backup_log.bytes')),
+  counter(
+    'backup_log_full_backups',
+    'Full backups that the follower took.',
+    at('backup_log.full_backups'),
+  ),
+  counter(
+    'backup_log_gaps',
+    'Times that the change log had to start again.',
+    at('backup_log.gaps'),
+  ),
+  counter(
+    'backup_log_errors',
+    'Failed attempts to write the change log or a full backup.',
+    at('backup_log.errors'),
+  ),
+];
+
 export const METRICS: readonly Metric[] = [
   ...WRITES,
   ...TREE,
@@ -354,5 +378,6 @@ export const METRICS: readonly Metric[] = [
   ...REDIS,
   ...CLUSTER,
   ...INTEGRITY,
+  ...BACKUP_LOG,
   ...PROCESS,
 ];

@@ -145,3 +145,18 @@ tests:
             exp_annotations:
               summary: 'Compaction of a is behind'
               description: 'A level is 4 times as full as it should be: reads and space suffer, then writers.'
+
+  - name: a change log that falls behind
+    interval: 1m
+    input_series:
+      - series: 'nokv_backup_log_lag_seconds{instance="a"}'
+        values: '1x4 60+60x10'
+    alert_rule_test:
+      - { eval_time: 8m, alertname: NokvBackupLogBehind, exp_alerts: [] }
+      - eval_time: 14m
+        alertname: NokvBackupLogBehind
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a }
+            exp_annotations:
+              summary: 'The change log of a is behind'
+              description: 'The backup target lacks the last 10m 0s. The log of the process says why.'

@@ -1,9 +1,11 @@
 import { boolean, integer, option, string } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
+import { backupTargetFlags, targetOptionsOf } from '../../cli/flags/backup-target-flags.js';
 import {
   amongFilesFlag,
   clusterFlags,
+  durationFlag,
   keyspaceEventsFlag,
   optionsFlag,
 } from '../../cli/flags/common-flags.js';
@@ -15,6 +17,7 @@ import type { HostPort, RedisNode, RedisNodeOptions } from '../../node/redis/red
 const LISTENING = 'LISTENING';
 const CLIENTS = 'CLIENTS';
 const CLUSTER = 'CLUSTER';
+const BACKUP = 'BACKUP';
 
 export default class Redis extends BaseCommand<typeof Redis> {
   static override summary = 'Serve a database or a cluster to Redis clients.';
@@ -140,6 +143,20 @@ export default class Redis extends BaseCommand<typeof Redis> {
       min: -1,
     }),
     'notify-keyspace-events': keyspaceEventsFlag,
+    'backup-to': string({
+      description:
+        'write every change of the workdir to this directory or s3://bucket/prefix, for a restore to any time (default none)',
+      env: 'NOKV_REDIS_BACKUP_TO',
+      helpValue: 'TARGET',
+      helpGroup: BACKUP,
+    }),
+    'full-backup-every': durationFlag({
+      description:
+        'with --backup-to, take a full backup at this interval, such as 24h (default: only when the log needs one)',
+      env: 'NOKV_FULL_BACKUP_EVERY',
+      helpGroup: BACKUP,
+    }),
+    ...backupTargetFlags,
     'log-level': logLevelFlag('warn'),
     options: optionsFlag,
   };
@@ -208,6 +225,7 @@ export default class Redis extends BaseCommand<typeof Redis> {
       flags.cluster === undefined
         ? `  durable   appendfsync ${flags.appendfsync}`
         : '  durable   on the disks of most nodes',
+      ...(flags['backup-to'] === undefined ? [] : [`  backup    ${flags['backup-to']}`]),
       ...(this.#isForThisMachine(node)
         ? [
             '  lets in   clients of this machine only, until there is a password (docs/reference/redis.md)',
@@ -246,6 +264,7 @@ function nodeOptions(flags: Flags, nokvVersion: string): RedisNodeOptions {
     cluster: clusterOf(flags),
     optionsFile: flags.options,
     amongFiles: flags['among-files'],
+    backup: backupOf(flags),
     address,
     unixSocket,
     tls,
@@ -265,6 +284,20 @@ function nodeOptions(flags: Flags, nokvVersion: string): RedisNodeOptions {
 /** Returns the field of the JSON "ready" line that names what is served. */
 function placeOf({ workdir, cluster }: Flags): object {
   return cluster === undefined ? { workdir } : { cluster };
+}
+
+function backupOf(flags: Flags): RedisNodeOptions['backup'] {
+  const { 'backup-to': target, 'full-backup-every': fullBackupEveryMs } = flags;
+  if (target === undefined) {
+    if (fullBackupEveryMs === undefined || flags.cluster !== undefined) return undefined;
+    throw new NokvError('NOKV_INVALID', 'Cannot take full backups without a target', {
+      hint: 'Give --backup-to together with --full-backup-every',
+    });
+  }
+  if (flags.cluster === undefined) return { target, fullBackupEveryMs, ...targetOptionsOf(flags) };
+  throw new NokvError('NOKV_INVALID', 'Cannot use --backup-to for a cluster', {
+    hint: 'Run "nokv backup follow --cluster" as a process of its own',
+  });
 }
 
 function clusterOf(flags: Flags): RedisNodeOptions['cluster'] {

@@ -283,7 +283,7 @@ function versionOf(
 }
 
 /** @throws NokvError NOKV_MODE */
-function mustBeStandalone(fs: Fs, workdir: string): void {
+export function mustBeStandalone(fs: Fs, workdir: string): void {
   const { mode } = readMode(fs, workdir);
   if (mode === STANDALONE) return;
   throw new NokvError(
@@ -297,7 +297,7 @@ function mustBeStandalone(fs: Fs, workdir: string): void {
 }
 
 /** @throws NokvError NOKV_INVALID */
-function mustBeApart(fs: Fs, workdir: string, directory: string): void {
+export function mustBeApart(fs: Fs, workdir: string, directory: string): void {
   const place = settledPath(fs, workdir);
   for (let path = directory; ; path = fs.join(path, '..')) {
     if (path === place) break;

@@ -52,6 +52,8 @@ export function hubOf(parts: DbParts): WatchHub {
 }
 
 export class WatchHub implements Audience {
+  /** Called with the new end of the visible log, after each group of writes and each ingest. The change log takes its times here. */
+  onAdvance: ((visible: Place) => void) | undefined;
   readonly #parts: DbParts;
   readonly #listeners: RangeIndex<Listener>;
   readonly #reader: LogReader;
@@ -64,6 +66,7 @@ export class WatchHub implements Audience {
   readonly #push: (listener: Listener) => void;
 
   constructor(parts: DbParts) {
+    this.onAdvance = undefined;
     this.#parts = parts;
     this.#listeners = new RangeIndex();
     this.#reader = new LogReader(parts);
@@ -125,6 +128,7 @@ export class WatchHub implements Audience {
       if (ranges.some(({ lower, upper }) => meets(listener, lower, upper))) listener.readOn();
     try {
       this.#visible = this.#reader.start(log);
+      this.onAdvance?.(this.#visible);
     } catch (error) {
       if (!(error instanceof NokvError)) throw error;
       this.endAll(error);
@@ -146,6 +150,7 @@ export class WatchHub implements Audience {
       const record = { log, start, before, after: view.getUint32(start, true), end };
       this.#notify(group, record);
       this.#visible = behind(record);
+      this.onAdvance?.(this.#visible);
     } catch (error) {
       if (!(error instanceof NokvError)) throw error;
       this.endAll(error);

@@ -37,7 +37,13 @@ import type { ClusterFlags } from '../../client/connect-to.js';
 import type { HeldCredentials } from '../../metrics/http-access.js';
 import type { MetricsServer } from '../../metrics/metrics-server.js';
 import { mustHaveRoom } from '../../api/open-workdir.js';
-import { openClusterStore, openDatabaseStore, optionsOf, type RedisStore } from './redis-store.js';
+import {
+  type BackupSettings,
+  openClusterStore,
+  openDatabaseStore,
+  optionsOf,
+  type RedisStore,
+} from './redis-store.js';
 
 export interface HostPort {
   readonly host: string;
@@ -50,6 +56,8 @@ export interface RedisNodeOptions {
   readonly cluster?: ClusterFlags | undefined;
   /** A TOML file with the options of the embedded database. */
   readonly optionsFile?: string | undefined;
+  /** If set, the embedded database writes a change log to this backup target. */
+  readonly backup?: BackupSettings | undefined;
   /** The plain TCP listener, if there is one. Port 0 picks a free port. */
   readonly address?: HostPort | undefined;
   readonly unixSocket?: string | undefined;
@@ -132,7 +140,7 @@ async function openStoreOf(
   // Check the addresses first, so that a server that cannot listen leaves no new workdir behind.
   if (env.fs.stat(workdir) === undefined) await tryListening(env.net as Net, options, tls);
   if (!amongFiles) mustHaveRoom(env.fs, workdir);
-  return openDatabaseStore(env, workdir, given);
+  return openDatabaseStore(env, workdir, given, options.backup);
 }
 
 /** Binds all addresses and releases them again. @throws IoError if an address is unavailable */

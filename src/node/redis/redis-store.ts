@@ -1,6 +1,7 @@
 /** Opens the storage behind `nokv redis`, an embedded database or a cluster, together with its gateway backend. */
 import { NokvError } from '../../base/errors.js';
 import { reachCluster } from '../../client/routing/reach-cluster.js';
+import type { FollowBackupOptions } from '../../engine/backup/log/follow-database.js';
 import { type Db, openDb } from '../../engine/db.js';
 import type { OpenOptions } from '../../engine/options.js';
 import type { createNodeEnv } from '../../env/node-env.js';
@@ -38,14 +39,26 @@ export async function optionsOf(file: string | undefined): Promise<OpenOptions> 
   });
 }
 
-/** @throws what `open` throws */
+/** Where and how a gateway keeps the change log of its database. */
+export interface BackupSettings extends FollowBackupOptions {
+  readonly target: string;
+}
+
+/** @throws what `open` and `followBackup` throw */
 export async function openDatabaseStore(
   env: NodeEnv,
   workdir: string,
   options: OpenOptions,
+  backup?: BackupSettings,
 ): Promise<RedisStore> {
   const db = await openDb(env, workdir, options);
   try {
+    if (backup !== undefined) {
+      // The follower starts before the backend, because the times of earlier writes would be unknown.
+      const { followBackup } = await import('../../engine/backup/log/follow-database.js');
+      const { target, ...rest } = backup;
+      await followBackup(db.parts, target, rest, true);
+    }
     const backend = await openEmbeddedBackend(env, db);
     return {
       backend,

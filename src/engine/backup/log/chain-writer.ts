@@ -143,9 +143,9 @@ export class ChainWriter {
   }
 
   async #markUnknown(stretch: Stretch): Promise<void> {
-    const before = this.#unknown ?? stretch;
-    const afterMs = Math.min(before.afterMs, Math.max(stretch.afterMs, this.checkpointMs));
-    const beforeMs = Math.max(before.beforeMs, stretch.beforeMs);
+    // The times up to the checkpoint are known, whatever the source has forgotten.
+    const afterMs = this.#unknown?.afterMs ?? Math.max(stretch.afterMs, this.checkpointMs);
+    const beforeMs = Math.max(this.#unknown?.beforeMs ?? 0, stretch.beforeMs);
     if (afterMs === this.#unknown?.afterMs && beforeMs === this.#unknown.beforeMs) return;
     if (beforeMs - afterMs <= 1) return;
     await put(this.#parts, unknownName(this.chain, afterMs, beforeMs), NO_BYTES);

@@ -16,3 +16,17 @@ export interface FollowerStats {
   /** The message of the last error or gap. Undefined once the log is written again. */
   readonly lastError: string | undefined;
 }
+
+/** Returns the fields under `backup_log` in a process's stats, from which the Prometheus metrics are made. */
+export function backupLogStats(stats: FollowerStats) {
+  return {
+    lag_ms: stats.lagMs,
+    checkpoint_ms: stats.checkpointMs ?? null,
+    chunks: stats.chunks,
+    bytes: stats.bytes,
+    full_backups: stats.fullBackups,
+    gaps: stats.gaps,
+    errors: stats.errors,
+    last_error: stats.lastError ?? null,
+  };
+}

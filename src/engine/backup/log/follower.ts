@@ -39,6 +39,8 @@ export interface FollowerOptions {
   readonly signal?: AbortSignal | undefined;
   /** If false, the follower keeps the process alive only while a caller waits for it. Default true. */
   readonly keepsAlive?: boolean | undefined;
+  /** If true, the follower also starts while the target is down or full, for a server that must not depend on its backups. */
+  readonly outlastsOutage?: boolean | undefined;
 }
 
 export interface LogFollower {
@@ -74,7 +76,7 @@ export async function startFollower(
 }
 
 interface Waiter {
-  readonly timeMs: number;
+  timeMs: number;
   /** If false, the waiter needs only the log, and no full backup. */
   readonly needsBase: boolean;
   readonly resolve: (timeMs: number) => void;
@@ -146,8 +148,11 @@ class Follower implements LogFollower {
     try {
       await this.#open();
     } catch (error) {
-      await release();
-      throw error;
+      const isOutage = error instanceof NokvError && error.retryable;
+      if (!isOutage || this.#options.outlastsOutage !== true) {
+        await release();
+        throw error;
+      }
     }
     this.done = this.#runLoops().finally(release);
     this.done.catch(() => undefined);
@@ -294,6 +299,8 @@ class Follower implements LogFollower {
       const counter = newest === undefined ? 1 : counterOf(newest) + 1;
       writer = await ChainWriter.begin(this.#writerParts(), counter, this.#source.identity, point);
       this.#chainBeganMs = this.#env.clock.monotonicMs();
+      // The base of this chain will have all earlier writes, and the clock may have been set back since a waiter came.
+      for (const waiter of this.#waiters) waiter.timeMs = point.checkpointMs + 1;
     }
     const isNew = writer.chain !== this.#chain;
     this.#writer = writer;

@@ -9,19 +9,19 @@ import { IoError } from '../../../base/errors.js';
 import { CHANGES_DIRECTORY } from '../../files/file-names.js';
 import { replaceText } from '../../files/mode-file.js';
 
-const NAME = 'follower';
+export const RUN_NOTE_NAME = 'follower';
 
 /** @throws IoError */
 export function writeRunNote(fs: Fs, workdir: string, run: string): void {
   if (readRunNote(fs, workdir) === run) return;
   const directory = fs.join(workdir, CHANGES_DIRECTORY);
   fs.makeDirectory(directory);
-  replaceText(fs, directory, NAME, run);
+  replaceText(fs, directory, RUN_NOTE_NAME, run);
 }
 
 /** Returns undefined if the file is absent or unreadable. */
 export function readRunNote(fs: Fs, workdir: string): string | undefined {
-  const path = fs.join(workdir, CHANGES_DIRECTORY, NAME);
+  const path = fs.join(workdir, CHANGES_DIRECTORY, RUN_NOTE_NAME);
   try {
     if (fs.stat(path) === undefined) return undefined;
     return /^[0-9a-f]{16}$/.exec(new TextDecoder().decode(fs.readFile(path)))?.[0];
