@@ -9,6 +9,7 @@ import {
   keyspaceEventsFlag,
   optionsFlag,
 } from '../../cli/flags/common-flags.js';
+import { rateFlag } from '../../cli/flags/rate-flag.js';
 import { logLevelFlag } from '../../cli/flags/serve-flags.js';
 import { formatCountOf, formatDuration } from '../../cli/format/units.js';
 import { inlineMore } from '../../cli/command/inlining.js';
@@ -156,6 +157,12 @@ export default class Redis extends BaseCommand<typeof Redis> {
       env: 'NOKV_FULL_BACKUP_EVERY',
       helpGroup: BACKUP,
     }),
+    'backup-rate-limit': rateFlag({
+      description:
+        'with --backup-to, write full backups at no more than this many bytes per second, such as 50MiB (default: no limit)',
+      env: 'NOKV_BACKUP_RATE_LIMIT',
+      helpGroup: BACKUP,
+    }),
     ...backupTargetFlags,
     'log-level': logLevelFlag('warn'),
     options: optionsFlag,
@@ -294,7 +301,9 @@ function backupOf(flags: Flags): RedisNodeOptions['backup'] {
       hint: 'Give --backup-to together with --full-backup-every',
     });
   }
-  if (flags.cluster === undefined) return { target, fullBackupEveryMs, ...targetOptionsOf(flags) };
+  const bytesPerSecond = flags['backup-rate-limit'];
+  if (flags.cluster === undefined)
+    return { target, fullBackupEveryMs, bytesPerSecond, ...targetOptionsOf(flags) };
   throw new NokvError('NOKV_INVALID', 'Cannot use --backup-to for a cluster', {
     hint: 'Run "nokv backup follow --cluster" as a process of its own',
   });

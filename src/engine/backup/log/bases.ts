@@ -74,15 +74,15 @@ function isPast(end: ChunkEnd, backup: FullBackup): boolean {
 }
 
 /**
- * Walks from `last` back to a backup, and calls `visit` with each chunk that may have changes after the backup. Returns the number of
- * the oldest chunk that must exist for this, or undefined if the backup is not a base of that path.
+ * Walks from `last` back to a backup, and calls `visit` with each chunk that may have changes after the backup. Returns the
+ * oldest chunk that must exist for this, or undefined if the backup is not a base of that path.
  */
 export async function traceBack(
   chain: Chain,
   last: ClosedChunk,
   backup: FullBackup,
   visit?: (chunk: ChunkInfo) => void,
-): Promise<number | undefined> {
+): Promise<ChunkInfo | undefined> {
   let isProven = false;
   let isConnected = false;
   for await (const chunk of chain.backFrom(last)) {
@@ -90,7 +90,7 @@ export async function traceBack(
     if (end !== undefined) {
       isProven ||= end.run === backup.run && end.sequence >= backup.sequence;
       isConnected ||= end.sequence <= backup.sequence;
-      if (isProven && isConnected) return chunk.number;
+      if (isProven && isConnected) return chunk;
       if (!isProven && !isPast(end, backup)) return undefined;
     }
     if (!isConnected) visit?.(chunk);
@@ -99,15 +99,15 @@ export async function traceBack(
 }
 
 /**
- * Returns the number of the oldest chunk that a restore from a backup needs, or undefined if the backup is not a base. Only the chunks
+ * Returns the oldest chunk that a restore from a backup needs, or undefined if the backup is not a base. Only the chunks
  * with the numbers `from` to `to` are considered.
  */
-export async function locate(
+async function locate(
   chain: Chain,
   backup: FullBackup,
   from = 0,
   to = Infinity,
-): Promise<number | undefined> {
+): Promise<ChunkInfo | undefined> {
   if (backup.run === undefined || chain.tip === undefined) return undefined;
   if (!isPast(chain.tip.end, backup)) return undefined;
   const past = await chain.first((end) => isPast(end, backup), from);
@@ -120,12 +120,12 @@ export async function firstBase(
   backups: readonly FullBackup[],
   from?: number,
   to?: number,
-): Promise<{ readonly backup: FullBackup; readonly floor: number } | undefined> {
+): Promise<{ readonly backup: FullBackup; readonly start: ChunkInfo } | undefined> {
   const oldest = await chain.first(() => true, from);
   for (const backup of backups) {
     if (oldest === undefined || backup.sequence < oldest.end.sequence) continue;
-    const floor = await locate(chain, backup, from, to);
-    if (floor !== undefined) return { backup, floor };
+    const start = await locate(chain, backup, from, to);
+    if (start !== undefined) return { backup, start };
   }
   return undefined;
 }

@@ -4,7 +4,7 @@
  * taken back logged writes, and a workdir that was replaced.
  */
 import { CorruptionError, hasCode, NokvError } from '../../../base/errors.js';
-import { KIB } from '../../../base/limits.js';
+import { KIB, MIB } from '../../../base/limits.js';
 import { newIdentity } from '../../files/unique-identity.js';
 import type { DbParts } from '../../parts.js';
 import { hubOf, type Listener, type WatchHub } from '../../watch/hub.js';
@@ -23,8 +23,9 @@ import { writeRunNote } from './run-note.js';
 import { gap, HISTORY_LIMIT, WalChanges } from './wal-changes.js';
 import { type TimeMark, WriteTimes } from './write-times.js';
 
-/** The follower yields to the event loop after a batch, so a batch is small. */
+/** The usual and the largest size of a batch. The follower yields to the event loop after each one. */
 const TURN_BYTES = 256 * KIB;
+const CATCH_UP_BYTES_MAX = 64 * MIB;
 /** After a smaller step back of the wall clock, writes carry the latest time so far until the clock has caught up. */
 const CLOCK_STEP_MAX_MS = 5000;
 const NO_KEYS = Uint8Array.of(0xff);
@@ -44,6 +45,8 @@ export class DatabaseSource implements ChangeSource, Listener {
   #changes: WalChanges | undefined;
   /** The latest wall time that a batch has seen. */
   #latestMs = 0;
+  /** The visible sequence number at the last batch, if that batch left changes unread. */
+  #behindSeq: number | undefined;
   /** A gap that is reported once the transactions before it have been returned. */
   #gap: NokvError | undefined;
 
@@ -118,6 +121,7 @@ export class DatabaseSource implements ChangeSource, Listener {
     this.#changes?.free();
     this.#changes = place && new WalChanges(this.#parts, place, sequence);
     this.#gap = undefined;
+    this.#behindSeq = undefined;
     if (place === undefined) return;
     this.neededLog = place.log;
     this.#writeNote();
@@ -136,19 +140,15 @@ export class DatabaseSource implements ChangeSource, Listener {
   #readBatch(changes: WalChanges, times: WriteTimes): ChangeBatch {
     const transactions: LoggedTransaction[] = [];
     const { visible } = this.#hub;
+    const isFull = this.#batchLimit(changes);
     let unknown: Stretch | undefined;
-    // A batch ends after the last part of a large transaction, so that the follower gets a point there.
-    let left = changes.isInTransaction ? 1 : TURN_BYTES;
     try {
-      for (
-        changes.skipEnds(visible);
-        left > 0 && !this.#isAtEnd(changes);
-        changes.skipEnds(visible)
-      ) {
+      changes.skipEnds(visible);
+      for (let bytes = 0; !isFull(bytes) && !this.#isAtEnd(changes); changes.skipEnds(visible)) {
         const { timeMs, unknownAfterMs } = times.after(changes.place) as TimeMark;
         if (unknown !== undefined && unknown.beforeMs !== timeMs) break;
         const piece = changes.read(TURN_BYTES);
-        left -= piece.bytes;
+        bytes += piece.bytes;
         if (piece.changes.length === 0) continue;
         transactions.push({ timeMs, sequence: piece.sequence, changes: piece.changes });
         if (unknownAfterMs !== undefined) unknown = { afterMs: unknownAfterMs, beforeMs: timeMs };
@@ -159,7 +159,23 @@ export class DatabaseSource implements ChangeSource, Listener {
     }
     const point = changes.isInTransaction ? undefined : this.#point();
     const hasMore = this.#gap !== undefined || !this.#isAtEnd(changes);
+    this.#behindSeq = hasMore ? this.#parts.visibleSeq() : undefined;
     return { transactions, point, hasMore, unknown };
+  }
+
+  /**
+   * Returns a function that tells by the bytes read whether a batch is complete. A batch is normally small, to keep the event loop
+   * responsive. But a bulk writer adds far more in one turn, so a follower that is behind reads twice what was written since its last batch.
+   */
+  #batchLimit(changes: WalChanges): (bytes: number) => boolean {
+    const visibleSeq = this.#parts.visibleSeq();
+    const goal = changes.sequence + 2 * (visibleSeq - (this.#behindSeq ?? visibleSeq));
+    // A batch may end after the last part of a large transaction, so that the follower gets a point there.
+    const wasInTransaction = changes.isInTransaction;
+    return (bytes) => {
+      const mayEnd = bytes >= TURN_BYTES || (wasInTransaction && !changes.isInTransaction);
+      return bytes >= CATCH_UP_BYTES_MAX || (mayEnd && changes.sequence >= goal);
+    };
   }
 
   #isAtEnd({ place }: WalChanges): boolean {

@@ -2,18 +2,24 @@
 import { NokvError } from '../../../base/errors.js';
 import type { ObjectStore } from '../../../base/object-store.js';
 import type { DbParts } from '../../parts.js';
-import { checkNames } from '../../requests.js';
 import {
   type BackupOptions,
   createBackup,
   mustBeApart,
   mustBeStandalone,
 } from '../create-backup.js';
-import { openTarget, type TargetOptions } from '../target.js';
+import {
+  checkTargetOptions,
+  openTarget,
+  type TargetOptions,
+  type TransferOptions,
+} from '../target.js';
 import { DatabaseSource } from './database-source.js';
 import { type FollowerOptions, type LogFollower, startFollower } from './follower.js';
 
-export interface FollowBackupOptions extends TargetOptions, Pick<BackupOptions, 'link' | 'quick'> {
+/** `bytesPerSecond`, `link` and `quick` apply to the full backups. */
+export interface FollowBackupOptions
+  extends TransferOptions, Pick<BackupOptions, 'link' | 'quick'> {
   /** Takes a full backup whenever the newest one is this old. Default: only when the log needs one. */
   readonly fullBackupEveryMs?: number | undefined;
 }
@@ -21,8 +27,8 @@ export interface FollowBackupOptions extends TargetOptions, Pick<BackupOptions, 
 /** The handle of a running `db.followBackup`. */
 export type BackupFollower = Pick<LogFollower, 'stats' | 'checkpoint' | 'stop'>;
 
-const OPTION_NAMES = new Set(['fullBackupEveryMs', 's3', 'link', 'quick']);
-export const FULL_BACKUP_EVERY_MS_MIN = 1000;
+const OPTION_NAMES = new Set(['fullBackupEveryMs', 's3', 'bytesPerSecond', 'link', 'quick']);
+const FULL_BACKUP_EVERY_MS_MIN = 1000;
 
 /** `outlastsOutage` is the option of `startFollower`. @throws (rejects) the errors of `Db.followBackup` */
 export async function followBackup(
@@ -31,7 +37,7 @@ export async function followBackup(
   options: FollowBackupOptions = {},
   outlastsOutage = false,
 ): Promise<BackupFollower> {
-  checkNames(options, OPTION_NAMES);
+  checkTargetOptions(options, OPTION_NAMES);
   const { fullBackupEveryMs, ...backupOptions } = options;
   checkInterval(fullBackupEveryMs);
   const { core, env, workdir } = parts;

@@ -267,7 +267,7 @@ class Follower implements LogFollower {
       const ageMs = clock.monotonicMs() - this.#flushedMs;
       const isDue = writer.isIdle
         ? ageMs >= IDLE_EVERY_MS - CHUNK_EVERY_MS / 2
-        : !hasMore || ageMs >= CHUNK_EVERY_MS || writer.pendingBytes >= BATCH_BYTES / 2;
+        : !hasMore || ageMs >= CHUNK_EVERY_MS || writer.pendingBytes >= BATCH_BYTES;
       if (isDue || this.#isAwaited(writer.checkpointMs)) await this.#flush(writer);
       if (hasMore) await clock.nextTurn();
       this.#abort.signal.throwIfAborted();

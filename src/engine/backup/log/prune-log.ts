@@ -7,7 +7,7 @@
 import type { ObjectStore, StoredObject } from '../../../base/object-store.js';
 import { backupsOf, firstBase, readFullBackups } from './bases.js';
 import { type Chain, openChains } from './chain.js';
-import { parseChunkName } from './chunk.js';
+import { type ChunkInfo, isClosed, parseChunkName } from './chunk.js';
 import {
   chainFolder,
   chainName,
@@ -74,10 +74,24 @@ export async function pruneLog(
   const kept = backups.filter(({ id }) => keptIds.has(id));
   for (const chain of chains) {
     const base = await firstBase(chain, backupsOf(chain, kept));
-    if (base !== undefined) await pruner.removeBelow(chain, base.floor, base.backup.createdMs);
+    if (base !== undefined)
+      await pruner.removeBelow(chain, await floorAt(chain, base.start), base.backup.createdMs);
     else if (chain !== chains.at(-1)) await pruner.removeChain(chain);
   }
   return pruner.result;
+}
+
+/**
+ * Returns the number of the newest closed chunk up to `start` that all later paths share. `start` itself may be the head, which the
+ * follower will replace, or may lie on a dead branch.
+ */
+async function floorAt(chain: Chain, start: ChunkInfo): Promise<number> {
+  for await (const chunk of chain.backFrom(start)) {
+    if (!isClosed(chunk) || chain.isHead(chunk)) continue;
+    const listed = await chain.chunksIn(folderOf(chunk.number));
+    if (listed.filter(({ number }) => number === chunk.number).length === 1) return chunk.number;
+  }
+  return chain.floor;
 }
 
 class Pruner {

@@ -112,8 +112,8 @@ async function planIn(
   );
   if (last === undefined) return undefined;
   const plan = new Plan(chain, backup, timeMs);
-  const floor = await traceBack(chain, last, backup, (chunk) => plan.prepend(chunk));
-  return floor === undefined ? undefined : plan;
+  const start = await traceBack(chain, last, backup, (chunk) => plan.prepend(chunk));
+  return start === undefined ? undefined : plan;
 }
 
 const isIn = ({ afterMs, beforeMs }: Stretch, timeMs: number): boolean =>

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { type Db, openDb } from '../../../../src/api/open.js';
+import { KIB, MIB } from '../../../../src/base/limits.js';
 import { Prng } from '../../../../src/base/prng.js';
 import { coveredWindows } from '../../../../src/engine/backup/log/coverage.js';
 import { planRestoreAt } from '../../../../src/engine/backup/log/restore-plan.js';
@@ -145,6 +146,19 @@ describe('db.followBackup', () => {
     await drive(env.clock, db.close());
     expect((await restored(env, 'latest', expiresAt - 1)).state).toHaveLength(2);
     expect((await restored(env, 'latest', expiresAt)).state).toEqual(['default old 1 1']);
+  });
+
+  it('keeps up with a writer that rarely yields to the event loop', async () => {
+    const { env, db, follower, checkpoint } = await following(envOn(), { memtableBytes: 4 * MIB });
+    await checkpoint();
+    const rows = Array.from(
+      { length: 8 },
+      (_, i) => ({ type: 'put', key: `k${i}`, value: Buffer.alloc(64 * KIB) }) as const,
+    );
+    for (let turn = 0; turn < 20; turn++)
+      await Promise.all([db.batch(rows), db.batch(rows), env.clock.run(500)]);
+    expect(follower.stats().bytes).toBeGreaterThan(10 * MIB);
+    await drive(env.clock, db.close());
   });
 
   it('resumes after a restart, and leaves out only the writes of unknown time', async () => {

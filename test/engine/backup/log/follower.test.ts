@@ -326,6 +326,18 @@ describe('a prune', () => {
     expect(await windows()).toHaveLength(1);
   });
 
+  it('keeps a backup usable that was taken while the source was idle', async () => {
+    const { clock, store, cluster, follow } = world();
+    const follower = await follow();
+    await cluster.writeFor(2);
+    await cluster.backUp();
+    await clock.run(4000);
+    expect(await prune(store, 1)).toEqual([2]);
+    await cluster.writeFor(1);
+    await drive(clock, follower.stop());
+    expect(await cluster.checkRestore('latest')).toBe(2);
+  });
+
   it('keeps the base of the log while a newer backup is not covered yet', async () => {
     const { clock, store, cluster, times } = await logged(2);
     await clock.run(1000);
