@@ -13,6 +13,7 @@ import type { Env, Timer } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import { FAMILY_DEFAULT } from '../engine/key.js';
 import { wallMsOf } from '../raftstore/region/timestamp.js';
+import { defaultHistoryMs, HISTORY_MS } from '../rpc/messages/history-window.js';
 import type { GetResult, ReadSnapshot } from '../rpc/messages/kv.js';
 import { type ClusterCalls, isSnapshotUnavailable, resultOf } from './routing/cluster-calls.js';
 import { RetryPause } from './routing/retry-pause.js';
@@ -30,7 +31,6 @@ type HoldEnv = Pick<Env, 'clock' | 'simulation'>;
 const RENEW_MS = 10_000;
 /** The simulator shortens the history, and the interval of renewals with it, down to this one. */
 const RENEW_MS_MIN = 100;
-const HISTORY_MS = 600_000;
 /** The call as errors name it. */
 const NAME = 'take a snapshot';
 
@@ -142,7 +142,7 @@ export class HistoryHold {
 
   #schedule(): void {
     const { clock, simulation } = this.#env;
-    const scale = (simulation?.knob('historyMs', HISTORY_MS) ?? HISTORY_MS) / HISTORY_MS;
+    const scale = defaultHistoryMs(simulation) / HISTORY_MS;
     this.#timer = clock.setTimer(Math.max(RENEW_MS_MIN, RENEW_MS * scale), () => {
       void this.#renew();
     });

@@ -7,6 +7,7 @@ import { unreachable } from '../base/assert.js';
 import type { JobEnv } from '../base/env.js';
 import { KIB, MIB } from '../base/limits.js';
 import { type BackupFileJob, runBackupFile } from './backup/file-copy.js';
+import { type RangeTableJob, runRangeTable } from './backup/range-table-job.js';
 import { BlockCache } from './cache/block-cache.js';
 import { runCompaction } from './compaction/job.js';
 import type { CompactionJob, FlushJob, TableSettings } from './compaction/job-spec.js';
@@ -72,6 +73,8 @@ function startIn(memory: JobMemory, job: Job, outer: JobEnv): Generator<void, un
       const spec = job as ExportJob;
       return runExport(spec, env, seekingAccess(env, memory));
     }
+    case 'range-table':
+      return runRangeTable(job as RangeTableJob, env, seekingAccess(env, memory));
     case 'ingest':
       // Bypass FrugalFs, which reopens files by path: an external file could be replaced between two opens.
       return runIngest(job as IngestJob, outer);

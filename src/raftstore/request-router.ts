@@ -142,6 +142,7 @@ function newHandlers(host: RequestRouterHost): Handlers {
     // Reads, writes and transactions.
     get: throughRaft,
     scan: throughRaft,
+    backup: throughRaft,
     changes: throughRaft,
     write: throughRaft,
     lock: throughRaft,
@@ -278,6 +279,7 @@ function firstKeyOf(call: Call): Uint8Array | undefined {
     return call.start ?? new Uint8Array(0);
   }
   if (call.kind === 'content-digest') return call.start ?? new Uint8Array(0);
+  if (call.kind === 'backup') return call.start ?? new Uint8Array(0);
   if (call.kind === 'settle') return call.key;
   if (isBulkCall(call)) return keysOfBulkCall(call)[0];
   if (call.kind !== 'write' && call.kind !== 'lock') return undefined;

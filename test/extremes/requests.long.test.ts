@@ -106,6 +106,15 @@ function samplesAt(ts: number, nowMs: number): Record<Call['kind'], readonly Cal
     validate: [{ kind: 'validate', unchanged, startTs: ts, commitTs: ts + 1 }],
     get: moments.map((one) => ({ kind: 'get', family, keys: [key], bytesMax: 100, at: one })),
     scan: moments.map((one) => ({ kind: 'scan', ...page, at: one })),
+    backup: [
+      {
+        kind: 'backup',
+        ...range,
+        at: { version: ts, timeMs: nowMs, regionId: 0 },
+        offsetMs: 1,
+        bytesMax: 100,
+      },
+    ],
     estimate: [{ kind: 'estimate', ...range }],
     'content-digest': [{ kind: 'content-digest', ...range, timeMs: 1 }],
     changes: [

@@ -197,6 +197,12 @@ export class RandomMessages {
         return {
           ...this.#oneOf([
             { kind: 'estimate' },
+            {
+              kind: 'backup',
+              at: { version, timeMs: this.#int(), regionId: 0 },
+              offsetMs: this.#int(),
+              bytesMax: this.#int(),
+            },
             { kind: 'content-digest', timeMs: version },
           ] as const),
           family: primary.family,
@@ -470,6 +476,15 @@ export class RandomMessages {
     };
   }
 
+  #backupResult(): Result {
+    const table = this.#maybe(() => ({
+      ...{ first: this.#bytes(), last: this.#bytes(), content: this.#bytes() },
+      ...{ rows: this.#int(), earliestExpiry: this.#int(), crc32: this.#int() },
+      digest: '0123456789abcdef',
+    }));
+    return { kind: 'backup', table, next: this.#maybe(() => this.#bytes()) };
+  }
+
   #result(): Result {
     if (this.#random.chance(1, 20)) return this.#recoverResult();
     const found = () => ({ value: this.#bytes(), expiresAt: this.#int() });
@@ -483,6 +498,7 @@ export class RandomMessages {
           nokvVersion: this.#oneOf(['0.5.0', '12.0.1-rc.1']),
         };
       case 12:
+        if (this.#random.below(2) === 0) return this.#backupResult();
         return {
           kind: 'estimate',
           rows: this.#int(),

@@ -21,6 +21,7 @@ import type { Env } from '../../base/env.js';
 import { ClosedError, ConflictError, hasCode, NokvError, TimeoutError } from '../../base/errors.js';
 import { containsKey } from '../../raftstore/region/contains.js';
 import { wallMsOf } from '../../raftstore/region/timestamp.js';
+import type { BackupCall } from '../../rpc/messages/backup.js';
 import type { Call, Result } from '../../rpc/messages/calls.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../rpc/messages/cluster-record.js';
 import { type BulkCall, keysOfBulkCall } from '../../rpc/messages/ingest.js';
@@ -182,6 +183,7 @@ export class ClusterCalls {
       call.kind !== 'get' &&
       call.kind !== 'scan' &&
       call.kind !== 'write' &&
+      call.kind !== 'backup' &&
       call.kind !== 'estimate'
     ) {
       return this.#queue.run(name, call, bytes, 0, endMs);
@@ -198,7 +200,7 @@ export class ClusterCalls {
   /** Runs a call, and starts again if a region's range has changed or if a region rejects a snapshot that this call chose itself. */
   async #retry(
     name: string,
-    call: GetCall | ScanCall | WriteCall | EstimateCall,
+    call: GetCall | ScanCall | WriteCall | EstimateCall | BackupCall,
     bytes: number,
     endMs: number,
     sent: WriteAttempts,

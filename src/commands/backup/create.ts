@@ -1,10 +1,13 @@
 import { boolean, string } from '@oclif/core/flags';
 import { type ReportedBackup, reportedBackup } from '../../cli/reports/backup-text.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
-import { workdirFlag } from '../../cli/flags/common-flags.js';
+import { backupTargetFlags, targetOptionsOf } from '../../cli/flags/backup-target-flags.js';
+import { targetFlags } from '../../cli/flags/common-flags.js';
+import { rateLimitFlag } from '../../cli/flags/rate-flag.js';
 import { formatBytes, formatCountOf, formatDuration } from '../../cli/format/units.js';
-import { startProgress } from '../../cli/io/progress.js';
+import { type Progress, startProgress } from '../../cli/io/progress.js';
 import { backupWorkdir } from '../../api/backups.js';
+import { tableBytesOf } from '../../engine/backup/cluster-backup.js';
 
 /** The result, as --json prints it. */
 interface Summary extends ReportedBackup {
@@ -16,31 +19,36 @@ interface Summary extends ReportedBackup {
 }
 
 export default class BackupCreate extends BaseCommand<typeof BackupCreate> {
-  static override summary = 'Create an incremental backup, also of a database in use.';
+  static override summary = 'Create a backup of a database or a cluster, also while it is in use.';
   static override description =
     'The backup is a consistent snapshot with every write that was acknowledged before the command started. Never copy a running ' +
-    'database with `cp -r`: the files would be from different points in time. Give each database its own backup directory. You can ' +
-    'copy that directory with any tool while no create or prune is running.\n\n' +
-    'Only new files are copied, and each is read back and checked. Files shared with earlier backups are checked too, and replaced ' +
-    'if they are corrupt. On the same file system, new files are hard-linked unless you give --copy. A link takes no space but ' +
-    'shares any corruption with the database, so keep backups on another disk. An interrupted run leaves earlier backups intact, ' +
-    'and the next run reuses what was copied.\n\n' +
-    'The command exits with status 5 if another backup into the directory is running, 6 if a database file is corrupt, 8 if the ' +
-    'disk is full, and 10 for a cluster node. To save the rows of a cluster, use `nokv export --cluster`. See ' +
-    'docs/internals/formats/backup.md.';
+    'database with `cp -r`: the files would be from different points in time. Give each database its own target. You can ' +
+    'copy a target with any tool while no create or prune is running. An interrupted run leaves earlier backups intact.\n\n' +
+    'The backup of a workdir is incremental. Only new files are copied, and each is read back and checked. Files shared with ' +
+    'earlier backups are checked too, and replaced if they are corrupt. On the same file system, new files are hard-linked unless ' +
+    'you give --copy. A link takes no space but shares any corruption with the database, so keep backups on another disk. After an ' +
+    'interruption, the next run reuses what was copied.\n\n' +
+    'The backup of a cluster is always full. It reads all column families and all Redis data at one timestamp, and keeps that ' +
+    'timestamp readable for as long as it runs. It goes on through splits, merges and restarts, and waits up to ten minutes for a ' +
+    'region or for PD. The stores need no access to the target. It requires cluster version 2.\n\n' +
+    'The command exits with status 5 if another backup into the target is running, 6 if a database file is corrupt, 8 if the ' +
+    "disk is full, and 10 for the workdir of a cluster's node. See docs/operations/backups.md.";
   static override examples = [
     '<%= config.bin %> backup create --workdir ./data --backups /mnt/backups/shop',
     '<%= config.bin %> backup create --workdir ./data --backups ./backups --copy --json',
+    '<%= config.bin %> backup create --cluster 10.0.0.1:20170 --to s3://backups/shop --rate-limit 50MiB',
   ];
   static override flags = {
-    workdir: workdirFlag,
+    ...targetFlags,
     backups: string({
       aliases: ['to'],
-      description: 'directory that holds the backups; created if missing',
+      description: 'directory or s3://bucket/prefix that holds the backups; created if missing',
       env: 'NOKV_BACKUPS',
-      helpValue: 'DIR',
+      helpValue: 'TARGET',
       required: true,
     }),
+    'rate-limit': rateLimitFlag,
+    ...backupTargetFlags,
     copy: boolean({
       description: 'copy new files instead of hard-linking them on the same file system',
       env: 'NOKV_COPY',
@@ -54,38 +62,86 @@ export default class BackupCreate extends BaseCommand<typeof BackupCreate> {
   };
 
   override async run(): Promise<Summary> {
-    const { flags, signal } = this;
-    const startMs = performance.now();
-    const progress = await startProgress({
-      label: 'Backing up',
-      format: formatBytes,
-      isQuiet: flags.quiet,
-    });
+    const { workdir, quiet: isQuiet } = this.flags;
+    const progress = await startProgress({ label: 'Backing up', format: formatBytes, isQuiet });
     try {
-      const onProgress = (done: number): void => progress.update(done);
-      const options = { signal, onProgress, link: !flags.copy, quick: flags.quick };
-      const made = await backupWorkdir(flags.workdir, flags.backups, options);
-      const summary = {
-        ...reportedBackup(made),
-        new_files: made.newFiles,
-        replaced_files: made.replacedFiles,
-        copied_bytes: made.copiedBytes,
-        linked_bytes: made.linkedBytes,
-        elapsed_ms: Math.round(performance.now() - startMs),
-      };
-      progress.stop();
-      this.log(
-        `backup ${made.id}: ${formatBytes(made.bytes)} in ${formatCountOf(made.files, 'file')}, ${made.newFiles} new ` +
-          `(${formatBytes(made.copiedBytes)} copied, ${formatBytes(made.linkedBytes)} linked), ${formatDuration(summary.elapsed_ms)}`,
-      );
-      if (made.replacedFiles > 0) {
-        this.note(
-          `replaced ${formatCountOf(made.replacedFiles, 'damaged file')} of earlier backups; check the disk, and run "nokv backup verify"`,
-        );
-      }
-      return summary;
+      return await (workdir === undefined
+        ? this.#ofCluster(progress)
+        : this.#ofWorkdir(workdir, progress));
     } finally {
       progress.stop();
     }
+  }
+
+  async #ofWorkdir(workdir: string, progress: Progress): Promise<Summary> {
+    const { flags, signal } = this;
+    const startMs = performance.now();
+    const onProgress = (done: number): void => progress.update(done);
+    const options = {
+      ...targetOptionsOf(flags),
+      signal,
+      onProgress,
+      bytesPerSecond: flags['rate-limit'],
+      link: !flags.copy,
+      quick: flags.quick,
+    };
+    const made = await backupWorkdir(workdir, flags.backups, options);
+    const summary = {
+      ...reportedBackup(made),
+      new_files: made.newFiles,
+      replaced_files: made.replacedFiles,
+      copied_bytes: made.copiedBytes,
+      linked_bytes: made.linkedBytes,
+      elapsed_ms: Math.round(performance.now() - startMs),
+    };
+    progress.stop();
+    this.log(
+      `backup ${made.id}: ${formatBytes(made.bytes)} in ${formatCountOf(made.files, 'file')}, ${made.newFiles} new ` +
+        `(${formatBytes(made.copiedBytes)} copied, ${formatBytes(made.linkedBytes)} linked), ${formatDuration(summary.elapsed_ms)}`,
+    );
+    if (made.replacedFiles > 0) {
+      this.note(
+        `replaced ${formatCountOf(made.replacedFiles, 'damaged file')} of earlier backups; check the disk, and run "nokv backup verify"`,
+      );
+    }
+    return summary;
+  }
+
+  async #ofCluster(progress: Progress): Promise<Summary> {
+    const { flags, signal } = this;
+    const startMs = performance.now();
+    // The backup of a workdir does not load the cluster's client.
+    const { backupClusterAt } = await import('../../backup/backup-cluster-at.js');
+    let lastNote = '';
+    const record = await backupClusterAt(flags, flags.backups, {
+      ...targetOptionsOf(flags),
+      signal,
+      bytesPerSecond: flags['rate-limit'],
+      onProgress: (done) => progress.update(done),
+      onRetry: ({ message }) => {
+        if (message !== lastNote) this.note(`${message}; trying again`);
+        lastNote = message;
+      },
+    });
+    const { id, createdMs, clusterId, timestamp, rows } = record;
+    const [files, bytes] = [record.tables.length, tableBytesOf(record)];
+    const summary = {
+      ...reportedBackup({
+        id,
+        createdMs,
+        workdir: '',
+        files,
+        bytes,
+        cluster: { id: clusterId, timestamp, rows },
+      }),
+      ...{ new_files: files, replaced_files: 0, copied_bytes: bytes, linked_bytes: 0 },
+      elapsed_ms: Math.round(performance.now() - startMs),
+    };
+    progress.stop();
+    this.log(
+      `backup ${id}: ${formatCountOf(rows, 'row')} as of ${summary.created}, ${formatBytes(bytes)} in ` +
+        `${formatCountOf(files, 'file')}, ${formatDuration(summary.elapsed_ms)}`,
+    );
+    return summary;
   }
 }

@@ -24,7 +24,7 @@ export const BACKUP_FAMILIES: readonly number[] = [
   FAMILY_LOCK,
   FAMILY_WRITE,
   FAMILY_NOTES,
-].sort((a, b) => a - b);
+];
 
 /** An external table with the visible rows of one column family in one key range. It has at least one row. */
 export interface BackupTable extends BackupTotals {
@@ -156,7 +156,7 @@ function tableOf(fields: Fields): BackupTable {
 const keyOf = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text, 'base64'));
 
 /** Returns the reason why a record cannot describe a whole backup, or undefined if it can. */
-export function flawOf({ ranges, tables, rows, digest }: ClusterBackupRecord): string | undefined {
+function flawOf({ ranges, tables, rows, digest }: ClusterBackupRecord): string | undefined {
   const isClosed = ranges[0]?.start !== undefined || ranges.at(-1)?.end !== undefined;
   const hasGap = ranges.slice(1).some(({ start }, i) => {
     const { end } = ranges[i] as BackupRange;

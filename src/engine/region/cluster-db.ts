@@ -8,6 +8,8 @@ import { detach } from '../../base/bytes.js';
 import type { Env } from '../../base/env.js';
 import { CorruptionError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
+import { readRangeTable } from '../backup/range-table.js';
+import type { RangeTable, RangeTablePlan } from '../backup/range-table-job.js';
 import type { BatchOperation } from '../batch.js';
 import { ChangesSince } from './changes-since.js';
 import { type KeyRange, rangesMeet } from '../compaction/drop-rules.js';
@@ -46,6 +48,8 @@ export class ClusterDb {
   readonly lost: LostRanges;
   /** Point reads that evaluate expiry at a time given by the caller. */
   readonly reader: EntryReader;
+  /** The calls of `readRangeTable` that have not settled yet. */
+  rangeTablesPending = 0;
   readonly #core: Core;
   readonly #snapshots: SnapshotRegistry;
   /** Cancel flags of exports. */
@@ -130,6 +134,33 @@ export class ClusterDb {
     } finally {
       tree.release();
       this.#exports.delete(cancel);
+    }
+  }
+
+  /**
+   * Reads the first rows of [start, end) in one family as a table for a backup. The state is pinned before this method returns.
+   * @throws (rejects) CorruptionError, IoError, ClosedError
+   */
+  async readRangeTable(
+    {
+      family,
+      start,
+      end,
+    }: {
+      readonly family: number;
+      readonly start: Uint8Array | undefined;
+      readonly end: Uint8Array | undefined;
+    },
+    plan: RangeTablePlan,
+  ): Promise<RangeTable> {
+    const { state, visibleSeq: seqMax } = this.reader;
+    this.rangeTablesPending++;
+    try {
+      return await readRangeTable(this.#core, { state, seqMax }, rangeIn(family, start, end), plan);
+    } catch (error) {
+      throw this.#reported(error);
+    } finally {
+      this.rangeTablesPending--;
     }
   }
 

@@ -11,6 +11,7 @@ import type { ClusterState } from './cluster-state.js';
 const IS_GATED: Readonly<Record<Call['kind'], boolean>> = {
   get: true,
   scan: true,
+  backup: true,
   estimate: true,
   changes: true,
   history: true,

@@ -22,6 +22,7 @@
 import type { Env } from '../../base/env.js';
 import { NokvError, RaftError } from '../../base/errors.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
+import type { BackupCall } from '../../rpc/messages/backup.js';
 import type { Call, Result } from '../../rpc/messages/calls.js';
 import type { GetCall, ReadSnapshot, ScanCall } from '../../rpc/messages/kv.js';
 import type { ValidateCall } from '../../rpc/messages/txn.js';
@@ -31,9 +32,17 @@ import { spannedSeveralRegions } from '../region/merge.js';
 import type { RegionMeta } from '../region/metadata.js';
 import { timestampOf, wallMsOf } from '../region/timestamp.js';
 import { checkNotLost } from '../repair/lost-rows.js';
-import { EXPIRED, found, NO_RESPONSE_ROOM, NOT_LEADER, refusedFor } from '../responses.js';
+import {
+  EXPIRED,
+  found,
+  NO_RESPONSE_ROOM,
+  NOT_LEADER,
+  refusedFor,
+  type Reply,
+} from '../responses.js';
 import { heldBy } from '../txn/held-history.js';
 import { keyLocked } from '../txn/lock-view.js';
+import { readBackupTable, scanOf } from './backup-read.js';
 import { staleSnapshotAt } from './stale-read.js';
 import type { Proposal, Proposals } from '../write/proposals.js';
 import { IS_BEHIND, NEEDS_TIMESTAMP, rangeRead, type ReadRules } from './read-rules.js';
@@ -131,7 +140,11 @@ type NotYet = typeof TIME_UNKNOWN | typeof NEEDS_TIMESTAMP | typeof IS_BEHIND;
 interface LockAhead {
   readonly lockAhead: HeldLock;
 }
-type Found = Result | Proposal | NotYet | LockAhead;
+/** A read that has been admitted, and that a worker completes. */
+interface InWorker {
+  readonly reply: Promise<Reply>;
+}
+type Found = Result | Proposal | NotYet | LockAhead | InWorker;
 
 const staleSnapshot = (reason: string): NokvError =>
   new NokvError('NOKV_CHANGED', `Cannot read at this snapshot: ${reason}`, {
@@ -269,6 +282,7 @@ export class ReadQueue {
         this.#waiting.push(read);
       } else if ('entry' in result) this.#held.push({ read, proposal: result });
       else if ('lockAhead' in result) void this.#retryAtTimestamp(read, result.lockAhead);
+      else if ('reply' in result) void result.reply.then(read.resolve);
       else read.resolve(found(result));
     } catch (error) {
       read.resolve(refusedFor(error));
@@ -299,6 +313,7 @@ export class ReadQueue {
 
   /** Evaluates a read. Returns its result, or what it has to wait for. @throws the refusal of the read */
   #read(call: Call, firstMs: number | undefined): Found {
+    if (call.kind === 'backup') return this.#backup(call);
     checkNotLost(this.#host.db.lost, this.#host.row, call);
     if (call.kind === 'validate') return this.#validate(call);
     if (call.kind !== 'get' && call.kind !== 'scan') throw new RaftError('invalid', 'no such read');
@@ -391,6 +406,22 @@ export class ReadQueue {
     }
     const lockAhead = call.at === undefined && !page.isEnd ? rules.lockIn(call) : undefined;
     return lockAhead === undefined ? page : { lockAhead };
+  }
+
+  /** Admits a backup's read like a scan. The end of its table is not known yet, so the whole range must be free of blockers. */
+  #backup(call: BackupCall): Found {
+    const { row: region, rules, clock, db } = this.#host;
+    checkNotMerging(region);
+    const scan = scanOf(region, call);
+    checkNotLost(db.lost, region, scan);
+    const times = { regionMs: region.nowMs, leaderMs: clock.nowMs() };
+    const at = this.#snapshotOf(call.at, times);
+    if (typeof at === 'symbol') return at;
+    return (
+      rules.blockerOfScan(scan, undefined, times.leaderMs) ?? {
+        reply: readBackupTable(db, call, scan),
+      }
+    );
   }
 
   /** True for a snapshot that is a region's version and not a timestamp from PD, in a cluster whose transactions take locks. */

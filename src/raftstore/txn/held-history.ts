@@ -4,12 +4,12 @@
  * leader therefore waits for one round of renewals before it moves the safe point.
  */
 import type { SimulationHooks } from '../../base/simulation.js';
+import { defaultHistoryMs, HISTORY_MS } from '../../rpc/messages/history-window.js';
 import type { GetCall, ReadSnapshot } from '../../rpc/messages/kv.js';
 import { OldestReads } from './oldest-reads.js';
 
 /** A hold expires after this time without a renewal. */
 const HOLD_MS = 60_000;
-const HISTORY_MS = 600_000;
 
 /** Returns the snapshot that a read holds, or undefined for an ordinary read. A read of no keys at a version is a hold. */
 export function heldBy({ keys, at }: GetCall): ReadSnapshot | undefined {
@@ -23,8 +23,7 @@ export class HeldHistory {
   #reads: OldestReads | undefined;
 
   constructor(simulation: SimulationHooks | undefined) {
-    const historyMs = simulation?.knob('historyMs', HISTORY_MS) ?? HISTORY_MS;
-    this.#waitMs = (HOLD_MS * historyMs) / HISTORY_MS;
+    this.#waitMs = (HOLD_MS * defaultHistoryMs(simulation)) / HISTORY_MS;
   }
 
   /** Records a hold. `term` is the leader's term, and `nowMs` the monotonic time. */

@@ -9,6 +9,7 @@
  */
 import type { Details, NokvErrorCode } from '../../base/errors.js';
 import type { AdminCall, AdminResult } from './admin.js';
+import type { BackupCall, BackupResult } from './backup.js';
 import type { ChangesCall, ChangesResult } from './changes.js';
 import type { FollowCall, FollowResult } from './follow.js';
 import type { BulkCall, PieceResult } from './ingest.js';
@@ -16,10 +17,18 @@ import type { KvCall, KvResult } from './kv.js';
 import type { PdCall, PdResult } from './pd.js';
 import type { TxnCall, TxnResult } from './txn.js';
 
-export type Call = KvCall | BulkCall | TxnCall | ChangesCall | FollowCall | AdminCall | PdCall;
+export type Call =
+  KvCall | BackupCall | BulkCall | TxnCall | ChangesCall | FollowCall | AdminCall | PdCall;
 
 export type Result =
-  KvResult | PieceResult | TxnResult | ChangesResult | FollowResult | AdminResult | PdResult;
+  | KvResult
+  | BackupResult
+  | PieceResult
+  | TxnResult
+  | ChangesResult
+  | FollowResult
+  | AdminResult
+  | PdResult;
 
 /** The request id of a write. It stays the same when the write is resent, and is never used for another write. */
 export interface RequestId {

@@ -2,6 +2,7 @@
 import { KIND_REQUEST, VERSION_MAX } from '../format.js';
 import type { FrameWriter } from '../net/frame-writer.js';
 import { readAdminCall, writeAdminCall } from './admin-codec.js';
+import { readBackupCall, writeBackupCall } from './backup.js';
 import type { Call, Request, RequestId } from './calls.js';
 import { readChangesCall, writeChangesCall } from './changes-codec.js';
 import type { FieldReader } from './field-reader.js';
@@ -10,7 +11,7 @@ import { readBulkCall, writeBulkCall } from './ingest-codec.js';
 import { readKvCall, writeKvCall } from './kv-codec.js';
 import { readPdCall, writePdCall } from './pd-codec.js';
 import { writeStatusTrailer } from './status-codec.js';
-import { CALL_CHANGES, CALL_OF_RESTORE } from './tags.js';
+import { CALL_BACKUP, CALL_CHANGES, CALL_OF_RESTORE } from './tags.js';
 import { readTxnCall, writeTxnCall } from './txn-codec.js';
 
 /** `protocol` is the protocol version of the connection. */
@@ -50,6 +51,9 @@ function writeCall(writer: FrameWriter, call: Call): void {
     case 'scan':
     case 'estimate':
       writeKvCall(writer, call);
+      return;
+    case 'backup':
+      writeBackupCall(writer, call);
       return;
     case 'ingest':
     case 'piece':
@@ -104,6 +108,7 @@ function readCommand(reader: FieldReader): RequestId {
 }
 
 function readCall(reader: FieldReader, tag: number): Call {
+  if (tag === CALL_BACKUP) return readBackupCall(reader);
   if (tag === CALL_CHANGES) return readChangesCall(reader);
   const call =
     readKvCall(reader, tag) ??

@@ -3,6 +3,7 @@ import type { Details, NokvErrorCode } from '../../base/errors.js';
 import { KIND_RESPONSE, VERSION_MAX } from '../format.js';
 import type { FrameWriter } from '../net/frame-writer.js';
 import { readAdminResult, writeAdminResult } from './admin-codec.js';
+import { readBackupResult, writeBackupResult } from './backup.js';
 import type { Failure, Result, RpcResponse } from './calls.js';
 import { readChanges, writeChanges } from './changes-codec.js';
 import type { FieldReader } from './field-reader.js';
@@ -10,7 +11,7 @@ import { readFollowResult, writeFollowResult } from './follow-codec.js';
 import { readKvResult, writeKvResult } from './kv-codec.js';
 import { readPdResult, writePdResult } from './pd-codec.js';
 import { writeStatusTrailer } from './status-codec.js';
-import { RESULT_CHANGES, RESULT_FAILURE, RESULT_PIECE } from './tags.js';
+import { RESULT_BACKUP, RESULT_CHANGES, RESULT_FAILURE, RESULT_PIECE } from './tags.js';
 import { readTxnResult, writeTxnResult } from './txn-codec.js';
 
 /** The index is the value on the wire. */
@@ -60,6 +61,9 @@ function writeResult(writer: FrameWriter, result: Result): void {
     case 'scan':
     case 'estimate':
       writeKvResult(writer, result);
+      return;
+    case 'backup':
+      writeBackupResult(writer, result);
       return;
     case 'piece':
       writer.u8(RESULT_PIECE);
@@ -131,6 +135,7 @@ function readDetails(reader: FieldReader): Details {
 }
 
 function readResult(reader: FieldReader, tag: number): Result {
+  if (tag === RESULT_BACKUP) return readBackupResult(reader);
   if (tag === RESULT_CHANGES) return readChanges(reader);
   if (tag === RESULT_PIECE) return { kind: 'piece', version: reader.read() };
   const result =

@@ -475,6 +475,8 @@ function remoteOf({ storeId, versionMax }: Hello): Remote {
  */
 function withinLimits(request: Request, room: ResponseRoom): Request {
   const { call } = request;
+  // The store caps the size of a backup's table itself.
+  if (call.kind === 'backup') request.room = room;
   if (
     call.kind !== 'get' &&
     call.kind !== 'scan' &&

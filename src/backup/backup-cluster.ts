@@ -1,0 +1,196 @@
+/**
+ * Takes a full backup of a cluster at one timestamp, while clients go on. docs/internals/cluster-backups.md explains the design.
+ *
+ * The tables go to a folder of their own, and the record is written last. A backup without its record does not exist, so a run
+ * that is killed harms nothing, and the next run deletes its tables.
+ */
+import { detach } from '../base/bytes.js';
+import type { Env } from '../base/env.js';
+import { NokvError } from '../base/errors.js';
+import type { ObjectStore } from '../base/object-store.js';
+import { RateLimiter } from '../base/rate-limiter.js';
+import { type HistoryHold, holdHistory, isHistoryGone } from '../client/history-hold.js';
+import { resultOf } from '../client/routing/cluster-calls.js';
+import type { ReachedCluster } from '../client/routing/reach-cluster.js';
+import { neededNames, readCatalog } from '../engine/backup/catalog.js';
+import {
+  type BackupTable,
+  type ClusterBackupRecord,
+  compareTables,
+  decodeClusterRecord,
+  encodeClusterRecord,
+  tableName,
+} from '../engine/backup/cluster-backup.js';
+import { recordName, TABLES_FOLDER } from '../engine/backup/format.js';
+import { claimTarget, locationOf, type TargetClaim } from '../engine/backup/target.js';
+import { sumOfTotals } from '../engine/digest/backup-digest.js';
+import { newIdentity } from '../engine/files/unique-identity.js';
+import {
+  CLUSTER_VERSION_OF_PROTOCOL_4,
+  type ClusterRecord,
+} from '../rpc/messages/cluster-record.js';
+import {
+  patiently,
+  readSnapshotTables,
+  type SnapshotTablesOptions,
+  type TableSink,
+} from './snapshot-tables.js';
+
+export interface ClusterBackupOptions extends SnapshotTablesOptions {
+  /** Receives the size of the tables that are stored so far. It starts at 0 again if the backup has to take a new snapshot. */
+  readonly onProgress?: ((bytes: number) => void) | undefined;
+  readonly bytesPerSecond?: number | undefined;
+  /**
+   * Receives the snapshot before the first row is read, and again if the backup has to take a new one. The backup releases the hold
+   * when it ends, so a caller that needs the history afterwards takes a hold of its own here.
+   */
+  readonly onSnapshot?: ((hold: HistoryHold) => void | Promise<void>) | undefined;
+}
+
+/** A region refuses a snapshot if it wrote without PD at about that time, or if the hold has lapsed. The backup then starts again. */
+const SNAPSHOTS_MAX = 3;
+
+/**
+ * Adds a backup to a target, and returns its record. The caller closes the cluster's client and the store.
+ * @throws (rejects) NokvError NOKV_REFUSED below cluster version 2 or during a restore, NOKV_HISTORY_GONE if no snapshot stayed
+ * readable; TimeoutError; CorruptionError; the errors of `claimTarget` and of the store; the reason of the signal
+ */
+export async function backupCluster(
+  env: Env,
+  cluster: ReachedCluster,
+  store: ObjectStore,
+  options: ClusterBackupOptions = {},
+): Promise<ClusterBackupRecord> {
+  const { calls, nodes } = cluster;
+  const asking = (): ReturnType<typeof calls.run> => calls.run('back up', { kind: 'status' }, 0);
+  const { clusterId } = resultOf('status', await patiently(env, calls, options, asking)).status;
+  checkCluster(nodes.record);
+  const claim = await claimTarget(store, options.signal);
+  try {
+    await removeUnusedTables(store, claim, options.signal);
+    const run = { env, cluster, store, claim, clusterId, options };
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await takeBackup(run);
+      } catch (error) {
+        if (!isHistoryGone(error)) throw error;
+        if (attempt === SNAPSHOTS_MAX) throw noStableSnapshot(error);
+        options.onRetry?.(snapshotLost(error));
+      }
+    }
+  } finally {
+    await claim.release();
+  }
+}
+
+interface Run {
+  readonly env: Env;
+  readonly cluster: ReachedCluster;
+  readonly store: ObjectStore;
+  readonly claim: TargetClaim;
+  readonly clusterId: string;
+  readonly options: ClusterBackupOptions;
+}
+
+/** Makes one attempt, at one snapshot. */
+async function takeBackup(run: Run): Promise<ClusterBackupRecord> {
+  const { env, cluster, store, claim, clusterId, options } = run;
+  const { calls, nodes } = cluster;
+  const { restore } = nodes.record;
+  const hold = await patiently(env, calls, options, () => holdHistory(env, calls));
+  const folder = newIdentity(env.random);
+  let record: ClusterBackupRecord;
+  let bytes: Uint8Array;
+  try {
+    await options.onSnapshot?.(hold);
+    const tables: BackupTable[] = [];
+    const ranges = await readSnapshotTables(env, calls, hold, sinkOf(run, folder, tables), options);
+    // A restore may have begun, and even ended, while this client was learning the record from the nodes.
+    checkCluster(nodes.record, restore.revision);
+    const source = { clusterId, identity: nodes.record.identity };
+    const snapshot = { createdMs: Math.floor(hold.wallMs), timestamp: hold.at.version };
+    tables.sort(compareTables);
+    record = { id: claim.nextId, ...snapshot, ...source, ranges, tables, ...sumOfTotals(tables) };
+    bytes = encodeClusterRecord(record);
+    // A record that a restore would refuse must not be reported as a backup.
+    decodeClusterRecord(bytes, locationOf(store, recordName(record.id)));
+    await claim.confirm();
+  } catch (error) {
+    await removeFolder(env, store, `${TABLES_FOLDER}${folder}/`);
+    throw error;
+  } finally {
+    hold.release();
+  }
+  // The tables stay if this fails, because the record may have been stored all the same.
+  await store.put(recordName(record.id), bytes, options.signal);
+  return record;
+}
+
+/** Returns a sink that stores each table in the folder, and appends it to `tables`. */
+function sinkOf({ env, store, options }: Run, folder: string, tables: BackupTable[]): TableSink {
+  const limiter = new RateLimiter(env.clock, options.bytesPerSecond);
+  let storedBytes = 0;
+  options.onProgress?.(0);
+  return async (family, { content, first, last, ...facts }, signal) => {
+    const name = tableName(folder, tables.length + 1);
+    // The keys are views of the response, which they must not keep in memory.
+    const keys = { first: detach(first, 0, first.length), last: detach(last, 0, last.length) };
+    tables.push({ name, family, ...keys, bytes: content.length, ...facts });
+    await limiter.take(content.length, signal);
+    await store.put(name, content, signal);
+    storedBytes += content.length;
+    options.onProgress?.(storedBytes);
+  };
+}
+
+/** Deletes the tables of runs that were killed. Nothing is deleted while a record is unreadable, because it may need any table. */
+async function removeUnusedTables(
+  store: ObjectStore,
+  claim: TargetClaim,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  const needed = neededNames(await readCatalog(store, signal));
+  if (needed === undefined) return;
+  const unused = (await store.list(TABLES_FOLDER, signal)).filter(({ name }) => !needed.has(name));
+  await claim.confirm();
+  for (const { name } of unused) await store.remove(name, signal);
+}
+
+/** Frees the space of a failed attempt. If that fails too, the next backup or prune does it. */
+async function removeFolder(env: Env, store: ObjectStore, folder: string): Promise<void> {
+  try {
+    for (const { name } of await store.list(folder)) await store.remove(name);
+  } catch (error) {
+    env.log.write('warn', 'tables of a failed backup left behind', { error: String(error) });
+  }
+}
+
+/** `restoreRevision` is the revision of `restore` before the snapshot was taken. @throws NokvError NOKV_REFUSED */
+function checkCluster(
+  { version, restore }: ClusterRecord,
+  restoreRevision = restore.revision,
+): void {
+  if (version < CLUSTER_VERSION_OF_PROTOCOL_4) {
+    const message = `Cannot back up a cluster of version ${version}: backups need cluster version ${CLUSTER_VERSION_OF_PROTOCOL_4}`;
+    throw new NokvError('NOKV_REFUSED', message, {
+      hint: 'Upgrade nokv on all nodes, and run "nokv cluster upgrade". Until then, use "nokv export --cluster"',
+    });
+  }
+  if (restore.value === 0 && restore.revision === restoreRevision) return;
+  throw new NokvError('NOKV_REFUSED', 'Cannot back up the cluster: a restore is filling it', {
+    hint: 'Wait for "nokv backup restore". If it was interrupted, run it again',
+  });
+}
+
+function snapshotLost(cause: unknown): NokvError {
+  const message = 'Cannot go on: a region no longer serves the snapshot of the backup';
+  return new NokvError('NOKV_HISTORY_GONE', message, { cause });
+}
+
+function noStableSnapshot(cause: unknown): NokvError {
+  const message = `Cannot back up: regions have refused ${SNAPSHOTS_MAX} snapshots in a row`;
+  return new NokvError('NOKV_HISTORY_GONE', message, {
+    cause,
+    hint: 'This happens if PD keeps failing, or if this process loses the cluster for minutes. Run "nokv doctor --cluster"',
+  });
+}

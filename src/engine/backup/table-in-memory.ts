@@ -1,0 +1,97 @@
+/** Builds one table of a cluster's backup in memory. The table is an ordinary external table whose rows have no versions. */
+import { detach } from '../../base/bytes.js';
+import { crc32Of } from '../../base/crc32.js';
+import { KIB } from '../../base/limits.js';
+import type { TableSettings } from '../compaction/job-spec.js';
+import { BackupDigest, type BackupTotals } from '../digest/backup-digest.js';
+import { KIND_PUT } from '../entry.js';
+import { MemoryFile } from '../external/memory-file.js';
+import { ROW_SEQ } from '../external/table-writer.js';
+import { userKeyOf } from '../key.js';
+import { JS_LZ4 } from '../sst/codec.js';
+import { EXTERNAL_FILE_NUMBER } from '../sst/format.js';
+import { TableBuilder } from '../sst/table-builder.js';
+
+/** A table with the facts that the backup's record needs (cluster-backup.ts). */
+export interface TableContent extends BackupTotals {
+  readonly content: Uint8Array;
+  readonly first: Uint8Array;
+  readonly last: Uint8Array;
+  readonly crc32: number;
+  readonly earliestExpiry: number;
+}
+
+/** Room for the key, the filter, the index and the footer of a table with one row. */
+const SPARE_BYTES = 256 * KIB;
+
+export class TableInMemory {
+  readonly #file: MemoryFile;
+  readonly #digest = new BackupDigest();
+  readonly #builder: TableBuilder;
+
+  /** `firstValueBytes` sizes the buffer, so that it need not double for a single value of hundreds of megabytes. */
+  constructor(
+    settings: TableSettings,
+    identity: string,
+    createdMs: number,
+    firstValueBytes: number,
+  ) {
+    this.#file = new MemoryFile(
+      'a table of the backup',
+      new Uint8Array(firstValueBytes + SPARE_BYTES),
+      0,
+    );
+    this.#builder = new TableBuilder(this.#file, {
+      fileNumber: EXTERNAL_FILE_NUMBER,
+      identity,
+      createdMs,
+      blockBytes: settings.blockBytes,
+      filterBitsPerKey: settings.filterBitsPerKey,
+      codec: settings.compression === 'lz4' ? JS_LZ4 : undefined,
+      external: () => ({ maxOrdinarySeq: ROW_SEQ, managed: null }),
+    });
+  }
+
+  /** Adds a row behind the last one. `key` is an encoded key. */
+  add(
+    key: Uint8Array,
+    keyStart: number,
+    keyLength: number,
+    expiresAt: number,
+    value: Uint8Array,
+    valueStart: number,
+    valueLength: number,
+  ): void {
+    this.#digest.add(key, keyStart, keyLength, expiresAt, value, valueStart, valueLength);
+    this.#builder.add(
+      key,
+      keyStart,
+      keyLength,
+      ROW_SEQ,
+      ROW_SEQ,
+      KIND_PUT,
+      expiresAt,
+      value,
+      valueStart,
+      valueLength,
+    );
+  }
+
+  /** Requires at least one row. */
+  finish(): TableContent {
+    const { lower, upper, earliestExpiry } = this.#builder.finish();
+    const { bytes } = this.#file;
+    // A message from a worker copies the whole buffer behind a view.
+    const content = bytes.buffer.byteLength > 1.1 * bytes.length ? bytes.slice() : bytes;
+    // The upper bound is the last key and one more byte.
+    const [first, last] = [userKeyOf(lower), userKeyOf(detach(upper, 0, upper.length - 1))];
+    return {
+      content,
+      first,
+      last,
+      crc32: crc32Of(content),
+      earliestExpiry,
+      ...this.#digest.totals,
+    };
+  }
+}
