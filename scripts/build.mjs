@@ -25,6 +25,7 @@ import { buildLibrary, libraryEntries } from './build/library.mjs';
 import { embedLua } from './build/lua.mjs';
 import { writeNotices } from './build/notices.mjs';
 import { buildPage, embedPage } from './build/page.mjs';
+import { buildS3, embedS3 } from './build/s3.mjs';
 import { buildTypes } from './build/types.mjs';
 import { buildWorker, embedWorker } from './build/worker.mjs';
 import { answerHelp } from './lib/usage.mjs';
@@ -64,18 +65,21 @@ async function buildAll() {
   writeFileSync(join(dist, 'env', 'worker-entry.js'), worker.code);
   const page = await buildPage(root);
   writeFileSync(join(dist, 'page.json'), JSON.stringify(page.files));
-  const plugins = [embedWorker(worker.code), embedPage(page.files), embedLua];
+  const s3 = await buildS3(root);
+  const plugins = [embedWorker(worker.code), embedPage(page.files), embedLua, embedS3(s3.code)];
   const options = { external: EXTERNAL, plugins };
   const library = await buildLibrary(root, pjson, options);
   const commandLine = await buildCommandLine(root, options);
-  writeNotices(root, [worker.metafile, page.metafile, library, commandLine]);
+  writeNotices(root, [worker.metafile, page.metafile, s3.metafile, library, commandLine]);
 }
 
 async function buildForDevelopment() {
   rmSync(join(dist, 'bundle'), { recursive: true, force: true });
   const { code } = await buildWorker(root, EXTERNAL);
   const { files } = await buildPage(root);
-  const options = { external: EXTERNAL, plugins: [embedWorker(code), embedPage(files), embedLua] };
+  const s3 = await buildS3(root);
+  const plugins = [embedWorker(code), embedPage(files), embedLua, embedS3(s3.code)];
+  const options = { external: EXTERNAL, plugins };
   await buildCommandLine(root, { ...options, sourcemap: true, sourcesContent: false });
 }
 

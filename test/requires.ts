@@ -3,6 +3,7 @@
  * reported as skipped, with the reason. If the variable CI is set, a missing requirement fails instead, so CI cannot lose coverage
  * unnoticed. Call these functions while tests are collected, not inside a test.
  */
+import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { it } from 'vitest';
@@ -34,6 +35,12 @@ export function findProgram(...names: readonly string[]): string | undefined {
 }
 
 export const hasProgram = (name: string): boolean => has(name, findProgram(name) !== undefined);
+
+/** The command `serve s3` exists since rclone 1.65. */
+export function hasS3Server(): boolean {
+  const { stdout } = spawnSync('rclone', ['serve', '--help'], { encoding: 'utf8' });
+  return has('rclone with "serve s3"', /^ +s3 /m.test(stdout ?? ''));
+}
 
 export const hasFile = (path: string): boolean => has(path, existsSync(path));
 

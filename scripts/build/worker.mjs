@@ -5,7 +5,7 @@
 import { build } from 'esbuild';
 
 /** `import` is not for scripts and `require` not for modules: Node's own modules come from where both find them. */
-const builtinsOfProcess = {
+export const builtinsOfProcess = {
   name: 'builtins-of-process',
   setup(builder) {
     const namespace = 'builtins-of-process';

@@ -6,7 +6,7 @@
 export const HIDDEN = '(hidden)';
 
 /** Matches a flag or variable whose value is a secret. It also covers the flags of a program that embeds the database. */
-const SECRET_NAME = /^(--?|NOKV_)[\w-]*(secret|password|passwd|pass)$/i;
+const SECRET_NAME = /^(--?|NOKV_)[\w-]*(secret|password|passwd|pass|secret[-_]access[-_]key)$/i;
 
 /** Each pattern has three groups: the text before a password in an address, the password, and the text after it. */
 const PASSWORD_IN_ADDRESS: readonly RegExp[] = [

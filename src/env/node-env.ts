@@ -10,6 +10,7 @@ import { NodeLog } from './node-log.js';
 import { NodeMemory } from './node-memory.js';
 import { NodeNet } from './net/node-net.js';
 import { NodeRandom } from './node-random.js';
+import { openS3 } from './s3/open-s3.js';
 import { NodeThreads } from './workers/node-threads.js';
 
 export interface NodeEnvOptions {
@@ -37,15 +38,18 @@ export function createNodeEnv(options: NodeEnvOptions = {}): Env {
   const log = options.log ?? new NodeLog({ level: logLevel });
   const host = createNodeHost();
   const workerUrl = options.workerUrl === undefined ? {} : { workerUrl: options.workerUrl };
+  const clock = new NodeClock();
+  const random = new NodeRandom();
   return {
-    clock: new NodeClock(),
-    random: new NodeRandom(),
+    clock,
+    random,
     fs: new NodeFs({ host, keepAccessTimes: options.keepAccessTimes ?? false }),
     executor: new NodeExecutor({ log, logLevel, ...workerUrl }),
     log,
     host,
     memory: new NodeMemory(),
     net: new NodeNet(log),
+    openS3: (url, s3) => openS3({ clock, random, log, host }, url, s3),
     threads: new NodeThreads(),
     raftDebugLog:
       options.raftDebugLog === true ? (options.log ?? new NodeLog({ level: 'debug' })) : undefined,

@@ -23,6 +23,16 @@ export function noteClientKey(): void {
 /** True after noteClientKey. A heap snapshot may then contain that key. */
 export const hasUsedClientKey = (): boolean => hasClientKey;
 
+let hasS3Key = false;
+
+/** Records that this process has used the credentials of an S3 target. */
+export function noteS3Key(): void {
+  hasS3Key = true;
+}
+
+/** True after noteS3Key. A heap snapshot may then contain those credentials. */
+export const hasUsedS3Key = (): boolean => hasS3Key;
+
 /** Compares digests, so that the duration reveals nothing about the secret. */
 export function matchesSecret(given: Uint8Array, secret: string | Uint8Array): boolean {
   return timingSafeEqual(digestOf(given), digestOf(secret));

@@ -5,7 +5,7 @@
  * Host check stops DNS rebinding, in which a web page points its own domain at this machine and reads the port through a browser.
  */
 import { findProcessSecrets, hostName } from '../env/process-facts.js';
-import { hasUsedClientKey, matchesSecret, usedSecrets } from '../env/shared-secret.js';
+import { hasUsedClientKey, hasUsedS3Key, matchesSecret, usedSecrets } from '../env/shared-secret.js';
 
 /** The credentials of a process other than the cluster secret, which this module finds by itself. */
 export interface HeldCredentials {
@@ -19,7 +19,7 @@ export interface HeldCredentials {
 
 /**
  * Who may take a profile. `open` means that the process has no credential to protect. `closed` means that no password can prove
- * the strongest credential, because it is a TLS key or because the process uses the secrets of several clusters.
+ * the strongest credential, because it is a TLS key or an S3 key, or because the process uses the secrets of several clusters.
  */
 export type ProfileAccess = { readonly password: string | Uint8Array } | 'open' | 'closed';
 
@@ -30,6 +30,8 @@ export function profileAccess(held: HeldCredentials | undefined): ProfileAccess 
   // Arguments and variables are on the heap even if the process has no use for them.
   const given = (...names: string[]): string | undefined =>
     findProcessSecrets().find(({ name }) => names.includes(name))?.value;
+  const s3Key = given('--s3-secret-access-key', 'NOKV_S3_SECRET_ACCESS_KEY');
+  if (hasUsedS3Key() || s3Key !== undefined) return 'closed';
   const secret = used ?? given('--secret', 'NOKV_SECRET');
   if (secret !== undefined) return { password: secret };
   if (held?.hasClusterKey ?? hasUsedClientKey()) return 'closed';

@@ -69,7 +69,14 @@ describe('the package', () => {
   it('has the licences of what others wrote in it', () => {
     const text = readFileSync(join(project.installed, 'dist/THIRD-PARTY-NOTICES.txt'), 'utf8');
     expect(text).toContain('Copyright 2015 The etcd Authors');
-    for (const name of ['@oclif/core', 'abstract-level', 'cli-table3', 'ora', 'smol-toml']) {
+    for (const name of [
+      '@aws-sdk/client-s3',
+      '@oclif/core',
+      'abstract-level',
+      'cli-table3',
+      'ora',
+      'smol-toml',
+    ]) {
       expect(text).toMatch(new RegExp(`^${name} \\d.*\\nLicence: \\S+`, 'm'));
     }
     expect(text).toContain('Permission is hereby granted, free of charge');

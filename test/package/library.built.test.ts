@@ -27,10 +27,23 @@ function modulesFrom(file: string, onDemand: boolean): string[] {
   return [...modules];
 }
 
-const hasToml = (files: readonly string[]): boolean =>
+const contains = (files: readonly string[], pattern: RegExp): boolean =>
   files
     .filter((name) => name.endsWith('.js'))
-    .some((name) => readFileSync(join(ROOT, name), 'utf8').includes('Invalid TOML document'));
+    .some((name) => pattern.test(readFileSync(join(ROOT, name), 'utf8')));
+
+const hasToml = (files: readonly string[]): boolean => contains(files, /Invalid TOML document/);
+
+describe.each(['dist/index.js', 'dist/bundle/commands/backup/list.js'])('%s', (file) => {
+  it('loads the AWS SDK only on demand, and without any code for instance metadata', () => {
+    const [atOnce, ever] = [modulesFrom(file, false), modulesFrom(file, true)];
+    expect([atOnce, ever].map((files) => contains(files, /AWS4-HMAC-SHA256/))).toEqual([
+      false,
+      true,
+    ]);
+    expect(contains(ever, /169\.254\.|fd00:ec2|AWS_CONTAINER_CREDENTIALS/)).toBe(false);
+  });
+});
 
 describe('the library', () => {
   it('loads nothing but itself and Node: no package, no terminal', () => {

@@ -1,0 +1,124 @@
+/**
+ * Sends the requests of one S3 target, and retries them with exponential backoff and jitter. The retries happen here and not in the
+ * SDK, because they must also cover a body that is cut off, and must end when the caller aborts.
+ */
+import type { Env } from '../../base/env.js';
+import { ClosedError, NokvError } from '../../base/errors.js';
+import { errorOf, failureOf } from './s3-failure.js';
+import type { S3Settings } from './s3-settings.js';
+import { S3Client } from './sdk.js';
+
+export interface RetryPolicy {
+  /** A connection that transfers nothing for this long is closed. */
+  readonly stallMs: number;
+  /** The first pause. It doubles with each attempt, and is five times as long after throttling. */
+  readonly pauseMs: number;
+  readonly attemptsMax: number;
+  /** No attempt begins later than this after the first failure. */
+  readonly retryMsMax: number;
+}
+
+export const RETRY_POLICY: RetryPolicy = {
+  stallMs: 20_000,
+  pauseMs: 100,
+  attemptsMax: 8,
+  retryMsMax: 60_000,
+};
+
+/** One attempt of a request, including the reading of its body. A NokvError from it is final. */
+export type Attempt<T> = (
+  client: S3Client,
+  options: { readonly abortSignal: AbortSignal },
+  number: number,
+) => Promise<T>;
+
+export type S3Env = Pick<Env, 'clock' | 'random' | 'log' | 'host'>;
+
+const THROTTLED_FACTOR = 5;
+const PAUSE_MS_MAX = 20_000;
+/** A pause is slept in slices, so that an abort takes effect soon and leaves no timer behind. */
+const SLICE_MS = 100;
+
+export class S3Connection {
+  readonly #env: S3Env;
+  readonly #settings: S3Settings;
+  readonly #policy: RetryPolicy;
+  readonly #client: S3Client;
+  readonly #running = new Set<AbortController>();
+  #isClosed = false;
+
+  constructor(env: S3Env, settings: S3Settings, policy: RetryPolicy) {
+    this.#env = env;
+    this.#settings = settings;
+    this.#policy = policy;
+    const { endpoint, region, credentials } = settings;
+    this.#client = new S3Client({
+      // With these three given, the SDK has no reason to ask an instance metadata service.
+      credentials: { ...credentials },
+      region,
+      defaultsMode: 'standard',
+      ...(endpoint === undefined ? {} : { endpoint, forcePathStyle: true }),
+      ignoreConfiguredEndpointUrls: true,
+      maxAttempts: 1,
+      retryMode: 'standard',
+      // Many servers reject the newer checksums of Amazon S3. Content-MD5 protects an upload, and the record's CRC-32 a download.
+      requestChecksumCalculation: 'WHEN_REQUIRED',
+      responseChecksumValidation: 'WHEN_REQUIRED',
+      // The SDK would open a new connection for each request with this header.
+      expectContinueHeader: false,
+      requestHandler: { connectionTimeout: policy.stallMs, socketTimeout: policy.stallMs },
+    });
+  }
+
+  /** `action` completes "Cannot ..." in the error. @throws (rejects) NokvError, or the reason of `signal` */
+  async request<T>(action: string, signal: AbortSignal | undefined, run: Attempt<T>): Promise<T> {
+    signal?.throwIfAborted();
+    if (this.#isClosed) throw new ClosedError(action, 'backup target');
+    const controller = new AbortController();
+    const abort = (): void => controller.abort(signal?.reason);
+    signal?.addEventListener('abort', abort);
+    this.#running.add(controller);
+    try {
+      return await this.#retry(action, controller.signal, run);
+    } finally {
+      this.#running.delete(controller);
+      signal?.removeEventListener('abort', abort);
+    }
+  }
+
+  async #retry<T>(action: string, abortSignal: AbortSignal, run: Attempt<T>): Promise<T> {
+    const { clock, random, log } = this.#env;
+    const { pauseMs, attemptsMax, retryMsMax } = this.#policy;
+    let deadlineMs = Infinity;
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await run(this.#client, { abortSignal }, attempt);
+      } catch (thrown) {
+        abortSignal.throwIfAborted();
+        if (thrown instanceof NokvError) throw thrown;
+        const failure = failureOf(thrown);
+        const error = errorOf(failure, action, attempt, this.#settings);
+        const isThrottled = failure.kind === 'throttled';
+        if (!isThrottled && failure.kind !== 'transient') throw error;
+        const baseMs = pauseMs * (isThrottled ? THROTTLED_FACTOR : 1) * 2 ** (attempt - 1);
+        const jitter = 0.5 + random.u32() / 2 ** 33;
+        const untilMs = clock.monotonicMs() + Math.min(baseMs, PAUSE_MS_MAX) * jitter;
+        deadlineMs = Math.min(deadlineMs, clock.monotonicMs() + retryMsMax);
+        if (attempt === attemptsMax || untilMs > deadlineMs) throw error;
+        log.write('debug', 'retrying an S3 request', { message: error.message });
+        while (clock.monotonicMs() < untilMs) {
+          await clock.sleep(Math.min(SLICE_MS, Math.ceil(untilMs - clock.monotonicMs())));
+          abortSignal.throwIfAborted();
+        }
+      }
+    }
+  }
+
+  /** Fails the requests that are still running. Idempotent. */
+  close(): void {
+    this.#isClosed = true;
+    for (const controller of this.#running)
+      controller.abort(new ClosedError('finish a request', 'backup target'));
+    this.#client.destroy();
+  }
+}

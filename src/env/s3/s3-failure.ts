@@ -1,0 +1,107 @@
+/**
+ * Classifies the failure of an S3 request, and turns it into a NokvError. The SDK's error never becomes a `cause`, because it holds
+ * the request and the server's answer, which may quote the credentials.
+ */
+import { NokvError, type NokvErrorCode } from '../../base/errors.js';
+import { HIDDEN } from '../../base/secrets.js';
+import type { S3Settings } from './s3-settings.js';
+
+export interface S3Failure {
+  /** The error code of S3 or of the system, such as `SlowDown` or `ECONNRESET`. */
+  readonly code: string;
+  /** Undefined if no answer arrived. */
+  readonly status: number | undefined;
+  readonly message: string;
+  /** The region of the bucket, if the server has named it. */
+  readonly region: string | undefined;
+  readonly kind: 'transient' | 'throttled' | 'full' | 'permanent';
+}
+
+/** The fields that the errors of the SDK and of Node may have. */
+interface Thrown {
+  readonly name?: string;
+  readonly code?: unknown;
+  readonly message?: string;
+  readonly Region?: string;
+  readonly $metadata?: { readonly httpStatusCode?: number; readonly clockSkewCorrected?: boolean };
+  readonly $response?: { readonly headers?: Readonly<Record<string, string | undefined>> };
+}
+
+const FULL = /Quota|StorageFull|InsufficientStorage|NoSpace/i;
+const THROTTLED = /SlowDown|Throttl|TooManyRequests|RequestLimitExceeded/i;
+/** Errors with a status below 500 that a second attempt can avoid. */
+const TRANSIENT = /^(RequestTimeout|IncompleteBody|BadDigest|OperationAborted|\w*SHA256Mismatch)$/;
+const TLS_FAILURE = /CERT|^ERR_(TLS|SSL)_|^EPROTO$|^UNABLE_TO_/;
+const MESSAGE_LENGTH_MAX = 300;
+
+export function failureOf(error: unknown): S3Failure {
+  const {
+    name = 'Error',
+    code: errno,
+    message = '',
+    $metadata,
+    $response,
+    Region,
+  } = (error ?? {}) as Thrown;
+  const code = typeof errno === 'string' ? errno : name;
+  const status = $metadata?.httpStatusCode;
+  const region = $response?.headers?.['x-amz-bucket-region'] ?? Region;
+  // The SDK has adopted the server's time, so the next signature will be accepted.
+  const kind = $metadata?.clockSkewCorrected === true ? 'transient' : kindOf(code, status);
+  return { code, status, message, region, kind };
+}
+
+function kindOf(code: string, status: number | undefined): S3Failure['kind'] {
+  if (status === 507 || FULL.test(code)) return 'full';
+  if (status === 429 || status === 503 || THROTTLED.test(code)) return 'throttled';
+  if (status === undefined) return TLS_FAILURE.test(code) ? 'permanent' : 'transient';
+  // A failure with a status of success is a body that was cut off.
+  const isTransient = status < 300 || status === 408 || (status >= 500 && status !== 501);
+  return isTransient || TRANSIENT.test(code) ? 'transient' : 'permanent';
+}
+
+/** `action` completes "Cannot ...", such as `write s3://bucket/prefix/name`. */
+export function errorOf(
+  failure: S3Failure,
+  action: string,
+  attempts: number,
+  settings: S3Settings,
+): NokvError {
+  const { code, status, kind } = failure;
+  const { secretAccessKey, sessionToken = secretAccessKey } = settings.credentials;
+  const [line = ''] = `${code}${failure.message === '' ? '' : `: ${failure.message}`}`
+    .replaceAll(secretAccessKey, HIDDEN)
+    .replaceAll(sessionToken, HIDDEN)
+    .split('\n');
+  const notes = [
+    ...(status === undefined ? [] : [`HTTP ${status}`]),
+    ...(attempts > 1 ? [`${attempts} attempts`] : []),
+  ];
+  const reason = line.slice(0, MESSAGE_LENGTH_MAX).replace(/\.$/, '');
+  const [nokvCode, hint] = adviceOf(failure, settings);
+  const message = `Cannot ${action}: ${reason}${notes.length > 0 ? ` (${notes.join(', ')})` : ''}`;
+  const details = { target: settings.location, status: status ?? null, attempts };
+  return new NokvError(nokvCode, message, { hint, details, retryable: kind !== 'permanent' });
+}
+
+function adviceOf(failure: S3Failure, settings: S3Settings): [NokvErrorCode, string] {
+  const { code, status, kind, region } = failure;
+  if (kind === 'full')
+    return ['NOKV_NO_SPACE', 'Raise the quota of the bucket; "nokv backup prune" frees space'];
+  if (kind === 'throttled')
+    return ['NOKV_IO', 'The server is overloaded: try again later, or lower --rate-limit'];
+  if (code === 'NoSuchBucket')
+    return ['NOKV_NOT_FOUND', 'Check the name of the bucket; nokv does not create buckets'];
+  if (kind === 'permanent' && region !== undefined && region !== settings.region)
+    return ['NOKV_INVALID', `The bucket is in ${region}: set AWS_REGION or --s3-region to that`];
+  if (status === 401 || status === 403 || /Token|AccessKey/.test(code)) {
+    return [
+      'NOKV_REFUSED',
+      'Check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN, and the permissions that they give on the bucket',
+    ];
+  }
+  const server = settings.endpoint ?? `Amazon S3 in ${settings.region}`;
+  if (TLS_FAILURE.test(code))
+    return ['NOKV_IO', `Check that ${server} speaks TLS; NODE_EXTRA_CA_CERTS adds a private CA`];
+  return ['NOKV_IO', `Check that ${server} is an S3 server that works and can be reached`];
+}

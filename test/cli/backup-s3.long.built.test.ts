@@ -1,0 +1,102 @@
+/** The backup commands and the built library against a real S3 server. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import {
+  BUCKET,
+  CREDENTIALS,
+  FaultyProxy,
+  type S3Server,
+  startS3Server,
+} from '../env/s3/s3-server.js';
+import { hasS3Server } from '../requires.js';
+import { cleanEnv, ROOT, type Run, RUN_JS } from './spawn.js';
+
+const TARGET = `s3://${BUCKET}/shop`;
+
+/** Backs up an open database through the library, and prints the ids of the backups and the status of a heap profile. */
+const PROGRAM = `
+const { open, describeBackups, startMetricsServer } = require(${JSON.stringify(ROOT)});
+open(process.argv[1]).then(async (db) => {
+  for (let i = 0; i < 100; i++) await db.put('row' + i, 'x'.repeat(i * 100));
+  await db.backup('${TARGET}');
+  const { backups } = await describeBackups('${TARGET}');
+  const server = await startMetricsServer(db, { port: 0 });
+  const { status } = await fetch('http://127.0.0.1:' + server.port + '/debug/pprof/heap');
+  console.log(backups.map(({ id }) => id), status, typeof awslambda);
+  await server.close();
+  await db.close();
+});`;
+
+describe.runIf(hasS3Server())('a target in S3', () => {
+  const base = mkdtempSync(join(tmpdir(), 'nokv-backup-s3-'));
+  let server: S3Server;
+  /** Stands in for every service from which the AWS SDK could fetch credentials or a region. */
+  let decoy: FaultyProxy;
+
+  async function node(args: readonly string[], extra: Record<string, string> = {}): Promise<Run> {
+    const own = Object.entries(cleanEnv()).filter(([name]) => !name.startsWith('AWS_'));
+    const env = {
+      ...Object.fromEntries(own),
+      AWS_ENDPOINT_URL: server.endpoint,
+      AWS_ACCESS_KEY_ID: CREDENTIALS.accessKeyId,
+      AWS_SECRET_ACCESS_KEY: CREDENTIALS.secretAccessKey,
+      AWS_EC2_METADATA_SERVICE_ENDPOINT: decoy.endpoint,
+      AWS_CONTAINER_CREDENTIALS_FULL_URI: decoy.endpoint,
+      AWS_DEFAULTS_MODE: 'auto',
+      ...extra,
+    };
+    const child = spawn(process.execPath, args, { env, cwd: base });
+    const outputs = Promise.all([text(child.stdout), text(child.stderr)]);
+    const [status] = (await once(child, 'close')) as [number | null];
+    const [stdout, stderr] = await outputs;
+    return { status, stdout, stderr };
+  }
+
+  const backup = (line: string, extra?: Record<string, string>): Promise<Run> =>
+    node([RUN_JS, 'backup', ...line.split(' ')], extra);
+
+  beforeAll(async () => {
+    server = await startS3Server();
+    decoy = await FaultyProxy.start(server.endpoint);
+  });
+  afterAll(async () => {
+    decoy.stop();
+    await server.stop();
+    rmSync(base, { recursive: true, force: true });
+  });
+
+  it('takes backups from the library and the command, and gives the rows back', async () => {
+    const stdout = '[ 1 ] 403 undefined\n';
+    expect(await node(['-e', PROGRAM, 'data'])).toEqual({ status: 0, stdout, stderr: '' });
+    for (const [line, output] of [
+      [`create --workdir data --to ${TARGET}`, /^backup 2: /],
+      [`list --from ${TARGET}`, /^ +1 .*\n +2 /m],
+      [`prune --target ${TARGET} --keep 1`, /^removed 1 backup/],
+      [`verify --backups ${TARGET} --rate-limit 10MiB`, /^sound +1 backup/],
+      [`restore --from ${TARGET} --to copy`, /^restored backup 2 /],
+    ] as const) {
+      const expected = { status: 0, stdout: expect.stringMatching(output), stderr: '' };
+      expect(await backup(line)).toEqual(expected);
+    }
+    expect((await node([RUN_JS, 'count', '--workdir', 'copy'])).stdout).toBe('100\n');
+    expect(decoy.lines).toEqual([]);
+  });
+
+  it('fails clearly with missing or wrong credentials, and looks for no others', async () => {
+    const none = { AWS_ACCESS_KEY_ID: '', AWS_SECRET_ACCESS_KEY: '' };
+    const missing = await backup(`list --from ${TARGET}`, none);
+    expect(missing).toMatchObject({
+      status: 2,
+      stderr: expect.stringContaining('no access key id'),
+    });
+    const wrong = await backup(`list --from ${TARGET} --s3-secret-access-key hunter2 --json`);
+    expect(JSON.parse(wrong.stdout)).toMatchObject({ error: { code: 'NOKV_REFUSED' } });
+    expect(wrong.stdout + wrong.stderr).not.toContain('hunter2');
+    expect(decoy.lines).toEqual([]);
+  });
+});
