@@ -39,12 +39,12 @@ export interface ClusterIngestResult {
 
 type IngestEnv = Pick<Env, 'fs' | 'clock' | 'random'>;
 
-/** The size at which a part ends, and the size of a piece. */
-const PART_BYTES = 4 * MIB;
-/** A longer value is sent in pieces. */
-const INLINE_VALUE_BYTES_MAX = 8 * MIB;
+/** The size at which a part ends. The replicas would rewrite smaller tables to merge them (engine/compaction/small-tables.ts). */
+const PART_BYTES = 8 * MIB;
+/** A longer value is sent in pieces of this size. A part with one more row therefore always fits a call. */
+const PIECE_BYTES = 4 * MIB;
 /** The parts of one table that are in flight while the next one is built. */
-const PARTS_IN_FLIGHT = 3;
+const PARTS_IN_FLIGHT = 2;
 /** A call is repeated for this long, so that an ingest outlasts restarts and overload. */
 const PATIENCE_MS = 60_000;
 const RETRY_MS = 200;
@@ -117,7 +117,7 @@ class TableLoader {
     try {
       let row = table.next();
       while (row !== undefined) {
-        if (row.valueLength > INLINE_VALUE_BYTES_MAX) {
+        if (row.valueLength > PIECE_BYTES) {
           await this.#sendLargeValue(family, row);
           row = table.next();
           continue;
@@ -162,7 +162,7 @@ class TableLoader {
       row = table.next();
     } while (
       row !== undefined &&
-      rowBytes < PART_BYTES &&
+      Math.max(rowBytes, builder.bytes) < PART_BYTES &&
       builder.rows < INGEST_ROWS_MAX &&
       belongsToPart(row, end)
     );
@@ -184,8 +184,8 @@ class TableLoader {
     const key = keyOf(row);
     const value = valueBytes.subarray(valueStart, valueStart + valueLength);
     const pieces: number[] = [];
-    for (let at = 0; at < value.length; at += PART_BYTES) {
-      const bytes = value.subarray(at, at + PART_BYTES);
+    for (let at = 0; at < value.length; at += PIECE_BYTES) {
+      const bytes = value.subarray(at, at + PIECE_BYTES);
       // A call for a single key always fits a region.
       const result = (await this.#run({ kind: 'piece', key, bytes }, bytes.length)) as Result;
       pieces.push(resultOf('piece', result).version);
@@ -239,7 +239,7 @@ function keyOf({ keyBytes, keyStart, keyLength }: EntryCursor): Uint8Array {
 }
 
 function belongsToPart(row: EntryCursor, end: Uint8Array | undefined): boolean {
-  if (row.valueLength > INLINE_VALUE_BYTES_MAX) return false;
+  if (row.valueLength > PIECE_BYTES) return false;
   return (
     end === undefined ||
     compareBytes(row.keyBytes, row.keyStart, row.keyLength, end, 0, end.length) < 0

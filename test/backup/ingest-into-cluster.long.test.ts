@@ -295,7 +295,7 @@ it('refuses tables that a cluster cannot hold, and corrupt ones', async () => {
 describe('a large value', () => {
   it('arrives in pieces, between the rows around it', async () => {
     const world = await new IngestWorld(7, []).start();
-    const large = Buffer.alloc(9 * MIB, 'abcdefg');
+    const large = Buffer.alloc(4 * MIB + 1, 'abcdefg');
     await world.settled(
       world.ingest([
         ['a', 'small'],

@@ -33,6 +33,7 @@ import { openFor } from '../recovery/recovery.js';
 import { RangeSizes } from '../read/range-sizes.js';
 import { keyRangeOf, LostRanges } from './lost-ranges.js';
 import { Salvager } from './salvager.js';
+import { SharedInput } from './shared-input.js';
 import { DbWithSystemRows } from '../db-with-system-rows.js';
 import { partsOf, RegionExport } from './region-export.js';
 import type { History, Snapshot, SnapshotRegistry } from '../read/snapshot.js';
@@ -55,6 +56,8 @@ export class ClusterDb {
   /** Cancel flags of exports. */
   readonly #exports: Set<Int32Array>;
   readonly #sizes: RangeSizes;
+  readonly #checkInput: SharedInput;
+  readonly #stampInput: SharedInput;
 
   constructor(db: DbWithSystemRows, core: Core) {
     this.db = db;
@@ -65,6 +68,8 @@ export class ClusterDb {
     this.#snapshots = core.snapshots;
     this.#exports = new Set();
     this.#sizes = new RangeSizes();
+    this.#checkInput = new SharedInput(core.env.clock);
+    this.#stampInput = new SharedInput(core.env.clock);
   }
 
   /** Returns size estimates for key ranges, refreshed from the current tables. @throws ClosedError */
@@ -271,9 +276,16 @@ export class ClusterDb {
     { family, first, last }: KeySpan,
     limits: Pick<CheckTableJob, 'rowsMax' | 'rowBytesMax'>,
   ): Promise<void> {
-    const span = { family, first: forWorker(first), last: forWorker(last) };
-    const job: CheckTableJob = { kind: 'check-table', table: forWorker(table), span, ...limits };
-    await this.#core.env.executor.run(CHECK_LANE, job);
+    // A message to a worker carries the whole buffer behind a view.
+    const span = {
+      family,
+      first: detach(first, 0, first.length),
+      last: detach(last, 0, last.length),
+    };
+    await this.#checkInput.lend(table, (shared) => {
+      const job: CheckTableJob = { kind: 'check-table', table: shared, span, ...limits };
+      return this.#core.env.executor.run(CHECK_LANE, job);
+    });
   }
 
   /** Durably ingests the rows of a table that has passed `checkTable`. @throws the errors of `Db.ingest`. The database is unchanged then. */
@@ -282,7 +294,9 @@ export class ClusterDb {
     const { ingester } = this.db;
     assert(ingester !== undefined, 'cluster db: it is not read-only');
     const [identity, settings] = [newIdentity(env.random), tableSettings(options)];
-    await ingester.ingestStamped({ ...stamp, table: forWorker(table), identity, settings });
+    await this.#stampInput.lend(table, (shared) =>
+      ingester.ingestStamped({ ...stamp, table: shared, identity, settings }),
+    );
   }
 
   /** The length of the piece of a large value that has exactly this version, or undefined. @throws CorruptionError, IoError */
@@ -356,11 +370,6 @@ export class ClusterDb {
 const TABLES_PER_PART = 4;
 const EXPORT_LANE = 'export';
 const CHECK_LANE = 'check';
-
-/** A job copies the whole buffer behind an array, so a small view of a large buffer is copied first. */
-function forWorker(bytes: Uint8Array): Uint8Array {
-  return bytes.buffer.byteLength > 2 * bytes.length ? detach(bytes, 0, bytes.length) : bytes;
-}
 
 /** The initial safe point, which keeps everything until the regions report theirs. */
 const ALL_HISTORY: History = { version: 0, wallMs: 0 };

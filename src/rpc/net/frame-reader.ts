@@ -1,7 +1,7 @@
 /**
  * Splits incoming bytes into frames, and verifies their length and checksum. A frame that is complete within one chunk of input
  * is read in place. Any other frame is assembled in its own buffer, which grows as data arrives, so a forged length allocates at
- * most FIRST_BYTES.
+ * most FIRST_BYTES, or 16 times what has arrived.
  *
  *   frames.add(bytes);
  *   while (frames.next()) ... frames.bytes, from frames.start to frames.end
@@ -12,6 +12,7 @@ import { KIB } from '../../base/limits.js';
 import { FRAME_HEADER_BYTES, MESSAGE_HEADER_BYTES, protocolViolation } from '../format.js';
 
 const FIRST_BYTES = 256 * KIB;
+const TRUSTED_SHARE = 1 / 16;
 const NOTHING = new Uint8Array(0);
 
 export class FrameReader {
@@ -100,10 +101,14 @@ export class FrameReader {
     this.#at += count;
   }
 
-  /** Grows the buffer to twice the data that has arrived, but not beyond the size of the frame. */
+  /**
+   * Grows the buffer to twice the data that has arrived, or to the size of the frame once a share of it has arrived. Doubling to the end
+   * would allocate up to three times the frame, and such garbage makes V8 collect its whole heap.
+   */
   #grow(total: number): void {
     const arrived = this.#heldBytes + this.#input.length - this.#at;
-    const grown = Buffer.allocUnsafeSlow(Math.min(total, Math.max(FIRST_BYTES, 2 * arrived)));
+    const length = arrived >= TRUSTED_SHARE * total ? total : Math.max(FIRST_BYTES, 2 * arrived);
+    const grown = Buffer.allocUnsafeSlow(Math.min(total, length));
     grown.set(this.#held.subarray(0, this.#heldBytes));
     this.#held = grown;
   }
