@@ -1,4 +1,4 @@
-/** Checks whether a workdir can be migrated, and lists the blockers and warnings. It reads the metadata and writes nothing. */
+/** Checks whether a workdir can be migrated, and lists the blockers and warnings. It writes nothing. */
 import type { Env } from '../base/env.js';
 import { CorruptionError, IoError, NokvError } from '../base/errors.js';
 import { MIB } from '../base/limits.js';
@@ -10,6 +10,8 @@ import type { Finding } from '../engine/inspect/findings.js';
 import { type Inspection, openInspection } from '../engine/inspect/open-inspection.js';
 import { type Mode, PREPARING, readMode, STANDALONE } from '../engine/files/mode-file.js';
 import { timestampOf } from '../raftstore/region/timestamp.js';
+import { WRITE_BYTES_MAX } from '../rpc/messages/kv.js';
+import { findLargeValue } from './large-values.js';
 
 export interface Plan {
   readonly workdir: string;
@@ -43,6 +45,8 @@ const NAMED_MAX = 5;
 const OPEN_BYTES = MIB;
 /** The space for the parts of a Raft snapshot while it is sent to another store; see engine/region/region-export.ts. */
 const SNAPSHOT_BYTES = 256 * MIB;
+/** Without a full check, the search for large values reads about this much of the tables. */
+const SEARCH_BYTES = 128 * MIB;
 
 /** @throws IoError when the directory cannot be read */
 export function planMigration(env: Env, workdir: string, facts: PlanFacts): Plan {
@@ -120,6 +124,7 @@ class Planning {
     try {
       this.#addFindings(this.#facts.findings ?? inspection.findings.all);
       this.#checkVersions(inspection);
+      this.#checkValueSizes(inspection);
       this.#checkFreeSpace(inspection);
     } finally {
       inspection.close();
@@ -165,6 +170,20 @@ class Planning {
     );
     if (highest < timestampOf(this.#env.clock.nowMs())) return;
     this.#blockers.push(versionAhead(highest, this.#env.clock.nowMs(), this.#workdirFlag));
+  }
+
+  #checkValueSizes(inspection: Inspection): void {
+    // The files of a running writer change, and corrupt ones are a blocker already.
+    if (this.#blockers.length > 0) return;
+    const large = findLargeValue(
+      inspection,
+      this.#facts.findings === undefined ? SEARCH_BYTES : Infinity,
+    );
+    if (large === undefined) return;
+    this.#warnings.push(
+      `it has values above a cluster's write limit of ${WRITE_BYTES_MAX / MIB} MiB, such as ${(large.bytes / MIB).toFixed(1)} MiB under ` +
+        `the key ${large.key}: clients can read and delete them, and "nokv backup" saves and restores them, but a put or "nokv import" of one fails`,
+    );
   }
 
   #checkFreeSpace({ wals, version }: Inspection): void {

@@ -135,6 +135,28 @@ describe('planMigration', () => {
     expect(warnings).toHaveLength(1);
   });
 
+  it.each([
+    ['the WAL', 100, false],
+    ['the value log', 100, true],
+    ['a table', 32 * MIB, true],
+  ])(
+    'warns of a value that is too large for a write, in %s',
+    async (_, valueThreshold, isFlushed) => {
+      const env = createSimEnv(1, undefined, { startJob });
+      const db = await openDb(env, WORKDIR, { valueThreshold });
+      await db.put('a', 'v'.repeat(500));
+      await db.put('large', new Uint8Array(16 * MIB));
+      if (isFlushed) await db.flush();
+      await db.close();
+      expect(plan(createSimEnv(2, env.fs, { startJob }))).toMatchObject({
+        eligible: true,
+        warnings: [
+          expect.stringContaining('limit of 16 MiB, such as 16.0 MiB under the key large'),
+        ],
+      });
+    },
+  );
+
   it('takes the word of the machine for who holds the directory, and who may change it', async () => {
     const env = await filled();
     const { blockers } = plan(env, {

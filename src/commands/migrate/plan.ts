@@ -16,7 +16,8 @@ export default class MigratePlan extends InspectingCommand<typeof MigratePlan> {
   static override flags = {
     workdir: workdirFlag,
     full: boolean({
-      description: 'also verify every row and value, like `nokv check`',
+      description:
+        'also verify every row and value, like `nokv check`, and search all tables for values that are too large for a write',
       env: 'NOKV_FULL',
       default: false,
     }),
