@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -163,4 +163,22 @@ describe('bench ycsb --cluster', () => {
     expect(refused.status).toBe(2);
     expect(refused.stdout).toContain('the cluster has rows that no benchmark wrote');
   });
+});
+
+it('sst ingest loads files into a cluster, unless one of them is corrupt', async () => {
+  const [source, out] = [join(base, 'ingested.jsonl'), join(base, 'ingested')];
+  writeFileSync(source, '{"key":"ingested","value":"by a table"}\n');
+  await nokv(['sst', 'build', source, '--out', out]);
+  const [file, corrupt] = [join(out, 'table-000001.sst'), join(out, 'corrupt.sst')];
+  writeFileSync(corrupt, readFileSync(file).fill(0, 0, 4));
+  const cluster = ['--cluster', address];
+  const refused = await nokv(['sst', 'ingest', file, corrupt, ...cluster]);
+  expect(refused.stderr).toContain('corrupt.sst');
+  expect((await nokv(['get', 'ingested', ...cluster])).stdout).toBe('');
+  const run = await nokv(['sst', 'ingest', file, '--move', '--json', ...cluster]);
+  expect(JSON.parse(run.stdout)).toMatchObject({
+    data: { entries: 1, seq: null, left_behind: [] },
+  });
+  expect((await nokv(['get', 'ingested', ...cluster])).stdout).toBe('by a table\n');
+  expect(existsSync(file)).toBe(false);
 });

@@ -1,12 +1,18 @@
 import { string as stringArg } from '@oclif/core/args';
 import { boolean } from '@oclif/core/flags';
+import type { Env } from '../../base/env.js';
+import { NokvError } from '../../base/errors.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
-import { amongFilesFlag, optionsFlag, workdirFlag } from '../../cli/flags/common-flags.js';
+import { amongFilesFlag, optionsFlag, targetFlags } from '../../cli/flags/common-flags.js';
+import { rateLimitFlag } from '../../cli/flags/rate-flag.js';
 import { formatBytes, formatCount, formatCountOf, formatDuration } from '../../cli/format/units.js';
 import { startProgress } from '../../cli/io/progress.js';
 import { mustBeFiles } from '../../cli/io/source.js';
 import { type Column, tableLines } from '../../cli/format/table.js';
 import type { Db } from '../../engine/db.js';
+import type { BuiltTable } from '../../engine/external/built-table.js';
+import type { IngestedTable } from '../../engine/external/ingest.js';
+import { createNodeEnv } from '../../env/node-env.js';
 import type { IngestResult } from '../../index.js';
 import { openWorkdir } from '../../api/open-workdir.js';
 
@@ -24,8 +30,9 @@ const COLUMNS: readonly Column[] = [
 
 interface ReportedIngest {
   file: string;
-  file_number: number;
-  level: number;
+  /** This field and the next are null for a cluster, whose replicas each make tables of their own. */
+  file_number: number | null;
+  level: number | null;
   bytes: number;
   entries: number;
   range_deletes: number;
@@ -37,28 +44,32 @@ interface IngestSummary {
   tables: ReportedIngest[];
   entries: number;
   bytes: number;
-  /** Snapshots from this sequence number on see the rows. */
-  seq: number;
+  /** Snapshots from this sequence number on see the rows. Null for a cluster. */
+  seq: number | null;
   /** Files that --move could not remove. */
   left_behind: string[];
   elapsed_ms: number;
 }
 
 export default class SstIngest extends BaseCommand<typeof SstIngest> {
-  static override summary = 'Ingest SST files into a database.';
+  static override summary = 'Ingest SST files into a database or a cluster.';
   static override description =
     'The files come from `nokv sst build` or `nokv sst export`, and their key ranges must not overlap each other. They are ' +
     'ingested atomically, and their rows are newer than all existing ones. A missing database is created. An interruption leaves ' +
-    'the database and the files unchanged.';
+    'the database and the files unchanged.\n\n' +
+    'A cluster ingests the files in the given order, in parts of a few MiB that are each atomic. After an interruption, run the ' +
+    'command again. A cluster refuses tables with range deletes or custom versions before it writes anything. ' +
+    '--rate-limit applies only to a cluster.';
   static override examples = [
     '<%= config.bin %> sst ingest -w ./data ./tables/a-000001.sst ./tables/a-000002.sst',
     '<%= config.bin %> sst ingest --workdir ./data --move ./tables/*.sst --json',
+    '<%= config.bin %> sst ingest --cluster 127.0.0.1:20170 --rate-limit 20MiB ./tables/*.sst',
   ];
   static override args = {
     file: stringArg({ description: 'SST files', required: true, multiple: true }),
   };
   static override flags = {
-    workdir: workdirFlag,
+    ...targetFlags,
     options: optionsFlag,
     'among-files': amongFilesFlag,
     move: boolean({
@@ -73,12 +84,14 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
       default: true,
       allowNo: true,
     }),
+    'rate-limit': rateLimitFlag,
   };
 
   override async run(): Promise<IngestSummary> {
     const { workdir, options } = this.flags;
     const files = this.args.file;
     await mustBeFiles('ingest', files);
+    if (workdir === undefined) return this.#runOnCluster(files);
     const db = await openWorkdir(workdir, options, {
       amongFiles: this.flags['among-files'],
     });
@@ -89,6 +102,53 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
       return summary;
     } finally {
       await db.close();
+    }
+  }
+
+  async #runOnCluster(files: readonly string[]): Promise<IngestSummary> {
+    const { flags } = this;
+    if (flags.options !== undefined || flags['among-files']) {
+      throw new NokvError('NOKV_INVALID', 'Cannot open a cluster with options of a workdir', {
+        hint: 'Leave out --options and --among-files, or give --workdir instead of --cluster',
+      });
+    }
+    const env = createNodeEnv();
+    const startMs = performance.now();
+    const tables = await this.#ingestIntoCluster(env, files);
+    const leftBehind: string[] = [];
+    for (const file of flags.move ? new Set(files) : [])
+      await env.fs.removeLater(file).catch(() => leftBehind.push(file));
+    const summary = summaryOf({ tables, leftBehind }, performance.now() - startMs);
+    await this.#print(summary);
+    return summary;
+  }
+
+  async #ingestIntoCluster(env: Env, files: readonly string[]): Promise<BuiltTable[]> {
+    const [{ ingestFilesIntoCluster }, { credentialsOf }, { reachCluster }] = await Promise.all([
+      import('../../backup/ingest-files.js'),
+      import('../../client/connect-to.js'),
+      import('../../client/routing/reach-cluster.js'),
+    ]);
+    const { flags, signal } = this;
+    const total = files.reduce((sum, file) => sum + (env.fs.stat(file)?.bytes ?? 0), 0);
+    const { calls, nodes } = await reachCluster(env, flags.cluster ?? '', credentialsOf(flags));
+    const progress = await startProgress({
+      label: 'Ingesting',
+      total,
+      format: formatBytes,
+      isQuiet: flags.quiet,
+    });
+    try {
+      return await ingestFilesIntoCluster(env, calls, files, {
+        verify: flags.verify,
+        signal,
+        bytesPerSecond: flags['rate-limit'],
+        onProgress: (bytes) => progress.update(bytes),
+      });
+    } finally {
+      progress.stop();
+      await calls.close();
+      nodes.close();
     }
   }
 
@@ -110,8 +170,8 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
   async #print({ tables, entries, bytes, left_behind, elapsed_ms }: IngestSummary): Promise<void> {
     const rows = tables.map((table) => [
       table.file,
-      table.file_number,
-      `L${table.level}`,
+      table.file_number ?? '-',
+      table.level === null ? '-' : `L${table.level}`,
       formatBytes(table.bytes),
       formatCount(table.entries),
       table.column_family,
@@ -124,12 +184,18 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
   }
 }
 
-function summaryOf({ tables, seq, leftBehind }: IngestResult, elapsedMs: number): IngestSummary {
+interface Ingested {
+  readonly tables: readonly (IngestedTable | BuiltTable)[];
+  readonly seq?: number;
+  readonly leftBehind: readonly string[];
+}
+
+function summaryOf({ tables, seq, leftBehind }: Ingested, elapsedMs: number): IngestSummary {
   return {
     tables: tables.map((table) => ({
       file: table.file,
-      file_number: table.fileNumber,
-      level: table.level,
+      file_number: 'fileNumber' in table ? table.fileNumber : null,
+      level: 'level' in table ? table.level : null,
       bytes: table.bytes,
       entries: table.entries,
       range_deletes: table.rangeDeletes,
@@ -137,7 +203,7 @@ function summaryOf({ tables, seq, leftBehind }: IngestResult, elapsedMs: number)
     })),
     entries: tables.reduce((sum, table) => sum + table.entries, 0),
     bytes: tables.reduce((sum, table) => sum + table.bytes, 0),
-    seq,
+    seq: seq ?? null,
     left_behind: [...leftBehind],
     elapsed_ms: Math.round(elapsedMs),
   };

@@ -6,12 +6,14 @@ import { equalBytes } from '../../base/bytes.js';
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { KIND_DELETE } from '../../engine/entry.js';
+import { PlainTable } from '../../engine/external/plain-table.js';
 import type { KeyFinder } from '../../engine/inspect/key-history.js';
-import { familyName, locksOf, commitRecordsOf, ROW_FAMILIES } from '../../engine/key.js';
+import { encodeKey, familyName, locksOf, commitRecordsOf, ROW_FAMILIES } from '../../engine/key.js';
 import { RAFT_DIRECTORY, segmentName } from '../../log/raft-log-files.js';
 import { type Entry, ENTRY_NORMAL } from '../../raft/core/index.js';
 import { replayRaftLog } from '../../raft/log/log-replay.js';
 import { decodeRegionEntry } from '../../raftstore/region/entry.js';
+import { type Ingest, spanHolds } from '../../raftstore/region/ingest.js';
 import {
   decodeLock,
   decodeCommitRecord,
@@ -156,7 +158,9 @@ type Change = Pick<LoggedChange, 'family' | 'kind' | 'version'>;
 
 function changesIn({ type, index, data }: Entry, key: Uint8Array): Change[] {
   if (type !== ENTRY_NORMAL || data.length === 0) return [];
-  return decodeRegionEntry(data, `entry ${index}`).operations.flatMap((operation): Change[] => {
+  const entry = decodeRegionEntry(data, `entry ${index}`);
+  if (entry.ingest !== undefined) return ingestedChanges(entry.ingest, entry.version, key);
+  return entry.operations.flatMap((operation): Change[] => {
     const { family, kind, version } = operation;
     const own = operation.key as Uint8Array;
     const isOurs = own.length === key.length && equalBytes(key, 0, own, 0, key.length);
@@ -169,6 +173,26 @@ function changesIn({ type, index, data }: Entry, key: Uint8Array): Change[] {
     if (locked === undefined) return [];
     return [{ family: familyName(locked), kind: isDelete ? 'unlock' : 'lock', version }];
   });
+}
+
+function ingestedChanges(ingest: Ingest, version: number, key: Uint8Array): Change[] {
+  if (!spanHolds(ingest, ingest.family, key)) return [];
+  const family = familyName(ingest.family);
+  if (!('table' in ingest)) return [{ family, kind: 'put', version }];
+  const wanted = encodeKey(ingest.family, key);
+  const table = PlainTable.of(ingest.table, 'the table of an entry');
+  try {
+    for (let row = table.next(); row !== undefined; row = table.next()) {
+      if (
+        row.keyLength === wanted.length &&
+        equalBytes(wanted, 0, row.keyBytes, row.keyStart, row.keyLength)
+      )
+        return [{ family, kind: row.kind === KIND_DELETE ? 'delete' : 'put', version }];
+    }
+    return [];
+  } finally {
+    table.close();
+  }
 }
 
 /** Retries a read, because a running node may delete files while they are being read. */
