@@ -24,6 +24,8 @@ export interface HoldOptions {
   readonly asOf?: number | undefined;
   /** A timestamp that the cluster has given out earlier. */
   readonly timestamp?: number | undefined;
+  /** With false, the hold is also taken if the first region refuses the snapshot. The holder then reads only the changes after it. */
+  readonly isChecked?: boolean | undefined;
 }
 
 type HoldEnv = Pick<Env, 'clock' | 'simulation'>;
@@ -54,7 +56,9 @@ export async function holdHistory(
   const { status } = resultOf('status', await calls.run(NAME, { kind: 'status' }, 0));
   if (calls.isSplit) await renewAtPd(calls, at);
   // This read checks that the snapshot is still readable. A single region also closes it, so that no write commits into it.
-  await readNothing(calls, at);
+  await readNothing(calls, at).catch((error: unknown) => {
+    if (options.isChecked !== false || !isHistoryGone(error)) throw error;
+  });
   return new HistoryHold(env, calls, at, status.clock?.offsetMs ?? 0);
 }
 

@@ -375,11 +375,9 @@ export class Peer {
     return this.isLeader && this.#problem === '' && this.#region.appliedTerm === this.#term;
   }
 
-  /** True if this leader has received a write or proposed an entry that it has not applied yet. */
-  get hasWritesInProgress(): boolean {
-    return (
-      !this.#writes.isEmpty || this.#proposals.count > 0 || !this.hasAllUpTo(this.log.lastIndex())
-    );
+  /** Returns a test that holds once the writes that have a timestamp by now are applied or lost. */
+  writeBarrier(): () => boolean {
+    return this.#writes.barrier();
   }
 
   /** The timestamps that this leader refuses, including changes of the interval that no entry has recorded yet. */

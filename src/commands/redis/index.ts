@@ -9,11 +9,12 @@ import {
   keyspaceEventsFlag,
   optionsFlag,
 } from '../../cli/flags/common-flags.js';
+import { parseListenAddress } from '../../cli/flags/listen-address.js';
 import { rateFlag } from '../../cli/flags/rate-flag.js';
 import { logLevelFlag } from '../../cli/flags/serve-flags.js';
 import { formatCountOf, formatDuration } from '../../cli/format/units.js';
 import { inlineMore } from '../../cli/command/inlining.js';
-import type { HostPort, RedisNode, RedisNodeOptions } from '../../node/redis/redis-node.js';
+import type { RedisNode, RedisNodeOptions } from '../../node/redis/redis-node.js';
 
 const LISTENING = 'LISTENING';
 const CLIENTS = 'CLIENTS';
@@ -257,7 +258,7 @@ function untilStopped(node: RedisNode, signal: AbortSignal): Promise<void> {
 type Flags = Redis['flags'];
 
 function nodeOptions(flags: Flags, nokvVersion: string): RedisNodeOptions {
-  const address = flags.addr === 'none' ? undefined : parseAddress(flags.addr);
+  const address = flags.addr === 'none' ? undefined : parseListenAddress(flags.addr);
   const metrics = flags['metrics-addr'];
   const tls = tlsOptions(flags, address?.host ?? '127.0.0.1');
   const unixSocket = flags['unix-socket'];
@@ -275,7 +276,7 @@ function nodeOptions(flags: Flags, nokvVersion: string): RedisNodeOptions {
     address,
     unixSocket,
     tls,
-    metrics: metrics === undefined ? undefined : parseAddress(metrics),
+    metrics: metrics === undefined ? undefined : parseListenAddress(metrics),
     password: flags.requirepass,
     appendFsync: flags.appendfsync,
     clientsMax: flags.maxclients,
@@ -338,21 +339,4 @@ function tlsOptions(flags: Flags, host: string): RedisNodeOptions['tls'] {
     });
   }
   return { host, port, certFile, keyFile, caFile };
-}
-
-/** "127.0.0.1:6380", "[::1]:6380", ":6380" for every address of the machine. */
-function parseAddress(text: string): HostPort {
-  const match = /^(?:\[([^\]]+)\]|([^:]*)):(\d{1,5})$/.exec(text);
-  const port = Number(match?.[3]);
-  if (match === null || port > 65_535) {
-    throw new NokvError(
-      'NOKV_INVALID',
-      `Cannot read address "${text}": write it like 127.0.0.1:6380`,
-      {
-        hint: 'Give a host, a colon and a port',
-      },
-    );
-  }
-  const host = match[1] ?? match[2] ?? '';
-  return { host: host === '' ? '::' : host, port };
 }

@@ -24,7 +24,7 @@ export interface SurveyHost {
 }
 
 /** The store waits this long for the writes and commits in progress, and checks its leaders at this interval. */
-const WAIT_MS = 100;
+const WAIT_MS = 250;
 const RECHECK_MS = 4;
 const LOCKS_MAX = 256;
 
@@ -32,13 +32,17 @@ export async function survey(host: SurveyHost, { timestamp }: SurveyCall): Promi
   const { clock, regions, book } = host;
   const endMs = clock.monotonicMs() + WAIT_MS;
   const resolved: ResolvedRegion[] = [];
-  let waiting = [...regions.peers.values()];
+  let waiting = [...regions.peers.values()]
+    .filter((peer) => peer.isLeader)
+    .map((peer) => ({ peer, isPassed: peer.writeBarrier() }));
   for (;;) {
-    const leaders = waiting.filter((peer) => peer.isLeader && regions.isCurrent(peer));
+    const leaders = waiting.filter(({ peer }) => peer.isLeader && regions.isCurrent(peer));
     waiting = [];
-    for (const peer of leaders) {
-      if (isResolved(host, peer, timestamp)) resolved.push(describe(peer));
-      else waiting.push(peer);
+    for (const leader of leaders) {
+      const { peer, isPassed } = leader;
+      const isApplied = peer.region.maxVersion >= timestamp || isPassed();
+      if (isApplied && isResolved(host, peer, timestamp)) resolved.push(describe(peer));
+      else waiting.push(leader);
     }
     if (waiting.length === 0 || clock.monotonicMs() >= endMs) break;
     await clock.sleep(RECHECK_MS);
@@ -54,10 +58,14 @@ export async function survey(host: SurveyHost, { timestamp }: SurveyCall): Promi
     isRestoring: restore.value !== 0,
     terms: peers.map(({ regionId, region, term }) => ({ regionId, peerId: region.peerId, term })),
     resolved,
-    locks: blockingLocks(waiting, timestamp),
+    locks: blockingLocks(
+      waiting.map(({ peer }) => peer),
+      timestamp,
+    ),
   });
 }
 
+/** Requires that the leader has applied its older writes. */
 function isResolved({ lost }: SurveyHost, leader: Peer, timestamp: number): boolean {
   const { region, locks, refused } = leader;
   // The target of a merge may already be writing the keys of its prepared source.
@@ -65,8 +73,7 @@ function isResolved({ lost }: SurveyHost, leader: Peer, timestamp: number): bool
   if (lost.errorIn(region) !== undefined) return false;
   if (assignsOwnTimestamps(region) && !(locks.isEmpty && leader.clock.isSet)) return false;
   if (refused.from > 0 && refused.to === 0) return false;
-  if (!locks.isEmpty && locks.oldest <= timestamp) return false;
-  return region.maxVersion >= timestamp || !leader.hasWritesInProgress;
+  return locks.isEmpty || locks.oldest > timestamp;
 }
 
 function describe({ region, term, safePoint, refused, clock }: Peer): ResolvedRegion {

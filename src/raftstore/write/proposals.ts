@@ -99,6 +99,10 @@ export class Proposals {
     return this.#list.reduce((highest, { entry }) => Math.max(highest, entry.safePoint), 0);
   }
 
+  get newest(): Proposal | undefined {
+    return this.#list.at(-1);
+  }
+
   get count(): number {
     return this.#list.length;
   }

@@ -172,9 +172,19 @@ export class WriteQueue implements AdminProposer {
     );
   }
 
-  /** True if no write is queued, and no timestamp is requested. */
-  get isEmpty(): boolean {
-    return this.#waiting.length + this.#batches.length === 0;
+  /**
+   * Returns a test that holds once every write that has requested its timestamp by now is applied or lost. Later writes do not delay
+   * it, so it also comes to hold in a region that is never idle.
+   */
+  barrier(): () => boolean {
+    const { proposals } = this.#host;
+    const batch = this.#batches.at(-1);
+    let last: { readonly proposal: Proposal | undefined } | undefined;
+    return () => {
+      if (batch !== undefined && this.#batches.includes(batch)) return false;
+      last ??= { proposal: proposals.newest };
+      return last.proposal === undefined || !proposals.has(last.proposal);
+    };
   }
 
   take(pending: PendingRequest): void {

@@ -403,7 +403,7 @@ class Follower implements LogFollower {
     if (this.#chain === undefined) return;
     const hasBase = this.#keeper.basedChain === this.#chain;
     if (hasBase) this.#restorableMs = this.#storedMs;
-    if (hasBase && this.#writer !== undefined) this.#lastError = undefined;
+    if (hasBase && this.#writer !== undefined && this.#failures === 0) this.#lastError = undefined;
     for (const { timeMs, needsBase, resolve } of this.#waiters)
       if (timeMs <= this.#storedMs && (hasBase || !needsBase)) resolve(this.#storedMs);
   }

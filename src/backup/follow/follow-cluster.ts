@@ -1,0 +1,82 @@
+/** Connects to a cluster and writes its change log to a target. This is `nokv backup follow` without the command line. */
+import type { Env } from '../../base/env.js';
+import { NokvError } from '../../base/errors.js';
+import type { ObjectStore } from '../../base/object-store.js';
+import { AdminSession } from '../../client/admin/admin-session.js';
+import { type ConnectOptions, reachCluster } from '../../client/routing/reach-cluster.js';
+import {
+  type FollowerOptions,
+  type LogFollower,
+  startFollower,
+} from '../../engine/backup/log/follower.js';
+import {
+  ClientRecord,
+  CLUSTER_VERSION_OF_PROTOCOL_4,
+  type ClusterRecord,
+} from '../../rpc/messages/cluster-record.js';
+import { backupCluster } from '../backup-cluster.js';
+import { ClusterSource } from './cluster-source.js';
+import { restoreRunning } from './era.js';
+
+export interface FollowClusterOptions extends FollowerOptions {
+  readonly credentials?: Pick<ConnectOptions, 'secret' | 'tls'> | undefined;
+  /** The cluster keeps its history for a log that is at most this far behind. Beyond that, the log has a gap. Default: one hour. */
+  readonly maxLagMs?: number | undefined;
+  /** The memory for sorting changes. Default: 128 MiB. */
+  readonly sortBytes?: number | undefined;
+}
+
+const MAX_LAG_MS = 3_600_000;
+
+/**
+ * Continues the log of this cluster in the target, or begins one with a full backup. The follower closes its connections when it ends.
+ * The caller closes the store. `bytesPerSecond` limits the log and the full backups separately.
+ * @throws (rejects) NokvError NOKV_REFUSED below cluster version 2 or during a restore; the errors of `connect` and `startFollower`
+ */
+export async function followCluster(
+  env: Env,
+  addresses: readonly string[],
+  store: ObjectStore,
+  options: FollowClusterOptions = {},
+): Promise<LogFollower> {
+  const { credentials = {}, maxLagMs = MAX_LAG_MS, sortBytes, bytesPerSecond } = options;
+  // Both clients share the record, so that neither can be bound to another cluster than the log.
+  const records = new ClientRecord();
+  const cluster = await reachCluster(env, addresses, credentials, records);
+  const session = new AdminSession(env, addresses, { ...credentials, records });
+  const id = String(records.record.identity);
+  const source = new ClusterSource({
+    ...{ env, calls: cluster.calls, session, maxLagMs, sortBytes },
+    identity: { kind: 'cluster', id, name: addresses.join(',') },
+    fullBackup: (signal) => backupCluster(env, cluster, store, { signal, bytesPerSecond }),
+  });
+  const close = (): void => {
+    source.close();
+    session.close();
+    // The calls that are still running only read, or resolve locks, so nothing has to wait for them.
+    void cluster.calls.close().finally(() => cluster.nodes.close());
+  };
+  try {
+    checkRecord(records.record);
+    const follower = await startFollower(env, store, source, options);
+    follower.done.then(close, close);
+    return follower;
+  } catch (error) {
+    close();
+    throw error;
+  }
+}
+
+function checkRecord({ version, identity, restore }: ClusterRecord): void {
+  const refusal = (why: string, hint: string): NokvError =>
+    new NokvError('NOKV_REFUSED', `Cannot follow the cluster: ${why}`, { hint });
+  if (version < CLUSTER_VERSION_OF_PROTOCOL_4) {
+    const why = `it has cluster version ${version}, and backups need ${CLUSTER_VERSION_OF_PROTOCOL_4}`;
+    throw refusal(
+      why,
+      'Upgrade nokv on all nodes, and run "nokv cluster upgrade". A new cluster needs only a moment after its first start',
+    );
+  }
+  if (identity === 0) throw refusal('it has no identity yet', 'Start all its nodes, and try again');
+  if (restore.value !== 0) throw restoreRunning();
+}

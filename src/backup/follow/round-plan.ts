@@ -1,0 +1,72 @@
+/** Decides from a survey which changes the follower reads next. Pure. docs/internals/cluster-follower.md gives the reasons. */
+import { NokvError } from '../../base/errors.js';
+import { timestampOf, wallMsOf } from '../../raftstore/region/timestamp.js';
+import type { ResolvedRange } from './survey-answers.js';
+
+/** A range that may have changes with versions above `above`, which the log lacks. */
+export interface ChangedRange extends ResolvedRange {
+  readonly above: number;
+}
+
+export interface RoundPlan {
+  readonly ranges: readonly ChangedRange[];
+  /** The highest version to read. */
+  readonly upTo: number;
+  /** False if the versions up to `upTo` have no common order across regions, so that only their end is a valid snapshot. */
+  readonly isOrdered: boolean;
+}
+
+/** For each region and epoch of an earlier survey, a version that all its later writes exceed. */
+export type Floors = ReadonlyMap<string, number>;
+
+/** How far the clock of a leader without PD may be behind PD's time. The stores allow the same for timestamps that are ahead. */
+const SKEW_MS = 5_000;
+
+const nameOf = ({ regionId, rangeVersion }: ResolvedRange): string => `${regionId} ${rangeVersion}`;
+
+export function floorsOf(ranges: readonly ResolvedRange[]): Floors {
+  return new Map(ranges.map((one) => [nameOf(one), Math.max(one.maxVersion, one.safePoint)]));
+}
+
+/** The version from which the history must be kept for a log at `position`, so that late writes can be found. */
+export function lateWriteLimitOf(position: number): number {
+  return Math.min(position, timestampOf(wallMsOf(position) - SKEW_MS));
+}
+
+/**
+ * Plans the round after `position`, for ranges that are resolved at `goal`. Returns undefined if the next valid snapshot lies beyond
+ * the goal.
+ * @throws NokvError NOKV_HISTORY_GONE
+ */
+export function planRound(
+  resolved: readonly ResolvedRange[],
+  position: number,
+  goal: number,
+  floors: Floors,
+): RoundPlan | undefined {
+  const ranges = resolved.flatMap((range) => changedRangeOf(range, position, floors) ?? []);
+  const intervals = ranges.map(({ unordered }) => unordered).filter(({ to }) => to > position);
+  intervals.sort((a, b) => a.from - b.from);
+  const lastOrdered = (intervals[0]?.from ?? Infinity) - 1;
+  if (lastOrdered > position) return { ranges, upTo: Math.min(goal, lastOrdered), isOrdered: true };
+  let upTo = position + 1;
+  for (const { from, to } of intervals) if (from <= upTo) upTo = Math.max(upTo, to);
+  return upTo > goal ? undefined : { ranges, upTo, isOrdered: false };
+}
+
+function changedRangeOf(
+  range: ResolvedRange,
+  position: number,
+  floors: Floors,
+): ChangedRange | undefined {
+  const { unordered, maxVersion, safePoint } = range;
+  const mayBeLate = unordered.to > position;
+  const floor = Math.max(unordered.from - 1, floors.get(nameOf(range)) ?? 0);
+  const above = mayBeLate ? Math.min(position, floor) : position;
+  if (maxVersion <= above) return undefined;
+  if (safePoint > Math.max(above, lateWriteLimitOf(position))) {
+    const message = `Region ${range.regionId} no longer keeps the changes after the end of the log`;
+    throw new NokvError('NOKV_HISTORY_GONE', message);
+  }
+  return { ...range, above: Math.max(above, safePoint) };
+}

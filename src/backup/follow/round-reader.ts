@@ -1,0 +1,147 @@
+/**
+ * Reads the changes of one round from the leaders. It sends one request at a time to each store, which covers many regions and column
+ * families. When a range has split, merged or moved, the reader surveys again and continues where it was.
+ */
+import { compareArrays } from '../../base/bytes.js';
+import { NokvError } from '../../base/errors.js';
+import { MIB } from '../../base/limits.js';
+import type { AdminSession } from '../../client/admin/admin-session.js';
+import { compareStarts } from '../../config/topology.js';
+import { REDIS_EMPTY_KEY } from '../../engine/digest/empty-key.js';
+import { FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_NOTES, FAMILY_WRITE } from '../../engine/key.js';
+import { containsKey } from '../../raftstore/region/contains.js';
+import type { ChangedRow } from '../../rpc/messages/changes.js';
+import {
+  HISTORY_PARTS_MAX,
+  type HistoryPage,
+  type HistoryPart,
+} from '../../rpc/messages/follow.js';
+import type { ChangedRange } from './round-plan.js';
+import type { ResolvedRange } from './survey-answers.js';
+
+/** Changes of one column family. The changes of a key arrive in the order of their versions, also across pages. */
+export interface FamilyPage {
+  readonly family: number;
+  readonly rows: readonly ChangedRow[];
+}
+
+export interface RoundReading {
+  readonly session: AdminSession;
+  readonly ranges: readonly ChangedRange[];
+  /** The timestamp of the survey. */
+  readonly surveyed: number;
+  /** The highest version to read. The consumer may lower it between pages. */
+  upTo(): number;
+  surveyAgain(): Promise<readonly ResolvedRange[]>;
+}
+
+interface Part extends HistoryPart {
+  readonly address: string;
+}
+
+const STORES_AT_ONCE = 8;
+const PAGE_BYTES = 4 * MIB;
+/** A request may scan a whole region, and its response may carry a value of 512 MiB. */
+const REQUEST_MS = 120_000;
+const RETRY_MS = 100;
+/** The round is given up when this many consecutive attempts have failed. */
+const FAILURES_MAX = 20;
+
+/** @throws (rejects) the errors of `surveyAgain`; NokvError NOKV_BUSY if the round has to be planned again; a store's persistent error */
+export async function* readRound(reading: RoundReading): AsyncGenerator<FamilyPage, void, void> {
+  let parts = reading.ranges.flatMap(partsOf);
+  for (let failures = 0; parts.length > 0;) {
+    const { requests, later } = nextRequests(parts);
+    const upTo = reading.upTo();
+    const responses = await Promise.allSettled(requests.map((some) => send(reading, some, upTo)));
+    const unfinished: Part[] = [];
+    let failure: PromiseRejectedResult | undefined;
+    for (const [i, response] of responses.entries()) {
+      const some = requests[i] as Part[];
+      const pages = response.status === 'fulfilled' ? response.value : [];
+      if (response.status === 'rejected') failure = response;
+      for (const [at, { rows, next, unordered }] of pages.entries()) {
+        const part = some[at] as Part;
+        const isNew = unordered.to === 0 || unordered.to > reading.surveyed;
+        if (unordered.from > 0 && unordered.from <= upTo && isNew) {
+          throw outdated(`region ${part.regionId} has lost contact with PD`);
+        }
+        if (next !== undefined) unfinished.push({ ...part, after: next });
+        if (rows.length > 0) yield { family: part.family, rows };
+      }
+      unfinished.push(...some.slice(pages.length));
+    }
+    // A store keeps only its last scan, so the part that it has begun comes first.
+    parts = [...unfinished, ...later].filter(({ after }) => after.version <= reading.upTo());
+    failures = failure === undefined ? 0 : failures + 1;
+    if (failure === undefined) continue;
+    if (failures >= FAILURES_MAX) throw failure.reason;
+    // Only the plan can tell a gap from a safe point that has passed changes which the log has already.
+    if ((failure.reason as NokvError).code === 'NOKV_HISTORY_GONE')
+      throw outdated('the safe point has advanced');
+    await reading.session.env.clock.sleep(RETRY_MS);
+    const ranges = await reading.surveyAgain();
+    parts = parts.flatMap((part) => relocate(part, ranges));
+  }
+}
+
+function partsOf(range: ChangedRange): Part[] {
+  const { address, regionId, term, start, end, above } = range;
+  const common = { address, regionId, term, after: { version: above, key: undefined } };
+  const parts = [FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_WRITE].map((family): Part => {
+    return { ...common, family, start, end };
+  });
+  if (!containsKey(range, REDIS_EMPTY_KEY)) return parts;
+  const successor = Uint8Array.of(...REDIS_EMPTY_KEY, 0);
+  return [...parts, { ...common, family: FAMILY_NOTES, start: REDIS_EMPTY_KEY, end: successor }];
+}
+
+/** Takes the leading parts of the first stores, as one request for each store. */
+function nextRequests(parts: readonly Part[]): { requests: Part[][]; later: Part[] } {
+  const byStore = new Map<string, Part[]>();
+  const later: Part[] = [];
+  for (const part of parts) {
+    if (!byStore.has(part.address) && byStore.size < STORES_AT_ONCE) byStore.set(part.address, []);
+    const request = byStore.get(part.address);
+    if (request !== undefined && request.length < HISTORY_PARTS_MAX) request.push(part);
+    else later.push(part);
+  }
+  return { requests: [...byStore.values()], later };
+}
+
+async function send(
+  { session }: RoundReading,
+  parts: readonly Part[],
+  upTo: number,
+): Promise<readonly HistoryPage[]> {
+  const { address, regionId } = parts[0] as Part;
+  const call = { kind: 'history', parts, upTo, bytesMax: PAGE_BYTES } as const;
+  // A failure belongs to the first part. The region id tells the store which replica to repair if that failure is corruption.
+  const options = { regionId, timeoutMs: REQUEST_MS };
+  return (await session.call('history', address, call, options)).pages.slice(0, parts.length);
+}
+
+/** Cuts a part at the borders of the ranges, which are sorted and cover all keys. */
+function relocate(part: Part, ranges: readonly ResolvedRange[]): Part[] {
+  let [low, high] = [0, ranges.length - 1];
+  while (low < high) {
+    const middle = (low + high + 1) >>> 1;
+    if (compareStarts((ranges[middle] as ResolvedRange).start, part.start) <= 0) low = middle;
+    else high = middle - 1;
+  }
+  const pieces: Part[] = [];
+  for (let { start } = part; ; low++) {
+    const { address, regionId, term, end } = ranges[low] as ResolvedRange;
+    const isLast =
+      end === undefined || (part.end !== undefined && compareArrays(part.end, end) <= 0);
+    pieces.push({ ...part, address, regionId, term, start, end: isLast ? part.end : end });
+    if (isLast) return pieces;
+    start = end;
+  }
+}
+
+const outdated = (reason: string): NokvError =>
+  new NokvError('NOKV_BUSY', `Cannot finish reading the latest changes: ${reason}`, {
+    retryable: true,
+    hint: 'The follower reads them again',
+  });

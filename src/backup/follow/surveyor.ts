@@ -1,0 +1,102 @@
+/**
+ * Finds, for every key, a leader that has applied all writes up to a timestamp. It asks each store once, and again only while some
+ * range is not resolved, so a store that is down delays nothing that has a quorum without it. See docs/internals/cluster-follower.md.
+ */
+import { NokvError } from '../../base/errors.js';
+import type { AdminSession } from '../../client/admin/admin-session.js';
+import type { ClusterCalls } from '../../client/routing/cluster-calls.js';
+import type { SurveyResult } from '../../rpc/messages/follow.js';
+import { type Survey, SurveyAnswers } from './survey-answers.js';
+
+const SURVEY_MS = 10_000;
+/** The pause before a store is asked again. It is longer than a store waits for its leaders, so that slower answers arrive first. */
+const RETRY_MS = 300;
+
+export class Surveyor {
+  readonly #session: AdminSession;
+  readonly #calls: ClusterCalls;
+  /** The addresses that the stores advertise, by store id. */
+  #stores = new Map<number, string>();
+  /** The id of the store that has last answered at each of the user's addresses. That store need not be asked twice. */
+  readonly #seeds = new Map<string, number>();
+
+  constructor(session: AdminSession, calls: ClusterCalls) {
+    this.#session = session;
+    this.#calls = calls;
+  }
+
+  /**
+   * The cluster must have given out `timestamp` before this call. With 0, the survey only finds the leaders.
+   * @throws (rejects) NokvError NOKV_TIMEOUT if some range stays unresolved; the reason of the signal
+   */
+  async survey(timestamp: number, signal: AbortSignal): Promise<Survey> {
+    signal.throwIfAborted();
+    const { clock } = this.#session.env;
+    const answers = new SurveyAnswers();
+    const asked = new Set<string>();
+    const listed = new Map<number, string>();
+    let failure: unknown;
+    let isOver = false;
+    let end = (): void => undefined;
+    const ended = new Promise<void>((resolve) => (end = resolve));
+    let survey: Survey | undefined;
+
+    const poll = async (address: string): Promise<void> => {
+      asked.add(address);
+      for (; !isOver; await clock.sleep(RETRY_MS)) {
+        const result = await this.#ask(address, timestamp).catch((error: unknown) => {
+          failure = error;
+        });
+        if (isOver || result === undefined) continue;
+        for (const store of result.stores) listed.set(store.storeId, store.address);
+        answers.add(address, result);
+        survey ??= answers.survey();
+        if (survey !== undefined) end();
+        for (const other of this.#addressesOf(listed)) if (!asked.has(other)) void poll(other);
+      }
+    };
+    const timer = clock.setTimer(SURVEY_MS, end);
+    signal.addEventListener('abort', end);
+    for (const address of this.#addressesOf(this.#stores)) void poll(address);
+    await ended;
+    isOver = true;
+    timer.cancel();
+    signal.removeEventListener('abort', end);
+    signal.throwIfAborted();
+    // Only a complete survey shows that the stores which are no longer listed are not needed.
+    this.#stores = survey === undefined ? new Map([...this.#stores, ...listed]) : listed;
+    if (survey === undefined) throw unresolved(answers.missing, failure);
+    return survey;
+  }
+
+  #addressesOf(stores: ReadonlyMap<number, string>): Set<string> {
+    const reached = new Set(this.#seeds.values());
+    const others = [...stores].filter(([id]) => !reached.has(id)).map(([, address]) => address);
+    return new Set([...this.#session.addresses, ...others]);
+  }
+
+  async #ask(address: string, timestamp: number): Promise<SurveyResult> {
+    try {
+      const result = await this.#session.call('survey', address, { kind: 'survey', timestamp });
+      const isSeed = this.#session.addresses.includes(address);
+      if (isSeed) this.#seeds.set(address, result.stores[0]?.storeId ?? 0);
+      // A lock that stays is reported again by the next answer.
+      for (const lock of result.locks) this.#calls.resolveLock(lock).catch(() => undefined);
+      return result;
+    } catch (error) {
+      this.#seeds.delete(address);
+      throw error;
+    }
+  }
+}
+
+function unresolved(key: Uint8Array | undefined, cause: unknown): NokvError {
+  const where =
+    key === undefined
+      ? 'the first region'
+      : `the region at key 0x${Buffer.from(key).toString('hex')}`;
+  const last = cause instanceof Error ? `. The last failed request: ${cause.message}` : '';
+  const message = `Cannot follow the cluster: ${where} has no leader, no contact with PD, or an open transaction${last}`;
+  const hint = 'Run "nokv doctor". The log continues by itself when the region is back';
+  return new NokvError('NOKV_TIMEOUT', message, { retryable: true, cause, hint });
+}

@@ -1,0 +1,132 @@
+/** The pure parts of a cluster's follower: what a round reads, and how it is sorted in bounded memory. */
+import { describe, expect, it } from 'vitest';
+import { bytesOf, ChangeSorter } from '../../src/backup/follow/change-sorter.js';
+import { checkSameEra, decodeEra, encodeEra } from '../../src/backup/follow/era.js';
+import { floorsOf, planRound } from '../../src/backup/follow/round-plan.js';
+import { type ResolvedRange, SurveyAnswers } from '../../src/backup/follow/survey-answers.js';
+import { Prng } from '../../src/base/prng.js';
+import { timestampOf } from '../../src/raftstore/region/timestamp.js';
+
+/** The timestamp of a second after an arbitrary beginning. */
+const at = (second: number): number => timestampOf(1_800_000_000_000 + 1000 * second);
+
+function region(regionId: number, last: number, from?: number, to = 0): ResolvedRange {
+  return {
+    ...{ regionId, rangeVersion: 1, term: 1, start: undefined, end: undefined, address: '' },
+    ...{ voters: [1], votersOutgoing: [], maxVersion: at(last), safePoint: 0, ownTimeMs: 0 },
+    unordered: from === undefined ? { from: 0, to: 0 } : { from: at(from), to: at(to) },
+  };
+}
+
+describe('the answers to a survey', () => {
+  /** Peer `peerId` of regions 1 and 2 is in `term`. */
+  function add(answers: SurveyAnswers, peerId: number, term: number, ...resolved: ResolvedRange[]) {
+    const terms = [1, 2].map((regionId) => ({ regionId, peerId, term }));
+    const state = { offsetMs: 0, bans: 0, restoreRevision: 0, isRestoring: false };
+    answers.add(`store ${peerId}`, {
+      kind: 'survey',
+      ...state,
+      stores: [],
+      locks: [],
+      terms,
+      resolved,
+    });
+    return answers.survey()?.ranges;
+  }
+  const leader = { ...region(1, 0), voters: [1, 2, 3] };
+
+  it('do not believe a deposed leader', () => {
+    const answers = new SurveyAnswers();
+    expect(add(answers, 1, 1, leader)).toBeUndefined();
+    expect(add(answers, 2, 2)).toBeUndefined();
+    expect(add(answers, 4, 1)).toBeUndefined();
+    expect(add(answers, 3, 2, { ...leader, term: 2 })).toMatchObject([{ address: 'store 3' }]);
+  });
+
+  it('need both quorums of a joint configuration', () => {
+    const answers = new SurveyAnswers();
+    add(answers, 1, 1, { ...leader, votersOutgoing: [1, 4, 5] });
+    expect([add(answers, 2, 1), add(answers, 5, 1)?.length]).toEqual([undefined, 1]);
+  });
+
+  it('cover every key once', () => {
+    const [answers, m, p] = [new SurveyAnswers(), Buffer.from('m'), Buffer.from('p')];
+    expect(add(answers, 1, 1, { ...region(2, 0), start: m })).toBeUndefined();
+    expect(add(answers, 1, 1, { ...region(1, 0), end: p })).toMatchObject([
+      { regionId: 1, start: undefined, end: p },
+      { regionId: 2, start: p, end: undefined },
+    ]);
+  });
+});
+
+describe('the plan of a round from second 100 to second 200', () => {
+  const plan = (ranges: ResolvedRange[], earlier: ResolvedRange[] = []) =>
+    planRound(ranges, at(100), at(200), floorsOf(earlier));
+
+  it('reads only the regions that have changed', () => {
+    expect(plan([region(1, 100), region(2, 101), region(3, 90, 50, 95)])).toMatchObject({
+      ranges: [{ regionId: 2, above: at(100) }],
+      upTo: at(200),
+      isOrdered: true,
+    });
+  });
+
+  it('stays ordered up to an outage', () => {
+    expect(plan([region(1, 160, 150, 170)])).toMatchObject({ upTo: at(150) - 1, isOrdered: true });
+  });
+
+  it('ends an unordered stretch at the first timestamp that no region refuses', () => {
+    const ranges = [region(1, 150, 120, 160), region(2, 110, 90, 120), region(3, 180, 170, 190)];
+    expect(plan(ranges)).toMatchObject({ upTo: at(160), isOrdered: false });
+    expect(plan([...ranges, region(4, 160, 155, 201)])).toBeUndefined();
+  });
+
+  it('looks for late writes below the position, but not below an earlier survey', () => {
+    const late = region(1, 99, 40, 120);
+    expect(plan([late])?.ranges).toMatchObject([{ above: at(40) - 1 }]);
+    expect(plan([late], [region(1, 98)])?.ranges).toMatchObject([{ above: at(98) }]);
+    expect(plan([late], [region(1, 99)])).toMatchObject({ ranges: [], isOrdered: true });
+    expect(plan([{ ...late, safePoint: at(60) }])?.ranges).toMatchObject([{ above: at(60) }]);
+  });
+
+  it('reports a gap if the safe point may have passed a change', () => {
+    const gap = 'no longer keeps the changes';
+    expect(() => plan([{ ...region(1, 150), safePoint: at(101) }])).toThrow(gap);
+    expect(() => plan([{ ...region(1, 99, 40, 120), safePoint: at(97) }])).toThrow(gap);
+    expect(plan([{ ...region(1, 50), safePoint: at(150) }])?.ranges).toEqual([]);
+  });
+});
+
+describe('the sorter', () => {
+  const row = (version: number, bytes = 10) => {
+    return { version, key: new Uint8Array(1), value: new Uint8Array(bytes), expiresAt: 0 };
+  };
+
+  it('keeps all changes up to a version, within its limit', () => {
+    const random = new Prng(1);
+    const rows = Array.from({ length: 3000 }, () => row(1 + random.below(1000)));
+    const limit = 200 * bytesOf(row(1));
+    const sorter = new ChangeSorter(900, limit);
+    for (const one of rows) {
+      sorter.add({ family: 16, rows: [one] });
+      expect(sorter.bytes).toBeLessThanOrEqual(limit);
+    }
+    const expected = rows.map(({ version }) => version).filter((one) => one <= sorter.upTo);
+    expect(expected.length).toBeGreaterThan(100);
+    expect(sorter.sorted().map(({ version }) => version)).toEqual(expected.sort((a, b) => a - b));
+  });
+
+  it('keeps a first version that exceeds the limit whole', () => {
+    const sorter = new ChangeSorter(9, 1000);
+    sorter.add({ family: 16, rows: [row(5, 5000), row(7, 5000), row(5, 5000)] });
+    expect([sorter.upTo, ...sorter.sorted().map(({ version }) => version)]).toEqual([6, 5, 5]);
+  });
+});
+
+it('continues a log only in the same era', () => {
+  const era = { bans: 1, restoreRevision: 2, offsetMs: 3 };
+  expect(decodeEra(encodeEra(era))).toEqual(era);
+  expect(() => decodeEra('1 2')).toThrow('cannot continue');
+  expect(() => checkSameEra(era, { ...era, bans: 0 })).not.toThrow();
+  expect(() => checkSameEra(era, { ...era, offsetMs: 4 })).toThrow('realigned');
+});

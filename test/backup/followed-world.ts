@@ -1,0 +1,118 @@
+/** A simulated cluster with a backup follower on a machine of its own, whose disk is the target. */
+import {
+  followCluster,
+  type FollowClusterOptions,
+} from '../../src/backup/follow/follow-cluster.js';
+import type { Env } from '../../src/base/env.js';
+import type { ObjectStore } from '../../src/base/object-store.js';
+import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
+import type { ClusterClient } from '../../src/client/index.js';
+import { type Chain, openChains } from '../../src/engine/backup/log/chain.js';
+import type { LoggedChange, LoggedTransaction } from '../../src/engine/backup/log/change-source.js';
+import { type ChunkInfo, transactionsOf } from '../../src/engine/backup/log/chunk.js';
+import { type CoveredWindow, coveredWindows } from '../../src/engine/backup/log/coverage.js';
+import type { LogFollower } from '../../src/engine/backup/log/follower.js';
+import { openTarget } from '../../src/engine/backup/target.js';
+import { familyName } from '../../src/engine/key.js';
+import { CLUSTER_VERSION_MAX } from '../../src/rpc/messages/cluster-record.js';
+import { SplitWorld } from '../client/split-world.js';
+
+const HOST = '10.0.3.1';
+const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
+
+/** Values by key. A key outside the default family has its family as a prefix. */
+export type Rows = Map<string, string>;
+
+export class FollowedWorld extends SplitWorld {
+  #process: { readonly env: Env; readonly store: ObjectStore } | undefined;
+
+  override async start(): Promise<this> {
+    await super.start();
+    const records = () => [...this.nodes.values()].map(({ store }) => store.regions.cluster.record);
+    await this.until(() => records().every(({ version }) => version === CLUSTER_VERSION_MAX));
+    return this;
+  }
+
+  /** The target, as the running follower has opened it. */
+  get store(): ObjectStore {
+    if (this.#process === undefined) throw new Error('no follower has started');
+    return this.#process.store;
+  }
+
+  /** Starts a follower. An earlier one is killed first. */
+  async follow(
+    options: FollowClusterOptions = {},
+    addresses = this.addresses,
+  ): Promise<LogFollower> {
+    this.killFollower();
+    const { env } = this.machineAt(HOST).start();
+    const store = await this.settled(openTarget(env, '/backups'));
+    this.#process = { env, store };
+    return this.settled(followCluster(env, addresses, store, options));
+  }
+
+  killFollower(): void {
+    if (this.#process !== undefined) this.machineAt(HOST).die({ kind: 'kill' });
+    this.#process = undefined;
+  }
+
+  admin(): ClusterAdmin {
+    return new ClusterAdmin(this.addresses, { env: this.clientEnv() });
+  }
+
+  async chains(): Promise<readonly Chain[]> {
+    return (await this.settled(openChains(this.store))).chains;
+  }
+
+  async windows(): Promise<readonly CoveredWindow[]> {
+    const env = this.#process?.env as Env;
+    return (await this.settled(coveredWindows(env, this.store))).windows;
+  }
+
+  /** The transactions of the newest chain, each with all its parts. */
+  async logged(): Promise<LoggedTransaction[]> {
+    return this.settled(readChain((await this.chains()).at(-1) as Chain));
+  }
+}
+
+async function readChain(chain: Chain): Promise<LoggedTransaction[]> {
+  const chunks: ChunkInfo[] = [];
+  for await (const chunk of chain.backFrom(chain.tip as ChunkInfo)) chunks.unshift(chunk);
+  const whole: LoggedTransaction[] = [];
+  for (const chunk of chunks) {
+    for (const part of transactionsOf(await chain.read(chunk), chunk.name)) {
+      const earlier = whole.at(-1)?.sequence === part.sequence ? whole.pop() : undefined;
+      whole.push({ ...part, changes: [...(earlier?.changes ?? []), ...part.changes] });
+    }
+  }
+  return whole;
+}
+
+export function apply(rows: Rows, changes: readonly LoggedChange[]): Rows {
+  for (const change of changes) {
+    if (change.type === 'deleteRange') throw new Error('a cluster logs no range deletes');
+    const family = familyName(change.family);
+    const name = (family === 'default' ? '' : `${family}:`) + text(change.key);
+    if (change.type === 'put') rows.set(name, text(change.value));
+    else rows.delete(name);
+  }
+  return rows;
+}
+
+export function rowsAfter(transactions: readonly LoggedTransaction[]): Rows {
+  return transactions.reduce<Rows>((rows, { changes }) => apply(rows, changes), new Map());
+}
+
+/** The rows of the cluster, now or at a past time. */
+export async function rowsOf(
+  db: ClusterClient,
+  at: { readonly asOf?: number } = {},
+): Promise<Rows> {
+  const rows: Rows = new Map();
+  for (const columnFamily of ['default', 'lock', 'write'] as const) {
+    for await (const { key, value } of db.scan({ columnFamily, ...at })) {
+      rows.set((columnFamily === 'default' ? '' : `${columnFamily}:`) + text(key), text(value));
+    }
+  }
+  return rows;
+}

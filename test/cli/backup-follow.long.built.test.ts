@@ -1,0 +1,47 @@
+/** `nokv backup follow` as a process: its output, its metrics, its lock, and its end by a signal. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, it } from 'vitest';
+import { connect } from '../../src/client/index.js';
+import { planRestoreAt } from '../../src/engine/backup/log/restore-plan.js';
+import { openTarget } from '../../src/engine/backup/target.js';
+import { createNodeEnv } from '../../src/env/node-env.js';
+import { apply, type Rows } from '../backup/followed-world.js';
+import { ServerProcess } from './server-process.js';
+import { startSmallCluster } from './small-cluster.js';
+import { nokv } from './spawn.js';
+
+const { address } = await startSmallCluster();
+const target = mkdtempSync(join(tmpdir(), 'nokv-follow-'));
+const FOLLOW = ['backup', 'follow', '--cluster', address, '--to', target];
+afterAll(() => rmSync(target, { recursive: true, force: true }));
+
+it('continues after kill -9, and stores the last writes when it is stopped', async () => {
+  const db = await connect(address);
+  const first = new ServerProcess([...FOLLOW, '--json', '--metrics-addr', '127.0.0.1:0']);
+  await first.printed('"covered"');
+  const { metrics } = JSON.parse(first.stdout.split('\n')[0] as string) as { metrics: string };
+  const page = await (await fetch(`${metrics}/metrics`)).text();
+  expect(page).toMatch(/^nokv_backup_log_lag_seconds \d/m);
+  const statusOf = async (path: string): Promise<number> => (await fetch(metrics + path)).status;
+  expect([await statusOf('/health'), await statusOf('/debug/pprof/heap')]).toEqual([200, 404]);
+  expect(nokv(FOLLOW).status).toBe(5);
+  await first.end('SIGKILL');
+
+  await db.put('a', 'while no follower ran');
+  const second = await new ServerProcess(FOLLOW).printed('the target can restore');
+  await db.put('b', 'just before the end');
+  await db.close();
+  expect(await second.end('SIGTERM')).toBe(0);
+  expect(second.stdout).toMatch(/stopped at .* and 0 full backups\n$/);
+
+  const plan = await planRestoreAt(await openTarget(createNodeEnv(), target), 'latest');
+  const rows: Rows = new Map();
+  for await (const changes of plan.changes()) apply(rows, changes);
+  expect([...rows.values()]).toEqual(['while no follower ran', 'just before the end']);
+});
+
+it('refuses a limit that an election would exceed', () => {
+  expect(nokv([...FOLLOW, '--max-lag', '5s']).stderr).toContain('--max-lag must be at least 1m');
+});
