@@ -24,7 +24,10 @@ export interface HoldOptions {
   readonly asOf?: number | undefined;
   /** A timestamp that the cluster has given out earlier. */
   readonly timestamp?: number | undefined;
-  /** With false, the hold is also taken if the first region refuses the snapshot. The holder then reads only the changes after it. */
+  /**
+   * With false, the hold is also taken if the first region refuses the snapshot, or is one of several and does not answer. That suits a
+   * holder that reads only the changes after the snapshot, or only other regions, or one region at a time.
+   */
   readonly isChecked?: boolean | undefined;
 }
 
@@ -56,9 +59,10 @@ export async function holdHistory(
   const { status } = resultOf('status', await calls.run(NAME, { kind: 'status' }, 0));
   if (calls.isSplit) await renewAtPd(calls, at);
   // This read checks that the snapshot is still readable. A single region also closes it, so that no write commits into it.
-  await readNothing(calls, at).catch((error: unknown) => {
-    if (options.isChecked !== false || !isHistoryGone(error)) throw error;
-  });
+  if (options.isChecked !== false || !calls.isSplit)
+    await readNothing(calls, at).catch((error: unknown) => {
+      if (options.isChecked !== false || !isHistoryGone(error)) throw error;
+    });
   return new HistoryHold(env, calls, at, status.clock?.offsetMs ?? 0);
 }
 

@@ -64,6 +64,27 @@ export function isEmptyRange({ start = new Uint8Array(0), end }: KeyRange): bool
   return end !== undefined && compareArrays(start, end) >= 0;
 }
 
+/** Returns the keys that lie in both ranges. The result may be empty. */
+export function intersectRanges(a: KeyRange, b: KeyRange): KeyRange {
+  const isLater =
+    b.start !== undefined && (a.start === undefined || compareArrays(b.start, a.start) > 0);
+  const isEarlier = b.end !== undefined && (a.end === undefined || compareArrays(b.end, a.end) < 0);
+  return { start: isLater ? b.start : a.start, end: isEarlier ? b.end : a.end };
+}
+
+export function isInRange({ start, end }: KeyRange, key: Uint8Array): boolean {
+  if (start !== undefined && compareArrays(key, start) < 0) return false;
+  return end === undefined || compareArrays(key, end) < 0;
+}
+
+/** Converts a range to scan bounds. */
+export function boundsOf({ start, end }: KeyRange): { gte?: Uint8Array; lt?: Uint8Array } {
+  return {
+    ...(start === undefined ? {} : { gte: start }),
+    ...(end === undefined ? {} : { lt: end }),
+  };
+}
+
 function bytesOf(key: Key): Uint8Array {
   boundOf(0, key);
   return typeof key === 'string' ? Buffer.from(key, 'utf8') : detach(key, 0, key.length);

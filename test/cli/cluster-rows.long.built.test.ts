@@ -182,3 +182,19 @@ it('sst ingest loads files into a cluster, unless one of them is corrupt', async
   expect((await nokv(['get', 'ingested', ...cluster])).stdout).toBe('by a table\n');
   expect(existsSync(file)).toBe(false);
 });
+
+it('undoes a delete only after a confirmation', async () => {
+  const ask = (...args: string[]): Promise<Run> => nokv([...args, '--cluster', address]);
+  await ask('put', 'undo:a', 'old');
+  const undo = ['undo', '--prefix', 'undo:', '--as-of', String(Date.now())];
+  await ask('del', 'undo:a');
+  const asked = await ask(...undo);
+  expect([asked.status, asked.stderr]).toEqual([
+    2,
+    expect.stringContaining('Restore 1 key and delete 0 keys?'),
+  ]);
+  expect(JSON.parse((await ask(...undo, '--yes', '--json')).stdout)).toMatchObject({
+    end: true,
+    restored: 1,
+  });
+});

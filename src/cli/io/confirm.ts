@@ -4,10 +4,14 @@ import { NokvError } from '../../base/errors.js';
 import { harmless } from '../../base/harmless-text.js';
 
 /**
- * Resolves if the user answers y or yes. `what` is the question, such as "Delete 5 rows".
+ * Resolves if the user answers y or yes. `what` is the question, such as "Delete 5 rows", and `declined` is the message for any other answer.
  * @throws NokvError NOKV_INVALID for any other answer or without a terminal; the signal's reason on abort
  */
-export async function confirm(what: string, signal: AbortSignal): Promise<void> {
+export async function confirm(
+  what: string,
+  signal: AbortSignal,
+  declined = 'Nothing was deleted',
+): Promise<void> {
   const { stdin, stderr } = process;
   if (!stdin.isTTY || !stderr.isTTY) {
     throw new NokvError('NOKV_INVALID', `${what}? Cannot ask without a terminal`, {
@@ -24,5 +28,5 @@ export async function confirm(what: string, signal: AbortSignal): Promise<void> 
   } finally {
     terminal.close();
   }
-  throw new NokvError('NOKV_INVALID', 'Nothing was deleted', { hint: 'Answer y, or give --yes' });
+  throw new NokvError('NOKV_INVALID', declined, { hint: 'Answer y, or give --yes' });
 }

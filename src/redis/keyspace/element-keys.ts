@@ -9,6 +9,7 @@
 import { createHash } from 'node:crypto';
 import { copyBytes } from '../../base/bytes.js';
 import { pooledBytes } from '../../base/pooled-bytes.js';
+import { idOfValue } from './head.js';
 import { type BoundedSpan, ELEMENT_ROWS, SECTION_BYTES } from './row-keys.js';
 
 const BASE = 128;
@@ -44,6 +45,12 @@ export function newCollectionId(nowMs: number, random: () => number): Uint8Array
     putDigits(id, at, 4, Math.floor(random() * 2 ** 28));
   }
   return id;
+}
+
+/** Returns the id of the collection whose head is `value`, or undefined for a value that has no element rows. */
+export function collectionIdOf(value: Uint8Array): Uint8Array | undefined {
+  const id = idOfValue(value);
+  return id?.length === ID_BYTES ? id : undefined;
 }
 
 function beginKey(id: Uint8Array, tag: number, nameBytes: number): Uint8Array {

@@ -36,8 +36,13 @@ export function ownerIn(value: Uint8Array): Uint8Array | undefined {
   return value.length === 0 ? undefined : value.subarray(OWNED.length);
 }
 
+/** Builds the value of an owner row that names the key in `row`. */
+export function ownerValue(row: Uint8Array): Uint8Array {
+  return Buffer.concat([OWNED, row]);
+}
+
 export function setOwner(view: View, id: Uint8Array, row: Uint8Array): void {
-  view.putRow(ownerKey(id), Buffer.concat([OWNED, row]));
+  view.putRow(ownerKey(id), ownerValue(row));
 }
 
 /** Moves the due row when the owner's expiry changes. Either time may be NO_EXPIRY. */

@@ -5,6 +5,7 @@
  *   PREFIX 'A' + db, key        a key of database 1 to 15
  *   PREFIX 'e', id, tag, name   a row of a collection
  *   PREFIX 'o', id              which key owns the rows of a collection
+ *   PREFIX 's', id              the temporary owner of a collection that `nokv undo` is still writing
  *   PREFIX 't', u64 time, id    when to check whether these rows are still needed
  *   PREFIX 0xff, rest           a key of database 0 that begins with PREFIX itself
  */
@@ -42,6 +43,7 @@ function sectionOf(byte: number): BoundedSpan {
 
 export const ELEMENT_ROWS = sectionOf(0x65);
 export const OWNER_ROWS = sectionOf(0x6f);
+export const STAGING_ROWS = sectionOf(0x73);
 export const DUE_ROWS = sectionOf(0x74);
 /** All rows that are not keys of database 0. */
 export const RESERVED_ROWS: BoundedSpan = { start: PREFIX, end: sectionStart(ESCAPED) };

@@ -1,0 +1,337 @@
+/**
+ * Puts the keys of a prefix back as they were at an earlier time, with ordinary writes (docs/operations/undo.md).
+ *
+ * An undo compares three snapshots: `before` the mistake, `after` it, and the `present` at the start of the undo. Without an end of the
+ * mistake, the last two are the same. A key that differs between `before` and `after` is written back, on the condition that it has
+ * not been written since `after`. The undo keeps no state: a second run finds that the keys which are back need nothing.
+ */
+import type { Env } from '../../base/env.js';
+import { NokvError } from '../../base/errors.js';
+import { RateLimiter } from '../../base/rate-limiter.js';
+import { holdHistory, isHistoryGone } from '../../client/history-hold.js';
+import type { ReachedCluster } from '../../client/routing/reach-cluster.js';
+import { FAMILY_DEFAULT, FAMILY_NOTES } from '../../engine/key.js';
+import type { FamilyName } from '../../engine/options.js';
+import { familyOf } from '../../engine/requests.js';
+import { lastTimestampOf } from '../../raftstore/region/timestamp.js';
+import { historyMsOf } from '../../rpc/messages/history-window.js';
+import { databaseOf, keyOfRow } from '../../redis/keyspace/row-keys.js';
+import {
+  type FoundValue,
+  type ReadSnapshot,
+  type RowOperation,
+  type RowRange,
+  WRITE_BYTES_MAX,
+} from '../../rpc/messages/kv.js';
+import { checkAt, CollectionCopy, idIn, isSameContent, type KeyState } from './collections.js';
+import { type Fix, FixWriter } from './fix-writer.js';
+import { selectedRows } from './spans.js';
+import { bytesOfAll, isSameRow, pairsOf, putOf, type RowPair, UndoCalls } from './undo-calls.js';
+
+export interface UndoOptions {
+  readonly prefix: Uint8Array;
+  /** The Redis database of the keys. By default the prefix selects rows, as in a scan. */
+  readonly database?: number | undefined;
+  readonly columnFamily?: FamilyName;
+  /** The wall time to return to, in milliseconds. */
+  readonly asOf: number;
+  /** The wall time at which the mistake ended. Default: the start of the undo. */
+  readonly until?: number | undefined;
+  /** Counts and lists, but writes nothing. */
+  readonly isDryRun?: boolean;
+  /** If set, the undo counts first, and passes the counts to this function unless there is nothing to write. It rejects to cancel. */
+  readonly confirm?: ((counts: UndoCounts) => Promise<void>) | undefined;
+  /** Called once before the first read, with the wall time that counts as the end of the mistake. */
+  readonly onStart?: (untilMs: number) => void;
+  /** Called for every key that is left alone although the mistake has changed it. The undo waits for the result. */
+  readonly onLeftAlone?: (key: LeftKey) => Promise<unknown>;
+  readonly onProgress?: (counts: UndoCounts) => void;
+  readonly bytesPerSecond?: number | undefined;
+  readonly signal?: AbortSignal;
+}
+
+export interface LeftKey {
+  /** The key as clients know it. */
+  readonly key: Uint8Array;
+  readonly database: number;
+  /** The key was written after the mistake, or its old value does not fit into one write. */
+  readonly reason: 'written-later' | 'too-large';
+}
+
+/** Numbers of keys. A Redis collection is one key. */
+export interface UndoCounts {
+  examined: number;
+  /** Keys that got their old value back. */
+  restored: number;
+  /** Keys that were deleted, because they did not exist then or would have expired since. */
+  deleted: number;
+  writtenLater: number;
+  tooLarge: number;
+}
+
+export interface UndoResult extends UndoCounts {
+  /** The wall time that counted as the end of the mistake. */
+  readonly untilMs: number;
+}
+
+interface Snapshots {
+  readonly before: ReadSnapshot;
+  readonly after: ReadSnapshot;
+  readonly present: ReadSnapshot;
+  /** The version of `after`. */
+  readonly since: number;
+}
+
+/** The number of collections that are compared or copied at a time. */
+const PARALLEL_KEYS = 8;
+/** How far the clock of the caller may be ahead of the cluster's. */
+const CLOCK_SKEW_MS = 5_000;
+/** The safe point advances in steps, so a time this far before the history window may still be readable. */
+const SAFE_POINT_LAG_MS = 600_000;
+const NOTHING = new Uint8Array(0);
+
+/**
+ * Runs an undo. Each key changes atomically, but the range as a whole does not.
+ * @throws (rejects) NokvError NOKV_INVALID for times in the wrong order, NOKV_CHANGED if the cluster no longer has the state of `asOf`;
+ * the errors of cluster calls; the reason of `signal`
+ */
+export async function undoRange(
+  env: Env,
+  cluster: ReachedCluster,
+  options: UndoOptions,
+): Promise<UndoResult> {
+  const { asOf, until = Infinity, prefix, database, columnFamily = 'default', confirm } = options;
+  const ranges = selectedRows(familyOf({ columnFamily }), prefix, database);
+  const calls = new UndoCalls(
+    cluster,
+    new RateLimiter(env.clock, options.bytesPerSecond),
+    options.signal,
+  );
+  const now = await holdHistory(env, cluster.calls, { isChecked: false });
+  now.release();
+  checkTimes(options, now.wallMs, historyMsOf(cluster.nodes.record));
+  // This hold also keeps the two later snapshots.
+  const hold = await holdHistory(env, cluster.calls, { asOf, isChecked: false }).catch(explain);
+  try {
+    const atTime = (timeMs: number): ReadSnapshot => ({ version: 0, timeMs, regionId: 0 });
+    const end =
+      until < now.wallMs
+        ? { after: atTime(until), since: lastTimestampOf(until + now.offsetMs) }
+        : { after: now.at, since: now.at.version };
+    const snapshots = { before: atTime(asOf), present: now.at, ...end };
+    const untilMs = Math.min(until, now.wallMs);
+    options.onStart?.(untilMs);
+    const pass = (more: Partial<UndoOptions>): Promise<UndoCounts> =>
+      new UndoPass(env, calls, snapshots, { ...options, ...more }).run(ranges).catch(explain);
+    if (confirm !== undefined && options.isDryRun !== true) {
+      const planned = await pass({ isDryRun: true, onLeftAlone: () => Promise.resolve() });
+      if (planned.restored + planned.deleted > 0) await confirm(planned);
+    }
+    return { ...(await pass({})), untilMs };
+  } finally {
+    hold.release();
+  }
+}
+
+/** Refuses times that are probably mistyped, because they would make the undo reverse far more than was meant. */
+function checkTimes({ asOf, until }: UndoOptions, nowMs: number, historyMs: number): void {
+  if (until !== undefined && (until <= asOf || until > nowMs + CLOCK_SKEW_MS)) {
+    throw new NokvError('NOKV_INVALID', 'Cannot undo: --until must lie between --as-of and now', {
+      hint: 'A relative time in the past has a minus sign: -5m',
+    });
+  }
+  // A young cluster serves every time before its start, as a state without any key.
+  if (asOf < nowMs - historyMs - SAFE_POINT_LAG_MS) throw historyGone();
+}
+
+function explain(error: unknown): never {
+  throw isHistoryGone(error) ? historyGone(error) : error;
+}
+
+function historyGone(cause?: unknown): NokvError {
+  return new NokvError(
+    'NOKV_CHANGED',
+    'Cannot undo: the cluster no longer has the state of that time',
+    {
+      hint: '"nokv cluster history" shows how long it keeps old versions. For an earlier time, restore a backup. See docs/operations/undo.md',
+      cause,
+    },
+  );
+}
+
+/** One walk over the selected keys. */
+class UndoPass {
+  readonly #env: Env;
+  readonly #calls: UndoCalls;
+  readonly #snapshots: Snapshots;
+  readonly #options: UndoOptions;
+  readonly #writer: FixWriter;
+  readonly #counts: UndoCounts = {
+    examined: 0,
+    restored: 0,
+    deleted: 0,
+    writtenLater: 0,
+    tooLarge: 0,
+  };
+  /** The keys that have not been passed to `onLeftAlone` yet. */
+  readonly #left: LeftKey[] = [];
+
+  constructor(env: Env, calls: UndoCalls, snapshots: Snapshots, options: UndoOptions) {
+    this.#env = env;
+    this.#calls = calls;
+    this.#snapshots = snapshots;
+    this.#options = options;
+    this.#writer = new FixWriter(calls, snapshots.since);
+  }
+
+  async run(ranges: readonly RowRange[]): Promise<UndoCounts> {
+    const calls = this.#calls;
+    const { before, after } = this.#snapshots;
+    for (const range of ranges) {
+      const hasElements = (row: FoundValue | undefined): boolean =>
+        isRedisFamily(range.family) && idIn(row) !== undefined;
+      for await (const pairs of pairsOf(calls.pages(range, before), calls.pages(range, after))) {
+        await this.#undoPage(
+          range.family,
+          pairs.filter(({ first, second }) => !isSameRow(first, second) || hasElements(first)),
+        );
+        this.#counts.examined += pairs.length;
+        await this.#report();
+      }
+    }
+    await this.#writer.flush();
+    // Below the safe point every condition fails. This read reports a lapsed hold, which would otherwise look like later writes.
+    if (this.#counts.writtenLater > 0) await calls.values(FAMILY_DEFAULT, [], { ...before });
+    await this.#report();
+    return this.#counts;
+  }
+
+  async #report(): Promise<void> {
+    for (const key of this.#left.splice(0)) await this.#options.onLeftAlone?.(key);
+    this.#options.onProgress?.(this.#counts);
+  }
+
+  async #undoPage(family: number, pairs: readonly RowPair[]): Promise<void> {
+    const { after, present } = this.#snapshots;
+    for (let rest = pairs; rest.length > 0;) {
+      const keys = rest.map(({ key }) => key);
+      const values =
+        after === present
+          ? rest.map(({ second }) => second)
+          : await this.#calls.values(family, keys, present);
+      const page = rest;
+      await forEachIndex(values.length, (i) =>
+        this.#undoKey(family, page[i] as RowPair, values[i]),
+      );
+      rest = rest.slice(values.length);
+    }
+  }
+
+  async #undoKey(
+    family: number,
+    { key, first, second }: RowPair,
+    third: FoundValue | undefined,
+  ): Promise<void> {
+    const snapshots = this.#snapshots;
+    const { nowMs } = this.#calls;
+    // A row that has expired by now counts as absent in every snapshot.
+    const stateOf = (row: FoundValue | undefined, at: ReadSnapshot): KeyState => {
+      return {
+        row: row !== undefined && (row.expiresAt === 0 || row.expiresAt > nowMs) ? row : undefined,
+        at,
+      };
+    };
+    const [before, after] = [stateOf(first, snapshots.before), stateOf(second, snapshots.after)];
+    if (await this.#isSame(family, before, after)) return;
+    if (snapshots.after !== snapshots.present) {
+      const present = stateOf(third, snapshots.present);
+      if (await this.#isSame(family, before, present)) return;
+      if (!isSameRow(after.row, present.row)) return this.#leave(family, key, 'written-later');
+    }
+    await this.#putBack(family, key, before.row, after.row);
+  }
+
+  async #isSame(family: number, a: KeyState, b: KeyState): Promise<boolean> {
+    return isRedisFamily(family) ? isSameContent(this.#calls, a, b) : isSameRow(a.row, b.row);
+  }
+
+  async #putBack(
+    family: number,
+    key: Uint8Array,
+    wanted: FoundValue | undefined,
+    replaced: FoundValue | undefined,
+  ): Promise<void> {
+    const { after, present } = this.#snapshots;
+    const operation: RowOperation =
+      wanted === undefined
+        ? { type: 'del', family, key }
+        : putOf(family, key, wanted.value, wanted.expiresAt);
+    if (bytesOfAll([operation]) > WRITE_BYTES_MAX) return this.#leave(family, key, 'too-large');
+    const onEnd = (isApplied: boolean): void => {
+      if (isApplied) this.#counts[wanted === undefined ? 'deleted' : 'restored']++;
+      else this.#leave(family, key, 'written-later');
+    };
+    if (this.#options.isDryRun === true) {
+      // A write without operations only checks that the key is untouched.
+      return after === present
+        ? onEnd(true)
+        : this.#writer.add({ family, key, operations: [], onEnd });
+    }
+    const [wantedId, replacedId] = isRedisFamily(family) ? [idIn(wanted), idIn(replaced)] : [];
+    const fixOf = (operations: readonly RowOperation[]): Fix => {
+      const release = replacedId === undefined ? [] : [checkAt(this.#calls.nowMs, replacedId)];
+      return { family, key, operations: [...operations, ...release], onEnd };
+    };
+    if (wanted === undefined || wantedId === undefined) return this.#writer.add(fixOf([operation]));
+    // A later write to a collection may have left its head as it was. This check saves a copy that could not be published.
+    if (
+      after !== present &&
+      replacedId !== undefined &&
+      !(await this.#writer.isUntouched(family, key))
+    )
+      return onEnd(false);
+    const copy = new CollectionCopy(this.#env, this.#calls, wanted);
+    await this.#copy(copy, () => fixOf(copy.publication(family, key, rowOf(family, key))));
+  }
+
+  async #copy(copy: CollectionCopy, fixOf: () => Fix): Promise<void> {
+    let isPublished = false;
+    try {
+      await copy.copyFrom(this.#snapshots.before, () => this.#options.onProgress?.(this.#counts));
+      if (copy.isStaged) isPublished = await this.#writer.publish(fixOf(), copy.conditions);
+      else await this.#writer.add(fixOf());
+    } finally {
+      if (!isPublished) await copy.abandon();
+    }
+  }
+
+  #leave(family: number, key: Uint8Array, reason: LeftKey['reason']): void {
+    this.#counts[reason === 'too-large' ? 'tooLarge' : 'writtenLater']++;
+    const row = rowOf(family, key);
+    this.#left.push(
+      isRedisFamily(family)
+        ? { key: keyOfRow(row), database: databaseOf(row), reason }
+        : { key, database: 0, reason },
+    );
+  }
+}
+
+/** Redis keys are in the default family, except for the empty key of database 0. */
+const isRedisFamily = (family: number): boolean =>
+  family === FAMILY_DEFAULT || family === FAMILY_NOTES;
+
+/** The row key by which the gateway knows a stored key. */
+const rowOf = (family: number, key: Uint8Array): Uint8Array =>
+  family === FAMILY_NOTES ? NOTHING : key;
+
+/** Runs `step` for 0 to `count` - 1, several at a time. After a failure it starts no more steps, and waits for the running ones. */
+async function forEachIndex(count: number, step: (index: number) => Promise<void>): Promise<void> {
+  const failures: unknown[] = [];
+  let next = 0;
+  const work = async (): Promise<void> => {
+    while (next < count && failures.length === 0)
+      await step(next++).catch((error: unknown) => failures.push(error));
+  };
+  await Promise.all(Array.from({ length: PARALLEL_KEYS }, work));
+  if (failures.length > 0) throw failures[0];
+}
