@@ -5,7 +5,7 @@
 import { REDIS_EMPTY_KEY } from '../engine/digest/empty-key.js';
 import { isEmptyRange, keyRangeOf } from '../engine/key-range.js';
 import { NOTES_FAMILY } from '../engine/requests.js';
-import type { RowRange, RowStore, StoredRow } from './row-store.js';
+import type { RowRange, RowSnapshot, StoredRow } from './row-store.js';
 
 /** True if an ascending scan of this range starts at the empty key of the default column family. */
 export function coversEmptyKey(range: RowRange): boolean {
@@ -21,7 +21,7 @@ export function asRedisRow<R extends StoredRow>(row: R): R & { readonly isRedis:
 
 /** Yields the rows of a range in ascending order, preceded by the empty Redis key if the range covers it. */
 export async function* exportedPages(
-  store: RowStore,
+  store: RowSnapshot,
   range: RowRange,
 ): AsyncGenerator<readonly StoredRow[], void, void> {
   const row = coversEmptyKey(range) ? await readRedisRow(store) : undefined;
@@ -33,14 +33,12 @@ export async function* exportedPages(
   yield* store.scan({ ...range, limit: (range.limit ?? Infinity) - 1 });
 }
 
-async function readRedisRow(store: RowStore): Promise<StoredRow | undefined> {
+async function readRedisRow(store: RowSnapshot): Promise<StoredRow | undefined> {
   if (store.notes === undefined) return undefined;
   // The workdir of a cluster node keeps the key in NOTES_FAMILY, as the cluster does.
   for (const columnFamily of new Set([store.notes.columnFamily, NOTES_FAMILY])) {
-    if ((await store.get(REDIS_EMPTY_KEY, { columnFamily })) === undefined) continue;
-    // The row may be the header of a Redis collection, so it must come from the same snapshot as the rows of the scan.
-    store.holdSnapshot?.();
-    return store.get(REDIS_EMPTY_KEY, { columnFamily });
+    const row = await store.get(REDIS_EMPTY_KEY, { columnFamily });
+    if (row !== undefined) return row;
   }
   return undefined;
 }

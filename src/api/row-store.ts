@@ -39,9 +39,6 @@ export interface RowStore {
    */
   scan(range: RowRange): RowPages;
 
-  /** Makes all later reads use one snapshot. A store omits this method if it never sees concurrent writes. */
-  holdSnapshot?(): void;
-
   put(key: Uint8Array, value: Uint8Array, options?: Omit<PutOptions, 'version'>): Promise<void>;
 
   /** Deleting a key that does not exist is not an error. */
@@ -64,6 +61,11 @@ export interface RowStore {
   readonly notes?: ImportNotes;
 
   close(): Promise<void>;
+}
+
+/** The reads of an export. All of them see one snapshot. */
+export interface RowSnapshot extends Pick<RowStore, 'get' | 'scan' | 'close'> {
+  readonly notes?: Pick<ImportNotes, 'columnFamily'>;
 }
 
 /** Hidden rows that record the progress of imports. */

@@ -28,6 +28,8 @@ export interface SalvageReport {
 
 export interface SalvagedRows {
   readonly pages: Iterable<readonly StoredRow[]>;
+  /** Reads another range. */
+  readonly scan: (range: RowRange) => Iterable<readonly StoredRow[]>;
   /** Returns the report, which is complete once all pages have been read. */
   report(): SalvageReport;
   close(): void;
@@ -58,6 +60,7 @@ export function salvageRows(workdir: string, range: RowRange, keepDoubtful: bool
   const { limit = Infinity } = range;
   return {
     pages: pagesOf(exportedRows(opened.salvage, range), limit),
+    scan: (other) => pagesOf(opened.salvage.read(rangeOf(familyOf(other), other)), Infinity),
     report: () => reportOf(opened.salvage),
     close: opened.close,
   };

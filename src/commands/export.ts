@@ -7,7 +7,14 @@ import { startProgress } from '../cli/io/progress.js';
 import { keyRangeOf, rangeFlags } from '../cli/flags/range-flags.js';
 import { salvageError, salvageLines } from '../cli/reports/salvage-text.js';
 import { readTimeFlag } from '../cli/flags/time-flag.js';
-import { openRowsToRead, workdirOf } from '../tools/open-rows.js';
+import { rateLimitFlag } from '../cli/flags/rate-flag.js';
+import { commitExport } from '../cli/io/export-checksum.js';
+import { gapFields, gapLines } from '../cli/reports/store-gaps.js';
+import { RateLimiter } from '../base/rate-limiter.js';
+import { NodeClock } from '../env/node-clock.js';
+import { workdirOf } from '../tools/open-rows.js';
+import { withCollections } from '../tools/transfer/export-collections.js';
+import { type ExportSource, openSnapshot } from '../tools/transfer/open-snapshot.js';
 import { salvageRows, type SalvageReport } from '../api/salvage.js';
 import { exportedPages } from '../api/redis-empty-key.js';
 import { encodeRow } from '../tools/transfer/row-line.js';
@@ -25,7 +32,11 @@ export default class Export extends BaseCommand<typeof Export> {
     'The command writes one snapshot of one column family, without versions, in the format of `nokv import`. Equal rows give equal ' +
     'files, so `cmp` can compare two exports. With --json and without --out, the last line is {"end":true,...}. A workdir is ' +
     'opened read-only, so it may be in use. See docs/internals/formats/json-lines.md.\n\n' +
-    'With --out, the rows go to FILE.PID-RANDOM.partial, which is renamed once it is complete and synced. A later export to FILE ' +
+    'A cluster keeps the snapshot until the export ends. The export of a key range also has the elements of its Redis collections. ' +
+    'The export of the workdir of one store includes committed transactions, and warns of the key ranges and transactions that it ' +
+    'lacks.\n\n' +
+    'With --out, the rows go to FILE.PID-RANDOM.partial, which is renamed once it is complete and synced. FILE.checksum then gets the ' +
+    'row count and a checksum, which `nokv import` checks. A later export to FILE ' +
     'removes the partial file of a killed process once that file is an hour old.\n\n' +
     'A corrupt workdir is refused. With --skip-damaged, the command exports every readable row, reports the file, offset and keys ' +
     'of the rest, and exits with status 6. `nokv repair` writes the same rows to a new database.';
@@ -44,23 +55,53 @@ export default class Export extends BaseCommand<typeof Export> {
       helpValue: 'FILE',
     }),
     ...rangeFlags,
+    'skip-elements': boolean({
+      description:
+        'do not add the elements of Redis collections to a key range, for example because their region is lost',
+      env: 'NOKV_SKIP_ELEMENTS',
+      default: false,
+    }),
     'skip-damaged': boolean({
       description: 'skip corrupt data, and report what was skipped',
       env: 'NOKV_SKIP_DAMAGED',
       default: false,
     }),
     'keep-doubtful': keepDoubtfulFlag,
+    'rate-limit': rateLimitFlag,
   };
 
   override async run(): Promise<ExportSummary | undefined> {
     const out = this.#outFile();
     if (this.flags['skip-damaged']) return this.#salvage(out);
-    const store = await openRowsToRead(this.flags);
+    const range = keyRangeOf(this.flags);
+    const source = await openSnapshot(this.flags);
     try {
-      return await this.#export(exportedPages(store, keyRangeOf(this.flags)), out);
+      if (source.isHeld === false)
+        this.note(
+          'the cluster does not hold the snapshot, so the export must end within the history window',
+        );
+      const pages = this.#completed(exportedPages(source, range), source);
+      return await this.#export(pages, out, () => this.#reportGaps(source));
     } finally {
-      await store.close();
+      await source.close();
     }
+  }
+
+  #completed(pages: RowPages, source: Pick<ExportSource, 'scan'>): RowPages {
+    return this.flags['skip-elements']
+      ? pages
+      : withCollections(pages, keyRangeOf(this.flags), source);
+  }
+
+  /** Warns of what the workdir of a store lacks, and returns it as fields for --json. */
+  #reportGaps(source: ExportSource): object {
+    const gaps = source.gapsIn?.(keyRangeOf(this.flags));
+    if (gaps === undefined) return {};
+    this.note(
+      'this is one store of a cluster: if its replicas were behind, the latest writes are missing, or parts of them',
+    );
+    for (const line of gapLines(gaps, this.flags['key-format'])) this.caution(line);
+    return gapFields(gaps);
   }
 
   async #salvage(out: string | undefined): Promise<ExportSummary | undefined> {
@@ -68,7 +109,7 @@ export default class Export extends BaseCommand<typeof Export> {
     const isKeeping = flags['keep-doubtful'];
     const salvaged = salvageRows(workdirOf(flags), keyRangeOf(flags), isKeeping);
     try {
-      const summary = await this.#export(salvaged.pages, out);
+      const summary = await this.#export(this.#completed(salvaged.pages, salvaged), out);
       const report = salvaged.report();
       for (const line of salvageLines(report, isKeeping, flags['key-format'])) this.note(line);
       const error = salvageError(report);
@@ -79,11 +120,17 @@ export default class Export extends BaseCommand<typeof Export> {
     }
   }
 
-  /** Returns the summary if the rows went to a file, and undefined for standard output. */
-  async #export(pages: RowPages, out: string | undefined): Promise<ExportSummary | undefined> {
-    if (out !== undefined) return this.#toFile(pages, out);
+  /** Returns the summary if the rows went to a file, and undefined for standard output. `report` adds fields at the end. */
+  async #export(
+    pages: RowPages,
+    out: string | undefined,
+    report = (): object => ({}),
+  ): Promise<ExportSummary | undefined> {
+    if (out !== undefined) return { ...(await this.#toFile(pages, out)), ...report() };
     const rows = await this.#write(pages, (line) => this.jsonText(line));
-    if (rows !== undefined && this.jsonEnabled()) await this.jsonLine({ end: true, rows });
+    if (rows === undefined) return undefined;
+    const more = report();
+    if (this.jsonEnabled()) await this.jsonLine({ end: true, rows, ...more });
     return undefined;
   }
 
@@ -97,7 +144,7 @@ export default class Export extends BaseCommand<typeof Export> {
     const file = await OutputFile.create(path);
     try {
       const rows = (await this.#write(pages, (line) => file.line(line))) ?? 0;
-      await file.commit();
+      await commitExport(file, path, rows);
       this.note(`${formatCountOf(rows, 'row')}, ${formatBytes(file.bytes)}`);
       return { rows, bytes: file.bytes };
     } finally {
@@ -115,9 +162,13 @@ export default class Export extends BaseCommand<typeof Export> {
     const isQuiet = flags.quiet || (this.#outFile() === undefined && process.stdout.isTTY);
     const progress = await startProgress({ label: 'Exporting', format: rowsText, isQuiet });
     try {
+      const limiter = new RateLimiter(new NodeClock(), flags['rate-limit']);
       let rows = 0;
       for await (const page of pages) {
-        signal.throwIfAborted();
+        await limiter.take(
+          page.reduce((sum, { key, value }) => sum + key.length + value.length, 0),
+          signal,
+        );
         progress.update(rows);
         for (const row of page) if (!(await print(encodeRow(row)))) return undefined;
         rows += page.length;

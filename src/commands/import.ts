@@ -12,6 +12,7 @@ import {
 import { formatBytes, formatCount, formatCountOf, formatDuration } from '../cli/format/units.js';
 import { startProgress, type Progress } from '../cli/io/progress.js';
 import { openSource, type Source } from '../cli/io/source.js';
+import { checkExport } from '../cli/io/export-checksum.js';
 import { openRowsToWrite } from '../tools/open-rows.js';
 import { refuseKnownCollections } from '../redis/backend/embedded/import-check.js';
 import { START, type ImportPosition } from '../tools/transfer/import-position.js';
@@ -43,6 +44,8 @@ export default class Import extends BaseCommand<typeof Import> {
     'expires_at in milliseconds since 1970. Expired rows are skipped and counted. A missing database is created.\n\n' +
     'Each atomic batch records its position in the file. After an interruption, a full disk or kill -9, the same command resumes ' +
     'from there. An invalid line stops the import with status 2 and its line number; the rows before it stay written.\n\n' +
+    'If FILE.checksum from `nokv export` is there, the command compares the file with it before it writes any row. A large Redis ' +
+    'collection appears at the end of the import, and only if the file has all its elements.\n\n' +
     'For millions of rows, `nokv sst build` and `nokv sst ingest` are faster and need no compaction afterwards.';
   static override examples = [
     '<%= config.bin %> import rows.jsonl --workdir ./data',
@@ -62,6 +65,11 @@ export default class Import extends BaseCommand<typeof Import> {
       env: 'NOKV_RESTART',
       default: false,
     }),
+    'ignore-checksum': boolean({
+      description: 'do not compare the file with FILE.checksum, because it was edited on purpose',
+      env: 'NOKV_IGNORE_CHECKSUM',
+      default: false,
+    }),
     'skip-bad': boolean({
       description: 'skip invalid lines; the first ten are reported and the rest are counted',
       env: 'NOKV_SKIP_BAD',
@@ -75,6 +83,7 @@ export default class Import extends BaseCommand<typeof Import> {
     const source = await openSource('import', this.args.file, this.signal);
     try {
       const { flags } = this;
+      if (!flags['ignore-checksum']) await checkExport(source, flags.quiet);
       const store = await openRowsToWrite(flags, flags.options, {
         amongFiles: flags['among-files'],
         ...durabilityOption(flags.durability),
@@ -102,6 +111,7 @@ export default class Import extends BaseCommand<typeof Import> {
         columnFamily: flags['column-family'],
         isRestart: flags.restart,
         isSkippingBad: flags['skip-bad'],
+        isHoldingHeads: true,
         nowMs: () => Date.now(),
         signal: this.signal,
         checkBatch: (operations) => refuseKnownCollections(store, operations),

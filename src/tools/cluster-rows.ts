@@ -2,7 +2,6 @@
 import { TimeoutError } from '../base/errors.js';
 import type { ClusterClient } from '../client/cluster-client.js';
 import type { AsOf } from '../client/options.js';
-import type { ClusterTransaction } from '../client/txn/transaction.js';
 import {
   type DeleteOptions,
   NOTES_FAMILY,
@@ -23,8 +22,6 @@ export class ClusterRows implements RowStore {
   readonly notes: ImportNotes;
   readonly #client: ClusterClient;
   readonly #past: AsOf;
-  /** The read-only transaction that serves all reads once a snapshot is held. */
-  #view: ClusterTransaction | undefined;
   /** The completion of the last batch. */
   #last: Promise<void>;
 
@@ -48,23 +45,14 @@ export class ClusterRows implements RowStore {
     this.#last = Promise.resolve();
   }
 
-  holdSnapshot(): void {
-    if (this.#past.asOf === undefined) this.#view ??= this.#client.begin({ readOnly: true });
-  }
-
   get(
     key: Uint8Array,
     options: Pick<ReadOptions, 'columnFamily'> = {},
   ): Promise<StoredRow | undefined> {
-    const reader = this.#view ?? this.#client;
-    return reader.scan({ ...options, ...this.#past, gte: key, lte: key, limit: 1 }).next();
+    return this.#client.scan({ ...options, ...this.#past, gte: key, lte: key, limit: 1 }).next();
   }
 
   async *scan(range: RowRange): AsyncGenerator<readonly StoredRow[], void, void> {
-    if (this.#view !== undefined) {
-      for await (const row of this.#view.scan(range)) yield [row];
-      return;
-    }
     const scan = this.#client.scan({ ...range, ...this.#past });
     try {
       for (;;) {
@@ -105,7 +93,6 @@ export class ClusterRows implements RowStore {
   }
 
   close(): Promise<void> {
-    this.#view?.rollback();
     return this.#client.close();
   }
 }

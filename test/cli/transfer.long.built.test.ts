@@ -314,6 +314,14 @@ describe('export', () => {
     expect(readdirSync(base).filter((name) => name.endsWith('.partial'))).toEqual([]);
     expect(nokv(['export', '--workdir', workdir, '--out', '/dev/null']).status).toBe(0);
     expect(existsSync('/dev/null.partial')).toBe(false);
+    expect(existsSync('/dev/null.checksum')).toBe(false);
+
+    writeFileSync(out, lineOf(0));
+    const again = ['import', out, '--workdir', path('cut')];
+    const cut = nokv(again);
+    expect([cut.status, existsSync(path('cut'))]).toEqual([2, false]);
+    expect(cut.stderr).toContain('it has 1 row, but the export had 500');
+    expect(nokv([...again, '--ignore-checksum']).status).toBe(0);
   });
 
   it('keeps within a prefix, bounds and a limit; with --json the last line says that it is whole', () => {

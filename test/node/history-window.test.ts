@@ -50,7 +50,7 @@ it.each([[[]], [['n']]])(
     };
 
     await world.world.run(45_000);
-    expect(text((await world.settled(db.get('a', { asOf })))!)).toMatch(/^old/);
+    expect(text(await world.settled(db.get('a', { asOf })))).toMatch(/^old/);
     expect(await historyBytes()).toBeGreaterThan(2000);
     await world.world.run(30_000);
     await expect(world.settled(db.get('a', { asOf }))).rejects.toMatchObject({

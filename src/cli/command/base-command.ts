@@ -184,6 +184,11 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
     if (!this.flags.quiet) process.stderr.write(`${harmless(text)}\n`);
   }
 
+  /** Prints a warning on standard error, also with --quiet. */
+  protected caution(text: string): void {
+    process.stderr.write(`warning: ${harmless(text)}\n`);
+  }
+
   /**
    * Makes the command fail with `error` although it has a result to show, such as the findings of a check. Call it before
    * returning the result. The JSON envelope then holds both.

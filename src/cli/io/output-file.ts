@@ -5,7 +5,7 @@
  *
  * A killed process leaves its partial file behind. A later writer of FILE removes it.
  */
-import { randomBytes } from 'node:crypto';
+import { createHash, randomBytes } from 'node:crypto';
 import { open, readdir, realpath, rename, rm, stat, type FileHandle } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 
@@ -20,6 +20,7 @@ export class OutputFile {
   /** The path of the partial file, or undefined if lines go directly to `path`. */
   readonly #partial: string | undefined;
   readonly #handle: FileHandle;
+  readonly #hash = createHash('sha256');
   #pending: string[] = [];
   #pendingLength = 0;
   #bytes = 0;
@@ -47,6 +48,22 @@ export class OutputFile {
     return this.#bytes;
   }
 
+  /** The path without symbolic links, or undefined if the target is not a regular file. */
+  get regularPath(): string | undefined {
+    return this.#partial === undefined ? undefined : this.#path;
+  }
+
+  /** The hash of the bytes written so far, in hexadecimal. */
+  sha256(): string {
+    return this.#hash.copy().digest('hex');
+  }
+
+  /** True if the path names another file than the one that `commit` has published. */
+  async isReplaced(): Promise<boolean> {
+    const found = await stat(this.#path).catch(() => undefined);
+    return found?.ino !== (await this.#handle.stat()).ino;
+  }
+
   /** Appends a line. Always resolves to true, to match `Output.line`. @throws a system error, with the path */
   async line(text: string): Promise<true> {
     this.#pending.push(text);
@@ -55,16 +72,19 @@ export class OutputFile {
     return true;
   }
 
-  /** Publishes the file under its final name, durably. @throws a system error, with the path */
-  async commit(): Promise<void> {
+  /**
+   * Publishes the file under its final name, durably. `prepare` runs when the file is complete, and its changes to the directory are
+   * durable before the file appears. @throws a system error, with the path
+   */
+  async commit(prepare?: () => Promise<void>): Promise<void> {
     await this.#flush();
     if (this.#partial === undefined) return;
     try {
       await this.#handle.sync();
+      if (prepare !== undefined) await prepare().then(() => this.#syncDirectory());
       await rename(this.#partial, this.#path);
       this.#isCommitted = true;
-      const directory = await open(dirname(this.#path), 'r');
-      await directory.sync().finally(() => directory.close());
+      await this.#syncDirectory();
     } catch (error) {
       throw withPath(error, this.#path);
     }
@@ -74,6 +94,11 @@ export class OutputFile {
   async dispose(): Promise<void> {
     await this.#handle.close();
     if (this.#partial !== undefined && !this.#isCommitted) await rm(this.#partial, { force: true });
+  }
+
+  async #syncDirectory(): Promise<void> {
+    const directory = await open(dirname(this.#path), 'r');
+    await directory.sync().finally(() => directory.close());
   }
 
   async #flush(): Promise<void> {
@@ -89,6 +114,7 @@ export class OutputFile {
       throw withPath(error, this.#partial ?? this.#path);
     }
     this.#bytes += bytes.length;
+    this.#hash.update(bytes);
   }
 }
 

@@ -1,6 +1,6 @@
 /** The input of a command: a file, a named pipe, or standard input. */
 import { constants, openSync } from 'node:fs';
-import { open as openFile, stat } from 'node:fs/promises';
+import { type FileHandle, open as openFile, stat } from 'node:fs/promises';
 import { Socket } from 'node:net';
 import { resolve } from 'node:path';
 import { addAbortSignal } from 'node:stream';
@@ -15,6 +15,8 @@ export interface Source {
   readonly chunks: AsyncIterable<Uint8Array>;
   /** The size, or undefined for a pipe. */
   readonly bytes: number | undefined;
+  /** Reads a regular file from its start, independently of `chunks`. A pipe does not have this function. */
+  readonly reread?: () => AsyncIterable<Uint8Array>;
   readonly close: () => Promise<void>;
 }
 
@@ -55,8 +57,24 @@ export async function openSource(call: string, file: string, signal: AbortSignal
       handle.createReadStream({ highWaterMark: CHUNK_BYTES, autoClose: false }),
     ),
     bytes: found.isFile() ? found.size : undefined,
+    ...(found.isFile() ? { reread: () => chunksOf(handle, signal) } : {}),
     close: () => handle.close(),
   };
+}
+
+async function* chunksOf(handle: FileHandle, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+  for (let at = 0; ;) {
+    signal.throwIfAborted();
+    const { buffer, bytesRead } = await handle.read(
+      Buffer.allocUnsafe(CHUNK_BYTES),
+      0,
+      CHUNK_BYTES,
+      at,
+    );
+    if (bytesRead === 0) return;
+    at += bytesRead;
+    yield buffer.subarray(0, bytesRead);
+  }
 }
 
 /** Returns false for a missing file, so that the following open reports the error. */

@@ -2,8 +2,9 @@
  * Imports JSON Lines into a RowStore in atomic batches. If the store supports it, each batch also records a checkpoint
  * (import-position.ts), from which an interrupted import resumes.
  *
- * Memory is bounded by one input chunk, the batch being read, and at most POSITION_SLOTS batches in flight. An invalid line
- * either ends the import after the rows before it have been written, or is counted and skipped.
+ * Memory is bounded by one input chunk, the batch being read, and at most POSITION_SLOTS batches in flight, apart from the
+ * heads of Redis collections (held-heads.ts). An invalid line either ends the import after the rows before it have been written, or is
+ * counted and skipped.
  */
 import { assert } from '../../base/assert.js';
 import { crc32Of } from '../../base/crc32.js';
@@ -11,8 +12,11 @@ import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import { textChunks } from '../../base/text.js';
 import { REDIS_EMPTY_KEY } from '../../engine/digest/empty-key.js';
+import { encodeKey, FAMILY_DEFAULT } from '../../engine/key.js';
+import { shownKey } from '../../engine/shown-key.js';
 import type { WriteOptions } from '../../engine/requests.js';
 import type { Durability, FamilyName } from '../../engine/options.js';
+import { HeldHeads, type Publication } from './held-heads.js';
 import {
   ImportPositionStore,
   POSITION_SLOTS,
@@ -33,6 +37,8 @@ const IN_FLIGHT_BYTES_MAX = 16 * MIB;
 const POSITION_BYTES_MAX = 8 * 1024;
 /** A smaller import does not flush, and leaves its rows in the WAL. */
 const FLUSH_BYTES_MIN = MIB;
+/** The most Redis collections that one write publishes. A head has at most 8 KiB, and its key occurs twice with at most 64 KiB. */
+const PUBLISH_COLLECTIONS = 100;
 
 export interface ImportOptions {
   /** The name of the source. An interrupted import of the same name is resumed. */
@@ -44,6 +50,8 @@ export interface ImportOptions {
   readonly isRestart: boolean;
   /** Counts and skips invalid lines instead of failing. */
   readonly isSkippingBad: boolean;
+  /** Writes the key of a Redis collection only at the end, and only if the source has all its rows. */
+  readonly isHoldingHeads?: boolean;
   /** Returns the wall time in milliseconds. Rows that have already expired are counted and skipped. */
   readonly nowMs: () => number;
   /** The size of input lines at which a batch is submitted. Default: 1 MiB. */
@@ -52,7 +60,7 @@ export interface ImportOptions {
   readonly signal?: AbortSignal;
   /** Awaited once, before the first byte is read. */
   readonly onStart?: (from: ImportPosition) => Promise<void>;
-  /** Awaited before each batch is written. If it throws, the import ends without that batch. */
+  /** Awaited before each batch is written, with its rows and the heads that it holds back. If it throws, the import ends without that batch. */
   readonly checkBatch?: (operations: readonly RowWrite[]) => Promise<void>;
   /** Called periodically with the position after the lines that have been read. */
   readonly onProgress?: (position: ImportPosition) => void;
@@ -60,7 +68,8 @@ export interface ImportOptions {
   readonly onBadLine?: (line: number, problem: string) => void;
 }
 
-type ImportStore = Pick<RowStore, 'batch' | 'batchBytesMax' | 'notes'>;
+type ImportStore = Pick<RowStore, 'batch' | 'batchBytesMax' | 'notes'> &
+  Partial<Pick<RowStore, 'get'>>;
 
 export interface ImportResult {
   /** The position at which this run began, which is START unless it resumed an earlier run. */
@@ -103,6 +112,11 @@ class ImportRun {
   readonly #write: WriteOptions;
   /** The checkpoint, or undefined if the store cannot keep one. */
   readonly #positions: ImportPositionStore | undefined;
+  readonly #held: HeldHeads | undefined;
+  /** The rows that the current batch has held back. */
+  #heldNow: RowWrite[] = [];
+  /** Reads the part of the source that an earlier run has imported, because that run has lost the heads that it held. */
+  readonly #replay = new LineReader(0, 0, 0);
   #reader: LineReader;
   #from: ImportPosition;
   /** The position after the last line that was processed. Its `ordinal` is that of the last submitted batch. */
@@ -130,6 +144,8 @@ class ImportRun {
     this.#options = options;
     this.#write = durability === undefined ? {} : { durability };
     this.#positions = notes && new ImportPositionStore(notes, source, columnFamily);
+    this.#held =
+      options.isHoldingHeads === true && columnFamily === 'default' ? new HeldHeads() : undefined;
     this.#reader = new LineReader(0, 0, 0);
     this.#from = START;
     this.#position = START;
@@ -188,9 +204,47 @@ class ImportRun {
     await this.#submit();
     await this.#settle();
     this.#throwIfFailed();
+    if (this.#held !== undefined) await this.#publish(this.#held);
     await this.#forget();
     const { ordinal } = this.#position;
     return { from: this.#from, to: this.#position, batches: ordinal - this.#from.ordinal };
+  }
+
+  /** Writes the heads of the collections, or none of them if one is not whole and must not be skipped. */
+  async #publish(held: HeldHeads): Promise<void> {
+    const { source, isSkippingBad, onBadLine, signal } = this.#options;
+    const lacking = held.takeLacking();
+    for (const { key, line } of lacking) {
+      const problem = `the source lacks elements of the Redis collection ${shownKey(encodeKey(FAMILY_DEFAULT, key))}`;
+      if (!isSkippingBad) throw lackingElements(source, line, problem, lacking.length);
+      onBadLine?.(line, problem);
+    }
+    let some: Publication[] = [];
+    for (const publication of held.publications()) {
+      if (some.push(publication) < PUBLISH_COLLECTIONS) continue;
+      signal?.throwIfAborted();
+      await this.#publishSome(some);
+      some = [];
+    }
+    await this.#publishSome(some);
+    const { rows, bad } = this.#position;
+    this.#position = { ...this.#position, rows: rows - lacking.length, bad: bad + lacking.length };
+  }
+
+  async #publishSome(some: readonly Publication[]): Promise<void> {
+    // An interrupted run may have published some, and clients may have changed or deleted them since.
+    const isResumed = this.#from.offset > 0;
+    const known = await Promise.all(
+      some.map(async ({ head, owner }) => (isResumed || !head) && this.#has(owner.key)),
+    );
+    const rows = some.flatMap(({ head, owner }, i) =>
+      known[i] ? [] : head ? [head, owner] : [owner],
+    );
+    if (rows.length > 0)
+      await this.#store.batch(
+        rows.map((row) => this.#writeOf(row)),
+        this.#write,
+      );
   }
 
   async #forget(): Promise<void> {
@@ -220,7 +274,24 @@ class ImportRun {
       throw this.#changed('the part that was already imported has changed');
     }
     this.#skipBytes -= length;
+    if (this.#held !== undefined) {
+      this.#replay.push(chunk.subarray(0, length));
+      while (this.#replay.next()) this.#replayLine(this.#held);
+      if (this.#skipBytes === 0 && this.#replay.finish()) this.#replayLine(this.#held);
+    }
     return chunk.subarray(length);
+  }
+
+  #replayLine(held: HeldHeads): void {
+    const { bytes, start, end, line } = this.#replay;
+    // Parsing is slow, and every row of a collection has a field in base64.
+    if (held.isEmpty && !bytes.subarray(start, end).includes('_base64')) return;
+    const row = parseLine(this.#replay);
+    if (typeof row !== 'object') return;
+    if ('problem' in row) held.skip(undefined);
+    else if (this.#isExpired(row)) return;
+    else if (this.#problemOf(row) === undefined) held.take(row, line);
+    else held.skip(row.key);
   }
 
   #changed(what: string): NokvError {
@@ -245,31 +316,47 @@ class ImportRun {
   }
 
   #takeRow(row: ParsedRow): void {
-    const { notes } = this.#store;
-    if (row.isRedis !== true) this.#put(row, this.#options.columnFamily);
-    else if (notes === undefined) this.#skipLine('this store cannot hold the empty key of Redis');
-    else this.#put({ ...row, key: REDIS_EMPTY_KEY }, notes.columnFamily);
-  }
-
-  #put({ key, value, expiresAt }: ParsedRow, columnFamily: FamilyName): void {
-    const { nowMs } = this.#options;
-    if (expiresAt > 0 && expiresAt <= nowMs()) {
+    if (this.#isExpired(row)) {
       this.#expired++;
       return;
     }
-    const bytes = key.length + value.length;
-    const { batchBytesMax = Infinity } = this.#store;
-    if (bytes > batchBytesMax) {
-      this.#skipLine(`its ${bytes} bytes exceed ${batchBytesMax}`);
+    const problem = this.#problemOf(row);
+    if (problem !== undefined) {
+      this.#skipLine(problem, row.key);
       return;
     }
-    const put = { type: 'put' as const, key, value, columnFamily };
-    this.#operations.push(expiresAt === 0 ? put : { ...put, expiresAt });
+    const isHeld = this.#held?.take(row, this.#reader.line) === true;
+    (isHeld ? this.#heldNow : this.#operations).push(this.#writeOf(row));
     this.#operationBytes += this.#reader.end - this.#reader.start;
     this.#rows++;
   }
 
-  #skipLine(problem: string): void {
+  #isExpired({ expiresAt }: ParsedRow): boolean {
+    return expiresAt > 0 && expiresAt <= this.#options.nowMs();
+  }
+
+  /** Returns why the store cannot take a row, or undefined. */
+  #problemOf({ key, value, isRedis }: ParsedRow): string | undefined {
+    const { notes, batchBytesMax = Infinity } = this.#store;
+    if (isRedis === true && notes === undefined)
+      return 'this store cannot hold the empty key of Redis';
+    const bytes = (isRedis === true ? REDIS_EMPTY_KEY : key).length + value.length;
+    return bytes > batchBytesMax ? `its ${bytes} bytes exceed ${batchBytesMax}` : undefined;
+  }
+
+  #writeOf({ key, value, expiresAt, isRedis }: ParsedRow): RowWrite {
+    const notes = isRedis === true ? this.#store.notes : undefined;
+    const { columnFamily } = notes ?? this.#options;
+    const put = {
+      type: 'put' as const,
+      key: notes === undefined ? key : REDIS_EMPTY_KEY,
+      value,
+      columnFamily,
+    };
+    return expiresAt === 0 ? put : { ...put, expiresAt };
+  }
+
+  #skipLine(problem: string, key?: ParsedRow['key']): void {
     const { source, isSkippingBad, onBadLine } = this.#options;
     const { line } = this.#reader;
     if (!isSkippingBad) {
@@ -279,6 +366,7 @@ class ImportRun {
       });
     }
     this.#bad++;
+    this.#held?.skip(key);
     onBadLine?.(line, problem);
   }
 
@@ -286,7 +374,7 @@ class ImportRun {
   async #submit(): Promise<void> {
     if (this.#linesOpen === 0) return;
     const bytes = this.#operationBytes;
-    await this.#options.checkBatch?.(this.#operations).catch((error: unknown) => {
+    await this.#check().catch((error: unknown) => {
       this.#failure ??= { error };
     });
     await this.#makeRoom(bytes);
@@ -301,6 +389,19 @@ class ImportRun {
     });
     this.#inFlight.push({ bytes, done });
     this.#inFlightBytes += bytes;
+  }
+
+  async #check(): Promise<void> {
+    const heads = this.#heldNow.splice(0);
+    await this.#options.checkBatch?.(this.#operations.concat(heads));
+    if (this.#held?.isEmpty !== false) return;
+    this.#operations = await this.#held.withoutForeignElements(this.#operations, (key) =>
+      this.#has(key),
+    );
+  }
+
+  async #has(key: Uint8Array): Promise<boolean> {
+    return (await this.#store.get?.(key)) !== undefined;
   }
 
   /** Writes a batch together with its position. If a large row leaves no room for the position, it follows in a second write. */
@@ -334,4 +435,18 @@ class ImportRun {
   #throwIfFailed(): void {
     if (this.#failure !== undefined) throw this.#failure.error;
   }
+}
+
+function lackingElements(source: string, line: number, problem: string, count: number): NokvError {
+  const others = count > 1 ? `, and of ${count - 1} more` : '';
+  return new NokvError(
+    'NOKV_INVALID',
+    `Cannot import line ${line} of ${source}: ${problem}${others}`,
+    {
+      hint:
+        'No large collection was imported, but all other rows were. The source was cut off, or is a key range from an earlier release. ' +
+        'Export again and import with --restart, or give --skip-bad to import the collections that are whole',
+      details: { source, line, collections: count },
+    },
+  );
 }

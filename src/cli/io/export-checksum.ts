@@ -1,0 +1,143 @@
+/**
+ * FILE.checksum, which `nokv export --out FILE` writes and `nokv import FILE` checks (docs/internals/formats/json-lines.md):
+ *
+ *   {"format":1,"rows":2,"sha256":"..."}
+ *
+ * The hash covers the file as it was exported. Every row has one canonical line, so the hash can also be computed from a copy that an
+ * editor or another system has saved with other line ends, another encoding or other JSON spacing.
+ */
+import { createHash } from 'node:crypto';
+import { readFile, realpath, rm } from 'node:fs/promises';
+import { NokvError } from '../../base/errors.js';
+import { decodeText, textChunks } from '../../base/text.js';
+import { LineReader } from '../../tools/transfer/line-reader.js';
+import { parseLine } from '../../tools/transfer/parse-line.js';
+import { encodeRow } from '../../tools/transfer/row-line.js';
+import { formatBytes, formatCount, formatCountOf } from '../format/units.js';
+import { OutputFile } from './output-file.js';
+import { startProgress } from './progress.js';
+import type { Source } from './source.js';
+
+const FORMAT = 1;
+const SUFFIX = '.checksum';
+
+interface Checksum {
+  readonly rows: number;
+  readonly sha256: string;
+}
+
+/**
+ * Publishes an export that was written to `path`, and then its checksum. The checksum of an earlier export is removed first, so after a
+ * crash the file has its own checksum or none. @throws a system error, with the path
+ */
+export async function commitExport(file: OutputFile, path: string, rows: number): Promise<void> {
+  const { regularPath } = file;
+  await file.commit(async () => {
+    for (const name of [path, regularPath ?? path]) await rm(name + SUFFIX, { force: true });
+  });
+  if (regularPath === undefined) return;
+  const second = await OutputFile.create(regularPath + SUFFIX);
+  try {
+    await second.line(JSON.stringify({ format: FORMAT, rows, sha256: file.sha256() }));
+    await second.commit();
+  } finally {
+    await second.dispose();
+  }
+  // A concurrent export has replaced the file meanwhile, and this checksum may have replaced its own.
+  if (await file.isReplaced()) await rm(regularPath + SUFFIX, { force: true });
+}
+
+/**
+ * Compares a regular file with its checksum, if it has one.
+ * @throws NokvError NOKV_INVALID if they differ or the checksum is unreadable, NOKV_FORMAT; a system error
+ */
+export async function checkExport({ name, reread }: Source, isQuiet: boolean): Promise<void> {
+  if (reread === undefined) return;
+  const expected =
+    (await readChecksum(name + SUFFIX)) ?? (await readChecksum((await realpath(name)) + SUFFIX));
+  if (expected === undefined) return;
+  const hash = createHash('sha256');
+  for await (const chunk of withProgress(reread(), isQuiet)) hash.update(chunk);
+  if (hash.digest('hex') === expected.sha256) return;
+  const found = await checksumOfRows(textChunks(withProgress(reread(), isQuiet), name));
+  if (found.sha256 === expected.sha256) return;
+  const what =
+    found.rows === expected.rows
+      ? 'its rows differ from those that were exported'
+      : `it has ${formatCountOf(found.rows, 'row')}, but the export had ${formatCount(expected.rows)}`;
+  throw new NokvError('NOKV_INVALID', `Cannot import ${name}: ${what}`, {
+    hint: `Copy or export the file again. If you have edited it on purpose, give --ignore-checksum or delete ${expected.path}`,
+    details: { source: name, rows: found.rows, expected_rows: expected.rows },
+  });
+}
+
+async function* withProgress(
+  chunks: AsyncIterable<Uint8Array>,
+  isQuiet: boolean,
+): AsyncGenerator<Uint8Array> {
+  const progress = await startProgress({ label: 'Checking', format: formatBytes, isQuiet });
+  try {
+    let bytes = 0;
+    for await (const chunk of chunks) {
+      progress.update((bytes += chunk.length));
+      yield chunk;
+    }
+  } finally {
+    progress.stop();
+  }
+}
+
+/** Computes the checksum that an export of the valid rows of a text would have. */
+async function checksumOfRows(chunks: AsyncIterable<Uint8Array>): Promise<Checksum> {
+  const hash = createHash('sha256');
+  const reader = new LineReader(0, 0, 0);
+  const bytesOf = (field: string | Uint8Array): Uint8Array =>
+    typeof field === 'string' ? Buffer.from(field) : field;
+  let rows = 0;
+  const takeLine = (): void => {
+    const row = parseLine(reader);
+    // The import itself reports a line that is no row.
+    if (typeof row !== 'object' || 'problem' in row) return;
+    hash
+      .update(encodeRow({ ...row, key: bytesOf(row.key), value: bytesOf(row.value) }))
+      .update('\n');
+    rows++;
+  };
+  for await (const chunk of chunks) {
+    reader.push(chunk);
+    while (reader.next()) takeLine();
+  }
+  if (reader.finish()) takeLine();
+  return { rows, sha256: hash.digest('hex') };
+}
+
+async function readChecksum(
+  path: string,
+): Promise<(Checksum & { readonly path: string }) | undefined> {
+  const bytes = await readFile(path).catch((error: unknown) => {
+    if (['ENOENT', 'ENAMETOOLONG'].includes((error as NodeJS.ErrnoException).code ?? ''))
+      return undefined;
+    throw error;
+  });
+  if (bytes === undefined) return undefined;
+  const { format, rows, sha256 } = fieldsOf(decodeText(bytes, path));
+  if (format === FORMAT && Number.isSafeInteger(rows) && typeof sha256 === 'string') {
+    return { rows: rows as number, sha256: sha256.toLowerCase(), path };
+  }
+  const isNewer = typeof format === 'number' && format > FORMAT;
+  const why = isNewer
+    ? 'a newer version of nokv has written it'
+    : 'it is not the checksum of an export';
+  throw new NokvError(isNewer ? 'NOKV_FORMAT' : 'NOKV_INVALID', `Cannot read ${path}: ${why}`, {
+    hint: 'Give --ignore-checksum to import without the check',
+    details: { path },
+  });
+}
+
+function fieldsOf(text: string): Readonly<Record<string, unknown>> {
+  try {
+    return (JSON.parse(text) as Record<string, unknown> | null) ?? {};
+  } catch {
+    return {};
+  }
+}

@@ -1,0 +1,59 @@
+/** Describes what the export of one store's workdir lacks. */
+import type { KeyRange } from '../../engine/key-range.js';
+import { wallMsOf } from '../../raftstore/region/timestamp.js';
+import type { StoreGaps } from '../../tools/transfer/store-snapshot.js';
+import { formatKey, type KeyFormat } from '../format/key-format.js';
+import { formatCount, formatTime } from '../format/units.js';
+
+/** The text names this many keys of a transaction. --json has all of them. */
+const KEYS_NAMED_MAX = 10;
+
+export function gapLines(gaps: StoreGaps, format: KeyFormat): string[] {
+  const keyText = (key: Uint8Array): string => `"${formatKey(key, format, true)}"`;
+  const rangeText = ({ start, end }: KeyRange): string =>
+    `from ${start === undefined ? 'the first key' : keyText(start)} to ${end === undefined ? 'the last key' : `before ${keyText(end)}`}`;
+  const keysText = (keys: readonly Uint8Array[]): string => {
+    const more = keys.length - KEYS_NAMED_MAX;
+    return (
+      keys.slice(0, KEYS_NAMED_MAX).map(keyText).join(', ') +
+      (more > 0 ? ` and ${formatCount(more)} more` : '')
+    );
+  };
+  return [
+    ...gaps.missingRanges.map(
+      (range) => `the export lacks the keys ${rangeText(range)}: this store has no replica of them`,
+    ),
+    ...gaps.incompleteRegions.map(
+      (region) =>
+        `the export may lack writes ${rangeText(region)}: region ${region.regionId} has Raft log entries that this store has not applied`,
+    ),
+    ...gaps.undecided.map(
+      ({ startTs, keys }) =>
+        `the export lacks transaction ${startTs} of ${formatTime(wallMsOf(startTs))}, whose outcome this store does not know: ${keysText(keys)}`,
+    ),
+    ...gaps.missingCollections.map(
+      (key) =>
+        `the export lacks the Redis collection ${keyText(key)}: this store lacks its elements`,
+    ),
+  ];
+}
+
+/** The gaps as --json prints them. */
+export function gapFields(gaps: StoreGaps): object {
+  const boundsOf = ({ start, end }: KeyRange): object => ({
+    start: start ?? null,
+    end: end ?? null,
+  });
+  return {
+    missing_ranges: gaps.missingRanges.map(boundsOf),
+    incomplete_regions: gaps.incompleteRegions.map((one) => ({
+      region_id: one.regionId,
+      ...boundsOf(one),
+    })),
+    undecided_transactions: gaps.undecided.map(({ startTs, keys }) => ({
+      start_ts: startTs,
+      keys: keys.map((key) => ({ key })),
+    })),
+    missing_collections: gaps.missingCollections.map((key) => ({ key })),
+  };
+}

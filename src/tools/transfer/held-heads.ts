@@ -1,0 +1,192 @@
+/**
+ * Holds back the heads and the owner rows of Redis collections until an import has read its whole source. A key becomes visible with
+ * its head, and the reaper ignores elements without an owner row. Writing both last, in one batch, thus shows a collection only when
+ * it is whole, however the import is interrupted.
+ *
+ * An export writes the owner rows after all elements, so a collection whose owner row is missing comes from a file that was cut off,
+ * or from the export of a key range by an earlier release. Memory grows by one head for each collection.
+ */
+import type { RowWrite } from '../../api/row-store.js';
+import { isInRange } from '../../engine/key-range.js';
+import { COLLECTION_PREFIX_BYTES, collectionIdOf } from '../../redis/keyspace/element-keys.js';
+import { typeOfValue } from '../../redis/keyspace/head.js';
+import { ownerKey, ownerValue } from '../../redis/keyspace/ownership.js';
+import { ELEMENT_ROWS, OWNER_ROWS, SECTION_BYTES } from '../../redis/keyspace/row-keys.js';
+import type { ParsedRow } from './row-line.js';
+
+/** Bytes are kept as Latin-1 strings, which are compact and keep no input buffer alive. */
+interface Head {
+  readonly key: string;
+  readonly value: string;
+  readonly id: string;
+  readonly expiresAt: number;
+  readonly isRedis: boolean;
+  readonly line: number;
+}
+
+/** What the source has for one id. */
+interface Parts {
+  /** The value of the owner row. */
+  owner: string | undefined;
+  hasHead: boolean;
+  hasElements: boolean;
+  /** A skipped line was, or may have been, one of the elements. */
+  isTorn: boolean;
+}
+
+export interface LackingCollection {
+  readonly key: Uint8Array;
+  readonly line: number;
+}
+
+/** The rows that publish one collection. `head` is undefined if the source has only its elements, which the reaper then deletes. */
+export interface Publication {
+  readonly head: ParsedRow | undefined;
+  readonly owner: ParsedRow & { readonly key: Uint8Array };
+}
+
+const textOf = (field: string | Uint8Array): string => Buffer.from(field).toString('latin1');
+const bytesOf = (text: string): Buffer => Buffer.from(text, 'latin1');
+const idTextOf = (key: Uint8Array): string =>
+  textOf(key.subarray(SECTION_BYTES, COLLECTION_PREFIX_BYTES));
+/** Names the empty Redis key, which is another key than the plain empty one. No Latin-1 string equals it. */
+const EMPTY_KEY_NAME = '\u0100';
+
+export class HeldHeads {
+  /** By key. */
+  readonly #heads = new Map<string, Head>();
+  /** By id. */
+  readonly #parts = new Map<string, Parts>();
+  /** The collection of the last row, if that was an element. */
+  #last: Parts | undefined;
+  #isAfterBadLine = false;
+
+  get isEmpty(): boolean {
+    return this.#heads.size + this.#parts.size === 0;
+  }
+
+  /** Looks at every row that the import takes. Returns true if the row is held back, so that the caller must not write it. */
+  take(row: ParsedRow, line: number): boolean {
+    const { key, value, expiresAt } = row;
+    const isAfterBadLine = this.#isAfterBadLine;
+    this.#isAfterBadLine = false;
+    this.#last = undefined;
+    // Reserved keys and heads are not valid UTF-8, so they never arrive as strings.
+    if (typeof key !== 'string' && key.length >= COLLECTION_PREFIX_BYTES) {
+      if (isInRange(ELEMENT_ROWS, key)) {
+        this.#last = this.#partsOf(key);
+        this.#last.hasElements = true;
+        this.#last.isTorn ||= isAfterBadLine;
+        return false;
+      }
+      // An empty owner row releases the elements of a deleted collection.
+      if (
+        key.length === COLLECTION_PREFIX_BYTES &&
+        isInRange(OWNER_ROWS, key) &&
+        value.length > 0
+      ) {
+        this.#partsOf(key).owner = textOf(value);
+        return true;
+      }
+    }
+    const id = typeof value === 'string' ? undefined : collectionIdOf(value);
+    const isRedis = row.isRedis === true;
+    if (id === undefined && this.#heads.size === 0) return false;
+    const name = isRedis ? EMPTY_KEY_NAME : textOf(key);
+    // A later row of the same key wins.
+    this.#heads.delete(name);
+    if (id === undefined) return false;
+    this.#partsOf(ownerKey(id)).hasHead = true;
+    this.#heads.set(name, {
+      key: isRedis ? '' : name,
+      value: textOf(value),
+      id: textOf(id),
+      expiresAt,
+      isRedis,
+      line,
+    });
+    return true;
+  }
+
+  /** Records a line that the import skips. If its key is not known, it may have been an element of either neighbour. */
+  skip(key: string | Uint8Array | undefined): void {
+    if (key === undefined) {
+      this.#isAfterBadLine = true;
+      if (this.#last !== undefined) this.#last.isTorn = true;
+    } else if (typeof key !== 'string' && isInRange(ELEMENT_ROWS, key))
+      this.#partsOf(key).isTorn = true;
+  }
+
+  /**
+   * Returns `writes` without the elements of collections that the store has, but whose heads the source lacks. The export of the last
+   * key range has such elements, and they must not mix with those that an earlier import or a client has written.
+   */
+  async withoutForeignElements(
+    writes: RowWrite[],
+    isKnown: (owner: Uint8Array) => Promise<boolean>,
+  ): Promise<RowWrite[]> {
+    const headlessIdOf = ({ key }: RowWrite): string | undefined =>
+      typeof key !== 'string' && isInRange(ELEMENT_ROWS, key) && !this.#partsOf(key).hasHead
+        ? idTextOf(key)
+        : undefined;
+    const ids = writes.map(headlessIdOf);
+    const known = new Set<string | undefined>();
+    for (const id of new Set(ids))
+      if (id !== undefined && (await isKnown(ownerKey(bytesOf(id))))) known.add(id);
+    return known.size === 0 ? writes : writes.filter((_, i) => !known.has(ids[i]));
+  }
+
+  /** At the end of the source, drops the heads whose collections are not whole, and returns them. */
+  takeLacking(): LackingCollection[] {
+    const lacking: LackingCollection[] = [];
+    const taken = new Set<string>();
+    for (const [name, { key, value, id, line }] of this.#heads) {
+      const parts = this.#parts.get(id);
+      // A list or a stream keeps its id when its last element row is deleted.
+      const needsElements = !['list', 'stream'].includes(typeOfValue(bytesOf(value)));
+      const isWhole =
+        parts?.owner !== undefined && !parts.isTorn && (parts.hasElements || !needsElements);
+      // Two keys cannot share elements.
+      if (isWhole && !taken.has(id)) taken.add(id);
+      else {
+        lacking.push({ key: bytesOf(key), line });
+        this.#heads.delete(name);
+      }
+    }
+    return lacking;
+  }
+
+  /** Yields all rows that are held, after `takeLacking`. An owner row names the key of its head, which may have been edited. */
+  *publications(): Generator<Publication, void, void> {
+    const ownerRow = (id: string, value: Uint8Array): Publication['owner'] => ({
+      key: ownerKey(bytesOf(id)),
+      value,
+      expiresAt: 0,
+    });
+    for (const { key, value, id, expiresAt, isRedis } of this.#heads.values()) {
+      const head = {
+        key: bytesOf(key),
+        value: bytesOf(value),
+        expiresAt,
+        ...(isRedis ? { isRedis } : {}),
+      };
+      this.#parts.delete(id);
+      yield { head, owner: ownerRow(id, ownerValue(head.key)) };
+    }
+    for (const [id, { owner }] of this.#parts) {
+      if (owner !== undefined) yield { head: undefined, owner: ownerRow(id, bytesOf(owner)) };
+    }
+  }
+
+  /** `key` is that of an element row or an owner row. */
+  #partsOf(key: Uint8Array): Parts {
+    const id = idTextOf(key);
+    let parts = this.#parts.get(id);
+    if (parts === undefined)
+      this.#parts.set(
+        id,
+        (parts = { owner: undefined, hasHead: false, hasElements: false, isTorn: false }),
+      );
+    return parts;
+  }
+}

@@ -1,0 +1,112 @@
+/** Redis collections pass through the export of a key range and through an import whole, or not at all. */
+import { Readable } from 'node:stream';
+import { beforeAll, expect, it } from 'vitest';
+import { exportedPages } from '../../../src/api/redis-empty-key.js';
+import type { RowRange } from '../../../src/api/row-store.js';
+import type { Db } from '../../../src/engine/db.js';
+import { refuseKnownCollections } from '../../../src/redis/backend/embedded/import-check.js';
+import { DbRows } from '../../../src/tools/transfer/db-rows.js';
+import { withCollections } from '../../../src/tools/transfer/export-collections.js';
+import { importLines, type ImportOptions } from '../../../src/tools/transfer/import.js';
+import { encodeRow } from '../../../src/tools/transfer/row-line.js';
+import { serve, serveAgain } from '../../redis/backend/embedded/backend-fixture.js';
+import { run } from '../../redis/keyspace/keyspace-fixture.js';
+
+const MEMBERS = Array.from({ length: 30 }, (_, i) => `${i}`.padEnd(40, 'm'));
+
+async function exportOf(db: Db, range: RowRange): Promise<string[]> {
+  const [store, lines] = [new DbRows(db), [] as string[]];
+  for await (const page of withCollections(exportedPages(store, range), range, store))
+    lines.push(...page.map(encodeRow));
+  return lines;
+}
+
+function importInto(db: Db, lines: readonly string[], options: Partial<ImportOptions> = {}) {
+  const store = new DbRows(db);
+  return importLines(store, Readable.from(lines.map((line) => Buffer.from(`${line}\n`))), {
+    source: 'rows.jsonl',
+    columnFamily: 'default',
+    isRestart: false,
+    isSkippingBad: false,
+    isHoldingHeads: true,
+    nowMs: () => 0,
+    batchBytes: 1000,
+    checkBatch: (operations) => refuseKnownCollections(store, operations),
+    ...options,
+  });
+}
+
+/** The three keys of the prefix, then 60 element rows and an owner row for each set, and one due row. */
+let lines: string[];
+let [whole, limited, toEnd] = [0, 0, 0];
+
+beforeAll(async () => {
+  const { db, backend } = await serve();
+  for (const key of ['', 'u:a', 'u:b', 'v']) await run(backend, 0, 'SADD', key, ...MEMBERS);
+  await run(backend, 0, 'EXPIRE', 'u:b', '100000');
+  await run(backend, 0, 'SET', 'u:c', 'plain');
+  lines = await exportOf(db, { prefix: 'u:' });
+  const lengthOf = async (range: RowRange): Promise<number> => (await exportOf(db, range)).length;
+  [whole, limited, toEnd] = [
+    await lengthOf({}),
+    await lengthOf({ limit: 1 }),
+    await lengthOf({ gte: 'v', limit: 10_000 }),
+  ];
+});
+
+it('exports the rows of the collections of a range once, and in key order', async () => {
+  expect([lines.length, whole, limited, toEnd]).toEqual([
+    3 + 2 * 61 + 1,
+    5 + 4 * 61 + 1,
+    1 + 61,
+    1 + 4 * 61 + 1,
+  ]);
+  const target = await serve();
+  await importInto(target.db, lines);
+  expect(await exportOf(target.db, {})).toEqual(lines);
+  const { backend } = await serveAgain(target);
+  expect(await run(backend, 0, 'SMISMEMBER', 'u:b', MEMBERS[29]!, 'other')).toBe('array 1 0');
+});
+
+it('shows no collection of a source that is cut off, and all of them once the import has continued', async () => {
+  const { db } = await serve();
+  for (const length of [3, 70, 124]) {
+    await expect(importInto(db, lines.slice(0, length))).rejects.toThrow(
+      'lacks elements of the Redis collection u:',
+    );
+    expect((await exportOf(db, { prefix: 'u:' })).length).toBe(1);
+  }
+  expect((await importInto(db, lines)).to).toMatchObject({ rows: lines.length, bad: 0 });
+  expect(await exportOf(db, {})).toEqual(lines);
+});
+
+it('leaves out a collection of which a bad line was skipped', async () => {
+  const { db } = await serve();
+  const { to } = await importInto(db, lines.with(10, 'damaged'), { isSkippingBad: true });
+  expect(to).toMatchObject({ rows: lines.length - 2, bad: 2 });
+  expect(Array.from(db.scan({ prefix: 'u:' })).length).toBe(2);
+});
+
+it('takes the lines in any order, a renamed collection, and a later row of its key', async () => {
+  const target = await serve();
+  const edited = lines.map((line) => line.replace('"u:a"', '"renamed"')).reverse();
+  await importInto(target.db, [...edited, '{"key":"u:b","value":"later"}']);
+  expect(
+    Array.from(target.db.scan()).some(({ value }) => Buffer.from(value).toString() === 'krenamed'),
+  ).toBe(true);
+  const { backend } = await serveAgain(target);
+  expect([
+    await run(backend, 0, 'SISMEMBER', 'renamed', MEMBERS[0]!),
+    await run(backend, 0, 'STRLEN', 'u:b'),
+  ]).toEqual(['1', '5']);
+});
+
+it('does not mix the elements in the last key range of an export into a collection that the database has', async () => {
+  const { db, backend } = await serve();
+  await importInto(db, lines);
+  await run(backend, 0, 'SREM', 'u:a', MEMBERS[0]!);
+  await run(backend, 0, 'RENAME', 'u:b', 'renamed');
+  const before = await exportOf(db, {});
+  await importInto(db, lines.slice(3));
+  expect(await exportOf(db, {})).toEqual(before);
+});

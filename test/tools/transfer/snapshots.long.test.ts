@@ -1,0 +1,136 @@
+/** What an export reads from a simulated cluster, and from the workdir of one of its stores. */
+import { expect, it } from 'vitest';
+import type { RowPages } from '../../../src/api/row-store.js';
+import { Prng } from '../../../src/base/prng.js';
+import { reachCluster } from '../../../src/client/routing/reach-cluster.js';
+import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
+import { encodeHead } from '../../../src/redis/keyspace/head.js';
+import type { Call } from '../../../src/rpc/messages/calls.js';
+import { SeedHooks } from '../../../src/sim/hooks.js';
+import { ClusterSnapshot } from '../../../src/tools/transfer/cluster-snapshot.js';
+import { StoreSnapshot } from '../../../src/tools/transfer/store-snapshot.js';
+import { text } from '../../client/intercept.js';
+import { SplitWorld } from '../../client/split-world.js';
+import { regionsCutAt } from '../../simulated-world.js';
+
+const TIMES = { tickMs: 250, electionTicks: 6, heartbeatTicks: 2 };
+
+async function rowsOf(pages: RowPages): Promise<string> {
+  const rows = [];
+  for await (const page of pages)
+    rows.push(...page.map(({ key, value }) => `${text(key)}=${text(value)}`));
+  return rows.join(' ');
+}
+
+it.each([[[]], [['n']]])(
+  'keeps its snapshot beyond the history window, with regions cut at %j',
+  async (cuts) => {
+    const world = new SplitWorld(1, cuts, { times: TIMES }, [1]);
+    world.world.simulation = new SeedHooks({ historyMs: 4000 }, new Prng(1));
+    const db = await (await world.start()).connect();
+    const env = world.clientEnv();
+    const open = async (asOf?: number) =>
+      ClusterSnapshot.open(
+        env,
+        await reachCluster(env, world.addresses, { timeoutMs: 2000 }),
+        asOf,
+      );
+    const write = (value: string) =>
+      world.settled(db.batch(['a', 'z'].map((key) => ({ type: 'put', key, value }))));
+    await write('1');
+    const asOf = env.clock.nowMs();
+    await world.world.run(100);
+    await write('2');
+    for (const [time, expected] of [
+      [asOf, 'a=1 z=1'],
+      [undefined, 'a=3 z=3'],
+    ] as const) {
+      const snapshot = await world.settled(open(time));
+      await write(time === undefined ? '4' : '3');
+      await world.world.run(time === undefined ? 0 : 15_000);
+      expect(await world.settled(rowsOf(snapshot.scan({})))).toBe(expected);
+      await world.settled(snapshot.close());
+    }
+    world.kill('pd');
+    const withoutPd = await world.settled(open());
+    expect([
+      withoutPd.isHeld,
+      await world.settled(rowsOf(withoutPd.scan({ prefix: 'a' }))),
+    ]).toEqual([cuts.length === 0, 'a=4']);
+  },
+);
+
+it('resolves the locks in the workdir of a store, and names what the store lacks', async () => {
+  // Store 1 has the keys before "t".
+  const regions = regionsCutAt(['g', 't'], [1]).map((region, i) =>
+    i === 2 ? { ...region, members: [2] } : region,
+  );
+  const world = await new SplitWorld(1, [], { times: TIMES, regions }, [1, 2]).start();
+  const db = await world.connect();
+  await world.settled(
+    db.batch(['a', 'h', 'i', 'j', 'z'].map((key) => ({ type: 'put', key, value: 'old' }))),
+  );
+  await world.settled(
+    db.put('set', encodeHead('set', new Uint8Array(12).fill(200), new Uint8Array(0), 0)),
+  );
+  await world.world.run(1000);
+  const { calls } = await world.settled(reachCluster(world.clientEnv(), world.addresses));
+  const row = (key: string) => ({ family: FAMILY_DEFAULT, key: Buffer.from(key) });
+  const timestamp = () => world.settled(calls.timestamps.next(0, calls.nowMs() + 1000));
+  const send = (key: string, call: Call) => {
+    const regionId = key < 'g' ? 1 : key < 't' ? 2 : 3;
+    const request = {
+      leftMs: 1000,
+      regionId,
+      rangeVersion: 0,
+      term: 0,
+      requestId: undefined,
+      call,
+    };
+    return world.settled(
+      world.nodes.get(regionId === 3 ? 2 : 1)!.store.handle(request, () => false),
+    );
+  };
+  /** Prewrites the keys, of which the first is the primary, and commits in the regions of `committed`. Key "i" is deleted. */
+  const begin = async (keys: string[], committed: string[]): Promise<number> => {
+    const transaction = { startTs: await timestamp(), primary: row(keys[0]!) };
+    for (const key of keys) {
+      const put = {
+        type: 'put',
+        ...row(key),
+        value: Buffer.from('new'),
+        ttlMs: 0,
+        expiresAt: 0,
+      } as const;
+      const operations = [key === 'i' ? ({ type: 'del', ...row(key) } as const) : put];
+      expect(
+        (await send(key, { kind: 'lock', transaction, conditions: [], operations })).failure,
+      ).toBeUndefined();
+    }
+    const commit = {
+      kind: 'settle',
+      transaction,
+      step: 'commit',
+      commitTs: await timestamp(),
+      isExpired: false,
+    } as const;
+    for (const key of committed)
+      expect((await send(key, { ...commit, key: Buffer.from(key) })).failure).toBeUndefined();
+    return transaction.startTs;
+  };
+  await begin(['a', 'h', 'i', 'p'], ['a']);
+  await begin(['y', 'b', 'k'], ['y', 'b']);
+  const unknown = await begin(['z', 'c', 'j'], ['z']);
+  const env = { ...world.storeEnvs.get(1)!, executor: world.clientEnv().executor };
+  const snapshot = (await world.settled(StoreSnapshot.open(env, '/store')))!;
+
+  expect(await rowsOf(snapshot.scan({}))).toBe('a=new b=new h=new j=old k=new p=new');
+  const { missingRanges, undecided, missingCollections, incompleteRegions } = snapshot.gapsIn({});
+  expect(missingRanges.map(({ start, end }) => [text(start), end])).toEqual([['t', undefined]]);
+  expect(undecided.map(({ startTs, keys }) => [startTs, keys.map(text)])).toEqual([
+    [unknown, ['c', 'j']],
+  ]);
+  expect([missingCollections.map(text), incompleteRegions]).toEqual([['set'], []]);
+  expect(await rowsOf(snapshot.scan({ gte: 'b', limit: 2 }))).toBe('b=new h=new');
+  expect(snapshot.gapsIn({ prefix: 'a' })).toMatchObject({ missingRanges: [], undecided: [] });
+});
