@@ -8,7 +8,6 @@ import {
 } from '../engine/backup/create-backup.js';
 import {
   type BackupEntry,
-  type BackupInfo,
   type DescribeOptions,
   describeWith,
   listWith,
@@ -16,6 +15,7 @@ import {
 } from '../engine/backup/list-backups.js';
 import { type PruneOptions, type PruneResult, pruneWith } from '../engine/backup/prune-backups.js';
 import { type RestoreOptions, restoreWith } from '../engine/backup/restore-backup.js';
+import type { RestoredBackup } from '../engine/backup/restore/restore-result.js';
 import {
   type VerifyOptions,
   type VerifyReport,
@@ -63,16 +63,17 @@ async function backupOnce(
 }
 
 /**
- * Restores a backup into `target`, which must be empty or not exist, and verifies every byte. The result is an ordinary workdir.
- * Returns the description of the restored backup. A failed restore leaves no files behind.
- * @throws NokvError NOKV_NOT_FOUND or NOKV_INVALID; CorruptionError naming the corrupt file; FormatError, IoError
+ * Restores the backup of a database or a cluster into `target`, which must be empty or not exist, and verifies every byte. With `at`, it
+ * also applies the change log up to that time. The result is an ordinary workdir. A failed restore leaves no files behind.
+ * @throws NokvError NOKV_NOT_FOUND, NOKV_INVALID or NOKV_DIFFERENT; CorruptionError naming the corrupt file; FormatError, IoError
  */
 export function restoreBackup(
   directory: string,
   target: string,
   options: RestoreOptions = {},
-): Promise<BackupInfo> {
-  return restoreWith(createNodeEnv(), directory, target, options);
+): Promise<RestoredBackup> {
+  const env = createNodeEnv();
+  return restoreWith(env, directory, target, options).finally(() => env.executor.close());
 }
 
 /** Lists the backups in a directory, oldest first. @throws NokvError NOKV_NOT_FOUND, NOKV_INVALID; FormatError */

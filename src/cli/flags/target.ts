@@ -20,10 +20,15 @@ interface Parsed {
  */
 export function selectTarget(parsed: Parsed, known: object, other = ''): void {
   const { flags, raw, metadata } = parsed;
-  if (other === 'expvar') rejectSecondTarget(parsed);
+  if (other !== '') rejectSecondTarget(parsed, other);
   if (!('cluster' in known) || selectOtherTarget(parsed, other)) return;
   const [hasWorkdir, hasCluster] = [flags['workdir'] !== undefined, flags['cluster'] !== undefined];
   if (!hasWorkdir && !hasCluster && other === 'expvar') throw missingTargetError(known);
+  if (!hasCluster && other === 'out') {
+    throw new NokvError('NOKV_INVALID', 'Missing required flag out', {
+      hint: 'Give --to NEWDIR, or --cluster HOST:PORT',
+    });
+  }
   if (!hasCluster && !('workdir' in known)) {
     throw new NokvError('NOKV_INVALID', 'Missing required flag cluster', {
       hint: 'Give --cluster HOST:PORT, or set NOKV_CLUSTER',
@@ -45,8 +50,8 @@ export function selectTarget(parsed: Parsed, known: object, other = ''): void {
 }
 
 /** Rejects two target flags. Otherwise a report on the process alone could be mistaken for one that also covers the other target. */
-function rejectSecondTarget({ raw }: Parsed): void {
-  const given = ['workdir', 'cluster', 'expvar'].filter((name) =>
+function rejectSecondTarget({ raw }: Parsed, other: string): void {
+  const given = ['workdir', 'cluster', other].filter((name) =>
     raw.some(({ flag }) => flag === name),
   );
   if (given.length < 2) return;

@@ -155,7 +155,8 @@ export function readForChange(what: string, session: AdminSession): Promise<Clus
         hint: 'Start these nodes first',
       });
     }
-    if (record.version >= CLUSTER_VERSION_OF_PROTOCOL_4) return;
+    // The nodes of a cluster that is still starting have no record yet.
+    if (record.version >= CLUSTER_VERSION_OF_PROTOCOL_4 || record === BLANK_RECORD) return;
     throw new NokvError('NOKV_REFUSED', `Cannot ${what}: it needs cluster version 2`, {
       hint: 'Upgrade all nodes, and run "nokv cluster upgrade"',
     });

@@ -22,6 +22,7 @@ import { ClosedError, ConflictError, hasCode, NokvError, TimeoutError } from '..
 import { containsKey } from '../../raftstore/region/contains.js';
 import { wallMsOf } from '../../raftstore/region/timestamp.js';
 import type { BackupCall } from '../../rpc/messages/backup.js';
+import type { ContentDigestCall } from '../../rpc/messages/admin.js';
 import type { Call, Result } from '../../rpc/messages/calls.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../rpc/messages/cluster-record.js';
 import { type BulkCall, keysOfBulkCall } from '../../rpc/messages/ingest.js';
@@ -494,6 +495,21 @@ export class ClusterCalls {
       } catch (error) {
         if (!isStaleEpoch(error)) throw error;
         await this.#refresh('ingest', endMs, error);
+      }
+    }
+  }
+
+  /** Returns one page of a digest from the region that contains the start of its range. */
+  async contentDigest(call: ContentDigestCall): Promise<ResultOf<'digest'>> {
+    const name = 'compute a digest';
+    const endMs = this.nowMs() + this.#queue.timeoutMs;
+    for (;;) {
+      const route = await this.#routeOf(name, call.start, endMs);
+      try {
+        return resultOf('digest', await this.#send(name, call, 0, route, endMs));
+      } catch (error) {
+        if (!isStaleEpoch(error)) throw error;
+        await this.#refresh(name, endMs, error);
       }
     }
   }

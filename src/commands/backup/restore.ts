@@ -1,56 +1,162 @@
-import { string } from '@oclif/core/flags';
-import {
-  backupsFlag,
-  idFlag,
-  type ReportedBackup,
-  reportedBackup,
-} from '../../cli/reports/backup-text.js';
-import { BaseCommand } from '../../cli/command/base-command.js';
-import { formatBytes } from '../../cli/format/units.js';
-import { startProgress } from '../../cli/io/progress.js';
+import { boolean, custom, string } from '@oclif/core/flags';
 import { restoreBackup } from '../../api/backups.js';
+import { NokvError } from '../../base/errors.js';
+import { BaseCommand } from '../../cli/command/base-command.js';
+import { backupTargetFlags, targetOptionsOf } from '../../cli/flags/backup-target-flags.js';
+import { clusterFlags } from '../../cli/flags/common-flags.js';
+import { rateLimitFlag } from '../../cli/flags/rate-flag.js';
+import { parseTime } from '../../cli/flags/time-flag.js';
+import { formatBytes, formatCountOf } from '../../cli/format/units.js';
+import { startProgress } from '../../cli/io/progress.js';
+import { idFlag, type ReportedBackup, reportedBackup } from '../../cli/reports/backup-text.js';
+import type { ClusterAddress } from '../../backup/restore/restore-session.js';
+import type { RestoreOptions } from '../../engine/backup/restore-backup.js';
+import type { RestoredBackup } from '../../engine/backup/restore/restore-result.js';
+import { withTarget } from '../../engine/backup/target.js';
+import { createNodeEnv } from '../../env/node-env.js';
+
+interface RestoreReport extends ReportedBackup {
+  at?: string;
+  compared?: { rows: number; digest: string };
+  was_restored?: true;
+}
 
 export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
-  static override summary = 'Restore a backup into a new workdir.';
+  static override summary = 'Restore a backup into a new workdir or an empty cluster.';
   static override description =
-    'The command restores the newest backup unless you give --id, which is required if the directory has backups of several ' +
-    'databases. It never overwrites anything. To go back to a backup, stop the process, move the old workdir aside, and restore ' +
-    'into its place. Every file is copied and checked. A corrupt file stops the restore with status 6, and nothing is left behind.';
+    'The backup of a workdir and that of a cluster each restore into either. The command restores the newest full backup unless you ' +
+    'give --at or --id; --id is required if the target has backups of several databases. It never overwrites anything. To go back to ' +
+    'a backup, stop the process, move the old workdir aside, and restore into its place. Every file is checked, and a corrupt one ' +
+    'stops the restore with status 6. A failed restore leaves nothing in a workdir. A cluster refuses all other clients until the ' +
+    'restore has finished: run the same command again to continue, or give up with --abandon. See docs/operations/backups.md.';
   static override examples = [
-    '<%= config.bin %> backup restore --backups /mnt/backups/shop --out ./data-restored',
-    '<%= config.bin %> backup restore --backups /mnt/backups/shop --id 12 --out ./data-restored',
+    '<%= config.bin %> backup restore --from /mnt/backups/shop --to ./data-restored',
+    '<%= config.bin %> backup restore --from /mnt/backups/shop --id 12 --cluster 127.0.0.1:20170',
+    '<%= config.bin %> backup restore --from s3://backups/shop --at 2026-12-24T18:00Z --to ./data-restored',
   ];
+  static readonly otherTarget = 'out';
   static override flags = {
-    backups: backupsFlag,
+    backups: string({
+      aliases: ['from', 'target'],
+      description:
+        'directory or s3://bucket/prefix that holds the backups; required except with --abandon',
+      env: 'NOKV_BACKUPS',
+      helpValue: 'TARGET',
+    }),
     out: string({
       aliases: ['to'],
       description: 'directory of the new database; it must be absent or empty',
       env: 'NOKV_RESTORE_TO',
       helpValue: 'NEWDIR',
-      required: true,
     }),
     id: idFlag,
+    at: custom<number | 'latest'>({
+      description:
+        'restore the state at a time that the change log covers: a date, milliseconds since 1970, -10m, or "latest" for the end of ' +
+        'the log (default: the time of the full backup)',
+      env: 'NOKV_RESTORE_AT',
+      helpValue: 'TIME',
+      parse: (text) => Promise.resolve(text === 'latest' ? text : parseTime(text, Date.now())),
+    })(),
+    'rate-limit': rateLimitFlag,
+    'staging-dir': string({
+      description:
+        "with --cluster, the directory in which a workdir's backup is unpacked meanwhile",
+      env: 'NOKV_STAGING_DIR',
+      helpValue: 'DIR',
+      default: '.',
+    }),
+    abandon: boolean({
+      description:
+        'with --cluster, delete the rows of an unfinished restore, and admit clients again',
+      env: 'NOKV_RESTORE_ABANDON',
+      default: false,
+    }),
+    ...clusterFlags,
+    ...backupTargetFlags,
   };
 
-  override async run(): Promise<ReportedBackup> {
-    const { flags, signal } = this;
-    const progress = await startProgress({
-      label: 'Restoring',
-      format: formatBytes,
-      isQuiet: flags.quiet,
-    });
-    const onProgress = (done: number): void => progress.update(done);
-    const restored = await restoreBackup(flags.backups, flags.out, {
-      id: flags.id,
-      signal,
-      onProgress,
+  override async run(): Promise<RestoreReport | { abandoned: boolean }> {
+    const { flags } = this;
+    if (flags.abandon) return this.#abandon();
+    const { backups, id, at } = flags;
+    if (backups === undefined) {
+      throw new NokvError('NOKV_INVALID', 'Missing required flag backups', {
+        hint: 'Give --from TARGET, or set NOKV_BACKUPS',
+      });
+    }
+    const label = 'Restoring';
+    const progress = await startProgress({ label, format: formatBytes, isQuiet: flags.quiet });
+    const restored = await this.#restore(backups, {
+      id,
+      at,
+      signal: this.signal,
+      bytesPerSecond: flags['rate-limit'],
+      onProgress: (done) => progress.update(done),
+      ...targetOptionsOf(flags),
     }).finally(() => {
       progress.stop();
     });
-    const report = reportedBackup(restored);
-    this.log(
-      `restored backup ${report.id} of ${report.created}, ${formatBytes(report.bytes)}, to ${flags.out}`,
-    );
+    const report = reportOf(restored);
+    for (const line of linesOf(report, flags.out ?? `the cluster at ${flags.cluster}`)) {
+      this.log(line);
+    }
     return report;
   }
+
+  async #restore(backups: string, options: RestoreOptions): Promise<RestoredBackup> {
+    const { out, 'staging-dir': stagingDirectory } = this.flags;
+    if (out !== undefined) return restoreBackup(backups, out, options);
+    const env = createNodeEnv();
+    const { restoreIntoCluster } = await import('../../backup/restore/restore-cluster.js');
+    const cluster = await this.#cluster();
+    return withTarget(env, backups, options, (store) =>
+      restoreIntoCluster(env, cluster, store, { ...options, stagingDirectory }),
+    );
+  }
+
+  async #abandon(): Promise<{ abandoned: boolean }> {
+    const { out, 'staging-dir': stagingDirectory } = this.flags;
+    if (out !== undefined) {
+      throw new NokvError('NOKV_INVALID', 'Cannot use --abandon without --cluster', {
+        hint: 'To give up the restore into a workdir, delete that directory',
+      });
+    }
+    const { abandonRestore } = await import('../../backup/restore/restore-cluster.js');
+    const options = { signal: this.signal, stagingDirectory };
+    const abandoned = await abandonRestore(createNodeEnv(), await this.#cluster(), options);
+    this.log(
+      abandoned
+        ? 'abandoned the restore and deleted its rows; the cluster serves clients again'
+        : 'the cluster has no unfinished restore; nothing was deleted',
+    );
+    return { abandoned };
+  }
+
+  async #cluster(): Promise<ClusterAddress> {
+    const { credentialsOf, seedAddressesOf } = await import('../../client/connect-to.js');
+    return { addresses: seedAddressesOf(this.flags), ...credentialsOf(this.flags) };
+  }
+}
+
+function reportOf({ atMs, compared, wasRestored, ...backup }: RestoredBackup): RestoreReport {
+  return {
+    ...reportedBackup(backup),
+    ...(atMs === undefined ? {} : { at: new Date(atMs).toISOString() }),
+    ...(compared === undefined ? {} : { compared }),
+    ...(wasRestored === undefined ? {} : { was_restored: wasRestored }),
+  };
+}
+
+function linesOf(report: RestoreReport, place: string): string[] {
+  const { id, created, bytes, at, compared } = report;
+  const backup = `backup ${id} of ${created}, ${formatBytes(bytes)},`;
+  const what = at === undefined ? backup : `${backup} and the changes up to ${at}`;
+  if (report.was_restored === true) {
+    return [`an earlier run has restored ${what} to ${place}; nothing was changed`];
+  }
+  const done = `restored ${what} to ${place}`;
+  if (compared === undefined) return [done];
+  const rows = formatCountOf(compared.rows, 'row');
+  return [done, `compared ${rows} with the backup: the digest ${compared.digest} is equal`];
 }

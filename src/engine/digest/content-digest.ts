@@ -6,6 +6,8 @@ import { RowDigest } from './row-digest.js';
 const EMPTY_KEY = Uint8Array.of(FAMILY_DEFAULT, KEY_TERMINATOR);
 
 export class ContentDigest extends RowDigest {
+  /** The earliest expiry time of any row in wall milliseconds, or NO_EXPIRY. */
+  earliestExpiry = NO_EXPIRY;
   readonly #offsetMs: number;
 
   /** `offsetMs` is the lead of the stored expiry times over wall time. */
@@ -26,6 +28,7 @@ export class ContentDigest extends RowDigest {
     valueLength: number,
   ): void {
     const wallMs = expiresAt === NO_EXPIRY ? NO_EXPIRY : Math.max(1, expiresAt - this.#offsetMs);
+    if (wallMs !== NO_EXPIRY) this.earliestExpiry = Math.min(this.earliestExpiry || wallMs, wallMs);
     const family = key[keyStart];
     if (family === FAMILY_NOTES || family === FAMILY_SYSTEM) {
       super.add(EMPTY_KEY, 0, EMPTY_KEY.length, 0, wallMs, value, valueStart, valueLength);

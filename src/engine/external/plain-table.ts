@@ -131,6 +131,11 @@ function spanOf(reader: TableReader): KeySpan {
   return { family, first: userKeyOf(first), last: userKeyOf(last) };
 }
 
+type PlainEntry = Pick<
+  EntryCursor,
+  'keyBytes' | 'keyStart' | 'keyLength' | 'kind' | 'valueBytes' | 'valueStart' | 'valueLength'
+>;
+
 /** Builds an external table from rows of plain tables, in ascending order. */
 export class PlainTableBuilder {
   readonly facts = new FactCounter();
@@ -161,7 +166,7 @@ export class PlainTableBuilder {
   }
 
   /** `expiresAt` replaces the expiry time of the row. @throws IoError */
-  add(row: EntryCursor, expiresAt: number): void {
+  add(row: PlainEntry, expiresAt: number): void {
     const { keyBytes, keyStart, keyLength, kind, valueBytes, valueStart, valueLength } = row;
     const isPut = kind === KIND_PUT;
     this.#builder.add(

@@ -1,0 +1,274 @@
+/**
+ * Restores a backup of either shape into an empty cluster. See docs/internals/restore.md.
+ *
+ *   1. Check that the cluster is empty, close the gate, and check again.
+ *   2. Split and scatter the regions. Ingest the tables, and compare the digest of each one's range.
+ *   3. For a point in time, apply the logged changes.
+ *   4. Open the gate.
+ *
+ * Each step can be repeated, and the cluster record says which one was reached. So the same call continues an interrupted restore.
+ */
+import type { Env } from '../../base/env.js';
+import { NokvError } from '../../base/errors.js';
+import { MIB } from '../../base/limits.js';
+import type { ObjectStore } from '../../base/object-store.js';
+import { BACKUP_FAMILIES } from '../../engine/backup/cluster-backup.js';
+import type { RestorePlan } from '../../engine/backup/log/restore-plan.js';
+import { type MeterOptions, RestoreMeter } from '../../engine/backup/restore/restore-meter.js';
+import {
+  loadTables,
+  type RestoreTable,
+  tablesOf,
+  wholeRangeOf,
+} from '../../engine/backup/restore/restore-parts.js';
+import {
+  type RestoredBackup,
+  restoredBackupOf,
+} from '../../engine/backup/restore/restore-result.js';
+import {
+  chooseSource,
+  type RestoreChoice,
+  type RestoreSource,
+} from '../../engine/backup/restore/restore-source.js';
+import type { BackupTotals } from '../../engine/digest/backup-digest.js';
+import { timestampOf, wallMsOf } from '../../raftstore/region/timestamp.js';
+import {
+  ABANDONED_RESTORE,
+  type RestoreState,
+  restoreText,
+} from '../../rpc/messages/restore-state.js';
+import { ClusterSink } from './cluster-sink.js';
+import {
+  type ClusterAddress,
+  RestoreSession,
+  STEP_CHECK,
+  STEP_DONE,
+  STEP_LOG,
+  STEP_TABLES,
+} from './restore-session.js';
+import { spreadRegions } from './spread-regions.js';
+import { removeStaging, stagingPath, withStagedTables } from './staged-backup.js';
+
+export interface AbandonOptions {
+  readonly signal?: AbortSignal | undefined;
+  /** Where the backup of a workdir is unpacked for the time of the restore. Default: the current directory. */
+  readonly stagingDirectory?: string | undefined;
+}
+
+export interface ClusterRestoreOptions extends RestoreChoice, MeterOptions, AbandonOptions {
+  /** The size of the regions that the restore creates. Default: 64 MiB, which leaves them room to grow. */
+  readonly regionBytes?: number | undefined;
+}
+
+const REGION_BYTES = 64 * MIB;
+/** The number of applied changes is recorded at this interval. */
+const SAVE_INTERVAL_MS = 10_000;
+/** The longest wait for the cluster's time to pass that of the backup. */
+const CLOCK_WAIT_MS_MAX = 60_000;
+
+/**
+ * After a failure or an abort the cluster goes on refusing clients, unless the restore had not begun to write.
+ * @throws (rejects) NokvError NOKV_INVALID if the cluster has rows; NOKV_REFUSED during another restore, or below cluster version 2;
+ * NOKV_DIFFERENT if a digest differs; NOKV_NOT_FOUND, CorruptionError and the errors of the store; the errors of `connect` and of writes
+ */
+export async function restoreIntoCluster(
+  env: Env,
+  cluster: ClusterAddress,
+  store: ObjectStore,
+  options: ClusterRestoreOptions = {},
+): Promise<RestoredBackup> {
+  const session = await RestoreSession.open(env, cluster);
+  try {
+    const { state } = session;
+    if (state.value === ABANDONED_RESTORE) throw otherRestore(state);
+    const source = await chooseSource(store, continuing(state, options));
+    if (state.value !== 0 && state.value !== source.restoreId) throw otherRestore(state);
+    if (state.value === 0 && (await session.hasRows())) {
+      if (state.finishedId !== source.restoreId) throw notEmpty();
+      return { ...restoredBackupOf(source, undefined), wasRestored: true };
+    }
+    return restoredBackupOf(source, await new ClusterRestore(env, session, source, options).run());
+  } finally {
+    await session.close();
+  }
+}
+
+/**
+ * Deletes the rows of an unfinished restore, and opens the gate. Returns false if the cluster has no unfinished restore.
+ * @throws (rejects) the errors of `connect` and of writes. Calling it again then continues.
+ */
+export async function abandonRestore(
+  env: Env,
+  cluster: ClusterAddress,
+  { signal, stagingDirectory = '.' }: AbandonOptions = {},
+): Promise<boolean> {
+  const session = await RestoreSession.open(env, cluster);
+  try {
+    const { value, step } = session.state;
+    if (value !== 0 && step === STEP_CHECK) await session.release();
+    else if (value !== 0) {
+      // The other id keeps the restore from continuing on top of partly deleted rows.
+      await session.claim({ value: ABANDONED_RESTORE, step: STEP_TABLES, backup: 0, atMs: 0 });
+      const sink = new ClusterSink(env, session.calls, false, signal);
+      for (const family of BACKUP_FAMILIES) await sink.clear(wholeRangeOf(family));
+      await session.finish();
+    }
+    await removeStaging(env, stagingPath(env.fs, stagingDirectory, session.identity));
+    return value !== 0;
+  } finally {
+    await session.close();
+  }
+}
+
+/** "The newest backup" and "the end of the log" may have moved on since the first run of an unfinished restore. */
+function continuing({ value, backup, atMs }: RestoreState, choice: RestoreChoice): RestoreChoice {
+  const { id = backup, at = 0, signal } = choice;
+  const isSame = value !== 0 && id === backup && (at === 'latest' ? atMs !== 0 : at === atMs);
+  return isSame ? { id, at: atMs === 0 ? undefined : atMs, signal } : choice;
+}
+
+class ClusterRestore {
+  readonly #env: Env;
+  readonly #session: RestoreSession;
+  readonly #source: RestoreSource;
+  readonly #options: ClusterRestoreOptions;
+  readonly #meter: RestoreMeter;
+  /** The step that earlier runs have reached. */
+  readonly #firstStep: number;
+  readonly #sink: ClusterSink;
+
+  constructor(
+    env: Env,
+    session: RestoreSession,
+    source: RestoreSource,
+    options: ClusterRestoreOptions,
+  ) {
+    this.#env = env;
+    this.#session = session;
+    this.#source = source;
+    this.#options = options;
+    this.#meter = new RestoreMeter(env.clock, options);
+    this.#firstStep = session.state.value === 0 ? STEP_CHECK : session.state.step;
+    this.#sink = new ClusterSink(env, session.calls, this.#firstStep > STEP_CHECK, options.signal);
+  }
+
+  /** Returns the totals that were compared, or undefined if an earlier run has compared them. */
+  async run(): Promise<BackupTotals | undefined> {
+    const [session, { log }] = [this.#session, this.#source];
+    this.#meter.expect(log?.logBytes ?? 0);
+    let compared: BackupTotals | undefined;
+    try {
+      if (this.#firstStep >= STEP_LOG) await this.#claim(this.#firstStep);
+      else compared = await this.#withTables((tables) => this.#load(tables));
+      if (log !== undefined && this.#firstStep < STEP_DONE) await this.#applyLog(log);
+      // If only a few nodes learn of the end, the next run must write nothing while that news spreads.
+      await session.advance(STEP_DONE);
+      await session.finish();
+      return compared;
+    } catch (error) {
+      throw await this.#failure(error);
+    }
+  }
+
+  #withTables<T>(work: (tables: readonly RestoreTable[]) => Promise<T>): Promise<T> {
+    const { store, backup } = this.#source;
+    if (backup.kind === 'cluster') return work(tablesOf(store, backup.record));
+    const { stagingDirectory = '.' } = this.#options;
+    const directory = stagingPath(this.#env.fs, stagingDirectory, this.#session.identity);
+    return withStagedTables(this.#env, store, backup.record, directory, this.#meter, work);
+  }
+
+  async #claim(step: number): Promise<void> {
+    const { restoreId: value, backup, log } = this.#source;
+    this.#options.signal?.throwIfAborted();
+    const atMs = log?.timeMs ?? 0;
+    await this.#session.claim({ value, step, backup: backup.id, atMs });
+  }
+
+  async #load(tables: readonly RestoreTable[]): Promise<BackupTotals> {
+    const session = this.#session;
+    const { regionBytes = REGION_BYTES, signal } = this.#options;
+    await this.#claim(this.#firstStep);
+    if (this.#firstStep === STEP_CHECK) {
+      if (await session.hasRows()) throw notEmpty();
+      await this.#waitForClock();
+      await spreadRegions(session.admin, tables, regionBytes, signal);
+      await session.advance(STEP_TABLES);
+    }
+    this.#meter.expect(tables.reduce((sum, { bytes }) => sum + bytes, 0));
+    return loadTables(this.#env, tables, this.#sink, this.#meter);
+  }
+
+  /** Lets the cluster's timestamps pass those of the backup. Moving them ahead instead would make rows expire early. */
+  async #waitForClock(): Promise<void> {
+    const { clock, log: logger } = this.#env;
+    const { backup, log } = this.#source;
+    if (backup.kind !== 'cluster') return;
+    const above = Math.max(backup.record.timestamp, timestampOf(log?.timeMs ?? 0));
+    for (;;) {
+      const leadMs = wallMsOf(above) - wallMsOf((await this.#session.present()).version);
+      if (leadMs < 0) return;
+      if (leadMs > CLOCK_WAIT_MS_MAX) {
+        logger.write('warn', "the backup's timestamp is ahead of the cluster's time", { leadMs });
+        return;
+      }
+      this.#options.signal?.throwIfAborted();
+      await clock.sleep(Math.min(leadMs + 1, 1000));
+    }
+  }
+
+  /** Replaying the log from any point that was reached before gives the same rows, so the progress is recorded only now and then. */
+  async #applyLog(log: RestorePlan): Promise<void> {
+    const [session, { clock }] = [this.#session, this.#env];
+    // A new claim keeps a delayed attempt of an ingest from landing on top of the changes.
+    if (this.#firstStep < STEP_LOG) await this.#claim(STEP_LOG);
+    const skipped = session.state.step - STEP_LOG;
+    let [count, savedMs] = [0, clock.monotonicMs()];
+    for await (const changes of this.#meter.changesOf(log)) {
+      await this.#sink.apply(changes.slice(Math.max(0, skipped - count)));
+      count += changes.length;
+      if (count <= skipped || clock.monotonicMs() - savedMs < SAVE_INTERVAL_MS) continue;
+      await this.#sink.flush();
+      await session.advance(STEP_LOG + count);
+      savedMs = clock.monotonicMs();
+    }
+    await this.#sink.flush();
+  }
+
+  /** Opens the gate again if nothing was written. Otherwise the returned error says that the gate stays closed. */
+  async #failure(error: unknown): Promise<unknown> {
+    const session = this.#session;
+    if (session.isClaimed && session.state.step === STEP_CHECK) {
+      await session.release().catch(() => undefined);
+    }
+    if (session.state.value === 0 || !(error instanceof NokvError)) return error;
+    const { code, message, details, retryable } = error;
+    if (code === 'NOKV_REFUSED') return error;
+    const hint =
+      'The cluster refuses clients until the restore has finished. Fix the cause and run the command again, or delete the ' +
+      'restored rows with "nokv backup restore --cluster ADDR --abandon"';
+    return new NokvError(code, message, { hint, details, retryable, cause: error });
+  }
+}
+
+function notEmpty(): NokvError {
+  return new NokvError('NOKV_INVALID', 'Cannot restore into the cluster: it is not empty', {
+    hint: 'Start a new cluster, and keep its clients away until the restore has begun; nothing is ever overwritten',
+  });
+}
+
+function otherRestore(state: RestoreState): NokvError {
+  const { value, backup, atMs } = state;
+  const at = atMs === 0 ? '' : ` --at ${new Date(atMs).toISOString()}`;
+  const abandon = '"nokv backup restore --cluster ADDR --abandon"';
+  return new NokvError(
+    'NOKV_REFUSED',
+    `Cannot start this restore, because another one has not finished: ${restoreText(state)}`,
+    {
+      hint:
+        value === ABANDONED_RESTORE
+          ? `Run ${abandon} again`
+          : `Continue it from the same target with --id ${backup}${at}, or delete its rows with ${abandon}`,
+    },
+  );
+}

@@ -1,0 +1,170 @@
+/**
+ * The connection of one restore to its cluster, and the changes of the restore's state in the cluster record. That state closes the gate
+ * of the stores (raftstore/cluster/restore-gate.ts), and tells a later run where to continue. See docs/internals/restore.md.
+ */
+import type { Env } from '../../base/env.js';
+import { NokvError } from '../../base/errors.js';
+import { AdminSession } from '../../client/admin/admin-session.js';
+import { readForChange, setRestore } from '../../client/admin/cluster-settings.js';
+import { holdHistory } from '../../client/history-hold.js';
+import { type ClusterCalls, resultOf } from '../../client/routing/cluster-calls.js';
+import {
+  type ConnectOptions,
+  reachCluster,
+  type ReachedCluster,
+} from '../../client/routing/reach-cluster.js';
+import { BACKUP_FAMILIES } from '../../engine/backup/cluster-backup.js';
+import { wholeRangeOf } from '../../engine/backup/restore/restore-parts.js';
+import { FAMILY_NOTES } from '../../engine/key.js';
+import { ClientRecord } from '../../rpc/messages/cluster-record.js';
+import type { ReadSnapshot } from '../../rpc/messages/kv.js';
+import { laterRestore, type RestoreState } from '../../rpc/messages/restore-state.js';
+
+/** The gate is closed, but the restore has not confirmed yet that the cluster is empty. Any rows belong to the cluster's users. */
+export const STEP_CHECK = 0;
+/** The tables are being loaded. */
+export const STEP_TABLES = 1;
+/** The tables are loaded and compared. A later step is this one plus the number of logged changes that are applied. */
+export const STEP_LOG = 2;
+/** All rows are written. */
+export const STEP_DONE = 2 ** 52;
+
+export interface ClusterAddress extends Pick<ConnectOptions, 'secret' | 'tls'> {
+  /** Some nodes of the cluster. */
+  readonly addresses: readonly string[];
+}
+
+/** A call outlasts an election, and a store that stalls its writes. */
+const CALL_TIMEOUT_MS = 60_000;
+/** A run is the revision of its claim, followed by random bits that tell simultaneous claims apart. */
+const RUNS_PER_REVISION = 2 ** 20;
+const WHAT = 'restore into the cluster';
+
+class RestorerRecord extends ClientRecord {
+  restoreRun: number | undefined = undefined;
+}
+
+export class RestoreSession {
+  readonly admin: AdminSession;
+  readonly identity: number;
+  /** The state as this session has last read or written it. */
+  state: RestoreState;
+  readonly #env: Env;
+  readonly #cluster: ReachedCluster;
+  readonly #records: RestorerRecord;
+
+  private constructor(
+    env: Env,
+    admin: AdminSession,
+    cluster: ReachedCluster,
+    records: RestorerRecord,
+    state: RestoreState,
+  ) {
+    this.admin = admin;
+    this.#cluster = cluster;
+    this.identity = records.record.identity;
+    this.state = state;
+    this.#env = env;
+    this.#records = records;
+  }
+
+  /** Connects as an ordinary client. @throws (rejects) the errors of `connect`; NokvError NOKV_REFUSED below cluster version 2 */
+  static async open(env: Env, { addresses, ...keys }: ClusterAddress): Promise<RestoreSession> {
+    const records = new RestorerRecord();
+    const admin = new AdminSession(env, addresses, { ...keys, records });
+    try {
+      const { restore } = (await readForChange(WHAT, admin)).record;
+      const options = { ...keys, timeoutMs: CALL_TIMEOUT_MS };
+      const cluster = await reachCluster(env, addresses, options, records);
+      return new RestoreSession(env, admin, cluster, records, restore);
+    } catch (error) {
+      admin.close();
+      throw error;
+    }
+  }
+
+  get calls(): ClusterCalls {
+    return this.#cluster.calls;
+  }
+
+  /** True once this session has closed the gate. */
+  get isClaimed(): boolean {
+    return this.#records.restoreRun !== undefined;
+  }
+
+  /**
+   * Closes the gate for all clients but this session, which includes an earlier run of the restore. When the call resolves, each write
+   * of those clients has been applied, or never will be.
+   */
+  async claim(fields: Pick<RestoreState, 'value' | 'step' | 'backup' | 'atMs'>): Promise<void> {
+    const random = this.#env.random.u32() % RUNS_PER_REVISION;
+    const run = (this.state.revision + 1) * RUNS_PER_REVISION + random;
+    await this.#change({ ...fields, run });
+    this.#records.restoreRun = run;
+    // A leader proposes writes in the order of their arrival. This one has no operations, and its read set takes it to every region.
+    const rows = { start: undefined, end: undefined };
+    const unchanged = [{ family: FAMILY_NOTES, rows, since: 0, expiresAt: 0 }];
+    await this.calls.run(
+      'restore',
+      { kind: 'write', conditions: [], unchanged, operations: [] },
+      0,
+    );
+  }
+
+  advance(step: number): Promise<void> {
+    return this.#change({ step });
+  }
+
+  /** Opens the gate of a cluster to which the restore has written nothing. */
+  release(): Promise<void> {
+    return this.#change({ value: 0, step: 0, backup: 0, atMs: 0 });
+  }
+
+  /** Opens the gate, and makes all earlier states of the cluster unreadable. */
+  async finish(): Promise<void> {
+    const finishedTs = Math.max(this.state.finishedTs, (await this.present()).version);
+    await this.#change({ value: 0, step: 0, finishedId: this.state.value, finishedTs });
+  }
+
+  /** Returns a snapshot that contains every acknowledged write. */
+  async present(): Promise<ReadSnapshot> {
+    const hold = await holdHistory(this.#env, this.calls);
+    hold.release();
+    return hold.at;
+  }
+
+  /** True if the cluster has a row that a backup would hold. The other notes of Redis gateways do not count. */
+  async hasRows(): Promise<boolean> {
+    for (const family of BACKUP_FAMILIES) {
+      const range = wholeRangeOf(family);
+      const limits = { rowsMax: 1, bytesMax: 1, isReverse: false, isKeysOnly: true, at: undefined };
+      const page = await this.calls.run('restore', { kind: 'scan', ...range, ...limits }, 0);
+      if (resultOf('scan', page).rows.length > 0) return true;
+    }
+    return false;
+  }
+
+  /** @throws (rejects) NokvError NOKV_REFUSED if another process has changed the state; NOKV_TIMEOUT without a majority of the stores */
+  async #change(fields: Partial<RestoreState>): Promise<void> {
+    const before = await readForChange(WHAT, this.admin);
+    const found = before.record.restore;
+    if (laterRestore(this.state, found) !== this.state) throw takenOver();
+    const next = { ...this.state, ...fields, revision: this.state.revision + 1 };
+    const { restore } = (await setRestore(this.admin, before, next)).record;
+    if (laterRestore(next, restore) !== next) throw takenOver();
+    this.state = restore;
+  }
+
+  async close(): Promise<void> {
+    this.admin.close();
+    await this.calls.close();
+    this.#cluster.nodes.close();
+  }
+}
+
+function takenOver(): NokvError {
+  const message = 'Cannot go on with the restore: another process is restoring into the cluster';
+  return new NokvError('NOKV_REFUSED', message, {
+    hint: 'Run only one "nokv backup restore" for a cluster at a time',
+  });
+}

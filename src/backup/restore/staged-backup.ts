@@ -1,0 +1,147 @@
+/**
+ * Presents the backup of a workdir as tables for a cluster. Such a backup consists of the files of an LSM tree, with deletes, old versions
+ * and value-log pointers. So it is restored into a temporary workdir, and each table is built from the visible rows when it is needed.
+ */
+import type { Env, Fs } from '../../base/env.js';
+import { NokvError } from '../../base/errors.js';
+import { MIB } from '../../base/limits.js';
+import type { ObjectStore } from '../../base/object-store.js';
+import { lockPatiently } from '../../base/patient-lock.js';
+import { BACKUP_FAMILIES } from '../../engine/backup/cluster-backup.js';
+import type { BackupRecord } from '../../engine/backup/format.js';
+import { copyBackup } from '../../engine/backup/restore/copy-backup.js';
+import { openBorrowing, scanOf } from '../../engine/backup/restore/database-sink.js';
+import { removeDirectory } from '../../engine/backup/restore/restore-directory.js';
+import type { RestoreMeter } from '../../engine/backup/restore/restore-meter.js';
+import {
+  type RestoreRange,
+  type RestoreTable,
+  wholeRangeOf,
+} from '../../engine/backup/restore/restore-parts.js';
+import type { Db } from '../../engine/db.js';
+import { ContentDigest } from '../../engine/digest/content-digest.js';
+import { digestText } from '../../engine/digest/row-digest.js';
+import type { Snapshot } from '../../engine/read/snapshot.js';
+import { SYSTEM_FAMILY } from '../../engine/requests.js';
+import { STORE_KEY } from '../../raftstore/region/store-rows.js';
+import { identityText } from '../../rpc/messages/cluster-record.js';
+import { type PlainRow, tableOfRows } from './table-of-rows.js';
+
+const TABLE_BYTES = 8 * MIB;
+/** What a row adds to a table beside its key and value. */
+const ROW_BYTES = 16;
+/** The event loop gets a turn after this many steps of a digest. */
+const TURN_STEPS = 16;
+
+/** The directory has the same name in every run for a cluster, so that the next run removes what a killed one has left. */
+export function stagingPath(fs: Fs, parent: string, identity: number): string {
+  return fs.join(parent, `nokv-restore-${identityText(identity)}`);
+}
+
+/** Removes a staging directory if it exists. @throws (rejects) LockedError if another restore uses it; IoError */
+export async function removeStaging(env: Env, directory: string): Promise<void> {
+  if (env.fs.stat(directory) === undefined) return;
+  (await lockPatiently(() => env.fs.lockDirectory(directory), env.clock, env.log)).release();
+  removeDirectory(env.fs, directory);
+}
+
+/**
+ * Stages a backup in `directory`, passes its tables to `work`, and removes the directory.
+ * @throws (rejects) NokvError NOKV_INVALID for the backup of a cluster node; the errors of a restore into a workdir, and of `work`
+ */
+export async function withStagedTables<T>(
+  env: Env,
+  store: ObjectStore,
+  record: BackupRecord,
+  directory: string,
+  meter: RestoreMeter,
+  work: (tables: readonly RestoreTable[]) => Promise<T>,
+): Promise<T> {
+  const { fs } = env;
+  await removeStaging(env, directory);
+  fs.makeDirectory(directory);
+  const lock = await lockPatiently(() => fs.lockDirectory(directory), env.clock, env.log);
+  let db: Db | undefined;
+  try {
+    const workdir = fs.join(directory, 'workdir');
+    fs.makeDirectory(workdir);
+    await copyBackup(env, store, record, workdir, meter);
+    db = await openBorrowing(env, workdir, { readOnly: true });
+    if (db.has(STORE_KEY, { columnFamily: SYSTEM_FAMILY })) throw backupOfNode(record);
+    const snapshot = db.snapshot();
+    const tables: RestoreTable[] = [];
+    for (const family of BACKUP_FAMILIES) {
+      for await (const table of tablesIn(env, db, snapshot, family)) {
+        meter.signal?.throwIfAborted();
+        tables.push(table);
+      }
+    }
+    return await work(tables);
+  } finally {
+    await db?.close();
+    lock.release();
+    removeDirectory(fs, directory);
+  }
+}
+
+/** Divides a column family into tables, and computes their digests from the database. */
+async function* tablesIn(
+  env: Env,
+  db: Db,
+  snapshot: Snapshot,
+  family: number,
+): AsyncGenerator<RestoreTable, void, void> {
+  const { start: lowest = new Uint8Array(0), end } = wholeRangeOf(family);
+  let start: Uint8Array | undefined = lowest;
+  while (start !== undefined) {
+    const totals = new ContentDigest();
+    const sizeOf = (): number => totals.bytes + totals.rows * ROW_BYTES;
+    const walk = db
+      .entryReader()
+      .digest(scanOf({ family, start, end }), snapshot.createdMs, totals);
+    const first: Uint8Array = start;
+    try {
+      let isMore = walk.step();
+      for (let steps = 1; isMore && sizeOf() < TABLE_BYTES; steps++) {
+        if (steps % TURN_STEPS === 0) await env.clock.nextTurn();
+        isMore = walk.step();
+      }
+      start = isMore ? walk.nextKey : undefined;
+    } finally {
+      walk.close();
+    }
+    const range = { family, start: first, end: start ?? end };
+    const { rows, earliestExpiry } = totals;
+    if (rows === 0) continue;
+    yield {
+      name: `the rows of ${db.workdir}`,
+      family,
+      first,
+      bytes: sizeOf(),
+      rows,
+      digest: digestText(totals),
+      earliestExpiry,
+      read: async () => {
+        await env.clock.nextTurn();
+        return tableOfRows(env, family, rowsIn(db, snapshot, range));
+      },
+    };
+  }
+}
+
+function* rowsIn(db: Db, snapshot: Snapshot, range: RestoreRange): Generator<PlainRow, void, void> {
+  const iterator = db.iterator({ ...scanOf(range), snapshot });
+  try {
+    for (let isThere = iterator.first(); isThere; isThere = iterator.next()) yield iterator;
+  } finally {
+    iterator.close();
+  }
+}
+
+function backupOfNode(record: BackupRecord): NokvError {
+  return new NokvError(
+    'NOKV_INVALID',
+    `Cannot restore backup ${record.id} into a cluster: it holds the workdir of one store, which may lack rows and transactions`,
+    { hint: 'Take backups of a cluster with "nokv backup create --cluster"' },
+  );
+}

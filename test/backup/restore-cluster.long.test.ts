@@ -1,0 +1,410 @@
+/** A restore fills an empty cluster with exactly the rows of a backup, and no client sees a part of them. */
+import { describe, expect, it } from 'vitest';
+import { backupCluster } from '../../src/backup/backup-cluster.js';
+import {
+  abandonRestore,
+  type ClusterRestoreOptions,
+  restoreIntoCluster,
+} from '../../src/backup/restore/restore-cluster.js';
+import type { Env } from '../../src/base/env.js';
+import { MIB } from '../../src/base/limits.js';
+import type { ObjectStore } from '../../src/base/object-store.js';
+import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
+import { reachCluster } from '../../src/client/routing/reach-cluster.js';
+import { createBackup } from '../../src/engine/backup/create-backup.js';
+import { restoreWith } from '../../src/engine/backup/restore-backup.js';
+import { openTarget } from '../../src/engine/backup/target.js';
+import { openDb } from '../../src/engine/db.js';
+import { FAMILY_DEFAULT, FAMILY_NOTES } from '../../src/engine/key.js';
+import { NOTES_FAMILY, SYSTEM_FAMILY } from '../../src/engine/requests.js';
+import { diagnoseCluster } from '../../src/cli/doctor/cluster-checks.js';
+import { startNode } from '../../src/node/store/node.js';
+import { ClusterState } from '../../src/raftstore/cluster/cluster-state.js';
+import { StoreTimestamps } from '../../src/raftstore/time/store-timestamps.js';
+import { ClusterSurveyor } from '../../src/tools/diagnose/cluster-surveyor.js';
+import { SplitWorld } from '../client/split-world.js';
+import { all, patch } from '../patch.js';
+import { ENGINE, regionsCutAt, type SimulatedWorld } from '../simulated-world.js';
+import {
+  lineOf,
+  linesOfCluster,
+  linesOfDatabase,
+  put,
+  sampleRows,
+  writeBackup,
+  writeLog,
+} from './restore-fixture.js';
+
+const times = { tickMs: 100, electionTicks: 6, heartbeatTicks: 2, hibernateTicks: 10 };
+const RESTORING = {
+  code: 'NOKV_REFUSED',
+  message: 'Cannot use the cluster: backup 1 is being restored',
+};
+
+/** The machine of the operator, whose process can be killed. */
+class Operator {
+  env: Env;
+  readonly #world: SimulatedWorld;
+  readonly #addresses: readonly string[];
+
+  constructor(world: SimulatedWorld, addresses: readonly string[]) {
+    this.#world = world;
+    this.#addresses = addresses;
+    this.env = world.machineAt('10.0.3.1').start().env;
+  }
+
+  store(): Promise<ObjectStore> {
+    return openTarget(this.env, '/backups');
+  }
+
+  async start(options: ClusterRestoreOptions = {}, store?: ObjectStore) {
+    const cluster = { addresses: this.#addresses };
+    const all = { stagingDirectory: '/staging', ...options };
+    return restoreIntoCluster(this.env, cluster, store ?? (await this.store()), all);
+  }
+
+  restore(options?: ClusterRestoreOptions, store?: ObjectStore) {
+    return this.#world.settled(this.start(options, store));
+  }
+
+  /** Starts a slow restore, and kills it when it has done this share of its work. */
+  async killAt(share: number, options: ClusterRestoreOptions = {}): Promise<void> {
+    let isThere = false;
+    const onProgress = (done: number, total: number): void =>
+      void (isThere ||= done >= share * total);
+    let failure: unknown;
+    this.start({ bytesPerSecond: 20_000, onProgress, ...options }).catch(
+      (error: unknown) => (failure = error),
+    );
+    await this.#world.until(() => isThere || failure !== undefined);
+    expect(failure).toBeUndefined();
+    this.kill();
+  }
+
+  kill(): void {
+    const machine = this.#world.machineAt('10.0.3.1');
+    machine.die({ kind: 'kill' });
+    this.env = machine.start().env;
+  }
+
+  abandon(): Promise<boolean> {
+    return this.#world.settled(abandonRestore(this.env, { addresses: this.#addresses }));
+  }
+
+  async lines(): Promise<string[]> {
+    const { calls, nodes } = await this.#world.settled(reachCluster(this.env, this.#addresses));
+    return this.#world.settled(linesOfCluster(calls)).finally(() => nodes.close());
+  }
+}
+
+async function setUp(cuts: readonly string[] = [], seed = 1) {
+  const world = await new SplitWorld(seed, cuts, { times }).start();
+  const operator = new Operator(world, world.addresses);
+  return { world, operator, store: await operator.store(), db: await world.connect() };
+}
+
+describe('a restore into a cluster', () => {
+  it('keeps all clients out until a second run has finished it, and then shows no earlier state', async () => {
+    const { world, operator, store, db } = await setUp();
+    const rows = sampleRows(200, operator.env.clock.nowMs() + 3_600_000);
+    await world.settled(writeBackup(operator.env, store, rows));
+    await world.settled(db.put('census/1', 'a note of a gateway', { columnFamily: NOTES_FAMILY }));
+    const watch = db.watch();
+    const watching = watch.next().catch((error: unknown) => error);
+    await world.world.run(500);
+    const token = watch.token ?? '';
+
+    await operator.killAt(0.5, { regionBytes: 10_000 });
+    const halfwayMs = operator.env.clock.nowMs();
+    expect(world.regions()).toBeGreaterThan(2);
+    const calls = [
+      () => db.get('k0001'),
+      () => db.put('x', '1'),
+      () => db.count(),
+      () => db.watch().next(),
+    ];
+    for (const call of calls) {
+      await expect(world.settled<unknown>(call())).rejects.toMatchObject(RESTORING);
+    }
+    const place = { cluster: world.addresses.join(), secret: undefined };
+    const files = {
+      'secret-file': undefined,
+      'tls-ca': undefined,
+      'tls-cert': undefined,
+      'tls-key': undefined,
+    };
+    const survey = await world.settled(
+      new ClusterSurveyor({ ...place, ...files }, world.clientEnv()).examine(),
+    );
+    const errors = diagnoseCluster(survey, {}).findings.filter(
+      ({ severity }) => severity === 'error',
+    );
+    expect(errors).toMatchObject([
+      { id: 'restore-unfinished', evidence: ['backup 1 is being restored'] },
+    ]);
+
+    // A newer backup does not change what the same command continues, and cannot be restored meanwhile.
+    await world.settled(
+      writeBackup(operator.env, await operator.store(), [put('other', 'backup')]),
+    );
+    await expect(operator.restore({ id: 2 })).rejects.toThrow('another one has not finished');
+    const counted = await operator.store();
+    const read: string[] = [];
+    patch(
+      counted,
+      'get',
+      (get) => (name, signal) => (read.push(name), get.call(counted, name, signal)),
+    );
+    expect(await operator.restore({}, counted)).toMatchObject({
+      id: 1,
+      compared: { rows: rows.length },
+    });
+    expect(read.filter((name) => name.endsWith('.sst')).length).toBeLessThan(9);
+
+    expect(await operator.lines()).toEqual(rows.map(lineOf));
+    expect(await world.settled(watching)).toBeInstanceOf(Error);
+    await expect(world.settled(db.watch({ after: token }).next())).rejects.toMatchObject({
+      code: 'NOKV_HISTORY_GONE',
+    });
+    await expect(world.settled(db.count({ asOf: halfwayMs }))).rejects.toMatchObject({
+      code: 'NOKV_CHANGED',
+    });
+    const later = db.watch().next();
+    await world.settled(
+      db.batch([
+        { type: 'put', key: 'a', value: '1' },
+        { type: 'del', key: 'k0199' },
+      ]),
+    );
+    expect((await world.settled(later)).value).toMatchObject({ type: 'put' });
+    expect(await operator.restore({ id: 1 })).toMatchObject({ wasRestored: true });
+    await expect(operator.restore({ id: 2 })).rejects.toThrow('it is not empty');
+  });
+
+  it('shows no part of the rows on a store that missed the beginning or the end', async () => {
+    const { world, operator, store } = await setUp();
+    const rows = sampleRows(100, 0);
+    await world.settled(writeBackup(operator.env, store, rows));
+    const askStore3 = async (timeMs: number) => {
+      const at = { version: 0, timeMs, regionId: 0 };
+      const call = {
+        kind: 'get',
+        family: FAMILY_DEFAULT,
+        keys: [Buffer.from('k0000')],
+        bytesMax: 100,
+        at,
+      } as const;
+      const request = {
+        leftMs: 1000,
+        regionId: 1,
+        rangeVersion: 0,
+        term: 0,
+        requestId: undefined,
+        call,
+      };
+      const { result } = await world.settled(
+        world.nodes.get(3)?.store.handle(request, () => false) ?? Promise.reject(new Error()),
+      );
+      return result?.kind === 'get' ? result.values[0] : undefined;
+    };
+    expect(await operator.lines()).toEqual([]);
+    world.kill(3, 1);
+    await operator.killAt(0.3);
+    const earlyMs = operator.env.clock.nowMs();
+    await world.world.run(100);
+    await operator.killAt(0.8);
+    await world.settled(world.startStore(3));
+    for (let step = 0; step < 300; step++, await world.world.run(5))
+      expect(await askStore3(earlyMs)).toBeUndefined();
+    expect(
+      world.nodes.get(3)?.store.peers[Symbol.iterator]().next().value?.region.nowMs,
+    ).toBeGreaterThan(earlyMs);
+    world.kill(3, 2);
+    await operator.restore();
+    await world.settled(world.startStore(3));
+    for (let step = 0; step < 300; step++, await world.world.run(5))
+      expect(await askStore3(earlyMs)).toBeUndefined();
+    expect(await operator.lines()).toEqual(rows.map(lineOf));
+  });
+
+  it('finds a write that a leader has accepted just before the gate closed, and opens the gate again', async () => {
+    const { world, operator, store, db } = await setUp(['g']);
+    await world.settled(writeBackup(operator.env, store, sampleRows(5, 0)));
+    await world.settled(db.count());
+    // The leader takes the write while the claim is being stored, and then waits long for its timestamp.
+    let writing: Promise<unknown> | undefined;
+    const undo = patch(
+      ClusterState.prototype,
+      'merge',
+      (merge) =>
+        function (this: ClusterState, other) {
+          if (writing === undefined && other.restore.value !== 0) {
+            const call = {
+              kind: 'write',
+              conditions: [],
+              operations: [{ ...put('z', '1'), ttlMs: 0 }],
+            } as const;
+            const request = {
+              leftMs: 5000,
+              regionId: 2,
+              rangeVersion: 0,
+              term: 0,
+              requestId: undefined,
+              call,
+            };
+            writing = Promise.all(
+              [...world.nodes.values()].map(({ store }) => store.handle(request, () => false)),
+            );
+          }
+          return merge.call(this, other);
+        },
+    );
+    let isDelayed = false;
+    const undoDelay = patch(
+      StoreTimestamps.prototype,
+      'next',
+      (next) =>
+        async function (this: StoreTimestamps, count, above) {
+          if (writing !== undefined && !isDelayed) {
+            isDelayed = true;
+            await world.nap(300);
+          }
+          return next.call(this, count, above);
+        },
+    );
+    await expect(operator.restore().finally(all(undo, undoDelay))).rejects.toThrow(
+      'it is not empty',
+    );
+    expect(await operator.lines()).toEqual([lineOf(put('z', '1'))]);
+  });
+
+  it('stays closed on a corrupt backup until the restore is abandoned, and serves only the last run', async () => {
+    const { world, operator, store, db } = await setUp(['k0050']);
+    const tables = await world.settled(writeBackup(operator.env, store, sampleRows(100, 0)));
+    await world.settled(store.put(tables[5]?.name ?? '', Buffer.from('garbage')));
+    const rows = sampleRows(150, 0).slice(40);
+    await world.settled(writeBackup(operator.env, store, rows, { leadMs: 8000 }));
+    const aheadMs = operator.env.clock.nowMs() + 8000;
+    const failure = await operator.restore({ id: 1 }).catch((error: unknown) => error);
+    expect(failure).toMatchObject({
+      code: 'NOKV_CORRUPTION',
+      hint: expect.stringContaining('--abandon') as string,
+    });
+    await expect(world.settled(db.get('k0001'))).rejects.toMatchObject(RESTORING);
+    expect(await operator.abandon()).toBe(true);
+    expect(await operator.lines()).toEqual([]);
+
+    let isRunning = false;
+    const slow = operator
+      .start({ bytesPerSecond: 5000, onProgress: () => (isRunning = true) })
+      .catch((error: unknown) => error);
+    await world.until(() => isRunning);
+    expect(operator.env.clock.nowMs()).toBeGreaterThan(aheadMs - 1000);
+    await operator.restore();
+    expect(await world.settled(slow)).toMatchObject({ code: 'NOKV_REFUSED' });
+    expect(await operator.abandon()).toBe(false);
+    expect(await operator.lines()).toEqual(rows.map(lineOf));
+  });
+
+  it('continues in the log after a kill, with range deletes and a value above the limit of a write', async () => {
+    const { world, operator, store } = await setUp(['k0002']);
+    const rows = sampleRows(4, 0);
+    const [start, end] = [Buffer.from('k0001'), Buffer.from('k0003')];
+    const counters = Array.from({ length: 12 }, (_, i) => [
+      put('a', 'x'.repeat(3000)),
+      put('a', String(i)),
+      put('z', String(i)),
+    ]);
+    const large = put('zz', 'y'.repeat(17 * MIB));
+    const [, ...times] = await world.settled(
+      writeLog(operator.env, store, rows, [
+        [
+          put('k0001', 'deleted next'),
+          { type: 'deleteRange', family: FAMILY_DEFAULT, start, end },
+          put('k0002', 'again'),
+        ],
+        ...counters,
+        [{ type: 'del', family: FAMILY_NOTES, key: Buffer.from('redis/empty') }, large],
+        [put('a', 'too late')],
+      ]),
+    );
+    const at = times.at(-2) ?? 0;
+    const admin = new ClusterAdmin(world.addresses, { env: world.clientEnv() });
+    void operator.start({ at, bytesPerSecond: 2500 }).catch(() => undefined);
+    while ((await world.settled(admin.settings())).record.restore.step <= 2)
+      await world.world.run(1000);
+    operator.kill();
+    expect(await operator.restore({ at })).toMatchObject({ atMs: at });
+    const [empty, k0, , , k3, other] = rows;
+    const wanted = [
+      empty,
+      put('a', '11'),
+      k0,
+      put('k0002', 'again'),
+      k3,
+      put('z', '11'),
+      large,
+      other,
+    ];
+    expect(await operator.lines()).toEqual(wanted.map((row) => row && lineOf(row)));
+  });
+
+  it("takes a workdir's backup into a cluster without PD, and removes the staged files of a killed run", async () => {
+    const world = new SplitWorld(1);
+    const address = '10.0.0.1:20170';
+    const listen = { host: '10.0.0.1', port: 20_170 };
+    const own = {
+      workdir: '/store',
+      clusterId: 'c',
+      storeId: 1,
+      listen,
+      stores: [{ storeId: 1, address }],
+    };
+    const options = { ...own, isFirstStart: true, allowEverybody: true, times, engine: ENGINE };
+    await world.settled(startNode(world.machineAt(listen.host).start().env, options));
+    const operator = new Operator(world, [address]);
+    const fill = async (): Promise<string[]> => {
+      const db = await openDb(operator.env, '/db', ENGINE);
+      for (const { key, value } of sampleRows(50, 0).slice(0, -2)) await db.put(key, value);
+      await db.put('in the value log', 'v'.repeat(5000), { ttlMs: 3_600_000 });
+      await db.put('versioned', 'new', { version: 2 ** 52 });
+      await db.put('versioned', 'old', { version: 5000 });
+      await db.put('redis/empty', 'the empty Redis key', { columnFamily: SYSTEM_FAMILY });
+      await db.put('redis/count', 'not a row', { columnFamily: SYSTEM_FAMILY });
+      await db.flush();
+      await db.deleteRange('k0010', 'k0020');
+      await createBackup(db.parts, () => false, '/backups', {});
+      return linesOfDatabase(db);
+    };
+    const lines = await world.settled(fill());
+    await operator.killAt(0.5, { bytesPerSecond: 2000 });
+    expect(operator.env.fs.list('/staging')).toHaveLength(1);
+    expect(await operator.restore({ regionBytes: 1 })).toMatchObject({
+      workdir: '/db',
+      compared: { rows: lines.length },
+    });
+    expect(operator.env.fs.list('/staging')).toEqual([]);
+    expect(await operator.lines()).toEqual(lines);
+  });
+
+  it('scatters the new regions over all stores, and yields a cluster whose own backup has the same digest', async () => {
+    const regions = regionsCutAt([], [1, 2, 3]);
+    const world = await new SplitWorld(1, [], { times, regions }, [1, 2, 3, 4, 5]).start();
+    const operator = new Operator(world, world.addresses);
+    const rows = sampleRows(100, 0);
+    await world.settled(writeBackup(operator.env, await operator.store(), rows));
+    await world.world.run(2000);
+    const { compared } = await operator.restore({ regionBytes: 4000 });
+    const replicas = [...world.nodes.values()].map(({ store }) => [...store.peers].length);
+    expect(Math.min(...replicas)).toBeGreaterThanOrEqual(2);
+    expect(await operator.lines()).toEqual(rows.map(lineOf));
+    const cluster = await world.settled(reachCluster(operator.env, world.addresses));
+    const { id } = await world.settled(
+      backupCluster(operator.env, cluster, await operator.store()),
+    );
+    const copy = await world.settled(
+      restoreWith(operator.env, '/backups', '/copy', { id }, ENGINE),
+    );
+    expect(copy.compared).toEqual(compared);
+  });
+});
