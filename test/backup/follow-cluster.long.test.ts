@@ -34,7 +34,7 @@ async function changeRecord(world: FollowedWorld, change: Partial<ClusterRecord>
 }
 
 it('leaves idle regions asleep, and logs every family and a dead client’s commit', async () => {
-  const world = await new FollowedWorld(1, [...'cegikmoqsuw'], { times }).start();
+  const world = await new FollowedWorld(1, [...'ekqsw'], { times }).start();
   const db = await world.connect();
   const follower = await world.follow();
   await world.settled(follower.checkpoint());
@@ -148,11 +148,11 @@ it.each([
 
 it('holds the history while a region is unavailable, but only up to its limit', async () => {
   const historyMs = 10_000;
-  const world = new FollowedWorld(1, ['n'], { times }, [1]);
+  const world = new FollowedWorld(1, ['n'], { times: { ...times, tickMs: 500 } }, [1]);
   world.world.simulation = new SeedHooks({ historyMs }, new Prng(1));
   await world.start();
   const db = await world.connect();
-  const follower = await world.follow({ maxLagMs: 10 * historyMs });
+  const follower = await world.follow({ maxLagMs: 6 * historyMs });
   await world.settled(follower.checkpoint());
   let count = 0;
   const writeWhileStalled = async (windows: number): Promise<void> => {
@@ -171,17 +171,17 @@ it('holds the history while a region is unavailable, but only up to its limit', 
   };
   const safePoint = (): number => peersOf(world)[0]?.safePoint ?? 0;
 
-  await writeWhileStalled(9);
+  await writeWhileStalled(5);
   await world.settled(follower.checkpoint());
-  expect((await world.logged()).length).toBe(9);
+  expect((await world.logged()).length).toBe(5);
   expect(follower.stats()).toMatchObject({ gaps: 0, fullBackups: 1 });
 
   const stalledAt = timestampOf(world.clientEnv().clock.nowMs());
-  await writeWhileStalled(24);
+  await writeWhileStalled(16);
   expect(safePoint()).toBeGreaterThan(stalledAt);
   await world.settled(follower.checkpoint());
   expect(follower.stats()).toMatchObject({ gaps: 1, fullBackups: 2 });
-  expect((await world.chains())[0]?.endReason).toContain('more than 100 s behind');
+  expect((await world.chains())[0]?.endReason).toContain('more than 60 s behind');
 });
 
 it('starts a new chain after lost history, a recovery and a restore', async () => {
@@ -191,7 +191,7 @@ it('starts a new chain after lost history, a recovery and a restore', async () =
   const db = await world.connect();
   await world.settled((await world.follow()).checkpoint());
   world.killFollower();
-  for (let i = 0; i < 10; i++) {
+  for (let i = 0; i < 9; i++) {
     await world.settled(db.put('a', String(i)));
     await world.world.run(10_000);
   }

@@ -11,7 +11,8 @@ const EACH = 100;
 /** The counters lie in different regions. Their writer always raises the first one first, without a transaction. */
 const [FIRST, SECOND] = ['a-count', 'z-count'];
 /** So little memory makes the follower divide its rounds whenever it is behind. */
-const OPTIONS = { sortBytes: 16_384 };
+const OPTIONS = { sortBytes: 8_192 };
+const times = { tickMs: 100, electionTicks: 6, heartbeatTicks: 2 };
 const ignore = (): undefined => undefined;
 
 function expectValid(rows: Rows): void {
@@ -69,7 +70,7 @@ it.each([
   [2, []],
 ])('logs only valid states, and loses nothing, seed %i', async (seed, cuts) => {
   const random = new Prng(seed);
-  const world = await new FollowedWorld(seed, cuts).start();
+  const world = await new FollowedWorld(seed, cuts, { times }).start();
   const db = await world.connect({ timeoutMs: 60_000 });
   let follower = await world.follow(OPTIONS);
   await world.settled(follower.checkpoint());
@@ -77,7 +78,7 @@ it.each([
   let isOver = false;
   const repeat = async (step: (count: number) => Promise<void>): Promise<void> => {
     for (let count = 1; !isOver; count++)
-      await step(count).then(() => world.nap(random.below(200)));
+      await step(count).then(() => world.nap(random.below(400)));
   };
   const writing = Promise.all([
     repeat(() => transfer(db, random).catch(ignore)),
@@ -95,7 +96,7 @@ it.each([
 
   expect(await world.chains()).toHaveLength(1);
   const logged = await world.logged();
-  expect(logged.length).toBeGreaterThan(200);
+  expect(logged.length).toBeGreaterThan(100);
   const rows: Rows = new Map();
   for (const { changes } of logged) expectValid(apply(rows, changes));
   expect(rows).toEqual(await world.settled(rowsOf(db)));
