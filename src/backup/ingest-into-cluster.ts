@@ -137,7 +137,7 @@ class TableLoader {
     }
   }
 
-  /** Builds a table of the rows from `first` on that lie below the encoded key `end`, as far as they fit a part. Returns the next row too. */
+  /** Builds a part from the rows that begin at `first` and lie below the encoded key `end`. Also returns the next row. */
   #buildPart(
     table: PlainTable,
     first: EntryCursor,

@@ -31,8 +31,8 @@ export interface LargeValue {
 const NO_FINDINGS = { addError: (): void => undefined };
 
 /**
- * Returns one stored value that is too large for a write, which may be an overwritten one. The search reads the WAL, and then the tables with
- * the largest average rows until it has read `tableBytesMax`. It never reads the value log.
+ * Returns one stored value that is too large for a write, which may be an overwritten one. The search reads the WAL, and then the tables
+ * with the largest average rows until it has read `tableBytesMax`. It never reads the value log.
  */
 export function findLargeValue(
   { wals, tables }: Inspection,

@@ -182,7 +182,8 @@ class Planning {
     if (large === undefined) return;
     this.#warnings.push(
       `it has values above a cluster's write limit of ${WRITE_BYTES_MAX / MIB} MiB, such as ${(large.bytes / MIB).toFixed(1)} MiB under ` +
-        `the key ${large.key}: clients can read and delete them, and "nokv backup" saves and restores them, but a put or "nokv import" of one fails`,
+        `the key ${large.key}: clients can read and delete them, and "nokv backup" saves and restores them, ` +
+        'but a put or "nokv import" of one fails',
     );
   }
 

@@ -105,11 +105,6 @@ function newHandlers(host: RequestRouterHost): Handlers {
     return refusal ?? olderMemberRefusal(call, peer, transport) ?? ENQUEUE;
   });
 
-  const bulkWrite: Handler<BulkCall> = (call, request, peer) =>
-    regions.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4)
-      ? throughRaft(call, request, peer)
-      : INGEST_NEEDS_UPGRADE;
-
   return {
     // Requests to the store itself.
     status: ({ near }) => admin.status(near),
@@ -148,13 +143,23 @@ function newHandlers(host: RequestRouterHost): Handlers {
     lock: throughRaft,
     settle: throughRaft,
     validate: throughRaft,
-    ingest: bulkWrite,
-    piece: bulkWrite,
-    assemble: bulkWrite,
+    ...ingestHandlers(host, throughRaft),
     // The node's service handles `record`, and PD's handles `report`. If one arrives here, the peer's read queue rejects it.
     record: throughRaft,
     report: throughRaft,
   };
+}
+
+/** The requests whose entries an older replica could not apply. */
+function ingestHandlers(
+  { regions }: RequestRouterHost,
+  throughRaft: Handler<Call>,
+): Pick<Handlers, BulkCall['kind']> {
+  const handler: Handler<BulkCall> = (call, request, peer) =>
+    regions.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4)
+      ? throughRaft(call, request, peer)
+      : INGEST_NEEDS_UPGRADE;
+  return { ingest: handler, piece: handler, assemble: handler };
 }
 
 /** The requests of a backup follower, each of which concerns many regions. */

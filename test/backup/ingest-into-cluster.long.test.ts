@@ -13,6 +13,7 @@ import { reachCluster } from '../../src/client/routing/reach-cluster.js';
 import { TableWriter } from '../../src/engine/external/table-writer.js';
 import { FAMILY_DEFAULT, FAMILY_PIECES } from '../../src/engine/key.js';
 import { ClusterDb } from '../../src/engine/region/cluster-db.js';
+import { ClusterState } from '../../src/raftstore/cluster/cluster-state.js';
 import { NodeClocks } from '../../src/raftstore/time/node-clocks.js';
 import type { BulkCall } from '../../src/rpc/messages/ingest.js';
 import { SeedHooks } from '../../src/sim/hooks.js';
@@ -288,6 +289,8 @@ it('refuses tables that a cluster cannot hold, and corrupt ones', async () => {
   await expect(world.send({ ...call, table: table.with(0, 99) })).rejects.toMatchObject({
     code: 'NOKV_INVALID',
   });
+  const undo = patch(ClusterState.prototype, 'allows', () => () => false);
+  await expect(world.send(call).finally(undo)).rejects.toThrow('the cluster is not upgraded');
   await world.settled(world.db.put('c', 'v'));
   expect(await world.rows()).toEqual(['c=v']);
 });

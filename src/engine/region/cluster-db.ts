@@ -288,7 +288,7 @@ export class ClusterDb {
     });
   }
 
-  /** Durably ingests the rows of a table that has passed `checkTable`. @throws the errors of `Db.ingest`. The database is unchanged then. */
+  /** Durably ingests a table that has passed `checkTable`. @throws the errors of `Db.ingest`. The database is unchanged then. */
   async ingestTable(table: Uint8Array, stamp: Stamp): Promise<void> {
     const { env, options } = this.#core;
     const { ingester } = this.db;

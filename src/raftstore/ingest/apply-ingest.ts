@@ -1,8 +1,8 @@
 /**
  * A replica's side of an ingest: the slow work that precedes the apply batch of such an entry (docs/internals/cluster-ingest.md).
  *
- * A table goes into the engine before the applied index does. Its rows have a version above all that the region has applied, so no read sees
- * them early. After a crash in between, the replica ingests the table again, which only adds duplicates of the same versions.
+ * A table goes into the engine before the applied index does. Its rows have a version above all that the region has applied, so no read
+ * sees them early. After a crash in between, the replica ingests the table again, which only adds duplicates of the same versions.
  */
 import type { Clock } from '../../base/env.js';
 import { CorruptionError, IoError } from '../../base/errors.js';
@@ -19,8 +19,8 @@ export interface IngestHost {
 }
 
 /**
- * Returns the writes that the entry's apply batch must add. All earlier entries of the region must be applied. The call may be repeated after
- * an error. @throws (rejects) the errors of a write
+ * Returns the writes that the entry's apply batch must add. All earlier entries of the region must be applied. The call may be repeated
+ * after an error. @throws (rejects) the errors of a write
  */
 export async function prepareIngest(
   host: IngestHost,

@@ -1,4 +1,4 @@
-/** The part of a Raft entry that ingests rows, and its encoding (docs/internals/formats/cluster-rows.md). All rows get the entry's version. */
+/** The part of a Raft entry that ingests rows at the entry's version, and its encoding (docs/internals/formats/cluster-rows.md). */
 import type { ByteReader } from '../../base/byte-reader.js';
 import type { ByteWriter } from '../../base/byte-writer.js';
 import { compareArrays } from '../../base/bytes.js';

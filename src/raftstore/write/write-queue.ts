@@ -5,8 +5,8 @@
  * 2. In a cluster with several regions, all writes of one turn wait for one timestamp request to PD (timestamp-assignment.ts). The
  *    steps of a transaction carry their own timestamps and normally skip this stage.
  * 3. The leader looks up the request id (deduplication.ts), and answers a repeated request with the first result.
- * 4. The leader evaluates the request into plain row changes (write-evaluator.ts, or the files in txn/ and ingest/). It adds them to a draft
- *    entry, which many requests share.
+ * 4. The leader evaluates the request into plain row changes (write-evaluator.ts, or the files in txn/ and ingest/). It adds them to a
+ *    draft entry, which many requests share.
  * 5. The leader proposes the entry to Raft and tracks it (proposals.ts), so that later requests are evaluated on top of it.
  * 6. `onApplied` responds when the entry has been applied on this store, or has been overwritten by another leader.
  *
