@@ -64,7 +64,7 @@ export class RedisConnection {
 }
 
 /** Maps the errors of docs/reference/redis.md, and a lost connection, to an outcome. Any other error is a violation. */
-function outcomeOf(error: unknown): Outcome {
+export function outcomeOf(error: unknown): Outcome {
   const { message } = error as Error;
   if (/^(CLUSTERDOWN|TRYAGAIN|BUSY) /.test(message)) return 'none';
   if (
