@@ -40,6 +40,9 @@ export class Counts {
   /** In-place migrations of an embedded database to a cluster, and their rollbacks. */
   migrations = 0;
   rollbacks = 0;
+  /** Full backups of a cluster, and restores of a backup or a point in time. */
+  backups = 0;
+  restores = 0;
   kills = 0;
   powerCuts = 0;
   freezes = 0;

@@ -18,6 +18,8 @@ export type Promised =
   | 'removed-for-good'
   /** A migration to a cluster, and its rollback, preserve all rows. */
   | 'migrated-whole'
+  /** A restore gives exactly the rows of one moment, which is the one that was asked for. */
+  | 'restored-whole'
   /** No membership change costs a region its majority, or replicas or hosts that the operator did not give up. */
   | 'safe-changes'
   /** A replica has the region's data by the time its addition is reported as complete. */

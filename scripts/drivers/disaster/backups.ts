@@ -18,7 +18,7 @@ interface Point extends Moment {
 
 interface Listing {
   readonly backups: readonly { readonly id: number }[];
-  readonly windows: readonly { readonly from: string; readonly to: string }[];
+  readonly log?: { readonly windows: readonly { readonly from: string; readonly to: string }[] };
 }
 
 /** Timestamps may be up to a second ahead of the clocks. */
@@ -130,7 +130,7 @@ export class BackupDrill {
   }
 
   async #windows(): Promise<[fromMs: number, toMs: number][]> {
-    const { windows } = await this.#list();
+    const windows = (await this.#list()).log?.windows ?? [];
     return windows.map(({ from, to }) => [Date.parse(from), Date.parse(to)]);
   }
 

@@ -8,9 +8,10 @@ import { Cluster } from '../cluster.js';
 import { Counts } from '../counts.js';
 import { SeedHooks } from '../hooks.js';
 import type { Plan } from '../plan.js';
-import type { ClusterProgram } from '../program.js';
+import type { ClusterProgram, SimOperator } from '../program.js';
 import type { SeedOptions, SeedResult } from '../run-seed.js';
 import { Violation, violationOf } from '../violation.js';
+import type { OperatorHost } from '../workloads/operator.js';
 import { Machine } from '../world/machine.js';
 import { Trace } from '../world/trace.js';
 import { World } from '../world/world.js';
@@ -74,6 +75,21 @@ export class ScenarioRun {
       },
     );
     return task;
+  }
+
+  /** Starts a workload of admin commands on a machine of its own. */
+  startOperator(name: string, work: (host: OperatorHost, operator: SimOperator) => Promise<void>): void {
+    const { world, cluster, counts, plan, program } = this;
+    this.start(this.newMachine(name), async (env) => {
+      const operator = program.operate?.(env, cluster.addresses);
+      if (operator === undefined) return;
+      const host: OperatorHost = {
+        ...{ cluster, counts, plan, random: world.random(name) },
+        sleep: (ms) => env.clock.sleep(ms),
+        note: (text) => world.note(text),
+      };
+      await work(host, operator);
+    });
   }
 
   /** Runs a process to its end, and returns its result. @throws Violation, also if that takes longer than `ms` */

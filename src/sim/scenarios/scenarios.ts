@@ -1,9 +1,11 @@
 /** The scenarios of `nokv sim --scenario`, beside the default run of run-seed.ts. */
+import { BACKUP } from './backup/backup.js';
 import { RECOVER } from './recover.js';
 import type { Scenario } from './scenario.js';
 
 export const DEFAULT_SCENARIO = 'cluster';
 
-export const SCENARIOS: ReadonlyMap<string, Scenario> = new Map<string, Scenario>([
+export const SCENARIOS: ReadonlyMap<string, Scenario> = new Map([
+  ['backup', BACKUP],
   ['recover', RECOVER],
 ]);

@@ -1,0 +1,97 @@
+/** The machine that holds the backups of a run. Its process follows the cluster, and takes and prunes full backups beside that. */
+import { backupCluster } from '../../../backup/backup-cluster.js';
+import { followCluster } from '../../../backup/follow/follow-cluster.js';
+import type { Env } from '../../../base/env.js';
+import { hasCode } from '../../../base/errors.js';
+import type { ObjectStore } from '../../../base/object-store.js';
+import type { Prng } from '../../../base/prng.js';
+import { reachCluster } from '../../../client/routing/reach-cluster.js';
+import { pruneStore } from '../../../engine/backup/prune-backups.js';
+import { openTarget } from '../../../engine/backup/target.js';
+import { isExpected } from '../../expected-errors.js';
+import { pick } from '../../pick.js';
+import type { Machine } from '../../world/machine.js';
+import type { ScenarioRun } from '../scenario.js';
+import type { Moment, Receipts } from './receipts.js';
+
+export const TARGET = '/backups';
+const RETRY_MS = 300;
+const BACKUP_EVERY_MS = 3000;
+
+/** Repeats `work` while it fails with an error that the faults explain. The process may also meet its own lock of the target. */
+export async function insist<T>(env: Env, work: () => Promise<T>): Promise<T> {
+  for (;;) {
+    try {
+      return await work();
+    } catch (error) {
+      const isPassing = hasCode(error, 'NOKV_LOCKED') || hasCode(error, 'NOKV_HISTORY_GONE');
+      if (!isExpected(error) && !isPassing) throw error;
+      env.log.write('info', 'the operator tries again', { message: String(error) });
+    }
+    await env.clock.sleep(RETRY_MS);
+  }
+}
+
+export class BackupHost {
+  readonly machine: Machine;
+  /** The backups whose creation was acknowledged, by id, unless a prune may have removed them. */
+  readonly backups = new Map<number, Moment>();
+  /** The latest checkpoint that a follower has reported. */
+  checkpointMs = 0;
+  /** After this is set, no further full backup begins. */
+  isCalm = false;
+  readonly #run: ScenarioRun;
+  readonly #receipts: Receipts;
+  readonly #random: Prng;
+
+  constructor(run: ScenarioRun, receipts: Receipts) {
+    this.#run = run;
+    this.#receipts = receipts;
+    this.#random = run.world.random('backup host');
+    this.machine = run.newMachine('backup-host');
+  }
+
+  /** Starts the process unless it is running. */
+  start(): void {
+    if (this.machine.isRunning) return;
+    this.#run.start(this.machine, async (env) => {
+      const store = await openTarget(env, TARGET);
+      await Promise.all([this.#follow(env, store), this.#takeBackups(env, store)]);
+    });
+  }
+
+  async #follow(env: Env, store: ObjectStore): Promise<void> {
+    const { addresses } = this.#run.cluster;
+    const options = { sortBytes: pick(this.#random, 2000, 20_000, undefined) };
+    const follower = await insist(env, () => followCluster(env, addresses, store, options));
+    const watch = async (): Promise<never> => {
+      for (;;) {
+        await env.clock.sleep(100);
+        this.checkpointMs = Math.max(this.checkpointMs, follower.stats().checkpointMs ?? 0);
+      }
+    };
+    await Promise.race([watch(), follower.done]);
+  }
+
+  async #takeBackups(env: Env, store: ObjectStore): Promise<void> {
+    const random = this.#random;
+    const cluster = await insist(env, () => reachCluster(env, this.#run.cluster.addresses, {}));
+    for (;;) {
+      await env.clock.sleep(random.below(2 * BACKUP_EVERY_MS));
+      if (this.isCalm) return;
+      // Small tables and a low rate make a backup last through splits, merges and elections.
+      const options = {
+        tableBytes: pick(random, 1024, 4096, undefined),
+        bytesPerSecond: pick(random, 10_000, undefined),
+      };
+      const fromMs = this.#receipts.nowMs;
+      const { id } = await insist(env, () => backupCluster(env, cluster, store, options));
+      this.#run.world.note(`backup ${id} is complete`);
+      this.#run.counts.backups++;
+      this.backups.set(id, { fromMs, toMs: this.#receipts.nowMs });
+      if (!random.chance(1, 4)) continue;
+      this.backups.clear();
+      await insist(env, () => pruneStore(store, 2));
+    }
+  }
+}

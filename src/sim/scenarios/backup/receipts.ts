@@ -1,0 +1,131 @@
+/**
+ * The workload of the backup scenario, and the audit of a restored state. Each transfer of a bank also writes a receipt in another column
+ * family and replaces a ticket in the third, so that a lost, torn or misplaced change shows in the rows.
+ */
+import type { Env } from '../../../base/env.js';
+import type { Prng } from '../../../base/prng.js';
+import { type ClusterClient, connectWithEnv } from '../../../client/index.js';
+import type { Db } from '../../../engine/db.js';
+import { isExpected } from '../../expected-errors.js';
+import { decodeValue, encodeValue, FAMILIES } from '../../nokv/rows.js';
+import { Violation } from '../../violation.js';
+import { ACCOUNTS, RECORDED } from '../../workloads/keys.js';
+import { WORLD_START_MS } from '../../world/world.js';
+import type { ScenarioRun } from '../scenario.js';
+
+/** The expiry time of the receipts, which no run reaches. */
+const EXPIRY_MS = WORLD_START_MS + 86_400_000;
+/** The rows with this suffix expire during backups and restores, so the audit ignores them. */
+const FLEETING = '.fleeting';
+const PAUSE_MS = 600;
+
+interface Transfer {
+  readonly from: string;
+  readonly to: string;
+  readonly amount: number;
+  /** Times of the world, in milliseconds since 1970. */
+  readonly begunMs: number;
+  acknowledgedMs: number;
+}
+
+/** A restored state has all transfers that were acknowledged before `fromMs`, and none that began after `toMs`. */
+export interface Moment {
+  readonly fromMs: number;
+  readonly toMs: number;
+}
+
+/** The values of all rows by "family key". */
+export type Rows = ReadonlyMap<string, string>;
+
+const textOf = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
+const receiptOf = (id: number): string => `${RECORDED[id % RECORDED.length] ?? ''}.${id}`;
+
+export class Receipts {
+  readonly #run: ScenarioRun;
+  readonly #transfers: Transfer[] = [];
+
+  constructor(run: ScenarioRun) {
+    this.#run = run;
+  }
+
+  get nowMs(): number {
+    return WORLD_START_MS + this.#run.world.nowUs / 1000;
+  }
+
+  /** Transfers money until the process dies. */
+  async work(env: Env, random: Prng): Promise<never> {
+    let client: ClusterClient | undefined;
+    for (;;) {
+      try {
+        client ??= await connectWithEnv(env, this.#run.cluster.addresses);
+        await this.#transfer(client, random);
+      } catch (error) {
+        if (!isExpected(error)) throw error;
+      }
+      await env.clock.sleep(random.below(PAUSE_MS));
+    }
+  }
+
+  async #transfer(client: ClusterClient, random: Prng): Promise<void> {
+    const first = random.below(ACCOUNTS.length);
+    const second = (first + 1 + random.below(ACCOUNTS.length - 1)) % ACCOUNTS.length;
+    const [from, to] = [ACCOUNTS[first] ?? '', ACCOUNTS[second] ?? ''];
+    const amount = 1 + random.below(50);
+    const transfer = { from, to, amount, begunMs: this.nowMs, acknowledgedMs: Infinity };
+    const id = this.#transfers.push(transfer) - 1;
+    await client.transaction(async (txn) => {
+      const values = await txn.getMany([from, to]);
+      const [had = 0, has = 0] = values.map((value) => Number(decodeValue(value) ?? 0));
+      txn.put(from, encodeValue(String(had - amount)));
+      txn.put(to, encodeValue(String(has + amount)));
+      txn.put(receiptOf(id), encodeValue(String(id)), { columnFamily: 'write', expiresAt: EXPIRY_MS });
+      txn.del(`${from}.${had}`, { columnFamily: 'lock' });
+      txn.del(`${to}.${has}`, { columnFamily: 'lock' });
+      txn.put(`${from}.${had - amount}`, encodeValue('ticket'), { columnFamily: 'lock' });
+      txn.put(`${to}.${has + amount}`, encodeValue('ticket'), { columnFamily: 'lock' });
+      txn.put(`${receiptOf(id)}${FLEETING}`, encodeValue('x'), { ttlMs: 1 + random.below(20_000) });
+    });
+    transfer.acknowledgedMs = this.nowMs;
+    this.#run.counts.transfers++;
+    this.#run.counts.operations++;
+  }
+
+  /** Checks that the rows are exactly the result of the transfers whose receipts they include. @throws Violation */
+  audit(rows: Rows, { fromMs, toMs }: Moment, what: string): void {
+    const fail = (text: string): never => {
+      throw new Violation('restored-whole', `${what} ${text}`);
+    };
+    const expected = new Map<string, string>();
+    const balances = new Map<string, number>();
+    for (const [id, { from, to, amount, begunMs, acknowledgedMs }] of this.#transfers.entries()) {
+      const receipt = `write ${receiptOf(id)}`;
+      if (!rows.has(receipt)) {
+        if (acknowledgedMs < fromMs) fail(`lacks transfer ${id}, acknowledged at ${acknowledgedMs}`);
+        continue;
+      }
+      if (begunMs > toMs) fail(`has transfer ${id}, which began at ${begunMs}`);
+      expected.set(receipt, `${id} until ${EXPIRY_MS}`);
+      balances.set(from, (balances.get(from) ?? 0) - amount);
+      balances.set(to, (balances.get(to) ?? 0) + amount);
+    }
+    for (const [account, balance] of balances)
+      expected.set(`default ${account}`, String(balance)).set(`lock ${account}.${balance}`, 'ticket');
+    for (const name of new Set([...rows.keys(), ...expected.keys()])) {
+      const [found, wanted] = [rows.get(name), expected.get(name)];
+      if (found !== wanted) fail(`has ${found ?? 'nothing'} in "${name}", not ${wanted ?? 'nothing'}`);
+    }
+  }
+}
+
+/** Reads all rows that the audit checks. */
+export async function readRows(source: Db | ClusterClient, families = FAMILIES): Promise<Rows> {
+  const rows = new Map<string, string>();
+  for (const columnFamily of families) {
+    for await (const { key, value, expiresAt } of source.scan({ columnFamily })) {
+      if (textOf(key).endsWith(FLEETING)) continue;
+      const expiry = (expiresAt ?? 0) === 0 ? '' : ` until ${expiresAt}`;
+      rows.set(`${columnFamily} ${textOf(key)}`, `${decodeValue(value)}${expiry}`);
+    }
+  }
+  return rows;
+}

@@ -1,0 +1,114 @@
+/** Restores the backups of a run into a workdir or into a new cluster, with crashes in between, and returns the rows. */
+import { restoreIntoCluster } from '../../../backup/restore/restore-cluster.js';
+import type { Env } from '../../../base/env.js';
+import { hasCode } from '../../../base/errors.js';
+import type { Prng } from '../../../base/prng.js';
+import { connectWithEnv } from '../../../client/index.js';
+import type { RestoreChoice } from '../../../engine/backup/restore/restore-source.js';
+import { restoreWith } from '../../../engine/backup/restore-backup.js';
+import { openTarget } from '../../../engine/backup/target.js';
+import { openDb } from '../../../engine/db.js';
+import { Cluster } from '../../cluster.js';
+import { isExpected } from '../../expected-errors.js';
+import { Storm } from '../../faults/storm.js';
+import { ENGINE } from '../../nokv/rows.js';
+import { pick } from '../../pick.js';
+import type { Plan } from '../../plan.js';
+import { Violation } from '../../violation.js';
+import type { Death, Machine } from '../../world/machine.js';
+import type { ScenarioRun } from '../scenario.js';
+import { insist, TARGET } from './backup-host.js';
+import { readRows, type Rows } from './receipts.js';
+
+export const STEP_MS_MAX = 180_000;
+const STORM_MS = 4000;
+
+export function drawDeath(random: Prng): Death {
+  if (random.chance(1, 2)) return { kind: 'kill' };
+  return { kind: 'power', policy: { seed: random.u32(), tearPercent: 30 } };
+}
+
+/** `host` has the backups on its disk. @throws Violation */
+export async function restoreWorkdir(
+  run: ScenarioRun,
+  host: Machine,
+  choice: RestoreChoice,
+): Promise<Rows> {
+  const workdir = `/restored-${++run.counts.restores}`;
+  const random = run.world.random(workdir);
+  const restore = (env: Env): Promise<unknown> => restoreWith(env, TARGET, workdir, choice, ENGINE);
+  const interrupted = run.start(host, restore);
+  host.dieAtCall(1 + random.below(150), drawDeath(random));
+  await run.until('the restore does not end', STEP_MS_MAX, () => interrupted.isDone || !host.isRunning);
+  host.die(drawDeath(random));
+  if (!interrupted.isDone) await run.call(host, STEP_MS_MAX, restore);
+  return run.call(host, STEP_MS_MAX, async (env) =>
+    readRows(await openDb(env, workdir, { ...ENGINE, createIfMissing: false })),
+  );
+}
+
+/** Replaces the cluster of the run with a new one of the given plan, and restores into it under faults. @throws Violation */
+export async function restoreCluster(
+  run: ScenarioRun,
+  oldHost: Machine,
+  choice: RestoreChoice,
+  plan: Plan,
+): Promise<Rows> {
+  const { world, counts } = run;
+  const random = world.random('restore');
+  const cluster = (run.cluster = new Cluster(world, plan, run.program, counts, 'new-'));
+  const [host, reader] = [run.newMachine('restore-host'), run.newMachine('reader')];
+  host.replaceDisk(oldHost.disk);
+  await startCluster(run, reader);
+  const restore = async (env: Env): Promise<unknown> => {
+    const store = await openTarget(env, TARGET);
+    const options = { ...choice, regionBytes: 8192, stagingDirectory: '/' };
+    return insist(env, () => restoreIntoCluster(env, cluster, store, options));
+  };
+  const storm = new Storm(world, cluster, plan, counts);
+  storm.begin();
+  const early = run.start(reader, (env) => readOnceRestored(env, cluster.addresses));
+  let task = run.start(host, restore);
+  for (const endUs = world.nowUs + STORM_MS * 1000; !task.isDone && world.nowUs < endUs;) {
+    await run.pass(random.below(pick(random, 100, 1000, 3000)), () => task.isDone);
+    world.note('the restore is killed, and run again');
+    host.die(drawDeath(random));
+    task = run.start(host, restore);
+  }
+  storm.end();
+  cluster.startAll();
+  await run.until('the restore does not end', STEP_MS_MAX, () => task.isDone);
+  counts.restores++;
+  const read = (env: Env): Promise<Rows> =>
+    insist(env, async () => readRows(await connectWithEnv(env, cluster.addresses)));
+  const rows = await run.call(run.newMachine('auditor'), STEP_MS_MAX, read);
+  if (early.result !== undefined && String([...early.result]) !== String(accountsOf(rows)))
+    throw new Violation('restored-whole', 'a client has read a partly restored cluster');
+  return rows;
+}
+
+/** Starts the nodes of the run's new cluster, and waits until all regions serve. @throws Violation */
+export async function startCluster(run: ScenarioRun, client: Machine): Promise<void> {
+  const { cluster } = run;
+  cluster.startAll();
+  await run.call(client, STEP_MS_MAX, (env) =>
+    insist(env, async () => (await connectWithEnv(env, cluster.addresses)).count()),
+  );
+  cluster.settle();
+}
+
+const accountsOf = (rows: Rows): [string, string][] => [...rows].filter(([name]) => name.startsWith('default '));
+
+/** Scans the default family again and again, and returns the first result that has a row. */
+async function readOnceRestored(env: Env, addresses: readonly string[]): Promise<Rows> {
+  const client = await insist(env, () => connectWithEnv(env, addresses, { timeoutMs: 500 }));
+  for (;;) {
+    try {
+      const rows = await readRows(client, ['default']);
+      if (rows.size > 0) return rows;
+    } catch (error) {
+      if (!isExpected(error) && !hasCode(error, 'NOKV_REFUSED')) throw error;
+    }
+    await env.clock.sleep(100);
+  }
+}
