@@ -78,7 +78,10 @@ export class ScenarioRun {
   }
 
   /** Starts a workload of admin commands on a machine of its own. */
-  startOperator(name: string, work: (host: OperatorHost, operator: SimOperator) => Promise<void>): void {
+  startOperator(
+    name: string,
+    work: (host: OperatorHost, operator: SimOperator) => Promise<void>,
+  ): void {
     const { world, cluster, counts, plan, program } = this;
     this.start(this.newMachine(name), async (env) => {
       const operator = program.operate?.(env, cluster.addresses);

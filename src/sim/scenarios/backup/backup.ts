@@ -16,10 +16,26 @@ import { mergeRegions, splitRegions } from '../../workloads/splitter.js';
 import type { Scenario, ScenarioRun } from '../scenario.js';
 import { BackupHost, TARGET } from './backup-host.js';
 import { type Moment, Receipts } from './receipts.js';
-import { drawDeath, restoreCluster, restoreWorkdir, startCluster, STEP_MS_MAX } from './restores.js';
+import {
+  drawDeath,
+  restoreCluster,
+  restoreWorkdir,
+  startCluster,
+  STEP_MS_MAX,
+} from './restores.js';
 
 /** The audit compares restored times with the time of the world, so no fault may change a clock. */
-const FAULTS: readonly FaultKind[] = ['kill', 'power', 'freeze', 'cut', 'reset', 'slow', 'sync', 'full', 'pd'];
+const FAULTS: readonly FaultKind[] = [
+  'kill',
+  'power',
+  'freeze',
+  'cut',
+  'reset',
+  'slow',
+  'sync',
+  'full',
+  'pd',
+];
 /** Timestamps may be up to a second ahead of the clocks. */
 const CLOCK_SLACK_MS = 1100;
 const CRASH_EVERY_MS = 4000;
@@ -57,7 +73,15 @@ async function runBackups(run: ScenarioRun): Promise<void> {
   const windows = await checkTarget(run, host);
   const times = Array.from({ length: POINTS }, () => {
     const { fromMs, toMs } = pick(random, ...windows);
-    return pointAt(pick(random, fromMs, toMs, fromMs + random.below(toMs - fromMs + 1), fromMs + random.below(toMs - fromMs + 1)));
+    return pointAt(
+      pick(
+        random,
+        fromMs,
+        toMs,
+        fromMs + random.below(toMs - fromMs + 1),
+        fromMs + random.below(toMs - fromMs + 1),
+      ),
+    );
   });
   const backups = [...host.backups].map(([id, moment]): Point => ({ ...moment, choice: { id } }));
   for (const { choice, ...moment } of [...times, ...backups.slice(-2)]) {
@@ -65,7 +89,12 @@ async function runBackups(run: ScenarioRun): Promise<void> {
     receipts.audit(rows, moment, `the workdir of ${JSON.stringify(choice)}`);
   }
   const { choice, ...moment } = pick(random, ...times, ...backups);
-  const shape = { stores: pick(random, 2, 3, 3), pdMembers: pick(random, 0, 1), cuts: [], isSpread: false };
+  const shape = {
+    stores: pick(random, 2, 3, 3),
+    pdMembers: pick(random, 0, 1),
+    cuts: [],
+    isSpread: false,
+  };
   const faults = run.plan.faults.filter((kind) => kind !== 'pd' || shape.pdMembers > 0);
   const rows = await restoreCluster(run, host.machine, choice, { ...run.plan, ...shape, faults });
   receipts.audit(rows, moment, `the cluster of ${JSON.stringify(choice)}`);
@@ -77,11 +106,18 @@ function pointAt(at: number): Point {
 }
 
 /** Returns when the faults are over and the log has caught up. @throws Violation */
-async function backUpUnderFaults(run: ScenarioRun, host: BackupHost, receipts: Receipts, random: Prng): Promise<void> {
+async function backUpUnderFaults(
+  run: ScenarioRun,
+  host: BackupHost,
+  receipts: Receipts,
+  random: Prng,
+): Promise<void> {
   const { world, cluster, plan, counts } = run;
   await startCluster(run, host.machine);
   for (let i = 1; i <= TELLERS; i++)
-    run.start(run.newMachine(`teller-${i}`), (env) => receipts.work(env, world.random(`teller ${i}`)));
+    run.start(run.newMachine(`teller-${i}`), (env) =>
+      receipts.work(env, world.random(`teller ${i}`)),
+    );
   host.start();
   await run.until('the log does not begin', STEP_MS_MAX, () => host.checkpointMs > 0);
   const storm = new Storm(world, cluster, plan, counts);
@@ -114,7 +150,12 @@ async function checkTarget(run: ScenarioRun, host: BackupHost): Promise<readonly
   }));
   const windows = log?.windows ?? [];
   const missing = [...host.backups.keys()].filter((id) => !report.backups.includes(id));
-  if (report.isSound && missing.length === 0 && windows.some(({ toMs }) => toMs >= host.checkpointMs)) return windows;
+  if (
+    report.isSound &&
+    missing.length === 0 &&
+    windows.some(({ toMs }) => toMs >= host.checkpointMs)
+  )
+    return windows;
   const found = JSON.stringify({ missing, checkpointMs: host.checkpointMs, report });
   throw new Violation('restored-whole', `the target is not what its writers reported: ${found}`);
 }

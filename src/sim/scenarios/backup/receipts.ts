@@ -2,10 +2,10 @@
  * The workload of the backup scenario, and the audit of a restored state. Each transfer of a bank also writes a receipt in another column
  * family and replaces a ticket in the third, so that a lost, torn or misplaced change shows in the rows.
  */
+import type { RowStore } from '../../../api/row-store.js';
 import type { Env } from '../../../base/env.js';
 import type { Prng } from '../../../base/prng.js';
 import { type ClusterClient, connectWithEnv } from '../../../client/index.js';
-import type { Db } from '../../../engine/db.js';
 import { isExpected } from '../../expected-errors.js';
 import { decodeValue, encodeValue, FAMILIES } from '../../nokv/rows.js';
 import { Violation } from '../../violation.js';
@@ -78,7 +78,10 @@ export class Receipts {
       const [had = 0, has = 0] = values.map((value) => Number(decodeValue(value) ?? 0));
       txn.put(from, encodeValue(String(had - amount)));
       txn.put(to, encodeValue(String(has + amount)));
-      txn.put(receiptOf(id), encodeValue(String(id)), { columnFamily: 'write', expiresAt: EXPIRY_MS });
+      txn.put(receiptOf(id), encodeValue(String(id)), {
+        columnFamily: 'write',
+        expiresAt: EXPIRY_MS,
+      });
       txn.del(`${from}.${had}`, { columnFamily: 'lock' });
       txn.del(`${to}.${has}`, { columnFamily: 'lock' });
       txn.put(`${from}.${had - amount}`, encodeValue('ticket'), { columnFamily: 'lock' });
@@ -100,7 +103,8 @@ export class Receipts {
     for (const [id, { from, to, amount, begunMs, acknowledgedMs }] of this.#transfers.entries()) {
       const receipt = `write ${receiptOf(id)}`;
       if (!rows.has(receipt)) {
-        if (acknowledgedMs < fromMs) fail(`lacks transfer ${id}, acknowledged at ${acknowledgedMs}`);
+        if (acknowledgedMs < fromMs)
+          fail(`lacks transfer ${id}, acknowledged at ${acknowledgedMs}`);
         continue;
       }
       if (begunMs > toMs) fail(`has transfer ${id}, which began at ${begunMs}`);
@@ -109,22 +113,27 @@ export class Receipts {
       balances.set(to, (balances.get(to) ?? 0) + amount);
     }
     for (const [account, balance] of balances)
-      expected.set(`default ${account}`, String(balance)).set(`lock ${account}.${balance}`, 'ticket');
+      expected
+        .set(`default ${account}`, String(balance))
+        .set(`lock ${account}.${balance}`, 'ticket');
     for (const name of new Set([...rows.keys(), ...expected.keys()])) {
       const [found, wanted] = [rows.get(name), expected.get(name)];
-      if (found !== wanted) fail(`has ${found ?? 'nothing'} in "${name}", not ${wanted ?? 'nothing'}`);
+      if (found !== wanted)
+        fail(`has ${found ?? 'nothing'} in "${name}", not ${wanted ?? 'nothing'}`);
     }
   }
 }
 
 /** Reads all rows that the audit checks. */
-export async function readRows(source: Db | ClusterClient, families = FAMILIES): Promise<Rows> {
+export async function readRows(source: RowStore, families = FAMILIES): Promise<Rows> {
   const rows = new Map<string, string>();
   for (const columnFamily of families) {
-    for await (const { key, value, expiresAt } of source.scan({ columnFamily })) {
-      if (textOf(key).endsWith(FLEETING)) continue;
-      const expiry = (expiresAt ?? 0) === 0 ? '' : ` until ${expiresAt}`;
-      rows.set(`${columnFamily} ${textOf(key)}`, `${decodeValue(value)}${expiry}`);
+    for await (const page of source.scan({ columnFamily })) {
+      for (const { key, value, expiresAt } of page) {
+        if (textOf(key).endsWith(FLEETING)) continue;
+        const expiry = expiresAt === 0 ? '' : ` until ${expiresAt}`;
+        rows.set(`${columnFamily} ${textOf(key)}`, `${decodeValue(value) ?? ''}${expiry}`);
+      }
     }
   }
   return rows;

@@ -8,6 +8,8 @@ import type { RestoreChoice } from '../../../engine/backup/restore/restore-sourc
 import { restoreWith } from '../../../engine/backup/restore-backup.js';
 import { openTarget } from '../../../engine/backup/target.js';
 import { openDb } from '../../../engine/db.js';
+import { ClusterRows } from '../../../tools/cluster-rows.js';
+import { DbRows } from '../../../tools/transfer/db-rows.js';
 import { Cluster } from '../../cluster.js';
 import { isExpected } from '../../expected-errors.js';
 import { Storm } from '../../faults/storm.js';
@@ -39,11 +41,15 @@ export async function restoreWorkdir(
   const restore = (env: Env): Promise<unknown> => restoreWith(env, TARGET, workdir, choice, ENGINE);
   const interrupted = run.start(host, restore);
   host.dieAtCall(1 + random.below(150), drawDeath(random));
-  await run.until('the restore does not end', STEP_MS_MAX, () => interrupted.isDone || !host.isRunning);
+  await run.until(
+    'the restore does not end',
+    STEP_MS_MAX,
+    () => interrupted.isDone || !host.isRunning,
+  );
   host.die(drawDeath(random));
   if (!interrupted.isDone) await run.call(host, STEP_MS_MAX, restore);
   return run.call(host, STEP_MS_MAX, async (env) =>
-    readRows(await openDb(env, workdir, { ...ENGINE, createIfMissing: false })),
+    readRows(new DbRows(await openDb(env, workdir, { ...ENGINE, createIfMissing: false }))),
   );
 }
 
@@ -80,7 +86,9 @@ export async function restoreCluster(
   await run.until('the restore does not end', STEP_MS_MAX, () => task.isDone);
   counts.restores++;
   const read = (env: Env): Promise<Rows> =>
-    insist(env, async () => readRows(await connectWithEnv(env, cluster.addresses)));
+    insist(env, async () =>
+      readRows(new ClusterRows(await connectWithEnv(env, cluster.addresses), 1)),
+    );
   const rows = await run.call(run.newMachine('auditor'), STEP_MS_MAX, read);
   if (early.result !== undefined && String([...early.result]) !== String(accountsOf(rows)))
     throw new Violation('restored-whole', 'a client has read a partly restored cluster');
@@ -97,14 +105,15 @@ export async function startCluster(run: ScenarioRun, client: Machine): Promise<v
   cluster.settle();
 }
 
-const accountsOf = (rows: Rows): [string, string][] => [...rows].filter(([name]) => name.startsWith('default '));
+const accountsOf = (rows: Rows): [string, string][] =>
+  [...rows].filter(([name]) => name.startsWith('default '));
 
 /** Scans the default family again and again, and returns the first result that has a row. */
 async function readOnceRestored(env: Env, addresses: readonly string[]): Promise<Rows> {
   const client = await insist(env, () => connectWithEnv(env, addresses, { timeoutMs: 500 }));
   for (;;) {
     try {
-      const rows = await readRows(client, ['default']);
+      const rows = await readRows(new ClusterRows(client, 1), ['default']);
       if (rows.size > 0) return rows;
     } catch (error) {
       if (!isExpected(error) && !hasCode(error, 'NOKV_REFUSED')) throw error;
