@@ -18,14 +18,16 @@ export const TARGET = '/backups';
 const RETRY_MS = 300;
 const BACKUP_EVERY_MS = 3000;
 
-/** Repeats `work` while it fails with an error that the faults explain. The process may also meet its own lock of the target. */
+/** The process meets its own lock of the target, a backup loses its snapshot, or a restore cannot reach every node. */
+const PASSING = ['NOKV_LOCKED', 'NOKV_HISTORY_GONE', 'NOKV_REFUSED'] as const;
+
+/** Repeats `work` while it fails with an error that the faults explain. An error that stays ends the run for lack of progress. */
 export async function insist<T>(env: Env, work: () => Promise<T>): Promise<T> {
   for (;;) {
     try {
       return await work();
     } catch (error) {
-      const isPassing = hasCode(error, 'NOKV_LOCKED') || hasCode(error, 'NOKV_HISTORY_GONE');
-      if (!isExpected(error) && !isPassing) throw error;
+      if (!isExpected(error) && !PASSING.some((code) => hasCode(error, code))) throw error;
       env.log.write('info', 'the operator tries again', { message: String(error) });
     }
     await env.clock.sleep(RETRY_MS);

@@ -69,7 +69,9 @@ export async function restoreCluster(
   const restore = async (env: Env): Promise<unknown> => {
     const store = await openTarget(env, TARGET);
     const options = { ...choice, regionBytes: 8192, stagingDirectory: '/' };
-    return insist(env, () => restoreIntoCluster(env, cluster, store, options));
+    return insist(env, () =>
+      restoreIntoCluster(env, { addresses: cluster.addresses }, store, options),
+    );
   };
   const storm = new Storm(world, cluster, plan, counts);
   storm.begin();

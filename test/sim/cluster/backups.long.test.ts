@@ -1,0 +1,11 @@
+import { expect, it } from 'vitest';
+import { FAULT_KINDS } from '../../../src/sim/plan.js';
+import { runSeeds } from '../../../src/sim/run-seeds.js';
+
+it('restores backups and points in time exactly', { timeout: 600_000 }, async () => {
+  const settings = { scenario: 'backup', seed: 1, seeds: 4, faults: FAULT_KINDS, stormMs: 20_000 };
+  const { failure, counts } = await runSeeds(settings);
+  expect(failure).toBeUndefined();
+  expect(counts.backups).toBeGreaterThan(0);
+  expect(counts.restores).toBeGreaterThanOrEqual(16);
+});
