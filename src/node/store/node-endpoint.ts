@@ -64,7 +64,7 @@ function problemOfStore({ store }: ClusterNode): string {
   if (store.failure !== '') return store.failure;
   if (store.trouble !== '') return store.trouble;
   for (const peer of store.peers) {
-    const problem = problemOf(peer);
+    const problem = problemOf(peer, store.regions);
     if (problem !== '') return problem;
     if (peer.leader === 0) return `region ${peer.regionId} has no leader`;
   }

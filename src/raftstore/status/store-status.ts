@@ -111,7 +111,8 @@ export function membersOf({ members, stores }: RegionMeta): Member[] {
 }
 
 /** What is wrong with a peer, or ''. A failed snapshot is reported until the replica has applied something new. */
-export function problemOf(peer: Peer): string {
+export function problemOf(peer: Peer, regions: Pick<Regions, 'isFrozen'>): string {
+  if (regions.isFrozen(peer)) return FROZEN_PROBLEM;
   const { problem, snapshotFailure: failure, stalledMergeTarget: target } = peer;
   if (problem !== '') return problem;
   if (peer.corruption !== '') return peer.corruption;
@@ -153,6 +154,6 @@ function regionStatus(peer: Peer, from: StatusHost): Omit<RegionStatus, 'bytes' 
     safePoint: from.regions.floor.reportedFor(peer),
     oldestLock: peer.locks.oldest,
     mergesInto: region.dependsOn?.regionId ?? 0,
-    problem: from.regions.isFrozen(peer) ? FROZEN_PROBLEM : problemOf(peer),
+    problem: problemOf(peer, from.regions),
   };
 }

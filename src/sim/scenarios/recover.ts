@@ -9,6 +9,7 @@ import { NokvError } from '../../base/errors.js';
 import type { Prng } from '../../base/prng.js';
 import { type ClusterClient, connectWithEnv } from '../../client/index.js';
 import type { Store } from '../cluster.js';
+import { KEEP_UNSYNCED } from '../env/mem-crash.js';
 import { operate } from '../nokv/operator.js';
 import { rowsOf } from '../nokv/transactions.js';
 import { decodeValue, encodeValue } from '../nokv/rows.js';
@@ -34,6 +35,7 @@ export const RECOVER: Scenario = {
     'merges',
     'recoveredRegions',
     'rolledBack',
+    'rolledForward',
     'kills',
     'powerCuts',
   ],
@@ -43,7 +45,7 @@ export const RECOVER: Scenario = {
 
 function drawRecoveryPlan(random: Prng, { stormMs }: SeedOptions): Plan {
   const plan = drawPlan(random, [], stormMs);
-  const [stores, pdMembers] = [pick(random, 3, 5), pick(random, 0, 1, 1, 1, 3)];
+  const [stores, pdMembers] = [pick(random, 3, 5), pick(random, 0, 0, 1, 1, 1, 1, 1, 3)];
   const cuts = pdMembers === 0 ? [] : ACCOUNTS.slice(1).filter(() => random.chance(1, 2));
   return {
     ...plan,
@@ -110,13 +112,13 @@ class RecoveryRun {
     await this.#openBank();
     await this.#work();
     await this.#loseMajority();
-    await run.pass(pick(random, 0, 1500, 6000));
+    await run.pass(pick(random, 0, 0, 1500));
     const ids = this.#lost.map(({ id }) => id);
     const makePlan = (env: Env) =>
       insist(env, () => planRecovery(env, ids, { addresses: this.#addresses }));
     // A replica that lags behind a healthy region may still give up its rows. They count only from the second plan on.
     await run.call(this.#operator, PHASE_MS, makePlan);
-    await run.pass(2000);
+    await run.pass(500);
     const plan = await run.call(this.#operator, PHASE_MS, makePlan);
     const expected = new Expectation(await disksOf(this.#survivors), await disksOf(this.#lost));
     await this.#recover(plan, makePlan);
@@ -163,7 +165,8 @@ class RecoveryRun {
     const client = await this.#connect(env);
     const random = this.#random;
     for (;;) {
-      await env.clock.sleep(this.#isIdle ? 1000 : random.below(40));
+      // After the loss the clients only have to meet the recovery, and more transfers would cost CPU time.
+      await env.clock.sleep(this.#isIdle || this.#lost.length > 0 ? 500 : random.below(60));
       if (this.#isIdle) continue;
       const first = random.below(ACCOUNTS.length);
       const second = (first + 1 + random.below(ACCOUNTS.length - 1)) % ACCOUNTS.length;
@@ -184,7 +187,9 @@ class RecoveryRun {
           return true;
         }),
       );
-      if (moved === true) this.#run.counts.transfers++;
+      if (moved !== true) continue;
+      this.#run.counts.transfers++;
+      this.#run.counts.operations++;
     }
   }
 
@@ -229,24 +234,36 @@ class RecoveryRun {
       .map((store) => ({ store, rank: random.u32() }));
     const stores = order.sort((a, b) => a.rank - b.rank).map(({ store }) => store);
     const lost = stores.slice(0, plan.stores === 3 ? 2 : pick(random, 2, 3, 3, 4));
-    for (const { machine } of stores.slice(lost.length).filter(() => random.chance(1, 2))) {
-      world.note(`${machine.name} receives nothing from the stores that will be lost`);
-      for (const other of lost) cluster.net.link(other.machine.address, machine.address).cut();
-      await run.pass(random.below(pick(random, 30, 300, 1500)));
-    }
+    if (random.chance(3, 4)) await this.#fallBehind(stores.slice(lost.length), lost);
     this.#lost = lost;
+    // A machine without power does not refuse connections, so every call to it has to time out.
+    const death: Death = random.chance(1, 8) ? { kind: 'power', policy: KEEP_UNSYNCED } : KILL;
     for (const store of lost) {
       world.note(`${store.machine.name} is lost`);
       store.isLost = true;
-      store.machine.die({ kind: 'power', policy: { choose: (piece) => piece.count - 1 } });
+      store.machine.die(death);
       counts.lostDisks++;
     }
-    cluster.net.healAll();
     this.#operator.die(KILL);
     for (const machine of this.#users.filter(() => random.chance(1, 2))) machine.die(KILL);
     if (plan.pdMembers === 0 || !random.chance(1, 3)) return;
     counts.pdRebuilds++;
-    cluster.rebuildPd(pick(random, 100, 20_000));
+    cluster.rebuildPd(pick(random, 100, 6000));
+  }
+
+  /** Cuts some survivors off from some of the other stores, at best between the two phases of a commit. */
+  async #fallBehind(survivors: readonly Store[], lost: readonly Store[]): Promise<void> {
+    const [run, random] = [this.#run, this.#random];
+    let isCommitting = false;
+    run.hooks.onCommit = () => (isCommitting = true);
+    await run.pass(200, () => isCommitting);
+    for (const { machine: from } of lost.filter(() => random.chance(2, 3))) {
+      for (const { machine: to } of survivors.filter(() => random.chance(4, 5))) {
+        run.world.note(`${to.name} receives nothing from ${from.name}`);
+        run.cluster.net.link(from.address, to.address).cut();
+      }
+    }
+    await run.pass(random.below(pick(random, 30, 100, 500, 1500)));
   }
 
   /** Runs `apply` until it succeeds. The first runs are killed, or meet a survivor that crashes at some write. */
@@ -276,7 +293,7 @@ class RecoveryRun {
       const task = run.start(this.#operator, (env) => insist(env, () => apply(env)));
       const victim = pick(random, ...this.#survivors);
       if (random.chance(2, 3) && victim.machine.isRunning) this.#crashSoon(victim);
-      await run.pass(random.below(pick(random, 700, 1500, 6000)), () => task.isDone);
+      await run.pass(random.below(pick(random, 500, 1000, 2000)), () => task.isDone);
       this.#operator.die(KILL);
     }
     await run.call(this.#operator, 2 * PHASE_MS, (env) => insist(env, () => apply(env)));
@@ -297,6 +314,7 @@ class RecoveryRun {
   /** The lost stores come back with their old disks, and may be a majority of their old regions. */
   async #checkBan(): Promise<void> {
     const run = this.#run;
+    run.cluster.net.healAll();
     for (const store of this.#lost) run.cluster.startLost(store);
     await run.until('a banned store does not stop', 20_000, () =>
       this.#lost.every(({ machine }) => !machine.isRunning),

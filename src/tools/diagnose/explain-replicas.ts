@@ -50,11 +50,12 @@ export function explainLeader(found: RegionCase): readonly Finding[] {
   const advice =
     silent.length === 0 ? '' : ' Restart the stopped stores with their existing workdirs.';
   const lost = away
+    .filter(({ condition }) => condition === 'silent' || condition === 'absent')
     .map(({ storeId }) => storeId)
     .sort((a, b) => a - b)
     .join(',');
   const recovery = ` If their data is lost for good, "nokv recover plan --lost-stores ${lost} --out FILE" shows what a recovery would keep.`;
-  return [trouble(`${text}${advice}${recovery}`)];
+  return [trouble(`${text}${advice}${lost === '' ? '' : recovery}`)];
 }
 
 const CONDITION_TEXTS: Readonly<Record<ReplicaHealth['condition'], string>> = {
