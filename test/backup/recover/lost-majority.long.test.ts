@@ -250,7 +250,8 @@ it('gives up a range without a survivor only if asked, and lets PD refill all re
       await stage.run.pass(30_000);
       const { stores } = await stage.admin((admin) => admin.stores());
       // PD also merges the small regions.
-      const regions = (await stage.admin((admin) => admin.statuses())).get(stage.address(1))?.regions ?? [];
+      const regions =
+        (await stage.admin((admin) => admin.statuses())).get(stage.address(1))?.regions ?? [];
       const live = regions.filter(({ rangeVersion }) => rangeVersion > 0).length;
       expect(stores.map(({ storeId, replicas }) => [storeId, replicas])).toEqual([
         [1, live],
