@@ -1,7 +1,7 @@
 /** The HTTP endpoint of a store or a PD member, and its health check. */
 import type { TlsMaterial } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
-import { problemOf } from '../../raftstore/status/store-status.js';
+import { FROZEN_PROBLEM, problemOf } from '../../raftstore/status/store-status.js';
 import { type AlarmText, alarmTexts } from '../../rpc/messages/alarm-text.js';
 import type { AlarmRule } from '../../rpc/messages/alarms.js';
 import { addressOf } from '../../rpc/address.js';
@@ -64,7 +64,7 @@ function problemOfStore({ store }: ClusterNode): string {
   if (store.failure !== '') return store.failure;
   if (store.trouble !== '') return store.trouble;
   for (const peer of store.peers) {
-    const problem = problemOf(peer, store.regions);
+    const problem = store.regions.isFrozen(peer) ? FROZEN_PROBLEM : problemOf(peer);
     if (problem !== '') return problem;
     if (peer.leader === 0) return `region ${peer.regionId} has no leader`;
   }

@@ -111,8 +111,7 @@ export function membersOf({ members, stores }: RegionMeta): Member[] {
 }
 
 /** What is wrong with a peer, or ''. A failed snapshot is reported until the replica has applied something new. */
-export function problemOf(peer: Peer, regions: Pick<Regions, 'isFrozen'>): string {
-  if (regions.isFrozen(peer)) return FROZEN_PROBLEM;
+export function problemOf(peer: Peer): string {
   const { problem, snapshotFailure: failure, stalledMergeTarget: target } = peer;
   if (problem !== '') return problem;
   if (peer.corruption !== '') return peer.corruption;
@@ -154,6 +153,6 @@ function regionStatus(peer: Peer, from: StatusHost): Omit<RegionStatus, 'bytes' 
     safePoint: from.regions.floor.reportedFor(peer),
     oldestLock: peer.locks.oldest,
     mergesInto: region.dependsOn?.regionId ?? 0,
-    problem: problemOf(peer, from.regions),
+    problem: from.regions.isFrozen(peer) ? FROZEN_PROBLEM : problemOf(peer),
   };
 }

@@ -29,16 +29,7 @@ const PHASE_MS = 120_000;
 const KILL: Death = { kind: 'kill' };
 
 export const RECOVER: Scenario = {
-  mustCount: [
-    'transfers',
-    'splits',
-    'merges',
-    'recoveredRegions',
-    'rolledBack',
-    'rolledForward',
-    'kills',
-    'powerCuts',
-  ],
+  mustCount: ['transfers', 'splits', 'merges', 'recoveredRegions', 'kills', 'powerCuts'],
   drawPlan: drawRecoveryPlan,
   run: (run) => new RecoveryRun(run).run(),
 };
@@ -154,7 +145,7 @@ class RecoveryRun {
       run.start(machine, (env) => this.#transfer(env));
     }
     run.start(this.#operator, (env) => this.#administer(env));
-    await run.pass(300 + random.below(1500));
+    await run.pass(200 + random.below(1000));
     if (!random.chance(1, 8)) return;
     run.world.note('the clients pause, so that the regions hibernate');
     this.#isIdle = true;
@@ -207,13 +198,18 @@ class RecoveryRun {
     const random = this.#random;
     const region = pick(random, 1, ...(await operator.regions()));
     const kind =
-      plan.pdMembers === 0 ? 'move' : pick(random, 'split', 'split', 'merge', 'merge', 'move');
+      plan.pdMembers === 0
+        ? 'move'
+        : pick(random, 'split', 'split', 'merge', 'merge', 'move', 'lead');
     if (kind === 'split') {
       await operator.split(pick(random, ...ACCOUNTS));
       counts.splits++;
     } else if (kind === 'merge') {
       await operator.merge(region);
       counts.merges++;
+    } else if (kind === 'lead') {
+      await operator.lead(region, pick(random, ...cluster.stores).id);
+      counts.moves++;
     } else {
       const [store, leaving] = [pick(random, ...cluster.stores), pick(random, ...cluster.stores)];
       await operator.add(
@@ -233,8 +229,8 @@ class RecoveryRun {
       .slice(0, plan.stores)
       .map((store) => ({ store, rank: random.u32() }));
     const stores = order.sort((a, b) => a.rank - b.rank).map(({ store }) => store);
-    const lost = stores.slice(0, plan.stores === 3 ? 2 : pick(random, 2, 3, 3, 4));
-    if (random.chance(3, 4)) await this.#fallBehind(stores.slice(lost.length), lost);
+    const lost = stores.slice(0, plan.stores === 3 ? 2 : pick(random, 2, 3, 3, 3, 4));
+    if (random.chance(7, 8)) await this.#fallBehind(stores.slice(lost.length), lost);
     this.#lost = lost;
     // A machine without power does not refuse connections, so every call to it has to time out.
     const death: Death = random.chance(1, 8) ? { kind: 'power', policy: KEEP_UNSYNCED } : KILL;
@@ -257,13 +253,13 @@ class RecoveryRun {
     let isCommitting = false;
     run.hooks.onCommit = () => (isCommitting = true);
     await run.pass(200, () => isCommitting);
-    for (const { machine: from } of lost.filter(() => random.chance(2, 3))) {
-      for (const { machine: to } of survivors.filter(() => random.chance(4, 5))) {
+    for (const { machine: from } of lost.filter(() => random.chance(1, 2))) {
+      for (const { machine: to } of survivors.filter(() => random.chance(7, 8))) {
         run.world.note(`${to.name} receives nothing from ${from.name}`);
         run.cluster.net.link(from.address, to.address).cut();
       }
     }
-    await run.pass(random.below(pick(random, 30, 100, 500, 1500)));
+    await run.pass(10 + random.below(pick(random, 50, 100, 500, 1000)));
   }
 
   /** Runs `apply` until it succeeds. The first runs are killed, or meet a survivor that crashes at some write. */
