@@ -153,7 +153,7 @@ function historyGone(cause?: unknown): NokvError {
     'NOKV_CHANGED',
     'Cannot undo: the cluster no longer has the state of that time',
     {
-      hint: '"nokv cluster history" shows how long it keeps old versions. For an earlier time, restore a backup. See docs/operations/undo.md',
+      hint: '"nokv cluster history" shows how long it keeps old versions. For an earlier time, restore a backup',
       cause,
     },
   );

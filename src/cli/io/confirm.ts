@@ -4,7 +4,7 @@ import { NokvError } from '../../base/errors.js';
 import { harmless } from '../../base/harmless-text.js';
 
 /**
- * Resolves if the user answers y or yes. `what` is the question, such as "Delete 5 rows", and `declined` is the message for any other answer.
+ * Resolves if the user answers y or yes. `what` is the question, such as "Delete 5 rows", and `declined` is the error otherwise.
  * @throws NokvError NOKV_INVALID for any other answer or without a terminal; the signal's reason on abort
  */
 export async function confirm(

@@ -29,7 +29,7 @@ export function gapLines(gaps: StoreGaps, format: KeyFormat): string[] {
     ),
     ...gaps.undecided.map(
       ({ startTs, keys }) =>
-        `the export lacks transaction ${startTs} of ${formatTime(wallMsOf(startTs))}, whose outcome this store does not know: ${keysText(keys)}`,
+        `the export lacks transaction ${startTs} of ${formatTime(wallMsOf(startTs))}, whose outcome is not known here: ${keysText(keys)}`,
     ),
     ...gaps.missingCollections.map(
       (key) =>

@@ -60,7 +60,7 @@ export interface ImportOptions {
   readonly signal?: AbortSignal;
   /** Awaited once, before the first byte is read. */
   readonly onStart?: (from: ImportPosition) => Promise<void>;
-  /** Awaited before each batch is written, with its rows and the heads that it holds back. If it throws, the import ends without that batch. */
+  /** Awaited before each batch is written, with its rows and held heads. If it throws, the import ends without that batch. */
   readonly checkBatch?: (operations: readonly RowWrite[]) => Promise<void>;
   /** Called periodically with the position after the lines that have been read. */
   readonly onProgress?: (position: ImportPosition) => void;

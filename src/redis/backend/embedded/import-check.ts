@@ -21,7 +21,9 @@ export async function refuseKnownCollections(
     'NOKV_CONFLICT',
     'Cannot import a Redis collection that the database has already: old and new elements would mix',
     {
-      hint: 'Import into an empty database. To replace keys here, serve that one and run "nokv redis import". To return keys of a cluster to an earlier state, run "nokv undo"',
+      hint:
+        'Import into an empty database. To replace keys here, serve that one and run "nokv redis import". ' +
+        'To return keys of a cluster to an earlier state, run "nokv undo"',
     },
   );
 }
