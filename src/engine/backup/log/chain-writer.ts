@@ -3,6 +3,7 @@
  * the outcome of the last put is unknown: the caller must drop the writer, and resume from what the target has.
  */
 import { TextEncoder } from 'node:util';
+import { unlessAborted } from '../../../base/aborted.js';
 import { ByteWriter } from '../../../base/byte-writer.js';
 import type { Env } from '../../../base/env.js';
 import type { ObjectStore, TargetLock } from '../../../base/object-store.js';
@@ -209,6 +210,6 @@ async function put(
   name: string,
   bytes: Uint8Array,
 ): Promise<void> {
-  await lock.confirm();
+  await unlessAborted(lock.confirm(), signal);
   await store.put(name, bytes, signal);
 }

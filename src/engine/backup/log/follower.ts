@@ -27,6 +27,7 @@ const RETRY_FIRST_MS = 250;
 const RETRY_MAX_MS = 4000;
 /** Each gap costs a full backup, so gaps that follow each other within this time are answered with growing pauses, up to this time. */
 const GAP_PAUSE_MAX_MS = 600_000;
+const START_WAIT_MS = 3000;
 const STOP_TIMEOUT_MS = 10_000;
 const ALIVE_SLEEP_MS = 100;
 
@@ -39,7 +40,7 @@ export interface FollowerOptions {
   readonly signal?: AbortSignal | undefined;
   /** If false, the follower keeps the process alive only while a caller waits for it. Default true. */
   readonly keepsAlive?: boolean | undefined;
-  /** If true, the follower also starts while the target is down or full, for a server that must not depend on its backups. */
+  /** If true, the follower also starts while the target is down, full or slow, for a server that must not depend on its backups. */
   readonly outlastsOutage?: boolean | undefined;
 }
 
@@ -145,18 +146,28 @@ class Follower implements LogFollower {
       signal?.removeEventListener('abort', onAbort);
       await this.#lock?.release();
     };
+    const opening = this.#open();
     try {
-      await this.#open();
+      await (this.#options.outlastsOutage === true ? this.#unlessOutage(opening) : opening);
     } catch (error) {
-      const isOutage = error instanceof NokvError && error.retryable;
-      if (!isOutage || this.#options.outlastsOutage !== true) {
-        await release();
-        throw error;
-      }
+      await release();
+      throw error;
     }
-    this.done = this.#runLoops().finally(release);
+    // If the first attempt fails later, the loop meets the error again and reports it.
+    const run = (): Promise<void> => this.#runLoops();
+    this.done = opening.then(run, run).finally(release);
     this.done.catch(() => undefined);
     void this.#keepAlive();
+  }
+
+  /** Rejects only if `opening` fails soon, with an error that no retry can cure. */
+  #unlessOutage(opening: Promise<unknown>): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const timer = this.#env.clock.setTimer(START_WAIT_MS, resolve);
+      const fail = (error: Error): void =>
+        error instanceof NokvError && error.retryable ? resolve() : reject(error);
+      void opening.finally(() => timer.cancel()).then(() => resolve(), fail);
+    });
   }
 
   stats(): FollowerStats {

@@ -140,6 +140,16 @@ describe('the follower', () => {
     expect(patient.stats().lastError).toBeUndefined();
   });
 
+  it('lets a server start while the lock of a dead follower has not expired', async () => {
+    const { clock, store, cluster, follow } = world();
+    const lock = store.lock.bind(store);
+    store.lock = (folder) => clock.sleep(8000).then(() => lock(folder));
+    const follower = await drive(clock, follow({ outlastsOutage: true }));
+    expect(store.chunks()).toEqual([]);
+    await drive(clock, follower.checkpoint());
+    expect(await cluster.checkRestore('latest')).toBe(1);
+  });
+
   it('admits one follower, and one that has lost its lock waits for it', async () => {
     const { env, clock, store, cluster, follow } = world();
     const first = await follow();

@@ -73,7 +73,10 @@ export class MemoryStore implements ObjectStore {
     const isHeld = (): boolean => this.#holders.get(folder) === lock;
     const lock: TargetLock = {
       confirm: () => (isHeld() ? Promise.resolve() : Promise.reject(locked)),
-      release: () => Promise.resolve(void (isHeld() && this.#holders.delete(folder))),
+      release: () => {
+        if (isHeld()) this.#holders.delete(folder);
+        return Promise.resolve();
+      },
     };
     this.#holders.set(folder, lock);
     return Promise.resolve(lock);
