@@ -179,7 +179,7 @@ it('sst ingest loads files into a cluster, unless one of them is corrupt', async
   expect(JSON.parse(run.stdout)).toMatchObject({
     data: { entries: 1, seq: null, left_behind: [] },
   });
-  expect((await nokv(['get', 'ingested', ...cluster])).stdout).toBe('by a table\n');
+  expect((await nokv(['get', 'ingested', ...cluster])).stdout).toBe('by a table');
   expect(existsSync(file)).toBe(false);
 });
 
