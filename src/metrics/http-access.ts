@@ -5,7 +5,12 @@
  * Host check stops DNS rebinding, in which a web page points its own domain at this machine and reads the port through a browser.
  */
 import { findProcessSecrets, hostName } from '../env/process-facts.js';
-import { hasUsedClientKey, hasUsedS3Key, matchesSecret, usedSecrets } from '../env/shared-secret.js';
+import {
+  hasUsedClientKey,
+  hasUsedS3Key,
+  matchesSecret,
+  usedSecrets,
+} from '../env/shared-secret.js';
 
 /** The credentials of a process other than the cluster secret, which this module finds by itself. */
 export interface HeldCredentials {

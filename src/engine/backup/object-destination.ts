@@ -8,6 +8,7 @@ import { CorruptionError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import type { ObjectStore } from '../../base/object-store.js';
 import { BlockCache } from '../cache/block-cache.js';
+import { MemoryFile } from '../external/memory-file.js';
 import type { VersionEdit } from '../manifest/version-edit.js';
 import { TableReader } from '../sst/table-reader.js';
 import type { TableMeta } from '../table-meta.js';
@@ -23,7 +24,6 @@ import {
   type StoredFile,
   storedName,
 } from './format.js';
-import { MemoryFile } from './memory-file.js';
 import { readObject } from './read-object.js';
 import { claimTarget, locationOf, type TargetClaim } from './target.js';
 
@@ -49,7 +49,7 @@ export class ObjectDestination implements Destination {
     this.#signal = signal;
     this.scratch = {
       open: (path) => {
-        const file = new MemoryFile(path);
+        const file = new MemoryFile(path, new Uint8Array(0));
         this.#scratchFiles.set(path, file);
         return file;
       },
@@ -93,7 +93,7 @@ export class ObjectDestination implements Destination {
   }
 
   async metaOf(stored: StoredFile, transfer: Transfer): Promise<TableMeta> {
-    const file = new MemoryFile(this.pathOf(storedName(stored)));
+    const file = new MemoryFile(this.pathOf(storedName(stored)), new Uint8Array(stored.bytes));
     await this.#download(stored, transfer, file);
     const reader = TableReader.openAlone({ open: () => file }, file.path, new BlockCache(0));
     reader.close();
@@ -114,7 +114,7 @@ export class ObjectDestination implements Destination {
     fileNumber: number,
     transfer: Transfer,
   ): Promise<BackupFileResult> {
-    const built = this.#scratchFiles.get(job.from)?.content;
+    const built = this.#scratchFiles.get(job.from)?.bytes;
     if (built === undefined)
       return transfer.run({ ...job, to: undefined, mayLink: false }, fileNumber);
     let sum = 0;

@@ -17,6 +17,7 @@ import { verifyStore, verifyWith } from '../../../src/engine/backup/verify-backu
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { SMALL } from '../../crash/simulation.js';
 import { BACKUPS, envOn, flip, openOn, restoredRows, rowsOf } from './backup-fixture.js';
+import { drive } from './log/log-fixture.js';
 
 const URL = 's3://bucket/shop';
 
@@ -189,4 +190,27 @@ describe('backups of clusters', () => {
       expect(await store.list('')).toHaveLength(3);
     }
   });
+});
+
+it('a change log is listed, verified, and pruned up to the oldest kept backup', async () => {
+  const { db, env } = await openOn();
+  const follower = await db.followBackup(BACKUPS);
+  let lastMs = await drive(env.clock, follower.checkpoint());
+  for (let i = 0; i < 4; i++) {
+    await db.put(`k${i}`, 'v');
+    lastMs = await drive(env.clock, follower.checkpoint());
+    if (i < 3) await drive(env.clock, db.backup(BACKUPS));
+  }
+  const pruned = await pruneWith(env, BACKUPS, 2);
+  expect(pruned).toMatchObject({ kept: [3, 4], removedChunks: expect.any(Number) });
+  await drive(env.clock, db.close());
+  const { backups, log } = await describeWith(env, BACKUPS);
+  expect(log?.windows).toHaveLength(1);
+  expect(backups[0]).toMatchObject({ createdMs: log?.windows[0]?.fromMs });
+  expect(log?.windows[0]?.toMs).toBeGreaterThanOrEqual(lastMs);
+  expect(await verifyWith(env, BACKUPS)).toMatchObject({ isSound: true, log: { problems: [] } });
+  const objects = await new DirectoryStore(env, BACKUPS).list('log/');
+  flip(env.fs, `${BACKUPS}/${objects.findLast(({ name }) => name.endsWith('.chunk'))?.name}`, 10);
+  expect(await verifyWith(env, BACKUPS)).toMatchObject({ isSound: false, damage: [] });
+  expect(await verifyWith(env, BACKUPS, { id: 4 })).toMatchObject({ isSound: true });
 });

@@ -118,7 +118,10 @@ describe.runIf(hasS3Server())('an S3 store', () => {
       });
       await expect(store.get('a', controller.signal)).rejects.toBe('enough');
     }
-    proxy.inject(/^GET/, () => void store.close());
+    proxy.inject(/^GET/, (exchange) => {
+      store.close();
+      return stall(exchange);
+    });
     await expect(store.get('a')).rejects.toMatchObject({ code: 'NOKV_CLOSED' });
   });
 
