@@ -20,6 +20,7 @@
     TransactionTooLargeError,
     attach,
     createNodeEnv,
+    describeBackups,
     hasCode,
     listBackups,
     loadOptions,

@@ -151,7 +151,7 @@ export class DirectoryStore implements ObjectStore {
     });
   }
 
-  /** The removal is durable, because a record must not reappear after its files are gone. A folder below the top level ends with its last file. */
+  /** The removal is durable, so that a record cannot reappear without its files. Emptied folders below the top level are removed too. */
   #remove(name: string): void {
     const fs = this.#fs;
     const path = this.#pathOf(name);
