@@ -57,6 +57,10 @@ async function strike(
     world.kill(storeId, random.chance(1, 2) ? random.u32() : undefined);
     await downtime();
     await world.settled(world.startStore(storeId));
+  } else if (kind === 6) {
+    const change = { region: regionId, store: storeId, wait: 3_000 };
+    await world.settled(world.admin().removePeer(change).catch(ignore));
+    await world.settled(world.admin().addPeer(change).catch(ignore));
   } else {
     world.killFollower();
     await downtime();
@@ -85,7 +89,7 @@ it.each([
     repeat(() => transfer(db, random).catch(ignore)),
     repeat((count) => db.put(FIRST, `${count}`).then(() => db.put(SECOND, `${count}`))),
   ]);
-  for (const kind of [4, 5, 0, 3, 0, 1, 2, 5, 3, 4, 1, random.below(6)]) {
+  for (const kind of [4, 5, 0, 3, 0, 1, 2, 5, 3, 4, 1, 6]) {
     await world.world.run(random.below(1_200));
     follower = (await strike(world, random, kind)) ?? follower;
   }
