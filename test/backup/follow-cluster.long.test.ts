@@ -34,7 +34,7 @@ async function changeRecord(world: FollowedWorld, change: Partial<ClusterRecord>
 }
 
 it('leaves idle regions asleep, and logs every family and a dead client’s commit', async () => {
-  const world = await new FollowedWorld(1, [...'ekqsw'], { times }).start();
+  const world = await new FollowedWorld(1, ['e', 'k', 'q', 's', 'w'], { times }).start();
   const db = await world.connect();
   const follower = await world.follow();
   await world.settled(follower.checkpoint());

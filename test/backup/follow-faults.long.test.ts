@@ -6,7 +6,7 @@ import type { ClusterClient } from '../../src/client/index.js';
 import type { LogFollower } from '../../src/engine/backup/log/follower.js';
 import { apply, FollowedWorld, type Rows, rowsAfter, rowsOf } from './followed-world.js';
 
-const ACCOUNTS = [...'bdhjlorvx'];
+const ACCOUNTS = ['b', 'd', 'h', 'j', 'l', 'o', 'r', 'v', 'x'];
 const EACH = 100;
 /** The counters lie in different regions. Their writer always raises the first one first, without a transaction. */
 const [FIRST, SECOND] = ['a-count', 'z-count'];
