@@ -68,6 +68,25 @@ export function xxh64(bytes: Uint8Array, start: number, length: number, seed: nu
   return hashInPieces(MACHINE, 0, bytes, start, length, seed);
 }
 
+/** Hashes a byte range with each of the two seeds in `pair`, and replaces the seeds with the results. It copies the input only once. */
+export function xxh64Pair(
+  bytes: Uint8Array,
+  start: number,
+  length: number,
+  pair: Int32Array,
+): void {
+  const first = pair[0] as number;
+  const second = pair[1] as number;
+  if (MACHINE === null || length > INPUT_BYTES) {
+    pair[0] = xxh64(bytes, start, length, first >>> 0);
+    pair[1] = xxh64(bytes, start, length, second >>> 0);
+    return;
+  }
+  copyBytes(bytes, start, MACHINE.input, 0, length);
+  pair[0] = MACHINE.digest(length, first);
+  pair[1] = MACHINE.digest(length, second);
+}
+
 /** `xxh64` of `head` followed by `tail`. It is fast for a short head and a long tail. */
 export function xxh64OfParts(head: Uint8Array, tail: Uint8Array, seed: number): number {
   if (MACHINE === null || head.length > INPUT_BYTES || tail.length < STRIPE_BYTES) {

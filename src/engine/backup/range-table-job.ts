@@ -132,8 +132,13 @@ class RowCopy {
     }
     const wallMs =
       expiresAt === NO_EXPIRY ? NO_EXPIRY : Math.max(1, expiresAt - this.#job.offsetMs);
-    const { table: settings, identity } = this.#job;
-    this.#table ??= new TableInMemory(settings, identity, this.#createdMs, valueLength);
+    const { table: settings, identity, bytesMax } = this.#job;
+    this.#table ??= new TableInMemory(
+      settings,
+      identity,
+      this.#createdMs,
+      Math.max(bytesMax, this.#bytes),
+    );
     this.#table.add(keyBytes, keyStart, keyLength, wallMs, valueBytes, valueStart, valueLength);
     return true;
   }

@@ -21,24 +21,20 @@ export interface TableContent extends BackupTotals {
   readonly earliestExpiry: number;
 }
 
-/** Room for the key, the filter, the index and the footer of a table with one row. */
-const SPARE_BYTES = 256 * KIB;
+/** Room for the headers of the rows, the filter, the index and the footer. The buffer grows if they need more. */
+const OVERHEAD = 1.05;
+const SPARE_BYTES = 16 * KIB;
 
 export class TableInMemory {
   readonly #file: MemoryFile;
   readonly #digest = new BackupDigest();
   readonly #builder: TableBuilder;
 
-  /** `firstValueBytes` sizes the buffer, so that it need not double for a single value of hundreds of megabytes. */
-  constructor(
-    settings: TableSettings,
-    identity: string,
-    createdMs: number,
-    firstValueBytes: number,
-  ) {
+  /** `rowBytes` is the most that the keys and values will take. It sizes the buffer, whose pages cost nothing until they are written. */
+  constructor(settings: TableSettings, identity: string, createdMs: number, rowBytes: number) {
     this.#file = new MemoryFile(
       'a table of the backup',
-      new Uint8Array(firstValueBytes + SPARE_BYTES),
+      new Uint8Array(Math.ceil(rowBytes * OVERHEAD) + SPARE_BYTES),
       0,
     );
     this.#builder = new TableBuilder(this.#file, {

@@ -8,12 +8,14 @@
  */
 import { copyBytes } from '../../base/bytes.js';
 import { putU64, viewOf } from '../../base/codec.js';
-import { xxh64 } from '../../base/xxh64.js';
+import { xxh64Pair } from '../../base/xxh64.js';
 import { userKeyLength } from '../key.js';
 
 const HEAD_BYTES = 16;
 const SEED_LOW = 1;
 const SEED_HIGH = 2;
+/** The two halves of the current row's hash. */
+const HALVES = new Int32Array(2);
 
 /** A digest and its counters as plain data. */
 export interface RowTotals {
@@ -67,10 +69,12 @@ export class RowDigest implements RowTotals {
     putU64(this.#view, 0, version);
     putU64(this.#view, 8, expiresAt);
     copyBytes(key, keyStart, row, HEAD_BYTES, keyLength);
-    const low = xxh64(row, 0, length, xxh64(value, valueStart, valueLength, SEED_LOW));
-    const high = xxh64(row, 0, length, xxh64(value, valueStart, valueLength, SEED_HIGH));
-    this.low = (this.low + low) >>> 0;
-    this.high = (this.high + high) >>> 0;
+    HALVES[0] = SEED_LOW;
+    HALVES[1] = SEED_HIGH;
+    xxh64Pair(value, valueStart, valueLength, HALVES);
+    xxh64Pair(row, 0, length, HALVES);
+    this.low = (this.low + HALVES[0]) >>> 0;
+    this.high = (this.high + HALVES[1]) >>> 0;
     this.rows++;
     this.bytes += userKeyLength(key, keyStart, keyLength) + valueLength;
     if (version > this.maxVersion) this.maxVersion = version;
