@@ -1,5 +1,5 @@
 /**
- * The record of a cluster's backup, which is version 2 of a backup record. See docs/internals/formats/backup.md.
+ * The record of a cluster's backup, which is version 2 of a backup record. See docs/internals/formats/cluster-backup.md.
  *
  *   line 1       JSON: the version, the id, the snapshot, the cluster, the ranges and the totals
  *   one a table  JSON: the table's name, keys, size, checksum and totals
@@ -233,7 +233,10 @@ export async function readClusterRecord(
   });
 }
 
-/** Returns the content of a table. @throws (rejects) CorruptionError if it is missing or differs from the record; the errors of the store */
+/**
+ * Returns the content of a table.
+ * @throws (rejects) CorruptionError if it is missing or differs from the record; the errors of the store
+ */
 export async function readTable(
   store: ObjectStore,
   table: BackupTable,

@@ -1,0 +1,26 @@
+/** `nokv backup create --cluster` against real processes, whose workers read the stores' memtables and value logs. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, it } from 'vitest';
+import { connect } from '../../src/client/index.js';
+import { startSmallCluster } from './small-cluster.js';
+import { nokv } from './spawn.js';
+
+const base = mkdtempSync(join(tmpdir(), 'nokv-backup-cluster-'));
+afterAll(() => rmSync(base, { recursive: true, force: true }));
+const { address } = await startSmallCluster();
+
+it('backs up a cluster, and gives a value above the size of a table its own table', async () => {
+  const db = await connect(address);
+  await db.put('a', 'small');
+  await db.put('b', new Uint8Array(9 << 20));
+  await db.put('c', 'small');
+  await db.close();
+  const target = join(base, 'backups');
+  const made = nokv(['backup', 'create', '--cluster', address, '--to', target, '--json']);
+  expect(JSON.parse(made.stdout)).toMatchObject({
+    data: { id: 1, files: 3, cluster: { id: 'small', rows: 3 } },
+  });
+  expect(nokv(['backup', 'verify', '--from', target]).status).toBe(0);
+});
