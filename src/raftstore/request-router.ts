@@ -6,7 +6,7 @@ import type { Clock } from '../base/env.js';
 import { lacksDescriptors } from '../base/errors.js';
 import { unreadableFileOf } from '../engine/inspect/bad-sectors.js';
 import type { ClusterDb } from '../engine/region/cluster-db.js';
-import type { Call, Request, RpcResponse } from '../rpc/messages/calls.js';
+import type { Call, Request, Result, RpcResponse } from '../rpc/messages/calls.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../rpc/messages/cluster-record.js';
 import { type BulkCall, isBulkCall, keysOfBulkCall } from '../rpc/messages/ingest.js';
 import type { Transport } from '../rpc/services.js';
@@ -211,7 +211,7 @@ export class RequestRouter {
     });
     if (peer !== undefined) reply = this.#checkDiskError(peer, request.call, reply);
     // A restore may have begun while a read or a watcher waited.
-    if (isRowResult(reply)) reply = this.#gateRefusal(request, peer) ?? reply;
+    if (ROW_RESULTS.has(reply.result?.kind)) reply = this.#gateRefusal(request, peer) ?? reply;
     if (isLeaderStatus && reply.outcome === 'done') reply = admin.status();
     const leaderStore = peer?.storeOf(peer.leader) ?? 0;
     if (reply === NOT_LEADER && leaderStore === 0) reply = NO_LEADER;
@@ -241,9 +241,13 @@ export class RequestRouter {
   }
 }
 
-function isRowResult({ result }: Reply): boolean {
-  return result?.kind === 'get' || result?.kind === 'scan' || result?.kind === 'changes';
-}
+const ROW_RESULTS: ReadonlySet<Result['kind'] | undefined> = new Set([
+  'get',
+  'scan',
+  'changes',
+  'backup',
+  'history',
+] as const);
 
 /** Makes `resolve` count the result at once, so that the next read of the same turn knows whether it has room. */
 function countedIn({ room }: Request, resolve: (reply: Reply) => void): (reply: Reply) => void {

@@ -93,7 +93,7 @@ export async function loadTables(
   const running = new Set<Promise<void>>();
   const failures: unknown[] = [];
   let [totals, bytesInFlight] = [NO_TOTALS, 0];
-  for (const part of partsOf(tables)) {
+  for (const part of interleaved(partsOf(tables))) {
     const bytes = part.table?.bytes ?? 0;
     while (
       running.size >= TABLES_IN_FLIGHT ||
@@ -127,6 +127,15 @@ function partsOf(tables: readonly RestoreTable[]): Part[] {
       return { family, start: i === 0 ? undefined : table.first, end: own[i + 1]?.first, table };
     });
   });
+}
+
+/** Neighbouring tables mostly lie in one region, which ingests one at a time. So the tables in flight come from distant ranges. */
+function interleaved(parts: readonly Part[]): Part[] {
+  const stride = Math.ceil(parts.length / TABLES_IN_FLIGHT);
+  return parts
+    .map((part, i) => ({ part, turn: i % stride }))
+    .sort((a, b) => a.turn - b.turn)
+    .map(({ part }) => part);
 }
 
 async function loadPart(
