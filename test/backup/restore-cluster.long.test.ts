@@ -216,9 +216,8 @@ describe('a restore into a cluster', () => {
     await world.settled(world.startStore(3));
     for (let step = 0; step < 300; step++, await world.world.run(5))
       expect(await askStore3(earlyMs)).toBeUndefined();
-    expect(
-      world.nodes.get(3)?.store.peers[Symbol.iterator]().next().value?.region.nowMs,
-    ).toBeGreaterThan(earlyMs);
+    const [caughtUp] = world.nodes.get(3)?.store.peers ?? [];
+    expect(caughtUp?.region.nowMs).toBeGreaterThan(earlyMs);
     world.kill(3, 2);
     await operator.restore();
     await world.settled(world.startStore(3));

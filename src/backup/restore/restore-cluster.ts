@@ -12,6 +12,7 @@ import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import type { ObjectStore } from '../../base/object-store.js';
+import { timeText } from '../../base/time-text.js';
 import { BACKUP_FAMILIES } from '../../engine/backup/cluster-backup.js';
 import type { RestorePlan } from '../../engine/backup/log/restore-plan.js';
 import { type MeterOptions, RestoreMeter } from '../../engine/backup/restore/restore-meter.js';
@@ -259,7 +260,7 @@ function notEmpty(): NokvError {
 
 function otherRestore(state: RestoreState): NokvError {
   const { value, backup, atMs } = state;
-  const at = atMs === 0 ? '' : ` --at ${new Date(atMs).toISOString()}`;
+  const at = atMs === 0 ? '' : ` --at ${timeText(atMs)}`;
   const abandon = '"nokv backup restore --cluster ADDR --abandon"';
   return new NokvError(
     'NOKV_REFUSED',

@@ -1,5 +1,6 @@
 /** The part of the cluster record that describes the restore of a backup into the cluster. See docs/internals/restore.md. */
 import type { ByteReader } from '../../base/byte-reader.js';
+import { TEXT_TIME_MS_MAX, timeText } from '../../base/time-text.js';
 
 export interface RestoreState {
   /** The id of the restore that is filling the cluster, or 0 if there is none. Stores refuse ordinary clients while it is set. */
@@ -50,7 +51,7 @@ export function laterRestore(own: RestoreState, other: RestoreState): RestoreSta
 /** Describes a running restore, such as "backup 7 is being restored". */
 export function restoreText({ value, backup, atMs }: RestoreState): string {
   if (value === ABANDONED_RESTORE) return 'the rows of an abandoned restore are being deleted';
-  const what = atMs === 0 ? `backup ${backup}` : `the state of ${new Date(atMs).toISOString()}`;
+  const what = atMs === 0 ? `backup ${backup}` : `the state of ${timeText(atMs)}`;
   return `${what} is being restored`;
 }
 
@@ -61,7 +62,7 @@ export function writeRestore(writer: { varint(value: number): void }, state: Res
 /** Clears `reader.ok` if a field is out of range. */
 export function readRestore(reader: ByteReader, revisionMax: number): RestoreState {
   const state = restoreStateOf(() => reader.read());
-  if (state.revision > revisionMax || Number.isNaN(new Date(state.atMs).getTime())) {
+  if (state.revision > revisionMax || state.atMs > TEXT_TIME_MS_MAX) {
     reader.ok = false;
   }
   return state;

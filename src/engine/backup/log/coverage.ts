@@ -118,6 +118,3 @@ function without(window: CoveredWindow, stretches: readonly Stretch[]): CoveredW
   }
   return [...parts, { ...window, fromMs }].filter((part) => part.fromMs <= part.toMs);
 }
-
-// eslint-disable-next-line no-restricted-globals -- this formats a given time, and reads no clock
-export const timeText = (ms: number): string => new Date(ms).toISOString();

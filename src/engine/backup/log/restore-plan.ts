@@ -4,6 +4,7 @@
  */
 import { NokvError } from '../../../base/errors.js';
 import type { ObjectStore } from '../../../base/object-store.js';
+import { timeText } from '../../../base/time-text.js';
 import {
   backupsOf,
   firstBase,
@@ -15,7 +16,7 @@ import {
 import { type Chain, openChains } from './chain.js';
 import type { LoggedChange, SourceIdentity, Stretch } from './change-source.js';
 import { type Chunk, type ChunkInfo, corruptLog, transactionsOf } from './chunk.js';
-import { type CoveredWindow, timeText, windowsOf } from './coverage.js';
+import { type CoveredWindow, windowsOf } from './coverage.js';
 import { folderOf } from './layout.js';
 import { readAhead } from './read-ahead.js';
 
