@@ -142,16 +142,6 @@ function possibleFindings(survey: ClusterSurvey, cluster: string): Finding[] {
       commands: [],
     },
     {
-      id: 'restore-unfinished',
-      severity: 'error',
-      summary: 'The restore of a backup has not finished. The stores refuse all other clients.',
-      evidence: survey.restore === undefined ? [] : [survey.restore],
-      advice:
-        'If "nokv backup restore" no longer runs, run it again with the same flags. To give up, and delete the rows that it has ' +
-        'restored, run it with --abandon.',
-      commands: [],
-    },
-    {
       id: 'store-down',
       severity: 'warning',
       summary: 'Stores do not answer.',
@@ -183,7 +173,7 @@ function possibleFindings(survey: ClusterSurvey, cluster: string): Finding[] {
 }
 
 function probeFindings(
-  { corruptRegions, failedProbes, stalledRepairs, unchecked }: ClusterSurvey,
+  { corruptRegions, failedProbes, restore, stalledRepairs, unchecked }: ClusterSurvey,
   cluster: string,
 ): Finding[] {
   const explain = (regionId = 0): string =>
@@ -199,6 +189,16 @@ function probeFindings(
         '"nokv check". Export each range while a store that has it leads ("nokv regions transfer-leader", "nokv export --from --to"), ' +
         'and import the rows into a new cluster. Or restore a backup.',
       commands: [explain(corruptRegions[0])],
+    },
+    {
+      id: 'restore-unfinished',
+      severity: 'error',
+      summary: 'The restore of a backup has not finished. The stores refuse all other clients.',
+      evidence: restore === undefined ? [] : [restore],
+      advice:
+        'If "nokv backup restore" no longer runs, run it again with the same flags. To give up, and delete the rows that it has ' +
+        'restored, run it with --abandon.',
+      commands: [],
     },
     {
       id: 'probe-failed',
