@@ -1,4 +1,4 @@
-/** Turns the frozen ranges into one `rebuild` step for each store: it names the new regions, and chooses their epoch and first timestamp. */
+/** Turns the frozen ranges into one `rebuild` step for each store, and chooses the ids, epoch and timestamp of the new regions. */
 import type { Random } from '../../base/env.js';
 import { WHOLE_REGION } from '../../raftstore/region/initial-regions.js';
 import { EPOCH_MS, timestampOf } from '../../raftstore/region/timestamp.js';

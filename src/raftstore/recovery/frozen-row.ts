@@ -1,4 +1,4 @@
-/** The system row that lists the peer ids of the frozen replicas (docs/internals/formats/cluster-rows.md). It exists only during a recovery. */
+/** The system row that lists the peer ids of the frozen replicas during a recovery (docs/internals/formats/cluster-rows.md). */
 import { ByteReader } from '../../base/byte-reader.js';
 import { ByteWriter } from '../../base/byte-writer.js';
 import { CorruptionError } from '../../base/errors.js';

@@ -54,7 +54,7 @@ export function explainLeader(found: RegionCase): readonly Finding[] {
     .map(({ storeId }) => storeId)
     .sort((a, b) => a - b)
     .join(',');
-  const recovery = ` If their data is lost for good, "nokv recover plan --lost-stores ${lost} --out FILE" shows what a recovery would keep.`;
+  const recovery = ` If their data is lost for good, "nokv recover plan --lost-stores ${lost} --out FILE" shows what can be saved.`;
   return [trouble(`${text}${advice}${lost === '' ? '' : recovery}`)];
 }
 

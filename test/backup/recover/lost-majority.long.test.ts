@@ -47,7 +47,7 @@ class Stage {
     return this.call((env) =>
       work(env).then(
         () => 'no refusal',
-        (error: Error) => error.message,
+        (error: unknown) => String(error),
       ),
     );
   }
