@@ -165,7 +165,8 @@ export class DatabaseSource implements ChangeSource, Listener {
 
   /**
    * Returns a function that tells by the bytes read whether a batch is complete. A batch is normally small, to keep the event loop
-   * responsive. But a bulk writer adds far more in one turn, so a follower that is behind reads twice what was written since its last batch.
+   * responsive. But a bulk writer adds far more in one turn, so a follower that is behind reads twice what was written since its
+   * last batch.
    */
   #batchLimit(changes: WalChanges): (bytes: number) => boolean {
     const visibleSeq = this.#parts.visibleSeq();
