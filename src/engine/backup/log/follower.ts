@@ -375,7 +375,7 @@ class Follower implements LogFollower {
   async #fullBackup(): Promise<void> {
     await this.#source.fullBackup(this.#abort.signal);
     this.#counts.fullBackups++;
-    this.#env.log.write('info', 'full backup for the change log taken', {
+    this.#env.log.write('debug', 'full backup for the change log taken', {
       target: this.#store.location,
     });
     await this.#waitForLog(false, undefined);
