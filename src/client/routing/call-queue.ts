@@ -189,14 +189,15 @@ export class CallQueue implements CallOwner {
    */
   #send(pending: PendingCall, roomIn?: CongestionWindow): void {
     const connection = this.#nodes?.connection(pending.regionId, pending.allowsAnyReplica);
-    if (connection === undefined) {
-      this.#idle.push(pending);
-      return;
-    }
-    const refusal = tooOld(connection, pending.call);
+    const refusal =
+      connection === undefined ? this.#replaced(pending.call) : tooOld(connection, pending.call);
     if (refusal !== undefined) {
       this.#settle(pending);
       pending.reject(refusal);
+      return;
+    }
+    if (connection === undefined) {
+      this.#idle.push(pending);
       return;
     }
     if (isNewWork(pending.call)) {
@@ -211,6 +212,12 @@ export class CallQueue implements CallOwner {
     pending.isSent = false;
     pending.connection = connection;
     pending.attemptId = connection.send(pending);
+  }
+
+  /** A watch outlasts every timeout, so it has to end when no node is connected and another cluster answers in their place. */
+  #replaced({ kind }: Call): NokvError | undefined {
+    const refusal = kind === 'changes' ? this.#nodes?.refusal : undefined;
+    return refusal instanceof NokvError && 'wanted' in refusal.details ? refusal : undefined;
   }
 
   #windowOf(connection: ClientConnection, regionId: number): CongestionWindow {
