@@ -199,7 +199,9 @@ describe('backupCluster', () => {
     await expect(backup()).rejects.toMatchObject({ code: 'NOKV_NO_SPACE' });
     undo();
     const stop = new AbortController();
-    const onProgress = (bytes: number): void => void (bytes > 0 && stop.abort(new Error('stop')));
+    const onProgress = (bytes: number): void => {
+      if (bytes > 0) stop.abort(new Error('stop'));
+    };
     await expect(backup({ signal: stop.signal, onProgress })).rejects.toThrow('stop');
     let refusals = Infinity;
     intercept((call, handle) =>
@@ -223,7 +225,8 @@ describe('backupCluster', () => {
       [{ version: 1 }, 'nokv cluster upgrade'],
       [{ restore: { ...record.restore, value: 7 } }, 'nokv backup restore'],
     ] as const) {
-      const nodes = { record: { ...record, ...change } } as typeof cluster.nodes;
+      const changed = { record: { value: { ...record, ...change } } };
+      const nodes = Object.create(cluster.nodes, changed) as typeof cluster.nodes;
       const refused = world.settled(backupCluster(env, { ...cluster, nodes }, store));
       await expect(refused).rejects.toHaveProperty('hint', expect.stringContaining(hint));
     }

@@ -10,7 +10,8 @@ import { SeedHooks } from '../../src/sim/hooks.js';
 import { text } from './intercept.js';
 import { SplitWorld } from './split-world.js';
 
-const HISTORY_MS = 10_000;
+/** PD keeps a hold for a tenth of this time, which must exceed the gap between the reports of two stores. */
+const HISTORY_MS = 30_000;
 const times = { tickMs: 250, electionTicks: 6, heartbeatTicks: 2, hibernateTicks: 10 };
 
 it.each([
@@ -45,22 +46,21 @@ it.each([
 
   for (const storeId of [1, 2, 3]) {
     world.kill(storeId);
-    await overwriteFor(HISTORY_MS);
+    await world.settled(db.put('z', 'later'));
     await world.settled(world.startStore(storeId));
-    await overwriteFor(2 * HISTORY_MS);
+    await world.world.run(2_000);
   }
+  await overwriteFor(2 * HISTORY_MS);
   expect([await read(first), await read(second.at)]).toEqual(['first', 'second']);
 
+  // The first snapshot goes once its holder has moved on, and a second holder has stopped renewing.
+  const other = await world.settled(reachCluster(env, world.addresses));
+  await world.settled(holdHistory(env, other.calls, { timestamp: first.version }));
+  await world.settled(other.calls.close());
   const later = await world.settled(holdHistory(env, calls));
   later.release();
   hold.advance(later.at.version);
-  await overwriteFor(80_000);
+  await overwriteFor(3 * HISTORY_MS);
   expect(await read(first).catch(isHistoryGone)).toBe(true);
   expect(await read(later.at)).toBe('later');
-
-  // A client that is closed or dead renews nothing.
-  await world.settled(calls.close());
-  await overwriteFor(80_000);
-  const past = world.settled(db.get('z', { asOf: later.wallMs }));
-  expect(await past.catch(isHistoryGone)).toBe(true);
 });
