@@ -1,7 +1,8 @@
 /** Overlaps requests for many small objects, because an object store answers each one slowly. */
 import { MIB } from '../../../base/limits.js';
 
-const REQUESTS_MAX = 16;
+/** Each request listens to the same abort signal, and Node warns of more than ten listeners. */
+const REQUESTS_MAX = 8;
 const BYTES_MAX = 32 * MIB;
 
 /** Calls `request` for the items, several at a time, and yields each item with its result, in order. `bytesOf` bounds the memory. */
