@@ -6,7 +6,7 @@
 import { assert } from '../../base/assert.js';
 import { detach } from '../../base/bytes.js';
 import type { Env } from '../../base/env.js';
-import { CorruptionError } from '../../base/errors.js';
+import { CorruptionError, IoError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import { readRangeTable } from '../backup/range-table.js';
 import type { RangeTable, RangeTablePlan } from '../backup/range-table-job.js';
@@ -22,6 +22,7 @@ import type { KeySpan } from '../external/plain-table.js';
 import type { CheckTableJob, Stamp } from '../external/stamp-job.js';
 import { writeSystemRows } from '../external/system-rows.js';
 import { INCOMING_DIRECTORY, REGION_ROWS, SYSTEM_ROWS } from '../files/file-names.js';
+import { unreadableFileOf } from '../inspect/bad-sectors.js';
 import { newIdentity } from '../files/unique-identity.js';
 import { encodeKey, FAMILY_PIECES, REGION_FAMILIES } from '../key.js';
 import type { LoggedMemtable } from '../write/logged-memtable.js';
@@ -317,9 +318,10 @@ export class ClusterDb {
     }
   }
 
-  /** Returns the error, after passing it to the salvager if it is corruption. */
+  /** Returns the error, after passing it to the salvager if it is corruption, a bad sector or a missing file. */
   #reported(error: unknown): unknown {
-    if (error instanceof CorruptionError) this.salvager.report(error);
+    const corruption = error instanceof IoError ? unreadableFileOf(error) : error;
+    if (corruption instanceof CorruptionError) this.salvager.report(corruption);
     return error;
   }
 

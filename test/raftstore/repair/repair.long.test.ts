@@ -65,6 +65,16 @@ describe('a bad sector', () => {
     await world.close();
   });
 
+  it('is quarantined when the export of a snapshot meets it', async () => {
+    const world = await new CorruptGroup(1).start();
+    const { path } = world.table(1);
+    world.disk(1).injectFault({ op: 'read', path, errno: 'EIO', times: Infinity });
+    world.store(2).store.repair.onCorruption(world.corruptBlock(2, 'a20'));
+    await world.group.until(() => world.count(1, 'corrupt file salvaged') === 1, 1_000);
+    await world.untilRepaired();
+    await world.close();
+  });
+
   it('is quarantined when a compaction meets it', async () => {
     const world = await new CorruptGroup(1, { engine: { autoCompaction: true } }).start();
     const { path } = world.table(2);
