@@ -195,6 +195,7 @@ export class Store implements StoreService {
       directory: env.fs.join(db.db.workdir, INCOMING_DIRECTORY),
       installer: this.#installer,
       space: regions.space,
+      floor: regions.floor,
     });
     this.#hibernation = new Hibernation({ clock, times, transport, floor: regions.floor });
     this.#merges = new Merges({ clock, regions, joiner, destroyer, book, transport });

@@ -18,6 +18,7 @@ import { decodeTicket } from './ticket.js';
 import type { DiskSpace } from '../fitness/disk-space.js';
 import type { Peer } from '../peer.js';
 import type { RegionMeta } from '../region/metadata.js';
+import type { SafePointFloor } from '../txn/safe-point-floor.js';
 
 /** An unanswered pull is repeated after this many ticks. */
 const RETRY_TICKS = 10;
@@ -37,6 +38,8 @@ interface Incoming {
   readonly ticket: number;
   /** The leader's region metadata at the snapshot's index. */
   readonly region: RegionMeta;
+  /** The floor that this store must have before it installs the snapshot, or 0. */
+  readonly floor: number;
   readonly paths: string[];
   /** The size of all files so far. */
   bytes: number;
@@ -59,6 +62,7 @@ export interface SnapshotReceiverHost {
   readonly directory: string;
   readonly installer: SnapshotInstaller;
   readonly space: DiskSpace;
+  readonly floor: SafePointFloor;
 }
 
 export class SnapshotReceiver {
@@ -91,7 +95,7 @@ export class SnapshotReceiver {
    */
   receiveOffer(store: number, peer: Peer, { snapshot }: Message): void {
     if (snapshot === undefined) return;
-    const { ticket, region } = decodeTicket(snapshot.data);
+    const { ticket, region, floor } = decodeTicket(snapshot.data);
     const known = [this.#incoming, ...this.#waiting];
     if (known.some((one) => one?.ticket === ticket)) return;
     const incoming: Incoming = {
@@ -99,6 +103,7 @@ export class SnapshotReceiver {
       store,
       ticket,
       region,
+      floor,
       paths: [],
       bytes: 0,
       at: 0,
@@ -246,9 +251,11 @@ export class SnapshotReceiver {
   }
 
   async #install(incoming: Incoming): Promise<void> {
-    const { peer, region, paths } = incoming;
+    const { peer, region, floor, paths } = incoming;
     incoming.isInstalling = true;
     try {
+      // Without the floor, the replica would answer reads below it with missing rows.
+      if (floor > this.#host.floor.value) await this.#host.floor.raiseTo(floor);
       const isInstalled = await this.#host.installer.install(peer, region, paths);
       const { regionId, applied } = region;
       const event = isInstalled ? 'snapshot installed' : 'snapshot no longer needed';

@@ -98,9 +98,10 @@ export class SnapshotSender {
    * later.
    */
   offer(peer: Peer, to: number): Snapshot | undefined {
-    // A new replica must learn from the metadata how much history is gone, so the leader first records the floor in its next turn. A voter
-    // has recorded or confirmed every safe point that PD has released, and the leader may need that voter to commit the entry.
-    if (this.#host.regions.floor.isAbove(peer.region) && !peer.region.members.voters.includes(to)) {
+    // A learner waits until the leader has recorded the floor. Any other peer gets the floor in the ticket, because the leader may need
+    // that peer to commit the entry. That includes an outgoing voter of a joint configuration.
+    const { floor } = this.#host.regions;
+    if (floor.isAbove(peer.region) && peer.region.members.learners.includes(to)) {
       this.#host.regions.schedule(peer);
       return;
     }
@@ -133,7 +134,7 @@ export class SnapshotSender {
       region.applied,
       region.appliedTerm,
       region.members,
-      encodeTicket({ ticket, region }),
+      encodeTicket({ ticket, region, floor: floor.forSnapshotOf(region) }),
     );
   }
 

@@ -9,12 +9,14 @@
  * 4. When all followers have confirmed, the leader reports the lowest floor to PD as the region's safe point. Whichever replica
  *    leads next is bound by rule 2, and the confirmations prove that no replica has a lock that the leader does not know.
  * 5. If a confirmation is overdue, the leader wakes and proposes the safe point.
+ * 6. A Raft snapshot from a replica below the floor carries the floor. The receiver stores it before it installs the snapshot.
  *
  * The end of a restore is a floor too, for all regions. So no replica shows a state from before it, not even one that lags.
  *
  * The floor is a new row, so it stays 0 below cluster version 2, and all regions then propose the safe point.
  */
 import type { Env } from '../../base/env.js';
+import { NokvError } from '../../base/errors.js';
 import { KIND_PUT } from '../../engine/entry.js';
 import { FAMILY_SYSTEM } from '../../engine/key.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
@@ -110,10 +112,30 @@ export class SafePointFloor {
     if (this.saving !== undefined || safePoint <= this.#value) return;
     this.#next ??= { safePoint, sinceMs: nowMs };
     if (nowMs - this.#next.sinceMs < DELAY_MS * this.#timeScale) return;
-    this.saving = this.#save(this.#next.safePoint).finally(() => {
+    void this.#startSaving(this.#next.safePoint);
+  }
+
+  /** The floor that the receiver of a Raft snapshot of this replica needs, or 0 if the metadata tells how much history is gone. */
+  forSnapshotOf(region: RegionMeta): number {
+    // `of` can also be the end of a restore, which is not a safe point of PD.
+    const floor = Math.min(this.#value, this.of(region));
+    return floor > region.safePoint ? floor : 0;
+  }
+
+  /** Adopts the floor of another store without the delay. @throws (rejects) NokvError NOKV_BUSY if the write fails */
+  async raiseTo(floor: number): Promise<void> {
+    while (this.saving !== undefined) await this.saving;
+    if (floor > this.#value) await this.#startSaving(floor);
+    if (floor > this.#value)
+      throw new NokvError('NOKV_BUSY', 'Cannot store the safe point', { retryable: true });
+  }
+
+  #startSaving(safePoint: number): Promise<void> {
+    this.saving = this.#save(safePoint).finally(() => {
       this.saving = undefined;
       this.#next = undefined;
     });
+    return this.saving;
   }
 
   async #save(safePoint: number): Promise<void> {

@@ -1,9 +1,11 @@
 /** The safe point passes hibernating regions without waking them. */
 import { describe, expect, it } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
+import { MSG_APP } from '../../../src/raft/core/index.js';
 import { wallMsOf } from '../../../src/raftstore/region/timestamp.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../../src/rpc/messages/cluster-record.js';
-import { IDS } from '../store-group.js';
+import type { PeerMessage } from '../../../src/rpc/messages/peer.js';
+import { addressOf, IDS } from '../store-group.js';
 import { bytes, TwoRegions } from '../two-regions.js';
 
 interface Scene {
@@ -106,15 +108,22 @@ describe('a hibernating region', () => {
   });
 });
 
+/** Store 1 leads region 1. Store 3 is cut off, and further behind than the log reaches. */
+async function withStoreBehind(): Promise<TwoRegions> {
+  const two = await new TwoRegions(1, { limits: { keptBytes: 2000, keptBytesMax: 4000 } }).start();
+  await two.lead(1, 1);
+  two.group.cutOff.add(3);
+  for (let i = 0; i < 60; i++) await two.write(`a${i}`, 'x'.repeat(200));
+  return two;
+}
+
+const isAppend = (note: PeerMessage): boolean =>
+  note.kind === 'raft' && note.envelope.message.type === MSG_APP;
+
 describe('a leader that cannot record the floor without a follower', () => {
   it('sends that voter its snapshot first', async () => {
-    const two = await new TwoRegions(1, {
-      limits: { keptBytes: 2000, keptBytesMax: 4000 },
-    }).start();
+    const two = await withStoreBehind();
     const { group, pd } = two;
-    await two.lead(1, 1);
-    group.cutOff.add(3);
-    for (let i = 0; i < 60; i++) await two.write(`a${i}`, 'x'.repeat(200));
     // Store 3 answers again, but gets no snapshot until the floor has risen.
     group.isLost = ({ kind }) => kind === 'pull';
     group.cutOff.clear();
@@ -124,6 +133,71 @@ describe('a leader that cannot record the floor without a follower', () => {
     await group.pass(30_000);
     group.isLost = () => false;
     await group.until(() => two.peerOn(3, 1)?.region.safePoint === pd.points.safePoint, 1_000);
+    expect(await two.write('a', 'new')).toBe('done');
+    await two.close();
+  });
+
+  it('sends an outgoing voter of a joint configuration its snapshot', async () => {
+    const two = await withStoreBehind();
+    const { group, pd } = two;
+    // Store 4 replaces store 3. Store 2 dies before it gets the entry that leaves the joint configuration.
+    await group.join(4);
+    const peerId = await two.join(4, 1);
+    const isJoint = (): boolean => two.peerOn(1, 1)!.region.members.votersOutgoing.length > 0;
+    group.isLost = (note) => isAppend(note) && isJoint();
+    const address = addressOf(4);
+    await group.do({ kind: 'members', isAdded: true, storeId: 4, peerId, address, replaces: 3 });
+    await group.until(isJoint);
+    group.cutOff.clear();
+    group.kill(2, 1);
+    group.isLost = ({ kind }) => kind === 'pull';
+    pd.points = { safePoint: await two.timestamp(), released: 0 };
+    await group.pass(30_000);
+    expect(isJoint()).toBe(true);
+    group.isLost = () => false;
+    await group.until(() => two.peerOn(4, 1)?.region.safePoint === pd.points.safePoint, 1_000);
+    expect(await two.write('a', 'new')).toBe('done');
+    await two.close();
+  });
+
+  it('does not let that voter serve history that the snapshot lacks', async () => {
+    const two = await withStoreBehind();
+    const { group, pd } = two;
+    group.kill(3);
+    await two.write('b', '1');
+    await group.pass(100);
+    const timeMs = wallMsOf(await two.timestamp());
+    await group.pass(100);
+    await two.write('b', '2');
+    const safePoint = await two.timestamp();
+    // Store 2 acknowledges the safe point, but never learns that the entry is committed.
+    const hasRecorded = (): boolean => two.peerOn(1, 1)?.region.safePoint === safePoint;
+    const index = two.peerOn(1, 1)!.log.lastIndex();
+    group.isLost = (note) =>
+      note.kind === 'raft' && (note.envelope.message.commit > index || hasRecorded());
+    pd.points = { safePoint, released: 0 };
+    await group.until(hasRecorded);
+    // A report of store 1 at this moment lets PD release the safe point.
+    expect(two.peerOn(1, 1)?.isLeader).toBe(true);
+    group.kill(1);
+    pd.points = { safePoint, released: safePoint };
+    await group.until(() => group.stores.get(2)?.regions.floor.value === safePoint);
+    // Store 3 returns, elects store 2 and installs its snapshot. The entries after the snapshot are delayed.
+    group.isLost = (note) => isAppend(note) && two.peerOn(3, 1)!.region.applied >= index;
+    group.cutOff.clear();
+    await group.start(3);
+    await group.until(() => two.peerOn(3, 1)!.region.applied >= index);
+    const at = { version: 0, timeMs, regionId: 1 };
+    const get = {
+      kind: 'get',
+      family: FAMILY_DEFAULT,
+      keys: [bytes('b')],
+      bytesMax: 99,
+      at,
+    } as const;
+    const { result, failure } = await group.ask(group.stores.get(3)!, get);
+    expect(failure?.code ?? result).toBe('NOKV_NOT_LEADER');
+    group.isLost = () => false;
     expect(await two.write('a', 'new')).toBe('done');
     await two.close();
   });
