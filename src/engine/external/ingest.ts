@@ -172,7 +172,8 @@ export class Ingester {
       core.format.admitTable(placed.meta);
       await this.#install([placed], fileNumber);
     } catch (error) {
-      tree.abandonFile(target);
+      // If the manifest is latched, the edit may be durable. The next open keeps or removes the table.
+      if (tree.manifest.failure === undefined) tree.abandonFile(target);
       throw error;
     }
     this.#host.background().kick();

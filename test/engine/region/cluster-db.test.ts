@@ -16,6 +16,7 @@ import {
 } from '../../../src/engine/key.js';
 import { writeMode } from '../../../src/engine/files/mode-file.js';
 import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
+import { tableOf } from '../../backup/plain-tables.js';
 import { text, TINY, WORKDIR } from '../db-fixture.js';
 
 const OPTIONS = { ...TINY, valueThreshold: 200 };
@@ -219,4 +220,18 @@ describe('rows of a replica', () => {
       await to.db.close();
     }
   });
+});
+
+it('keeps an ingested table if the manifest that names it could not be synced', async () => {
+  const env = await embedded(1, new Prng(1));
+  const db = await openClusterDb(env, WORKDIR, OPTIONS);
+  await db.db.flush();
+  env.fs.injectFault({ op: 'sync', path: 'MANIFEST', errno: 'EIO', applied: true });
+  const stamp = { version: FIRST_VERSION, expiryShiftMs: 0 };
+  await expect(db.ingestTable(tableOf([['new', 'row']]), stamp)).rejects.toThrow('Cannot sync');
+  await db.db.close().catch(() => undefined);
+
+  const reopened = await openClusterDb(createSimEnv(2, env.fs, { startJob }), WORKDIR, OPTIONS);
+  expect(text(reopened.reader.get(FAMILY_DEFAULT, utf8.encode('new'), 1))).toBe('row');
+  await reopened.db.close();
 });
