@@ -305,6 +305,18 @@ describe('a restore into a cluster', () => {
     expect(await operator.lines()).toEqual(rows.map(lineOf));
   });
 
+  it("continues after a kill although the operator's clock is an hour behind", async () => {
+    const { world, operator, store } = await setUp();
+    const rows = sampleRows(60, 0);
+    await world.settled(writeBackup(operator.env, store, rows));
+    await operator.killAt(0.3);
+    // The end of the abandoned restore becomes the safe point.
+    await operator.abandon();
+    await operator.killAt(0.3);
+    patch(operator.env.clock, 'nowMs', (nowMs) => () => nowMs.call(operator.env.clock) - 3_600_000);
+    expect(await operator.restore()).toMatchObject({ compared: { rows: rows.length } });
+  });
+
   it('continues in the log after a kill, with range deletes and a value above the limit of a write', async () => {
     const { world, operator, store } = await setUp(['k0002']);
     const rows = sampleRows(4, 0);

@@ -12,7 +12,7 @@ import type {
   TimedTotals,
 } from '../../engine/backup/restore/restore-parts.js';
 import { digestText, NO_ROWS, sumOf } from '../../engine/digest/row-digest.js';
-import { familyNameOf } from '../../raftstore/read/region-reader.js';
+import { familyNameOf, NO_ROWS as NO_KEYS } from '../../raftstore/read/region-reader.js';
 import { rowName } from '../../raftstore/row-name.js';
 import type { RowOperation } from '../../rpc/messages/kv.js';
 import { ingestIntoCluster } from '../ingest-into-cluster.js';
@@ -48,6 +48,8 @@ export class ClusterSink implements TableSink {
 
   async digest({ family, start: first, end }: RestoreRange): Promise<TimedTotals> {
     const calls = this.#calls;
+    // A read reports the cluster's time. The stores would refuse a digest as of this machine's clock if that is too far behind.
+    if (calls.clusterMs === 0) await calls.run('restore', NO_KEYS, 0);
     const timeMs = Math.max(this.#env.clock.nowMs(), calls.clusterMs);
     let [sum, start] = [NO_ROWS, first];
     do {
