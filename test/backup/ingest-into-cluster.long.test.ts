@@ -330,6 +330,16 @@ describe('a large value', () => {
     await expect(world.assemble('k', [abandoned])).rejects.toThrow('a piece is missing or too old');
   });
 
+  it('is refused if the stores would run out of memory when they apply it', async () => {
+    const world = await new IngestWorld(10, []).start();
+    const pieces = [await world.sendPiece('k', 'a'.repeat(1000)), await world.sendPiece('k', 'b')];
+    const memory = { heapBytes: 4000, totalBytes: 4000 };
+    for (const { host } of world.storeEnvs.values()) Object.assign(host, { memory });
+    await expect(world.assemble('k', pieces)).rejects.toThrow('exceeds a quarter of the memory');
+    await world.assemble('k', pieces.slice(0, 1));
+    await world.untilStored('k', 'a'.repeat(1000));
+  });
+
   it('is fetched in a Raft snapshot by a replica that lacks a piece', async () => {
     const world = await new IngestWorld(9, []).start();
     const follower = [...world.nodes.values()].find(({ store }) => ![...store.peers][0]?.isLeader);

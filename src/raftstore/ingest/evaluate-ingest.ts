@@ -8,6 +8,7 @@
 import { compareArrays } from '../../base/bytes.js';
 import { NokvError } from '../../base/errors.js';
 import { VALUE_BYTES_MAX } from '../../base/limits.js';
+import { AMPLE_MEMORY } from '../../base/memory-size.js';
 import { KIND_PUT } from '../../engine/entry.js';
 import type { KeySpan } from '../../engine/external/plain-table.js';
 import { FAMILY_DEFAULT, FAMILY_PIECES } from '../../engine/key.js';
@@ -68,7 +69,10 @@ export async function tableRefusal(db: ClusterDb, call: IngestCall): Promise<Rep
   }
 }
 
-/** Checks a call against the region, and returns the bytes that it adds to each replica. @throws NokvError NOKV_EPOCH, NOKV_CHANGED */
+/**
+ * Checks a call against the region, and returns the bytes that it adds to each replica.
+ * @throws NokvError NOKV_EPOCH, NOKV_CHANGED, NOKV_INVALID
+ */
 export function admitBulkCall(context: TxnContext, call: BulkCall, proposals: Proposals): number {
   const { db, region } = context;
   for (const key of keysOfBulkCall(call)) checkKeyInRegion(region, key);
@@ -93,6 +97,10 @@ export function admitBulkCall(context: TxnContext, call: BulkCall, proposals: Pr
   }
   if (bytes > VALUE_BYTES_MAX)
     throw invalid(`a value of ${bytes} bytes exceeds ${VALUE_BYTES_MAX}`);
+  // A replica needs almost three times the value to apply it. Without that memory it would die at this entry after every restart.
+  const { totalBytes } = db.db.parts.core.env.host.memory ?? AMPLE_MEMORY;
+  if (bytes > totalBytes / 4)
+    throw invalid(`a value of ${bytes} bytes exceeds a quarter of the memory of the store`);
   return bytes;
 }
 
