@@ -25,7 +25,7 @@ import { failureOf, usageErrorOf, type Failure } from './failure.js';
 import { InterruptSource } from './interrupt.js';
 import { type Served, serveUntilFailure } from './server-failure.js';
 import { Output } from '../io/output.js';
-import { selectTarget } from '../flags/target.js';
+import { selectTarget, type TargetRules } from '../flags/target.js';
 import { toPlain } from '../format/plain.js';
 import { applyVariables, bindVariables } from '../flags/variables.js';
 
@@ -33,14 +33,6 @@ export type FlagsOf<T extends typeof Command> = InferredFlags<
   (typeof BaseCommand)['baseFlags'] & T['flags']
 >;
 export type ArgsOf<T extends typeof Command> = InferredArgs<T['args']>;
-
-/** Static properties by which a command departs from the rule "either --workdir or --cluster". */
-interface TargetRules {
-  /** The name of a flag that selects a third kind of target, such as `expvar`. */
-  readonly otherTarget?: string;
-  /** True if --workdir and --cluster may be given together. */
-  readonly combinesTargets?: boolean;
-}
 
 export abstract class BaseCommand<T extends typeof Command> extends Command {
   static override enableJsonFlag = true;
@@ -76,8 +68,7 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
   protected override async init(): Promise<void> {
     await super.init();
     guardStreams();
-    const { flags, strict, enableJsonFlag, otherTarget, combinesTargets } = this.ctor as T &
-      TargetRules;
+    const { flags, strict, enableJsonFlag } = this.ctor;
     const { baseFlags } = BaseCommand;
     const args = withoutStdin(this.ctor.args);
     // `flags` is undefined for a command that declares none.
@@ -90,7 +81,7 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
         enableJsonFlag,
       });
       const notes = applyVariables(parsed, known);
-      if (combinesTargets !== true) selectTarget(parsed, { ...flags }, otherTarget);
+      selectTarget(parsed, { ...flags }, this.ctor as TargetRules);
       this.flags = parsed.flags as FlagsOf<T>;
       this.args = parsed.args as ArgsOf<T>;
       for (const note of notes) this.note(note);

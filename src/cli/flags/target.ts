@@ -1,6 +1,6 @@
 /**
  * Decides whether a command works on a workdir, a cluster or a third kind of target. A flag overrides the variable of another
- * target. Giving both --workdir and --cluster, or both of their variables, is an error.
+ * target. Giving both --workdir and --cluster is an error, and so is setting both of their variables, except with `prefersWorkdir`.
  */
 import { NokvError } from '../../base/errors.js';
 
@@ -13,12 +13,23 @@ interface Parsed {
   };
 }
 
+/** Static properties by which a command departs from the rule "either --workdir or --cluster". */
+export interface TargetRules {
+  /** The name of a flag that selects a third kind of target, such as `expvar`. */
+  readonly otherTarget?: string;
+  /** True if --workdir and --cluster may be given together. */
+  readonly combinesTargets?: boolean;
+  /** True if NOKV_WORKDIR overrides NOKV_CLUSTER. A command that was released without --cluster needs this, or scripts would break. */
+  readonly prefersWorkdir?: boolean;
+}
+
 /**
- * Clears all target flags in `parsed` except the selected one. `known` holds the command's flag definitions. `other` names the
- * flag of a third kind of target, or is empty.
+ * Clears all target flags in `parsed` except the selected one. `known` holds the command's flag definitions.
  * @throws NokvError NOKV_INVALID if there is no target or more than one
  */
-export function selectTarget(parsed: Parsed, known: object, other = ''): void {
+export function selectTarget(parsed: Parsed, known: object, rules: TargetRules): void {
+  const { otherTarget: other = '', combinesTargets = false, prefersWorkdir = false } = rules;
+  if (combinesTargets) return;
   const { flags, raw, metadata } = parsed;
   if (other !== '') rejectSecondTarget(parsed, other);
   if (!('cluster' in known) || selectOtherTarget(parsed, other)) return;
@@ -41,12 +52,12 @@ export function selectTarget(parsed: Parsed, known: object, other = ''): void {
   }
   if (!hasCluster || !hasWorkdir || metadata.flags['workdir']?.setFromDefault === true) return;
   const given = ['workdir', 'cluster'].filter((name) => raw.some(({ flag }) => flag === name));
-  if (given.length !== 1) {
+  if (given.length > 1 || (given.length === 0 && !prefersWorkdir)) {
     throw new NokvError('NOKV_INVALID', 'Cannot use a workdir and a cluster at once', {
       hint: 'Give either --workdir or --cluster; NOKV_WORKDIR and NOKV_CLUSTER count as well',
     });
   }
-  flags[given[0] === 'workdir' ? 'cluster' : 'workdir'] = undefined;
+  flags[given[0] === 'cluster' ? 'workdir' : 'cluster'] = undefined;
 }
 
 /** Rejects two target flags. Otherwise a report on the process alone could be mistaken for one that also covers the other target. */

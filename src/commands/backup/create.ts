@@ -38,6 +38,7 @@ export default class BackupCreate extends BaseCommand<typeof BackupCreate> {
     '<%= config.bin %> backup create --workdir ./data --backups ./backups --copy --json',
     '<%= config.bin %> backup create --cluster 10.0.0.1:20170 --to s3://backups/shop --rate-limit 50MiB',
   ];
+  static readonly prefersWorkdir = true;
   static override flags = {
     ...targetFlags,
     backups: string({

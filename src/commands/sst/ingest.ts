@@ -65,6 +65,7 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
     '<%= config.bin %> sst ingest --workdir ./data --move ./tables/*.sst --json',
     '<%= config.bin %> sst ingest --cluster 127.0.0.1:20170 --rate-limit 20MiB ./tables/*.sst',
   ];
+  static readonly prefersWorkdir = true;
   static override args = {
     file: stringArg({ description: 'SST files', required: true, multiple: true }),
   };
