@@ -86,7 +86,7 @@ describe('the plan of a round from second 100 to second 200', () => {
     expect(plan([late])?.ranges).toMatchObject([{ above: at(40) - 1 }]);
     expect(plan([late], [region(1, 98)])?.ranges).toMatchObject([{ above: at(98) }]);
     expect(plan([late], [region(1, 99)])).toMatchObject({ ranges: [], isOrdered: true });
-    expect(plan([{ ...late, safePoint: at(60) }])?.ranges).toMatchObject([{ above: at(60) }]);
+    expect(plan([{ ...late, safePoint: at(60) }])?.ranges).toMatchObject([{ above: at(40) }]);
   });
 
   it('reports a gap if the safe point may have passed a change', () => {

@@ -12,10 +12,13 @@ import type { LoggedChange, LoggedTransaction } from '../../src/engine/backup/lo
 import { type ChunkInfo, transactionsOf } from '../../src/engine/backup/log/chunk.js';
 import { type CoveredWindow, coveredWindows } from '../../src/engine/backup/log/coverage.js';
 import type { LogFollower } from '../../src/engine/backup/log/follower.js';
+import { restoreWith } from '../../src/engine/backup/restore-backup.js';
 import { openTarget } from '../../src/engine/backup/target.js';
+import { openDb } from '../../src/engine/db.js';
 import { familyName } from '../../src/engine/key.js';
 import { CLUSTER_VERSION_MAX } from '../../src/rpc/messages/cluster-record.js';
 import { SplitWorld } from '../client/split-world.js';
+import { ENGINE } from '../simulated-world.js';
 
 const HOST = '10.0.3.1';
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
@@ -67,6 +70,19 @@ export class FollowedWorld extends SplitWorld {
   async windows(): Promise<readonly CoveredWindow[]> {
     const env = this.#process?.env as Env;
     return (await this.settled(coveredWindows(env, this.store))).windows;
+  }
+
+  /** Restores the target to a time, and returns the rows of the default family. */
+  async rowsAt(at: number): Promise<Rows> {
+    const [env, workdir] = [this.#process?.env as Env, `/restored-${at}`];
+    await this.settled(restoreWith(env, '/backups', workdir, { at }, ENGINE));
+    const db = await this.settled(openDb(env, workdir, ENGINE));
+    const [rows, cursor] = [new Map<string, string>(), db.iterator()];
+    for (let isThere = cursor.first(); isThere; isThere = cursor.next())
+      rows.set(text(cursor.key), text(cursor.value));
+    // Closing the database would close the executor of the follower's process.
+    cursor.close();
+    return rows;
   }
 
   /** The transactions of the newest chain, each with all its parts. */

@@ -82,6 +82,11 @@ export class ClusterSource implements ChangeSource {
   #usesPd = false;
   /** The latest snapshot that such a region has given out. No write that it begins later commits into that snapshot. */
   #snapshot = 0;
+  /**
+   * The last point that the target has, and its floors. They outlast an error, because a region's unordered interval may reach back
+   * over the whole history window, and every outage of PD would log all those changes again.
+   */
+  #stored: Pick<Cursor, 'point' | 'floors'> | undefined;
 
   constructor(parts: ClusterSourceParts) {
     this.identity = parts.identity;
@@ -92,6 +97,7 @@ export class ClusterSource implements ChangeSource {
   async begin(signal: AbortSignal): Promise<LogPoint> {
     this.close();
     this.#snapshot = 0;
+    this.#stored = undefined;
     const { env, calls } = this.#parts;
     const era = await this.#survey(0, signal);
     const hold = await holdHistory(env, calls);
@@ -123,7 +129,10 @@ export class ClusterSource implements ChangeSource {
     }
   }
 
-  stored({ sequence, checkpointMs }: LogPoint): void {
+  stored(point: LogPoint): void {
+    const { sequence, checkpointMs } = point;
+    if (this.#cursor?.point.sequence === sequence)
+      this.#stored = { point, floors: this.#cursor.floors };
     this.#held?.advance(this.#usesPd ? lateWriteLimitOf(sequence) : sequence, checkpointMs);
   }
 
@@ -148,7 +157,12 @@ export class ClusterSource implements ChangeSource {
   #startAt(point: LogPoint, era: Era): void {
     // The first survey needs no timestamp. It reveals a recovery, after which PD may refuse to issue one above the position.
     this.#usesPd = false;
-    this.#cursor = { era, point, floors: new Map(), span: Infinity, batches: undefined };
+    const stored = this.#stored;
+    const floors =
+      stored !== undefined && stored.point.sequence <= point.sequence
+        ? stored.floors
+        : new Map<string, number>();
+    this.#cursor = { era, point, floors, span: Infinity, batches: undefined };
   }
 
   /** The hold is not checked. Only a region that has changed needs the history, and the plan of the first round checks that. */

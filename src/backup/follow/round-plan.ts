@@ -19,13 +19,13 @@ export interface RoundPlan {
 /** For each region and epoch of an earlier survey, a version that all its later writes exceed. */
 export type Floors = ReadonlyMap<string, number>;
 
-/** How far the clock of a leader without PD may be behind PD's time. The stores allow the same for timestamps that are ahead. */
+/** How far the clock of a leader without PD may be behind PD's time without risking a gap. */
 const SKEW_MS = 5_000;
 
 const nameOf = ({ regionId, rangeVersion }: ResolvedRange): string => `${regionId} ${rangeVersion}`;
 
 export function floorsOf(ranges: readonly ResolvedRange[]): Floors {
-  return new Map(ranges.map((one) => [nameOf(one), Math.max(one.maxVersion, one.safePoint)]));
+  return new Map(ranges.map((one) => [nameOf(one), one.maxVersion]));
 }
 
 /** The version from which the history must be kept for a log at `position`, so that late writes can be found. */
@@ -68,5 +68,7 @@ function changedRangeOf(
     const message = `Region ${range.regionId} no longer keeps the changes after the end of the log`;
     throw new NokvError('NOKV_HISTORY_GONE', message);
   }
-  return { ...range, above: Math.max(above, safePoint) };
+  // A leader whose clock was far behind may have written below today's safe point. Only the store can tell, so the read begins
+  // below it. The version `from` is either an older one, or directly follows a timestamp of PD and is covered by the check above.
+  return { ...range, above: Math.max(above, Math.min(unordered.from, safePoint)) };
 }

@@ -3,7 +3,7 @@
  * families. When a range has split, merged or moved, the reader surveys again and continues where it was.
  */
 import { compareArrays } from '../../base/bytes.js';
-import { NokvError } from '../../base/errors.js';
+import { hasCode, NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import type { AdminSession } from '../../client/admin/admin-session.js';
 import { compareStarts } from '../../config/topology.js';
@@ -47,7 +47,10 @@ const RETRY_MS = 100;
 /** The round is given up when this many consecutive attempts have failed. */
 const FAILURES_MAX = 20;
 
-/** @throws (rejects) the errors of `surveyAgain`; NokvError NOKV_BUSY if the round has to be planned again; a store's persistent error */
+/**
+ * @throws (rejects) NokvError NOKV_HISTORY_GONE, or NOKV_BUSY if the round has to be planned again; the errors of `surveyAgain`; a store's
+ * persistent error
+ */
 export async function* readRound(reading: RoundReading): AsyncGenerator<FamilyPage, void, void> {
   let parts = reading.ranges.flatMap(partsOf);
   for (let failures = 0; parts.length > 0;) {
@@ -64,7 +67,7 @@ export async function* readRound(reading: RoundReading): AsyncGenerator<FamilyPa
         const part = some[at] as Part;
         const isNew = unordered.to === 0 || unordered.to > reading.surveyed;
         if (unordered.from > 0 && unordered.from <= upTo && isNew) {
-          throw outdated(`region ${part.regionId} has lost contact with PD`);
+          throw outdated(part.regionId);
         }
         if (next !== undefined) unfinished.push({ ...part, after: next });
         if (rows.length > 0) yield { family: part.family, rows };
@@ -75,10 +78,8 @@ export async function* readRound(reading: RoundReading): AsyncGenerator<FamilyPa
     parts = [...unfinished, ...later].filter(({ after }) => after.version <= reading.upTo());
     failures = failure === undefined ? 0 : failures + 1;
     if (failure === undefined) continue;
-    if (failures >= FAILURES_MAX) throw failure.reason;
-    // Only the plan can tell a gap from a safe point that has passed changes which the log has already.
-    if ((failure.reason as NokvError).code === 'NOKV_HISTORY_GONE')
-      throw outdated('the safe point has advanced');
+    if (failures >= FAILURES_MAX || hasCode(failure.reason, 'NOKV_HISTORY_GONE'))
+      throw failure.reason;
     await reading.session.env.clock.sleep(RETRY_MS);
     const ranges = await reading.surveyAgain();
     parts = parts.flatMap((part) => relocate(part, ranges));
@@ -140,8 +141,12 @@ function relocate(part: Part, ranges: readonly ResolvedRange[]): Part[] {
   }
 }
 
-const outdated = (reason: string): NokvError =>
-  new NokvError('NOKV_BUSY', `Cannot finish reading the latest changes: ${reason}`, {
-    retryable: true,
-    hint: 'The follower reads them again',
-  });
+const outdated = (regionId: number): NokvError =>
+  new NokvError(
+    'NOKV_BUSY',
+    `Cannot read the latest changes: region ${regionId} has lost contact with PD`,
+    {
+      retryable: true,
+      hint: 'The follower reads them again',
+    },
+  );

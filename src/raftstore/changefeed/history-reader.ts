@@ -91,8 +91,9 @@ export class HistoryReader {
   ): Promise<FoundChanges> {
     const isWanted = (): boolean => {
       // A replica that no longer leads may have been removed, and its rows deleted.
-      if (above < this.#leaderOf(part).safePoint) {
-        throw new NokvError('NOKV_HISTORY_GONE', 'The cluster no longer keeps these changes');
+      if (!this.#leaderOf(part).changes.keepsChangesAbove(above)) {
+        const message = `Region ${part.regionId} no longer keeps the changes that the log lacks`;
+        throw new NokvError('NOKV_HISTORY_GONE', message);
       }
       return this.#host.clock.monotonicMs() < endMs;
     };

@@ -291,6 +291,12 @@ export class RegionChanges {
     return { above, upTo, rows: this.#recent.find(range, above, upTo) };
   }
 
+  /** True if compaction cannot have dropped a change with a version above `above`. */
+  keepsChangesAbove(above: number): boolean {
+    const { safePoint } = this.#host.peer;
+    return above >= safePoint || this.#past.isUnchanged(above, safePoint);
+  }
+
   /** Runs a catch-up scan for a watcher, and then tries again to answer it. */
   async #catchUpScan(watcher: Watcher, upTo: number): Promise<void> {
     const { pending, call, after } = watcher;

@@ -96,6 +96,12 @@ export class VersionHistory {
     };
   }
 
+  /** True if the marks prove that no row has a version in (above, upTo]. False if one has, or if the marks do not reach back that far. */
+  isUnchanged(above: number, upTo: number): boolean {
+    const index = this.#marks.findLastIndex(({ version }) => version <= above);
+    return index >= 0 && this.#marks.slice(index).every(({ oldestChange }) => oldestChange > upTo);
+  }
+
   #indexAt(ms: number): number {
     return this.#marks.findLastIndex((mark) => mark.ms <= ms);
   }

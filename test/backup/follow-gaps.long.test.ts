@@ -1,0 +1,152 @@
+/** The follower of a cluster either logs a write or reports a gap, and the target restores what the cluster had. */
+import { describe, expect, it } from 'vitest';
+import { backupCluster } from '../../src/backup/backup-cluster.js';
+import { applyRecovery } from '../../src/backup/recover/apply.js';
+import { planRecovery } from '../../src/backup/recover/plan.js';
+import { restoreIntoCluster } from '../../src/backup/restore/restore-cluster.js';
+import { Prng } from '../../src/base/prng.js';
+import { reachCluster } from '../../src/client/routing/reach-cluster.js';
+import { openTarget } from '../../src/engine/backup/target.js';
+import type { Peer } from '../../src/raftstore/peer.js';
+import { SeedHooks } from '../../src/sim/hooks.js';
+import { intercept } from '../client/intercept.js';
+import { FollowedWorld, rowsAfter, rowsOf } from './followed-world.js';
+
+const times = { tickMs: 200, electionTicks: 6, heartbeatTicks: 2, hibernateTicks: 10 };
+
+const peersOf = (world: FollowedWorld): Peer[] =>
+  [...world.nodes.values()].flatMap(({ store }) => [...store.peers]);
+
+const endsOf = async (world: FollowedWorld): Promise<(string | undefined)[]> =>
+  (await world.chains()).map(({ endReason }) => endReason);
+
+/** Keeps the follower from advancing until the returned function is called. */
+const stall = (): (() => void) =>
+  intercept(async (_, handle) => {
+    const response = await handle();
+    if (response.result?.kind !== 'survey') return response;
+    return { ...response, result: { ...response.result, resolved: [] } };
+  });
+
+describe('a write without PD, when the safe point advances before the follower reads it', () => {
+  it.each([
+    ['is logged from the Raft log if the clock was behind', 15_000, false, [undefined]],
+    ['is a gap if only the tables could have it', 15_000, true, [/no longer keeps/, undefined]],
+    ['is logged from the tables if the clock was right', 0, true, [undefined]],
+  ])('%s', async (_, behindMs, isSplit, ends) => {
+    const world = new FollowedWorld(1, ['n'], { times }, [1]);
+    world.world.simulation = new SeedHooks({ historyMs: 30_000 }, new Prng(1));
+    await world.start();
+    const db = await world.connect();
+    await world.settled(db.put('z', 'early'));
+    const follower = await world.follow();
+    await world.world.run(20_000);
+    await world.settled(follower.checkpoint());
+    const resume = stall();
+    world.kill('pd');
+    world.kill(1);
+    world.machineAt('10.0.0.1').jumpClock(-behindMs);
+    await world.settled(world.startStore(1));
+    await world.settled(db.put('z', 'late'));
+    const leader = peersOf(world).find(({ regionId }) => regionId === 2) as Peer;
+    const { maxVersion } = leader.region;
+    world.machineAt('10.0.0.1').jumpClock(behindMs);
+    await world.settled(world.startPd());
+    const passed = behindMs > 0 ? maxVersion : leader.refused.from;
+    await world.until(() => leader.safePoint > passed, 60_000);
+    // The cache of recent changes does not reach back beyond a split.
+    if (isSplit) await world.settled(world.admin().split(Buffer.from('t')));
+    resume();
+
+    await world.settled(follower.checkpoint());
+    expect(await endsOf(world)).toEqual(ends.map((end) => end && expect.stringMatching(end)));
+    if (ends.length === 1) expect(rowsAfter(await world.logged()).get('z')).toBe('late');
+  });
+});
+
+it('does not log the changes since an earlier outage of PD again', async () => {
+  const world = await new FollowedWorld(1, ['n'], { times }, [1]).start();
+  const db = await world.connect();
+  const follower = await world.follow();
+  for (const key of ['x', 'y']) {
+    await world.settled(follower.checkpoint());
+    world.kill('pd');
+    await world.settled(db.put(key, 'without PD'));
+    const { errors } = follower.stats();
+    await world.until(() => follower.stats().errors > errors);
+    await world.settled(world.startPd());
+  }
+  await world.settled(follower.checkpoint());
+  const logged = await world.logged();
+  expect(logged.map((one) => [...rowsAfter([one]).keys()])).toEqual([['x'], ['y']]);
+});
+
+it('passes over a hibernating leader that only the follower can reach', async () => {
+  const world = await new FollowedWorld(1, ['n'], { times }).start();
+  const follower = await world.follow();
+  await world.settled(follower.checkpoint());
+  for (const regionId of [1, 2]) await world.settled(world.admin().transferLeader(regionId, 3));
+  await world.until(() => peersOf(world).every(({ hibernateUntilMs }) => hibernateUntilMs > 0));
+  for (const host of ['10.0.0.1', '10.0.0.2']) {
+    world.net.link(host, '10.0.0.3').cut();
+    world.net.link('10.0.0.3', host).cut();
+  }
+  const db = await world.connect({ timeoutMs: 60_000 });
+  await world.settled(db.put('z', 'new leader'));
+  await world.settled(follower.checkpoint());
+  expect([...rowsAfter(await world.logged())]).toEqual([['z', 'new leader']]);
+});
+
+it.each([[['n']], [[]]])('begins a chain after a recovery, with the cuts %j', async (cuts) => {
+  const world = await new FollowedWorld(1, cuts, { times }).start();
+  const db = await world.connect({ timeoutMs: 60_000 });
+  const follower = await world.follow();
+  await world.settled(follower.checkpoint());
+  await world.settled(db.put('z', 'kept'));
+  await world.world.run(1_000);
+  world.kill(1);
+  await world.settled(db.put('z', 'lost'));
+  await world.settled(follower.checkpoint());
+  expect(rowsAfter(await world.logged()).get('z')).toBe('lost');
+  world.kill(2);
+  world.kill(3);
+  await world.settled(world.startStore(1));
+
+  const [env, options] = [world.clientEnv(), { addresses: world.addresses.slice(0, 1) }];
+  const plan = await world.settled(planRecovery(env, [2, 3], options));
+  await world.settled(applyRecovery(env, plan, options));
+  await world.settled(db.put('a', 'after'));
+  const timeMs = await world.settled(follower.checkpoint());
+  expect(await endsOf(world)).toEqual([expect.stringContaining('was recovered'), undefined]);
+  expect(await world.rowsAt(timeMs)).toEqual(await world.settled(rowsOf(db)));
+});
+
+it('begins a chain for another cluster, and again after a restore into it', async () => {
+  const world = await new FollowedWorld(1, ['n'], { times }, [1]).start();
+  await world.settled((await world.connect()).put('z', 'first cluster'));
+  const env = world.clientEnv();
+  const full = await world.settled(openTarget(env, '/full'));
+  await world.settled(
+    backupCluster(env, await world.settled(reachCluster(env, world.addresses)), full),
+  );
+  const first = await world.follow();
+  const firstMs = await world.settled(first.checkpoint());
+
+  world.kill('pd');
+  world.kill(1);
+  for (const host of ['10.0.0.1', '10.0.1.1']) world.machineAt(host).replaceDisk();
+  await world.start();
+  await world.until(() => /another cluster/.test(first.stats().lastError ?? ''), 60_000);
+  const second = await world.follow();
+  const emptyMs = await world.settled(second.checkpoint());
+
+  const options = { stagingDirectory: '/staging' };
+  await world.settled(restoreIntoCluster(env, { addresses: world.addresses }, full, options));
+  const db = await world.connect();
+  await world.settled(db.put('a', 'second cluster'));
+  const lastMs = await world.settled(second.checkpoint());
+  expect(await endsOf(world)).toEqual([undefined, expect.stringContaining('restored'), undefined]);
+  expect([...(await world.rowsAt(firstMs))]).toEqual([['z', 'first cluster']]);
+  expect([...(await world.rowsAt(emptyMs))]).toEqual([]);
+  expect(await world.rowsAt(lastMs)).toEqual(await world.settled(rowsOf(db)));
+});
