@@ -4,6 +4,7 @@
  * The tables go to a folder of their own, and the record is written last. A backup without its record does not exist, so a run
  * that is killed harms nothing, and the next run deletes its tables.
  */
+import { unlessAborted } from '../base/aborted.js';
 import { detach } from '../base/bytes.js';
 import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
@@ -11,7 +12,11 @@ import type { ObjectStore } from '../base/object-store.js';
 import { RateLimiter } from '../base/rate-limiter.js';
 import { type HistoryHold, holdHistory, isHistoryGone } from '../client/history-hold.js';
 import { resultOf } from '../client/routing/cluster-calls.js';
-import type { ReachedCluster } from '../client/routing/reach-cluster.js';
+import {
+  type ConnectOptions,
+  reachCluster,
+  type ReachedCluster,
+} from '../client/routing/reach-cluster.js';
 import { neededNames, readCatalog } from '../engine/backup/catalog.js';
 import {
   type BackupTable,
@@ -28,6 +33,7 @@ import { newIdentity } from '../engine/files/unique-identity.js';
 import {
   CLUSTER_VERSION_OF_PROTOCOL_4,
   type ClusterRecord,
+  type RecordHolder,
 } from '../rpc/messages/cluster-record.js';
 import {
   patiently,
@@ -49,6 +55,38 @@ export interface ClusterBackupOptions extends SnapshotTablesOptions {
 
 /** A region refuses a snapshot if it wrote without PD at about that time, or if the hold has lapsed. The backup then starts again. */
 const SNAPSHOTS_MAX = 3;
+/** One call may carry a value of 512 MiB over a slow network. */
+const TIMEOUT_MS = 60_000;
+
+export interface ClusterAccess {
+  readonly addresses: string | readonly string[];
+  readonly credentials: Pick<ConnectOptions, 'secret' | 'tls'>;
+  /** Refuses the nodes of other clusters. */
+  readonly records?: RecordHolder;
+}
+
+/** Runs `backupCluster` over connections of its own. @throws (rejects) the errors of `connect` and of `backupCluster` */
+export async function connectAndBackUp(
+  env: Env,
+  { addresses, credentials, records }: ClusterAccess,
+  store: ObjectStore,
+  options: ClusterBackupOptions,
+): Promise<ClusterBackupRecord> {
+  const reaching = reachCluster(env, addresses, { ...credentials, timeoutMs: TIMEOUT_MS }, records);
+  try {
+    const cluster = await (options.signal ? unlessAborted(reaching, options.signal) : reaching);
+    return await backupCluster(env, cluster, store, options);
+  } finally {
+    // Calls that are still running only read, so an interrupted backup does not wait for them.
+    reaching.then(
+      ({ calls, nodes }) => {
+        void calls.close();
+        nodes.close();
+      },
+      () => undefined,
+    );
+  }
+}
 
 /**
  * Adds a backup to a target, and returns its record. The caller closes the cluster's client and the store.

@@ -59,7 +59,9 @@ describe('a write without PD, when the safe point advances before the follower r
     resume();
 
     await world.settled(follower.checkpoint());
-    expect(await endsOf(world)).toEqual(ends.map((end) => end && expect.stringMatching(end)));
+    expect(await endsOf(world)).toEqual(
+      ends.map((end): unknown => end && expect.stringMatching(end)),
+    );
     if (ends.length === 1) expect(rowsAfter(await world.logged()).get('z')).toBe('late');
   });
 });
@@ -149,4 +151,16 @@ it('begins a chain for another cluster, and again after a restore into it', asyn
   expect([...(await world.rowsAt(firstMs))]).toEqual([['z', 'first cluster']]);
   expect([...(await world.rowsAt(emptyMs))]).toEqual([]);
   expect(await world.rowsAt(lastMs)).toEqual(await world.settled(rowsOf(db)));
+});
+
+it('takes its full backup over a network that needs 15 seconds for a table', async () => {
+  const world = await new FollowedWorld(1, [], { times }, [1]).start();
+  await world.settled((await world.connect()).put('a', 'large'));
+  intercept(async (_, handle) => {
+    const response = await handle();
+    if (response.result?.kind === 'backup' && response.result.table) await world.nap(15_000);
+    return response;
+  });
+  const timeMs = await world.settled((await world.follow()).checkpoint(), 40_000);
+  expect([...(await world.rowsAt(timeMs))]).toEqual([['a', 'large']]);
 });

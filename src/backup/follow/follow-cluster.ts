@@ -14,7 +14,7 @@ import {
   CLUSTER_VERSION_OF_PROTOCOL_4,
   type ClusterRecord,
 } from '../../rpc/messages/cluster-record.js';
-import { backupCluster } from '../backup-cluster.js';
+import { connectAndBackUp } from '../backup-cluster.js';
 import { ClusterSource } from './cluster-source.js';
 import { restoreRunning } from './era.js';
 
@@ -40,7 +40,7 @@ export async function followCluster(
   options: FollowClusterOptions = {},
 ): Promise<LogFollower> {
   const { credentials = {}, maxLagMs = MAX_LAG_MS, sortBytes, bytesPerSecond } = options;
-  // Both clients share the record, so that neither can be bound to another cluster than the log.
+  // All clients share the record, so that none can be bound to another cluster than the log.
   const records = new ClientRecord();
   const cluster = await reachCluster(env, addresses, credentials, records);
   const session = new AdminSession(env, addresses, { ...credentials, records });
@@ -48,7 +48,8 @@ export async function followCluster(
   const source = new ClusterSource({
     ...{ env, calls: cluster.calls, session, maxLagMs, sortBytes },
     identity: { kind: 'cluster', id, name: addresses.join(',') },
-    fullBackup: (signal) => backupCluster(env, cluster, store, { signal, bytesPerSecond }),
+    fullBackup: (signal) =>
+      connectAndBackUp(env, { addresses, credentials, records }, store, { signal, bytesPerSecond }),
   });
   const close = (): void => {
     source.close();
