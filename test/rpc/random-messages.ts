@@ -259,7 +259,15 @@ export class RandomMessages {
 
   #recoverCall(transaction: TransactionId): Call {
     const ids = (): number[] => this.#list(() => this.#int());
-    const step = this.#oneOf(['survey', 'freeze', 'locks', 'outcomes', 'rebuild'] as const);
+    const step = this.#oneOf([
+      'survey',
+      'freeze',
+      'locks',
+      'outcomes',
+      'rebuild',
+      'identify',
+    ] as const);
+    if (step === 'identify') return { kind: 'recover', step, identity: this.#int() };
     if (step === 'freeze') return { kind: 'recover', step, peerIds: ids() };
     if (step === 'outcomes') return { kind: 'recover', step, transactions: [transaction] };
     if (step !== 'rebuild') return { kind: 'recover', step };
@@ -471,6 +479,7 @@ export class RandomMessages {
     return {
       kind: 'recover',
       replicas: [replica],
+      connected: ids(),
       transactions: [{ startTs: this.#int(), primary }],
       evidence,
     };

@@ -11,23 +11,22 @@ import type { Env } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
 import { readableKey } from '../../base/escaped-text.js';
 import { AdminSession } from '../../client/admin/admin-session.js';
-import { identityText, mergeRecords } from '../../rpc/messages/cluster-record.js';
 import type { RebuildStep } from '../../rpc/messages/recover.js';
-import type { StoreAddress } from '../../rpc/messages/status.js';
-import { comparePositions, type Replica } from './assessment.js';
+import type { Replica } from './assessment.js';
+import { checkAddresses, checkEmptyRanges, checkRanges, checkSurvivors } from './check-plan.js';
 import { decideTransactions } from './decide-transactions.js';
 import {
   clocksOf,
-  isSameSpan,
-  planFor,
   type RecoverOptions,
   type RecoveryPlan,
   shownSpan,
   type ShownSpan,
   spanText,
+  surveyLoss,
 } from './plan.js';
 import { rebuildSteps } from './rebuild-steps.js';
-import { findSurvivors, sendStep, storesText, type Survivors } from './survivors.js';
+import { abandonRestore, banStores } from './record-changes.js';
+import { findSurvivors, onEach, sendStep, storesText, type Survivors } from './survivors.js';
 import { POLL_MS, RangeWatch, type Survey } from './watch-ranges.js';
 
 export interface ApplyOptions extends RecoverOptions {
@@ -60,7 +59,6 @@ export interface RecoveryReport {
 }
 
 const WAIT_MS = 120_000;
-const NEW_PLAN = 'Write a new plan with "nokv recover plan", and read it';
 
 /**
  * @throws NokvError NOKV_REFUSED if the plan does not fit the cluster any more, or has empty ranges that are not allowed; NOKV_TIMEOUT; as
@@ -89,9 +87,10 @@ export async function applyRecovery(
     options,
   );
   try {
-    await checkIdentity(session, plan);
+    await checkAddresses(session, plan);
     const survivors = await findSurvivors(all, plan.lostStores);
-    await checkPlan(all, survivors, plan, options.signal);
+    checkSurvivors(survivors, plan);
+    checkRanges(survivors, await surveyLoss(all, survivors, plan.lostStores, options.signal), plan);
     return await new Rounds(all, survivors, plan, options).run();
   } finally {
     session.close();
@@ -99,59 +98,14 @@ export async function applyRecovery(
   }
 }
 
-async function checkIdentity(session: AdminSession, plan: RecoveryPlan): Promise<void> {
-  const calls = session.addresses.map((address) =>
-    session.call('record', address, { kind: 'record', merge: undefined }),
-  );
-  const results = await Promise.allSettled(calls);
-  const records = results.flatMap((result) =>
-    result.status === 'fulfilled' ? [result.value.record] : [],
-  );
-  if (records.length === 0) throw (results[0] as PromiseRejectedResult).reason;
-  const other = records.find(
-    ({ identity }) => identity !== 0 && identityText(identity) !== plan.identity,
-  );
-  if (other === undefined) return;
-  const message = `Cannot recover: the plan is for another cluster (identity ${plan.identity}, not ${identityText(other.identity)})`;
-  throw new NokvError('NOKV_REFUSED', message, {
-    hint: 'Check --cluster and the name of the plan',
-  });
-}
-
-/** The operator has agreed to the losses in the plan, and to no others. Once a store has the ban, the recovery can only go forward. */
-async function checkPlan(
-  session: AdminSession,
-  survivors: Survivors,
-  plan: RecoveryPlan,
-  signal: AbortSignal | undefined,
-): Promise<void> {
-  const stale = (reason: string): NokvError =>
-    new NokvError('NOKV_REFUSED', `Cannot recover: the plan is out of date: ${reason}`, {
-      hint: NEW_PLAN,
-    });
-  if (plan.lostStores.every((storeId) => survivors.record.bannedStores.includes(storeId))) return;
-  const { ranges } = await planFor(session, survivors, plan.lostStores, signal);
-  for (const [i, planned] of plan.ranges.entries()) {
-    const now = ranges[i];
-    if (now === undefined || !isSameSpan(now, planned))
-      throw stale(`the region of ${spanText(planned)} has changed`);
-    const isOlder =
-      planned.source !== null &&
-      (now.source === null || comparePositions(now.source, planned.source) < 0);
-    if (isOlder) throw stale(`the survivors now have less of ${spanText(planned)}`);
-  }
-  const added = ranges[plan.ranges.length];
-  if (added !== undefined) throw stale(`${spanText(added)} has lost its majority too`);
-}
-
 class Rounds {
   readonly #session: AdminSession;
-  readonly #survivors: Survivors;
   readonly #plan: RecoveryPlan;
   readonly #options: ApplyOptions;
-  readonly #watch: RangeWatch;
   readonly #regions: RecoveredRegion[] = [];
   readonly #transactions: DecidedTransaction[] = [];
+  #survivors: Survivors;
+  #watch: RangeWatch;
   #isBanned = false;
 
   constructor(
@@ -160,12 +114,8 @@ class Rounds {
     plan: RecoveryPlan,
     options: ApplyOptions,
   ) {
-    const { record } = survivors;
     this.#session = session;
-    this.#survivors = {
-      ...survivors,
-      record: mergeRecords(record, { ...record, bannedStores: plan.lostStores }),
-    };
+    this.#survivors = survivors;
     this.#plan = plan;
     this.#options = options;
     this.#watch = new RangeWatch(session, survivors.stores);
@@ -205,6 +155,8 @@ class Rounds {
     if (!this.#isBanned) return this.#ban();
     const survey = await this.#watch.survey();
     const { replicas, leaders, unserved, stuck } = survey;
+    if (unserved.length > 0 && (await this.#includeNewStores(survey)))
+      return 'including the stores that have joined';
     const running = [...new Set(stuck.flatMap((range) => [...range.replicas]))].filter(
       ({ state }) => state !== 'frozen',
     );
@@ -214,40 +166,51 @@ class Rounds {
     );
     if (lagging)
       return `waiting for store ${lagging.storeId} to catch up in region ${lagging.regionId}`;
-    this.#checkEmptyRanges(survey);
+    checkEmptyRanges(survey, this.#plan);
+    if (stuck.length > 0 && (await abandonRestore(this.#session, this.#survivors)))
+      return 'abandoning the unfinished restore; delete its rows afterwards with "nokv backup restore --abandon"';
     if (running.length > 0) return this.#freeze(running);
     if (stuck.length > 0 || replicas.some(({ state }) => state === 'frozen'))
       return this.#rebuild(survey);
     if (unserved.length > 0) return 'waiting for all regions to have a leader';
-    const { bannedStores } = this.#survivors.record;
     const isClean = [...leaders.values()].every(({ peers }) =>
-      peers.every(({ storeId }) => !bannedStores.includes(storeId)),
+      peers.every(({ storeId }) => !this.#isLost(storeId)),
     );
     return isClean ? undefined : 'waiting for the other regions to remove their lost replicas';
   }
 
-  /** Every survivor has the ban before any replica is frozen. PD and the clients learn of it from the survivors. */
-  async #ban(): Promise<string> {
-    const { stores, record } = this.#survivors;
-    const call = { kind: 'record', merge: record } as const;
-    await this.#onEach(stores, ({ storeId, address }) =>
-      this.#session.call('record', address, call, { expected: { clusterId: '', storeId } }),
+  #isLost(storeId: number): boolean {
+    return (
+      this.#plan.lostStores.includes(storeId) ||
+      this.#survivors.record.bannedStores.includes(storeId)
     );
+  }
+
+  /** Every survivor has the ban before any replica is frozen. */
+  async #ban(): Promise<string> {
+    await banStores(this.#session, this.#survivors, this.#plan);
     this.#isBanned = true;
     return `banning ${storesText(this.#plan.lostStores)}`;
   }
 
-  #checkEmptyRanges({ stuck }: Survey): void {
-    for (const span of stuck.filter(({ source }) => source === undefined).map(shownSpan)) {
-      if (this.#plan.ranges.some((planned) => planned.source === null && isSameSpan(planned, span)))
-        continue;
-      const message = `Cannot recover: the plan is out of date: no surviving store has the keys in ${spanText(span)} any more`;
-      throw new NokvError('NOKV_REFUSED', message, { hint: NEW_PLAN });
-    }
+  /**
+   * Returns true if stores have joined since the survivors were found. Their replicas would count as lost, and would keep serving beside
+   * a region that is rebuilt without them.
+   */
+  async #includeNewStores({ replicas }: Survey): Promise<boolean> {
+    const isNew = ({ storeId }: { readonly storeId: number }): boolean =>
+      !this.#isLost(storeId) && this.#survivors.stores.every((store) => store.storeId !== storeId);
+    if (!replicas.some(({ peers }) => peers.some(isNew))) return false;
+    const survivors = await findSurvivors(this.#session, this.#plan.lostStores);
+    if (!survivors.stores.some(isNew)) return false;
+    this.#survivors = survivors;
+    this.#watch = new RangeWatch(this.#session, survivors.stores);
+    this.#isBanned = false;
+    return true;
   }
 
   async #freeze(replicas: readonly Replica[]): Promise<string> {
-    await this.#onEach(this.#survivors.stores, async (store) => {
+    await onEach(this.#survivors.stores, async (store) => {
       const peerIds = replicas
         .filter(({ storeId }) => storeId === store.storeId)
         .map(({ peerId }) => peerId);
@@ -261,7 +224,7 @@ class Rounds {
     const decisions = await decideTransactions(session, stores, survey.stuck);
     const clocks = await clocksOf(session, stores);
     const steps = rebuildSteps({ survey, stores, clocks, decisions, random: session.env.random });
-    await this.#onEach(stores, async (store) => {
+    await onEach(stores, async (store) => {
       const step = steps.get(store.storeId);
       if (step === undefined) return;
       await sendStep(session, store, step);
@@ -284,14 +247,5 @@ class Rounds {
         primaryKey: readableKey(transaction.primary.key),
         commitTs,
       });
-  }
-
-  /** Waits for all calls even if one fails, so that the next round does not overtake a step of this one. */
-  async #onEach(
-    stores: readonly StoreAddress[],
-    call: (store: StoreAddress) => Promise<unknown>,
-  ): Promise<void> {
-    for (const result of await Promise.allSettled(stores.map(call)))
-      if (result.status === 'rejected') throw result.reason;
   }
 }

@@ -34,7 +34,9 @@ export async function decideTransactions(
     const commitTs = Math.max(...evidence.map((one) => one.commitTs));
     const keeper = rangeOf(ranges, transaction.primary.key)?.source?.replica.storeId;
     const recorded = evidence[stores.findIndex(({ storeId }) => storeId === keeper)]?.recorded;
-    return recorded === commitTs ? [] : [{ transaction, commitTs }];
+    // The log of a deposed leader may end with a commit record that the kept log, which is more recent, has replaced with a rollback.
+    const isOverruled = recorded === 0 && evidence.some((one) => (one.recorded ?? 0) > 0);
+    return recorded === commitTs || isOverruled ? [] : [{ transaction, commitTs }];
   });
 }
 

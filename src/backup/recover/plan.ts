@@ -3,13 +3,15 @@ import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { readableKey } from '../../base/escaped-text.js';
 import { type AdminCredentials, AdminSession } from '../../client/admin/admin-session.js';
+import { drawIdentity } from '../../raftstore/region/cluster-identity.js';
+import { NODE_SILENCE_MS_MAX } from '../../rpc/format.js';
 import { identityText } from '../../rpc/messages/cluster-record.js';
 import type { KeySpan } from '../../rpc/messages/recover.js';
 import type { NodeClock, StoreAddress } from '../../rpc/messages/status.js';
 import { isPdStore } from '../../rpc/pd-region.js';
 import type { UnservedRange } from './assessment.js';
-import { findSurvivors, type Survivors } from './survivors.js';
-import { RangeWatch } from './watch-ranges.js';
+import { findSurvivors, storesText, type Survivors } from './survivors.js';
+import { POLL_MS, RangeWatch, type Survey } from './watch-ranges.js';
 
 /** The copy from which a range is rebuilt. */
 export interface PlannedSource {
@@ -37,7 +39,10 @@ export interface PlannedRange extends ShownSpan {
 /** A plan is plain JSON data. */
 export interface RecoveryPlan {
   readonly clusterId: string;
+  /** The cluster's identity, or the one that the recovery gives to an upgraded cluster that has none yet. */
   readonly identity: string;
+  /** The cluster version before the recovery, which raises a version of 1 to 2. */
+  readonly clusterVersion: number;
   readonly lostStores: readonly number[];
   readonly survivors: readonly StoreAddress[];
   readonly ranges: readonly PlannedRange[];
@@ -49,7 +54,7 @@ export interface RecoverOptions extends AdminCredentials {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** @throws NokvError NOKV_INVALID for a wrong list of stores; as `findSurvivors` and `sendStep`; the reason of `signal` */
+/** @throws NokvError NOKV_INVALID for a wrong list of stores; as `findSurvivors` and `surveyLoss`; the reason of `signal` */
 export async function planRecovery(
   env: Env,
   lostStores: readonly number[],
@@ -63,28 +68,51 @@ export async function planRecovery(
     throw new NokvError('NOKV_INVALID', 'Cannot plan a recovery: give the ids of the lost stores');
   const session = new AdminSession(env, options.addresses, options);
   try {
-    return await planFor(session, await findSurvivors(session, lost), lost, options.signal);
+    const survivors = await findSurvivors(session, lost);
+    const { clusterId, record, stores } = survivors;
+    const { stuck } = await surveyLoss(session, survivors, lost, options.signal);
+    const offsetMs = Math.max(
+      0,
+      ...(await clocksOf(session, stores)).map((clock) => clock.offsetMs),
+    );
+    return {
+      clusterId,
+      identity: identityText(record.identity || drawIdentity(env.random)),
+      clusterVersion: record.version,
+      lostStores: lost,
+      survivors: stores,
+      ranges: stuck.map((range) => plannedRange(range, offsetMs)),
+    };
   } finally {
     session.close();
   }
 }
 
-export async function planFor(
+/**
+ * Surveys the survivors until it is clear which ranges need a recovery. A store that the operator's machine cannot reach, for example
+ * behind a firewall, is not lost while a survivor is connected to it.
+ * @throws NokvError NOKV_REFUSED for such a store; as `sendStep`; the reason of `signal`
+ */
+export async function surveyLoss(
   session: AdminSession,
-  { clusterId, record, stores }: Survivors,
+  { record, stores }: Survivors,
   lostStores: readonly number[],
   signal: AbortSignal | undefined,
-): Promise<RecoveryPlan> {
-  const { stuck } = await new RangeWatch(session, stores).settledSurvey(signal);
-  const offsetMs = Math.max(0, ...(await clocksOf(session, stores)).map((clock) => clock.offsetMs));
-  const ranges = stuck.map((range) => plannedRange(range, offsetMs));
-  return {
-    clusterId,
-    identity: identityText(record.identity),
-    lostStores,
-    survivors: stores,
-    ranges,
-  };
+): Promise<Survey> {
+  const watch = new RangeWatch(session, stores);
+  // A survivor needs a few seconds to close its connection to a machine that has lost its power.
+  for (const pause = session.poll(2 * NODE_SILENCE_MS_MAX, POLL_MS); ; await pause.sleep()) {
+    const survey = await watch.settledSurvey(signal);
+    const alive = lostStores.filter(
+      (id) => survey.connected.has(id) && !record.bannedStores.includes(id),
+    );
+    if (alive.length === 0) return survey;
+    if (!pause.isOver) continue;
+    const message = `Cannot recover: a store that is named as lost is running: the survivors are connected to ${storesText(alive)}`;
+    throw new NokvError('NOKV_REFUSED', message, {
+      hint: 'Run the command on a machine that reaches all stores',
+    });
+  }
 }
 
 export async function clocksOf(

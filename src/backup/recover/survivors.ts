@@ -1,9 +1,11 @@
 /** Finds the stores that have survived, checks that the others are really gone, and sends the steps of a recovery to a survivor. */
 import { NokvError } from '../../base/errors.js';
 import type { AdminSession } from '../../client/admin/admin-session.js';
+import { readSettings } from '../../client/admin/cluster-settings.js';
 import { LIST_STORES } from '../../client/admin/stores.js';
 import { addressOf } from '../../rpc/address.js';
 import {
+  CLUSTER_VERSION_MIN,
   CLUSTER_VERSION_OF_PROTOCOL_4,
   type ClusterRecord,
   mergeRecords,
@@ -33,7 +35,7 @@ export const storesText = (ids: readonly number[]): string =>
 
 /**
  * Follows all addresses that the nodes and PD know. Stores that an earlier recovery has banned count as lost.
- * @throws NokvError NOKV_REFUSED if a lost store answers, another store does not, or the cluster version is too low; the last failure if
+ * @throws NokvError NOKV_REFUSED if a lost store answers, another store does not, or a node runs an older release; the last failure if
  * no address answers
  */
 export async function findSurvivors(
@@ -41,7 +43,7 @@ export async function findSurvivors(
   lost: readonly number[],
 ): Promise<Survivors> {
   const { answers, known } = await discover(session);
-  const record = answers.map((answer) => answer.record).reduce(mergeRecords);
+  let record = answers.map((answer) => answer.record).reduce(mergeRecords);
   const isBanned = (storeId: number): boolean => record.bannedStores.includes(storeId);
   const running = new Map(
     answers.filter(({ storeId }) => !isBanned(storeId)).map((one) => [one.storeId, one]),
@@ -67,12 +69,8 @@ export async function findSurvivors(
       retryable: true,
     });
   }
-  if (record.version < CLUSTER_VERSION_OF_PROTOCOL_4) {
-    const message = `Cannot recover: the cluster version is ${record.version}, and a recovery needs ${CLUSTER_VERSION_OF_PROTOCOL_4}`;
-    throw new NokvError('NOKV_REFUSED', message, {
-      hint: '"nokv cluster upgrade" raises it while all stores run. For a cluster that has lost them, see docs/operations/disasters.md',
-    });
-  }
+  if (record.version < CLUSTER_VERSION_OF_PROTOCOL_4)
+    record = mergeRecords(record, await upgradableRecord(session));
   // A store that has just joined with an empty disk knows neither the cluster's identity nor any of its rows.
   const members = [...running.values()].filter(
     ({ record: own, status }) =>
@@ -84,6 +82,23 @@ export async function findSurvivors(
     record,
     stores: stores.sort((a, b) => a.storeId - b.storeId),
   };
+}
+
+/**
+ * Returns the merged records of all nodes, because PD may know an identity that no survivor has learned yet.
+ * @throws NokvError NOKV_REFUSED if a node runs a release that the raised cluster version would lock out
+ */
+async function upgradableRecord(session: AdminSession): Promise<ClusterRecord> {
+  const { nodes, record } = await readSettings(session);
+  const older = nodes.find(({ versionMax }) => versionMax === CLUSTER_VERSION_MIN);
+  if (older === undefined) return record;
+  throw new NokvError(
+    'NOKV_REFUSED',
+    `Cannot recover: ${older.name} at ${older.address} runs an older version`,
+    {
+      hint: 'Restart all surviving stores and PD members with this release; see docs/operations/disasters.md',
+    },
+  );
 }
 
 /** Returns the stores that answer, and the ids of all stores that any node mentions. */
@@ -137,4 +152,14 @@ export function sendStep(
 ): Promise<RecoverResult> {
   const options = { expected: { clusterId: '', storeId }, timeoutMs: STEP_TIMEOUT_MS };
   return session.call('recover', address, { kind: 'recover', ...step }, options);
+}
+
+/** Waits for all calls even if one fails, so that the next step does not overtake this one. @throws the first failure */
+export async function onEach<T>(
+  stores: readonly StoreAddress[],
+  call: (store: StoreAddress) => Promise<T>,
+): Promise<T[]> {
+  const calls = stores.map(call);
+  await Promise.allSettled(calls);
+  return Promise.all(calls);
 }

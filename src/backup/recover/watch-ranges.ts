@@ -14,6 +14,8 @@ const PATIENCE_MS = 10_000;
 export interface Survey extends Assessment {
   /** The unserved ranges that will not return by themselves. */
   readonly stuck: readonly UnservedRange[];
+  /** The ids of the stores to which a survivor has an open connection. */
+  readonly connected: ReadonlySet<number>;
 }
 
 export class RangeWatch {
@@ -32,9 +34,11 @@ export class RangeWatch {
     const before = this.#sinceMs;
     // The time in which a store does not answer says nothing about its regions.
     this.#sinceMs = new Map();
+    const connected = new Set<number>();
     const reports = this.#stores.map(async (store) => {
-      const { replicas } = await sendStep(this.#session, store, { step: 'survey' });
-      return replicas.map((replica) => ({ ...replica, storeId: store.storeId }));
+      const result = await sendStep(this.#session, store, { step: 'survey' });
+      for (const storeId of result.connected) connected.add(storeId);
+      return result.replicas.map((replica) => ({ ...replica, storeId: store.storeId }));
     });
     const assessment = assess((await Promise.all(reports)).flat());
     const nowMs = this.#session.env.clock.monotonicMs();
@@ -44,7 +48,7 @@ export class RangeWatch {
     const stuck = assessment.unserved.filter(
       (range) => !range.mayReturn || nowMs - sinceOf(range) >= PATIENCE_MS,
     );
-    return { ...assessment, stuck };
+    return { ...assessment, stuck, connected };
   }
 
   /** Surveys until no range is in doubt any more. In a busy cluster some range always is, so the wait is limited. @throws as `survey` */

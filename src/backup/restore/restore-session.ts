@@ -18,7 +18,11 @@ import { wholeRangeOf } from '../../engine/backup/restore/restore-parts.js';
 import { FAMILY_NOTES } from '../../engine/key.js';
 import { ClientRecord } from '../../rpc/messages/cluster-record.js';
 import type { ReadSnapshot } from '../../rpc/messages/kv.js';
-import { laterRestore, type RestoreState } from '../../rpc/messages/restore-state.js';
+import {
+  ABANDONED_RESTORE,
+  laterRestore,
+  type RestoreState,
+} from '../../rpc/messages/restore-state.js';
 
 /** The gate is closed, but the restore has not confirmed yet that the cluster is empty. Any rows belong to the cluster's users. */
 export const STEP_CHECK = 0;
@@ -39,6 +43,21 @@ const CALL_TIMEOUT_MS = 60_000;
 /** A run is the revision of its claim, followed by random bits that tell simultaneous claims apart. */
 const RUNS_PER_REVISION = 2 ** 20;
 const WHAT = 'restore into the cluster';
+
+/** The state that keeps a restore from continuing after a recovery may have lost its rows. Undefined if there is no such restore. */
+export function abandonedAfterLoss(state: RestoreState): RestoreState | undefined {
+  if (state.value === 0 || state.value === ABANDONED_RESTORE || state.step === STEP_CHECK)
+    return undefined;
+  const revision = state.revision + 1;
+  return {
+    ...state,
+    value: ABANDONED_RESTORE,
+    revision,
+    run: revision * RUNS_PER_REVISION,
+    backup: 0,
+    atMs: 0,
+  };
+}
 
 class RestorerRecord extends ClientRecord {
   restoreRun: number | undefined = undefined;

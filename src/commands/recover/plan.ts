@@ -57,13 +57,14 @@ export default class RecoverPlan extends InspectingCommand<typeof RecoverPlan> {
     await this.#show(plan);
     return {
       file: flags.out,
+      cluster_version: plan.clusterVersion,
       lost_stores: plan.lostStores,
       surviving_stores: plan.survivors.map(({ storeId }) => storeId),
       ranges: plan.ranges.map(rangeJson),
     };
   }
 
-  async #show({ ranges, lostStores }: RecoveryPlan): Promise<void> {
+  async #show({ ranges, lostStores, clusterVersion }: RecoveryPlan): Promise<void> {
     const empty = ranges.filter(({ source }) => source === null).length;
     if (ranges.length === 0)
       await this.text('Every region still has its majority, so no write is lost.');
@@ -79,6 +80,10 @@ export default class RecoverPlan extends InspectingCommand<typeof RecoverPlan> {
         `No store that answered has ${empty} of the ranges. If another store survives, add its address to --cluster.`,
       );
     }
+    if (clusterVersion === 1)
+      await this.text(
+        'The recovery raises the cluster version to 2, after which no node can go back to an older release.',
+      );
     await this.text(
       `The recovery bans these stores for good: ${lostStores.join(', ')}. To carry it out:`,
     );

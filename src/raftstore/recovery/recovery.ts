@@ -9,7 +9,7 @@ import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import type { RaftLog } from '../../raft/log/raft-log.js';
-import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../rpc/messages/cluster-record.js';
+import { CLUSTER_VERSION_OF_PROTOCOL_4, LEGACY_RECORD } from '../../rpc/messages/cluster-record.js';
 import type {
   RebuildStep,
   RebuiltRegion,
@@ -55,7 +55,13 @@ export interface RecoveryHost {
   onFailure(error: unknown): void;
 }
 
-const NOTHING: RecoverResult = { kind: 'recover', replicas: [], transactions: [], evidence: [] };
+const NOTHING: RecoverResult = {
+  kind: 'recover',
+  replicas: [],
+  connected: [],
+  transactions: [],
+  evidence: [],
+};
 const POLL_MS = 10;
 
 const busy = (reason: string): NokvError =>
@@ -88,13 +94,21 @@ export class Recovery {
   }
 
   async #run(call: RecoverCall): Promise<Partial<RecoverResult>> {
-    const { env, db, regions } = this.#host;
-    if (!regions.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4)) {
-      const message = `Cannot recover: the cluster version is below ${CLUSTER_VERSION_OF_PROTOCOL_4}`;
-      throw new NokvError('NOKV_REFUSED', message, { hint: 'Run "nokv cluster upgrade"' });
+    const { env, db, regions, book } = this.#host;
+    const { cluster } = regions;
+    if (call.step === 'survey')
+      return {
+        replicas: this.#survey(),
+        connected: book.others.filter((id) => book.isConnected(id)),
+      };
+    if (call.step === 'identify') {
+      // A store without rows may be about to create a new cluster, which has an identity of its own.
+      if (this.#livePeers().length > 0)
+        await cluster.merge({ ...LEGACY_RECORD, identity: call.identity });
+      return {};
     }
-    if (call.step === 'survey') return { replicas: this.#survey() };
-    if (regions.cluster.record.bannedStores.length === 0)
+    // The command raises the cluster version together with the ban.
+    if (cluster.record.bannedStores.length === 0 || !cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4))
       throw new NokvError('NOKV_REFUSED', 'Cannot recover: no store has been banned');
     if (call.step === 'freeze') await this.#freeze(call.peerIds);
     await this.#replayTails();

@@ -13,7 +13,7 @@ import {
 import { readTransaction, writeTransaction } from './txn-codec.js';
 
 /** The index is the value on the wire. */
-const STEPS = ['survey', 'freeze', 'locks', 'outcomes', 'rebuild'] as const;
+const STEPS = ['survey', 'freeze', 'locks', 'outcomes', 'rebuild', 'identify'] as const;
 
 function writeList<T>(
   writer: FrameWriter,
@@ -35,11 +35,13 @@ export function writeRecoverCall(writer: FrameWriter, call: RecoverCall): void {
   if (call.step === 'freeze') writeIds(writer, call.peerIds);
   else if (call.step === 'outcomes') writeList(writer, call.transactions, writeTransaction);
   else if (call.step === 'rebuild') writeRebuild(writer, call);
+  else if (call.step === 'identify') writer.varint(call.identity);
 }
 
 export function readRecoverCall(reader: FieldReader): RecoverCall {
   const [kind, step] = ['recover', reader.oneOf(STEPS)] as const;
   if (step === 'freeze') return { kind, step, peerIds: readIds(reader) };
+  if (step === 'identify') return { kind, step, identity: reader.read() };
   if (step === 'outcomes') return { kind, step, transactions: reader.list(readTransaction) };
   return step === 'rebuild' ? { kind, ...readRebuild(reader) } : { kind, step };
 }
@@ -94,6 +96,7 @@ function readRegion(reader: FieldReader): RebuiltRegion {
 
 export function writeRecoverResult(writer: FrameWriter, result: RecoverResult): void {
   writeList(writer, result.replicas, writeReplica);
+  writeIds(writer, result.connected);
   writeList(writer, result.transactions, writeTransaction);
   writeList(writer, result.evidence, (to, { commitTs, recorded }) => {
     to.varint(commitTs);
@@ -106,6 +109,7 @@ export function readRecoverResult(reader: FieldReader): RecoverResult {
   return {
     kind: 'recover',
     replicas: reader.list(readReplica),
+    connected: readIds(reader),
     transactions: reader.list(readTransaction),
     evidence: reader.list((from) => ({
       commitTs: from.read(),

@@ -1,6 +1,6 @@
 /**
  * The calls with which `nokv recover` drives the surviving stores (docs/internals/recovery.md), and their results. recover-codec.ts
- * encodes them. They need cluster version 2.
+ * encodes them. All steps except `survey` and `identify` need cluster version 2.
  */
 import type { TransactionId } from './txn.js';
 
@@ -80,22 +80,26 @@ export interface RebuildStep {
 
 /**
  *   survey    reports all replicas, and changes nothing
+ *   identify  gives the cluster's identity to a store of an upgraded cluster that has none yet
  *   freeze    takes the replicas with these peer ids out of Raft, durably
  *   locks     lists the transactions that hold locks on the store
  *   outcomes  looks for evidence that these transactions have committed
  */
 export type RecoverStep =
   | { readonly step: 'survey' | 'locks' }
+  | { readonly step: 'identify'; readonly identity: number }
   | { readonly step: 'freeze'; readonly peerIds: readonly number[] }
   | { readonly step: 'outcomes'; readonly transactions: readonly TransactionId[] }
   | RebuildStep;
 
 export type RecoverCall = { readonly kind: 'recover' } & RecoverStep;
 
-/** Each step fills at most one of the lists. `evidence` is in the order of the call's transactions. */
+/** Each step fills only its own lists. `evidence` is in the order of the call's transactions. */
 export interface RecoverResult {
   readonly kind: 'recover';
   readonly replicas: readonly ReplicaReport[];
+  /** In a survey, the ids of the stores to which this store has an open connection. */
+  readonly connected: readonly number[];
   readonly transactions: readonly TransactionId[];
   readonly evidence: readonly TxnEvidence[];
 }

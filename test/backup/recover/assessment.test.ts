@@ -73,7 +73,7 @@ it('keeps a region id only for its newest copy, and never the id of a merge sour
     replica([1, 4], 't-', { rangeVersion: 5 }, { state: 'leading', stores: [1], related: [3] }),
   ]);
   const steps = rebuildSteps({
-    survey: { ...assessment, stuck: assessment.unserved },
+    survey: { ...assessment, connected: new Set<number>(), stuck: assessment.unserved },
     stores: [1, 2].map((storeId) => ({ storeId, address: `10.0.0.${storeId}:20170` })),
     clocks: [1_700_000_000_000, 1_900_000_000_000].map((wallMs) => ({
       wallMs,

@@ -18,6 +18,7 @@ import { RECOVER } from '../../../src/sim/scenarios/recover.js';
 import { runScenario, type ScenarioRun } from '../../../src/sim/scenarios/scenario.js';
 import type { Machine } from '../../../src/sim/world/machine.js';
 
+const OPERATOR = '10.0.4.1';
 const OPTIONS = { faults: [], stormMs: 1000 };
 const LINK = { delayUs: 100, jitterUs: 20, bytesPerUs: 1000, lossPerMille: 0 };
 
@@ -259,6 +260,50 @@ it('gives up a range without a survivor only if asked, and lets PD refill all re
       ]);
     },
   );
+});
+
+it('refuses to ban stores that only the operator cannot reach', async () => {
+  await onStage({}, async (stage) => {
+    await stage.put('a', '1');
+    for (const host of ['10.0.0.2', '10.0.0.3']) stage.run.cluster.net.link(OPERATOR, host).cut();
+    expect(await stage.refusal((env) => stage.plan(env, [2, 3]))).toContain(
+      'connected to stores 2, 3',
+    );
+  });
+});
+
+it('includes a store that joins meanwhile, and does not apply the same plan to a later loss', async () => {
+  await onStage({}, async (stage) => {
+    const { run } = stage;
+    await stage.put('a', '1');
+    stage.lose(2, 3);
+    const plan = await stage.call((env) => stage.plan(env, [2, 3]));
+    const machine = run.newMachine('slow operator');
+    const link = run.cluster.net.link(machine.address, '10.0.0.1');
+    let isCut = false;
+    const onProgress = (text: string): void => {
+      if (isCut || !text.startsWith('rebuilding')) return;
+      isCut = true;
+      link.cut();
+    };
+    const task = run.start(machine, (env) => stage.apply(env, plan, { onProgress }));
+    await run.until('the region is not rebuilt', 10_000, () => isCut);
+    run.cluster.startToJoin(stage.store(4));
+    await run.pass(500);
+    await stage.admin((admin) =>
+      admin.addPeer({ region: 1, store: 4, addr: stage.address(4), wait: 10_000 }),
+    );
+    run.cluster.net.healAll();
+    await run.until('the recovery does not end', 60_000, () => task.isDone);
+    expect(task.result?.regions).toHaveLength(1);
+
+    // Store 4 comes back with an empty disk.
+    stage.store(4).machine.die({ kind: 'kill' });
+    stage.store(4).machine.replaceDisk();
+    run.cluster.startToJoin(stage.store(4));
+    await run.pass(2000);
+    expect(await stage.refusal((env) => stage.apply(env, plan))).toContain('out of date');
+  });
 });
 
 it.each([1, 2])('passes seed %i of the scenario', async (seed) => {

@@ -6,6 +6,7 @@ import { decodePlan, encodePlan } from '../../../src/backup/recover/plan-file.js
 const PLAN: RecoveryPlan = {
   clusterId: 'c-1',
   identity: '00000000000ab',
+  clusterVersion: 2,
   lostStores: [2, 3],
   survivors: [{ storeId: 1, address: '10.0.0.1:20170' }],
   ranges: [{ start: 'naïve', end: null, source: null }],

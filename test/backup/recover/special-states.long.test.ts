@@ -1,0 +1,170 @@
+/** A majority is lost while the cluster is being upgraded, ingests rows, restores a backup or has corrupt rows. */
+import { afterEach, expect, it, vi } from 'vitest';
+import { ingestIntoCluster } from '../../../src/backup/ingest-into-cluster.js';
+import { applyRecovery } from '../../../src/backup/recover/apply.js';
+import { planRecovery } from '../../../src/backup/recover/plan.js';
+import { abandonRestore, restoreIntoCluster } from '../../../src/backup/restore/restore-cluster.js';
+import { MIB } from '../../../src/base/limits.js';
+import { reachCluster } from '../../../src/client/routing/reach-cluster.js';
+import { openTarget } from '../../../src/engine/backup/target.js';
+import { CorruptionError } from '../../../src/base/errors.js';
+import { keyRangeOf } from '../../../src/engine/region/lost-ranges.js';
+import { writeWhole } from '../../../src/log/write-whole.js';
+import type * as Identity from '../../../src/raftstore/region/cluster-identity.js';
+import { Store } from '../../../src/raftstore/store.js';
+import type * as Records from '../../../src/rpc/messages/cluster-record.js';
+import { SplitWorld } from '../../client/split-world.js';
+import { patch } from '../../patch.js';
+import { tableOf } from '../plain-tables.js';
+import { linesOfCluster, sampleRows, writeBackup } from '../restore-fixture.js';
+
+/** While this is set, a cluster starts as one of an earlier release: at version 1, and with no identity. */
+const past = vi.hoisted(() => ({ isLegacy: false }));
+
+vi.mock('../../../src/rpc/messages/cluster-record.js', async (original) => {
+  const records = await original<typeof Records>();
+  const newClusterRecord: typeof records.newClusterRecord = (identity) =>
+    past.isLegacy ? records.LEGACY_RECORD : records.newClusterRecord(identity);
+  return { ...records, newClusterRecord };
+});
+
+vi.mock('../../../src/raftstore/region/cluster-identity.js', async (original) => {
+  const identity = await original<typeof Identity>();
+  const nextAgreementStep: typeof identity.nextAgreementStep = (...args) =>
+    past.isLegacy ? { kind: 'wait' } : identity.nextAgreementStep(...args);
+  return { ...identity, nextAgreementStep };
+});
+
+afterEach(() => {
+  past.isLegacy = false;
+});
+
+const times = { tickMs: 100, electionTicks: 6, heartbeatTicks: 2 };
+const text = (value: Uint8Array | undefined) => value && Buffer.from(value).toString();
+
+class LosingWorld extends SplitWorld {
+  lost: number[] = [];
+
+  loseAllBut(...kept: number[]): void {
+    this.lost = [...this.nodes.keys()].filter((id) => !kept.includes(id));
+    for (const id of this.lost) this.kill(id);
+  }
+
+  async recover() {
+    const [env, options] = [this.clientEnv(), { addresses: this.addresses }];
+    const plan = await this.settled(planRecovery(env, this.lost, options));
+    await this.settled(applyRecovery(env, plan, options));
+    return plan;
+  }
+
+  connectToSurvivor() {
+    return this.connect({}, `10.0.0.${[...this.nodes.keys()][0]}`);
+  }
+}
+
+it('gives a cluster of version 1 an identity and version 2, which keep the lost stores out', async () => {
+  past.isLegacy = true;
+  const world = await new LosingWorld(1, ['m'], { times }, [1, 2, 3, 4, 5]).start();
+  const rows = ['a', 'z'].map((key) => ({ type: 'put', key, value: 'old' }) as const);
+  await world.settled((await world.connect()).batch(rows));
+  await world.world.run(500);
+  world.loseAllBut(1, 2);
+  past.isLegacy = false;
+  const plan = await world.recover();
+  expect(plan.clusterVersion).toBe(1);
+  const db = await world.connect();
+  expect((await world.settled(db.getMany(['a', 'z']))).map(text)).toEqual(['old', 'old']);
+  await world.settled(db.batch(rows));
+  await world.world.run(2000);
+  const identity = Number.parseInt(plan.identity, 16);
+  for (const node of [...world.nodes.values(), world.pd])
+    expect(node?.cluster.record).toMatchObject({
+      identity,
+      version: 2,
+      isolation: 'snapshot',
+      bannedStores: [3, 4, 5],
+    });
+});
+
+it.each([
+  ['ingest', 'small'],
+  ['assemble', 'v'.repeat(4 * MIB + 1)],
+])('keeps an %s entry that only the log of the survivor has', async (kind, value) => {
+  const world = await new LosingWorld(2, [], { times }).start();
+  await world.settled((await world.connect()).put('a', 'old'));
+  const machine = world.machineAt('10.0.3.1');
+  const { env } = machine.start();
+  const { calls } = await world.settled(reachCluster(env, world.addresses));
+  const undo = patch(
+    Store.prototype,
+    'handle',
+    (original) =>
+      function (this: Store, request, isGone) {
+        const isDue = request.call.kind === kind && [...this.peers].some((peer) => peer.isLeader);
+        if (isDue && world.lost.length === 0) world.loseAllBut(this.options.storeId);
+        return original.call(this, request, isGone);
+      },
+  );
+  // Only a file is sent in pieces at this size.
+  const [table, file] = [tableOf([['a', value]]), env.fs.open('/table.sst', 'create')];
+  writeWhole(file, table, 0, table.length, 0);
+  file.close();
+  ingestIntoCluster(env, calls, '/table.sst').catch(() => undefined);
+  await world.until(() => world.lost.length > 0, 10_000).finally(undo);
+  await world.world.run(200);
+  machine.die({ kind: 'kill' });
+  await world.recover();
+  const [survivor = 0] = world.nodes.keys();
+  world.kill(survivor, 1);
+  await world.settled(world.startStore(survivor));
+  expect(text(await world.settled((await world.connectToSurvivor()).get('a'))) === value).toBe(
+    true,
+  );
+});
+
+it('serves the readable keys of a corrupt sole survivor, and keeps refusing the others', async () => {
+  const world = await new LosingWorld(3, [], { times }).start();
+  const rows = ['a', 'm'].map((key) => ({ type: 'put', key, value: 'old' }) as const);
+  await world.settled((await world.connect()).batch(rows));
+  await world.world.run(500);
+  world.loseAllBut(1);
+  const { lost } = world.nodes.get(1)!.db;
+  const error = new CorruptionError('a block is corrupt', { file: '/store', offset: 0 });
+  lost.add([keyRangeOf({ start: Buffer.from('l'), end: Buffer.from('n') })], error, true);
+  await world.settled(lost.save());
+  expect((await world.recover()).ranges).toMatchObject([{ source: { isCorrupt: true } }]);
+  world.kill(1, 1);
+  await world.settled(world.startStore(1));
+  const db = await world.connect();
+  expect(text(await world.settled(db.get('a')))).toBe('old');
+  await expect(world.settled(db.get('m'))).rejects.toMatchObject({ code: 'NOKV_CORRUPTION' });
+});
+
+it('ends a restore, which would otherwise finish without the rows that the survivor has missed', async () => {
+  const world = await new LosingWorld(4, [], { times }).start();
+  const env = world.clientEnv();
+  const store = await openTarget(env, '/backups');
+  const rows = sampleRows(200, 0);
+  await world.settled(writeBackup(env, store, rows));
+  const cluster = { addresses: world.addresses };
+  let share = 0;
+  const options = { stagingDirectory: '/staging', bytesPerSecond: 5000 };
+  const onProgress = (done: number, total: number): void => void (share = done / total);
+  const outcome = restoreIntoCluster(env, cluster, store, { ...options, onProgress }).then(
+    () => 'finished',
+    (error: unknown) => String(error),
+  );
+  await world.until(() => share > 0.1);
+  for (const host of ['10.0.0.2', '10.0.0.3']) world.net.link(host, '10.0.0.1').cut();
+  await world.until(() => share > 0.6);
+  world.loseAllBut(1);
+  await world.recover();
+  expect(await world.settled(outcome)).toContain('Cannot go on with the restore');
+  await expect(world.settled(restoreIntoCluster(env, cluster, store, options))).rejects.toThrow(
+    'abandoned',
+  );
+  await world.settled(abandonRestore(env, cluster));
+  await world.settled(restoreIntoCluster(env, cluster, store, { stagingDirectory: '/staging' }));
+  const { calls } = await world.settled(reachCluster(env, world.addresses));
+  expect(await world.settled(linesOfCluster(calls))).toHaveLength(rows.length);
+});
