@@ -25,7 +25,7 @@ afterAll(() => {
 });
 
 it.each([
-  ['backup list --backups ./backups', '--backups', '--from'],
+  ['backup list --from ./backups', '--from', '--backups'],
   ['largest -w ./db --limit 1', '--limit', '--top'],
   ['config explain --config ./topology.json --store=2', '--store', '--store-id'],
 ])('%s prints the same with %s and %s', (line, name, alias) => {

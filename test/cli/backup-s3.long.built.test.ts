@@ -76,7 +76,7 @@ describe.runIf(hasS3Server())('a target in S3', () => {
     for (const [line, output] of [
       [`create --workdir data --to ${TARGET}`, /^backup 2: /],
       [`list --from ${TARGET}`, /^ +1 .*\n +2 /m],
-      [`prune --target ${TARGET} --keep 1`, /^removed 1 backup/],
+      [`prune --from ${TARGET} --keep 1`, /^removed 1 backup/],
       [`verify --backups ${TARGET} --rate-limit 10MiB`, /^sound +1 backup/],
       [`restore --from ${TARGET} --to copy`, /^restored backup 2 /],
     ] as const) {

@@ -19,8 +19,8 @@ const usedIn = (text: string): string[] => text.match(/\b(nokv|process)_\w+/g) ?
 describe('nokv metrics', () => {
   it('prints rules and a dashboard whose metrics are all in a scrape of a running process', async () => {
     const server = await RedisProcess.start(temporaryDirectory(), [
-      '--metrics-addr',
-      '127.0.0.1:0',
+      ...['--metrics-addr', '127.0.0.1:0'],
+      ...['--backup-to', temporaryDirectory()],
     ]);
     await exchange(server.port, 'SET a 1\r\nQUIT\r\n');
     const urls = [server.ready.metrics ?? '', cluster.storeMetrics, cluster.pdMetrics];

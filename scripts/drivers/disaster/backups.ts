@@ -49,7 +49,7 @@ export class BackupDrill {
     const { settings, commands, run } = this.#drill;
     const options = { stores: settings.stores, gateways: 1, port: settings.port };
     const lostAtMs = await withCluster(options, (cluster) => this.#backUp(cluster));
-    await commands.call(['backup', 'verify', '--backups', this.#target]);
+    await commands.call(['backup', 'verify', '--from', this.#target]);
     const windows = await this.#windows();
     const times = windows.flatMap(([fromMs, toMs]) =>
       range(Math.ceil((toMs - fromMs) / 10)).map((i) => fromMs + 10 * i),
@@ -126,7 +126,7 @@ export class BackupDrill {
   }
 
   #list(): Promise<Listing> {
-    return this.#drill.commands.call<Listing>(['backup', 'list', '--backups', this.#target]);
+    return this.#drill.commands.call<Listing>(['backup', 'list', '--from', this.#target]);
   }
 
   async #windows(): Promise<[fromMs: number, toMs: number][]> {
@@ -141,12 +141,12 @@ export class BackupDrill {
       await commands.callAfterKills('prune', [
         'backup',
         'prune',
-        '--backups',
+        '--from',
         this.#target,
         '--keep',
         `${keep}`,
       ]);
-      await commands.call(['backup', 'verify', '--backups', this.#target]);
+      await commands.call(['backup', 'verify', '--from', this.#target]);
     }
   }
 

@@ -35,8 +35,8 @@ export function selectTarget(parsed: Parsed, known: object, rules: TargetRules):
   if (!('cluster' in known) || selectOtherTarget(parsed, other)) return;
   const [hasWorkdir, hasCluster] = [flags['workdir'] !== undefined, flags['cluster'] !== undefined];
   if (!hasWorkdir && !hasCluster && other === 'expvar') throw missingTargetError(known);
-  if (!hasCluster && other === 'out') {
-    throw new NokvError('NOKV_INVALID', 'Missing required flag out', {
+  if (!hasCluster && other === 'to') {
+    throw new NokvError('NOKV_INVALID', 'Missing required flag to', {
       hint: 'Give --to NEWDIR, or --cluster HOST:PORT',
     });
   }

@@ -3,9 +3,9 @@ import { integer, string } from '@oclif/core/flags';
 import { formatBytes, formatCount, formatDuration } from '../format/units.js';
 import type { Column } from '../format/table.js';
 
-/** `--backups TARGET` for the commands that read existing backups. */
+/** `--from TARGET` for the commands that read existing backups. */
 export const backupsFlag = string({
-  aliases: ['from', 'target'],
+  aliases: ['backups'],
   description: 'directory or s3://bucket/prefix that holds the backups',
   env: 'NOKV_BACKUPS',
   helpValue: 'TARGET',

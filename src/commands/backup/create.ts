@@ -34,15 +34,15 @@ export default class BackupCreate extends BaseCommand<typeof BackupCreate> {
     'The command exits with status 5 if another backup into the target is running, 6 if a database file is corrupt, 8 if the ' +
     "disk is full, and 10 for the workdir of a cluster's node. See docs/operations/backups.md.";
   static override examples = [
-    '<%= config.bin %> backup create --workdir ./data --backups /mnt/backups/shop',
-    '<%= config.bin %> backup create --workdir ./data --backups ./backups --copy --json',
+    '<%= config.bin %> backup create --workdir ./data --to /mnt/backups/shop',
+    '<%= config.bin %> backup create --workdir ./data --to ./backups --copy --json',
     '<%= config.bin %> backup create --cluster 10.0.0.1:20170 --to s3://backups/shop --rate-limit 50MiB',
   ];
   static readonly prefersWorkdir = true;
   static override flags = {
     ...targetFlags,
-    backups: string({
-      aliases: ['to'],
+    to: string({
+      aliases: ['backups'],
       description: 'directory or s3://bucket/prefix that holds the backups; created if missing',
       env: 'NOKV_BACKUPS',
       helpValue: 'TARGET',
@@ -86,7 +86,7 @@ export default class BackupCreate extends BaseCommand<typeof BackupCreate> {
       link: !flags.copy,
       quick: flags.quick,
     };
-    const made = await backupWorkdir(workdir, flags.backups, options);
+    const made = await backupWorkdir(workdir, flags.to, options);
     const summary = {
       ...reportedBackup(made),
       new_files: made.newFiles,
@@ -114,7 +114,7 @@ export default class BackupCreate extends BaseCommand<typeof BackupCreate> {
     // The backup of a workdir does not load the cluster's client.
     const { backupClusterAt } = await import('../../backup/backup-cluster-at.js');
     let lastNote = '';
-    const record = await backupClusterAt(flags, flags.backups, {
+    const record = await backupClusterAt(flags, flags.to, {
       ...targetOptionsOf(flags),
       signal,
       bytesPerSecond: flags['rate-limit'],

@@ -28,14 +28,14 @@ export default class BackupList extends BaseCommand<typeof BackupList> {
     'If the target has a change log, the command shows the windows that `restore --at` accepts, and the lag, which is the time since ' +
     'the end of the last window. The command reads no data; `nokv backup verify` does.';
   static override examples = [
-    '<%= config.bin %> backup list --backups /mnt/backups/shop',
+    '<%= config.bin %> backup list --from /mnt/backups/shop',
     '<%= config.bin %> backup list --from s3://backups/shop --json',
   ];
-  static override flags = { backups: backupsFlag, ...backupTargetFlags };
+  static override flags = { from: backupsFlag, ...backupTargetFlags };
 
   override async run(): Promise<Report> {
     const { flags, signal } = this;
-    const found = await describeBackups(flags.backups, { ...targetOptionsOf(flags), signal });
+    const found = await describeBackups(flags.from, { ...targetOptionsOf(flags), signal });
     const backups = found.backups.map((one) =>
       'error' in one ? one : { ...reportedBackup(one), database: one.database ?? null },
     );

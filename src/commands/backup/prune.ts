@@ -25,11 +25,11 @@ export default class BackupPrune extends BaseCommand<typeof BackupPrune> {
     'reads no data; run `nokv backup verify` first to find other corruption. It exits with status 5 if a backup into the target ' +
     'is running.';
   static override examples = [
-    '<%= config.bin %> backup prune --backups /mnt/backups/shop --keep 30',
+    '<%= config.bin %> backup prune --from /mnt/backups/shop --keep 30',
     '<%= config.bin %> backup prune --from s3://backups/shop --keep 7 --json',
   ];
   static override flags = {
-    backups: backupsFlag,
+    from: backupsFlag,
     keep: integer({
       description: 'number of backups to keep per database or cluster',
       env: 'NOKV_KEEP',
@@ -48,12 +48,12 @@ export default class BackupPrune extends BaseCommand<typeof BackupPrune> {
 
   override async run(): Promise<Report> {
     const { flags, signal } = this;
-    const { backups, keep, 'across-databases': acrossDatabases } = flags;
+    const { from, keep, 'across-databases': acrossDatabases } = flags;
     const label = 'Pruning';
     const progress = await startProgress({ label, format: formatBytes, isQuiet: flags.quiet });
     const onProgress = (done: number): void => progress.update(done);
     const options = { ...targetOptionsOf(flags), acrossDatabases, signal, onProgress };
-    const result = await pruneBackups(backups, keep, options).finally(() => progress.stop());
+    const result = await pruneBackups(from, keep, options).finally(() => progress.stop());
     const { kept, removed, removedBytes, damaged = [], keptForLog = [], removedChunks } = result;
     const chunks = removedChunks ? ` and ${formatCountOf(removedChunks, 'log chunk')}` : '';
     this.log(

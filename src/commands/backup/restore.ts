@@ -9,11 +9,8 @@ import { parseTime } from '../../cli/flags/time-flag.js';
 import { formatBytes, formatCountOf } from '../../cli/format/units.js';
 import { startProgress } from '../../cli/io/progress.js';
 import { idFlag, type ReportedBackup, reportedBackup } from '../../cli/reports/backup-text.js';
-import type { ClusterAddress } from '../../backup/restore/restore-session.js';
 import type { RestoreOptions } from '../../engine/backup/restore-backup.js';
 import type { RestoredBackup } from '../../engine/backup/restore/restore-result.js';
-import { withTarget } from '../../engine/backup/target.js';
-import { createNodeEnv } from '../../env/node-env.js';
 
 interface RestoreReport extends ReportedBackup {
   at?: string;
@@ -34,17 +31,17 @@ export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
     '<%= config.bin %> backup restore --from /mnt/backups/shop --id 12 --cluster 127.0.0.1:20170',
     '<%= config.bin %> backup restore --from s3://backups/shop --at 2026-12-24T18:00Z --to ./data-restored',
   ];
-  static readonly otherTarget = 'out';
+  static readonly otherTarget = 'to';
   static override flags = {
-    backups: string({
-      aliases: ['from', 'target'],
+    from: string({
+      aliases: ['backups'],
       description:
         'directory or s3://bucket/prefix that holds the backups; required except with --abandon',
       env: 'NOKV_BACKUPS',
       helpValue: 'TARGET',
     }),
-    out: string({
-      aliases: ['to'],
+    to: string({
+      aliases: ['out'],
       description: 'directory of the new database; it must be absent or empty',
       env: 'NOKV_RESTORE_TO',
       helpValue: 'NEWDIR',
@@ -79,15 +76,15 @@ export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
   override async run(): Promise<RestoreReport | { abandoned: boolean }> {
     const { flags } = this;
     if (flags.abandon) return this.#abandon();
-    const { backups, id, at } = flags;
-    if (backups === undefined) {
-      throw new NokvError('NOKV_INVALID', 'Missing required flag backups', {
+    const { from, id, at } = flags;
+    if (from === undefined) {
+      throw new NokvError('NOKV_INVALID', 'Missing required flag from', {
         hint: 'Give --from TARGET, or set NOKV_BACKUPS',
       });
     }
     const label = 'Restoring';
     const progress = await startProgress({ label, format: formatBytes, isQuiet: flags.quiet });
-    const restored = await this.#restore(backups, {
+    const restored = await this.#restore(from, {
       id,
       at,
       signal: this.signal,
@@ -98,44 +95,35 @@ export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
       progress.stop();
     });
     const report = reportOf(restored);
-    for (const line of linesOf(report, flags.out ?? `the cluster at ${flags.cluster}`)) {
+    for (const line of linesOf(report, flags.to ?? `the cluster at ${flags.cluster}`)) {
       this.log(line);
     }
     return report;
   }
 
-  async #restore(backups: string, options: RestoreOptions): Promise<RestoredBackup> {
-    const { out, 'staging-dir': stagingDirectory } = this.flags;
-    if (out !== undefined) return restoreBackup(backups, out, options);
-    const env = createNodeEnv();
-    const { restoreIntoCluster } = await import('../../backup/restore/restore-cluster.js');
-    const cluster = await this.#cluster();
-    return withTarget(env, backups, options, (store) =>
-      restoreIntoCluster(env, cluster, store, { ...options, stagingDirectory }),
-    );
+  async #restore(from: string, options: RestoreOptions): Promise<RestoredBackup> {
+    const { to, 'staging-dir': stagingDirectory } = this.flags;
+    if (to !== undefined) return restoreBackup(from, to, options);
+    const { restoreClusterAt } = await import('../../backup/restore/restore-cluster-at.js');
+    return restoreClusterAt(this.flags, from, { ...options, stagingDirectory });
   }
 
   async #abandon(): Promise<{ abandoned: boolean }> {
-    const { out, 'staging-dir': stagingDirectory } = this.flags;
-    if (out !== undefined) {
+    const { to, 'staging-dir': stagingDirectory } = this.flags;
+    if (to !== undefined) {
       throw new NokvError('NOKV_INVALID', 'Cannot use --abandon without --cluster', {
         hint: 'To give up the restore into a workdir, delete that directory',
       });
     }
-    const { abandonRestore } = await import('../../backup/restore/restore-cluster.js');
+    const { abandonRestoreAt } = await import('../../backup/restore/restore-cluster-at.js');
     const options = { signal: this.signal, stagingDirectory };
-    const abandoned = await abandonRestore(createNodeEnv(), await this.#cluster(), options);
+    const abandoned = await abandonRestoreAt(this.flags, options);
     this.log(
       abandoned
         ? 'abandoned the restore and deleted its rows; the cluster serves clients again'
         : 'the cluster has no unfinished restore; nothing was deleted',
     );
     return { abandoned };
-  }
-
-  async #cluster(): Promise<ClusterAddress> {
-    const { credentialsOf, seedAddressesOf } = await import('../../client/connect-to.js');
-    return { addresses: seedAddressesOf(this.flags), ...credentialsOf(this.flags) };
   }
 }
 

@@ -30,11 +30,11 @@ export default class BackupVerify extends BaseCommand<typeof BackupVerify> {
     'The next backup without --quick replaces a corrupt file if the database still has it, which also repairs the older backups.\n\n' +
     'Without --id, the command also reads the change log, and shows the windows that its intact chunks cover.';
   static override examples = [
-    '<%= config.bin %> backup verify --backups /mnt/backups/shop',
+    '<%= config.bin %> backup verify --from /mnt/backups/shop',
     '<%= config.bin %> backup verify --from s3://backups/shop --id 12 --json',
   ];
   static override flags = {
-    backups: backupsFlag,
+    from: backupsFlag,
     id: idFlag,
     'rate-limit': rateLimitFlag,
     ...backupTargetFlags,
@@ -50,7 +50,7 @@ export default class BackupVerify extends BaseCommand<typeof BackupVerify> {
     const onProgress = (done: number): void => progress.update(done);
     const transfer = { ...targetOptionsOf(flags), bytesPerSecond: flags['rate-limit'] };
     const options = { ...transfer, id: flags.id, signal, onProgress };
-    const found = await verifyBackups(flags.backups, options).finally(() => progress.stop());
+    const found = await verifyBackups(flags.from, options).finally(() => progress.stop());
     const { isSound, damage, log, ...figures } = found;
     const word = isSound ? 'sound' : 'DAMAGED';
     this.log(
