@@ -1,7 +1,12 @@
 /** Turns the connection flags of a command into addresses, credentials and a client. Secrets and certificates are read from files. */
+import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import { ClusterClient } from '../client/cluster-client.js';
-import { type ConnectOptions, reachCluster } from '../client/routing/reach-cluster.js';
+import {
+  type ConnectOptions,
+  reachCluster,
+  type ReachedCluster,
+} from '../client/routing/reach-cluster.js';
 import { readInputFile } from '../env/input-file.js';
 import { createNodeEnv } from '../env/node-env.js';
 import type { RecordHolder } from '../rpc/messages/cluster-record.js';
@@ -29,6 +34,21 @@ export async function connectTo(place: ClusterFlags): Promise<ClusterClient> {
   const env = createNodeEnv();
   const { calls, nodes } = await reachCluster(env, place.cluster ?? '', credentialsOf(place));
   return new ClusterClient(env, calls, nodes);
+}
+
+/** Connects, passes the connection to `work`, and closes it. @throws as `connectTo`; the errors of `work` */
+export async function withClusterAt<T>(
+  place: ClusterFlags,
+  work: (env: Env, cluster: ReachedCluster) => Promise<T>,
+): Promise<T> {
+  const env = createNodeEnv();
+  const cluster = await reachCluster(env, seedAddressesOf(place), credentialsOf(place));
+  try {
+    return await work(env, cluster);
+  } finally {
+    await cluster.calls.close();
+    cluster.nodes.close();
+  }
 }
 
 /** Returns the addresses in --cluster. @throws NokvError NOKV_INVALID if there are none */

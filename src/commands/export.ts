@@ -10,9 +10,7 @@ import { readTimeFlag } from '../cli/flags/time-flag.js';
 import { rateLimitFlag } from '../cli/flags/rate-flag.js';
 import { commitExport } from '../cli/io/export-checksum.js';
 import { gapFields, gapLines } from '../cli/reports/store-gaps.js';
-import { RateLimiter } from '../base/rate-limiter.js';
-import { NodeClock } from '../env/node-clock.js';
-import { workdirOf } from '../tools/open-rows.js';
+import { rateLimiterOf, workdirOf } from '../tools/open-rows.js';
 import { withCollections } from '../tools/transfer/export-collections.js';
 import { type ExportSource, openSnapshot } from '../tools/transfer/open-snapshot.js';
 import { salvageRows, type SalvageReport } from '../api/salvage.js';
@@ -162,7 +160,7 @@ export default class Export extends BaseCommand<typeof Export> {
     const isQuiet = flags.quiet || (this.#outFile() === undefined && process.stdout.isTTY);
     const progress = await startProgress({ label: 'Exporting', format: rowsText, isQuiet });
     try {
-      const limiter = new RateLimiter(new NodeClock(), flags['rate-limit']);
+      const limiter = rateLimiterOf(flags['rate-limit']);
       let rows = 0;
       for await (const page of pages) {
         await limiter.take(

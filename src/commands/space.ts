@@ -1,9 +1,7 @@
-import { NokvError } from '../base/errors.js';
 import { workdirFlag } from '../cli/flags/common-flags.js';
 import { formatBytes, formatDuration, formatPercent } from '../cli/format/units.js';
 import { InspectingCommand } from '../cli/command/inspecting-command.js';
-import { createNodeEnv } from '../env/node-env.js';
-import { type KeptHistory, readKeptHistory } from '../tools/inspect/kept-history.js';
+import { keptHistoryOf } from '../tools/inspect/kept-history.js';
 import { readSpace } from '../tools/inspect/workdir.js';
 
 type Report = ReturnType<typeof readSpace> & { history_window_ms?: number };
@@ -63,14 +61,4 @@ export default class Space extends InspectingCommand<typeof Space> {
     await this.showFindings(report.findings);
     return kept === undefined ? report : { ...report, history_window_ms: kept.windowMs };
   }
-}
-
-/** Returns undefined for an embedded database, and for a corrupt workdir, whose problems the report lists. */
-function keptHistoryOf(workdir: string): Promise<KeptHistory | undefined> {
-  return readKeptHistory(createNodeEnv({ keepAccessTimes: true }), workdir).catch(
-    (error: unknown) => {
-      if (error instanceof NokvError) return undefined;
-      throw error;
-    },
-  );
 }

@@ -9,7 +9,6 @@ import { formatKey, parseText } from '../cli/format/key-format.js';
 import { formatCount, formatCountOf, formatTime } from '../cli/format/units.js';
 import { confirm } from '../cli/io/confirm.js';
 import { type Progress, startProgress } from '../cli/io/progress.js';
-import { createNodeEnv } from '../env/node-env.js';
 
 export default class Undo extends InspectingCommand<typeof Undo> {
   static override summary = 'Put the keys of a prefix back as they were at an earlier time.';
@@ -70,26 +69,14 @@ export default class Undo extends InspectingCommand<typeof Undo> {
 
   override async run(): Promise<undefined> {
     const options = this.#options();
-    const [{ undoRange }, { credentialsOf, seedAddressesOf }, { reachCluster }] = await Promise.all(
-      [
-        import('../backup/undo/undo.js'),
-        import('../client/connect-to.js'),
-        import('../client/routing/reach-cluster.js'),
-      ],
-    );
-    const env = createNodeEnv();
-    const cluster = await reachCluster(env, seedAddressesOf(this.flags), credentialsOf(this.flags));
-    let result: UndoResult;
-    try {
+    const { undoRange } = await import('../backup/undo/undo.js');
+    const { withClusterAt } = await import('../client/connect-to.js');
+    const result = await withClusterAt(this.flags, async (env, cluster) => {
       await this.#startProgress(
         options.isDryRun === true || options.confirm !== undefined ? 'Comparing' : 'Undoing',
       );
-      result = await undoRange(env, cluster, options);
-    } finally {
-      this.#progress?.stop();
-      await cluster.calls.close();
-      cluster.nodes.close();
-    }
+      return undoRange(env, cluster, options).finally(() => this.#progress?.stop());
+    });
     await this.#print(result);
     return undefined;
   }

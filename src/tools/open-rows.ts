@@ -1,5 +1,7 @@
 /** Opens the RowStore on which the data commands operate: the database in a workdir, or a cluster. */
 import { NokvError } from '../base/errors.js';
+import { RateLimiter } from '../base/rate-limiter.js';
+import { NodeClock } from '../env/node-clock.js';
 import { openDb } from '../engine/db.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { DbRows } from './transfer/db-rows.js';
@@ -56,6 +58,11 @@ async function openCluster(place: RowPlace): Promise<RowStore> {
   const run = createNodeEnv().random.u32() + 1;
   const asOf = place['as-of'];
   return new ClusterRows(await connectTo(place), run, asOf === undefined ? {} : { asOf });
+}
+
+/** Returns the limiter for `--rate-limit`. */
+export function rateLimiterOf(bytesPerSecond: number | undefined): RateLimiter {
+  return new RateLimiter(new NodeClock(), bytesPerSecond);
 }
 
 /** Returns the workdir for a command that needs the database's files. @throws NokvError NOKV_INVALID if there is none */

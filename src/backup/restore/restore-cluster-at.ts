@@ -3,15 +3,29 @@ import { type ClusterFlags, credentialsOf, seedAddressesOf } from '../../client/
 import type { RestoredBackup } from '../../engine/backup/restore/restore-result.js';
 import { type TargetOptions, withTarget } from '../../engine/backup/target.js';
 import { createNodeEnv } from '../../env/node-env.js';
-import { type AbandonOptions, abandonRestore, type ClusterRestoreOptions, restoreIntoCluster } from './restore-cluster.js';
+import {
+  type AbandonOptions,
+  abandonRestore,
+  type ClusterRestoreOptions,
+  restoreIntoCluster,
+} from './restore-cluster.js';
 import type { ClusterAddress } from './restore-session.js';
 
-const clusterOf = (flags: ClusterFlags): ClusterAddress => ({ addresses: seedAddressesOf(flags), ...credentialsOf(flags) });
+const clusterOf = (flags: ClusterFlags): ClusterAddress => ({
+  addresses: seedAddressesOf(flags),
+  ...credentialsOf(flags),
+});
 
 /** @throws (rejects) the errors of `openTarget` and of `restoreIntoCluster` */
-export function restoreClusterAt(flags: ClusterFlags, target: string, options: ClusterRestoreOptions & TargetOptions): Promise<RestoredBackup> {
+export function restoreClusterAt(
+  flags: ClusterFlags,
+  target: string,
+  options: ClusterRestoreOptions & TargetOptions,
+): Promise<RestoredBackup> {
   const env = createNodeEnv();
-  return withTarget(env, target, options, (store) => restoreIntoCluster(env, clusterOf(flags), store, options));
+  return withTarget(env, target, options, (store) =>
+    restoreIntoCluster(env, clusterOf(flags), store, options),
+  );
 }
 
 /** @throws (rejects) the errors of `abandonRestore` */

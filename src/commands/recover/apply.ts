@@ -44,14 +44,9 @@ export default class RecoverApply extends InspectingCommand<typeof RecoverApply>
   };
 
   override async run(): Promise<object> {
-    const { applyRecovery } = await import('../../backup/recover/apply.js');
-    const { decodePlan } = await import('../../backup/recover/plan-file.js');
-    const { credentialsOf, seedAddressesOf } = await import('../../client/connect-to.js');
-    const { readInputFile } = await import('../../env/input-file.js');
-    const { createNodeEnv } = await import('../../env/node-env.js');
+    const { applyRecoveryAt, readPlanFile } = await import('../../backup/recover/recover-at.js');
     const { flags, args, signal } = this;
-    const env = createNodeEnv();
-    const plan = decodePlan(readInputFile(env.fs, args.file), args.file);
+    const plan = readPlanFile(args.file);
     if (!flags.yes) {
       const message =
         'Cannot recover without --yes: a recovery bans stores for good, and can lose acknowledged writes';
@@ -60,11 +55,12 @@ export default class RecoverApply extends InspectingCommand<typeof RecoverApply>
       });
     }
     const options = {
-      ...{ addresses: seedAddressesOf(flags), ...credentialsOf(flags), signal },
-      ...{ allowEmptyRanges: flags['allow-empty-ranges'], waitMs: flags.wait },
+      signal,
+      allowEmptyRanges: flags['allow-empty-ranges'],
+      waitMs: flags.wait,
       onProgress: (text: string) => this.note(text),
     };
-    const report = await this.keepAlive(applyRecovery(env, plan, options));
+    const report = await this.keepAlive(applyRecoveryAt(flags, plan, options));
     await this.#show(report);
     return {
       banned_stores: report.bannedStores,

@@ -1,4 +1,3 @@
-import { basename, dirname, resolve } from 'node:path';
 import { custom, string } from '@oclif/core/flags';
 import type { PlannedRange, RecoveryPlan } from '../../backup/recover/plan.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
@@ -43,17 +42,11 @@ export default class RecoverPlan extends InspectingCommand<typeof RecoverPlan> {
   };
 
   override async run(): Promise<object> {
-    const { planRecovery } = await import('../../backup/recover/plan.js');
-    const { encodePlan } = await import('../../backup/recover/plan-file.js');
-    const { credentialsOf, seedAddressesOf } = await import('../../client/connect-to.js');
-    const { replaceText } = await import('../../engine/files/mode-file.js');
-    const { createNodeEnv } = await import('../../env/node-env.js');
+    const { writePlanFile } = await import('../../backup/recover/recover-at.js');
     const { flags, signal } = this;
-    const env = createNodeEnv();
-    const options = { addresses: seedAddressesOf(flags), ...credentialsOf(flags), signal };
-    const plan = await this.keepAlive(planRecovery(env, flags['lost-stores'], options));
-    const path = resolve(flags.out);
-    replaceText(env.fs, dirname(path), basename(path), encodePlan(plan));
+    const plan = await this.keepAlive(
+      writePlanFile(flags, flags['lost-stores'], flags.out, signal),
+    );
     await this.#show(plan);
     return {
       file: flags.out,

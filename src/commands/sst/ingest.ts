@@ -12,7 +12,7 @@ import { type Column, tableLines } from '../../cli/format/table.js';
 import type { Db } from '../../engine/db.js';
 import type { BuiltTable } from '../../engine/external/built-table.js';
 import type { IngestedTable } from '../../engine/external/ingest.js';
-import { createNodeEnv } from '../../env/node-env.js';
+import type { ClusterCalls } from '../../client/routing/cluster-calls.js';
 import type { IngestResult } from '../../index.js';
 import { openWorkdir } from '../../api/open-workdir.js';
 
@@ -113,26 +113,28 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
         hint: 'Leave out --options and --among-files, or give --workdir instead of --cluster',
       });
     }
-    const env = createNodeEnv();
+    const { withClusterAt } = await import('../../client/connect-to.js');
     const startMs = performance.now();
-    const tables = await this.#ingestIntoCluster(env, files);
-    const leftBehind: string[] = [];
-    for (const file of flags.move ? new Set(files) : [])
-      await env.fs.removeLater(file).catch(() => leftBehind.push(file));
-    const summary = summaryOf({ tables, leftBehind }, performance.now() - startMs);
+    const ingested = await withClusterAt(flags, async (env, { calls }) => {
+      const tables = await this.#ingestIntoCluster(env, calls, files);
+      const leftBehind: string[] = [];
+      for (const file of flags.move ? new Set(files) : [])
+        await env.fs.removeLater(file).catch(() => leftBehind.push(file));
+      return { tables, leftBehind };
+    });
+    const summary = summaryOf(ingested, performance.now() - startMs);
     await this.#print(summary);
     return summary;
   }
 
-  async #ingestIntoCluster(env: Env, files: readonly string[]): Promise<BuiltTable[]> {
-    const [{ ingestFilesIntoCluster }, { credentialsOf }, { reachCluster }] = await Promise.all([
-      import('../../backup/ingest-files.js'),
-      import('../../client/connect-to.js'),
-      import('../../client/routing/reach-cluster.js'),
-    ]);
+  async #ingestIntoCluster(
+    env: Env,
+    calls: ClusterCalls,
+    files: readonly string[],
+  ): Promise<BuiltTable[]> {
+    const { ingestFilesIntoCluster } = await import('../../backup/ingest-files.js');
     const { flags, signal } = this;
     const total = files.reduce((sum, file) => sum + (env.fs.stat(file)?.bytes ?? 0), 0);
-    const { calls, nodes } = await reachCluster(env, flags.cluster ?? '', credentialsOf(flags));
     const progress = await startProgress({
       label: 'Ingesting',
       total,
@@ -148,8 +150,6 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
       });
     } finally {
       progress.stop();
-      await calls.close();
-      nodes.close();
     }
   }
 

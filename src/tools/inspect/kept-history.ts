@@ -1,5 +1,7 @@
 /** Reads how much history a store keeps, from its workdir and without modifying it. The store may be running. */
 import type { Env } from '../../base/env.js';
+import { NokvError } from '../../base/errors.js';
+import { createNodeEnv } from '../../env/node-env.js';
 import { FAMILY_SYSTEM } from '../../engine/key.js';
 import type { History } from '../../engine/read/snapshot.js';
 import { openClusterDb } from '../../engine/region/cluster-db.js';
@@ -39,4 +41,14 @@ export async function readKeptHistory(env: Env, workdir: string): Promise<KeptHi
   } finally {
     await db.db.close();
   }
+}
+
+/** Reads a workdir of this machine. Returns undefined for an embedded database, and for a corrupt workdir. */
+export function keptHistoryOf(workdir: string): Promise<KeptHistory | undefined> {
+  return readKeptHistory(createNodeEnv({ keepAccessTimes: true }), workdir).catch(
+    (error: unknown) => {
+      if (error instanceof NokvError) return undefined;
+      throw error;
+    },
+  );
 }

@@ -1,0 +1,42 @@
+/** Runs the steps of a recovery for the command line, with the plan in a file. */
+import { basename, dirname, resolve } from 'node:path';
+import { type ClusterFlags, credentialsOf, seedAddressesOf } from '../../client/connect-to.js';
+import { replaceText } from '../../engine/files/mode-file.js';
+import { readInputFile } from '../../env/input-file.js';
+import { createNodeEnv } from '../../env/node-env.js';
+import { type ApplyOptions, applyRecovery, type RecoveryReport } from './apply.js';
+import { decodePlan, encodePlan } from './plan-file.js';
+import { planRecovery, type RecoveryPlan } from './plan.js';
+
+const clusterOf = (flags: ClusterFlags) => ({
+  addresses: seedAddressesOf(flags),
+  ...credentialsOf(flags),
+});
+
+/** Makes a plan, and writes it to `file`. @throws (rejects) the errors of `planRecovery`; IoError */
+export async function writePlanFile(
+  flags: ClusterFlags,
+  lostStores: readonly number[],
+  file: string,
+  signal: AbortSignal,
+): Promise<RecoveryPlan> {
+  const env = createNodeEnv();
+  const plan = await planRecovery(env, lostStores, { ...clusterOf(flags), signal });
+  const path = resolve(file);
+  replaceText(env.fs, dirname(path), basename(path), encodePlan(plan));
+  return plan;
+}
+
+/** @throws the errors of `decodePlan`; IoError */
+export function readPlanFile(file: string): RecoveryPlan {
+  return decodePlan(readInputFile(createNodeEnv().fs, file), file);
+}
+
+/** @throws (rejects) the errors of `applyRecovery` */
+export function applyRecoveryAt(
+  flags: ClusterFlags,
+  plan: RecoveryPlan,
+  options: Omit<ApplyOptions, 'addresses'>,
+): Promise<RecoveryReport> {
+  return applyRecovery(createNodeEnv(), plan, { ...options, ...clusterOf(flags) });
+}
