@@ -133,7 +133,7 @@ export type { BackupDamage, VerifyOptions, VerifyReport } from './engine/backup/
 export type { S3Options } from './base/object-store.js';
 export type { BackupFollower, FollowBackupOptions } from './engine/backup/log/follow-database.js';
 export type { FollowerStats } from './engine/backup/log/follower-stats.js';
-export type { RestoreOptions } from './engine/backup/restore-backup.js';
+export type { RestoreOptions } from './api/restore-workdir.js';
 export type { RestoredBackup } from './engine/backup/restore/restore-result.js';
 export type { StoredEntry } from './engine/read/entry-scan.js';
 export type { Db } from './api/open.js';

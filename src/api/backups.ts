@@ -14,7 +14,7 @@ import {
   type TargetDescription,
 } from '../engine/backup/list-backups.js';
 import { type PruneOptions, type PruneResult, pruneWith } from '../engine/backup/prune-backups.js';
-import { type RestoreOptions, restoreWith } from '../engine/backup/restore-backup.js';
+import { type RestoreOptions, restoreWith } from './restore-workdir.js';
 import type { RestoredBackup } from '../engine/backup/restore/restore-result.js';
 import {
   type VerifyOptions,

@@ -34,7 +34,7 @@ import {
   TIME_OFFSET_KEY,
 } from '../raftstore/region/store-rows.js';
 import { TIMESTAMP_MIN } from '../raftstore/region/timestamp.js';
-import { systemDelete, systemPut } from '../raftstore/applier.js';
+import { systemDelete, systemPut } from '../raftstore/system-rows.js';
 import { clearDirectory } from '../raftstore/snapshot/clear-directory.js';
 import { storedTimeOffset } from '../raftstore/time/clock-exchange.js';
 import { writeProgress } from './progress-file.js';

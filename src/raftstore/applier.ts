@@ -22,11 +22,11 @@ import type { Failpoints } from '../base/failpoints.js';
 import { KEY_BYTES_MAX, MIB } from '../base/limits.js';
 import type { BatchOperation } from '../engine/batch.js';
 import type { ClusterDb } from '../engine/region/cluster-db.js';
-import { KIND_DELETE, KIND_PUT } from '../engine/entry.js';
-import { FAMILY_SYSTEM, REGION_FAMILIES } from '../engine/key.js';
+import { REGION_FAMILIES } from '../engine/key.js';
 import type { Durability } from '../engine/options.js';
 import type { LogPosition } from '../log/record-log.js';
 import { decodeEntryChange, type Entry, ENTRY_NORMAL, type Message } from '../raft/core/index.js';
+import { systemPut } from './system-rows.js';
 import { prepareIngest } from './ingest/apply-ingest.js';
 import { applyConfChange } from './region/conf-change.js';
 import { applyMergeStep } from './region/merge.js';
@@ -408,13 +408,4 @@ function applyRangeChange(
   batch.regions.set(source, { ...region, state: 'gone' });
   sources.set(regionId, source);
   return next;
-}
-
-export function systemDelete(key: Uint8Array): BatchOperation {
-  const value = new Uint8Array(0);
-  return { kind: KIND_DELETE, family: FAMILY_SYSTEM, key, value, expiresAt: 0, version: 0 };
-}
-
-export function systemPut(key: Uint8Array, value: Uint8Array): BatchOperation {
-  return { kind: KIND_PUT, family: FAMILY_SYSTEM, key, value, expiresAt: 0, version: 0 };
 }

@@ -21,7 +21,7 @@ import { overlaps } from './region/contains.js';
 import type { BootstrapAgreement } from './region/bootstrap-agreement.js';
 import { assignsOwnTimestamps, type RegionMeta, type RegionDependency } from './region/metadata.js';
 import { regionKey, type StoreRow } from './region/store-rows.js';
-import { systemDelete } from './applier.js';
+import { systemDelete } from './system-rows.js';
 import type { ClusterState } from './cluster/cluster-state.js';
 import type { Fitness } from './fitness/fitness.js';
 import { regionPut } from './lifecycle/initial-metadata.js';

@@ -12,7 +12,7 @@ import type { LoggedChange, LoggedTransaction } from '../../src/engine/backup/lo
 import { type ChunkInfo, transactionsOf } from '../../src/engine/backup/log/chunk.js';
 import { type CoveredWindow, coveredWindows } from '../../src/engine/backup/log/coverage.js';
 import type { LogFollower } from '../../src/engine/backup/log/follower.js';
-import { restoreWith } from '../../src/engine/backup/restore-backup.js';
+import { restoreWith } from '../../src/api/restore-workdir.js';
 import { openTarget } from '../../src/engine/backup/target.js';
 import { openDb } from '../../src/engine/db.js';
 import { familyName } from '../../src/engine/key.js';

@@ -12,7 +12,7 @@ import type { ObjectStore } from '../../src/base/object-store.js';
 import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import { reachCluster } from '../../src/client/routing/reach-cluster.js';
 import { createBackup } from '../../src/engine/backup/create-backup.js';
-import { restoreWith } from '../../src/engine/backup/restore-backup.js';
+import { restoreWith } from '../../src/api/restore-workdir.js';
 import { openTarget } from '../../src/engine/backup/target.js';
 import { openDb } from '../../src/engine/db.js';
 import { FAMILY_DEFAULT, FAMILY_NOTES } from '../../src/engine/key.js';

@@ -17,7 +17,7 @@ import type {
   LoggedTransaction,
 } from '../../src/engine/backup/log/change-source.js';
 import { startFollower } from '../../src/engine/backup/log/follower.js';
-import { scanOf } from '../../src/engine/backup/restore/database-sink.js';
+import { scanOf } from '../../src/api/database-sink.js';
 import { wholeRangeOf } from '../../src/engine/backup/restore/restore-parts.js';
 import { claimTarget } from '../../src/engine/backup/target.js';
 import type { Db } from '../../src/engine/db.js';

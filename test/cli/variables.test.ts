@@ -30,7 +30,7 @@ it('migrate falls back to NOKV_CLUSTER only where --cluster is required and noth
 it.each([
   ['backup create', BackupCreate, 'workdir'],
   ['sst ingest', SstIngest, 'workdir'],
-  ['backup restore', BackupRestore, 'out'],
+  ['backup restore', BackupRestore, 'to'],
 ])('%s uses NOKV_CLUSTER only if it has no directory', async (_, command, directory) => {
   const targetsOf = async (...argv: string[]): Promise<unknown[]> => {
     const parsed = await Parser.parse(argv, { flags: bindVariables(command.flags) });

@@ -7,7 +7,7 @@ import { LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import type { SimEnv } from '../../src/sim/env/sim-env.js';
 import { encodeNumberRow, TIME_OFFSET_KEY } from '../../src/raftstore/region/store-rows.js';
-import { systemPut } from '../../src/raftstore/applier.js';
+import { systemPut } from '../../src/raftstore/system-rows.js';
 import { initWorkdir, rollBackWorkdir } from '../../src/migrate/migrate-workdir.js';
 import {
   contentIn,

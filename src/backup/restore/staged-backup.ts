@@ -10,7 +10,7 @@ import { lockPatiently } from '../../base/patient-lock.js';
 import { BACKUP_FAMILIES } from '../../engine/backup/cluster-backup.js';
 import type { BackupRecord } from '../../engine/backup/format.js';
 import { copyBackup } from '../../engine/backup/restore/copy-backup.js';
-import { openBorrowing, scanOf } from '../../engine/backup/restore/database-sink.js';
+import { openBorrowing, scanOf } from '../../api/database-sink.js';
 import { removeDirectory } from '../../engine/backup/restore/restore-directory.js';
 import type { RestoreMeter } from '../../engine/backup/restore/restore-meter.js';
 import {

@@ -9,7 +9,7 @@ import { parseTime } from '../../cli/flags/time-flag.js';
 import { formatBytes, formatCountOf } from '../../cli/format/units.js';
 import { startProgress } from '../../cli/io/progress.js';
 import { idFlag, type ReportedBackup, reportedBackup } from '../../cli/reports/backup-text.js';
-import type { RestoreOptions } from '../../engine/backup/restore-backup.js';
+import type { RestoreOptions } from '../../api/restore-workdir.js';
 import type { RestoredBackup } from '../../engine/backup/restore/restore-result.js';
 
 interface RestoreReport extends ReportedBackup {

@@ -6,7 +6,7 @@ import type { Log } from '../../base/env.js';
 import { CorruptionError, hasCode, NokvError } from '../../base/errors.js';
 import { FAMILY_SYSTEM } from '../../engine/key.js';
 import type { MemberMemory } from '../../pd/link/pd-members.js';
-import { systemPut } from '../../raftstore/applier.js';
+import { systemPut } from '../../raftstore/system-rows.js';
 import type { OpenedStore } from '../../raftstore/lifecycle/open-store.js';
 import { checkRowFormat } from '../../raftstore/region/metadata.js';
 import { PD_MEMBERS_KEY } from '../../raftstore/region/store-rows.js';

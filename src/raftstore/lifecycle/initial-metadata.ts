@@ -13,7 +13,7 @@ import {
   type RegionDependency,
 } from '../region/metadata.js';
 import { encodeStoreRow, regionKey, STORE_KEY, type StoreRow } from '../region/store-rows.js';
-import { systemPut } from '../applier.js';
+import { systemPut } from '../system-rows.js';
 
 /** The conf version of a bootstrapped region before its first configuration change. */
 export const BOOTSTRAP_CONF_VERSION = 1;

@@ -13,7 +13,7 @@ import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import type { LogPosition } from '../../log/record-log.js';
 import type { RaftLog } from '../../raft/log/raft-log.js';
 import { encodeLogRow, LOG_KEY } from '../region/store-rows.js';
-import { systemPut } from '../applier.js';
+import { systemPut } from '../system-rows.js';
 import type { LogBudget } from './log-budget.js';
 import type { Peer } from '../peer.js';
 

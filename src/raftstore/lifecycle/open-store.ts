@@ -31,7 +31,7 @@ import {
   STORE_KEY,
   type StoreRow,
 } from '../region/store-rows.js';
-import { systemPut } from '../applier.js';
+import { systemPut } from '../system-rows.js';
 import { ClusterState } from '../cluster/cluster-state.js';
 import { initialRows } from './initial-metadata.js';
 import { refuseHalfSetAside } from './set-aside.js';

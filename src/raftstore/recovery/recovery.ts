@@ -18,7 +18,7 @@ import type {
   ReplicaReport,
 } from '../../rpc/messages/recover.js';
 import type { TransactionId } from '../../rpc/messages/txn.js';
-import { systemDelete, systemPut } from '../applier.js';
+import { systemDelete, systemPut } from '../system-rows.js';
 import type { AddressBook } from '../cluster/address-book.js';
 import { prepareIngest } from '../ingest/apply-ingest.js';
 import type { Destroyer } from '../lifecycle/destroy.js';

@@ -2,8 +2,16 @@
 import type { ByteReader } from '../../base/byte-reader.js';
 import type { ByteWriter } from '../../base/byte-writer.js';
 import { compareArrays } from '../../base/bytes.js';
-import type { KeySpan } from '../../engine/external/plain-table.js';
-import type { RowRange } from '../../rpc/messages/kv.js';
+import type { RegionMeta } from './metadata.js';
+
+/** The keys of one column family from `first` to `last`, both inclusive. */
+interface KeySpan {
+  readonly family: number;
+  readonly first: Uint8Array;
+  readonly last: Uint8Array;
+}
+
+type RowRange = Pick<RegionMeta, 'start' | 'end'> & { readonly family: number };
 
 /** The rows of a plain table. */
 export interface TableIngest extends KeySpan {

@@ -13,7 +13,7 @@ import { VERSION_OF_CLOCKS } from '../../rpc/format.js';
 import { decodeNumberRow, encodeNumberRow, TIME_OFFSET_KEY } from '../region/store-rows.js';
 import type { AddressBook } from '../cluster/address-book.js';
 import { refused, refusedFor, type Reply } from '../responses.js';
-import { systemPut } from '../applier.js';
+import { systemPut } from '../system-rows.js';
 import { LEAD_MS_MAX, type NodeClocks, SKEW_MS_MAX } from './node-clocks.js';
 import type { Regions } from '../regions.js';
 

@@ -1,6 +1,5 @@
 /** The call with which a backup reads a cluster, its result, and their wire format (docs/internals/formats/rpc.md). */
 import { MIB } from '../../base/limits.js';
-import type { TableContent } from '../../engine/backup/table-in-memory.js';
 import type { FrameWriter } from '../net/frame-writer.js';
 import type { FieldReader } from './field-reader.js';
 import { readSnapshot, writeSnapshot } from './kv-codec.js';
@@ -24,10 +23,21 @@ export interface BackupCall extends RowRange {
   readonly bytesMax: number;
 }
 
+/** An external table, and what the record of a backup says about it. */
+export interface BackupTable {
+  readonly content: Uint8Array;
+  readonly first: Uint8Array;
+  readonly last: Uint8Array;
+  readonly crc32: number;
+  readonly earliestExpiry: number;
+  readonly rows: number;
+  readonly digest: string;
+}
+
 export interface BackupResult {
   readonly kind: 'backup';
   /** All rows from `start` up to `next`, or undefined if there are none. */
-  readonly table: TableContent | undefined;
+  readonly table: BackupTable | undefined;
   /** The key at which the range continues, or undefined at its end. */
   readonly next: Uint8Array | undefined;
 }

@@ -1,6 +1,6 @@
 /** Databases on a simulated machine, and their backups. */
 import { type Db, openDb } from '../../../src/api/open.js';
-import { restoreWith } from '../../../src/engine/backup/restore-backup.js';
+import { restoreWith } from '../../../src/api/restore-workdir.js';
 import { checkWorkdir } from '../../../src/engine/inspect/check-workdir.js';
 import { startJob } from '../../../src/engine/jobs.js';
 import type { OpenOptions } from '../../../src/engine/options.js';

@@ -5,7 +5,7 @@ import { BackupDirectory } from '../../../src/engine/backup/backup-directory.js'
 import { listWith } from '../../../src/engine/backup/list-backups.js';
 import { pruneWith } from '../../../src/engine/backup/prune-backups.js';
 import { verifyWith } from '../../../src/engine/backup/verify-backups.js';
-import { restoreWith } from '../../../src/engine/backup/restore-backup.js';
+import { restoreWith } from '../../../src/api/restore-workdir.js';
 import { writeMode } from '../../../src/engine/files/mode-file.js';
 import { randomSteps } from '../../../src/sim/env/inline-executor.js';
 import { SMALL } from '../../crash/simulation.js';

@@ -5,7 +5,7 @@ import { BackupDirectory } from '../../../src/engine/backup/backup-directory.js'
 import { workdirRecords } from '../../../src/engine/backup/catalog.js';
 import { listWith } from '../../../src/engine/backup/list-backups.js';
 import { pruneWith } from '../../../src/engine/backup/prune-backups.js';
-import { restoreWith } from '../../../src/engine/backup/restore-backup.js';
+import { restoreWith } from '../../../src/api/restore-workdir.js';
 import { snapshotEdit } from '../../../src/engine/manifest/version.js';
 import { startJob } from '../../../src/engine/jobs.js';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';

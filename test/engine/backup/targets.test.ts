@@ -10,7 +10,7 @@ import { DirectoryStore } from '../../../src/engine/backup/directory-store.js';
 import { recordName } from '../../../src/engine/backup/format.js';
 import { describeWith, listWith } from '../../../src/engine/backup/list-backups.js';
 import { pruneStore, pruneWith } from '../../../src/engine/backup/prune-backups.js';
-import { restoreWith } from '../../../src/engine/backup/restore-backup.js';
+import { restoreWith } from '../../../src/api/restore-workdir.js';
 import { chooseSource } from '../../../src/engine/backup/restore/restore-source.js';
 import { claimTarget, openTarget } from '../../../src/engine/backup/target.js';
 import { verifyStore, verifyWith } from '../../../src/engine/backup/verify-backups.js';

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { openDb } from '../../../src/api/open.js';
 import { verifyWith } from '../../../src/engine/backup/verify-backups.js';
-import { restoreWith } from '../../../src/engine/backup/restore-backup.js';
+import { restoreWith } from '../../../src/api/restore-workdir.js';
 import { text } from '../db-fixture.js';
 import { diskOf } from './golden-disk.js';
 

@@ -1,7 +1,7 @@
 /** A workdir of format 3 keeps that format until its owner upgrades it or uses a feature that needs format 4. */
 import { describe, expect, it } from 'vitest';
 import { type Db, openDb } from '../../../src/api/open.js';
-import { restoreWith } from '../../../src/engine/backup/restore-backup.js';
+import { restoreWith } from '../../../src/api/restore-workdir.js';
 import { openClusterDb } from '../../../src/engine/region/cluster-db.js';
 import { openDb as openEngine } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';

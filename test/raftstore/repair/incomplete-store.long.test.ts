@@ -4,7 +4,7 @@ import { CorruptionError } from '../../../src/base/errors.js';
 import { openDb } from '../../../src/engine/db.js';
 import { checkWorkdir } from '../../../src/engine/inspect/check-workdir.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM, locksOf } from '../../../src/engine/key.js';
-import { systemPut } from '../../../src/raftstore/applier.js';
+import { systemPut } from '../../../src/raftstore/system-rows.js';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';
 import { IDS } from '../store-group.js';
 import { bytes } from '../two-regions.js';

@@ -5,7 +5,7 @@ import { hasCode } from '../../../base/errors.js';
 import type { Prng } from '../../../base/prng.js';
 import { connectWithEnv } from '../../../client/index.js';
 import type { RestoreChoice } from '../../../engine/backup/restore/restore-source.js';
-import { restoreWith } from '../../../engine/backup/restore-backup.js';
+import { restoreWith } from '../../../api/restore-workdir.js';
 import { openTarget } from '../../../engine/backup/target.js';
 import { openDb } from '../../../engine/db.js';
 import { ClusterRows } from '../../../tools/cluster-rows.js';

@@ -5,7 +5,7 @@ import { Prng } from '../../../../src/base/prng.js';
 import { coveredWindows } from '../../../../src/engine/backup/log/coverage.js';
 import { planRestoreAt } from '../../../../src/engine/backup/log/restore-plan.js';
 import { WriteTimes } from '../../../../src/engine/backup/log/write-times.js';
-import { restoreWith } from '../../../../src/engine/backup/restore-backup.js';
+import { restoreWith } from '../../../../src/api/restore-workdir.js';
 import { openTarget } from '../../../../src/engine/backup/target.js';
 import { REDIS_EMPTY_KEY } from '../../../../src/engine/digest/empty-key.js';
 import { TableWriter } from '../../../../src/engine/external/table-writer.js';

@@ -1,20 +1,31 @@
 /** Writes the tables and the logged changes of a restore into an embedded database. */
-import type { Env, Executor } from '../../../base/env.js';
-import { MIB } from '../../../base/limits.js';
-import { writeWhole } from '../../../log/write-whole.js';
-import type { BatchOperation } from '../../batch.js';
-import { type Db, openDb } from '../../db.js';
-import { ContentDigest } from '../../digest/content-digest.js';
-import { REDIS_EMPTY_KEY } from '../../digest/empty-key.js';
-import { digestText } from '../../digest/row-digest.js';
-import { KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE, NO_EXPIRY } from '../../entry.js';
-import { PlainTable } from '../../external/plain-table.js';
-import { encodeKey, FAMILY_LOCK, FAMILY_NOTES, FAMILY_SYSTEM, FAMILY_WRITE } from '../../key.js';
-import type { FamilyName, OpenOptions } from '../../options.js';
-import { EMPTY, type ScanOptions, SYSTEM_FAMILY } from '../../requests.js';
-import type { LoggedChange } from '../log/change-source.js';
-import { bytesOf } from './restore-meter.js';
-import type { RestoreRange, RestoreTable, TableSink, TimedTotals } from './restore-parts.js';
+import type { Env, Executor } from '../base/env.js';
+import { MIB } from '../base/limits.js';
+import { writeWhole } from '../log/write-whole.js';
+import type { BatchOperation } from '../engine/batch.js';
+import { type Db, openDb } from '../engine/db.js';
+import { ContentDigest } from '../engine/digest/content-digest.js';
+import { REDIS_EMPTY_KEY } from '../engine/digest/empty-key.js';
+import { digestText } from '../engine/digest/row-digest.js';
+import { KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE, NO_EXPIRY } from '../engine/entry.js';
+import { PlainTable } from '../engine/external/plain-table.js';
+import {
+  encodeKey,
+  FAMILY_LOCK,
+  FAMILY_NOTES,
+  FAMILY_SYSTEM,
+  FAMILY_WRITE,
+} from '../engine/key.js';
+import type { FamilyName, OpenOptions } from '../engine/options.js';
+import { EMPTY, type ScanOptions, SYSTEM_FAMILY } from '../engine/requests.js';
+import type { LoggedChange } from '../engine/backup/log/change-source.js';
+import { bytesOf } from '../engine/backup/restore/restore-meter.js';
+import type {
+  RestoreRange,
+  RestoreTable,
+  TableSink,
+  TimedTotals,
+} from '../engine/backup/restore/restore-parts.js';
 
 const BATCH_BYTES = 4 * MIB;
 const BATCH_CHANGES = 10_000;

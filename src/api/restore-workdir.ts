@@ -2,27 +2,31 @@
  * Restores a backup of either shape into an ordinary workdir. The backup of a workdir is copied file by file. A cluster's tables, and the
  * changes up to a point in time, need an open database. That database is built in a subdirectory, and moved into place at the end.
  */
-import type { Env } from '../../base/env.js';
-import { NokvError } from '../../base/errors.js';
-import type { Db } from '../db.js';
-import type { BackupTotals } from '../digest/backup-digest.js';
-import { CURRENT_NAME } from '../files/file-names.js';
-import { FAMILY_SYSTEM } from '../key.js';
-import type { OpenOptions } from '../options.js';
-import { SYSTEM_FAMILY } from '../requests.js';
-import { tableBytesOf } from './cluster-backup.js';
-import { copyBackup } from './restore/copy-backup.js';
-import { DatabaseSink, openBorrowing } from './restore/database-sink.js';
+import type { Env } from '../base/env.js';
+import { NokvError } from '../base/errors.js';
+import type { Db } from '../engine/db.js';
+import type { BackupTotals } from '../engine/digest/backup-digest.js';
+import { CURRENT_NAME } from '../engine/files/file-names.js';
+import { FAMILY_SYSTEM } from '../engine/key.js';
+import type { OpenOptions } from '../engine/options.js';
+import { SYSTEM_FAMILY } from '../engine/requests.js';
+import { tableBytesOf } from '../engine/backup/cluster-backup.js';
+import { copyBackup } from '../engine/backup/restore/copy-backup.js';
+import { DatabaseSink, openBorrowing } from './database-sink.js';
 import {
   BUILD_DIRECTORY,
   publishBuild,
   restoreIntoDirectory,
-} from './restore/restore-directory.js';
-import { type MeterOptions, RestoreMeter } from './restore/restore-meter.js';
-import { loadTables, tablesOf } from './restore/restore-parts.js';
-import { type RestoredBackup, restoredBackupOf } from './restore/restore-result.js';
-import { chooseSource, type RestoreChoice, type RestoreSource } from './restore/restore-source.js';
-import { checkTargetOptions, type TransferOptions, withTarget } from './target.js';
+} from '../engine/backup/restore/restore-directory.js';
+import { type MeterOptions, RestoreMeter } from '../engine/backup/restore/restore-meter.js';
+import { loadTables, tablesOf } from '../engine/backup/restore/restore-parts.js';
+import { type RestoredBackup, restoredBackupOf } from '../engine/backup/restore/restore-result.js';
+import {
+  chooseSource,
+  type RestoreChoice,
+  type RestoreSource,
+} from '../engine/backup/restore/restore-source.js';
+import { checkTargetOptions, type TransferOptions, withTarget } from '../engine/backup/target.js';
 
 export interface RestoreOptions extends TransferOptions, RestoreChoice, MeterOptions {
   /** Aborts the restore and deletes what it has written. */
