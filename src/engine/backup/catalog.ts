@@ -7,6 +7,7 @@ import {
   isClusterRecord,
 } from './cluster-backup.js';
 import { type BackupRecord, decodeRecord, FILES_FOLDER, recordName } from './format.js';
+import { readAhead } from './read-ahead.js';
 import { backupIds, locationOf } from './target.js';
 
 export type CatalogEntry =
@@ -21,9 +22,6 @@ export type Catalog = readonly CatalogEntry[];
 export interface NeededObject extends StoredObject {
   readonly crc32: number;
 }
-
-/** The number of records that are read at the same time. */
-const READS_MAX = 16;
 
 export function decodeEntry(id: number, bytes: Uint8Array, file: string): CatalogEntry {
   try {
@@ -57,14 +55,20 @@ export async function readEntry(
   }
 }
 
+/** Yields the entries, oldest first, so that the caller need not hold all records in memory. */
+export async function* readEntries(
+  store: ObjectStore,
+  signal?: AbortSignal,
+): AsyncGenerator<CatalogEntry, void, void> {
+  const read = (id: number): Promise<CatalogEntry | undefined> => readEntry(store, id, signal);
+  for await (const [, entry] of readAhead(await backupIds(store, signal), read, () => 0))
+    if (entry !== undefined) yield entry;
+}
+
 export async function readCatalog(store: ObjectStore, signal?: AbortSignal): Promise<Catalog> {
-  const ids = await backupIds(store, signal);
-  const entries: (CatalogEntry | undefined)[] = [];
-  for (let at = 0; at < ids.length; at += READS_MAX) {
-    const reads = ids.slice(at, at + READS_MAX).map((id) => readEntry(store, id, signal));
-    entries.push(...(await Promise.all(reads)));
-  }
-  return entries.filter((entry) => entry !== undefined);
+  const entries: CatalogEntry[] = [];
+  for await (const entry of readEntries(store, signal)) entries.push(entry);
+  return entries;
 }
 
 export function workdirRecords(catalog: Catalog): BackupRecord[] {

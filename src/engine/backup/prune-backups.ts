@@ -10,6 +10,7 @@ import { isTableName } from './cluster-backup.js';
 import { FILES_FOLDER, parseStoredName, recordName, UNFINISHED_NAME } from './format.js';
 import { idsToKeep } from './lineage.js';
 import { backupsNeededByLog, pruneLog } from './log/prune-log.js';
+import { readAhead } from './read-ahead.js';
 import {
   checkTarget,
   checkTargetOptions,
@@ -45,8 +46,6 @@ export interface PruneOptions extends TargetOptions {
 }
 
 const PRUNE_NAMES = new Set(['acrossDatabases', 'signal', 'onProgress', 's3']);
-/** The number of objects that are deleted from S3 at the same time. */
-const REMOVALS_MAX = 16;
 
 /**
  * Removes all backups but the newest `keep` of each database or cluster. A backup with a missing file, or a file of the wrong size,
@@ -106,7 +105,7 @@ async function pruneLocked(
   const incomplete = incompleteIds(catalog, lengths);
   const keptIds = idsToKeep(catalog, keep, incomplete, acrossDatabases);
   const intact = new Set([...keptIds].filter((id) => !incomplete.has(id)));
-  const forLog = await backupsNeededByLog(store, intact, { signal });
+  const forLog = await backupsNeededByLog(store, intact, { signal, damagedIds: incomplete });
   const keptForLog = catalog.map(({ id }) => id).filter((id) => forLog.has(id) && !keptIds.has(id));
   for (const id of keptForLog) keptIds.add(id);
   const oldest = catalog.filter(({ kind }) => kind !== 'unreadable').at(-keep)?.id ?? 0;
@@ -162,18 +161,14 @@ async function removeAll(
   { signal, onProgress }: PruneOptions,
 ): Promise<number> {
   const total = objects.reduce((sum, [, bytes]) => sum + bytes, 0);
-  const step = store.directory === undefined ? REMOVALS_MAX : 1;
-  let done = 0;
-  for (let at = 0; at < objects.length; at += step) {
+  const remove = async ([name]: [string, number]): Promise<void> => {
     await lock.confirm();
-    const removals = objects.slice(at, at + step).map(async ([name, bytes]) => {
-      await store.remove(name, signal);
-      done += bytes;
-      onProgress?.(done, total);
-    });
-    // No removal may still be running when the lock is released.
-    await Promise.allSettled(removals);
-    await Promise.all(removals);
+    await store.remove(name, signal);
+  };
+  let done = 0;
+  for await (const [[, bytes]] of readAhead(objects, remove, () => 0)) {
+    done += bytes;
+    onProgress?.(done, total);
   }
   return total;
 }

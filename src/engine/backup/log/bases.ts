@@ -5,14 +5,12 @@
  * A database reuses sequence numbers after a power loss, and so does a copy of it. Its backup is therefore a base only if the record
  * names a run of the follower, and the chain shows that this run has logged everything that the backup holds.
  */
+import type { NokvError } from '../../../base/errors.js';
 import type { ObjectStore } from '../../../base/object-store.js';
-import { decodeClusterRecord, isClusterRecord } from '../cluster-backup.js';
-import { decodeRecord, recordName } from '../format.js';
-import { backupIds, locationOf } from '../target.js';
-import { type Chain, isUnreadable } from './chain.js';
+import { type CatalogEntry, readEntries } from '../catalog.js';
+import type { Chain } from './chain.js';
 import type { SourceIdentity } from './change-source.js';
 import { type ChunkEnd, type ChunkInfo, type ClosedChunk, NO_RUN } from './chunk.js';
-import { readAhead } from './read-ahead.js';
 
 export interface FullBackup {
   readonly id: number;
@@ -26,8 +24,8 @@ export interface FullBackup {
 export interface FullBackups {
   /** Oldest first. */
   readonly backups: readonly FullBackup[];
-  /** False if a record is unreadable. */
-  readonly isComplete: boolean;
+  /** The errors of the records that cannot be read. */
+  readonly problems: readonly NokvError[];
 }
 
 export async function readFullBackups(
@@ -35,29 +33,22 @@ export async function readFullBackups(
   signal?: AbortSignal,
 ): Promise<FullBackups> {
   const backups: FullBackup[] = [];
-  let isComplete = true;
-  const ids = await backupIds(store, signal);
-  const read = (id: number): Promise<Uint8Array | undefined> => store.get(recordName(id), signal);
-  for await (const [id, bytes] of readAhead(ids, read, () => 0)) {
-    try {
-      if (bytes !== undefined) backups.push(decode(id, bytes, locationOf(store, recordName(id))));
-    } catch (error) {
-      if (!isUnreadable(error)) throw error;
-      isComplete = false;
-    }
+  const problems: NokvError[] = [];
+  for await (const entry of readEntries(store, signal)) {
+    if (entry.kind === 'unreadable') problems.push(entry.error);
+    else backups.push(fullBackupOf(entry));
   }
-  return { backups: backups.sort((a, b) => a.createdMs - b.createdMs), isComplete };
+  return { backups: backups.sort((a, b) => a.createdMs - b.createdMs), problems };
 }
 
-function decode(id: number, bytes: Uint8Array, file: string): FullBackup {
-  if (isClusterRecord(bytes)) {
-    const { createdMs, identity, timestamp } = decodeClusterRecord(bytes, file);
-    const source = { kind: 'cluster', id: String(identity) } as const;
-    return { id, createdMs, source, sequence: timestamp, run: NO_RUN };
+function fullBackupOf({ kind, record }: Exclude<CatalogEntry, { kind: 'unreadable' }>): FullBackup {
+  const { id, createdMs } = record;
+  if (kind === 'cluster') {
+    const source = { kind, id: String(record.identity) };
+    return { id, createdMs, source, sequence: record.timestamp, run: NO_RUN };
   }
-  const { createdMs, database = '', follower, version } = decodeRecord(bytes, file);
-  const source = { kind: 'database', id: database } as const;
-  return { id, createdMs, source, sequence: version.lastSeq, run: follower };
+  const source = { kind: 'database', id: record.database ?? '' } as const;
+  return { id, createdMs, source, sequence: record.version.lastSeq, run: record.follower };
 }
 
 export function isSameSource(a: FullBackup['source'], b: FullBackup['source']): boolean {

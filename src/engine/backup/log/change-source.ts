@@ -87,6 +87,8 @@ export interface ChangeSource {
    * this run of the follower. It has 16 hexadecimal digits.
    */
   readonly run?: string | undefined;
+  /** The latest wall time that the source has seen. After its clock was set back, writes carry this time instead of the present one. */
+  readonly latestMs?: number;
   /** Starts to read at the present, and returns that point. */
   begin(signal: AbortSignal): Promise<LogPoint>;
   /** Starts to read after `point`, and forgets any earlier read position. */

@@ -22,7 +22,7 @@ export interface CoveredWindow {
 }
 
 export interface LogCoverage {
-  /** Sorted by their end. */
+  /** In the order in which they were written. That is the order of their times, unless a clock was set back. */
   readonly windows: readonly CoveredWindow[];
   /** The time since the end of the last window. Undefined if there is no window. */
   readonly lagMs: number | undefined;
@@ -76,6 +76,7 @@ export async function windowsOf(
   const windows: CoveredWindow[] = [];
   const problems: NokvError[] = [];
   for (const chain of chains) {
+    const ofChain: CoveredWindow[] = [];
     if (chain.headProblem !== undefined) problems.push(chain.headProblem);
     for await (const { from, last, orphan } of spansOf(chain, depth)) {
       if (orphan !== undefined) problems.push(chain.missingBefore(orphan));
@@ -83,10 +84,11 @@ export async function windowsOf(
       if (base === undefined) continue;
       const { source, unknown } = chain;
       const whole = { fromMs: base.backup.createdMs, toMs: last.end.checkpointMs, source };
-      windows.push(...without(whole, unknown));
+      ofChain.push(...without(whole, unknown));
     }
+    windows.push(...ofChain.sort((a, b) => a.toMs - b.toMs));
   }
-  return { windows: windows.sort((a, b) => a.toMs - b.toMs), problems };
+  return { windows, problems };
 }
 
 /** Yields the spans of a chain, newest first. The chunks beyond `depth` are assumed to be present. */

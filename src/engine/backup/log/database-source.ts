@@ -37,14 +37,14 @@ export class DatabaseSource implements ChangeSource, Listener {
   readonly upper = NO_KEYS;
   /** The segment of the last point that the target has. */
   neededLog = 0;
+  /** Writes raise it too, because the clock may go ahead and back between two batches. */
+  latestMs = 0;
   readonly #parts: DbParts;
   readonly #hub: WatchHub;
   readonly #backUp: (signal: AbortSignal) => Promise<unknown>;
   /** Undefined while the hub does not report to this source. */
   #times: WriteTimes | undefined;
   #changes: WalChanges | undefined;
-  /** The latest wall time that a batch has seen. */
-  #latestMs = 0;
   /** The visible sequence number at the last batch, if that batch left changes unread. */
   #behindSeq: number | undefined;
   /** A gap that is reported once the transactions before it have been returned. */
@@ -67,7 +67,10 @@ export class DatabaseSource implements ChangeSource, Listener {
     else if (!forgetsTimes) return;
     const times = new WriteTimes(hub.visible, clock.nowMs());
     this.#times = times;
-    hub.onAdvance = (place) => times.note(place, clock.nowMs());
+    hub.onAdvance = (place) => {
+      this.latestMs = Math.max(this.latestMs, clock.nowMs());
+      times.note(place, this.latestMs);
+    };
   }
 
   push(): void {
@@ -90,7 +93,7 @@ export class DatabaseSource implements ChangeSource, Listener {
     return promised(() => {
       mustHaveNoHighVersions(this.#parts);
       this.#listen(true);
-      this.#latestMs = this.#parts.env.clock.nowMs();
+      this.latestMs = this.#parts.env.clock.nowMs();
       const { visible } = this.#hub;
       this.#readFrom(visible, this.#parts.visibleSeq());
       this.#changes?.skipEnds(visible);
@@ -111,7 +114,7 @@ export class DatabaseSource implements ChangeSource, Listener {
         if (hasCode(error, 'NOKV_HISTORY_GONE')) throw gap(`${HISTORY_LIMIT}; or ${lost}`, error);
         throw asGap(error) ?? error;
       }
-      this.#latestMs = Math.max(this.#latestMs, checkpointMs);
+      this.latestMs = Math.max(this.latestMs, checkpointMs);
       this.#checkClock();
       this.#readFrom(place, sequence);
     });
@@ -189,15 +192,15 @@ export class DatabaseSource implements ChangeSource, Listener {
     const next = this.#times?.after(changes.place);
     // Rejected writes use up sequence numbers. A full backup has the last of them, and the log must reach that number too.
     if (next === undefined) changes.sequence = this.#parts.visibleSeq();
-    const checkpointMs = next?.unknownAfterMs ?? (next?.timeMs ?? this.#latestMs) - 1;
+    const checkpointMs = next?.unknownAfterMs ?? (next?.timeMs ?? this.latestMs) - 1;
     return { checkpointMs, sequence: changes.sequence, position: tokenOf(changes.place) };
   }
 
   #checkClock(): void {
     const nowMs = this.#parts.env.clock.nowMs();
-    const stepMs = this.#latestMs - nowMs;
+    const stepMs = this.latestMs - nowMs;
     if (stepMs > CLOCK_STEP_MAX_MS) throw gap(`the clock was set back by ${stepMs} ms`);
-    this.#latestMs = Math.max(this.#latestMs, nowMs);
+    this.latestMs = Math.max(this.latestMs, nowMs);
   }
 
   stored({ position }: LogPoint): void {

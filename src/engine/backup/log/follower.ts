@@ -5,7 +5,7 @@
  */
 import { unlessAborted } from '../../../base/aborted.js';
 import type { Env } from '../../../base/env.js';
-import { ClosedError, CorruptionError, hasCode, NokvError } from '../../../base/errors.js';
+import { ClosedError, CorruptionError, hasCode, IoError, NokvError } from '../../../base/errors.js';
 import type { ObjectStore, TargetLock } from '../../../base/object-store.js';
 import { RateLimiter } from '../../../base/rate-limiter.js';
 import { ThrottledLog } from '../../../base/throttled-log.js';
@@ -252,7 +252,8 @@ class Follower implements LogFollower {
       if (!(error instanceof NokvError)) throw error;
       this.#writer = undefined;
       this.#warn('change log not written; will retry', error);
-      if (hasCode(error, 'NOKV_LOCKED')) {
+      // ESTALE means that the locked directory was removed or replaced. Every call in it fails until the lock is released.
+      if (hasCode(error, 'NOKV_LOCKED') || (error instanceof IoError && error.errno === 'ESTALE')) {
         await this.#lock?.release();
         this.#lock = undefined;
       }
@@ -382,9 +383,9 @@ class Follower implements LogFollower {
   }
 
   async #waitForLog(needsBase: boolean, signal: AbortSignal | undefined): Promise<number> {
-    // After the clock was set back, recent writes carry a time just above the checkpoint.
+    // After the clock was set back, recent writes carry a time just above the checkpoint, or the latest one so far.
     const checkpointMs = this.#writer?.checkpointMs ?? this.#storedMs;
-    const timeMs = Math.max(this.#env.clock.nowMs(), checkpointMs + 1);
+    const timeMs = Math.max(this.#env.clock.nowMs(), checkpointMs + 1, this.#source.latestMs ?? 0);
     let waiter: Waiter | undefined;
     const reached = new Promise<number>((resolve) => {
       this.#waiters.add((waiter = { timeMs, needsBase, resolve }));

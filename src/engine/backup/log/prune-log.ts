@@ -17,12 +17,10 @@ import {
   folderOf,
   UNKNOWN_NAME,
 } from './layout.js';
-import { readAhead } from './read-ahead.js';
+import { readAhead } from '../read-ahead.js';
 
 export interface PruneLogOptions {
   readonly signal?: AbortSignal | undefined;
-  /** If true, nothing is removed, and the result says what would be. */
-  readonly dryRun?: boolean | undefined;
 }
 
 export interface PrunedLog {
@@ -35,17 +33,18 @@ const ABOVE_ALL = Number.MAX_SAFE_INTEGER;
 
 /**
  * Returns the ids of further backups that must stay, so that every covered time since a source's oldest kept backup stays covered, and
- * the newest chain keeps a base. `keptIds` are the intact backups that stay anyway.
+ * the newest chain keeps a base. `keptIds` are the intact backups that stay anyway. A backup in `damagedIds` cannot serve as a base.
  */
 export async function backupsNeededByLog(
   store: ObjectStore,
   keptIds: ReadonlySet<number>,
-  { signal }: Pick<PruneLogOptions, 'signal'> = {},
+  { signal, damagedIds }: PruneLogOptions & { readonly damagedIds?: ReadonlySet<number> } = {},
 ): Promise<Set<number>> {
   const needed = new Set<number>();
   const { chains } = await openChains(store, signal);
   if (chains.length === 0) return needed;
-  const { backups } = await readFullBackups(store, signal);
+  const all = (await readFullBackups(store, signal)).backups;
+  const backups = all.filter(({ id }) => damagedIds?.has(id) !== true);
   for (const chain of chains) {
     const newestFirst = backupsOf(chain, backups).reverse();
     const kept = newestFirst.filter(({ id }) => keptIds.has(id));
@@ -69,8 +68,8 @@ export async function pruneLog(
   const pruner = new Pruner(store, options);
   const { chains } = await openChains(store, options.signal);
   if (chains.length === 0) return pruner.result;
-  const { backups, isComplete } = await readFullBackups(store, options.signal);
-  if (!isComplete) return pruner.result;
+  const { backups, problems } = await readFullBackups(store, options.signal);
+  if (problems.length > 0) return pruner.result;
   const kept = backups.filter(({ id }) => keptIds.has(id));
   for (const chain of chains) {
     const base = await firstBase(chain, backupsOf(chain, kept));
@@ -98,12 +97,10 @@ class Pruner {
   readonly result = { chunks: 0, bytes: 0 };
   readonly #store: ObjectStore;
   readonly #signal: AbortSignal | undefined;
-  readonly #isDry: boolean;
 
-  constructor(store: ObjectStore, { signal, dryRun = false }: PruneLogOptions) {
+  constructor(store: ObjectStore, { signal }: PruneLogOptions) {
     this.#store = store;
     this.#signal = signal;
-    this.#isDry = dryRun;
   }
 
   /** Removes the chunks below `floor`, and the marks that concern only them or times before `baseMs`. */
@@ -132,20 +129,19 @@ class Pruner {
   async removeChain({ id }: Chain): Promise<void> {
     const last = floorName(id, ABOVE_ALL);
     await this.#mark(last);
-    if (!this.#isDry) await this.#store.discardUnfinished(chainFolder(id), this.#signal);
+    await this.#store.discardUnfinished(chainFolder(id), this.#signal);
     const objects = await this.#store.list(chainFolder(id), this.#signal);
     await this.#remove(objects.filter(({ name }) => name !== last));
     for (const name of [last, chainName(id)]) await this.#remove([{ name, bytes: 0 }]);
   }
 
   async #mark(name: string): Promise<void> {
-    if (!this.#isDry) await this.#store.put(name, new Uint8Array(0), this.#signal);
+    await this.#store.put(name, new Uint8Array(0), this.#signal);
   }
 
   async #remove(objects: readonly StoredObject[]): Promise<void> {
-    const remove = async ({ name }: StoredObject): Promise<void> => {
-      if (!this.#isDry) await this.#store.remove(name, this.#signal);
-    };
+    const remove = ({ name }: StoredObject): Promise<void> =>
+      this.#store.remove(name, this.#signal);
     for await (const [object] of readAhead(objects, remove, () => 0)) {
       if (parseChunkName(object) !== undefined) this.result.chunks++;
       this.result.bytes += object.bytes;

@@ -9,6 +9,7 @@ import {
   backupsOf,
   firstBase,
   type FullBackup,
+  type FullBackups,
   isSameSource,
   readFullBackups,
   traceBack,
@@ -18,9 +19,11 @@ import type { LoggedChange, SourceIdentity, Stretch } from './change-source.js';
 import { type Chunk, type ChunkInfo, corruptLog, transactionsOf } from './chunk.js';
 import { type CoveredWindow, windowsOf } from './coverage.js';
 import { folderOf } from './layout.js';
-import { readAhead } from './read-ahead.js';
+import { readAhead } from '../read-ahead.js';
 
 const WINDOWS_SHOWN = 5;
+/** A running follower passes each full backup within seconds. A log that ends this long before one has been abandoned. */
+const ABANDONED_MS = 60_000;
 
 export interface PlanOptions {
   /** The full backup to start from. Default: the newest one before the time. */
@@ -49,8 +52,8 @@ export interface RestorePlan {
 
 /**
  * `time` is wall time in milliseconds, or 'latest' for the end of the last window.
- * @throws (rejects) NokvError NOKV_NOT_FOUND if the time is not covered, NOKV_INVALID if several sources cover it; CorruptionError if the
- * log is damaged before that time; the errors of the store
+ * @throws (rejects) NokvError NOKV_NOT_FOUND if the time is not covered, NOKV_INVALID if several sources cover it, or if a full backup
+ * is much newer than the end of the log; CorruptionError if the log is damaged before that time; the errors of the store
  */
 export async function planRestoreAt(
   store: ObjectStore,
@@ -58,15 +61,19 @@ export async function planRestoreAt(
   { backupId, signal }: PlanOptions = {},
 ): Promise<RestorePlan> {
   const { chains, problems } = await openChains(store, signal);
-  const all = (await readFullBackups(store, signal)).backups;
-  const backups = all.filter(({ id }) => backupId === undefined || id === backupId);
-  const timeMs = time === 'latest' ? await latestOf(store, chains, backups, problems) : time;
+  const all = await readFullBackups(store, signal);
+  const backups = all.backups.filter(({ id }) => backupId === undefined || id === backupId);
+  const { timeMs, among } =
+    time === 'latest'
+      ? await latestOf(store, chains, problems, { ...all, backups }, backupId !== undefined)
+      : { timeMs: time, among: chains };
   const plans: Plan[] = [];
-  for (const chain of chains) {
+  for (const chain of among) {
     const plan = await planIn(chain, backups, timeMs);
     if (plan !== undefined) plans.push(plan);
   }
-  const best = plans.sort((a, b) => a.backup.createdMs - b.backup.createdMs).at(-1);
+  // Two chains of a source cover the same time only after a clock was set back. The newer chain has the corrected times.
+  const best = plans.at(-1);
   if (best === undefined) {
     const found = await windowsOf(chains, backups, Infinity);
     const reaching = chains.filter(
@@ -78,24 +85,61 @@ export async function planRestoreAt(
     throw notCovered(store, timeText(timeMs), found.windows, problems[0] ?? damage);
   }
   mustBeOneSource(store, plans);
+  if (time === 'latest') mustNotBeAbandoned(store, best, backups);
   return best;
 }
 
-/** Refuses if damage hides later changes, because the caller would otherwise take an older state for the last one. */
+/**
+ * Returns the end of the last window, and its chain. It refuses if damage may hide later changes, because the caller would otherwise take
+ * an older state for the last one. If the caller has named the full backup, only the chains that it is a base of count.
+ */
 async function latestOf(
   store: ObjectStore,
   chains: readonly Chain[],
-  backups: readonly FullBackup[],
-  unreadable: readonly NokvError[],
-): Promise<number> {
-  const { windows, problems } = await windowsOf(chains, backups);
+  unreadableChains: readonly NokvError[],
+  { backups, problems: unreadableRecords }: FullBackups,
+  isBackupNamed: boolean,
+): Promise<{ readonly timeMs: number; readonly among: readonly Chain[] }> {
+  const windows: CoveredWindow[] = [];
+  let among: Chain[] = [];
+  let damage: NokvError | undefined;
+  for (const chain of chains) {
+    const found = await windowsOf([chain], backups);
+    windows.push(...found.windows);
+    const endMs = found.windows.at(-1)?.toMs;
+    if (endMs !== undefined) [among, damage] = [[chain], undefined];
+    else if (isBackupNamed) continue;
+    if (endMs !== chain.tip?.end.checkpointMs) damage ??= found.problems[0] ?? unreadableRecords[0];
+  }
   const last = windows.at(-1);
-  const isEnd = chains.some(({ tip }) => tip?.end.checkpointMs === last?.toMs);
-  const damage = unreadable[0] ?? (isEnd ? undefined : problems[0]);
+  damage ??= unreadableChains[0];
   if (last === undefined || damage !== undefined)
     throw notCovered(store, 'the end of the log', windows, damage);
   mustBeOneSource(store, windows);
-  return last.toMs;
+  return { timeMs: last.toMs, among };
+}
+
+/** Refuses the end of a log whose follower stopped long before a later full backup of the same source. */
+function mustNotBeAbandoned(
+  { location }: ObjectStore,
+  { backupId, timeMs, source }: Plan,
+  backups: readonly FullBackup[],
+): void {
+  const newer = backups.findLast(
+    (one) =>
+      one.id > backupId &&
+      one.createdMs > timeMs + ABANDONED_MS &&
+      isSameSource(one.source, source),
+  );
+  if (newer === undefined) return;
+  throw new NokvError(
+    'NOKV_INVALID',
+    `Cannot restore the latest state: the change log in ${location} ends at ${timeText(timeMs)}, and backup ${newer.id} is newer`,
+    {
+      hint: `Restore backup ${newer.id} of ${timeText(newer.createdMs)} by its id alone, or give the time at which the log ends`,
+      details: { directory: location, latestMs: timeMs, id: newer.id },
+    },
+  );
 }
 
 async function planIn(

@@ -8,7 +8,7 @@ import { Chain, isUnreadable, openChains } from './chain.js';
 import { type ChunkInfo, transactionsOf } from './chunk.js';
 import { coverageOf, type LogCoverage, windowsOf } from './coverage.js';
 import { folderOf } from './layout.js';
-import { readAhead } from './read-ahead.js';
+import { readAhead } from '../read-ahead.js';
 
 export interface VerifyLogOptions {
   readonly signal?: AbortSignal | undefined;

@@ -6,6 +6,7 @@ import { coveredWindows } from '../../../../src/engine/backup/log/coverage.js';
 import { planRestoreAt } from '../../../../src/engine/backup/log/restore-plan.js';
 import { WriteTimes } from '../../../../src/engine/backup/log/write-times.js';
 import { restoreWith } from '../../../../src/api/restore-workdir.js';
+import { pruneWith } from '../../../../src/engine/backup/prune-backups.js';
 import { openTarget } from '../../../../src/engine/backup/target.js';
 import { REDIS_EMPTY_KEY } from '../../../../src/engine/digest/empty-key.js';
 import { TableWriter } from '../../../../src/engine/external/table-writer.js';
@@ -249,6 +250,34 @@ describe('db.followBackup', () => {
       expect.stringContaining('changeHistoryBytes'),
       expect.stringContaining('the clock was set back'),
     ]);
+  });
+
+  it.each([3000, 3_600_000])(
+    'loses no write when the clock is %i ms ahead between two rounds',
+    async (stepMs) => {
+      const { env, db, checkpoint } = await following();
+      await checkpoint();
+      env.clock.jumpWall(stepMs);
+      await db.put('a', '1');
+      env.clock.jumpWall(-stepMs);
+      await db.put('b', '2');
+      expect((await restored(env, await checkpoint())).state).toEqual(stateOf(db));
+    },
+  );
+
+  it('keeps an intact base through a prune when a newer base lacks a file', async () => {
+    const { env, db, follower, checkpoint } = await following();
+    await checkpoint();
+    await db.put('a', '1');
+    await db.backup(TARGET);
+    await drive(env.clock, follower.stop());
+    for (const name of env.fs.list(`${TARGET}/files`)) env.fs.remove(`${TARGET}/files/${name}`);
+    await db.put('a', '2');
+    await db.compact();
+    await env.clock.run(1000);
+    await db.backup(TARGET);
+    expect(await pruneWith(env, TARGET, 1)).toMatchObject({ kept: [1, 3], keptForLog: [1] });
+    expect((await restored(env, 'latest')).state).toEqual(['default a 1 1']);
   });
 
   it('ends the log before a custom version, and refuses to log beside a high one', async () => {

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { IoError } from '../../../../src/base/errors.js';
 import { MIB } from '../../../../src/base/limits.js';
 import type { StoredObject } from '../../../../src/base/object-store.js';
 import { Prng } from '../../../../src/base/prng.js';
@@ -48,6 +49,20 @@ async function logged(seconds: number, options?: FollowerOptions) {
   const times = await made.cluster.writeFor(seconds);
   await drive(made.clock, follower.stop());
   return { ...made, times: times as [number, number, number, number, number, number] };
+}
+
+/** Ends the chain with a gap, and adds a stopped one with two writes. */
+async function logAfterGap({
+  clock,
+  cluster,
+  follow,
+}: ReturnType<typeof world>): Promise<number[]> {
+  cluster.write();
+  cluster.goneSequence = cluster.history.length;
+  const follower = await follow();
+  const times = await cluster.writeFor(2);
+  await drive(clock, follower.stop());
+  return times;
 }
 
 /** Prunes as `nokv backup prune --keep` does. */
@@ -167,6 +182,20 @@ describe('the follower', () => {
     expect((await verifyLog(env, store)).problems).toEqual([]);
   });
 
+  it('takes the lock again when the directory that it has locked was replaced', async () => {
+    const { clock, store, cluster, follow } = world();
+    const follower = await follow();
+    await drive(clock, follower.checkpoint());
+    const lock = store.lock.bind(store);
+    store.onPut = (path) => {
+      throw new IoError({ op: 'open', path, errno: 'ESTALE' });
+    };
+    store.lock = (folder) => ((store.onPut = (_, apply) => apply()), lock(folder));
+    await cluster.writeFor(2);
+    await drive(clock, follower.stop());
+    await cluster.checkRestore('latest');
+  });
+
   it('never restores a part of a transaction that spans chunks', async () => {
     const { clock, store, cluster, follow } = world();
     const kill = new AbortController();
@@ -222,6 +251,51 @@ describe('a restore', () => {
     await drive(clock, other.stop());
     await expect(planRestoreAt(store, 'latest')).rejects.toMatchObject({ code: 'NOKV_INVALID' });
     expect((await planRestoreAt(store, 'latest', { backupId: 2 })).source.id).toBe('8');
+  });
+
+  it('prefers the newer chain where a clock that was set back makes two overlap', async () => {
+    const made = await logged(20, { fullBackupEveryMs: 4000 });
+    const { env, clock, store } = made;
+    clock.jumpWall(-10_000);
+    const times = await logAfterGap(made);
+    const newest = (await backupIds(store)).at(-1);
+    for (const time of [...times, 'latest'] as const)
+      expect((await planRestoreAt(store, time)).backupId).toBe(newest);
+    expect((await planRestoreAt(store, 'latest')).timeMs).toBeLessThan(clock.nowMs());
+    await clock.run(2000);
+    expect((await coveredWindows(env, store)).lagMs).toBeGreaterThanOrEqual(2000);
+  });
+
+  it.each(['a chunk', 'the full backup'])(
+    'does not take an older chain for the end of the log when %s of the newest is damaged',
+    async (what) => {
+      const made = await logged(2);
+      const { store } = made;
+      await logAfterGap(made);
+      const chunks = store.chunks().filter((name) => name.startsWith('log/000002'));
+      if (what === 'a chunk') await store.remove(chunks[0] as string);
+      else await store.put(recordName(2), new Uint8Array(1));
+      await expect(planRestoreAt(store, 'latest')).rejects.toMatchObject(CORRUPT);
+      expect((await planRestoreAt(store, 'latest', { backupId: 1 })).backupId).toBe(1);
+    },
+  );
+
+  it('does not take the end of an abandoned log for the latest state', async () => {
+    const { clock, store, cluster } = await logged(2);
+    await cluster.backUp();
+    expect(await cluster.checkRestore('latest')).toBe(1);
+    clock.advance(86_400_000);
+    await cluster.backUp();
+    await expect(cluster.checkRestore('latest')).rejects.toThrow('backup 3 is newer');
+    expect((await planRestoreAt(store, 'latest', { backupId: 1 })).backupId).toBe(1);
+  });
+
+  it('is not prevented by a record on an unreadable sector', async () => {
+    const { store, cluster, times } = await logged(6, { fullBackupEveryMs: 4000 });
+    const get = store.get.bind(store);
+    const error = new IoError({ op: 'read', path: recordName(1), errno: 'EIO' });
+    store.get = (name) => (name === recordName(1) ? Promise.reject(error) : get(name));
+    expect(await cluster.checkRestore(times[5])).toBe(2);
   });
 
   const DAMAGES: Record<

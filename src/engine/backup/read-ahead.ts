@@ -1,11 +1,14 @@
 /** Overlaps requests for many small objects, because an object store answers each one slowly. */
-import { MIB } from '../../../base/limits.js';
+import { MIB } from '../../base/limits.js';
 
 /** Each request listens to the same abort signal, and Node warns of more than ten listeners. */
 const REQUESTS_MAX = 8;
 const BYTES_MAX = 32 * MIB;
 
-/** Calls `request` for the items, several at a time, and yields each item with its result, in order. `bytesOf` bounds the memory. */
+/**
+ * Calls `request` for the items, several at a time, and yields each item with its result, in order. `bytesOf` bounds the memory.
+ * No request is still running when the generator ends.
+ */
 export async function* readAhead<T, R>(
   items: Iterable<T>,
   request: (item: T) => Promise<R>,
