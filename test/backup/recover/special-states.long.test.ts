@@ -4,10 +4,11 @@ import { ingestIntoCluster } from '../../../src/backup/ingest-into-cluster.js';
 import { applyRecovery } from '../../../src/backup/recover/apply.js';
 import { planRecovery } from '../../../src/backup/recover/plan.js';
 import { abandonRestore, restoreIntoCluster } from '../../../src/backup/restore/restore-cluster.js';
+import { CorruptionError } from '../../../src/base/errors.js';
 import { MIB } from '../../../src/base/limits.js';
+import { connectWithEnv } from '../../../src/client/index.js';
 import { reachCluster } from '../../../src/client/routing/reach-cluster.js';
 import { openTarget } from '../../../src/engine/backup/target.js';
-import { CorruptionError } from '../../../src/base/errors.js';
 import { keyRangeOf } from '../../../src/engine/region/lost-ranges.js';
 import { writeWhole } from '../../../src/log/write-whole.js';
 import type * as Identity from '../../../src/raftstore/region/cluster-identity.js';
@@ -62,7 +63,7 @@ class LosingWorld extends SplitWorld {
   }
 }
 
-it('gives a cluster of version 1 an identity and version 2, which keep the lost stores out', async () => {
+it('gives a cluster of version 1 an identity and version 2 together with the ban', async () => {
   past.isLegacy = true;
   const world = await new LosingWorld(1, ['m'], { times }, [1, 2, 3, 4, 5]).start();
   const rows = ['a', 'z'].map((key) => ({ type: 'put', key, value: 'old' }) as const);
@@ -87,9 +88,10 @@ it('gives a cluster of version 1 an identity and version 2, which keep the lost 
 });
 
 it.each([
+  ['write', 'small'],
   ['ingest', 'small'],
   ['assemble', 'v'.repeat(4 * MIB + 1)],
-])('keeps an %s entry that only the log of the survivor has', async (kind, value) => {
+])('keeps the %s entry that only the log of the survivor has', async (kind, value) => {
   const world = await new LosingWorld(2, [], { times }).start();
   await world.settled((await world.connect()).put('a', 'old'));
   const machine = world.machineAt('10.0.3.1');
@@ -109,7 +111,11 @@ it.each([
   const [table, file] = [tableOf([['a', value]]), env.fs.open('/table.sst', 'create')];
   writeWhole(file, table, 0, table.length, 0);
   file.close();
-  ingestIntoCluster(env, calls, '/table.sst').catch(() => undefined);
+  const sent =
+    kind === 'write'
+      ? connectWithEnv(env, world.addresses).then((db) => db.put('a', value))
+      : ingestIntoCluster(env, calls, '/table.sst');
+  sent.catch(() => undefined);
   await world.until(() => world.lost.length > 0, 10_000).finally(undo);
   await world.world.run(200);
   machine.die({ kind: 'kill' });
