@@ -1,5 +1,4 @@
 /** Runs the steps of a recovery for the command line, with the plan in a file. */
-import { basename, dirname, resolve } from 'node:path';
 import { type ClusterFlags, credentialsOf, seedAddressesOf } from '../../client/connect-to.js';
 import { replaceText } from '../../engine/files/mode-file.js';
 import { readInputFile } from '../../env/input-file.js';
@@ -17,13 +16,12 @@ const clusterOf = (flags: ClusterFlags) => ({
 export async function writePlanFile(
   flags: ClusterFlags,
   lostStores: readonly number[],
-  file: string,
+  file: { readonly dir: string; readonly base: string },
   signal: AbortSignal,
 ): Promise<RecoveryPlan> {
   const env = createNodeEnv();
   const plan = await planRecovery(env, lostStores, { ...clusterOf(flags), signal });
-  const path = resolve(file);
-  replaceText(env.fs, dirname(path), basename(path), encodePlan(plan));
+  replaceText(env.fs, file.dir, file.base, encodePlan(plan));
   return plan;
 }
 

@@ -1,3 +1,4 @@
+import { parse, resolve } from 'node:path';
 import { custom, string } from '@oclif/core/flags';
 import type { PlannedRange, RecoveryPlan } from '../../backup/recover/plan.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
@@ -45,7 +46,7 @@ export default class RecoverPlan extends InspectingCommand<typeof RecoverPlan> {
     const { writePlanFile } = await import('../../backup/recover/recover-at.js');
     const { flags, signal } = this;
     const plan = await this.keepAlive(
-      writePlanFile(flags, flags['lost-stores'], flags.out, signal),
+      writePlanFile(flags, flags['lost-stores'], parse(resolve(flags.out)), signal),
     );
     await this.#show(plan);
     return {
