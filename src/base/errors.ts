@@ -102,6 +102,20 @@ const DEFAULT_HINTS: Readonly<Record<NokvErrorCode, string>> = {
   NOKV_REFUSED: 'Check address, cluster id, secret and certificates of both sides',
 };
 
+/** True if the error has only the general hint of its code. */
+export function hasDefaultHint(error: NokvError): boolean {
+  return error.hint === DEFAULT_HINTS[error.code];
+}
+
+/**
+ * Gives an error with this code a hint that suits the caller's operation, unless the error has a specific hint already. The default
+ * hints assume a workdir. Returns the same object, so that its class and stack are kept.
+ */
+export function refineHint(error: unknown, code: NokvErrorCode, hint: string): unknown {
+  const isGeneral = error instanceof NokvError && error.code === code && hasDefaultHint(error);
+  return isGeneral ? Object.assign(error, { hint }) : error;
+}
+
 export interface IoErrorDetails {
   /** The call: open, read, write, sync, truncate, rename, link, remove, list, mkdir, syncdir, lock, stat. */
   readonly op: string;

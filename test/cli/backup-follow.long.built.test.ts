@@ -1,5 +1,5 @@
 /** `nokv backup follow` as a process: its output, its metrics, its lock, and its end by a signal. */
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
@@ -10,12 +10,13 @@ import { createNodeEnv } from '../../src/env/node-env.js';
 import { apply, type Rows } from '../backup/followed-world.js';
 import { ServerProcess } from './server-process.js';
 import { startSmallCluster } from './small-cluster.js';
-import { nokv } from './spawn.js';
+import { nokv, type Run } from './spawn.js';
 
 const { address } = await startSmallCluster();
-const target = mkdtempSync(join(tmpdir(), 'nokv-follow-'));
+const base = mkdtempSync(join(tmpdir(), 'nokv-follow-'));
+const target = join(base, 'backups');
 const FOLLOW = ['backup', 'follow', '--cluster', address, '--to', target];
-afterAll(() => rmSync(target, { recursive: true, force: true }));
+afterAll(() => rmSync(base, { recursive: true, force: true }));
 
 it('continues after kill -9, and stores the last writes when it is stopped', async () => {
   const db = await connect(address);
@@ -26,7 +27,9 @@ it('continues after kill -9, and stores the last writes when it is stopped', asy
   expect(page).toMatch(/^nokv_backup_log_lag_seconds \d/m);
   const statusOf = async (path: string): Promise<number> => (await fetch(metrics + path)).status;
   expect([await statusOf('/health'), await statusOf('/debug/pprof/heap')]).toEqual([200, 404]);
-  expect(nokv(FOLLOW).status).toBe(5);
+  const refused = nokv(FOLLOW);
+  expect(refused.status).toBe(5);
+  expect(refused.stderr).toContain('hint: Wait until that process has finished');
   await first.end('SIGKILL');
 
   await db.put('a', 'while no follower ran');
@@ -40,6 +43,20 @@ it('continues after kill -9, and stores the last writes when it is stopped', asy
   const rows: Rows = new Map();
   for await (const changes of plan.changes()) apply(rows, changes);
   expect([...rows.values()]).toEqual(['while no follower ran', 'just before the end']);
+});
+
+it('leaves a target whose restore says what it omits, compares and cannot read', () => {
+  const restore = (name: string, ...flags: string[]): Run =>
+    nokv(['backup', 'restore', '--from', target, '--to', join(base, name), ...flags]);
+  expect(restore('full').stderr).toContain('--at latest would include it');
+  const latest = restore('latest', '--at', 'latest');
+  expect(latest.stderr).not.toContain('omits');
+  expect(latest.stdout).toContain('with the backup before the changes');
+  expect(restore('local', '--at', '2026-12-24T18:00').stderr).toContain(
+    'hint: Write it with a time zone',
+  );
+  writeFileSync(join(target, '000001.backup'), 'corrupt');
+  expect(restore('corrupt', '--id', '1').stderr).toContain('hint: Run "nokv backup verify"');
 });
 
 it('refuses a limit that an election would exceed', () => {

@@ -5,7 +5,13 @@
  */
 import { stripVTControlCharacters } from 'node:util';
 import { closestName } from '../../base/closest-name.js';
-import { NokvError, hasCode, type Details, type NokvErrorCode } from '../../base/errors.js';
+import {
+  NokvError,
+  hasCode,
+  hasDefaultHint,
+  type Details,
+  type NokvErrorCode,
+} from '../../base/errors.js';
 import { EXIT_CORRUPTION, EXIT_FAILED, EXIT_SIGINT, exitStatusOf } from './exit-status.js';
 import { redactDetails, redactText } from './redaction.js';
 
@@ -71,8 +77,10 @@ export function usageErrorOf(error: unknown, flags: readonly string[]): unknown 
     first !== undefined && error.message.startsWith('Nonexistent flag')
       ? `Nonexistent flag${names.length === 1 ? '' : 's'}: ${names.join(', ')}`
       : usageMessage(error);
+  // The parser of a time, a size or a duration has a hint that shows the accepted forms.
+  const hint = error instanceof NokvError && !hasDefaultHint(error) ? error.hint : 'See --help';
   return new NokvError('NOKV_INVALID', message, {
-    hint: name === undefined ? 'See --help' : `Did you mean --${name}? See --help`,
+    hint: name === undefined ? hint : `Did you mean --${name}? See --help`,
     cause: error,
   });
 }

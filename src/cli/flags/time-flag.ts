@@ -31,7 +31,7 @@ function durationIn(text: string): number {
 function invalid(text: string): NokvError {
   return new NokvError('NOKV_INVALID', `Cannot read time "${text}"`, {
     details: { text },
-    hint: 'Write it like 2026-12-24T18:00Z, as milliseconds since 1970, or as an offset from now: 1h, -10m',
+    hint: 'Write it with a time zone, like 2026-12-24T18:00Z, as milliseconds since 1970, or as an offset from now: 1h, -10m',
   });
 }
 

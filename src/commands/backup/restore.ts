@@ -1,6 +1,6 @@
 import { boolean, custom, string } from '@oclif/core/flags';
-import { restoreBackup } from '../../api/backups.js';
-import { NokvError } from '../../base/errors.js';
+import { describeBackups, restoreBackup } from '../../api/backups.js';
+import { NokvError, refineHint } from '../../base/errors.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
 import { backupTargetFlags, targetOptionsOf } from '../../cli/flags/backup-target-flags.js';
 import { clusterFlags } from '../../cli/flags/common-flags.js';
@@ -17,6 +17,9 @@ interface RestoreReport extends ReportedBackup {
   compared?: { rows: number; digest: string };
   was_restored?: true;
 }
+
+const CORRUPT_HINT =
+  'Run "nokv backup verify", and give --id with a backup that it does not name; --at can start from an earlier backup too';
 
 export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
   static override summary = 'Restore a backup into a new workdir or an empty cluster.';
@@ -82,6 +85,7 @@ export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
         hint: 'Give --from TARGET, or set NOKV_BACKUPS',
       });
     }
+    if (id === undefined && at === undefined) await this.#noteUnusedLog(from);
     const label = 'Restoring';
     const progress = await startProgress({ label, format: formatBytes, isQuiet: flags.quiet });
     const restored = await this.#restore(from, {
@@ -91,14 +95,27 @@ export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
       bytesPerSecond: flags['rate-limit'],
       onProgress: (done) => progress.update(done),
       ...targetOptionsOf(flags),
-    }).finally(() => {
-      progress.stop();
-    });
+    })
+      .catch((error: unknown) => {
+        throw refineHint(error, 'NOKV_CORRUPTION', CORRUPT_HINT);
+      })
+      .finally(() => {
+        progress.stop();
+      });
     const report = reportOf(restored);
     for (const line of linesOf(report, flags.to ?? `the cluster at ${flags.cluster}`)) {
       this.log(line);
     }
     return report;
+  }
+
+  /** Without this note, an operator could lose the writes since the last full backup by forgetting one flag. */
+  async #noteUnusedLog(from: string): Promise<void> {
+    const options = { ...targetOptionsOf(this.flags), signal: this.signal };
+    // An unreadable log must not prevent the restore of a full backup, and the restore reports every other error itself.
+    const found = await describeBackups(from, options).catch(() => undefined);
+    if (found?.log !== undefined)
+      this.note('this restore omits the change log of the target; --at latest would include it');
   }
 
   async #restore(from: string, options: RestoreOptions): Promise<RestoredBackup> {
@@ -146,5 +163,6 @@ function linesOf(report: RestoreReport, place: string): string[] {
   const done = `restored ${what} to ${place}`;
   if (compared === undefined) return [done];
   const rows = formatCountOf(compared.rows, 'row');
-  return [done, `compared ${rows} with the backup: the digest ${compared.digest} is equal`];
+  const base = at === undefined ? 'the backup' : 'the backup before the changes';
+  return [done, `compared ${rows} with ${base}: the digest ${compared.digest} is equal`];
 }

@@ -3,7 +3,7 @@
  * temporary files, lock files, and entries that file systems add by themselves. Nothing is created until the first put or lock.
  */
 import type { Env, Fs } from '../../base/env.js';
-import { IoError } from '../../base/errors.js';
+import { IoError, refineHint } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import type {
   ObjectSource,
@@ -117,7 +117,11 @@ export class DirectoryStore implements ObjectStore {
     const { fs, clock, log } = this.#env;
     const path = this.#pathOf(folder);
     makeDurableDirectory(fs, path);
-    const lock = await lockPatiently(() => fs.lockDirectory(path), clock, log);
+    const lock = await lockPatiently(() => fs.lockDirectory(path), clock, log).catch(
+      (error: unknown) => {
+        throw refineHint(error, 'NOKV_LOCKED', 'Wait until that process has finished, or stop it');
+      },
+    );
     return {
       confirm: () => Promise.resolve(),
       release: () => Promise.resolve(lock.release()),

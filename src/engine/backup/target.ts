@@ -56,6 +56,16 @@ export async function openTarget(
       'Cannot use the backup location: it must be the path of a directory, or s3://bucket/prefix',
     );
   }
+  // `path.join` and `path.normalize` drop a slash. As a directory, such a target would put the backups on the database's own machine.
+  if (/^s3:(?!\/\/)/i.test(target)) {
+    throw new NokvError(
+      'NOKV_INVALID',
+      'Cannot use the backup location: "s3:" lacks its two slashes',
+      {
+        hint: 'Write s3://bucket/prefix, or begin the path of a directory with ./',
+      },
+    );
+  }
   const scheme = URL_SCHEME.exec(target)?.[1]?.toLowerCase();
   if (scheme === undefined) return new DirectoryStore(env, settledPath(env.fs, target));
   const { s3 = {} } = options;

@@ -120,6 +120,13 @@ describe('a workdir in an object store', () => {
     expect(() => listWith(env, URL)).toThrow('synchronously');
     await expect(openTarget(env, 'gs://bucket')).rejects.toThrow('Cannot use a gs:// URL');
   });
+
+  it('is not taken for a directory when its URL has lost a slash', async () => {
+    const env = withS3(envOn());
+    for (const target of ['s3:/bucket/shop', 'S3:bucket'])
+      await expect(openTarget(env, target)).rejects.toThrow('lacks its two slashes');
+    expect((await openTarget(env, './s3:/bucket')).directory).toBeDefined();
+  });
 });
 
 describe('backups of clusters', () => {
