@@ -23,7 +23,7 @@ const CLUSTER_PORTS = [20170, 20171, 20172, 23170];
 const TUTORIALS = [
   { page: 'README.md', ports: CLUSTER_PORTS, outputs: 0, programs: [] },
   { page: 'docs/start/embedded.md', ports: [], outputs: 3, programs: [] },
-  { page: 'docs/start/cluster.md', ports: CLUSTER_PORTS, outputs: 6, programs: [] },
+  { page: 'docs/start/cluster.md', ports: CLUSTER_PORTS, outputs: 8, programs: [] },
   { page: 'docs/start/redis.md', ports: [6380], outputs: 3, programs: ['redis-cli'] },
 ];
 const SETUP_LINE = /^(npm|mkdir) .*\n/gm;
