@@ -222,6 +222,9 @@ export interface Backend {
   /** The channel to other gateways. Present only if several gateways can serve the same keys. */
   readonly relay?: Relay;
 
+  /** True if the store's time never goes back, not even after a restart, so that an expired key cannot reappear. */
+  readonly hasMonotonicTime?: boolean;
+
   /** The last commit failed. */
   readonly hasFailed?: boolean;
 

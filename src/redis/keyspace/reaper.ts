@@ -123,7 +123,8 @@ export class Reaper {
     if (rows.length === 0 || this.#isStopped) return 0;
     const backend = this.#backend;
     const owners = rows.map((row) => ownerKey(idOfRow(row)));
-    const dead = await backend.update(owners, (view) => findDead(view, rows), this);
+    const canReappear = backend.hasMonotonicTime !== true;
+    const dead = await backend.update(owners, (view) => findDead(view, rows, canReappear), this);
     if (dead.length === 0 || this.#isStopped) return 0;
     await backend.dropRows(dead.map((row) => elementSpan(idOfRow(row))));
     const forget = (view: View): void => {
@@ -138,7 +139,7 @@ export class Reaper {
 }
 
 /** Returns the rows whose collection no key refers to any more. That state is final, because an id is never reused. */
-function findDead(view: View, rows: readonly Uint8Array[]): Uint8Array[] {
+function findDead(view: View, rows: readonly Uint8Array[], canReappear: boolean): Uint8Array[] {
   view.counting = COUNT_NONE;
   const owners = rows.map((row) => {
     const value = view.getRow(ownerKey(idOfRow(row)));
@@ -151,7 +152,8 @@ function findDead(view: View, rows: readonly Uint8Array[]): Uint8Array[] {
     const head = view.peek(owner);
     if (head === undefined) {
       // The key may only have expired. Delete it, so that it cannot reappear without its rows if the clock is set back.
-      view.deleteRow(owner);
+      // A cluster must not get this delete, because `nokv undo` would take it for a client's write and leave the key alone.
+      if (canReappear) view.deleteRow(owner);
       return true;
     }
     const id = idOfValue(head.bytes);

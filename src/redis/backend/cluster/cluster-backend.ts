@@ -50,6 +50,7 @@ const RETRY_MS = 50;
 const RETRY_MS_MAX = 10_000;
 
 export class ClusterBackend implements Backend {
+  readonly hasMonotonicTime = true;
   readonly lookups: Lookups;
   readonly relay: ClusterRelay;
   hasFailed: boolean;
