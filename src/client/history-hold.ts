@@ -12,7 +12,7 @@
 import type { Env, Timer } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import { FAMILY_DEFAULT } from '../engine/key.js';
-import { wallMsOf } from '../raftstore/region/timestamp.js';
+import { lastTimestampOf, wallMsOf } from '../raftstore/region/timestamp.js';
 import { defaultHistoryMs, HISTORY_MS } from '../rpc/messages/history-window.js';
 import type { GetResult, ReadSnapshot } from '../rpc/messages/kv.js';
 import { type ClusterCalls, isSnapshotUnavailable, resultOf } from './routing/cluster-calls.js';
@@ -55,15 +55,20 @@ export async function holdHistory(
   calls: ClusterCalls,
   options: HoldOptions = {},
 ): Promise<HistoryHold> {
-  const at = await snapshotOf(env, calls, options);
+  const { asOf = 0, isChecked } = options;
+  // The first region would convert a wall time, but it may be down, or refuse a time that the holder's regions serve.
+  const isOwnTime = asOf > 0 && isChecked === false && calls.isSplit;
+  const given = isOwnTime ? undefined : await snapshotOf(env, calls, options);
   const { status } = resultOf('status', await calls.run(NAME, { kind: 'status' }, 0));
+  const offsetMs = status.clock?.offsetMs ?? 0;
+  const at = given ?? snapshotAt(lastTimestampOf(asOf + offsetMs));
   if (calls.isSplit) await renewAtPd(calls, at);
   // This read checks that the snapshot is still readable. A single region also closes it, so that no write commits into it.
   if (options.isChecked !== false || !calls.isSplit)
     await readNothing(calls, at).catch((error: unknown) => {
       if (options.isChecked !== false || !isHistoryGone(error)) throw error;
     });
-  return new HistoryHold(env, calls, at, status.clock?.offsetMs ?? 0);
+  return new HistoryHold(env, calls, at, offsetMs);
 }
 
 async function snapshotOf(

@@ -1,14 +1,23 @@
 /** Undo on simulated clusters, as clients and Redis gateways see it. */
 import { describe, expect, it } from 'vitest';
+import { ingestIntoCluster } from '../../src/backup/ingest-into-cluster.js';
+import { tableOfRows } from '../../src/backup/restore/table-of-rows.js';
 import { STAGING_MS } from '../../src/backup/undo/collections.js';
 import { type LeftKey, type UndoOptions, undoRange } from '../../src/backup/undo/undo.js';
 import { Prng } from '../../src/base/prng.js';
+import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import { reachCluster } from '../../src/client/routing/reach-cluster.js';
+import { FAMILY_DEFAULT } from '../../src/engine/key.js';
+import { refusedFor } from '../../src/raftstore/responses.js';
+import { timestampRefused } from '../../src/raftstore/txn/prewrite.js';
 import { ClusterBackend } from '../../src/redis/backend/cluster/cluster-backend.js';
+import { elementKey } from '../../src/redis/keyspace/element-keys.js';
+import { encodeHead } from '../../src/redis/keyspace/head.js';
 import { Reaper } from '../../src/redis/keyspace/reaper.js';
 import { ELEMENT_ROWS, OWNER_ROWS, STAGING_ROWS } from '../../src/redis/keyspace/row-keys.js';
+import { WRITE_BYTES_MAX } from '../../src/rpc/messages/kv.js';
 import { SeedHooks } from '../../src/sim/hooks.js';
-import { text } from '../client/intercept.js';
+import { intercept, text } from '../client/intercept.js';
 import { SplitWorld } from '../client/split-world.js';
 import { countRows, run } from '../redis/keyspace/keyspace-fixture.js';
 
@@ -34,6 +43,14 @@ async function stage(cuts: readonly string[], historyMs?: number) {
   return {
     world,
     db,
+    ingest: (...rows: (readonly [Uint8Array, Uint8Array])[]) => {
+      const table = tableOfRows(
+        env,
+        FAMILY_DEFAULT,
+        rows.map(([key, value]) => ({ key, value, expiresAt: 0 })),
+      );
+      return world.settled(ingestIntoCluster(env, cluster.calls, table));
+    },
     start,
     undo: (...args: Parameters<typeof start>) => world.settled(start(...args)),
     left: () =>
@@ -116,6 +133,19 @@ describe.each([[[]], [['u:c']]])('with regions cut at %j', (cuts) => {
       'no longer has the state',
     );
     await expect(undo('u:', { asOf: asOf + 3_600_000 })).rejects.toThrow('in the future');
+  });
+
+  it('does not take the work of the reaper for a later write', async () => {
+    const { world, db, undo, redis, reap, mark } = await stage(cuts);
+    for (const key of ['u:deleted', 'u:expired']) await redis(0, 'HSET', key, ...fields(30));
+    await redis(3, 'HSET', 'flushed', ...fields(30));
+    const asOf = await mark();
+    await world.settled(db.del('u:deleted'));
+    await redis(0, 'PEXPIRE', 'u:expired', '100');
+    await redis(3, 'FLUSHDB');
+    const until = await mark();
+    await reap();
+    expect(await undo('', { asOf, until })).toMatchObject({ restored: 3, writtenLater: 0 });
   });
 
   it('brings collections back whole, and leaves no rows behind', async () => {
@@ -218,19 +248,55 @@ it('hides a large collection from clients and the reaper until it is whole, and 
   await expect(undo('u', { asOf })).rejects.toThrow('no longer has the state of that time');
 });
 
-it('reaches a time between two outages of PD, which a read across regions cannot', async () => {
-  const { world, db, undo, rows, mark } = await stage(['n']);
-  const writeWithoutPd = async (value: string) => {
+it('reaches a time between two outages of PD, and outlasts a third one', async () => {
+  const { world, db, start, undo, rows, mark } = await stage(['c', 'n']);
+  const writeWithoutPd = async (value: string, keys = ['a', 'm', 'z']) => {
     world.kill('pd');
-    for (const key of ['a', 'z']) await world.settled(db.put(key, value));
+    for (const key of keys) await world.settled(db.put(key, value));
     await world.settled(world.startPd());
-    await world.settled(db.batch(['b', 'y'].map((key) => ({ type: 'put', key, value }))));
+    await world.settled(db.batch(['b', 'l', 'y'].map((key) => ({ type: 'put', key, value }))));
   };
   await writeWithoutPd('1');
   await world.world.run(5000);
   const asOf = await mark();
   await writeWithoutPd('2');
+  const until = await mark();
   await expect(world.settled(db.scan({ asOf }).next())).rejects.toThrow();
-  await undo('', { asOf });
-  expect(await rows()).toEqual(['a=1', 'b=1', 'y=1', 'z=1']);
+  let proceed: (() => void) | undefined;
+  const confirm = () => new Promise<void>((resolve) => (proceed = resolve));
+  const undoing = start('', { asOf, until, confirm });
+  await world.until(() => proceed !== undefined);
+  await writeWithoutPd('3', ['aa', 'mm', 'zz']);
+  // A region that has just lost PD refuses the first prewrite.
+  let refusals = 1;
+  intercept((call, handle) =>
+    call.kind === 'lock' && refusals-- > 0
+      ? Promise.resolve({ ...refusedFor(timestampRefused(1)), clockMs: 0, leaderStore: 0, term: 0 })
+      : handle(),
+  );
+  proceed!();
+  expect(await world.settled(undoing)).toMatchObject({ restored: 3, writtenLater: 3 });
+  expect((await rows()).join(' ')).toBe('a=1 aa=3 b=3 l=3 m=1 mm=3 y=3 z=1 zz=3');
+
+  // A merged region refuses such a time, which must not hold up the undo of other regions.
+  await world.settled(new ClusterAdmin(world.addresses, { env: world.clientEnv() }).merge(2, 1));
+  await expect(undo('a', { asOf })).rejects.toThrow('had an outage');
+  expect(await undo('y', { asOf, until })).toMatchObject({ writtenLater: 1 });
+});
+
+it('lists a value and a collection that do not fit into a write, and undoes the other keys', async () => {
+  const { world, db, ingest, undo, left, rows, mark } = await stage([]);
+  const [id, large] = [new Uint8Array(12).fill(200), new Uint8Array(WRITE_BYTES_MAX)];
+  const head = encodeHead('list', id, new Uint8Array(0), 0);
+  await ingest(
+    [Buffer.from('u:large'), large],
+    [Buffer.from('u:list'), head],
+    [Buffer.from('u:small'), Buffer.from('1')],
+    [elementKey(id, 0x61, 0), large],
+  );
+  const asOf = await mark();
+  for (const key of ['u:large', 'u:list', 'u:small']) await world.settled(db.del(key));
+  await world.settled(db.del(elementKey(id, 0x61, 0)));
+  expect(await undo('u:', { asOf })).toMatchObject({ restored: 1, tooLarge: 2 });
+  expect([left(), await rows()]).toEqual([['0:u:large', '0:u:list'], ['u:small=1']]);
 });

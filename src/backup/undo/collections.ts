@@ -19,7 +19,13 @@ import {
 import { encodeHead, HEAD_BYTES_MIN, typeOfValue } from '../../redis/keyspace/head.js';
 import { dueKey, ownerKey, ownerValue } from '../../redis/keyspace/ownership.js';
 import { SECTION_BYTES, STAGING_ROWS } from '../../redis/keyspace/row-keys.js';
-import type { Condition, FoundValue, ReadSnapshot, RowOperation } from '../../rpc/messages/kv.js';
+import {
+  type Condition,
+  type FoundValue,
+  type ReadSnapshot,
+  type RowOperation,
+  WRITE_BYTES_MAX,
+} from '../../rpc/messages/kv.js';
 import {
   BATCH_BYTES,
   BATCH_ROWS,
@@ -32,6 +38,8 @@ import {
 
 /** The lifetime of a staging row. At the lowest rate limit, reading and writing an element of 16 MiB takes about nine minutes. */
 export const STAGING_MS = 15 * 60_000;
+/** The write of an element also has the staging row, and either the owner row or a condition. */
+const ELEMENT_BYTES_MAX = WRITE_BYTES_MAX - 128;
 const NOTHING = new Uint8Array(0);
 
 /** The row of a key at a snapshot. */
@@ -93,11 +101,12 @@ export class CollectionCopy {
     return this.isStaged ? [this.#staging] : [];
   }
 
-  /** Copies the elements from a snapshot, except for the last batch, which `publication` returns. */
-  async copyFrom(at: ReadSnapshot, onProgress: () => void): Promise<void> {
+  /** Copies the elements, except for the last batch, which `publication` returns. Returns false at an element that is too large. */
+  async copyFrom(at: ReadSnapshot, onProgress: () => void): Promise<boolean> {
     let bytes = 0;
     for await (const page of elementsOf(this.#calls, idIn(this.#head) as Uint8Array, at)) {
       for (const row of page) {
+        if (bytesOf(row) > ELEMENT_BYTES_MAX) return false;
         if (
           this.#pending.length >= BATCH_ROWS ||
           (bytes > 0 && bytes + bytesOf(row) > BATCH_BYTES)
@@ -114,6 +123,7 @@ export class CollectionCopy {
     }
     // One large element leaves no room for the head.
     if (bytes > BATCH_BYTES) await this.#stage();
+    return true;
   }
 
   /** Returns the operations that make the copy the value of a key. `owner` is the key as an owner row names it. */

@@ -1,12 +1,14 @@
 /** The reads and writes of an undo. All of them share one rate limit and one abort signal. */
 import { compareArrays } from '../../base/bytes.js';
-import { TimeoutError } from '../../base/errors.js';
+import type { Clock } from '../../base/env.js';
+import { NokvError, TimeoutError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
-import type { RateLimiter } from '../../base/rate-limiter.js';
+import { RateLimiter } from '../../base/rate-limiter.js';
 import { isHistoryGone } from '../../client/history-hold.js';
-import { resultOf } from '../../client/routing/cluster-calls.js';
+import { isSnapshotUnavailable, resultOf } from '../../client/routing/cluster-calls.js';
 import type { ReachedCluster } from '../../client/routing/reach-cluster.js';
-import { intersectRanges, isEmptyRange, keyAfter } from '../../engine/key-range.js';
+import { atWallTime, scanInRegion } from '../../client/scan-in-region.js';
+import { isEmptyRange, keyAfter } from '../../engine/key-range.js';
 import type { Call, Result } from '../../rpc/messages/calls.js';
 import type {
   FoundRow,
@@ -14,7 +16,6 @@ import type {
   ReadSnapshot,
   RowOperation,
   RowRange,
-  ScanResult,
   WriteCall,
 } from '../../rpc/messages/kv.js';
 
@@ -23,6 +24,8 @@ export const BATCH_BYTES = 512 * KIB;
 export const BATCH_ROWS = 2_000;
 /** A call that has timed out without effect is repeated, so that an undo outlasts a busy or leaderless region. */
 const ATTEMPTS = 6;
+const RETRY_MS = 500;
+const PAGE = { rowsMax: BATCH_ROWS, bytesMax: BATCH_BYTES, isReverse: false, isKeysOnly: false };
 
 /** The two states of one key. At least one of them exists. */
 export interface RowPair {
@@ -33,14 +36,29 @@ export interface RowPair {
 
 type Pages = AsyncGenerator<readonly FoundRow[], void, void>;
 
+interface CallLimits {
+  readonly bytesPerSecond?: number | undefined;
+  readonly signal?: AbortSignal;
+}
+
 export class UndoCalls {
+  readonly #clock: Clock;
   readonly #cluster: ReachedCluster;
+  readonly #offsetMs: number;
   readonly #limiter: RateLimiter;
   readonly #signal: AbortSignal | undefined;
 
-  constructor(cluster: ReachedCluster, limiter: RateLimiter, signal: AbortSignal | undefined) {
+  /** `offsetMs` is the cluster's time minus wall time. */
+  constructor(
+    clock: Clock,
+    cluster: ReachedCluster,
+    offsetMs: number,
+    { bytesPerSecond, signal }: CallLimits,
+  ) {
+    this.#clock = clock;
     this.#cluster = cluster;
-    this.#limiter = limiter;
+    this.#offsetMs = offsetMs;
+    this.#limiter = new RateLimiter(clock, bytesPerSecond);
     this.#signal = signal;
   }
 
@@ -49,14 +67,13 @@ export class UndoCalls {
     return this.#cluster.calls.clusterMs;
   }
 
-  /**
-   * Yields the rows of a range in non-empty pages. Each request stays within one region, because a region refuses a read that spans
-   * regions if PD was down at that time, or both before and after it. A transaction has the same version in all regions, so the pages
-   * still show it whole or not at all.
-   */
-  async *pages(range: RowRange, at: ReadSnapshot): Pages {
+  /** Yields the rows of a range in non-empty pages. Each request stays within one region (client/scan-in-region.ts). */
+  async *pages(range: RowRange, snapshot: ReadSnapshot): Pages {
     for (let rest = range; !isEmptyRange(rest);) {
-      const { rows, isEnd, end } = await this.#page(rest, at);
+      const call = { kind: 'scan', ...rest, ...PAGE } as const;
+      const { rows, isEnd, end } = await this.#read(snapshot, (at) =>
+        scanInRegion(this.#cluster.nodes.routes, { ...call, at }, (one) => this.#run(one, 0)),
+      );
       await this.#limiter.take(
         rows.reduce((sum, row) => sum + bytesOf(row), 0),
         this.#signal,
@@ -68,39 +85,20 @@ export class UndoCalls {
     }
   }
 
-  /** Reads one page in the region of the range's start. `end` is where the range ends in that region. */
-  async #page(range: RowRange, at: ReadSnapshot): Promise<ScanResult & Pick<RowRange, 'end'>> {
-    const limits = {
-      rowsMax: BATCH_ROWS,
-      bytesMax: BATCH_BYTES,
-      isReverse: false,
-      isKeysOnly: false,
-    };
-    const { routes } = this.#cluster.nodes;
-    for (let attempt = 1; ; attempt++) {
-      const { end } = intersectRanges(range, {
-        start: undefined,
-        end: routes.find(range.start)?.end,
-      });
-      // The client remembers a snapshot object that has once spanned regions, so each request gets a copy.
-      const call = { kind: 'scan', ...range, end, ...limits, at: { ...at } } as const;
-      try {
-        return { ...resultOf('scan', await this.#run(call, 0)), end };
-      } catch (error) {
-        // The request may have spanned regions only because the route was missing or old. The client has the new route now.
-        if (!isHistoryGone(error) || attempt === 2) throw error;
-      }
-    }
-  }
-
-  /** Returns the values of the leading keys: of as many as fit into one response, and of at least one. */
+  /** Returns the values of the leading keys: of as many as lie in one region and fit into one response, and of at least one. */
   async values(
     family: number,
-    keys: readonly Uint8Array[],
-    at: ReadSnapshot,
+    sortedKeys: readonly Uint8Array[],
+    snapshot: ReadSnapshot,
   ): Promise<readonly (FoundValue | undefined)[]> {
-    const call = { kind: 'get', family, keys, bytesMax: BATCH_BYTES, at } as const;
-    const { values } = resultOf('get', await this.#run(call, 0));
+    const { calls } = this.#cluster;
+    const result = await this.#read(snapshot, (at) => {
+      const regionId = calls.regionOf(sortedKeys[0] as Uint8Array);
+      const count = sortedKeys.findIndex((key) => calls.regionOf(key) !== regionId);
+      const keys = count < 0 ? sortedKeys : sortedKeys.slice(0, count);
+      return this.#run({ kind: 'get', family, keys, bytesMax: BATCH_BYTES, at }, 0);
+    });
+    const { values } = resultOf('get', result);
     await this.#limiter.take(
       values.reduce((sum, found) => sum + (found?.value.length ?? 0), 0),
       this.#signal,
@@ -108,11 +106,33 @@ export class UndoCalls {
     return values;
   }
 
+  /**
+   * Reads at a snapshot. After an outage of PD, a region may refuse a timestamp that it has served before, but it still serves its wall
+   * time. That read can also show writes of the same millisecond, which is safe, because a fix of such a key fails its condition.
+   */
+  async #read<T>(at: ReadSnapshot, read: (at: ReadSnapshot) => Promise<T>): Promise<T> {
+    try {
+      return await read(at);
+    } catch (error) {
+      if (at.version === 0 || !isHistoryGone(error)) throw error;
+      return read(atWallTime(at.timeMs - this.#offsetMs));
+    }
+  }
+
   /** Writes atomically. Returns -1, or the index of the first condition or read that does not hold. */
   async write(write: Omit<WriteCall, 'kind'>): Promise<number> {
     const bytes = bytesOfAll(write.operations);
     await this.#limiter.take(bytes, this.#signal);
-    return resultOf('write', await this.#run({ kind: 'write', ...write }, bytes)).unmet;
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return resultOf('write', await this.#run({ kind: 'write', ...write }, bytes)).unmet;
+      } catch (error) {
+        // A region that has lost PD for a moment refuses the startTs of a two-phase commit. The next attempt takes a new one.
+        if (!isSnapshotUnavailable(error)) throw error;
+        if (attempt === ATTEMPTS) throw pdUnreachable(error);
+      }
+      await this.#clock.sleep(attempt * RETRY_MS);
+    }
   }
 
   /** Makes one attempt to write, also after an abort, and ignores a failure. */
@@ -132,6 +152,13 @@ export class UndoCalls {
       }
     }
   }
+}
+
+function pdUnreachable(cause: unknown): NokvError {
+  return new NokvError('NOKV_REFUSED', 'Cannot undo: a region cannot reach PD', {
+    hint: 'Check PD with "nokv doctor", and run the command again',
+    cause,
+  });
 }
 
 /** Joins two scans by key, and yields the pairs in non-empty pages. The first `skipBytes` of each key are not compared. */

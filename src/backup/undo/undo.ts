@@ -7,9 +7,9 @@
  */
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
-import { RateLimiter } from '../../base/rate-limiter.js';
 import { holdHistory, isHistoryGone } from '../../client/history-hold.js';
 import type { ReachedCluster } from '../../client/routing/reach-cluster.js';
+import { atWallTime } from '../../client/scan-in-region.js';
 import { FAMILY_DEFAULT, FAMILY_NOTES } from '../../engine/key.js';
 import type { FamilyName } from '../../engine/options.js';
 import { familyOf } from '../../engine/requests.js';
@@ -54,7 +54,7 @@ export interface LeftKey {
   /** The key as clients know it. */
   readonly key: Uint8Array;
   readonly database: number;
-  /** The key was written after the mistake, or its old value does not fit into one write. */
+  /** The key was written after the mistake, or its old value, or one of its elements, does not fit into one write. */
   readonly reason: 'written-later' | 'too-large';
 }
 
@@ -102,23 +102,18 @@ export async function undoRange(
 ): Promise<UndoResult> {
   const { asOf, until = Infinity, prefix, database, columnFamily = 'default', confirm } = options;
   const ranges = selectedRows(familyOf({ columnFamily }), prefix, database);
-  const calls = new UndoCalls(
-    cluster,
-    new RateLimiter(env.clock, options.bytesPerSecond),
-    options.signal,
-  );
   const now = await holdHistory(env, cluster.calls, { isChecked: false });
   now.release();
+  const calls = new UndoCalls(env.clock, cluster, now.offsetMs, options);
   checkTimes(options, now.wallMs, historyMsOf(cluster.nodes.record));
   // This hold also keeps the two later snapshots.
   const hold = await holdHistory(env, cluster.calls, { asOf, isChecked: false }).catch(explain);
   try {
-    const atTime = (timeMs: number): ReadSnapshot => ({ version: 0, timeMs, regionId: 0 });
     const end =
       until < now.wallMs
-        ? { after: atTime(until), since: lastTimestampOf(until + now.offsetMs) }
+        ? { after: atWallTime(until), since: lastTimestampOf(until + now.offsetMs) }
         : { after: now.at, since: now.at.version };
-    const snapshots = { before: atTime(asOf), present: now.at, ...end };
+    const snapshots = { before: atWallTime(asOf), present: now.at, ...end };
     const untilMs = Math.min(until, now.wallMs);
     options.onStart?.(untilMs);
     const pass = (more: Partial<UndoOptions>): Promise<UndoCounts> =>
@@ -145,7 +140,13 @@ function checkTimes({ asOf, until }: UndoOptions, nowMs: number, historyMs: numb
 }
 
 function explain(error: unknown): never {
-  throw isHistoryGone(error) ? historyGone(error) : error;
+  if (!isHistoryGone(error)) throw error;
+  if (!(error as Error).message.includes('no consistent snapshot')) throw historyGone(error);
+  throw new NokvError(
+    'NOKV_CHANGED',
+    'Cannot undo: PD had an outage at that time, or both before and after it, and regions have merged since',
+    { hint: 'Choose a time outside of the outages, or restore a backup', cause: error },
+  );
 }
 
 function historyGone(cause?: unknown): NokvError {
@@ -175,6 +176,7 @@ class UndoPass {
   };
   /** The keys that have not been passed to `onLeftAlone` yet. */
   readonly #left: LeftKey[] = [];
+  #lastLeft: Pick<Fix, 'family' | 'key'> | undefined;
 
   constructor(env: Env, calls: UndoCalls, snapshots: Snapshots, options: UndoOptions) {
     this.#env = env;
@@ -201,7 +203,8 @@ class UndoPass {
     }
     await this.#writer.flush();
     // Below the safe point every condition fails. This read reports a lapsed hold, which would otherwise look like later writes.
-    if (this.#counts.writtenLater > 0) await calls.values(FAMILY_DEFAULT, [], { ...before });
+    const last = this.#lastLeft;
+    if (last !== undefined) await calls.values(last.family, [last.key], before);
     await this.#report();
     return this.#counts;
   }
@@ -266,7 +269,11 @@ class UndoPass {
       wanted === undefined
         ? { type: 'del', family, key }
         : putOf(family, key, wanted.value, wanted.expiresAt);
-    if (bytesOfAll([operation]) > WRITE_BYTES_MAX) return this.#leave(family, key, 'too-large');
+    const [wantedId, replacedId] = isRedisFamily(family) ? [idIn(wanted), idIn(replaced)] : [];
+    const release = (): RowOperation[] =>
+      replacedId === undefined ? [] : [checkAt(this.#calls.nowMs, replacedId)];
+    if (bytesOfAll([operation, ...release()]) > WRITE_BYTES_MAX)
+      return this.#leave(family, key, 'too-large');
     const onEnd = (isApplied: boolean): void => {
       if (isApplied) this.#counts[wanted === undefined ? 'deleted' : 'restored']++;
       else this.#leave(family, key, 'written-later');
@@ -277,10 +284,8 @@ class UndoPass {
         ? onEnd(true)
         : this.#writer.add({ family, key, operations: [], onEnd });
     }
-    const [wantedId, replacedId] = isRedisFamily(family) ? [idIn(wanted), idIn(replaced)] : [];
     const fixOf = (operations: readonly RowOperation[]): Fix => {
-      const release = replacedId === undefined ? [] : [checkAt(this.#calls.nowMs, replacedId)];
-      return { family, key, operations: [...operations, ...release], onEnd };
+      return { family, key, operations: [...operations, ...release()], onEnd };
     };
     if (wanted === undefined || wantedId === undefined) return this.#writer.add(fixOf([operation]));
     // A later write to a collection may have left its head as it was. This check saves a copy that could not be published.
@@ -291,15 +296,19 @@ class UndoPass {
     )
       return onEnd(false);
     const copy = new CollectionCopy(this.#env, this.#calls, wanted);
-    await this.#copy(copy, () => fixOf(copy.publication(family, key, rowOf(family, key))));
+    const publication = (): Fix => fixOf(copy.publication(family, key, rowOf(family, key)));
+    if (!(await this.#copy(copy, publication))) this.#leave(family, key, 'too-large');
   }
 
-  async #copy(copy: CollectionCopy, fixOf: () => Fix): Promise<void> {
+  /** Returns false if an element does not fit into a write. */
+  async #copy(copy: CollectionCopy, fixOf: () => Fix): Promise<boolean> {
+    const onProgress = (): void => this.#options.onProgress?.(this.#counts);
     let isPublished = false;
     try {
-      await copy.copyFrom(this.#snapshots.before, () => this.#options.onProgress?.(this.#counts));
+      if (!(await copy.copyFrom(this.#snapshots.before, onProgress))) return false;
       if (copy.isStaged) isPublished = await this.#writer.publish(fixOf(), copy.conditions);
       else await this.#writer.add(fixOf());
+      return true;
     } finally {
       if (!isPublished) await copy.abandon();
     }
@@ -307,6 +316,7 @@ class UndoPass {
 
   #leave(family: number, key: Uint8Array, reason: LeftKey['reason']): void {
     this.#counts[reason === 'too-large' ? 'tooLarge' : 'writtenLater']++;
+    if (reason === 'written-later') this.#lastLeft = { family, key };
     const row = rowOf(family, key);
     this.#left.push(
       isRedisFamily(family)
