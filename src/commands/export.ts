@@ -91,8 +91,15 @@ export default class Export extends BaseCommand<typeof Export> {
       : withCollections(pages, keyRangeOf(this.flags), source);
   }
 
-  /** Warns of what the workdir of a store lacks, and returns it as fields for --json. */
+  /** Warns of what the export may lack, and returns it as fields for --json. */
   #reportGaps(source: ExportSource): object {
+    if (source.isByRegion === true) {
+      this.caution(
+        'PD had an outage, so the regions were read one by one: every transaction is whole, but the export may have a write ' +
+          'from the time of its snapshot and lack a slightly earlier one in another region',
+      );
+      return { by_region: true };
+    }
     const gaps = source.gapsIn?.(keyRangeOf(this.flags));
     if (gaps === undefined) return {};
     this.note(

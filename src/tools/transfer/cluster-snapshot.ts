@@ -3,16 +3,20 @@ import type { RowRange, RowSnapshot, StoredRow } from '../../api/row-store.js';
 import type { Env } from '../../base/env.js';
 import { TimeoutError } from '../../base/errors.js';
 import { ClusterScan } from '../../client/cluster-scan.js';
-import { type HistoryHold, holdHistory } from '../../client/history-hold.js';
-import { resultOf } from '../../client/routing/cluster-calls.js';
+import { type HistoryHold, holdHistory, isHistoryGone } from '../../client/history-hold.js';
+import { type ClusterCalls, resultOf } from '../../client/routing/cluster-calls.js';
 import type { ReachedCluster } from '../../client/routing/reach-cluster.js';
-import { keyRangeOf } from '../../engine/key-range.js';
+import { atWallTime, scanInRegion } from '../../client/scan-in-region.js';
+import { isEmptyRange, keyRangeOf } from '../../engine/key-range.js';
 import { familyOf, NOTES_FAMILY, type ReadOptions } from '../../engine/requests.js';
+import { lastTimestampOf } from '../../raftstore/region/timestamp.js';
 import type { Result } from '../../rpc/messages/calls.js';
 import type { ReadSnapshot, ScanCall } from '../../rpc/messages/kv.js';
 
 export class ClusterSnapshot implements RowSnapshot {
   readonly notes = { columnFamily: NOTES_FAMILY };
+  /** True once a region has refused the snapshot because of an outage of PD. The rest is then read region by region. */
+  isByRegion = false;
   readonly #cluster: ReachedCluster;
   readonly #hold: HistoryHold | undefined;
   /** Without a hold, the first response that has rows names the snapshot. */
@@ -21,12 +25,11 @@ export class ClusterSnapshot implements RowSnapshot {
   private constructor(
     cluster: ReachedCluster,
     hold: HistoryHold | undefined,
-    asOf: number | undefined,
+    at: ReadSnapshot | undefined,
   ) {
     this.#cluster = cluster;
     this.#hold = hold;
-    // A single region serves a wall time also if PD was down then, but refuses the timestamp of that time.
-    this.#at = asOf === undefined ? hold?.at : { version: 0, timeMs: asOf, regionId: 0 };
+    this.#at = at;
   }
 
   /**
@@ -35,15 +38,17 @@ export class ClusterSnapshot implements RowSnapshot {
    * @throws (rejects) as `holdHistory`
    */
   static async open(env: Env, cluster: ReachedCluster, asOf?: number): Promise<ClusterSnapshot> {
+    const { calls } = cluster;
+    // A single region serves a wall time also if PD was down then, but refuses the timestamp of that time.
+    const past = asOf === undefined ? undefined : atWallTime(asOf);
+    let hold: HistoryHold | undefined;
     try {
-      return new ClusterSnapshot(
-        cluster,
-        await holdHistory(env, cluster.calls, { asOf, isChecked: false }),
-        asOf,
-      );
+      hold = await holdHistory(env, calls, { asOf, isChecked: false });
+      return new ClusterSnapshot(cluster, hold, past ?? (await endOfMillisecond(calls, hold.at)));
     } catch (error) {
-      const unheld = new ClusterSnapshot(cluster, undefined, asOf);
-      if (error instanceof TimeoutError && cluster.calls.isSplit) return unheld;
+      hold?.release();
+      const unheld = new ClusterSnapshot(cluster, undefined, past);
+      if (error instanceof TimeoutError && calls.isSplit) return unheld;
       await unheld.close();
       throw error;
     }
@@ -81,9 +86,25 @@ export class ClusterSnapshot implements RowSnapshot {
   }
 
   async #page(call: ScanCall): Promise<Result> {
-    const page = resultOf('scan', await this.#cluster.calls.run('scan', call, 0));
-    if (page.rows.length > 0) this.#at ??= page.at;
-    return page;
+    const run = (one: ScanCall): Promise<Result> => this.#cluster.calls.run('scan', one, 0);
+    try {
+      if (!this.isByRegion) {
+        const page = resultOf('scan', await run(call));
+        if (page.rows.length > 0) this.#at ??= page.at;
+        return page;
+      }
+    } catch (error) {
+      if (this.#hold === undefined || !isHistoryGone(error)) throw error;
+    }
+    // A snapshot that is too old is refused here again.
+    const at = atWallTime((this.#hold as HistoryHold).wallMs);
+    for (let { start } = call; ;) {
+      const page = await scanInRegion(this.#cluster.nodes.routes, { ...call, start, at }, run);
+      this.isByRegion = true;
+      start = page.end;
+      const isEnd = page.isEnd && (start === undefined || isEmptyRange({ start, end: call.end }));
+      if (isEnd || page.rows.length > 0) return { ...page, isEnd };
+    }
   }
 
   async close(): Promise<void> {
@@ -91,4 +112,13 @@ export class ClusterSnapshot implements RowSnapshot {
     await this.#cluster.calls.close();
     this.#cluster.nodes.close();
   }
+}
+
+/** Rounds a snapshot up to the one that a read at its wall time sees, so that an export can change to such reads midway. */
+async function endOfMillisecond(calls: ClusterCalls, at: ReadSnapshot): Promise<ReadSnapshot> {
+  const version = lastTimestampOf(at.timeMs);
+  if (version <= at.version) return at;
+  // A region may only be read at a timestamp that PD has passed.
+  await calls.timestamps.next(version, calls.nowMs() + calls.timeoutMs);
+  return { ...at, version };
 }

@@ -8,6 +8,8 @@ import type { StoreGaps } from './store-snapshot.js';
 export interface ExportSource extends RowSnapshot {
   /** False if a cluster may discard the snapshot while it is being read. */
   readonly isHeld?: boolean;
+  /** True if the regions of a cluster had to be read one by one, without a common order of their writes. */
+  readonly isByRegion?: boolean;
   /** Only the workdir of a store has this method. */
   gapsIn?(range: RowRange): StoreGaps;
 }

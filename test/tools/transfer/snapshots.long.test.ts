@@ -60,6 +60,33 @@ it.each([[[]], [['n']]])(
   },
 );
 
+it('goes on region by region when outages of PD enclose its snapshot', async () => {
+  const world = await new SplitWorld(1, ['g', 'n'], { times: TIMES }, [1]).start();
+  const [db, env] = [await world.connect(), world.clientEnv()];
+  const open = async (asOf?: number) =>
+    ClusterSnapshot.open(env, await reachCluster(env, world.addresses), asOf);
+  const writeWithoutPd = async (value: string) => {
+    world.kill('pd');
+    await world.settled(db.put('z', value));
+    await world.settled(world.startPd());
+    await world.settled(db.batch(['a', 'y'].map((key) => ({ type: 'put', key, value }))));
+    await world.world.run(5000);
+  };
+  await writeWithoutPd('1');
+  const [asOf, present] = [env.clock.nowMs(), await world.settled(open())];
+  expect([await world.settled(rowsOf(present.scan({}))), present.isByRegion]).toEqual([
+    'a=1 y=1 z=1',
+    false,
+  ]);
+  await world.world.run(100);
+  await writeWithoutPd('2');
+  for (const snapshot of [present, await world.settled(open(asOf))]) {
+    expect(await world.settled(rowsOf(snapshot.scan({})))).toBe('a=1 y=1 z=1');
+    expect(await world.settled(rowsOf(snapshot.scan({ lt: 'z' })))).toBe('a=1 y=1');
+    expect(snapshot.isByRegion).toBe(true);
+  }
+});
+
 it('resolves the locks in the workdir of a store, and names what the store lacks', async () => {
   // Store 1 has the keys before "t".
   const regions = regionsCutAt(['g', 't'], [1]).map((region, i) =>
