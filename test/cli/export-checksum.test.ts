@@ -50,6 +50,15 @@ it('refuses a file that was cut off or changed, and a checksum that it cannot re
   await check(path, '');
 });
 
+it('imports a file without a path, and one beside the checksum of another program', async () => {
+  const path = await exportTo('foreign');
+  writeFileSync(`${path}.checksum`, `${'9f'.repeat(32)}  foreign\n`);
+  await check(path, `${LINES[0]}\n`);
+  const source = await openSource('import', path, new AbortController().signal);
+  for (const name of [path, `${path}.checksum`]) rmSync(name);
+  await checkExport(source, true).finally(source.close);
+});
+
 it('never leaves the checksum of an earlier export', async () => {
   const path = await exportTo('again');
   symlinkSync(path, join(directory, 'link'));

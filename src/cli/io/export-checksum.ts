@@ -20,6 +20,8 @@ import type { Source } from './source.js';
 
 const FORMAT = 1;
 const SUFFIX = '.checksum';
+/** Matches what sha256sum, cksum and similar programs print. Users may keep that under the same name. */
+const FOREIGN_CHECKSUM = /^\s*\w/;
 
 interface Checksum {
   readonly rows: number;
@@ -53,8 +55,9 @@ export async function commitExport(file: OutputFile, path: string, rows: number)
  */
 export async function checkExport({ name, reread }: Source, isQuiet: boolean): Promise<void> {
   if (reread === undefined) return;
-  const expected =
-    (await readChecksum(name + SUFFIX)) ?? (await readChecksum((await realpath(name)) + SUFFIX));
+  // An open file may have no path any more, such as the temporary file behind /dev/stdin in a here-document.
+  const path = await realpath(name).catch(() => name);
+  const expected = (await readChecksum(name + SUFFIX)) ?? (await readChecksum(path + SUFFIX));
   if (expected === undefined) return;
   const hash = createHash('sha256');
   for await (const chunk of withProgress(reread(), isQuiet)) hash.update(chunk);
@@ -120,7 +123,9 @@ async function readChecksum(
     throw error;
   });
   if (bytes === undefined) return undefined;
-  const { format, rows, sha256 } = fieldsOf(decodeText(bytes, path));
+  const text = decodeText(bytes, path);
+  if (FOREIGN_CHECKSUM.test(text)) return undefined;
+  const { format, rows, sha256 } = fieldsOf(text);
   if (format === FORMAT && Number.isSafeInteger(rows) && typeof sha256 === 'string') {
     return { rows: rows as number, sha256: sha256.toLowerCase(), path };
   }
