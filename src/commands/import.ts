@@ -197,7 +197,8 @@ class ImportMeter {
 
 function summaryOf({ from, to, batches }: ImportResult, elapsedMs: number): ImportSummary {
   return {
-    rows: to.rows - from.rows,
+    // This run may leave out collections whose heads an earlier run has counted.
+    rows: Math.max(0, to.rows - from.rows),
     bytes: to.offset - from.offset,
     bad_lines: to.bad - from.bad,
     expired_rows: to.expired - from.expired,

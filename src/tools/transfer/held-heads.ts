@@ -29,7 +29,8 @@ interface Parts {
   /** The value of the owner row. */
   owner: string | undefined;
   hasHead: boolean;
-  hasElements: boolean;
+  /** The key of the first element row. */
+  element: string | undefined;
   /** A skipped line was, or may have been, one of the elements. */
   isTorn: boolean;
 }
@@ -37,11 +38,15 @@ interface Parts {
 export interface LackingCollection {
   readonly key: Uint8Array;
   readonly line: number;
+  /** The id of the rows that the import has written in vain, or undefined if they belong to another key. */
+  readonly unusedId: Uint8Array | undefined;
 }
 
 /** The rows that publish one collection. `head` is undefined if the source has only its elements, which the reaper then deletes. */
 export interface Publication {
-  readonly head: ParsedRow | undefined;
+  readonly head: (ParsedRow & { readonly key: Uint8Array; readonly line: number }) | undefined;
+  /** The key of one of the element rows, if there is any. */
+  readonly element?: Uint8Array | undefined;
   readonly owner: ParsedRow & { readonly key: Uint8Array };
 }
 
@@ -60,6 +65,8 @@ export class HeldHeads {
   /** The collection of the last row, if that was an element. */
   #last: Parts | undefined;
   #isAfterBadLine = false;
+  /** The ids whose first element has followed their head since the last call of `takeBegun`. */
+  readonly #begun: string[] = [];
 
   get isEmpty(): boolean {
     return this.#heads.size + this.#parts.size === 0;
@@ -75,7 +82,8 @@ export class HeldHeads {
     if (typeof key !== 'string' && key.length >= COLLECTION_PREFIX_BYTES) {
       if (isInRange(ELEMENT_ROWS, key)) {
         this.#last = this.#partsOf(key);
-        this.#last.hasElements = true;
+        if (this.#last.element === undefined && this.#last.hasHead) this.#begun.push(idTextOf(key));
+        this.#last.element ??= textOf(key);
         this.#last.isTorn ||= isAfterBadLine;
         return false;
       }
@@ -106,6 +114,11 @@ export class HeldHeads {
       line,
     });
     return true;
+  }
+
+  /** Returns the ids of the collections whose elements have begun since the last call. */
+  takeBegun(): Uint8Array[] {
+    return this.#begun.splice(0).map(bytesOf);
   }
 
   /** Records a line that the import skips. If its key is not known, it may have been an element of either neighbour. */
@@ -144,13 +157,14 @@ export class HeldHeads {
       const parts = this.#parts.get(id);
       // A list or a stream keeps its id when its last element row is deleted.
       const needsElements = !['list', 'stream'].includes(typeOfValue(bytesOf(value)));
-      const isWhole =
-        parts?.owner !== undefined && !parts.isTorn && (parts.hasElements || !needsElements);
+      const hasElements = parts?.element !== undefined || !needsElements;
+      const isWhole = parts?.owner !== undefined && !parts.isTorn && hasElements;
       // Two keys cannot share elements.
       if (isWhole && !taken.has(id)) taken.add(id);
       else {
-        lacking.push({ key: bytesOf(key), line });
+        lacking.push({ key: bytesOf(key), line, unusedId: isWhole ? undefined : bytesOf(id) });
         this.#heads.delete(name);
+        if (!isWhole) this.#parts.delete(id);
       }
     }
     return lacking;
@@ -163,15 +177,18 @@ export class HeldHeads {
       value,
       expiresAt: 0,
     });
-    for (const { key, value, id, expiresAt, isRedis } of this.#heads.values()) {
+    for (const { key, value, id, expiresAt, isRedis, line } of this.#heads.values()) {
       const head = {
         key: bytesOf(key),
         value: bytesOf(value),
         expiresAt,
+        line,
         ...(isRedis ? { isRedis } : {}),
       };
+      const text = this.#parts.get(id)?.element;
+      const element = text === undefined ? undefined : bytesOf(text);
       this.#parts.delete(id);
-      yield { head, owner: ownerRow(id, ownerValue(head.key)) };
+      yield { head, element, owner: ownerRow(id, ownerValue(head.key)) };
     }
     for (const [id, { owner }] of this.#parts) {
       if (owner !== undefined) yield { head: undefined, owner: ownerRow(id, bytesOf(owner)) };
@@ -185,7 +202,7 @@ export class HeldHeads {
     if (parts === undefined)
       this.#parts.set(
         id,
-        (parts = { owner: undefined, hasHead: false, hasElements: false, isTorn: false }),
+        (parts = { owner: undefined, hasHead: false, element: undefined, isTorn: false }),
       );
     return parts;
   }

@@ -26,6 +26,7 @@ import {
 import { LineReader } from './line-reader.js';
 import { parseLine } from './parse-line.js';
 import type { ParsedRow } from './row-line.js';
+import { dropUnowned, stateOf } from './stored-collections.js';
 import type { RowStore, RowWrite } from '../../api/row-store.js';
 
 /** A batch is submitted as soon as it reaches either limit. */
@@ -69,7 +70,7 @@ export interface ImportOptions {
 }
 
 type ImportStore = Pick<RowStore, 'batch' | 'batchBytesMax' | 'notes'> &
-  Partial<Pick<RowStore, 'get'>>;
+  Partial<Pick<RowStore, 'get' | 'scan'>>;
 
 export interface ImportResult {
   /** The position at which this run began, which is START unless it resumed an earlier run. */
@@ -212,12 +213,13 @@ class ImportRun {
 
   /** Writes the heads of the collections, or none of them if one is not whole and must not be skipped. */
   async #publish(held: HeldHeads): Promise<void> {
-    const { source, isSkippingBad, onBadLine, signal } = this.#options;
+    const { source, isSkippingBad, signal } = this.#options;
     const lacking = held.takeLacking();
-    for (const { key, line } of lacking) {
-      const problem = `the source lacks elements of the Redis collection ${shownKey(encodeKey(FAMILY_DEFAULT, key))}`;
+    for (const { key, line, unusedId } of lacking) {
+      const problem = `the source lacks elements of ${collectionName(key)}`;
       if (!isSkippingBad) throw lackingElements(source, line, problem, lacking.length);
-      onBadLine?.(line, problem);
+      if (unusedId !== undefined) await dropUnowned(this.#store, unusedId, this.#write);
+      this.#leaveOut(line, problem);
     }
     let some: Publication[] = [];
     for (const publication of held.publications()) {
@@ -227,24 +229,32 @@ class ImportRun {
       some = [];
     }
     await this.#publishSome(some);
-    const { rows, bad } = this.#position;
-    this.#position = { ...this.#position, rows: rows - lacking.length, bad: bad + lacking.length };
   }
 
   async #publishSome(some: readonly Publication[]): Promise<void> {
-    // An interrupted run may have published some, and clients may have changed or deleted them since.
-    const isResumed = this.#from.offset > 0;
-    const known = await Promise.all(
-      some.map(async ({ head, owner }) => (isResumed || !head) && this.#has(owner.key)),
-    );
-    const rows = some.flatMap(({ head, owner }, i) =>
-      known[i] ? [] : head ? [head, owner] : [owner],
-    );
+    const { source, isSkippingBad } = this.#options;
+    const states = await Promise.all(some.map((one) => stateOf(this.#store, one)));
+    const rows: ParsedRow[] = [];
+    for (const [i, { head, owner }] of some.entries()) {
+      if (states[i] === 'ready') rows.push(...(head === undefined ? [owner] : [head, owner]));
+      if (states[i] !== 'gone' || head === undefined) continue;
+      const problem = `${collectionName(head.key)} was deleted or renamed during the import`;
+      // An interrupted run may have published the collection, and a client may have deleted it since.
+      if (!isSkippingBad && this.#from.offset === 0) throw takenAway(source, head.line, problem);
+      this.#leaveOut(head.line, problem);
+    }
     if (rows.length > 0)
       await this.#store.batch(
         rows.map((row) => this.#writeOf(row)),
         this.#write,
       );
+  }
+
+  /** Counts a head that has been held as a bad line instead of a row. */
+  #leaveOut(line: number, problem: string): void {
+    const { rows, bad } = this.#position;
+    this.#position = { ...this.#position, rows: rows - 1, bad: bad + 1 };
+    this.#options.onBadLine?.(line, problem);
   }
 
   async #forget(): Promise<void> {
@@ -278,6 +288,8 @@ class ImportRun {
       this.#replay.push(chunk.subarray(0, length));
       while (this.#replay.next()) this.#replayLine(this.#held);
       if (this.#skipBytes === 0 && this.#replay.finish()) this.#replayLine(this.#held);
+      // The stored elements of these collections are this import's own.
+      this.#held.takeBegun();
     }
     return chunk.subarray(length);
   }
@@ -395,6 +407,10 @@ class ImportRun {
     const heads = this.#heldNow.splice(0);
     await this.#options.checkBatch?.(this.#operations.concat(heads));
     if (this.#held?.isEmpty !== false) return;
+    // An abandoned import of an earlier export may have left elements that these collections no longer have.
+    await Promise.all(
+      this.#held.takeBegun().map((id) => dropUnowned(this.#store, id, this.#write)),
+    );
     this.#operations = await this.#held.withoutForeignElements(this.#operations, (key) =>
       this.#has(key),
     );
@@ -435,6 +451,16 @@ class ImportRun {
   #throwIfFailed(): void {
     if (this.#failure !== undefined) throw this.#failure.error;
   }
+}
+
+const collectionName = (key: Uint8Array): string =>
+  `the Redis collection ${shownKey(encodeKey(FAMILY_DEFAULT, key))}`;
+
+function takenAway(source: string, line: number, problem: string): NokvError {
+  return new NokvError('NOKV_CONFLICT', `Cannot import line ${line} of ${source}: ${problem}`, {
+    hint: 'Another import has written the same collection. Import one source at a time, and begin again with --restart',
+    details: { source, line },
+  });
 }
 
 function lackingElements(source: string, line: number, problem: string, count: number): NokvError {

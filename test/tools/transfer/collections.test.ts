@@ -3,8 +3,10 @@ import { Readable } from 'node:stream';
 import { beforeAll, expect, it } from 'vitest';
 import { exportedPages } from '../../../src/api/redis-empty-key.js';
 import type { RowRange } from '../../../src/api/row-store.js';
+import { SILENT_LOG } from '../../../src/base/env.js';
 import type { Db } from '../../../src/engine/db.js';
 import { refuseKnownCollections } from '../../../src/redis/backend/embedded/import-check.js';
+import { Reaper } from '../../../src/redis/keyspace/reaper.js';
 import { DbRows } from '../../../src/tools/transfer/db-rows.js';
 import { withCollections } from '../../../src/tools/transfer/export-collections.js';
 import { importLines, type ImportOptions } from '../../../src/tools/transfer/import.js';
@@ -21,8 +23,12 @@ async function exportOf(db: Db, range: RowRange): Promise<string[]> {
   return lines;
 }
 
-function importInto(db: Db, lines: readonly string[], options: Partial<ImportOptions> = {}) {
-  const store = new DbRows(db);
+function importInto(
+  db: Db,
+  lines: readonly string[],
+  options: Partial<ImportOptions> = {},
+  store = new DbRows(db),
+) {
   return importLines(store, Readable.from(lines.map((line) => Buffer.from(`${line}\n`))), {
     source: 'rows.jsonl',
     columnFamily: 'default',
@@ -38,6 +44,8 @@ function importInto(db: Db, lines: readonly string[], options: Partial<ImportOpt
 
 /** The three keys of the prefix, then 60 element rows and an owner row for each set, and one due row. */
 let lines: string[];
+/** The same export after a member was removed. */
+let later: string[];
 let [whole, limited, toEnd] = [0, 0, 0];
 
 beforeAll(async () => {
@@ -52,6 +60,8 @@ beforeAll(async () => {
     await lengthOf({ limit: 1 }),
     await lengthOf({ gte: 'v', limit: 10_000 }),
   ];
+  for (const key of ['u:a', 'u:b']) await run(backend, 0, 'SREM', key, MEMBERS[0]!);
+  later = await exportOf(db, { prefix: 'u:' });
 });
 
 it('exports the rows of the collections of a range once, and in key order', async () => {
@@ -85,6 +95,32 @@ it('leaves out a collection of which a bad line was skipped', async () => {
   const { to } = await importInto(db, lines.with(10, 'damaged'), { isSkippingBad: true });
   expect(to).toMatchObject({ rows: lines.length - 2, bad: 2 });
   expect(Array.from(db.scan({ prefix: 'u:' })).length).toBe(2);
+  expect((await exportOf(db, {})).length).toBe(2 + 61 + 1);
+});
+
+it('does not mix in the elements that an abandoned import of an earlier export has left', async () => {
+  const { db } = await serve();
+  await expect(importInto(db, lines.slice(0, 70))).rejects.toThrow('lacks elements');
+  await importInto(db, later, { isRestart: true });
+  expect(await exportOf(db, {})).toEqual(later);
+});
+
+it('does not publish a collection again that was deleted after an interruption', async () => {
+  const { db, backend, env } = await serve();
+  const store = new DbRows(db);
+  const write = store.batch.bind(store);
+  // The last write of an import deletes its checkpoint.
+  store.batch = (operations, options) =>
+    operations.every(({ type }) => type === 'del')
+      ? Promise.reject(new Error('interrupted'))
+      : write(operations, options);
+  await expect(importInto(db, lines, {}, store)).rejects.toThrow('interrupted');
+  await run(backend, 0, 'DEL', 'u:a');
+  await new Reaper(backend, env.clock, SILENT_LOG).work();
+  const [before, problems] = [await exportOf(db, {}), [] as string[]];
+  await importInto(db, lines, { onBadLine: (_line, problem) => problems.push(problem) });
+  expect(await exportOf(db, {})).toEqual(before);
+  expect(problems).toEqual(['the Redis collection u:a was deleted or renamed during the import']);
 });
 
 it('takes the lines in any order, a renamed collection, and a later row of its key', async () => {

@@ -1,0 +1,52 @@
+/**
+ * Checks what the target of an import has of a Redis collection. Other imports, earlier runs of the same one, clients and the reaper
+ * may all have written or deleted rows under its id.
+ */
+import type { RowStore } from '../../api/row-store.js';
+import { REDIS_EMPTY_KEY } from '../../engine/digest/empty-key.js';
+import { boundsOf } from '../../engine/key-range.js';
+import type { WriteOptions } from '../../engine/requests.js';
+import { collectionIdOf, elementSpan } from '../../redis/keyspace/element-keys.js';
+import { idOfRow, ownerKey } from '../../redis/keyspace/ownership.js';
+import type { Publication } from './held-heads.js';
+
+type Target = Pick<RowStore, 'batch' | 'notes'> & Partial<Pick<RowStore, 'get' | 'scan'>>;
+
+/**
+ * - `ready`: the rows of the collection can be published.
+ * - `present`: the target has the collection already, and clients may have changed it.
+ * - `gone`: the elements have been deleted, or belong to another key or to the reaper.
+ */
+export type CollectionState = 'ready' | 'present' | 'gone';
+
+export async function stateOf(
+  store: Target,
+  { head, element, owner }: Publication,
+): Promise<CollectionState> {
+  if (store.get === undefined) return 'ready';
+  if ((await store.get(owner.key)) === undefined) {
+    // The reaper deletes the owner row last, so a collection that it has collected has no element left.
+    return element === undefined || (await store.get(element)) !== undefined ? 'ready' : 'gone';
+  }
+  if (head === undefined) return 'present';
+  const row = await (head.isRedis === true && store.notes !== undefined
+    ? store.get(REDIS_EMPTY_KEY, { columnFamily: store.notes.columnFamily })
+    : store.get(head.key));
+  const id = row && collectionIdOf(row.value);
+  return id !== undefined && Buffer.compare(id, idOfRow(owner.key)) === 0 ? 'present' : 'gone';
+}
+
+/** Deletes the element rows of a collection that has no owner row. Only an unfinished import leaves such rows, and the reaper skips them. */
+export async function dropUnowned(
+  store: Target,
+  id: Uint8Array,
+  options: WriteOptions,
+): Promise<void> {
+  for await (const page of store.scan?.({ ...boundsOf(elementSpan(id)), keysOnly: true }) ?? []) {
+    if ((await store.get?.(ownerKey(id))) !== undefined) return;
+    await store.batch(
+      page.map(({ key }) => ({ type: 'del', key })),
+      options,
+    );
+  }
+}
