@@ -1,4 +1,6 @@
+import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
@@ -57,6 +59,17 @@ it('imports a file without a path, and one beside the checksum of another progra
   const source = await openSource('import', path, new AbortController().signal);
   for (const name of [path, `${path}.checksum`]) rmSync(name);
   await checkExport(source, true).finally(source.close);
+});
+
+it.runIf(process.platform === 'linux')('exports into a pipe without a path', async () => {
+  const fifo = join(directory, 'fifo');
+  execFileSync('mkfifo', [fifo]);
+  const pipe = await open(fifo, 'r+');
+  rmSync(fifo);
+  symlinkSync(`/dev/fd/${pipe.fd}`, join(directory, 'stdout'));
+  await exportTo('stdout');
+  const { buffer, bytesRead } = await pipe.read().finally(() => pipe.close());
+  expect(buffer.toString('utf8', 0, bytesRead)).toBe(TEXT);
 });
 
 it('never leaves the checksum of an earlier export', async () => {

@@ -35,9 +35,10 @@ export class OutputFile {
   /** Starts a new file. An existing file at `path` keeps its content until `commit`. */
   static async create(path: string): Promise<OutputFile> {
     const found = await stat(path).catch(() => undefined);
-    const target = found === undefined ? path : await realpath(path);
+    // The pipe behind /dev/stdout has no real path.
     if (found !== undefined && !found.isFile())
-      return new OutputFile(target, undefined, await open(target, 'w'));
+      return new OutputFile(path, undefined, await open(path, 'w'));
+    const target = found === undefined ? path : await realpath(path);
     await removeAbandonedFiles(target);
     const partial = `${target}.${process.pid}-${randomBytes(4).toString('hex')}.partial`;
     return new OutputFile(target, partial, await open(partial, 'wx'));
