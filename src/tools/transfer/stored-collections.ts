@@ -36,7 +36,7 @@ export async function stateOf(
   return id !== undefined && Buffer.compare(id, idOfRow(owner.key)) === 0 ? 'present' : 'gone';
 }
 
-/** Deletes the element rows of a collection that has no owner row. Only an unfinished import leaves such rows, and the reaper skips them. */
+/** Deletes the element rows of a collection that has no owner row. Only an unfinished import leaves such rows. */
 export async function dropUnowned(
   store: Target,
   id: Uint8Array,
