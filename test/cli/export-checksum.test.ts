@@ -61,7 +61,7 @@ it('imports a file without a path, and one beside the checksum of another progra
   await checkExport(source, true).finally(source.close);
 });
 
-it.runIf(process.platform === 'linux')('exports into a pipe without a path', async () => {
+it('exports into a pipe without a path', async () => {
   const fifo = join(directory, 'fifo');
   execFileSync('mkfifo', [fifo]);
   const pipe = await open(fifo, 'r+');
