@@ -145,6 +145,7 @@ async function takeBackup(run: Run): Promise<ClusterBackupRecord> {
     const ranges = await readSnapshotTables(env, calls, hold, sinkOf(run, folder, tables), options);
     // A restore may have begun, and even ended, while this client was learning the record from the nodes.
     checkCluster(nodes.record, restore.revision);
+    hold.checkNotRecovered();
     const source = { clusterId, identity: nodes.record.identity };
     const snapshot = { createdMs: Math.floor(hold.wallMs), timestamp: hold.at.version };
     tables.sort(compareTables);

@@ -56,6 +56,7 @@ export async function holdHistory(
   options: HoldOptions = {},
 ): Promise<HistoryHold> {
   const { asOf = 0, isChecked } = options;
+  const { bans } = calls;
   // The first region would convert a wall time, but it may be down, or refuse a time that the holder's regions serve.
   const isOwnTime = asOf > 0 && isChecked === false && calls.isSplit;
   const given = isOwnTime ? undefined : await snapshotOf(env, calls, options);
@@ -68,7 +69,7 @@ export async function holdHistory(
     await readNothing(calls, at).catch((error: unknown) => {
       if (options.isChecked !== false || !isHistoryGone(error)) throw error;
     });
-  return new HistoryHold(env, calls, at, offsetMs);
+  return new HistoryHold(env, calls, at, offsetMs, bans);
 }
 
 async function snapshotOf(
@@ -119,12 +120,14 @@ export class HistoryHold {
   readonly offsetMs: number;
   readonly #env: HoldEnv;
   readonly #calls: ClusterCalls;
+  readonly #bans: number;
   #at: ReadSnapshot;
   /** Undefined after `release`. */
   #timer: Timer | undefined;
 
   /** Callers use `holdHistory` instead of this constructor. */
-  constructor(env: HoldEnv, calls: ClusterCalls, at: ReadSnapshot, offsetMs: number) {
+  constructor(env: HoldEnv, calls: ClusterCalls, at: ReadSnapshot, offsetMs: number, bans: number) {
+    this.#bans = bans;
     this.offsetMs = offsetMs;
     this.#env = env;
     this.#calls = calls;
@@ -140,6 +143,17 @@ export class HistoryHold {
   /** The wall time of the snapshot, in milliseconds. */
   get wallMs(): number {
     return this.#at.timeMs - this.offsetMs;
+  }
+
+  /**
+   * Checks that no recovery has taken back writes since the hold was taken. A reader calls this after its reads, because a recovered
+   * region that keeps the history of a migration still serves the snapshot. @throws NokvError NOKV_HISTORY_GONE
+   */
+  checkNotRecovered(): void {
+    if (this.#calls.bans === this.#bans) return;
+    const message =
+      'Cannot read the snapshot: the cluster has been recovered from lost stores since';
+    throw new NokvError('NOKV_HISTORY_GONE', message, { hint: 'Run the command again' });
   }
 
   /** Moves the hold forward to a timestamp, and so gives up the history before it. An earlier timestamp has no effect. */

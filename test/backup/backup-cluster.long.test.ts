@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { backupCluster, type ClusterBackupOptions } from '../../src/backup/backup-cluster.js';
 import { NokvError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
+import { AdminSession } from '../../src/client/admin/admin-session.js';
 import type { ClusterClient } from '../../src/client/cluster-client.js';
 import { reachCluster } from '../../src/client/routing/reach-cluster.js';
 import { readClusterRecord, readTable } from '../../src/engine/backup/cluster-backup.js';
@@ -219,6 +220,19 @@ describe('backupCluster', () => {
     const third = await backup({ onSnapshot: ({ at }) => void snapshots.push(at.version) });
     expect(third).toMatchObject({ id: 3, digest: second.digest, timestamp: snapshots[1] });
     expect(await objects()).toEqual([...kept, ...third.tables.map(({ name }) => name)].sort());
+
+    // A recovery may have taken back writes that the earlier tables have.
+    snapshots.length = 0;
+    const session = new AdminSession(env, world.addresses, {});
+    const merge = { ...cluster.nodes.record, bannedStores: [9] };
+    const fourth = await backup({
+      onSnapshot: async ({ at }) => {
+        snapshots.push(at.version);
+        for (const address of world.addresses)
+          await session.send(address, { kind: 'record', merge });
+      },
+    });
+    expect(fourth.timestamp).toBe(snapshots[1]);
 
     const { record } = cluster.nodes;
     for (const [change, hint] of [

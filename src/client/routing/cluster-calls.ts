@@ -138,6 +138,11 @@ export class ClusterCalls {
     return this.#isClosed;
   }
 
+  /** The number of banned stores, which grows with every recovery from a lost majority. */
+  get bans(): number {
+    return this.#nodes.record.bannedStores.length;
+  }
+
   /** True if the cluster has several regions. A snapshot that is valid in all of them must then come from PD. */
   get isSplit(): boolean {
     return this.#nodes.routes.isSplit;

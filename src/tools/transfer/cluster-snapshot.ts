@@ -80,6 +80,7 @@ export class ClusterSnapshot implements RowSnapshot {
     );
     try {
       for (let page = await scan.page(); page.length > 0; page = await scan.page()) yield page;
+      this.#hold?.checkNotRecovered();
     } finally {
       scan.close();
     }
