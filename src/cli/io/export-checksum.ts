@@ -10,9 +10,6 @@ import { createHash } from 'node:crypto';
 import { readFile, realpath, rm } from 'node:fs/promises';
 import { NokvError } from '../../base/errors.js';
 import { decodeText, textChunks } from '../../base/text.js';
-import { LineReader } from '../../tools/transfer/line-reader.js';
-import { parseLine } from '../../tools/transfer/parse-line.js';
-import { encodeRow } from '../../tools/transfer/row-line.js';
 import { formatBytes, formatCount, formatCountOf } from '../format/units.js';
 import { OutputFile } from './output-file.js';
 import { startProgress } from './progress.js';
@@ -50,10 +47,14 @@ export async function commitExport(file: OutputFile, path: string, rows: number)
 }
 
 /**
- * Compares a regular file with its checksum, if it has one.
+ * Compares a regular file with its checksum, if it has one. `checksumOfRows` is needed for a file whose bytes have changed.
  * @throws NokvError NOKV_INVALID if they differ or the checksum is unreadable, NOKV_FORMAT; a system error
  */
-export async function checkExport({ name, reread }: Source, isQuiet: boolean): Promise<void> {
+export async function checkExport(
+  { name, reread }: Source,
+  checksumOfRows: (text: AsyncIterable<Uint8Array>) => Promise<Checksum>,
+  isQuiet: boolean,
+): Promise<void> {
   if (reread === undefined) return;
   // An open file may have no path any more, such as the temporary file behind /dev/stdin in a here-document.
   const path = await realpath(name).catch(() => name);
@@ -88,30 +89,6 @@ async function* withProgress(
   } finally {
     progress.stop();
   }
-}
-
-/** Computes the checksum that an export of the valid rows of a text would have. */
-async function checksumOfRows(chunks: AsyncIterable<Uint8Array>): Promise<Checksum> {
-  const hash = createHash('sha256');
-  const reader = new LineReader(0, 0, 0);
-  const bytesOf = (field: string | Uint8Array): Uint8Array =>
-    typeof field === 'string' ? Buffer.from(field) : field;
-  let rows = 0;
-  const takeLine = (): void => {
-    const row = parseLine(reader);
-    // The import itself reports a line that is no row.
-    if (typeof row !== 'object' || 'problem' in row) return;
-    hash
-      .update(encodeRow({ ...row, key: bytesOf(row.key), value: bytesOf(row.value) }))
-      .update('\n');
-    rows++;
-  };
-  for await (const chunk of chunks) {
-    reader.push(chunk);
-    while (reader.next()) takeLine();
-  }
-  if (reader.finish()) takeLine();
-  return { rows, sha256: hash.digest('hex') };
 }
 
 async function readChecksum(

@@ -1,9 +1,23 @@
 /** Describes what the export of one store's workdir lacks. */
-import type { KeyRange } from '../../engine/key-range.js';
-import { wallMsOf } from '../../raftstore/region/timestamp.js';
-import type { StoreGaps } from '../../tools/transfer/store-snapshot.js';
 import { formatKey, type KeyFormat } from '../format/key-format.js';
 import { formatCount, formatTime } from '../format/units.js';
+
+interface KeyRange {
+  readonly start: Uint8Array | undefined;
+  readonly end: Uint8Array | undefined;
+}
+
+/** What `StoreSnapshot.gapsIn` returns. */
+interface StoreGaps {
+  readonly missingRanges: readonly KeyRange[];
+  readonly incompleteRegions: readonly (KeyRange & { readonly regionId: number })[];
+  readonly undecided: readonly {
+    readonly startTs: number;
+    readonly startMs: number;
+    readonly keys: readonly Uint8Array[];
+  }[];
+  readonly missingCollections: readonly Uint8Array[];
+}
 
 /** The text names this many keys of a transaction. --json has all of them. */
 const KEYS_NAMED_MAX = 10;
@@ -28,8 +42,8 @@ export function gapLines(gaps: StoreGaps, format: KeyFormat): string[] {
         `the export may lack writes ${rangeText(region)}: region ${region.regionId} has Raft log entries that this store has not applied`,
     ),
     ...gaps.undecided.map(
-      ({ startTs, keys }) =>
-        `the export lacks transaction ${startTs} of ${formatTime(wallMsOf(startTs))}, whose outcome is not known here: ${keysText(keys)}`,
+      ({ startTs, startMs, keys }) =>
+        `the export lacks transaction ${startTs} of ${formatTime(startMs)}, whose outcome is not known here: ${keysText(keys)}`,
     ),
     ...gaps.missingCollections.map(
       (key) =>

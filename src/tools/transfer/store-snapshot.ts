@@ -22,6 +22,7 @@ import { RAFT_DIRECTORY } from '../../log/raft-log-files.js';
 import { replayRaftLog } from '../../raft/log/log-replay.js';
 import { decodeRegionMeta, type RegionMeta } from '../../raftstore/region/metadata.js';
 import { decodeStoreRow, regionKey, STORE_KEY } from '../../raftstore/region/store-rows.js';
+import { wallMsOf } from '../../raftstore/region/timestamp.js';
 import { collectionIdOf, elementSpan } from '../../redis/keyspace/element-keys.js';
 import { ownerKey } from '../../redis/keyspace/ownership.js';
 import { DbRows } from './db-rows.js';
@@ -34,7 +35,11 @@ export interface StoreGaps {
   /** The regions whose Raft log has entries that the store has not applied. */
   readonly incompleteRegions: readonly RegionMeta[];
   /** The transactions whose outcome the store does not know, with the keys that they have locked here. Their writes are left out. */
-  readonly undecided: readonly { readonly startTs: number; readonly keys: readonly Uint8Array[] }[];
+  readonly undecided: readonly {
+    readonly startTs: number;
+    readonly startMs: number;
+    readonly keys: readonly Uint8Array[];
+  }[];
   /** The keys of Redis collections that were left out, because their elements lie in a missing range. */
   readonly missingCollections: readonly Uint8Array[];
 }
@@ -145,7 +150,11 @@ export class StoreSnapshot implements RowSnapshot {
         .map((gap) => intersectRanges(gap, keys))
         .filter((gap) => !isEmptyRange(gap)),
       incompleteRegions,
-      undecided: Array.from(undecided, ([startTs, locked]) => ({ startTs, keys: locked })),
+      undecided: Array.from(undecided, ([startTs, locked]) => ({
+        startTs,
+        startMs: wallMsOf(startTs),
+        keys: locked,
+      })),
       missingCollections: this.#missingCollections,
     };
   }

@@ -30,6 +30,7 @@ let member: PdMember | undefined;
 let link: PdLink | undefined;
 let http: MetricsServer | undefined;
 let browser: Browser | undefined;
+let report: () => Promise<unknown>;
 
 const keyOf = (i: number): string => (i === 1 ? `0${HTML}` : `k${String(i).padStart(5, '0')}`);
 
@@ -57,9 +58,10 @@ async function openPage(): Promise<void> {
   link = asking;
   const alarms = [{ kind: 'disk-slow', regionId: 0, detail: HTML, ageMs: 0 }];
   const status = { ...statusOf(1, regions()), host: HTML, alarms };
+  report = () => asking.report(status, 0);
   // An election is under way.
   while (
-    !(await asking.report(status, 0).then(
+    !(await report().then(
       () => true,
       () => false,
     ))
@@ -134,7 +136,10 @@ describe.runIf(has('Chromium', executablePath !== undefined))('the page in a bro
   });
 
   it('lists regions with a problem', async () => {
-    expect(await textOf('#tiles button')).toBe('1has a problem');
+    // On a busy machine the first report is stale by now, which would be a problem of every region.
+    await expect
+      .poll(() => report().then(() => textOf('#tiles button')), { interval: 1000 })
+      .toBe('1has a problem');
     await page.locator('#tiles button').first().press('Enter');
     expect(await textOf('#regions tbody tr td')).toBe('42');
     expect(await textOf('#regions tbody tr td:last-child')).toBe('store 3 away');
