@@ -8,6 +8,7 @@ import { checkExport, commitExport } from '../../src/cli/io/export-checksum.js';
 import { checksumOfRows } from '../../src/tools/transfer/row-checksum.js';
 import { OutputFile } from '../../src/cli/io/output-file.js';
 import { openSource } from '../../src/cli/io/source.js';
+import { hasLinux } from '../requires.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'nokv-checksum-'));
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -62,7 +63,7 @@ it('imports a file without a path, and one beside the checksum of another progra
   await checkExport(source, checksumOfRows, true).finally(source.close);
 });
 
-it('exports into a pipe without a path', async () => {
+it.runIf(hasLinux())('exports into a pipe without a path', async () => {
   const fifo = join(directory, 'fifo');
   execFileSync('mkfifo', [fifo]);
   const pipe = await open(fifo, 'r+');
