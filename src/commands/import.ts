@@ -13,7 +13,7 @@ import { formatBytes, formatCount, formatCountOf, formatDuration } from '../cli/
 import { startProgress, type Progress } from '../cli/io/progress.js';
 import { openSource, type Source } from '../cli/io/source.js';
 import { checkExport } from '../cli/io/export-checksum.js';
-import { checksumOfRows } from '../tools/transfer/row-checksum.js';
+import { canonicalLines } from '../tools/transfer/canonical-lines.js';
 import { openRowsToWrite } from '../tools/open-rows.js';
 import { refuseKnownCollections } from '../redis/backend/embedded/import-check.js';
 import { START, type ImportPosition } from '../tools/transfer/import-position.js';
@@ -84,7 +84,7 @@ export default class Import extends BaseCommand<typeof Import> {
     const source = await openSource('import', this.args.file, this.signal);
     try {
       const { flags } = this;
-      if (!flags['ignore-checksum']) await checkExport(source, checksumOfRows, flags.quiet);
+      if (!flags['ignore-checksum']) await checkExport(source, canonicalLines, flags.quiet);
       const store = await openRowsToWrite(flags, flags.options, {
         amongFiles: flags['among-files'],
         ...durabilityOption(flags.durability),

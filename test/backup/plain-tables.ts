@@ -2,7 +2,6 @@
 import { KIND_DELETE, KIND_PUT } from '../../src/engine/entry.js';
 import { MemoryFile } from '../../src/engine/external/memory-file.js';
 import { PlainTableBuilder } from '../../src/engine/external/plain-table.js';
-import type { EntryCursor } from '../../src/engine/iterators/entry-cursor.js';
 import { encodeKey, FAMILY_DEFAULT } from '../../src/engine/key.js';
 
 /** A value of undefined is a delete. */
@@ -24,7 +23,7 @@ export function tableOf(rows: readonly Row[], family = FAMILY_DEFAULT): Uint8Arr
       ...{ valueBytes, valueStart: 0, valueLength: valueBytes.length },
       kind: value === undefined ? KIND_DELETE : KIND_PUT,
     };
-    builder.add(row as EntryCursor, expiresAt);
+    builder.add(row, expiresAt);
   }
   builder.finish();
   return file.bytes;

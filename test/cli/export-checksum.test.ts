@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { checkExport, commitExport } from '../../src/cli/io/export-checksum.js';
-import { checksumOfRows } from '../../src/tools/transfer/row-checksum.js';
+import { canonicalLines } from '../../src/tools/transfer/canonical-lines.js';
 import { OutputFile } from '../../src/cli/io/output-file.js';
 import { openSource } from '../../src/cli/io/source.js';
 import { hasLinux } from '../requires.js';
@@ -29,7 +29,7 @@ async function exportTo(name: string, lines = LINES, rows = lines.length): Promi
 async function check(path: string, content?: string | Buffer): Promise<void> {
   if (content !== undefined) writeFileSync(path, content);
   const source = await openSource('import', path, new AbortController().signal);
-  await checkExport(source, checksumOfRows, true).finally(source.close);
+  await checkExport(source, canonicalLines, true).finally(source.close);
 }
 
 it('accepts the rows of an export however both files were saved', async () => {
@@ -60,7 +60,7 @@ it('imports a file without a path, and one beside the checksum of another progra
   await check(path, `${LINES[0]}\n`);
   const source = await openSource('import', path, new AbortController().signal);
   for (const name of [path, `${path}.checksum`]) rmSync(name);
-  await checkExport(source, checksumOfRows, true).finally(source.close);
+  await checkExport(source, canonicalLines, true).finally(source.close);
 });
 
 it.runIf(hasLinux())('exports into a pipe without a path', async () => {

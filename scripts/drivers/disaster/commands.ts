@@ -63,7 +63,7 @@ export class Commands {
 
   /** Runs a command with --json, and returns its data. @throws Violation if the command fails */
   async call<T>(args: readonly string[]): Promise<T> {
-    return dataOf<T>(args, await this.start([...args, '--json']).ended);
+    return dataOf(args, await this.start([...args, '--json']).ended) as T;
   }
 
   /** Like `call`, but first starts the same command and kills it. `name` stands for commands of a similar duration. */
@@ -74,7 +74,7 @@ export class Commands {
       const pause = this.#run.pause(this.#run.random.between(START_MS, lastMs));
       await Promise.race([pause, started.ended]);
       const outcome = await this.kill(name, started);
-      if (outcome.status !== null) return dataOf<T>(args, outcome);
+      if (outcome.status !== null) return dataOf(args, outcome) as T;
     }
     const startMs = performance.now();
     const data = await this.call<T>(args);
@@ -83,7 +83,7 @@ export class Commands {
   }
 }
 
-function dataOf<T>(args: readonly string[], { status, output, errors }: Outcome): T {
+function dataOf(args: readonly string[], { status, output, errors }: Outcome): unknown {
   check(status === 0, () => `nokv ${args.join(' ')}: status ${status}\n${output}${errors}`);
-  return (JSON.parse(output) as { data: T }).data;
+  return (JSON.parse(output) as { data: unknown }).data;
 }

@@ -20,6 +20,12 @@ const SUFFIX = '.checksum';
 /** Matches what sha256sum, cksum and similar programs print. Users may keep that under the same name. */
 const FOREIGN_CHECKSUM = /^\s*\w/;
 
+/** Passes the line that an export would have written for each row of a text to `onLine`. */
+type CanonicalLines = (
+  text: AsyncIterable<Uint8Array>,
+  onLine: (line: string | Uint8Array) => void,
+) => Promise<void>;
+
 interface Checksum {
   readonly rows: number;
   readonly sha256: string;
@@ -47,12 +53,12 @@ export async function commitExport(file: OutputFile, path: string, rows: number)
 }
 
 /**
- * Compares a regular file with its checksum, if it has one. `checksumOfRows` is needed for a file whose bytes have changed.
+ * Compares a regular file with its checksum, if it has one.
  * @throws NokvError NOKV_INVALID if they differ or the checksum is unreadable, NOKV_FORMAT; a system error
  */
 export async function checkExport(
   { name, reread }: Source,
-  checksumOfRows: (text: AsyncIterable<Uint8Array>) => Promise<Checksum>,
+  canonicalLines: CanonicalLines,
   isQuiet: boolean,
 ): Promise<void> {
   if (reread === undefined) return;
@@ -63,7 +69,10 @@ export async function checkExport(
   const hash = createHash('sha256');
   for await (const chunk of withProgress(reread(), isQuiet)) hash.update(chunk);
   if (hash.digest('hex') === expected.sha256) return;
-  const found = await checksumOfRows(textChunks(withProgress(reread(), isQuiet), name));
+  const found = await checksumOfRows(
+    textChunks(withProgress(reread(), isQuiet), name),
+    canonicalLines,
+  );
   if (found.sha256 === expected.sha256) return;
   const what =
     found.rows === expected.rows
@@ -89,6 +98,19 @@ async function* withProgress(
   } finally {
     progress.stop();
   }
+}
+
+async function checksumOfRows(
+  text: AsyncIterable<Uint8Array>,
+  canonicalLines: CanonicalLines,
+): Promise<Checksum> {
+  const hash = createHash('sha256');
+  let rows = 0;
+  await canonicalLines(text, (line) => {
+    hash.update(line).update('\n');
+    rows++;
+  });
+  return { rows, sha256: hash.digest('hex') };
 }
 
 async function readChecksum(
