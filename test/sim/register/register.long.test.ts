@@ -42,7 +42,17 @@ describe('a simulated cluster', TIMEOUT, () => {
     // It also lacks the client API, and the faults that are aimed at the product's commits, PD and cluster time.
     const api = ['increments', 'flushes', 'changes', 'apiSeeds', 'knobSeeds'];
     const apiFaults = ['blackouts', 'replyLosses', 'pdOutages', 'pdRebuilds', 'clockLeaps'];
+    // Only the scenarios count these.
+    const scenarios = [
+      'backups',
+      'restores',
+      'recoveredRegions',
+      'emptyRegions',
+      'rolledForward',
+      'rolledBack',
+    ];
     const none = new Set([
+      ...scenarios,
       'undecided',
       'transfers',
       'copies',
