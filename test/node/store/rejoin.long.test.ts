@@ -81,10 +81,9 @@ describe('rejoinStore', () => {
     const before = world.machine(3).disk.list(WORKDIR);
     const refused = rejoin(world);
     await expect(refused).rejects.toThrow(reason);
-    // `nokv repair` refuses the workdir of a store.
     await expect(refused).rejects.toHaveProperty(
       'hint',
-      expect.stringContaining('nokv export --workdir'),
+      expect.stringContaining('nokv recover plan'),
     );
     expect(world.machine(3).disk.list(WORKDIR)).toEqual(
       expect.arrayContaining(before.filter((name) => name !== 'LOCK')),
