@@ -56,7 +56,8 @@ export class NodeService implements StoreService, RecordHolder {
   observe(remote: Remote): void {
     const isTrusted = this.record.identity === 0 && this.#mayAdoptFrom(remote);
     observeNode(this.#cluster, remote, isTrusted);
-    // The record may still be on its way to the disk. A wiped store without an identity does not keep it at all.
+    // The check uses the remote record, because this store's own copy changes only after a sync. A wiped store without an identity
+    // does not store the remote record at all.
     if (remote.record.bannedStores.includes(this.#store.options.storeId)) this.#store.stopBanned();
   }
 
