@@ -22,11 +22,13 @@ import { AMOUNT } from '../workloads/bank.js';
 import { ACCOUNTS } from '../workloads/keys.js';
 import type { Death, Machine } from '../world/machine.js';
 import { type DiskWrites, Expectation, readWrites } from './recover-checks.js';
+import { retryOn } from './retry.js';
 import type { Scenario, ScenarioRun } from './scenario.js';
 
 /** The limit of each phase in simulated time. */
 const PHASE_MS = 120_000;
 const KILL: Death = { kind: 'kill' };
+const { attempt, insist } = retryOn((error) => error instanceof NokvError, 200);
 
 export const RECOVER: Scenario = {
   mustCount: ['transfers', 'splits', 'merges', 'recoveredRegions', 'kills', 'powerCuts'],
@@ -53,25 +55,6 @@ function drawRecoveryPlan(random: Prng, { stormMs }: SeedOptions): Plan {
     },
     syncUs: pick(random, 50, 500),
   };
-}
-
-/** Returns undefined if `work` fails with a NokvError. */
-async function attempt<T>(env: Env, work: () => Promise<T>): Promise<T | undefined> {
-  try {
-    return await work();
-  } catch (error) {
-    if (!(error instanceof NokvError)) throw error;
-    env.log.write('info', 'attempt failed', { message: error.message });
-    await env.clock.sleep(200);
-    return undefined;
-  }
-}
-
-async function insist<T extends object>(env: Env, work: () => Promise<T>): Promise<T> {
-  for (;;) {
-    const result = await attempt(env, work);
-    if (result !== undefined) return result;
-  }
 }
 
 class RecoveryRun {
@@ -129,7 +112,6 @@ class RecoveryRun {
       await insist(env, () =>
         client.transaction((txn) => {
           for (const account of ACCOUNTS) txn.put(account, encodeValue(String(AMOUNT)));
-          return {};
         }),
       );
     });
@@ -323,11 +305,9 @@ class RecoveryRun {
     const rows = await run.call(this.#operator, PHASE_MS, async (env) => {
       const client = await this.#connect(env);
       for (const account of ACCOUNTS)
-        await insist(env, () => client.put(`${account}!`, encodeValue('1')).then(() => ({})));
+        await insist(env, () => client.put(`${account}!`, encodeValue('1')));
       const found = await insist(env, () => rowsOf(client.scan({})));
-      const { difference } = await insist(env, async () => ({
-        difference: await operate(env, this.#addresses).compare(),
-      }));
+      const difference = await insist(env, () => operate(env, this.#addresses).compare());
       if (difference !== '') throw new Violation('replicas-equal', difference);
       return found;
     });

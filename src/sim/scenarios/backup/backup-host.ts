@@ -11,6 +11,7 @@ import { openTarget } from '../../../engine/backup/target.js';
 import { isExpected } from '../../expected-errors.js';
 import { pick } from '../../pick.js';
 import type { Machine } from '../../world/machine.js';
+import { retryOn } from '../retry.js';
 import type { ScenarioRun } from '../scenario.js';
 import type { Moment, Receipts } from './receipts.js';
 
@@ -21,18 +22,10 @@ const BACKUP_EVERY_MS = 3000;
 /** The process meets its own lock of the target, a backup loses its snapshot, or a restore cannot reach every node. */
 const PASSING = ['NOKV_LOCKED', 'NOKV_HISTORY_GONE', 'NOKV_REFUSED'] as const;
 
-/** Repeats `work` while it fails with an error that the faults explain. An error that stays ends the run for lack of progress. */
-export async function insist<T>(env: Env, work: () => Promise<T>): Promise<T> {
-  for (;;) {
-    try {
-      return await work();
-    } catch (error) {
-      if (!isExpected(error) && !PASSING.some((code) => hasCode(error, code))) throw error;
-      env.log.write('info', 'the operator tries again', { message: String(error) });
-    }
-    await env.clock.sleep(RETRY_MS);
-  }
-}
+export const { insist } = retryOn(
+  (error) => isExpected(error) || PASSING.some((code) => hasCode(error, code)),
+  RETRY_MS,
+);
 
 export class BackupHost {
   readonly machine: Machine;
