@@ -77,8 +77,11 @@ export async function restoreCluster(
   storm.begin();
   const early = run.start(reader, (env) => readOnceRestored(env, cluster.addresses));
   let task = run.start(host, restore);
-  for (const endUs = world.nowUs + STORM_MS * 1000; !task.isDone && world.nowUs < endUs;) {
-    await run.pass(random.below(pick(random, 100, 1000, 3000)), () => task.isDone);
+  // A restore that has finished is run again too, which must change nothing.
+  for (let leftMs = STORM_MS; leftMs > 0;) {
+    const lifeMs = Math.min(leftMs, random.below(pick(random, 30, 100, 1000, 3000)));
+    await run.pass(lifeMs);
+    leftMs -= lifeMs;
     world.note('the restore is killed, and run again');
     host.die(drawDeath(random));
     task = run.start(host, restore);
