@@ -380,8 +380,11 @@ export class Cluster {
     this.#leftDisks.push({ store: machine.name, disk });
   }
 
-  /** Stops all stores and compares their replicas, on the final disks and on the copies taken at each crash. @throws Violation */
-  async compareReplicas(): Promise<void> {
+  /**
+   * Stops all stores and compares their replicas, on the final disks and on the copies taken at each crash. `hasIngests` is true if the
+   * run has ingested tables. @throws Violation
+   */
+  async compareReplicas(hasIngests = false): Promise<void> {
     for (const store of this.#all) {
       if (store.machine.isRunning) store.machine.die({ kind: 'kill' });
       if (!store.isLost) this.#keepDisk(store);
@@ -390,7 +393,7 @@ export class Cluster {
     for (const { store, disk } of this.#leftDisks.splice(0)) {
       // The event loop of the world has stopped, so syncs must complete by themselves.
       disk.syncMode = 'microtask';
-      for (const replica of await this.#program.readReplicas(disk)) {
+      for (const replica of await this.#program.readReplicas(disk, hasIngests)) {
         this.#counts.replicas++;
         const { regionId, applied, content, nowMs, written } = replica;
         for (const row of written) this.written.push(row);

@@ -235,8 +235,11 @@ export interface ClusterProgram {
   operate?(env: Env, addresses: readonly string[]): SimOperator;
   /** Absent if the program always starts with empty disks. */
   readonly migration?: SimMigration;
-  /** Reads the replicas on a disk. `disk` is a private copy, which this method may change. */
-  readReplicas(disk: MemFs): Promise<readonly Replica[]>;
+  /**
+   * Reads the replicas on a disk. `disk` is a private copy, which this method may change. An ingested table is durable before the applied
+   * index is, so with `hasIngests` the versions above a replica's applied one are ignored, as every read ignores them.
+   */
+  readReplicas(disk: MemFs, hasIngests?: boolean): Promise<readonly Replica[]>;
   /** Describes what is unreadable or lost on a private copy of a disk, or returns ''. Absent if the program repairs no corruption. */
   findCorruption?(disk: MemFs): Promise<string>;
   /** Describes the remaining locks, or returns ''. Absent if the program never takes locks. */

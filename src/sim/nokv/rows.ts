@@ -54,7 +54,7 @@ export function decodeValue(bytes: Uint8Array | undefined): Value {
   return encodeValue(value) === text ? value : `torn: ${text}`;
 }
 
-export async function readReplicas(disk: MemFs): Promise<readonly Replica[]> {
+export async function readReplicas(disk: MemFs, hasIngests = false): Promise<readonly Replica[]> {
   if (disk.stat(`${WORKDIR}/CURRENT`) === undefined) return [];
   const env = createSimEnv(1, disk, { startJob });
   const opened = await openClusterDb(env, WORKDIR, { ...ENGINE, readOnly: true });
@@ -63,7 +63,7 @@ export async function readReplicas(disk: MemFs): Promise<readonly Replica[]> {
   const whole = liveRegions(opened, WORKDIR).filter(
     (row) => opened.lost.errorIn(row) === undefined,
   );
-  const replicas = replicasOf(opened, whole);
+  const replicas = replicasOf(opened, whole, hasIngests);
   env.executor.abandon();
   return replicas;
 }
@@ -121,18 +121,18 @@ function liveRegions({ reader }: ClusterDb, workdir: string): readonly RegionMet
   });
 }
 
-function replicasOf(opened: ClusterDb, live: readonly RegionMeta[]): readonly Replica[] {
+function replicasOf(opened: ClusterDb, live: readonly RegionMeta[], hasIngests = false): readonly Replica[] {
   const entries = live.length === 0 ? [] : [...opened.db.storedEntries()];
-  return live.map((row) => replicaOf(opened, row, entries));
+  return live.map((row) => replicaOf(opened, row, entries, hasIngests ? row.maxVersion : undefined));
 }
 
-/** Extracts one replica from `entries`, which are all entries on the disk. */
-function replicaOf(opened: ClusterDb, row: RegionMeta, entries: readonly StoredEntry[]): Replica {
+/** Extracts one replica from `entries`, which are all entries on the disk. It ignores the versions above `newest`. */
+function replicaOf(opened: ClusterDb, row: RegionMeta, entries: readonly StoredEntry[], newest: number | undefined): Replica {
   const versions = new Map<string, number>();
   const locked = new Map<string, string>();
   const written: WrittenRow[] = [];
   for (const { family, key, version, kind, value } of entries) {
-    if (!containsKey(row, key)) continue;
+    if (!containsKey(row, key) || version > (newest ?? Infinity)) continue;
     const name = new TextDecoder().decode(key);
     // The newest one comes first.
     if (LOCKS.includes(family) && !locked.has(`${family} ${name}`)) {
@@ -144,7 +144,7 @@ function replicaOf(opened: ClusterDb, row: RegionMeta, entries: readonly StoredE
   }
   const rows: string[] = [];
   const snapshot = opened.snapshotAt(row.nowMs);
-  const kept = rowsOf(opened.db, { snapshot, ...row }, (key, value) => {
+  const kept = rowsOf(opened.db, { snapshot, start: row.start, end: row.end, version: newest }, (key, value) => {
     rows.push(`${key}@${versions.get(key)}=${decodeValue(value) ?? ''}`);
   });
   snapshot.close();
@@ -161,12 +161,14 @@ export interface ReadRange {
   readonly snapshot?: Snapshot;
   readonly start?: Uint8Array | undefined;
   readonly end?: Uint8Array | undefined;
+  /** The highest MVCC version that the read sees. */
+  readonly version?: number | undefined;
 }
 
 /** Returns the live rows that the cluster's clients never touch, and passes the other rows to `onOther`. */
 export function rowsOf(
   db: Db,
-  { snapshot, start, end }: ReadRange,
+  { snapshot, start, end, version }: ReadRange,
   onOther: (key: string, value: Uint8Array) => void = () => undefined,
 ): KeptRow[] {
   const kept: KeptRow[] = [];
@@ -176,6 +178,7 @@ export function rowsOf(
       ...(snapshot && { snapshot }),
       ...(start && { gte: start }),
       ...(end && { lt: end }),
+      ...(version === undefined ? {} : { version }),
     });
     for (let isRow = iterator.first(); isRow; isRow = iterator.next()) {
       const { value, expiresAt } = iterator;

@@ -98,7 +98,7 @@ async function runBackups(run: ScenarioRun): Promise<void> {
   const faults = run.plan.faults.filter((kind) => kind !== 'pd' || shape.pdMembers > 0);
   const rows = await restoreCluster(run, host.machine, choice, { ...run.plan, ...shape, faults });
   receipts.audit(rows, moment, `the cluster of ${JSON.stringify(choice)}`);
-  await run.cluster.compareReplicas();
+  await run.cluster.compareReplicas(true);
 }
 
 function pointAt(at: number): Point {
