@@ -107,6 +107,11 @@ export class ChainWriter {
     return writer;
   }
 
+  /** The stored checkpoint, or the start of the stretch of unknown time in which it lies. No time within a stretch can be restored. */
+  get coveredMs(): number {
+    return Math.min(this.stored.checkpointMs, this.#unknown?.afterMs ?? Infinity);
+  }
+
   /** The size of the changes that wait for `flush`. */
   get pendingBytes(): number {
     return this.#body.length;

@@ -102,7 +102,7 @@ class Follower implements LogFollower {
   #writer: ChainWriter | undefined;
   /** Undefined after a gap, until the next chain has begun. */
   #chain: string | undefined;
-  /** The checkpoint that the target has of `#chain`, and the newest checkpoint of any chain that had a base. */
+  /** The newest time that the target covers in `#chain`, and that time of any chain that had a base. */
   #storedMs = 0;
   #restorableMs: number | undefined;
   /** Monotonic times. */
@@ -295,7 +295,7 @@ class Follower implements LogFollower {
     if (this.#stopping !== undefined) await writer.flush();
     this.#flushedMs = this.#env.clock.monotonicMs();
     this.#source.stored(writer.stored);
-    this.#storedMs = writer.stored.checkpointMs;
+    this.#storedMs = writer.coveredMs;
     this.#publish();
   }
 
@@ -317,7 +317,7 @@ class Follower implements LogFollower {
     const isNew = writer.chain !== this.#chain;
     this.#writer = writer;
     this.#chain = writer.chain;
-    this.#storedMs = writer.stored.checkpointMs;
+    this.#storedMs = writer.coveredMs;
     this.#publish();
     if (isNew) this.#keeper.wake();
     return writer;

@@ -98,6 +98,22 @@ describe('the follower', () => {
     await expect(follower.checkpoint()).rejects.toMatchObject({ code: 'NOKV_CLOSED' });
   });
 
+  it('reports no checkpoint within a stretch of unknown time', async () => {
+    const { env, clock, store, cluster, windows } = world();
+    const source = cluster.source();
+    const unknown = { afterMs: clock.nowMs() + 2000, beforeMs: clock.nowMs() + 6000 };
+    const next: typeof source.next = async (signal) => {
+      const batch = await source.next(signal);
+      return batch.transactions.length > 0 ? { ...batch, unknown } : batch;
+    };
+    const follower = await startFollower(env, store, { ...source, next }, { keepsAlive: false });
+    await clock.run(2500);
+    await cluster.writeFor(1);
+    expect(follower.stats().checkpointMs).toBe((await windows()).at(-1)?.toMs);
+    await drive(clock, follower.stop());
+    expect((await windows()).at(-1)?.fromMs).toBe(unknown.beforeMs);
+  });
+
   it('advances while idle without adding objects, and resumes without a full backup', async () => {
     const { clock, store, cluster, follow, windows } = world();
     let follower = await follow();
