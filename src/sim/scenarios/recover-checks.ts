@@ -16,6 +16,9 @@ import { createSimEnv } from '../env/sim-env.js';
 import { ENGINE, WORKDIR } from '../nokv/rows.js';
 import { Violation } from '../violation.js';
 
+/** The mark in the keys of plain writes, which are no part of the bank. */
+export const PLAIN = '#';
+
 /** One version of a row, a lock or a commit record. */
 interface Write {
   readonly family: number;
@@ -30,6 +33,7 @@ export interface DiskWrites {
 }
 
 const nameOf = ({ family, key, version }: Write): string => `${family} ${key}@${version}`;
+const isPlain = ({ family, key }: Write): boolean => family === FAMILY_DEFAULT && key.includes(PLAIN);
 
 /** Reads the writes of the live replicas on a copy of a disk. */
 export async function readWrites(image: MemFs): Promise<DiskWrites> {
@@ -65,7 +69,7 @@ export async function readWrites(image: MemFs): Promise<DiskWrites> {
 export class Expectation {
   /** The committed writes that a survivor has, in its engine or in its log. */
   readonly #kept: readonly Write[];
-  /** True if the survivors have every write that any store has applied. */
+  /** True if the survivors have every write of the bank that any store has applied. */
   readonly isComplete: boolean;
   /** The highest version on any disk. */
   readonly maxVersion: number;
@@ -77,7 +81,8 @@ export class Expectation {
       ...applied,
       ...logged.filter((one) => names.has(nameOf(one))),
     ]);
-    this.isComplete = new Set(this.#kept.map(nameOf)).size === names.size;
+    const kept = new Set(this.#kept.map(nameOf));
+    this.isComplete = committed.every((one) => kept.has(nameOf(one)) || isPlain(one));
     this.maxVersion = committed.reduce((max, { version }) => Math.max(max, version), 0);
   }
 

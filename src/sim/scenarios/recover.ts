@@ -21,7 +21,7 @@ import { Violation } from '../violation.js';
 import { AMOUNT } from '../workloads/bank.js';
 import { ACCOUNTS } from '../workloads/keys.js';
 import type { Death, Machine } from '../world/machine.js';
-import { type DiskWrites, Expectation, readWrites } from './recover-checks.js';
+import { type DiskWrites, Expectation, PLAIN, readWrites } from './recover-checks.js';
 import { retryOn } from './retry.js';
 import type { Scenario, ScenarioRun } from './scenario.js';
 
@@ -212,7 +212,9 @@ class RecoveryRun {
       .map((store) => ({ store, rank: random.u32() }));
     const stores = order.sort((a, b) => a.rank - b.rank).map(({ store }) => store);
     const lost = stores.slice(0, plan.stores === 3 ? 2 : pick(random, 2, 3, 3, 3, 4));
-    if (random.chance(7, 8)) await this.#fallBehind(stores.slice(lost.length), lost);
+    const lag = random.below(8);
+    if (lag >= 3) await this.#fallBehind(stores.slice(lost.length), lost);
+    else if (lag >= 1) await this.#missCommit(stores.slice(lost.length), lost);
     this.#lost = lost;
     // A machine without power does not refuse connections, so every call to it has to time out.
     const death: Death = random.chance(1, 8) ? { kind: 'power', policy: KEEP_UNSYNCED } : KILL;
@@ -242,6 +244,32 @@ class RecoveryRun {
       }
     }
     await run.pass(10 + random.below(pick(random, 50, 100, 500, 1000)));
+  }
+
+  /**
+   * Cuts the survivors off during a series of plain writes, so that they often hold an entry without knowing that it is committed. Unlike
+   * the write of a transaction, such a write has no lock from which a recovery could complete it.
+   */
+  async #missCommit(survivors: readonly Store[], lost: readonly Store[]): Promise<void> {
+    const [run, random] = [this.#run, this.#random];
+    const writer = run.newMachine('writer');
+    const endsUs: number[] = [];
+    run.start(writer, async (env) => {
+      const client = await this.#connect(env);
+      const account = pick(random, ...ACCOUNTS);
+      for (;;) {
+        await insist(env, () => client.put(`${account}${PLAIN}${endsUs.length}`, encodeValue('1')));
+        endsUs.push(run.world.nowUs);
+      }
+    });
+    await run.pass(500, () => endsUs.length >= 2);
+    const [firstUs = 0, secondUs = 0] = endsUs;
+    await run.pass(random.below(Math.max(0, secondUs - firstUs) + 1) / 1000);
+    run.world.note('the survivors receive nothing from the other stores');
+    for (const { machine: from } of lost)
+      for (const { machine: to } of survivors) run.cluster.net.link(from.address, to.address).cut();
+    writer.die(KILL);
+    await run.pass(10);
   }
 
   /** Runs `apply` until it succeeds. The first runs are killed, or meet a survivor that crashes at some write. */
