@@ -121,13 +121,24 @@ function liveRegions({ reader }: ClusterDb, workdir: string): readonly RegionMet
   });
 }
 
-function replicasOf(opened: ClusterDb, live: readonly RegionMeta[], hasIngests = false): readonly Replica[] {
+function replicasOf(
+  opened: ClusterDb,
+  live: readonly RegionMeta[],
+  hasIngests = false,
+): readonly Replica[] {
   const entries = live.length === 0 ? [] : [...opened.db.storedEntries()];
-  return live.map((row) => replicaOf(opened, row, entries, hasIngests ? row.maxVersion : undefined));
+  return live.map((row) =>
+    replicaOf(opened, row, entries, hasIngests ? row.maxVersion : undefined),
+  );
 }
 
 /** Extracts one replica from `entries`, which are all entries on the disk. It ignores the versions above `newest`. */
-function replicaOf(opened: ClusterDb, row: RegionMeta, entries: readonly StoredEntry[], newest: number | undefined): Replica {
+function replicaOf(
+  opened: ClusterDb,
+  row: RegionMeta,
+  entries: readonly StoredEntry[],
+  newest: number | undefined,
+): Replica {
   const versions = new Map<string, number>();
   const locked = new Map<string, string>();
   const written: WrittenRow[] = [];
@@ -144,9 +155,13 @@ function replicaOf(opened: ClusterDb, row: RegionMeta, entries: readonly StoredE
   }
   const rows: string[] = [];
   const snapshot = opened.snapshotAt(row.nowMs);
-  const kept = rowsOf(opened.db, { snapshot, start: row.start, end: row.end, version: newest }, (key, value) => {
-    rows.push(`${key}@${versions.get(key)}=${decodeValue(value) ?? ''}`);
-  });
+  const kept = rowsOf(
+    opened.db,
+    { snapshot, start: row.start, end: row.end, version: newest },
+    (key, value) => {
+      rows.push(`${key}@${versions.get(key)}=${decodeValue(value) ?? ''}`);
+    },
+  );
   snapshot.close();
   rows.push(...kept.map(({ text }) => text));
   const { voters, learners } = row.members;

@@ -33,7 +33,8 @@ export interface DiskWrites {
 }
 
 const nameOf = ({ family, key, version }: Write): string => `${family} ${key}@${version}`;
-const isPlain = ({ family, key }: Write): boolean => family === FAMILY_DEFAULT && key.includes(PLAIN);
+const isPlain = ({ family, key }: Write): boolean =>
+  family === FAMILY_DEFAULT && key.includes(PLAIN);
 
 /** Reads the writes of the live replicas on a copy of a disk. */
 export async function readWrites(image: MemFs): Promise<DiskWrites> {
