@@ -14,7 +14,13 @@
  *      more pages until that position is the goal.
  */
 import { compareArrays } from '../../base/bytes.js';
-import type { ChangedRow, ChangePosition, ChangesResult } from '../../rpc/messages/changes.js';
+import {
+  type ChangedRow,
+  type ChangePosition,
+  type ChangesCall,
+  type ChangesResult,
+  OLDEST_KEPT,
+} from '../../rpc/messages/changes.js';
 import type { Caller } from '../../rpc/net/caller.js';
 import { noRoute } from '../routing/routes.js';
 import type { Watcher, WatchCalls } from './watch-calls.js';
@@ -72,8 +78,6 @@ const IDLE_MS = 60_000;
 /** The pause after a round, per region, if there are more than FEW_REGIONS. Every round sends a request to each of them. */
 const PACE_MS = 1;
 const FEW_REGIONS = 10;
-/** A monotonic time before the start of every replica. */
-const LONG_AGO_MS = -(2 ** 40);
 
 export class RangeFeed {
   readonly #calls: WatchCalls;
@@ -118,8 +122,10 @@ export class RangeFeed {
     while (this.#parts.length === 0) {
       try {
         const regions = this.#cut([{ start, end, after: nowhere }]);
-        const answers = await this.#fetchBeginnings(regions, sinceMs, clocks);
-        this.#parts = firstParts(regions, await this.#replaceGuesses(regions, answers));
+        const fetch = (upTo: number): Promise<ChangesResult[]> =>
+          this.#fetchBeginnings(regions, { sinceMs, upTo }, clocks);
+        const beginnings = await replaceGuesses(await fetch(0), () => fetch(OLDEST_KEPT));
+        this.#parts = firstParts(regions, beginnings);
       } catch (error) {
         await this.#calls.recover(error);
       }
@@ -132,35 +138,14 @@ export class RangeFeed {
    */
   #fetchBeginnings(
     regions: readonly RegionPart[],
-    sinceMs: number,
-    clocks?: ReadonlyMap<Caller, number>,
+    fields: Pick<ChangesCall, 'sinceMs' | 'upTo'>,
+    clocks: ReadonlyMap<Caller, number>,
   ): Promise<ChangesResult[]> {
     const { family } = this.#range;
-    const common = { family, after: undefined, sinceMs, upTo: 0, waitMs: 0, bytesMax: 0 };
+    const common = { family, after: undefined, ...fields, waitMs: 0, bytesMax: 0 };
     const ask = ({ regionId, start, end }: RegionPart): Promise<ChangesResult> =>
       this.#calls.fetch(this.#watcher, regionId, { ...common, start, end }, clocks);
     return Promise.all(regions.map(ask));
-  }
-
-  /**
-   * A replica that started after the call of `watch` can only guess its starting version, and names the oldest version that it
-   * keeps. The other regions must go back as far, or the transactions in between would be reported in part. Safe points differ
-   * between regions, so the guess is replaced by the oldest version that all of them keep.
-   */
-  async #replaceGuesses(
-    regions: readonly RegionPart[],
-    answers: readonly ChangesResult[],
-  ): Promise<readonly Beginning[]> {
-    const isGuess = ({ to, closed }: ChangesResult): boolean => closed === 0 && to.version > 0;
-    const beginnings = answers.map(({ to: { version }, closed }) => {
-      return { version, limit: closed === version || answers.length === 1 ? Infinity : closed };
-    });
-    if (answers.length === 1 || !answers.some(isGuess)) return beginnings;
-    const oldest = await this.#fetchBeginnings(regions, LONG_AGO_MS);
-    const version = oldest.reduce((most, { to }) => Math.max(most, to.version), 0);
-    return beginnings.map((one, i) =>
-      isGuess(answers[i] as ChangesResult) ? { version, limit: version } : one,
-    );
   }
 
   /** The position of the feed, or undefined while its parts are at different positions. */
@@ -343,6 +328,27 @@ export class RangeFeed {
         this.#onPollEnd();
       });
   }
+}
+
+/**
+ * A replica that started after the call of `watch` can only guess its starting version, and names the oldest version that it
+ * keeps. The other regions must go back as far, or the transactions in between would be reported in part. Safe points differ
+ * between regions, so the guess is replaced by the oldest version that all of them keep.
+ */
+async function replaceGuesses(
+  answers: readonly ChangesResult[],
+  fetchOldest: () => Promise<ChangesResult[]>,
+): Promise<readonly Beginning[]> {
+  const isGuess = ({ to, closed }: ChangesResult): boolean => closed === 0 && to.version > 0;
+  const beginnings = answers.map(({ to: { version }, closed }) => {
+    return { version, limit: closed === version || answers.length === 1 ? Infinity : closed };
+  });
+  if (answers.length === 1 || !answers.some(isGuess)) return beginnings;
+  const oldest = await fetchOldest();
+  const version = oldest.reduce((most, { to }) => Math.max(most, to.version), 0);
+  return beginnings.map((one, i) =>
+    isGuess(answers[i] as ChangesResult) ? { version, limit: version } : one,
+  );
 }
 
 /**

@@ -16,7 +16,7 @@ import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import { ROW_FAMILIES } from '../../engine/key.js';
 import type { LostRanges } from '../../engine/region/lost-ranges.js';
-import type { ChangePosition, ChangesCall } from '../../rpc/messages/changes.js';
+import { type ChangePosition, type ChangesCall, OLDEST_KEPT } from '../../rpc/messages/changes.js';
 import type { RowRange } from '../../rpc/messages/kv.js';
 import type { RegionLog } from '../../raft/log/region-log.js';
 import type { RegionEntry } from '../region/entry.js';
@@ -88,6 +88,8 @@ const READ_BYTES_MAX = 2 * MIB;
 const CACHE_IDLE_MS = 60_000;
 /** A watch begins at a version that is at most this old, because the safe point would soon pass an older one, or has passed it. */
 const START_AGE_MS_MAX = 30_000;
+/** The allowance for comparing the age of a watch with the age of a version. A watch that is younger than this can always begin. */
+const CLOCK_ERROR_MS = 500;
 const WATCHERS_MAX = 100_000;
 /** The longest delay of a timer. */
 const WAIT_MS_MAX = 2 ** 31 - 1;
@@ -154,10 +156,8 @@ export class RegionChanges {
     checkRangeInRegion(region, call);
     this.#host.lost.checkRange(call);
     const past = this.#past.at(call.sinceMs);
-    if (past === undefined) {
-      // This replica started after that moment, so it knows neither the version nor the locks of that time.
-      return beginning(Math.min(region.maxVersion, Math.max(region.safePoint, TIMESTAMP_MIN)), 0);
-    }
+    // A replica that started after that moment knows neither the version nor the locks of that time.
+    if (past === undefined || call.upTo === OLDEST_KEPT) return this.#oldestPosition(call);
     const latest = this.#host.latestTimestamp();
     if (wallMsOf(latest) - wallMsOf(region.maxVersion) > START_AGE_MS_MAX) {
       // An idle region first advances its version. The client repeats its request with the same `sinceMs`.
@@ -171,6 +171,20 @@ export class RegionChanges {
     // `closed` tells the client the limit, which it recognizes by being different from the version.
     if (limit === Infinity) return beginning(version, version);
     return beginning(version, limit === version ? limit - 1 : limit);
+  }
+
+  /**
+   * Answers a watcher's first request with the oldest version that the region keeps.
+   * @throws NokvError NOKV_HISTORY_GONE if that version is later than the start of the watch, which would then miss changes
+   */
+  #oldestPosition({ sinceMs }: ChangesCall): Reply {
+    const { maxVersion, safePoint } = this.#row;
+    const version = Math.min(maxVersion, Math.max(safePoint, TIMESTAMP_MIN));
+    const presentMs = Math.max(this.#host.nowMs(), wallMsOf(this.#host.latestTimestamp()));
+    const keptMs = presentMs - wallMsOf(version);
+    if (this.#nowMs - sinceMs > Math.max(CLOCK_ERROR_MS, keptMs - CLOCK_ERROR_MS))
+      throw historyGone();
+    return beginning(version, 0);
   }
 
   /** Adds the history of a region that is merged into this one. */

@@ -24,7 +24,10 @@ export interface ChangesCall {
   readonly after: ChangePosition | undefined;
   /** A lower bound for when the watch began, on the receiving store's monotonic clock (`clockMs` of its responses). */
   readonly sinceMs: number;
-  /** Requests all changes up to this version. The region then accepts no more writes at or below it. 0 requests whatever exists. */
+  /**
+   * Requests all changes up to this version. The region then accepts no more writes at or below it. 0 requests whatever exists.
+   * A call without a position has 0 or OLDEST_KEPT here.
+   */
   readonly upTo: number;
   /** The long-poll timeout: if no change arrives within this time, the response is empty. */
   readonly waitMs: number;
@@ -54,6 +57,9 @@ export interface ChangesResult {
    */
   readonly closed: number;
 }
+
+/** As `upTo` of a call without a position, this asks for the oldest version that the region keeps. */
+export const OLDEST_KEPT = 1;
 
 /** The bytes that a change counts for in a response, in addition to its key and value. */
 export const CHANGE_COST = 16;
