@@ -15,6 +15,7 @@ import type { MemFs } from './env/mem-fs.js';
 import { mustBeKept } from './workloads/migration.js';
 import type { ClusterProgram, KeptRow, SimRegion, WrittenRow } from './program.js';
 import type { SimProcess } from './world/process.js';
+import { ReplicaComparison } from './check/replica-comparison.js';
 import { Violation } from './violation.js';
 import type { World } from './world/world.js';
 
@@ -389,24 +390,18 @@ export class Cluster {
       if (store.machine.isRunning) store.machine.die({ kind: 'kill' });
       if (!store.isLost) this.#keepDisk(store);
     }
-    const seen = new Map<string, { readonly content: string; readonly store: string }>();
+    const comparison = new ReplicaComparison();
     for (const { store, disk } of this.#leftDisks.splice(0)) {
       // The event loop of the world has stopped, so syncs must complete by themselves.
       disk.syncMode = 'microtask';
       for (const replica of await this.#program.readReplicas(disk, hasIngests)) {
         this.#counts.replicas++;
-        const { regionId, applied, content, nowMs, written } = replica;
+        const { nowMs, collectedMs, written } = replica;
         for (const row of written) this.written.push(row);
         if (this.kept !== undefined) {
-          mustBeKept(this.kept, replica.kept, nowMs, `the end on ${store}`);
+          mustBeKept(this.kept, replica.kept, Math.max(nowMs, collectedMs), `the end on ${store}`);
         }
-        const moment = `index ${applied} of region ${regionId}`;
-        const other = seen.get(moment);
-        if (other === undefined) seen.set(moment, { content, store });
-        else if (other.content !== content) {
-          const text = `${other.store} and ${store} differ at ${moment}:\n  ${other.content}\n  ${content}`;
-          throw new Violation('replicas-equal', text);
-        }
+        comparison.add(store, replica);
       }
     }
   }

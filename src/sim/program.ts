@@ -182,11 +182,13 @@ export interface Replica {
   readonly regionId: number;
   /** The applied index. */
   readonly applied: number;
-  /** The rows as text. Replicas with the same applied index must have equal content. */
+  /** The members, the locks and the rows other than `kept`, as text. */
   readonly content: string;
   /** The wall time in milliseconds against which expiry is evaluated. */
   readonly nowMs: number;
-  /** The rows that predate the migration to a cluster. */
+  /** Compaction may have dropped the rows that expired by this wall time. The replica serves no reads before it. */
+  readonly collectedMs: number;
+  /** The rows that predate the migration to a cluster, and those of the API workloads. */
   readonly kept: readonly KeptRow[];
   /** All versions of rows that transactions write: recorded ones, and those that move money. */
   readonly written: readonly WrittenRow[];

@@ -2,8 +2,9 @@
  * Checks that no membership change makes a region less safe. The watch reads the changes from the logs of the stores, and compares them
  * with what only the simulator knows: which disks were lost, which host each store is on, and what the operator asked for.
  *
- * A replica is intact while its store has the disk on which it became a voter. A change must leave a majority of intact voters. Unless the
- * operator asked for it, a change must not lower the number of intact voters, or of their hosts, to fewer than PD's target.
+ * A replica is intact while its store has the disk on which it became a voter or installed a snapshot. A change must leave a majority
+ * of intact voters. Unless the operator asked for it, a change must not lower the number of intact voters, or of their hosts, to fewer
+ * than PD's target.
  */
 import type { Log } from '../../base/env.js';
 import { WORKDIR } from '../nokv/rows.js';
@@ -57,6 +58,7 @@ export class MembershipWatch {
       if (event === 'region membership changed') this.#check(fields);
       else if (event === 'region was split') this.#inherit(fields);
       else if (event === 'replacing a lost replica') this.#noteLoss(fields);
+      else if (event === 'snapshot installed') this.#noteSnapshot(fields, storeId);
     };
     return { ...start, env: { ...env, log: { write } } };
   }
@@ -85,6 +87,12 @@ export class MembershipWatch {
     if (!this.#restored.has(Number(store))) return;
     const voterDisks = new Map(this.#voterDisks.get(Number(region)));
     this.#voterDisks.set(Number(region), voterDisks.set(Number(store), 0));
+  }
+
+  /** A region that is split off a lost replica has a voter without data on that store. A snapshot makes that voter intact. */
+  #noteSnapshot({ region }: Fields, storeId: number): void {
+    const voterDisks = new Map(this.#voterDisks.get(Number(region)));
+    this.#voterDisks.set(Number(region), voterDisks.set(storeId, this.#disks.get(storeId) ?? 1));
   }
 
   #check(fields: Fields): void {

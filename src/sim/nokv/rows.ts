@@ -163,12 +163,12 @@ function replicaOf(
     },
   );
   snapshot.close();
-  rows.push(...kept.map(({ text }) => text));
   const { voters, learners } = row.members;
   const members = `members ${voters.join()} learners ${learners.join()}`;
   const content = `${members} ${rows.join(' ')}${[...locked.values()].join('')}`;
   const { regionId, applied, nowMs } = row;
-  return { regionId, applied, content, nowMs, kept, written };
+  const collectedMs = wallMsOf(storedFloor(opened));
+  return { regionId, applied, content, nowMs, collectedMs, kept, written };
 }
 
 /** A range to read. Without `snapshot`, the read sees the latest state. */

@@ -28,7 +28,7 @@ export function registerProgram(bug?: RegisterBug): ClusterProgram {
         }
       }
       const content = [...rows.values].map(([key, value]) => `${key}=${value}`).sort();
-      const found = { content: content.join(' '), nowMs: 0, kept: [], written: [] };
+      const found = { content: content.join(' '), nowMs: 0, collectedMs: 0, kept: [], written: [] };
       return Promise.resolve([{ regionId: 1, applied, ...found }]);
     },
   };
