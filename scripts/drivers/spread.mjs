@@ -32,7 +32,7 @@ const flags = flagsOf(import.meta.url, {
 const ROW_BYTES = 1024;
 /** Their keys are neighbours. */
 const BATCH_ROWS = 32;
-/** Looks in a row that must find the cluster even and without steps under way. */
+/** This many consecutive checks must find the cluster even, idle and without new regions. They outlast the interval between splits. */
 const EVEN_LOOKS = 3;
 const LOOK_MS = 5000;
 const SPREAD_MS_MAX = 3_600_000;
@@ -104,7 +104,8 @@ async function look(addresses) {
     return name === 'leaders' && differ <= 1 ? 0 : (differ * all.length) / Math.max(1, sum(all));
   };
   const busy = [...running, ...operators].filter(({ state }) => state === 'running').length;
-  return { stores, busy, size: spread('bytes'), leaders: spread('leaders') };
+  const regions = sum(stores.map(({ leaders }) => leaders));
+  return { stores, busy, regions, size: spread('bytes'), leaders: spread('leaders') };
 }
 
 async function untilEven(addresses) {
@@ -112,9 +113,10 @@ async function untilEven(addresses) {
   let found;
   for (let even = 0; even < EVEN_LOOKS && performance.now() < startMs + SPREAD_MS_MAX;) {
     await pause(LOOK_MS);
+    const regionsBefore = found?.regions;
     found = await look(addresses);
     const isEven = found.size <= SHARE_MAX && found.leaders <= SHARE_MAX && found.busy === 0;
-    even = isEven ? even + 1 : 0;
+    even = isEven && found.regions === regionsBefore ? even + 1 : 0;
     const stores = found.stores.map((s) => `${Math.round(s.bytes / 2 ** 20)}/${s.leaders}`);
     if (!flags.json) console.error(`${seconds(startMs)} s: MiB/leaders ${stores.join(' ')}`);
   }
