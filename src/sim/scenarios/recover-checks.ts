@@ -87,13 +87,17 @@ export class Expectation {
     this.maxVersion = committed.reduce((max, { version }) => Math.max(max, version), 0);
   }
 
-  /** Checks that every row has the version that a survivor had, or a later one. @throws Violation */
-  checkRows(after: readonly DiskWrites[]): void {
+  /**
+   * Checks that every row has the version that a survivor had, or a later one. A stale replica could hide a loss, so the row must also
+   * be among `rows`, the keys that a client has read. The workload deletes no row. @throws Violation
+   */
+  checkRows(after: readonly DiskWrites[], rows: ReadonlySet<string>): void {
     const newest = new Map<string, number>();
     for (const { family, key, version } of after.flatMap(({ applied }) => applied))
       if (family === FAMILY_DEFAULT) newest.set(key, Math.max(version, newest.get(key) ?? 0));
     for (const write of this.#kept) {
-      if (write.family === FAMILY_DEFAULT && (newest.get(write.key) ?? 0) < write.version)
+      if (write.family !== FAMILY_DEFAULT) continue;
+      if ((newest.get(write.key) ?? 0) < write.version || !rows.has(write.key))
         throw new Violation('recovered', `a survivor had ${nameOf(write)}, and it is gone`);
     }
   }

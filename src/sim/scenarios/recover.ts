@@ -340,8 +340,9 @@ class RecoveryRun {
       return found;
     });
     const after = await disksOf(this.#survivors);
-    expected.checkRows(after);
-    expected.checkTransactions(this.#receipts, new Set(rows.keys()));
+    const keys = new Set(rows.keys());
+    expected.checkRows(after, keys);
+    expected.checkTransactions(this.#receipts, keys);
     const total = ACCOUNTS.reduce((sum, account) => sum + Number(rows.get(account) ?? 0), 0);
     if (expected.isComplete && total !== ACCOUNTS.length * AMOUNT)
       throw new Violation('transactions', `nothing was lost, but the accounts have ${total}`);
