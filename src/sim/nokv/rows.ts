@@ -128,7 +128,7 @@ function replicasOf(
 ): readonly Replica[] {
   const entries = live.length === 0 ? [] : [...opened.db.storedEntries()];
   return live.map((row) =>
-    replicaOf(opened, row, entries, hasIngests ? row.maxVersion : undefined),
+    replicaOf(opened, row, entries, hasIngests ? Math.max(1, row.maxVersion) : undefined),
   );
 }
 
