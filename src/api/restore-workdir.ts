@@ -3,10 +3,11 @@
  * changes up to a point in time, need an open database. That database is built in a subdirectory, and moved into place at the end.
  */
 import type { Env } from '../base/env.js';
-import { NokvError } from '../base/errors.js';
+import { hasCode, NokvError } from '../base/errors.js';
 import type { Db } from '../engine/db.js';
 import type { BackupTotals } from '../engine/digest/backup-digest.js';
 import { CURRENT_NAME } from '../engine/files/file-names.js';
+import { settledPath } from '../engine/files/settled-path.js';
 import { FAMILY_SYSTEM } from '../engine/key.js';
 import type { OpenOptions } from '../engine/options.js';
 import { SYSTEM_FAMILY } from '../engine/requests.js';
@@ -26,6 +27,7 @@ import {
   type RestoreChoice,
   type RestoreSource,
 } from '../engine/backup/restore/restore-source.js';
+import { RestorePin } from '../engine/backup/restore-pin.js';
 import { checkTargetOptions, type TransferOptions, withTarget } from '../engine/backup/target.js';
 
 export interface RestoreOptions extends TransferOptions, RestoreChoice, MeterOptions {
@@ -58,22 +60,43 @@ export async function restoreWith(
   options.signal?.throwIfAborted();
   return withTarget(env, location, options, async (store) => {
     const source = await chooseSource(store, options);
-    const { backup, log } = source;
-    const meter = new RestoreMeter(env.clock, options);
-    if (backup.kind === 'workdir' && log === undefined) {
-      await restoreIntoDirectory(env, target, (workdir) =>
-        copyBackup(env, store, backup.record, workdir, meter),
-      );
-      return restoredBackupOf(source, undefined);
+    const destination = `${env.host.name} ${settledPath(env.fs, target)}`;
+    const pin = new RestorePin(env, store, destination, options.signal);
+    let isShared = false;
+    try {
+      await pin.add(source.backup.id);
+      return await restoreFrom(env, source, target, new RestoreMeter(env.clock, options), engine);
+    } catch (error) {
+      // The restore that has locked the directory shares the pin.
+      isShared = hasCode(error, 'NOKV_LOCKED');
+      throw error;
+    } finally {
+      if (!isShared) await pin.remove();
     }
-    if (await isRestored(env, target, source))
-      return { ...restoredBackupOf(source, undefined), wasRestored: true };
-    return restoreIntoDirectory(env, target, async (workdir) => {
-      const directory = env.fs.join(workdir, BUILD_DIRECTORY);
-      const compared = await build(env, source, directory, meter, engine);
-      publishBuild(env.fs, workdir);
-      return restoredBackupOf(source, compared);
-    });
+  });
+}
+
+async function restoreFrom(
+  env: Env,
+  source: RestoreSource,
+  target: string,
+  meter: RestoreMeter,
+  engine: OpenOptions,
+): Promise<RestoredBackup> {
+  const { store, backup, log } = source;
+  if (backup.kind === 'workdir' && log === undefined) {
+    await restoreIntoDirectory(env, target, (workdir) =>
+      copyBackup(env, store, backup.record, workdir, meter),
+    );
+    return restoredBackupOf(source, undefined);
+  }
+  if (await isRestored(env, target, source))
+    return { ...restoredBackupOf(source, undefined), wasRestored: true };
+  return restoreIntoDirectory(env, target, async (workdir) => {
+    const directory = env.fs.join(workdir, BUILD_DIRECTORY);
+    const compared = await build(env, source, directory, meter, engine);
+    publishBuild(env.fs, workdir);
+    return restoredBackupOf(source, compared);
   });
 }
 

@@ -31,6 +31,7 @@ import {
   type RestoreChoice,
   type RestoreSource,
 } from '../../engine/backup/restore/restore-source.js';
+import { RestorePin } from '../../engine/backup/restore-pin.js';
 import type { BackupTotals } from '../../engine/digest/backup-digest.js';
 import { timestampOf, wallMsOf } from '../../raftstore/region/timestamp.js';
 import {
@@ -79,6 +80,7 @@ export async function restoreIntoCluster(
   options: ClusterRestoreOptions = {},
 ): Promise<RestoredBackup> {
   const session = await RestoreSession.open(env, cluster);
+  const pin = new RestorePin(env, store, `cluster ${session.identity}`, options.signal);
   try {
     const { state } = session;
     if (state.value === ABANDONED_RESTORE) throw otherRestore(state);
@@ -88,8 +90,11 @@ export async function restoreIntoCluster(
       if (state.finishedId !== source.restoreId) throw notEmpty();
       return { ...restoredBackupOf(source, undefined), wasRestored: true };
     }
+    await pin.add(source.backup.id);
     return restoredBackupOf(source, await new ClusterRestore(env, session, source, options).run());
   } finally {
+    // An unfinished restore can continue only from the same backup.
+    if (session.state.value === 0) await pin.remove();
     await session.close();
   }
 }

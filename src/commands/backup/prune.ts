@@ -12,6 +12,7 @@ interface Report {
   removed_bytes: number;
   damaged: readonly number[];
   kept_for_log?: readonly number[];
+  kept_for_restore?: readonly number[];
   removed_chunks?: number;
 }
 
@@ -55,18 +56,21 @@ export default class BackupPrune extends BaseCommand<typeof BackupPrune> {
     const options = { ...targetOptionsOf(flags), acrossDatabases, signal, onProgress };
     const result = await pruneBackups(from, keep, options).finally(() => progress.stop());
     const { kept, removed, removedBytes, damaged = [], keptForLog = [], removedChunks } = result;
+    const { keptForRestore = [] } = result;
     const chunks = removedChunks ? ` and ${formatCountOf(removedChunks, 'log chunk')}` : '';
     this.log(
       `removed ${formatCountOf(removed.length, 'backup')}${chunks}, ${formatBytes(removedBytes)}; ${kept.length} left`,
     );
     if (keptForLog.length > 0)
       this.note(`kept because the change log needs them: ${keptForLog.join(', ')}`);
+    if (keptForRestore.length > 0)
+      this.note(`kept because an unfinished restore needs them: ${keptForRestore.join(', ')}`);
     if (damaged.length > 0) {
       this.note(
         `damaged backups do not count towards --keep: ${damaged.join(', ')}; see "nokv backup verify"`,
       );
     }
-    if (kept.length - damaged.length - keptForLog.length > keep) {
+    if (kept.length - damaged.length - keptForLog.length - keptForRestore.length > keep) {
       this.note(
         `more than ${keep} are left: some are of other databases, or cannot be read; see "nokv backup list"`,
       );
@@ -77,6 +81,7 @@ export default class BackupPrune extends BaseCommand<typeof BackupPrune> {
       removed_bytes: removedBytes,
       damaged,
       ...(keptForLog.length === 0 ? {} : { kept_for_log: keptForLog }),
+      ...(keptForRestore.length === 0 ? {} : { kept_for_restore: keptForRestore }),
       ...(removedChunks === undefined ? {} : { removed_chunks: removedChunks }),
     };
   }

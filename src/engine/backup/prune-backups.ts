@@ -11,6 +11,7 @@ import { FILES_FOLDER, parseStoredName, recordName, UNFINISHED_NAME } from './fo
 import { idsToKeep } from './lineage.js';
 import { backupsNeededByLog, pruneLog } from './log/prune-log.js';
 import { readAhead } from './read-ahead.js';
+import { pinnedIds } from './restore-pin.js';
 import {
   checkTarget,
   checkTargetOptions,
@@ -29,6 +30,8 @@ export interface PruneResult {
   readonly damaged?: readonly number[];
   /** The older backups that stay because the change log needs them. Absent if there are none. */
   readonly keptForLog?: readonly number[];
+  /** The older backups that stay because a restore is reading them, or was interrupted in the last three days. Absent if there are none. */
+  readonly keptForRestore?: readonly number[];
   /** The number of deleted chunks of the change log, which count towards `removedBytes`. Absent if there are none. */
   readonly removedChunks?: number;
 }
@@ -60,11 +63,12 @@ export async function pruneWith(
   options: PruneOptions = {},
 ): Promise<PruneResult> {
   checkTargetOptions(options, PRUNE_NAMES);
-  return withTarget(env, target, options, (store) => pruneStore(store, keep, options));
+  return withTarget(env, target, options, (store) => pruneStore(env, store, keep, options));
 }
 
 /** Like `pruneWith`, for an open target. */
 export async function pruneStore(
+  { clock }: Pick<Env, 'clock'>,
   store: ObjectStore,
   keep: number,
   options: PruneOptions = {},
@@ -85,7 +89,7 @@ export async function pruneStore(
     // After an interruption, this marker makes the next backup into a directory delete the unreferenced files too.
     const isMarked = store.directory !== undefined;
     if (isMarked) await store.put(UNFINISHED_NAME, new Uint8Array(0), signal);
-    const result = await pruneLocked(store, claim, keep, options);
+    const result = await pruneLocked(store, claim, keep, clock.nowMs(), options);
     if (isMarked) await store.remove(UNFINISHED_NAME);
     return result;
   } finally {
@@ -97,6 +101,7 @@ async function pruneLocked(
   store: ObjectStore,
   lock: TargetLock,
   keep: number,
+  nowMs: number,
   options: PruneOptions,
 ): Promise<PruneResult> {
   const { acrossDatabases = false, signal } = options;
@@ -113,6 +118,10 @@ async function pruneLocked(
     if (entry.kind !== 'unreadable') continue;
     if (!(entry.error instanceof CorruptionError) || entry.id > oldest) keptIds.add(entry.id);
   }
+  // The pins are read last, so that they include a restore that has begun meanwhile.
+  const pinned = await pinnedIds(store, nowMs, signal);
+  const keptForRestore = catalog.map(({ id }) => id).filter((id) => pinned.has(id) && !keptIds.has(id));
+  for (const id of keptForRestore) keptIds.add(id);
   const remaining = catalog.filter(({ id }) => keptIds.has(id));
   const removed = catalog.map(({ id }) => id).filter((id) => !keptIds.has(id));
   for (const id of removed) {
@@ -130,6 +139,7 @@ async function pruneLocked(
     removedBytes: bytes + log.bytes,
     ...(damaged.length === 0 ? {} : { damaged }),
     ...(keptForLog.length === 0 ? {} : { keptForLog }),
+    ...(keptForRestore.length === 0 ? {} : { keptForRestore }),
     ...(log.chunks === 0 ? {} : { removedChunks: log.chunks }),
   };
 }

@@ -150,14 +150,14 @@ describe('backups of clusters', () => {
       { what: 'file is not what was backed up', backups: [1] },
       { what: 'file is missing', backups: [4] },
     ]);
-    expect(await pruneStore(store, 1)).toEqual({
+    expect(await pruneStore(env, store, 1)).toEqual({
       kept: [3, 4, 6, 7],
       removed: [1, 2, 5],
       removedBytes: 300,
       damaged: [4],
     });
     expect(env.fs.list(`${BACKUPS}/tables`)).toEqual(['3', '6']);
-    expect(await pruneStore(store, 2, { acrossDatabases: true })).toMatchObject({ kept: [6, 7] });
+    expect(await pruneStore(env, store, 2, { acrossDatabases: true })).toMatchObject({ kept: [6, 7] });
   });
 
   it('lose the tables of interrupted runs, but no foreign object, and nothing while a record is unreadable', async () => {
@@ -168,9 +168,9 @@ describe('backups of clusters', () => {
       await store.put(name, Uint8Array.of(1));
     env.fs.open(`${BACKUPS}/${tableName('ab', 2)}.tmp`, 'create').close();
     flip(env.fs, `${BACKUPS}/${recordName(1)}`, 30);
-    expect(await pruneStore(store, 1)).toEqual({ kept: [1], removed: [], removedBytes: 0 });
+    expect(await pruneStore(env, store, 1)).toEqual({ kept: [1], removed: [], removedBytes: 0 });
     flip(env.fs, `${BACKUPS}/${recordName(1)}`, 30);
-    expect(await pruneStore(store, 1)).toEqual({ kept: [1], removed: [], removedBytes: 1 });
+    expect(await pruneStore(env, store, 1)).toEqual({ kept: [1], removed: [], removedBytes: 1 });
     expect((await store.list('tables/')).map(({ name }) => name)).toEqual([
       kept,
       'tables/notes.txt',
@@ -188,10 +188,10 @@ describe('backups of clusters', () => {
         remove: (name: string) =>
           left-- > 0 ? store.remove(name) : Promise.reject(new Error('cut')),
       });
-      await expect(pruneStore(failing, 1)).rejects.toThrow('cut');
+      await expect(pruneStore(env, failing, 1)).rejects.toThrow('cut');
       expect((await verifyStore(env, store)).damage).toEqual([]);
       const overtaken = Object.assign(new DirectoryStore(env, BACKUPS), {
-        list: (folder: string) => pruneStore(store, 1).then(() => store.list(folder)),
+        list: (folder: string) => pruneStore(env, store, 1).then(() => store.list(folder)),
       });
       expect(await verifyStore(env, overtaken)).toMatchObject({ isSound: true, backups: [3] });
       expect(await store.list('')).toHaveLength(3);

@@ -6,12 +6,16 @@
 import type { Env } from '../../../base/env.js';
 import { NokvError } from '../../../base/errors.js';
 import type { ObjectStore } from '../../../base/object-store.js';
-import { backupsOf, firstBase, readFullBackups } from './bases.js';
+import { backupIds } from '../target.js';
+import { backupsOf, firstBase, type FullBackup, readFullBackups } from './bases.js';
 import { Chain } from './chain.js';
 import { spansOf } from './coverage.js';
+import { baseName } from './layout.js';
 import { backoffMs, Pause } from './pause.js';
 
 const CHECK_EVERY_MS = 3_600_000;
+/** Between two checks, one listing at this interval shows whether the record of the base still exists. */
+const PROBE_EVERY_MS = 10_000;
 const RETRY_FIRST_MS = 1000;
 const RETRY_MAX_MS = 300_000;
 
@@ -33,6 +37,9 @@ export class BaseKeeper {
   basedChain: string | undefined;
   readonly #host: KeeperHost;
   readonly #pause: Pause;
+  /** The newest base of `basedChain`, and the monotonic time of the next check. */
+  #baseId = 0;
+  #checkMs = 0;
   #failures = 0;
   /** The backups in a row that have not become the base of their chain. */
   #useless = 0;
@@ -71,34 +78,67 @@ export class BaseKeeper {
     const host = this.#host;
     const chain = host.chain();
     if (chain === undefined) return CHECK_EVERY_MS;
+    if (await this.#isStillBased(chain)) return this.#untilProbeMs();
     const dueMs = await this.#untilDueMs(chain);
-    if (dueMs > 0) return Math.min(dueMs, CHECK_EVERY_MS);
+    if (dueMs > 0) return this.#checkIn(dueMs);
     const startMs = host.env.clock.monotonicMs();
     await host.fullBackup();
     if (host.chain() !== chain) return 0;
     await this.#untilDueMs(chain);
     this.#useless = this.basedChain === chain ? 0 : this.#useless + 1;
     if (this.#useless > 0) return backoffMs(this.#useless, RETRY_FIRST_MS, CHECK_EVERY_MS);
-    const leftMs = startMs + host.fullBackupEveryMs - host.env.clock.monotonicMs();
-    return Math.max(0, Math.min(leftMs, CHECK_EVERY_MS));
+    return this.#checkIn(startMs + host.fullBackupEveryMs - host.env.clock.monotonicMs());
+  }
+
+  /** True if no check is due, and the base has not been deleted. */
+  async #isStillBased(chain: string): Promise<boolean> {
+    const { store, signal } = this.#host;
+    if (this.basedChain !== chain || this.#untilProbeMs() === 0) return false;
+    try {
+      return (await backupIds(store, signal)).includes(this.#baseId);
+    } catch (error) {
+      // The follow loop reports an outage of the target.
+      if (error instanceof NokvError) return true;
+      throw error;
+    }
+  }
+
+  /** Schedules the next check, and returns the pause before the next step. */
+  #checkIn(ms: number): number {
+    this.#checkMs = this.#host.env.clock.monotonicMs() + Math.min(ms, CHECK_EVERY_MS);
+    return this.#untilProbeMs();
+  }
+
+  #untilProbeMs(): number {
+    const leftMs = Math.ceil(this.#checkMs - this.#host.env.clock.monotonicMs());
+    return Math.max(0, Math.min(leftMs, PROBE_EVERY_MS));
   }
 
   /** Checks the target, and returns the time until the next full backup is due. */
   async #untilDueMs(id: string): Promise<number> {
-    const { env, fullBackupEveryMs } = this.#host;
-    const baseMs = await this.#newestBaseMs(id);
-    this.basedChain = baseMs === undefined ? undefined : id;
+    const { env, store, fullBackupEveryMs } = this.#host;
+    const base = await this.#newestBase(id);
+    if (base === undefined && this.basedChain === id) {
+      const fields = { target: store.location, id: this.#baseId };
+      env.log.write('warn', 'change log has lost its full backup; a new one follows', fields);
+    }
+    this.basedChain = base === undefined ? undefined : id;
+    this.#baseId = base?.id ?? 0;
     this.#host.onChecked();
-    return baseMs === undefined ? 0 : baseMs + fullBackupEveryMs - env.clock.nowMs();
+    return base === undefined ? 0 : base.createdMs + fullBackupEveryMs - env.clock.nowMs();
   }
 
-  async #newestBaseMs(id: string): Promise<number | undefined> {
+  /** Marks the first base of a chain, so that readers can tell a deleted base from one that is still being taken. */
+  async #newestBase(id: string): Promise<FullBackup | undefined> {
     const { store, signal } = this.#host;
     const chain = await Chain.open(store, id, signal);
     if (chain === undefined) return undefined;
     const { value: span } = await spansOf(chain).next();
     if (span === undefined) return undefined;
     const backups = backupsOf(chain, (await readFullBackups(store, signal)).backups);
-    return (await firstBase(chain, backups.reverse(), span.from))?.backup.createdMs;
+    const base = (await firstBase(chain, backups.reverse(), span.from))?.backup;
+    if (base !== undefined && chain.baseId === undefined)
+      await store.put(baseName(id, base.id), new Uint8Array(0), signal);
+    return base;
   }
 }

@@ -5,9 +5,10 @@
  * A database reuses sequence numbers after a power loss, and so does a copy of it. Its backup is therefore a base only if the record
  * names a run of the follower, and the chain shows that this run has logged everything that the backup holds.
  */
-import type { NokvError } from '../../../base/errors.js';
+import { NokvError } from '../../../base/errors.js';
 import type { ObjectStore } from '../../../base/object-store.js';
 import { type CatalogEntry, readEntries } from '../catalog.js';
+import { recordName } from '../format.js';
 import type { Chain } from './chain.js';
 import type { SourceIdentity } from './change-source.js';
 import { type ChunkEnd, type ChunkInfo, type ClosedChunk, NO_RUN } from './chunk.js';
@@ -119,4 +120,23 @@ export async function firstBase(
     if (start !== undefined) return { backup, start };
   }
   return undefined;
+}
+
+/**
+ * Returns an error if the newest chain had a base, and has none now. This release's prune always leaves that chain a base, but the prune
+ * of an earlier release does not know the log.
+ */
+export async function lostBaseOf(
+  chains: readonly Chain[],
+  backups: readonly FullBackup[],
+): Promise<NokvError[]> {
+  const chain = chains.at(-1);
+  if (chain?.baseId === undefined || backups.some(({ id }) => id === chain.baseId)) return [];
+  if ((await firstBase(chain, backupsOf(chain, backups))) !== undefined) return [];
+  const file = chain.locationOf(recordName(chain.baseId));
+  const message =
+    `The newest changes have no full backup to start from: ${file} was deleted or is unreadable, and no later backup can ` +
+    'replace it. "nokv backup prune" of an earlier release deletes such backups';
+  const hint = 'Start the follower, which takes a new full backup';
+  return [new NokvError('NOKV_CORRUPTION', message, { hint, details: { file } })];
 }

@@ -68,8 +68,6 @@ export class ChainWriter {
   #point: LogPoint | undefined;
   /** True if changes were added since the last closed chunk. */
   #hasChanges = false;
-  /** The folder that the head pointed to when this writer last stored it. */
-  #headFolder = -1;
 
   private constructor(parts: WriterParts, chain: string, point: LogPoint) {
     this.chain = chain;
@@ -104,6 +102,7 @@ export class ChainWriter {
     writer.#lastMs = header.lastMs;
     writer.#unknown = header.unknown;
     writer.#dropPassedStretch();
+    if (!chain.isHead(tip)) await writer.#storeHead();
     return writer;
   }
 
@@ -175,15 +174,14 @@ export class ChainWriter {
     this.#number++;
     this.#previous = info.sum;
     if (this.#point === undefined) return;
-    this.stored = this.#point;
     this.#hasChanges = false;
     this.#dropPassedStretch();
-    if (folderOf(this.#number) !== this.#headFolder) await this.#storeHead();
+    // The head names its predecessor, so a reader notices if the last chunks are lost.
+    await this.#storeHead();
   }
 
   async #storeHead(): Promise<void> {
     await put(this.#parts, headName(this.chain), this.#encode(NO_BYTES).bytes);
-    this.#headFolder = folderOf(this.#number);
     this.stored = this.#point as LogPoint;
   }
 

@@ -24,6 +24,7 @@ import {
   versionedJson,
 } from './chunk.js';
 import {
+  BASE_NAME,
   CHAIN_NAME,
   chainFolder,
   chainName,
@@ -85,7 +86,9 @@ export class Chain {
   endReason: string | undefined;
   /** The closed chunk that reaches furthest. Undefined if there is none. */
   tip: ClosedChunk | undefined;
-  /** Set if the head is corrupt. The chain then lacks only the idle time after its last chunk. */
+  /** The id of a full backup that was a base of the chain. Undefined while the chain waits for its first one. */
+  baseId: number | undefined;
+  /** Set if the head is corrupt or missing. Nothing then proves that the tip is the last chunk that was written. */
   headProblem: NokvError | undefined;
   readonly #store: ObjectStore;
   readonly #signal: AbortSignal | undefined;
@@ -124,6 +127,7 @@ export class Chain {
     await chain.#findTip();
     // A stretch is marked before its chunks are written, so this second reading has the marks of all chunks up to the tip.
     await chain.#readMarks();
+    await chain.#checkHeadExists();
     return chain;
   }
 
@@ -141,6 +145,14 @@ export class Chain {
     }
   }
 
+  /** A follower stores the head before chunk 1, which may have happened since `#readHead`. */
+  async #checkHeadExists(): Promise<void> {
+    if (this.#head !== undefined || (this.tip?.number ?? 0) === 0) return;
+    if ((await this.#store.get(headName(this.id), this.#signal)) !== undefined) return;
+    const what = 'the head of the log is missing, and its last chunks may be missing too';
+    this.headProblem = corruptLog(what, this.locationOf(headName(this.id)));
+  }
+
   async #readMarks(): Promise<void> {
     this.unknown.length = 0;
     for (const { name } of await this.#store.listDirect(chainFolder(this.id), this.#signal)) {
@@ -148,12 +160,14 @@ export class Chain {
       const [, after, before] = UNKNOWN_NAME.exec(name) ?? [];
       if (after !== undefined)
         this.unknown.push({ afterMs: Number(after), beforeMs: Number(before) });
+      const baseId = BASE_NAME.exec(name)?.[1];
+      if (baseId !== undefined) this.baseId = Number(baseId);
       if (name === endName(this.id))
         this.endReason ??= new TextDecoder().decode(await this.#store.get(name, this.#signal));
     }
   }
 
-  /** The follower rewrites the head whenever it begins a folder, so this usually lists two folders. */
+  /** The head follows the newest closed chunk, so this usually lists two folders. */
   async #findTip(): Promise<void> {
     const first = folderOf(Math.max(this.floor, this.#head?.info.number ?? 0));
     for (let folder = first; ; folder++) {

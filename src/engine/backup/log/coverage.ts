@@ -5,7 +5,7 @@
 import type { Env } from '../../../base/env.js';
 import type { NokvError } from '../../../base/errors.js';
 import type { ObjectStore } from '../../../base/object-store.js';
-import { backupsOf, firstBase, type FullBackup, readFullBackups } from './bases.js';
+import { backupsOf, firstBase, type FullBackup, lostBaseOf, readFullBackups } from './bases.js';
 import { type Chain, chainIds, openChains } from './chain.js';
 import type { SourceIdentity, Stretch } from './change-source.js';
 import type { ChunkInfo, ClosedChunk } from './chunk.js';
@@ -53,7 +53,8 @@ export async function coveredWindows(
   const { chains, problems } = await openChains(store, signal);
   const backups = chains.length === 0 ? [] : (await readFullBackups(store, signal)).backups;
   const found = await windowsOf(chains, backups);
-  return coverageOf(env, chains, found.windows, [...problems, ...found.problems]);
+  problems.push(...found.problems, ...(await lostBaseOf(chains, backups)));
+  return coverageOf(env, chains, found.windows, problems);
 }
 
 export function coverageOf(

@@ -291,8 +291,6 @@ class Follower implements LogFollower {
     const before = writer.stored;
     await writer.flush();
     if (writer.stored === before) return;
-    // A second flush stores the head, which shows a reader how many chunks a stopped chain must have.
-    if (this.#stopping !== undefined) await writer.flush();
     this.#flushedMs = this.#env.clock.monotonicMs();
     this.#source.stored(writer.stored);
     this.#storedMs = writer.coveredMs;

@@ -3,9 +3,10 @@
  *
  *   log/<chain>.chain                       the source of the chain
  *   log/<chain>/<folder>/<...>.chunk        the chunks (chunk.ts)
- *   log/<chain>/head                        an empty chunk that follows a recent one; the only object that is ever replaced
+ *   log/<chain>/head                        an empty chunk that follows the last one; the only object that is ever replaced
  *   log/<chain>/unknown-<after>-<before>    a stretch of time that cannot be restored
  *   log/<chain>/floor-<number>              the chunks below this number were pruned
+ *   log/<chain>/base-<id>                   the first full backup that was a base of the chain
  *   log/<chain>/end                         why the chain has ended
  */
 
@@ -35,10 +36,15 @@ export function floorName(chain: string, number: number): string {
   return `${chainFolder(chain)}floor-${number}`;
 }
 
+export function baseName(chain: string, id: number): string {
+  return `${chainFolder(chain)}base-${id}`;
+}
+
 export function unknownName(chain: string, afterMs: number, beforeMs: number): string {
   return `${chainFolder(chain)}unknown-${afterMs}-${beforeMs}`;
 }
 
 export const CHAIN_NAME = /^log\/(\d{6,15}-[0-9a-f]{16})\.chain$/;
+export const BASE_NAME = /\/base-(\d{1,15})$/;
 export const FLOOR_NAME = /\/floor-(\d{1,16})$/;
 export const UNKNOWN_NAME = /\/unknown-(\d{1,16})-(\d{1,16})$/;

@@ -11,6 +11,7 @@ import {
   type FullBackup,
   type FullBackups,
   isSameSource,
+  lostBaseOf,
   readFullBackups,
   traceBack,
 } from './bases.js';
@@ -82,7 +83,8 @@ export async function planRestoreAt(
     const damage = found.problems.find(({ message }) =>
       reaching.some(({ id }) => message.includes(id)),
     );
-    throw notCovered(store, timeText(timeMs), found.windows, problems[0] ?? damage);
+    const [lost] = reaching.at(-1) === chains.at(-1) ? await lostBaseOf(chains, all.backups) : [];
+    throw notCovered(store, timeText(timeMs), found.windows, problems[0] ?? damage ?? lost);
   }
   mustBeOneSource(store, plans);
   if (time === 'latest') mustNotBeAbandoned(store, best, backups);
@@ -113,6 +115,7 @@ async function latestOf(
   }
   const last = windows.at(-1);
   damage ??= unreadableChains[0];
+  if (!isBackupNamed) damage ??= (await lostBaseOf(chains, backups))[0];
   if (last === undefined || damage !== undefined)
     throw notCovered(store, 'the end of the log', windows, damage);
   mustBeOneSource(store, windows);

@@ -3,7 +3,7 @@ import type { Env } from '../../../base/env.js';
 import type { NokvError } from '../../../base/errors.js';
 import type { ObjectStore } from '../../../base/object-store.js';
 import { RateLimiter } from '../../../base/rate-limiter.js';
-import { readFullBackups } from './bases.js';
+import { lostBaseOf, readFullBackups } from './bases.js';
 import { Chain, isUnreadable, openChains } from './chain.js';
 import { type ChunkInfo, transactionsOf } from './chunk.js';
 import { coverageOf, type LogCoverage, windowsOf } from './coverage.js';
@@ -81,6 +81,7 @@ async function verifyChains(
   const backups = chains.length === 0 ? [] : (await readFullBackups(store, signal)).backups;
   const found = await windowsOf(chains, backups, Infinity);
   problems.push(...found.problems.filter(({ message }) => !repeated.has(message)));
+  problems.push(...(await lostBaseOf(chains, backups)));
   return { ...coverageOf(env, chains, found.windows, problems), chunks, bytes };
 }
 

@@ -86,7 +86,7 @@ export class BackupHost {
       this.backups.set(id, { fromMs, toMs: this.#receipts.nowMs });
       if (!random.chance(1, 4)) continue;
       this.backups.clear();
-      await insist(env, () => pruneStore(store, 2));
+      await insist(env, () => pruneStore(env, store, 2));
     }
   }
 }

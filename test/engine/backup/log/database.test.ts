@@ -280,6 +280,30 @@ describe('db.followBackup', () => {
     expect((await restored(env, 'latest')).state).toEqual(['default a 1 1']);
   });
 
+  it('keeps the backup and the log of a restore through a prune, until it ends or has long been dead', async () => {
+    const { env, db, follower, checkpoint } = await following();
+    await db.put('a', Buffer.alloc(5000));
+    await checkpoint();
+    await db.put('b', '1');
+    const at = await checkpoint();
+    await db.compact();
+    await env.clock.run(1000);
+    await db.backup(TARGET);
+    await drive(env.clock, follower.stop());
+    const restoring = restoreWith(env, TARGET, '/new', { at, bytesPerSecond: 100 }, TINY);
+    for (let turn = 0; turn < 100; turn++) await env.clock.run(1);
+    const killed = envOn(env.fs.killClone(), env.clock.nowMs());
+    for (const one of [env, killed])
+      expect(await pruneWith(one, TARGET, 1)).toMatchObject({ removed: [], keptForRestore: [1] });
+    await drive(env.clock, restoring);
+    expect(stateOf(await openDb(env, '/new', TINY))).toEqual(stateOf(db));
+    killed.clock.jumpWall(4 * 86_400_000);
+    for (const one of [env, killed]) {
+      expect(await pruneWith(one, TARGET, 1)).toMatchObject({ removed: [1] });
+      expect(one.fs.list(TARGET).filter((name) => name.endsWith('.pin'))).toEqual([]);
+    }
+  });
+
   it('ends the log before a custom version, and refuses to log beside a high one', async () => {
     const { env, db, follower, checkpoint } = await following();
     await checkpoint();

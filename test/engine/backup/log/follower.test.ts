@@ -349,6 +349,49 @@ describe('a restore', () => {
     expect(windows.map(({ toMs }) => toMs > times[2] && toMs < times[3])).toEqual([true]);
   });
 
+  it.each(['chunk', 'chunk and the head'])(
+    'is found incomplete if a killed follower has lost its last %s',
+    async (what) => {
+      const { env, clock, store, cluster, follow } = world();
+      const kill = new AbortController();
+      const follower = await follow({ signal: kill.signal });
+      await cluster.writeFor(3);
+      kill.abort();
+      await drive(clock, follower.done);
+      const head = [...store.objects.keys()].find((name) => name.endsWith('/head'));
+      await store.remove(store.chunks().at(-1) as string);
+      if (what !== 'chunk') await store.remove(head as string);
+      else await expect(cluster.checkRestore('latest')).rejects.toMatchObject(CORRUPT);
+      expect((await verifyLog(env, store)).problems).toMatchObject([CORRUPT]);
+    },
+  );
+
+  it('reports that the base of the newest chain was deleted, as do a listing and a verification', async () => {
+    const made = await logged(2);
+    const { env, store, cluster } = made;
+    const [time = 0] = await logAfterGap(made);
+    await store.remove(recordName(2));
+    const lost = { ...CORRUPT, message: expect.stringContaining(recordName(2)) as string };
+    expect((await coveredWindows(env, store)).problems).toMatchObject([lost]);
+    expect((await verifyLog(env, store)).problems).toMatchObject([lost]);
+    for (const at of [time, 'latest'] as const)
+      await expect(cluster.checkRestore(at)).rejects.toMatchObject(lost);
+    expect((await planRestoreAt(store, 'latest', { backupId: 1 })).backupId).toBe(1);
+  });
+
+  it('is possible again seconds after the base of a running follower was deleted', async () => {
+    const { env, clock, store, cluster, follow } = world();
+    const follower = await follow();
+    await cluster.writeFor(2);
+    await new ScriptedCluster(clock, store, 8).backUp();
+    await store.remove(recordName(1));
+    await cluster.writeFor(12);
+    expect(await cluster.checkRestore('latest')).toBe(3);
+    expect(env.log.of('change log has lost its full backup; a new one follows')).toHaveLength(1);
+    await drive(clock, follower.stop());
+    expect((await verifyLog(env, store)).problems).toEqual([]);
+  });
+
   it('is possible again once a follower has found a missing chunk', async () => {
     const { clock, store, cluster, follow, windows } = await logged(4);
     await store.remove(store.chunks()[2] as string);
