@@ -1,8 +1,8 @@
 /** The pure parts of a cluster's follower: what a round reads, and how it is sorted in bounded memory. */
 import { describe, expect, it } from 'vitest';
-import { bytesOf, ChangeSorter } from '../../src/backup/follow/change-sorter.js';
+import { bytesOf, sortedRuns } from '../../src/backup/follow/change-sorter.js';
 import { checkSameEra, decodeEra, encodeEra } from '../../src/backup/follow/era.js';
-import { floorsOf, planRound } from '../../src/backup/follow/round-plan.js';
+import { catchUpSpan, floorsOf, planRound } from '../../src/backup/follow/round-plan.js';
 import { type ResolvedRange, SurveyAnswers } from '../../src/backup/follow/survey-answers.js';
 import { Prng } from '../../src/base/prng.js';
 import { timestampOf } from '../../src/raftstore/region/timestamp.js';
@@ -97,30 +97,30 @@ describe('the plan of a round from second 100 to second 200', () => {
   });
 });
 
-describe('the sorter', () => {
-  const row = (version: number, bytes = 10) => {
-    return { version, key: new Uint8Array(1), value: new Uint8Array(bytes), expiresAt: 0 };
-  };
-
-  it('keeps all changes up to a version, within its limit', () => {
-    const random = new Prng(1);
-    const rows = Array.from({ length: 3000 }, () => row(1 + random.below(1000)));
-    const limit = 200 * bytesOf(row(1));
-    const sorter = new ChangeSorter(900, limit);
-    for (const one of rows) {
-      sorter.add({ family: 16, rows: [one] });
-      expect(sorter.bytes).toBeLessThanOrEqual(limit);
-    }
-    const expected = rows.map(({ version }) => version).filter((one) => one <= sorter.upTo);
-    expect(expected.length).toBeGreaterThan(100);
-    expect(sorter.sorted().map(({ version }) => version)).toEqual(expected.sort((a, b) => a - b));
+it('sorts changes in runs of bounded size, and loses none', async () => {
+  const random = new Prng(1);
+  const rows = Array.from({ length: 500 }, () => {
+    const bytes = new Uint8Array(1);
+    return { version: 1 + random.below(1000), key: bytes, value: bytes, expiresAt: 0 };
   });
+  const versionsOf = (some: readonly { version: number }[]) => some.map(({ version }) => version);
+  const runs: number[][] = [];
+  for await (const run of sortedRuns([{ family: 16, rows }], 200 * bytesOf(rows[0]!)))
+    runs.push(versionsOf(run));
+  const expected = [0, 200, 400].map((from) => versionsOf(rows.slice(from, from + 200)));
+  expect(runs).toEqual(expected.map((run) => run.sort((a, b) => a - b)));
+});
 
-  it('keeps a first version that exceeds the limit whole', () => {
-    const sorter = new ChangeSorter(9, 1000);
-    sorter.add({ family: 16, rows: [row(5, 5000), row(7, 5000), row(5, 5000)] });
-    expect([sorter.upTo, ...sorter.sorted().map(({ version }) => version)]).toEqual([6, 5, 5]);
-  });
+it.each([
+  [30, [30]],
+  [100, [60, 40]],
+  [3200, [400, 1200, 1600]],
+  [320_000, [40_000, 120_000, 160_000]],
+])('reads a backlog of %i seconds in at most three rounds', (seconds, expected) => {
+  const spans: number[] = [];
+  for (let left = at(seconds) - at(0); left > 0; left -= spans.at(-1) as number)
+    spans.push(catchUpSpan(left, spans.at(-1)));
+  expect(spans).toEqual(expected.map((one) => at(one) - at(0)));
 });
 
 it('continues a log only in the same era', () => {

@@ -85,7 +85,7 @@ export class FollowedWorld extends SplitWorld {
     return rows;
   }
 
-  /** The transactions of the newest chain, each with all its parts. */
+  /** The transactions of the newest chain, each with all its parts, in commit order. */
   async logged(): Promise<LoggedTransaction[]> {
     return this.settled(readChain((await this.chains()).at(-1) as Chain));
   }
@@ -94,14 +94,25 @@ export class FollowedWorld extends SplitWorld {
 async function readChain(chain: Chain): Promise<LoggedTransaction[]> {
   const chunks: ChunkInfo[] = [];
   for await (const chunk of chain.backFrom(chain.tip as ChunkInfo)) chunks.unshift(chunk);
-  const whole: LoggedTransaction[] = [];
+  const sequences = new Map<string, number>();
+  const whole = new Map<number, LoggedTransaction>();
   for (const chunk of chunks) {
     for (const part of transactionsOf(await chain.read(chunk), chunk.name)) {
-      const earlier = whole.at(-1)?.sequence === part.sequence ? whole.pop() : undefined;
-      whole.push({ ...part, changes: [...(earlier?.changes ?? []), ...part.changes] });
+      const earlier = whole.get(part.sequence);
+      if (earlier !== undefined && earlier.timeMs !== part.timeMs)
+        throw new Error('the parts of a transaction have different times');
+      whole.set(part.sequence, {
+        ...part,
+        changes: [...(earlier?.changes ?? []), ...part.changes],
+      });
+      for (const change of part.changes) {
+        const name = `${change.family} ${'key' in change ? text(change.key) : ''}`;
+        if (part.sequence < (sequences.get(name) ?? 0)) throw new Error(`${name} is out of order`);
+        sequences.set(name, part.sequence);
+      }
     }
   }
-  return whole;
+  return [...whole.values()].sort((a, b) => a.sequence - b.sequence);
 }
 
 export function apply(rows: Rows, changes: readonly LoggedChange[]): Rows {

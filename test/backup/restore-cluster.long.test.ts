@@ -18,6 +18,7 @@ import { openDb } from '../../src/engine/db.js';
 import { FAMILY_DEFAULT, FAMILY_NOTES } from '../../src/engine/key.js';
 import { NOTES_FAMILY, SYSTEM_FAMILY } from '../../src/engine/requests.js';
 import { diagnoseCluster } from '../../src/cli/doctor/cluster-checks.js';
+import { pruneWith } from '../../src/engine/backup/prune-backups.js';
 import { startNode } from '../../src/node/store/node.js';
 import { ClusterState } from '../../src/raftstore/cluster/cluster-state.js';
 import { StoreTimestamps } from '../../src/raftstore/time/store-timestamps.js';
@@ -305,7 +306,7 @@ describe('a restore into a cluster', () => {
     expect(await operator.lines()).toEqual(rows.map(lineOf));
   });
 
-  it("continues after a kill although the operator's clock is an hour behind", async () => {
+  it("continues after a kill and a prune, although the operator's clock is an hour behind", async () => {
     const { world, operator, store } = await setUp();
     const rows = sampleRows(60, 0);
     await world.settled(writeBackup(operator.env, store, rows));
@@ -313,8 +314,12 @@ describe('a restore into a cluster', () => {
     // The end of the abandoned restore becomes the safe point.
     await operator.abandon();
     await operator.killAt(0.3);
+    await world.settled(writeBackup(operator.env, await operator.store(), rows.slice(1)));
+    const prune = () => world.settled(pruneWith(operator.env, '/backups', 1));
+    expect(await prune()).toMatchObject({ keptForRestore: [1] });
     patch(operator.env.clock, 'nowMs', (nowMs) => () => nowMs.call(operator.env.clock) - 3_600_000);
     expect(await operator.restore()).toMatchObject({ compared: { rows: rows.length } });
+    expect(await prune()).toMatchObject({ removed: [1] });
   });
 
   it('continues in the log after a kill, with range deletes and a value above the limit of a write', async () => {

@@ -327,7 +327,8 @@ export class RandomMessages {
     const unordered = { from: this.#int(), to: this.#int() };
     if (this.#random.chance(1, 2)) {
       const pages = this.#list(() => {
-        return { rows: this.#changes().rows, next: this.#maybe(() => this.#place()), unordered };
+        const [next, cutAt] = [this.#maybe(() => this.#place()), this.#maybe(() => this.#bytes())];
+        return { rows: this.#changes().rows, next, cutAt, unordered };
       });
       return { kind: 'history', pages };
     }

@@ -1,6 +1,6 @@
 /**
- * Sorts the changes of a round by version, in bounded memory. When they do not fit, the sorter drops the latest versions and lowers
- * `upTo`, so that it always holds all changes that it was given up to that version. It never divides a version.
+ * Groups the changes of a round into transactions, in bounded memory. A round that does not fit is divided into several sorted runs,
+ * whose versions overlap. That suffices, because a restore selects changes by their own time, and needs only each key's changes in order.
  */
 import { MIB } from '../../base/limits.js';
 import type { ChangedRow } from '../../rpc/messages/changes.js';
@@ -12,8 +12,6 @@ export interface FamilyChange extends ChangedRow {
 
 /** The heap that the objects of one change take. */
 const CHANGE_BYTES = 320;
-/** A cut keeps this share of the limit, so that the next one is not due at once. */
-const KEPT_SHARE = 0.75;
 
 export const bytesOf = ({ key, value }: ChangedRow): number =>
   CHANGE_BYTES + key.length + (value?.length ?? 0);
@@ -21,47 +19,23 @@ export const bytesOf = ({ key, value }: ChangedRow): number =>
 /** A view would keep its whole response in memory. A large value is most of its response anyway. */
 const own = (bytes: Uint8Array): Uint8Array => (bytes.length < MIB ? new Uint8Array(bytes) : bytes);
 
-export class ChangeSorter {
-  readonly #bytesMax: number;
-  readonly #changes: FamilyChange[] = [];
-  /** The size at which the next cut is due. It exceeds the limit only if one version does. */
-  #cutAtBytes: number;
-  bytes = 0;
-  upTo: number;
-
-  constructor(upTo: number, bytesMax: number) {
-    this.upTo = upTo;
-    this.#bytesMax = bytesMax;
-    this.#cutAtBytes = bytesMax;
-  }
-
-  add({ family, rows }: FamilyPage): void {
+/** Yields the changes of the pages in runs that are sorted by version. A run ends with the change that reaches `bytesMax`. */
+export async function* sortedRuns(
+  pages: AsyncIterable<FamilyPage> | Iterable<FamilyPage>,
+  bytesMax: number,
+): AsyncGenerator<readonly FamilyChange[], void, void> {
+  const byVersion = (a: FamilyChange, b: FamilyChange): number => a.version - b.version;
+  let run: FamilyChange[] = [];
+  let bytes = 0;
+  for await (const { family, rows } of pages) {
     for (const row of rows) {
       const { version, key, value, expiresAt } = row;
-      if (version > this.upTo) continue;
-      this.#changes.push({ family, version, key: own(key), value: value && own(value), expiresAt });
-      this.bytes += bytesOf(row);
-      if (this.bytes > this.#cutAtBytes) this.#cut();
+      run.push({ family, version, key: own(key), value: value && own(value), expiresAt });
+      bytes += bytesOf(row);
+      if (bytes < bytesMax) continue;
+      yield run.sort(byVersion);
+      [run, bytes] = [[], 0];
     }
   }
-
-  sorted(): readonly FamilyChange[] {
-    return this.#changes.sort((a, b) => a.version - b.version);
-  }
-
-  #cut(): void {
-    const changes = this.sorted();
-    const keptMax = KEPT_SHARE * this.#bytesMax;
-    let [bytes, count, keptBytes] = [0, 0, 0];
-    for (const [i, change] of changes.entries()) {
-      bytes += bytesOf(change);
-      if (bytes > keptMax && count > 0) break;
-      if (changes[i + 1]?.version !== change.version) [count, keptBytes] = [i + 1, bytes];
-    }
-    const dropped = changes[count];
-    if (dropped !== undefined) this.upTo = dropped.version - 1;
-    this.#changes.length = count;
-    this.bytes = keptBytes;
-    this.#cutAtBytes = Math.max(this.#bytesMax, keptBytes / KEPT_SHARE);
-  }
+  if (run.length > 0) yield run.sort(byVersion);
 }

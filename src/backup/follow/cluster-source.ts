@@ -20,16 +20,10 @@ import {
 } from '../../engine/backup/log/change-source.js';
 import { wallMsOf } from '../../raftstore/region/timestamp.js';
 import type { ChangedRow } from '../../rpc/messages/changes.js';
-import { bytesOf, ChangeSorter } from './change-sorter.js';
+import { bytesOf, sortedRuns } from './change-sorter.js';
 import { checkSameEra, decodeEra, encodeEra, type Era, restoreRunning } from './era.js';
 import { HeldPosition } from './held-position.js';
-import {
-  type Floors,
-  floorsOf,
-  lateWriteLimitOf,
-  planRound,
-  type RoundPlan,
-} from './round-plan.js';
+import { catchUpSpan, type Floors, floorsOf, lateWriteLimitOf, planRound } from './round-plan.js';
 import { readRound, type RoundReading } from './round-reader.js';
 import type { Survey } from './survey-answers.js';
 import { Surveyor } from './surveyor.js';
@@ -42,7 +36,7 @@ export interface ClusterSourceParts {
   readonly identity: SourceIdentity;
   /** The source holds the history for a log that is at most this far behind, and reports a gap beyond that. */
   readonly maxLagMs: number;
-  /** The memory for sorting the changes of a round. Default: 128 MiB. */
+  /** The memory for sorting the changes of a round. Default: 16 MiB. */
   readonly sortBytes?: number | undefined;
   fullBackup(signal: AbortSignal): Promise<{ readonly timestamp: number }>;
 }
@@ -53,8 +47,8 @@ interface Cursor {
   /** The point after the last batch. */
   point: LogPoint;
   floors: Floors;
-  /** The most versions that the next round reads. While the source is behind, this keeps a round from reading more than it can sort. */
-  span: number;
+  /** The number of versions that the last round has read, if it left a backlog. */
+  span: number | undefined;
   /** The rest of the current round. */
   batches: AsyncGenerator<ChangeBatch, void, void> | undefined;
 }
@@ -67,7 +61,7 @@ interface Goal {
   readonly timeMs: number;
 }
 
-const SORT_BYTES = 128 * MIB;
+const SORT_BYTES = 16 * MIB;
 const TIMESTAMP_MS = 5_000;
 /** The position in an idle single region is at most this old, so that PD's safe point has not passed it when the region splits. */
 const POSITION_AGE_MS_MAX = 60_000;
@@ -162,7 +156,7 @@ export class ClusterSource implements ChangeSource {
       stored !== undefined && stored.point.sequence <= point.sequence
         ? stored.floors
         : new Map<string, number>();
-    this.#cursor = { era, point, floors, span: Infinity, batches: undefined };
+    this.#cursor = { era, point, floors, span: undefined, batches: undefined };
   }
 
   /** The hold is not checked. Only a region that has changed needs the history, and the plan of the first round checks that. */
@@ -213,17 +207,20 @@ export class ClusterSource implements ChangeSource {
       yield { transactions: [], point, hasMore: true };
       return;
     }
+    const backlog = plan.upTo - point.sequence;
+    const isDivisible = plan.isOrdered && plan.ranges.length > 0;
+    const span = isDivisible ? catchUpSpan(backlog, cursor.span) : backlog;
+    const upTo = point.sequence + span;
     const reading = {
-      ...{ session: this.#parts.session, ranges: plan.ranges, surveyed: goal.timestamp },
+      ...{ session: this.#parts.session, ranges: plan.ranges, surveyed: goal.timestamp, upTo },
       surveyAgain: async () => {
         const survey = await this.#survey(goal.timestamp, signal);
         checkSameEra(era, survey);
         return survey.ranges;
       },
     };
-    const upTo = plan.isOrdered
-      ? yield* this.#ordered(cursor, plan, reading)
-      : yield* unordered(cursor, plan, reading);
+    yield* plan.isOrdered ? this.#ordered(era, reading) : unordered(cursor, reading);
+    cursor.span = span < backlog ? span : undefined;
     cursor.floors = floorsOf(goal.survey.ranges);
     const end = pointAt(upTo, era);
     const hasMore = upTo < goal.version;
@@ -232,53 +229,42 @@ export class ClusterSource implements ChangeSource {
     yield { transactions: [], point: { ...end, checkpointMs }, hasMore };
   }
 
-  /** Yields as many of the planned versions as fit into memory, each as one transaction. Returns the version that it has reached. */
-  async *#ordered(
-    cursor: Cursor,
-    plan: RoundPlan,
-    reading: Omit<RoundReading, 'upTo'>,
-  ): AsyncGenerator<ChangeBatch, number, void> {
-    const { era, point } = cursor;
+  /** Yields the changes with the times of their versions. A transaction may lie in several runs, so no batch has a point. */
+  async *#ordered(era: Era, reading: RoundReading): AsyncGenerator<ChangeBatch, void, void> {
     const { sortBytes = SORT_BYTES } = this.#parts;
-    const sorter = new ChangeSorter(Math.min(plan.upTo, point.sequence + cursor.span), sortBytes);
-    for await (const page of readRound({ ...reading, upTo: () => sorter.upTo })) sorter.add(page);
-    const growth = Math.min(16, sortBytes / Math.max(1, sorter.bytes));
-    const span = Math.ceil((sorter.upTo - point.sequence) * growth);
-    cursor.span = sorter.upTo < plan.upTo ? span : Infinity;
-
-    let transactions: (LoggedTransaction & { readonly changes: LoggedChange[] })[] = [];
-    let bytes = 0;
-    for (const change of sorter.sorted()) {
-      const { version: sequence } = change;
-      if (transactions.at(-1)?.sequence !== sequence) {
+    const rest = { point: undefined, hasMore: true, isInterleaved: true };
+    for await (const run of sortedRuns(readRound(reading), sortBytes)) {
+      let transactions: (LoggedTransaction & { readonly changes: LoggedChange[] })[] = [];
+      let bytes = 0;
+      for (const change of run) {
+        const { version: sequence } = change;
         if (bytes >= BATCH_BYTES) {
-          yield { transactions, point: pointAt(sequence - 1, era), hasMore: true };
+          yield { transactions, ...rest };
           [transactions, bytes] = [[], 0];
         }
-        transactions.push({ timeMs: wallMsOf(sequence) - era.offsetMs, sequence, changes: [] });
+        if (transactions.at(-1)?.sequence !== sequence)
+          transactions.push({ timeMs: wallMsOf(sequence) - era.offsetMs, sequence, changes: [] });
+        transactions.at(-1)?.changes.push(loggedChangeOf(change.family, change, era));
+        bytes += bytesOf(change);
       }
-      transactions.at(-1)?.changes.push(loggedChangeOf(change.family, change, era));
-      bytes += bytesOf(change);
+      yield { transactions, ...rest };
     }
-    if (bytes > 0) yield { transactions, point: undefined, hasMore: true };
-    return sorter.upTo;
   }
 }
 
-/** Streams all planned changes as the parts of one transaction at the end of the stretch. Returns the version of that end. */
+/** Streams all planned changes as the parts of one transaction at the end of the stretch. */
 async function* unordered(
   { era, point }: Cursor,
-  { upTo }: RoundPlan,
-  reading: Omit<RoundReading, 'upTo'>,
-): AsyncGenerator<ChangeBatch, number, void> {
+  reading: RoundReading,
+): AsyncGenerator<ChangeBatch, void, void> {
+  const { upTo } = reading;
   const timeMs = wallMsOf(upTo) - era.offsetMs;
   const unknown = { afterMs: point.checkpointMs, beforeMs: timeMs };
-  for await (const { family, rows } of readRound({ ...reading, upTo: () => upTo })) {
+  for await (const { family, rows } of readRound(reading)) {
     const changes = rows.map((row) => loggedChangeOf(family, row, era));
     const transactions = [{ timeMs, sequence: upTo, changes }];
     yield { transactions, point: undefined, hasMore: true, unknown };
   }
-  return upTo;
 }
 
 /** The point after a version. Its checkpoint is the last millisecond whose versions all lie before the point. */

@@ -22,7 +22,7 @@ export interface FollowClusterOptions extends FollowerOptions {
   readonly credentials?: Pick<ConnectOptions, 'secret' | 'tls'> | undefined;
   /** The cluster keeps its history for a log that is at most this far behind. Beyond that, the log has a gap. Default: one hour. */
   readonly maxLagMs?: number | undefined;
-  /** The memory for sorting changes. Default: 128 MiB. */
+  /** The memory for sorting changes. Default: 16 MiB. */
   readonly sortBytes?: number | undefined;
 }
 

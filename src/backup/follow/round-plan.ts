@@ -1,6 +1,6 @@
 /** Decides from a survey which changes the follower reads next. Pure. docs/internals/cluster-follower.md gives the reasons. */
 import { NokvError } from '../../base/errors.js';
-import { timestampOf, wallMsOf } from '../../raftstore/region/timestamp.js';
+import { EPOCH_MS, timestampOf, wallMsOf } from '../../raftstore/region/timestamp.js';
 import type { ResolvedRange } from './survey-answers.js';
 
 /** A range that may have changes with versions above `above`, which the log lacks. */
@@ -21,6 +21,9 @@ export type Floors = ReadonlyMap<string, number>;
 
 /** How far the clock of a leader without PD may be behind PD's time without risking a gap. */
 const SKEW_MS = 5_000;
+
+/** The versions of one minute. A shorter backlog is read in one round. */
+const SPAN_MIN = timestampOf(EPOCH_MS + 60_000);
 
 const nameOf = ({ regionId, rangeVersion }: ResolvedRange): string => `${regionId} ${rangeVersion}`;
 
@@ -52,6 +55,15 @@ export function planRound(
   let upTo = position + 1;
   for (const { from, to } of intervals) if (from <= upTo) upTo = Math.max(upTo, to);
   return upTo > goal ? undefined : { ranges, upTo, isOrdered: false };
+}
+
+/**
+ * Returns how many versions of a backlog the next round reads. `last` is that number of the previous round, if it left a backlog. Every
+ * round scans the whole backlog, so there must be few. But the lag shrinks only when a round ends, so the first one is short.
+ */
+export function catchUpSpan(backlog: number, last: number | undefined): number {
+  const span = last === undefined ? Math.ceil(backlog / 8) : 3 * last;
+  return Math.min(backlog, Math.max(SPAN_MIN, span));
 }
 
 function changedRangeOf(

@@ -30,8 +30,8 @@ export interface RoundReading {
   readonly ranges: readonly ChangedRange[];
   /** The timestamp of the survey. */
   readonly surveyed: number;
-  /** The highest version to read. The consumer may lower it between pages. */
-  upTo(): number;
+  /** The highest version to read. */
+  readonly upTo: number;
   surveyAgain(): Promise<readonly ResolvedRange[]>;
 }
 
@@ -52,30 +52,31 @@ const FAILURES_MAX = 20;
  * persistent error
  */
 export async function* readRound(reading: RoundReading): AsyncGenerator<FamilyPage, void, void> {
+  const { upTo } = reading;
   let parts = reading.ranges.flatMap(partsOf);
   for (let failures = 0; parts.length > 0;) {
     const { requests, later } = nextRequests(parts);
-    const upTo = reading.upTo();
-    const responses = await Promise.allSettled(requests.map((some) => send(reading, some, upTo)));
+    const responses = await Promise.allSettled(requests.map((some) => send(reading, some)));
     const unfinished: Part[] = [];
     let failure: PromiseRejectedResult | undefined;
     for (const [i, response] of responses.entries()) {
       const some = requests[i] as Part[];
       const pages = response.status === 'fulfilled' ? response.value : [];
       if (response.status === 'rejected') failure = response;
-      for (const [at, { rows, next, unordered }] of pages.entries()) {
+      for (const [at, { rows, next, cutAt, unordered }] of pages.entries()) {
         const part = some[at] as Part;
         const isNew = unordered.to === 0 || unordered.to > reading.surveyed;
         if (unordered.from > 0 && unordered.from <= upTo && isNew) {
           throw outdated(part.regionId);
         }
-        if (next !== undefined) unfinished.push({ ...part, after: next });
+        if (next !== undefined) unfinished.push({ ...part, end: cutAt ?? part.end, after: next });
+        if (cutAt !== undefined) unfinished.push({ ...part, start: cutAt });
         if (rows.length > 0) yield { family: part.family, rows };
       }
       unfinished.push(...some.slice(pages.length));
     }
     // A store keeps only its last scan, so the part that it has begun comes first.
-    parts = [...unfinished, ...later].filter(({ after }) => after.version <= reading.upTo());
+    parts = [...unfinished, ...later].filter(({ after }) => after.version <= upTo);
     failures = failure === undefined ? 0 : failures + 1;
     if (failure === undefined) continue;
     if (failures >= FAILURES_MAX || hasCode(failure.reason, 'NOKV_HISTORY_GONE'))
@@ -111,9 +112,8 @@ function nextRequests(parts: readonly Part[]): { requests: Part[][]; later: Part
 }
 
 async function send(
-  { session }: RoundReading,
+  { session, upTo }: RoundReading,
   parts: readonly Part[],
-  upTo: number,
 ): Promise<readonly HistoryPage[]> {
   const { address, regionId } = parts[0] as Part;
   const call = { kind: 'history', parts, upTo, bytesMax: PAGE_BYTES } as const;

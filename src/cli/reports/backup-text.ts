@@ -105,7 +105,9 @@ export function reportedLog({ windows, lagMs, endReason, problems }: Coverage): 
 export function logLines({ windows, lag_ms, end_reason, problems }: ReportedLog): string[] {
   return [
     ...windows.map(({ from, to, source }) => `change log covers ${from} to ${to} of ${source}`),
-    lag_ms === null ? `change log covers no time${problems.length === 0 ? ' yet' : ''}` : `change log lag: ${formatDuration(lag_ms)}`,
+    lag_ms === null
+      ? `change log covers no time${problems.length === 0 ? ' yet' : ''}`
+      : `change log lag: ${formatDuration(lag_ms)}`,
     ...(end_reason === null ? [] : [`change log has ended: ${end_reason}`]),
     ...problems.map((problem) => `change log is damaged: ${problem}`),
   ];

@@ -120,7 +120,9 @@ async function pruneLocked(
   }
   // The pins are read last, so that they include a restore that has begun meanwhile.
   const pinned = await pinnedIds(store, nowMs, signal);
-  const keptForRestore = catalog.map(({ id }) => id).filter((id) => pinned.has(id) && !keptIds.has(id));
+  const keptForRestore = catalog
+    .map(({ id }) => id)
+    .filter((id) => pinned.has(id) && !keptIds.has(id));
   for (const id of keptForRestore) keptIds.add(id);
   const remaining = catalog.filter(({ id }) => keptIds.has(id));
   const removed = catalog.map(({ id }) => id).filter((id) => !keptIds.has(id));

@@ -3,7 +3,8 @@
  * deletes. The work is done in bounded steps, and nothing is pinned between steps. That is safe because no more writes arrive at
  * or below `upTo`, so every step sees the same versions as long as the history is retained.
  *
- * Memory is bounded. If there are too many changes, the walk lowers `upTo` to a version up to which it has all of them.
+ * Memory is bounded. If there are too many changes, the walk lowers `upTo` to a version up to which it has all of them. Each further
+ * walk then passes over the same rows again, so a caller that needs no order across keys lets the walk end at an earlier key instead.
  */
 import { compareArrays, compareBytes } from '../../base/bytes.js';
 import { KIB } from '../../base/limits.js';
@@ -43,6 +44,8 @@ export interface ChangesPlan {
   readonly upTo: number;
   /** A soft limit on the size of the result. The changes of one version are never split. */
   readonly bytesMax: number;
+  /** If true, the walk ends after the key that fills half of `bytesMax`. Only a key with more changes than the other half lowers `upTo`. */
+  readonly mayCutRange?: boolean | undefined;
 }
 
 /** The work per step, in bytes. */
@@ -62,6 +65,8 @@ export class ChangesSince {
   #next: Uint8Array;
   /** All changes up to this version are among the result. */
   upTo: number;
+  /** The user key at which the walk has ended early. The result has only the keys before it. */
+  cutAt: Uint8Array | undefined;
 
   /** `host` is called again for each step. */
   constructor(host: () => ChangesHost, plan: ChangesPlan) {
@@ -86,6 +91,10 @@ export class ChangesSince {
       while (cursor.valid && left > 0) {
         const { keyBytes, keyStart, keyLength } = cursor;
         if (compareBytes(keyBytes, keyStart, keyLength, upper, 0, upper.length) >= 0) return false;
+        if (this.#plan.mayCutRange === true && 2 * this.#bytes >= this.#plan.bytesMax) {
+          this.cutAt = userKeyOf(keyBytes.slice(keyStart, keyStart + keyLength));
+          return false;
+        }
         // All versions of a key are taken in one step.
         left -= this.#takeKey(cursor, host);
       }

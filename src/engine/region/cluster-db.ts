@@ -11,7 +11,7 @@ import { MIB } from '../../base/limits.js';
 import { readRangeTable } from '../backup/range-table.js';
 import type { RangeTable, RangeTablePlan } from '../backup/range-table-job.js';
 import type { BatchOperation } from '../batch.js';
-import { ChangesSince } from './changes-since.js';
+import { type ChangesPlan, ChangesSince } from './changes-since.js';
 import { type KeyRange, rangesMeet } from '../compaction/drop-rules.js';
 import { identitySeed, tableSettings } from '../background/compaction-runner.js';
 import type { Core } from '../core.js';
@@ -346,7 +346,7 @@ export class ClusterDb {
       start,
       end,
     }: { readonly start: Uint8Array | undefined; readonly end: Uint8Array | undefined },
-    plan: { readonly above: number; readonly upTo: number; readonly bytesMax: number },
+    plan: Omit<ChangesPlan, 'range'>,
   ): ChangesSince {
     const host = () => {
       this.lost.checkRange({ start, end });

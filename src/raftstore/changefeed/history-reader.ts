@@ -38,7 +38,7 @@ export class HistoryReader {
 
   constructor(host: HistoryReaderHost) {
     this.#host = host;
-    this.#stored = new StoredChanges(host.db, host.clock);
+    this.#stored = new StoredChanges(host.db, host.clock, true);
   }
 
   /** Reads the leading parts of a call. An error is reported only for the first part. The caller stops waiting after `leftMs`. */
@@ -80,7 +80,7 @@ export class HistoryReader {
       leader.changes.findRecent(part, above, last) ?? (await this.#scan(part, above, last, endMs));
     const { rows, to } = pageOf(changes, { bytesMax }, part.after, 0);
     const isEnd = to.key === undefined && to.version >= last;
-    return { rows, next: isEnd ? undefined : to, unordered: leader.refused };
+    return { rows, next: isEnd ? undefined : to, cutAt: changes.cutAt, unordered: leader.refused };
   }
 
   async #scan(

@@ -15,6 +15,8 @@ export interface FoundChanges {
   readonly above: number;
   readonly upTo: number;
   readonly rows: readonly ChangedRow[];
+  /** If set, `rows` has only the keys of the range that are before this one. */
+  readonly cutAt?: Uint8Array | undefined;
 }
 
 /** The approximate limit on the result of one scan. */
@@ -24,11 +26,14 @@ const KEPT_MS = 5_000;
 export class StoredChanges {
   readonly #db: ClusterDb;
   readonly #clock: Clock;
+  readonly #mayCutRange: boolean;
   #found: (FoundChanges & { readonly range: RowRange }) | undefined;
   #timer: Timer | undefined;
   #last: Promise<unknown>;
 
-  constructor(db: ClusterDb, clock: Clock) {
+  /** With `mayCutRange`, a result that would be too large has all versions of the first keys, instead of the first versions of all keys. */
+  constructor(db: ClusterDb, clock: Clock, mayCutRange = false) {
+    this.#mayCutRange = mayCutRange;
     this.#db = db;
     this.#clock = clock;
     this.#found = undefined;
@@ -40,9 +45,12 @@ export class StoredChanges {
   find(range: RowRange, above: number, upTo: number): FoundChanges | undefined {
     const found = this.#found;
     if (found === undefined || above < found.above || above >= found.upTo) return undefined;
-    if (!isSameRange(found.range, range)) return undefined;
-    if (found.upTo <= upTo) return found;
-    return { above, upTo, rows: found.rows.filter(({ version }) => version <= upTo) };
+    const isUpToCut =
+      found.cutAt !== undefined && isSameRange({ ...found.range, end: found.cutAt }, range);
+    if (!isUpToCut && !isSameRange(found.range, range)) return undefined;
+    const cutAt = isUpToCut ? undefined : found.cutAt;
+    if (found.upTo <= upTo) return { ...found, cutAt };
+    return { above, upTo, rows: found.rows.filter(({ version }) => version <= upTo), cutAt };
   }
 
   /**
@@ -65,7 +73,8 @@ export class StoredChanges {
     const range = { family, start: start?.slice(), end: end?.slice() };
     // An earlier scan in the queue may have produced the same result.
     if (this.find(range, above, upTo) !== undefined) return isWanted();
-    const walk = this.#db.changesSince(family, range, { above, upTo, bytesMax: BYTES_MAX });
+    const plan = { above, upTo, bytesMax: BYTES_MAX, mayCutRange: this.#mayCutRange };
+    const walk = this.#db.changesSince(family, range, plan);
     for (let isMore = true; isMore;) {
       if (!isWanted()) return false;
       isMore = walk.step();
@@ -73,7 +82,7 @@ export class StoredChanges {
     }
     if (!isWanted()) return false;
     const { result: rows } = walk;
-    this.#found = { range, above, upTo: walk.upTo, rows };
+    this.#found = { range, above, upTo: walk.upTo, rows, cutAt: walk.cutAt };
     this.#timer?.cancel();
     this.#timer = this.#clock.setTimer(KEPT_MS, () => {
       this.#found = undefined;

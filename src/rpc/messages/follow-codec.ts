@@ -57,10 +57,11 @@ export function writeFollowResult(writer: FrameWriter, result: FollowResult): vo
   }
   writer.u8(RESULT_HISTORY);
   writer.varint(result.pages.length);
-  for (const { rows, next, unordered } of result.pages) {
+  for (const { rows, next, cutAt, unordered } of result.pages) {
     writeRows(writer, rows);
     writer.bool(next !== undefined);
     if (next !== undefined) writePlace(writer, next);
+    writer.optional(cutAt);
     writeNumbers(writer, [unordered.from, unordered.to]);
   }
 }
@@ -148,6 +149,7 @@ function readPage(reader: FieldReader): HistoryPage {
   return {
     rows: readRows(reader),
     next: reader.bool() ? readPlace(reader) : undefined,
+    cutAt: reader.optional(),
     unordered: readInterval(reader),
   };
 }

@@ -93,6 +93,8 @@ export interface HistoryPage {
   readonly rows: readonly ChangedRow[];
   /** The position after `rows`, or undefined if the part has no more changes up to `upTo`. */
   readonly next: ChangePosition | undefined;
+  /** If set, `rows` and `next` concern only the keys before this one. The caller asks for the other keys as a part of their own. */
+  readonly cutAt: Uint8Array | undefined;
   /** The region's interval when the page was read. */
   readonly unordered: UnorderedInterval;
 }

@@ -157,7 +157,9 @@ describe('backups of clusters', () => {
       damaged: [4],
     });
     expect(env.fs.list(`${BACKUPS}/tables`)).toEqual(['3', '6']);
-    expect(await pruneStore(env, store, 2, { acrossDatabases: true })).toMatchObject({ kept: [6, 7] });
+    expect(await pruneStore(env, store, 2, { acrossDatabases: true })).toMatchObject({
+      kept: [6, 7],
+    });
   });
 
   it('lose the tables of interrupted runs, but no foreign object, and nothing while a record is unreadable', async () => {

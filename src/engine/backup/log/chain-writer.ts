@@ -121,12 +121,14 @@ export class ChainWriter {
     return !this.#hasChanges && this.#unknown === undefined;
   }
 
-  async add({ transactions, point, unknown }: ChangeBatch): Promise<void> {
+  async add({ transactions, point, unknown, isInterleaved }: ChangeBatch): Promise<void> {
     if (unknown !== undefined) await this.#markUnknown(unknown);
     for (const transaction of transactions) {
+      const earliestMs = Math.max(this.checkpointMs + 1, isInterleaved === true ? 0 : this.#lastMs);
+      const timeMs = Math.max(transaction.timeMs, earliestMs);
       for (let at = 0; at < transaction.changes.length;) {
         if (this.#body.length >= CHUNK_BYTES_MAX) await this.#storeChunk();
-        at = this.#write(transaction, at);
+        at = this.#write(transaction, timeMs, at);
       }
     }
     if (point === undefined) return;
@@ -136,11 +138,11 @@ export class ChainWriter {
   }
 
   /** Writes changes from index `from` on until the chunk is full, and returns the index of the next one. */
-  #write({ timeMs, sequence, changes }: LoggedTransaction, from: number): number {
+  #write({ sequence, changes }: LoggedTransaction, timeMs: number, from: number): number {
     this.#point = undefined;
     this.#hasChanges = true;
-    this.#lastMs = Math.max(timeMs, this.#lastMs, this.checkpointMs + 1);
-    writeTransaction(this.#body, this.#lastMs, sequence);
+    this.#lastMs = Math.max(timeMs, this.#lastMs);
+    writeTransaction(this.#body, timeMs, sequence);
     let at = from;
     do writeChange(this.#body, changes[at++] as (typeof changes)[number]);
     while (at < changes.length && this.#body.length < CHUNK_BYTES_MAX);

@@ -51,8 +51,13 @@ export interface Stretch {
 }
 
 export interface ChangeBatch {
-  /** In commit order. */
+  /** In commit order, unless `isInterleaved` is set. */
   readonly transactions: readonly LoggedTransaction[];
+  /**
+   * If true, the parts of all transactions up to the next point may come in any order that keeps each key's changes in commit order.
+   * Their times must grow with their sequence numbers, because the log raises them only above the last checkpoint.
+   */
+  readonly isInterleaved?: boolean | undefined;
   /** The point after these transactions. Undefined if the source cannot resume there, as in the middle of a transaction. */
   readonly point: LogPoint | undefined;
   /** True if the source is behind. The follower then asks again at once, and otherwise after about a second. */
