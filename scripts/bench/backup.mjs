@@ -3,35 +3,49 @@
  *
  *   npm run bench:backup -- --mib 2048
  *
- *   --mib N         the size of the rows, which have 1,000 bytes each, default 256
- *   --stores N      the stores of each cluster, default 3
- *   --without-json  skips the export and the import
- *   --port N        the first port that a node may take, default any free one
+ *   --mib N     the size of the values, which have 1,000 bytes each, default 256
+ *   --stores N  the stores of each cluster, default 3
+ *   --port N    the first port that a node may take, default any free one
  *
- * It prints the time and the peak resident memory of each command and of the largest store meanwhile, and the latency of one client on
- * the quiet cluster and during a second backup. Memory is read from /proc, so it needs Linux.
+ * The import fills the first cluster, which is then exported and backed up. The restore fills a second one. Each command starts when
+ * the nodes are idle. It prints the time of each command, the CPU time of the command and the nodes together, the peak resident memory
+ * of the command and of the largest store, and the latency of one client on the quiet cluster and during further backups.
+ *
+ * It reads /proc, so it needs Linux. The temporary folder needs about ten times the size of the values.
  */
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import {
+  closeSync,
+  fsyncSync,
+  mkdtempSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { register } from 'tsx/esm/api';
 import { connect } from '../../dist/client/index.js';
-import { open } from '../../dist/index.js';
 import { PROGRAM } from '../lib/nokv.mjs';
 import { flagsOf, integerOf, orUsage } from '../lib/usage.mjs';
 
 const ROW_BYTES = 1000;
 const BATCH_ROWS = 1000;
-const QUIET_MS = 10_000;
+/** Each latency is measured for at least this long. */
+const LATENCY_MS = 10_000;
+/** The nodes count as idle when together they use less than this share of one core. */
+const IDLE_SHARE = 0.15;
+const IDLE_WAIT_MS_MAX = 60_000;
+/** The unit of the CPU times in /proc. */
+const TICKS_PER_SECOND = 100;
 
 const flags = flagsOf(import.meta.url, {
   mib: { type: 'string', default: '256' },
   stores: { type: 'string', default: '3' },
-  'without-json': { type: 'boolean', default: false },
   port: { type: 'string' },
 });
 const { mib, ...options } = orUsage(import.meta.url, () => ({
@@ -48,55 +62,40 @@ const keyOf = (row) => `row/${String(row).padStart(12, '0')}`;
 const home = mkdtempSync(join(tmpdir(), 'nokv-backup-bench-'));
 const pathOf = (name) => join(home, name);
 const remove = (name) => rmSync(pathOf(name), { recursive: true, force: true });
+process.once('exit', () => remove(''));
 
-try {
-  await fillWorkdir();
-  await withCluster(options, async (cluster) => {
-    await timed('restore of a workdir', cluster, 'backup', 'restore', '--from', pathOf('seed'));
-    remove('seed');
-    const quiet = await latencyDuring(cluster, sleep(QUIET_MS));
-    await timed('backup', cluster, 'backup', 'create', '--to', pathOf('backups'));
-    const backup = timed(
-      'backup under load',
-      cluster,
-      'backup',
-      'create',
-      '--to',
-      pathOf('second'),
-    );
-    console.log(
-      `client: quiet ${quiet}; during the backup ${await latencyDuring(cluster, backup)}`,
-    );
-    remove('second');
-    if (!flags['without-json'])
-      await timed('export', cluster, 'export', '--out', pathOf('rows.jsonl'));
-  });
-  await withCluster(options, (cluster) =>
-    timed('restore', cluster, 'backup', 'restore', '--from', pathOf('backups')),
-  );
-  if (!flags['without-json'])
-    await withCluster(options, (cluster) =>
-      timed('import', cluster, 'import', pathOf('rows.jsonl')),
-    );
-} finally {
-  rmSync(home, { recursive: true, force: true });
-}
+console.log(`${rows} rows of ${ROW_BYTES} bytes, ${options.stores} stores`);
+writeRows(pathOf('rows.jsonl'));
+const imported = await withCluster(options, async (cluster) => {
+  const seconds = await measure(cluster, 'import', ['import', pathOf('rows.jsonl')]);
+  remove('rows.jsonl');
+  // The backup goes first, so that only the export can profit from caches that the other command has filled.
+  const backup = await measure(cluster, 'backup', ['backup', 'create', '--to', pathOf('backups')]);
+  const exported = await measure(cluster, 'export', ['export', '--out', pathOf('export.jsonl')]);
+  remove('export.jsonl');
+  console.log(`backup / export: ${(backup / exported).toFixed(2)}`);
+  await measureLatency(cluster);
+  return seconds;
+});
+await withCluster(options, async (cluster) => {
+  const args = ['backup', 'restore', '--from', pathOf('backups')];
+  const restored = await measure(cluster, 'restore', args);
+  console.log(`restore / import: ${(restored / imported).toFixed(2)}`);
+});
 
-/** Leaves the rows as the backup `seed` of a workdir. The values are text, which an export does not have to escape. */
-async function fillWorkdir() {
-  const db = await open(pathOf('workdir'));
+/** Writes the rows as an export does. The values are text that needs no escapes, which is the best case of export and import. */
+function writeRows(path) {
+  const file = openSync(path, 'w');
   for (let first = 0; first < rows; first += BATCH_ROWS) {
     const text = randomBytes((BATCH_ROWS * ROW_BYTES * 3) / 4).toString('base64url');
-    const batch = Array.from({ length: BATCH_ROWS }, (_, i) => ({
-      type: 'put',
-      key: keyOf(first + i),
-      value: text.slice(i * ROW_BYTES, (i + 1) * ROW_BYTES),
-    }));
-    await db.batch(batch);
+    const lines = Array.from({ length: BATCH_ROWS }, (_, i) => {
+      const value = text.slice(i * ROW_BYTES, (i + 1) * ROW_BYTES);
+      return `{"key":"${keyOf(first + i)}","value":"${value}"}\n`;
+    });
+    writeFileSync(file, lines.join(''));
   }
-  await db.backup(pathOf('seed'));
-  await db.close();
-  remove('workdir');
+  fsyncSync(file);
+  closeSync(file);
 }
 
 /** Returns the resident memory of a process in MiB, or 0 if it has ended. */
@@ -110,40 +109,93 @@ function residentMib(pid) {
   }
 }
 
-async function timed(name, cluster, ...args) {
-  const startMs = performance.now();
-  const command = [PROGRAM, ...args, '--cluster', cluster.addresses.join(','), '--quiet'];
-  const child = spawn(process.execPath, command, { stdio: ['ignore', 'ignore', 'inherit'] });
-  let [commandMib, storeMib] = [0, 0];
-  const sampler = setInterval(() => {
-    commandMib = Math.max(commandMib, residentMib(child.pid));
-    storeMib = Math.max(
-      storeMib,
-      ...cluster.stores.map((store) => residentMib(store.process?.pid)),
-    );
-  }, 100);
-  const [status] = await once(child, 'exit');
-  clearInterval(sampler);
-  if (status !== 0) throw new Error(`${name} ended with status ${status}`);
-  const seconds = ((performance.now() - startMs) / 1000).toFixed(1);
-  console.log(`${name}: ${seconds} s; the command took ${commandMib} MiB, a store ${storeMib} MiB`);
+/** Returns the CPU seconds of a process, and those of its children that have ended. */
+function cpuOf(pid) {
+  const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ').at(-1).split(' ');
+  const secondsAt = (i) => (Number(fields[i]) + Number(fields[i + 1])) / TICKS_PER_SECOND;
+  return { own: secondsAt(11), children: secondsAt(13) };
 }
 
-/** Reads and writes random rows in turn until `work` ends, and returns the percentiles as text. */
-async function latencyDuring(cluster, work) {
+function cpuOfNodes(cluster) {
+  if (cluster.problem !== undefined) throw new Error(cluster.problem);
+  return cluster.nodes.reduce((sum, node) => sum + cpuOf(node.process.pid).own, 0);
+}
+
+/** Waits for the compactions, splits and moves that earlier writes have caused. */
+async function untilIdle(cluster) {
+  for (const endMs = performance.now() + IDLE_WAIT_MS_MAX; performance.now() < endMs;) {
+    const before = cpuOfNodes(cluster);
+    await sleep(1000);
+    if (cpuOfNodes(cluster) - before < IDLE_SHARE) return;
+  }
+  console.log(`The nodes are still busy after ${IDLE_WAIT_MS_MAX / 1000} s`);
+}
+
+async function run(cluster, args, onSample = () => undefined) {
+  const command = [PROGRAM, ...args, '--cluster', cluster.addresses.join(','), '--quiet'];
+  const child = spawn(process.execPath, command, { stdio: ['ignore', 'ignore', 'inherit'] });
+  const sampler = setInterval(() => onSample(child.pid), 100);
+  const [status, signal] = await once(child, 'exit');
+  clearInterval(sampler);
+  if (status !== 0) throw new Error(`nokv ${args.join(' ')} ended with ${status ?? signal}`);
+}
+
+/** Runs a command on the idle cluster, prints its figures, and returns its seconds. */
+async function measure(cluster, name, args) {
+  await untilIdle(cluster);
+  const cpu = () => cpuOfNodes(cluster) + cpuOf(process.pid).children;
+  const largestStore = () =>
+    Math.max(...cluster.stores.map((store) => residentMib(store.process?.pid)));
+  const [startMs, startCpu, startMib] = [performance.now(), cpu(), largestStore()];
+  let [commandMib, storeMib] = [0, startMib];
+  await run(cluster, args, (pid) => {
+    commandMib = Math.max(commandMib, residentMib(pid));
+    storeMib = Math.max(storeMib, largestStore());
+  });
+  const seconds = (performance.now() - startMs) / 1000;
+  console.log(
+    `${name}: ${seconds.toFixed(1)} s, ${(cpu() - startCpu).toFixed(1)} s of CPU; ` +
+      `peak memory ${commandMib} MiB in the command, ${storeMib} MiB in a store (${startMib} MiB before)`,
+  );
+  return seconds;
+}
+
+async function measureLatency(cluster) {
   const db = await connect(cluster.addresses);
+  try {
+    // The first calls open connections, wake regions and compile code.
+    await latencyDuring(db, sleep(2000));
+    console.log(`client, quiet: ${await latencyDuring(db, sleep(LATENCY_MS))}`);
+    console.log(`client, during backups: ${await latencyDuring(db, repeatBackup(cluster))}`);
+  } finally {
+    await db.close();
+  }
+}
+
+async function repeatBackup(cluster) {
+  for (let i = 0, endMs = performance.now() + LATENCY_MS; performance.now() < endMs; i++) {
+    await run(cluster, ['backup', 'create', '--to', pathOf(`more-${i}`)]);
+  }
+}
+
+/** Reads and writes random rows in turn until `work` ends, and returns the percentiles of both as text. */
+async function latencyDuring(db, work) {
   const state = { isOver: false };
-  const ended = work.finally(() => (state.isOver = true));
-  const times = [];
-  do {
+  const end = () => (state.isOver = true);
+  work.then(end, end);
+  const times = { get: [], put: [] };
+  for (let i = 0; i < 2 || !state.isOver; i++) {
     const key = keyOf(Math.floor(Math.random() * rows));
     const startMs = performance.now();
-    await (times.length % 2 === 0 ? db.get(key) : db.put(key, key.padEnd(ROW_BYTES, '.')));
-    times.push(performance.now() - startMs);
+    await (i % 2 === 0 ? db.get(key) : db.put(key, key.padEnd(ROW_BYTES, '.')));
+    times[i % 2 === 0 ? 'get' : 'put'].push(performance.now() - startMs);
     await sleep(2);
-  } while (!state.isOver);
-  await Promise.all([ended, db.close()]);
-  times.sort((a, b) => a - b);
-  const at = (share) => times[Math.floor(share * times.length)].toFixed(1);
-  return `median ${at(0.5)} ms, p99 ${at(0.99)} ms of ${times.length} calls`;
+  }
+  await work;
+  const texts = Object.entries(times).map(([name, own]) => {
+    own.sort((a, b) => a - b);
+    const at = (share) => own[Math.floor(share * own.length)].toFixed(1);
+    return `${name} median ${at(0.5)} ms, p99 ${at(0.99)} ms (${own.length} calls)`;
+  });
+  return texts.join('; ');
 }
