@@ -39,7 +39,7 @@ export interface ClusterIngestResult {
 
 type IngestEnv = Pick<Env, 'fs' | 'clock' | 'random'>;
 
-/** The size at which a part ends. The replicas would rewrite smaller tables to merge them (engine/compaction/small-tables.ts). */
+/** The size at which a part ends. The replicas would rewrite much smaller tables to merge them (engine/compaction/small-tables.ts). */
 const PART_BYTES = 8 * MIB;
 /** A longer value is sent in pieces of this size. A part with one more row therefore always fits a call. */
 const PIECE_BYTES = 4 * MIB;

@@ -3,7 +3,7 @@
  * opens, writes a little and closes, would otherwise stay small. Each costs a file, an index and time at every open.
  */
 import { compareArrays } from '../../base/bytes.js';
-import { GIB } from '../../base/limits.js';
+import { GIB, MIB } from '../../base/limits.js';
 import type { TableMeta } from '../table-meta.js';
 
 /** Tables that one merge takes. */
@@ -19,12 +19,19 @@ export interface JoinRule {
   readonly countMin: number;
   /** The maximum share of the group's size that one table may have. */
   readonly largestMax: number;
+  /** An ingested table of this size is left alone. */
+  readonly ingestedBytesMax: number;
 }
 
-/** The automatic rule. A merge at least doubles the size of a byte's table, which bounds write amplification logarithmically. */
-export const WORTH_IT: JoinRule = { countMin: 8, largestMax: 0.5 };
+/**
+ * The automatic rule. A merge at least doubles the size of a byte's table, which bounds write amplification logarithmically.
+ *
+ * It spares the tables of a bulk load, which arrive out of order. A merged table would span the gaps between them, so the tables that
+ * fill those gaps would miss the last level, and compaction would rewrite most of the load.
+ */
+export const WORTH_IT: JoinRule = { countMin: 8, largestMax: 0.5, ingestedBytesMax: 4 * MIB };
 /** The rule for manual compaction. */
-export const ALL: JoinRule = { countMin: 2, largestMax: 1 };
+export const ALL: JoinRule = { countMin: 2, largestMax: 1, ingestedBytesMax: Infinity };
 
 /**
  * Yields groups of adjacent `tables` (sorted, from one level) that fit into one table of `tableBytes`. Each group is the longest
@@ -36,7 +43,7 @@ export function* smallNeighbours(
   tables: readonly TableMeta[],
   below: readonly (readonly TableMeta[])[],
   tableBytes: number,
-  { countMin, largestMax }: JoinRule,
+  { countMin, largestMax, ingestedBytesMax }: JoinRule,
 ): Generator<TableMeta[], void, void> {
   // Computed lazily, because most levels have full tables and never need it.
   let gaps: number[][] | undefined;
@@ -46,7 +53,9 @@ export function* smallNeighbours(
     let largest = 0;
     let end = first;
     for (let i = first; i < Math.min(tables.length, first + GROUP_MAX); i++) {
-      const size = bytesAtMost(tables[i] as TableMeta);
+      const table = tables[i] as TableMeta;
+      const size = bytesAtMost(table);
+      if (table.seqBase !== undefined && size >= ingestedBytesMax) break;
       bytes += size;
       if (bytes > tableBytes) break;
       if (i > first) {
