@@ -210,6 +210,8 @@ export interface Connection {
 export interface ConnectionHandler {
   /** The handler owns the bytes, but they may be a slice of a larger buffer. Copy a small part that is kept for long. */
   onData(bytes: Uint8Array): void;
+  /** True if `onData` would only copy the next `length` bytes. It may then be given a buffer that it does not own. */
+  onlyCopies?(length: number): boolean;
   onDrain(): void;
   /** The other side sends nothing more. */
   onEnd(): void;

@@ -171,6 +171,32 @@ describe('the codec of messages', () => {
     expect(read).toBeGreaterThan(2000);
   });
 
+  it('keeps no view of a chunk that it says it only copies', () => {
+    const writer = new FrameWriter();
+    for (const length of [600_000, 10, 65_536 - 13, 300_000]) {
+      writer.begin(KIND_REQUEST);
+      writer.raw(Buffer.alloc(length, `frame of ${length}`));
+      writer.end();
+    }
+    const sent = Buffer.concat(writer.take());
+    for (const size of [1000, 65_536]) {
+      const frames = new FrameReader(FRAME_BYTES_MAX_CALL);
+      const lent = new Uint8Array(size);
+      const received: Uint8Array[] = [];
+      let lentChunks = 0;
+      for (let at = 0; at < sent.length; at += size) {
+        const chunk = sent.subarray(at, at + size);
+        const isLent = frames.onlyCopies(chunk.length);
+        lent.set(chunk);
+        lentChunks += Number(isLent);
+        frames.add(isLent ? lent.subarray(0, chunk.length) : chunk);
+        while (frames.next()) received.push(frames.bytes.subarray(frames.start - 8, frames.end));
+      }
+      expect(Buffer.concat(received).equals(sent)).toBe(true);
+      expect(lentChunks).toBeGreaterThan(sent.length / size / 2);
+    }
+  });
+
   it('takes no memory for a length that was only announced', () => {
     const header = new Uint8Array(8);
     writeU32(header, 0, FRAME_BYTES_MAX_CALL);

@@ -354,7 +354,9 @@ function readInto(
   const callback = (length: number): boolean => {
     outbox.isReading = true;
     try {
-      handlerOf()?.onData(input.take(length));
+      const handler = handlerOf();
+      const isLent = handler?.onlyCopies?.(length) === true;
+      handler?.onData(isLent ? input.buffer.subarray(0, length) : input.take(length));
     } finally {
       outbox.isReading = false;
     }

@@ -98,6 +98,10 @@ export class Channel implements ConnectionHandler, Sender {
     }
   }
 
+  onlyCopies(length: number): boolean {
+    return this.#frames.onlyCopies(length);
+  }
+
   #readMessages(): void {
     const { bytes, start, end } = this.#frames;
     for (let at = start; at < end && !this.#isClosed;) {

@@ -44,6 +44,12 @@ export class FrameReader {
     return this.#held.length;
   }
 
+  /** True if the next `length` bytes all belong to the incomplete frame. The reader keeps no view of such a chunk. */
+  onlyCopies(length: number): boolean {
+    // The buffer is never longer than its frame.
+    return this.#heldBytes + length < this.#held.length;
+  }
+
   /** Supplies the next chunk of input. Requires that `next` has returned false. */
   add(input: Uint8Array): void {
     this.#input = input;
