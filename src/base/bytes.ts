@@ -64,6 +64,18 @@ const COPY_WHOLE_LOOP_MAX = 8;
 /** V8 may keep an array of this size in its heap. The first view of it moves it out, which is slow. */
 const IN_HEAP_BYTES_MAX = 64;
 
+/**
+ * Copies a large array to `target[targetStart]`, which must have room. If either array is shared memory, `set` copies single bytes
+ * unless both are aligned alike, whereas `fill` always uses memcpy.
+ */
+export function copyBulk(source: Uint8Array, target: Uint8Array, targetStart: number): void {
+  Buffer.from(target.buffer, target.byteOffset, target.length).fill(
+    source,
+    targetStart,
+    targetStart + source.length,
+  );
+}
+
 /** Copies `length` bytes; the ranges must not overlap in one buffer. */
 export function copyBytes(
   source: Uint8Array,

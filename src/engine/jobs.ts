@@ -7,7 +7,7 @@ import { unreachable } from '../base/assert.js';
 import type { JobEnv } from '../base/env.js';
 import { KIB, MIB } from '../base/limits.js';
 import { type BackupFileJob, runBackupFile } from './backup/file-copy.js';
-import { type RangeTableJob, runRangeTable } from './backup/range-table-job.js';
+import { type RangeTable, type RangeTableJob, runRangeTable } from './backup/range-table-job.js';
 import { BlockCache } from './cache/block-cache.js';
 import { runCompaction } from './compaction/job.js';
 import type { CompactionJob, FlushJob, TableSettings } from './compaction/job-spec.js';
@@ -45,6 +45,17 @@ export function jobStarter(): typeof startJob {
   return (job, env) => startIn(memory, job, env);
 }
 
+/** True for the jobs of a cluster's backup or restore, which runs one for every few MiB. */
+export function isOfSeries({ kind }: Job): boolean {
+  return kind === 'range-table' || kind === 'check-table' || kind === 'stamp';
+}
+
+/** Returns the large buffers that only the job's result refers to. */
+export function buffersToMove({ kind }: Job, result: unknown): ArrayBuffer[] {
+  const table = kind === 'range-table' ? (result as RangeTable).table : undefined;
+  return table === undefined ? [] : [table.content.buffer as ArrayBuffer];
+}
+
 /** Buffers that consecutive jobs share. Without reuse, most of a worker's memory would be garbage from finished jobs. */
 class JobMemory {
   /** A cache of size 0, used only for its buffer pool. Jobs bypass the real block cache, which belongs to the main thread. */
@@ -74,7 +85,7 @@ function startIn(memory: JobMemory, job: Job, outer: JobEnv): Generator<void, un
       return runExport(spec, env, seekingAccess(env, memory));
     }
     case 'range-table':
-      return runRangeTable(job as RangeTableJob, env, seekingAccess(env, memory));
+      return runRangeTable(job as RangeTableJob, env, seekingAccess(env, memory), memory.builder);
     case 'ingest':
       // Bypass FrugalFs, which reopens files by path: an external file could be replaced between two opens.
       return runIngest(job as IngestJob, outer);

@@ -1,6 +1,13 @@
 import { expect, it } from 'vitest';
-import { copyBytes, copyThroughViews } from '../../src/base/bytes.js';
+import { copyBulk, copyBytes, copyThroughViews } from '../../src/base/bytes.js';
 import { viewOf } from '../../src/base/codec.js';
+
+it('copies in bulk into a view of shared memory', () => {
+  const whole = new Uint8Array(new SharedArrayBuffer(8));
+  copyBulk(Uint8Array.of(1, 2, 3, 4).subarray(1), whole.subarray(1), 2);
+  copyBulk(new Uint8Array(0), whole, 8);
+  expect([...whole]).toEqual([0, 0, 0, 2, 3, 4, 0, 0]);
+});
 
 it('copies exactly what was asked for, parts and whole arrays, of any length', () => {
   const source = Uint8Array.from({ length: 400 }, (_, i) => (i * 7 + 1) & 0xff);

@@ -15,6 +15,7 @@ import { VisibleCursor } from '../iterators/visible.js';
 import { userKeyOf } from '../key.js';
 import { ListedCursor, type ListedEntries } from '../memtable/listed-cursor.js';
 import { type RangeTombstone, RangeTombstones } from '../range-tombstones.js';
+import type { BuilderMemory } from '../sst/builder-memory.js';
 import { ValueLogFile, ValueLogReader } from '../vlog/reader.js';
 import { pointerLength } from '../vlog/value-pointer.js';
 import { type TableContent, TableInMemory } from './table-in-memory.js';
@@ -62,6 +63,7 @@ export function* runRangeTable(
   job: RangeTableJob,
   env: JobEnv,
   access: TableAccess,
+  memory: BuilderMemory,
 ): Generator<void, RangeTable, void> {
   const inputs = new JobInputs(job.inputs, access);
   const valueLog = new ValueLogReader((fileNumber) => {
@@ -78,7 +80,7 @@ export function* runRangeTable(
       nowMs: job.timeMs,
       tombstones: job.tombstones.length === 0 ? [] : [new RangeTombstones(job.tombstones)],
     });
-    const copy = new RowCopy(job, cursor, valueLog, env.clock.nowMs());
+    const copy = new RowCopy(job, cursor, valueLog, env.clock.nowMs(), memory);
     const endMs = env.clock.monotonicMs() + job.msMax;
     while (copy.step() && env.clock.monotonicMs() < endMs) yield;
     return copy.finish();
@@ -94,15 +96,23 @@ class RowCopy {
   readonly #cursor: VisibleCursor;
   readonly #valueLog: ValueLogReader;
   readonly #createdMs: number;
+  readonly #memory: BuilderMemory;
   #table: TableInMemory | undefined;
   #bytes = 0;
   #hasBegun = false;
 
-  constructor(job: RangeTableJob, cursor: VisibleCursor, valueLog: ValueLogReader, nowMs: number) {
+  constructor(
+    job: RangeTableJob,
+    cursor: VisibleCursor,
+    valueLog: ValueLogReader,
+    nowMs: number,
+    memory: BuilderMemory,
+  ) {
     this.#job = job;
     this.#cursor = cursor;
     this.#valueLog = valueLog;
     this.#createdMs = nowMs;
+    this.#memory = memory;
   }
 
   /** Passes at least one key. Returns false if the table is full or the range has ended. */
@@ -138,6 +148,7 @@ class RowCopy {
       identity,
       this.#createdMs,
       Math.max(bytesMax, this.#bytes),
+      this.#memory,
     );
     this.#table.add(keyBytes, keyStart, keyLength, wallMs, valueBytes, valueStart, valueLength);
     return true;

@@ -8,6 +8,7 @@ import { KIND_PUT } from '../entry.js';
 import { MemoryFile } from '../external/memory-file.js';
 import { ROW_SEQ } from '../external/table-writer.js';
 import { userKeyOf } from '../key.js';
+import type { BuilderMemory } from '../sst/builder-memory.js';
 import { JS_LZ4 } from '../sst/codec.js';
 import { EXTERNAL_FILE_NUMBER } from '../sst/format.js';
 import { TableBuilder } from '../sst/table-builder.js';
@@ -31,7 +32,13 @@ export class TableInMemory {
   readonly #builder: TableBuilder;
 
   /** `rowBytes` is the most that the keys and values will take. It sizes the buffer, whose pages cost nothing until they are written. */
-  constructor(settings: TableSettings, identity: string, createdMs: number, rowBytes: number) {
+  constructor(
+    settings: TableSettings,
+    identity: string,
+    createdMs: number,
+    rowBytes: number,
+    memory?: BuilderMemory,
+  ) {
     this.#file = new MemoryFile(
       'a table of the backup',
       new Uint8Array(Math.ceil(rowBytes * OVERHEAD) + SPARE_BYTES),
@@ -45,6 +52,7 @@ export class TableInMemory {
       filterBitsPerKey: settings.filterBitsPerKey,
       codec: settings.compression === 'lz4' ? JS_LZ4 : undefined,
       external: () => ({ maxOrdinarySeq: ROW_SEQ, managed: null }),
+      memory,
     });
   }
 
@@ -77,7 +85,7 @@ export class TableInMemory {
   finish(): TableContent {
     const { lower, upper, earliestExpiry } = this.#builder.finish();
     const { bytes } = this.#file;
-    // A message from a worker copies the whole buffer behind a view.
+    // A view would keep the whole buffer in memory.
     const content = bytes.buffer.byteLength > 1.1 * bytes.length ? bytes.slice() : bytes;
     // The upper bound is the last key and one more byte.
     const [first, last] = [userKeyOf(lower), userKeyOf(detach(upper, 0, upper.length - 1))];

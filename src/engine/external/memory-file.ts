@@ -1,4 +1,5 @@
 /** A file in memory, through which a table is read from a buffer or built into one. */
+import { copyBulk } from '../../base/bytes.js';
 import type { FsFile } from '../../base/env.js';
 
 export class MemoryFile implements FsFile {
@@ -20,7 +21,7 @@ export class MemoryFile implements FsFile {
 
   read(target: Uint8Array, start: number, length: number, position: number): number {
     const part = this.bytes.subarray(position, position + length);
-    target.set(part, start);
+    copyBulk(part, target, start);
     return part.length;
   }
 

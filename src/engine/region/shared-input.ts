@@ -2,6 +2,7 @@
  * Passes large inputs to the jobs of one lane through a shared buffer that is reused. A message to a worker would copy each input twice,
  * and would cost a full garbage collection there.
  */
+import { copyBulk } from '../../base/bytes.js';
 import type { Clock, Timer } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
 
@@ -34,7 +35,7 @@ export class SharedInput {
         new SharedArrayBuffer(bytes.length + Math.min(bytes.length, MIB)),
       );
     }
-    this.#buffer.set(bytes);
+    copyBulk(bytes, this.#buffer, 0);
     try {
       return await use(this.#buffer.subarray(0, bytes.length));
     } finally {

@@ -5,7 +5,7 @@
  *   main -> worker   JobRequest, one at a time
  *   worker -> main   any number of JobLogLine, then one JobReply
  */
-import type { JobEnv, Log, LogFields, LogLevel } from '../../base/env.js';
+import type { JobEnv, Log, LogFields, LogLevel, Timer } from '../../base/env.js';
 import { errorToPlain } from '../../base/errors.js';
 import type { PlainError } from '../../base/errors.js';
 import { isLogged } from '../../base/log-line.js';
@@ -36,48 +36,64 @@ export type StartJob = (job: never, env: JobEnv) => Generator<void, unknown, voi
 
 /** The worker's end of the channel: a MessagePort, as far as it is used. */
 export interface JobPort {
-  postMessage(message: JobReply | JobLogLine): void;
+  postMessage(message: JobReply | JobLogLine, moved?: ArrayBuffer[]): void;
   on(event: 'message', listener: (request: JobRequest) => void): unknown;
 }
 
-/** Steps of a job between two calls of `collectGarbage`: some megabytes of input. */
+/** How a worker treats the memory of its jobs. */
+export interface JobMemoryRules {
+  collectGarbage(): void;
+  /** True if the job is short, and many more of its kind usually follow. */
+  isOfSeries(job: never): boolean;
+  /** Returns the buffers of a result that the job has given up. They move to the main thread without a copy. */
+  buffersToMove(job: never, result: never): ArrayBuffer[];
+}
+
+const NO_RULES: JobMemoryRules = {
+  collectGarbage: () => undefined,
+  isOfSeries: () => false,
+  buffersToMove: () => [],
+};
+
+/** The steps between two calls of `collectGarbage`, counted across jobs: some megabytes of input. */
 const STEPS_PER_COLLECTION = 100;
+/** A series of jobs has ended after this time without a job. */
+const SERIES_GAP_MS = 2000;
 
 /**
- * Runs every job that arrives, each to its end. `collectGarbage` is called now and then and when a reply is on the
- * way. The port keeps the thread alive.
+ * Runs every job that arrives, each to its end. The port keeps the thread alive.
+ *
+ * Garbage is collected now and then during the jobs, and after each job or series of jobs. A collection between two jobs finds no
+ * instance of their classes, so V8 discards the hidden classes and all code that was optimized for them. That would make each job of
+ * a series about six times slower.
  */
-export function serveJobs(
-  port: JobPort,
-  startJob: StartJob,
-  env: JobEnv,
-  collectGarbage: () => void = () => undefined,
-): void {
+export function serveJobs(port: JobPort, startJob: StartJob, env: JobEnv, rules = NO_RULES): void {
+  let steps = 0;
+  let seriesEnd: Timer | undefined;
+  const onStep = (): void => {
+    if (++steps % STEPS_PER_COLLECTION === 0) rules.collectGarbage();
+  };
   port.on('message', (request) => {
-    const reply = runJob(request.job, startJob, env, collectGarbage);
+    const job = request.job as never;
+    seriesEnd?.cancel();
+    const reply = runJob(job, startJob, env, onStep);
     try {
-      port.postMessage(reply);
+      const moved = reply.kind === 'result' ? rules.buffersToMove(job, reply.result as never) : [];
+      port.postMessage(reply, moved);
     } catch (error) {
       // The result cannot be cloned. That is a bug in the job, and is reported like its other errors.
       port.postMessage({ kind: 'error', error: errorToPlain(error) });
     }
-    collectGarbage();
+    if (!rules.isOfSeries(job)) rules.collectGarbage();
+    else seriesEnd = env.clock.setTimer(SERIES_GAP_MS, () => rules.collectGarbage());
   });
 }
 
-function runJob(
-  job: unknown,
-  startJob: StartJob,
-  env: JobEnv,
-  collectGarbage: () => void,
-): JobReply {
+function runJob(job: never, startJob: StartJob, env: JobEnv, onStep: () => void): JobReply {
   try {
-    const run = startJob(job as never, env);
+    const run = startJob(job, env);
     let step = run.next();
-    for (let steps = 1; step.done !== true; steps++) {
-      if (steps % STEPS_PER_COLLECTION === 0) collectGarbage();
-      step = run.next();
-    }
+    for (; step.done !== true; step = run.next()) onStep();
     return { kind: 'result', result: step.value };
   } catch (error) {
     return { kind: 'error', error: errorToPlain(error) };
