@@ -69,6 +69,8 @@ export class Regions {
   readonly #host: RegionsHost;
   readonly #peers: Map<number, Peer>;
   readonly #pending: Map<number, PendingReplica>;
+  /** The stopped peers that still own their keys. */
+  readonly #leaving = new Set<Peer>();
 
   constructor(host: RegionsHost) {
     this.#host = host;
@@ -94,6 +96,11 @@ export class Regions {
   /** The replicas that have not started yet, by region id. */
   get pending(): ReadonlyMap<number, PendingReplica> {
     return this.#pending;
+  }
+
+  /** The regions of the stopped peers that still own their keys (see `retirePeer`). */
+  get leaving(): RegionMeta[] {
+    return Array.from(this.#leaving, ({ region }) => region);
   }
 
   /** The cluster id, store id and region ids of this store. */
@@ -156,7 +163,7 @@ export class Regions {
 
   /**
    * Another live region on this store that overlaps `region` and is not one of its merge sources. One of the two is stale. The local
-   * one gives up the keys when it catches up with its log, or learns of its removal.
+   * one gives up the keys when it catches up with its log, or has been destroyed.
    */
   findOverlap(region: RegionMeta): RegionMeta | undefined {
     for (const peer of this.#peers.values()) {
@@ -164,7 +171,7 @@ export class Regions {
       if (region.merged.some((source) => source.regionId === peer.regionId)) continue;
       if (overlaps(peer.region, region)) return peer.region;
     }
-    return undefined;
+    return this.leaving.find((other) => overlaps(other, region));
   }
 
   addPending(replica: PendingReplica): void {
@@ -232,6 +239,16 @@ export class Regions {
   stopPeer(peer: Peer): void {
     this.#peers.delete(peer.regionId);
     peer.close();
+  }
+
+  /**
+   * Stops a peer, but keeps its keys from other regions and from the deletion of orphaned data until the returned function is called.
+   * The applier may still write the rows of the peer's entries, and its stored metadata is live until the caller has replaced it.
+   */
+  retirePeer(peer: Peer): () => void {
+    if (peer.region.state === 'live') this.#leaving.add(peer);
+    this.stopPeer(peer);
+    return () => void this.#leaving.delete(peer);
   }
 
   /** Writes the metadata of a region durably. */

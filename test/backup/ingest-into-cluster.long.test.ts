@@ -6,6 +6,7 @@ import { MIB } from '../../src/base/limits.js';
 import { Prng } from '../../src/base/prng.js';
 import type { ClusterClient } from '../../src/client/cluster-client.js';
 import { AdminSession } from '../../src/client/admin/admin-session.js';
+import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import { splitRegion } from '../../src/client/admin/split.js';
 import type { ClusterCalls } from '../../src/client/routing/cluster-calls.js';
 import { WriteAttempts } from '../../src/client/routing/pending-call.js';
@@ -246,6 +247,40 @@ it('applies a table from the log after a power loss, a failed attempt and an abs
   await world.settled(world.startStore(3));
   await world.untilStored('c', 'last');
   await world.untilStored('b', 'newer');
+});
+
+it('gives the keys of a removed replica to no other region until its ingest has ended', async () => {
+  const world = await new IngestWorld(11, []).start();
+  const admin = new ClusterAdmin(world.addresses, { env: world.env });
+  await world.settled(admin.transferLeader(1, 1));
+  const { db: slow, store } = world.nodes.get(3)!;
+  let isHeld = true;
+  const undo = patch(
+    ClusterDb.prototype,
+    'ingestTable',
+    (original) =>
+      async function (this: ClusterDb, table, stamp) {
+        while (isHeld && this === slow) await world.nap(10);
+        await original.call(this, table, stamp);
+      },
+  );
+  onTestFinished(undo);
+  await world.settled(world.db.put('y', 'old'));
+  await world.untilStored('y', 'old');
+  await world.settled(world.ingest([['x', 'stale']]));
+  await world.settled(world.db.del('x'));
+  await world.split('k');
+  await world.settled(admin.removePeer({ region: 1, store: 3, wait: 10_000 }));
+  await world.until(() => !store.regions.peers.has(1));
+  // Neither a Raft snapshot of the new region nor the deletion of orphaned data may touch the keys.
+  await world.world.run(3000);
+  expect([...store.peers].filter(({ region }) => region.state === 'live').length).toBe(0);
+  expect(text(slow.reader.get(FAMILY_DEFAULT, Buffer.from('y'), 1))).toBe('old');
+  isHeld = false;
+  await world.settled(world.db.put('z', 'new'));
+  await world.untilStored('z', 'new');
+  await world.untilStored('x', undefined);
+  await world.untilStored('y', 'old');
 });
 
 it('adds the time offset of the cluster to expiry times', async () => {

@@ -7,7 +7,7 @@
  *    so it asks the other stores. A store that has applied a later configuration without that peer id confirms the removal.
  * 2. The store stops the peer, and waits until the applier has finished the peer's entries.
  * 3. The store replaces the metadata with a pending replica under a new peer id, so that the region can be added here again (join.ts).
- * 4. The data now belongs to no region, and orphaned-data.ts deletes it in the background.
+ * 4. Only now does the data belong to no region, and orphaned-data.ts deletes it in the background.
  *
  * Merge:
  *
@@ -118,13 +118,13 @@ export class Destroyer {
   destroyRemoved(peer: Peer): void {
     const { regions, env } = this.#host;
     if (!regions.isCurrent(peer) || regions.isFrozen(peer)) return;
-    regions.stopPeer(peer);
+    const freeKeys = regions.retirePeer(peer);
     env.log.write('info', 'replica removed', {
       region: peer.regionId,
       peer: peer.region.peerId,
       message: WAITS_TO_BE_ADDED,
     });
-    void this.#host.drained(peer).then(() => this.#replaceWithPending(peer.region));
+    void this.#host.drained(peer).then(() => this.#replaceWithPending(peer.region, freeKeys));
   }
 
   /** Destroys a peer that has lost acknowledged state. Its leader then finds the peer id missing, and adds the new one. */
@@ -134,12 +134,16 @@ export class Destroyer {
     this.destroyRemoved(peer);
   }
 
-  async #replaceWithPending({ regionId, memberVersion }: RegionMeta): Promise<void> {
+  async #replaceWithPending(
+    { regionId, memberVersion }: RegionMeta,
+    freeKeys?: () => void,
+  ): Promise<void> {
     const { env, regions, bootstrap, orphanedData } = this.#host;
     const region = waitingRegion(regionId, drawPeerId(env.random), memberVersion);
     for (;;) {
       try {
         await regions.saveMetadata(region);
+        freeKeys?.();
         bootstrap.addPending(region);
         orphanedData.scheduleScan();
         return;
@@ -157,8 +161,10 @@ export class Destroyer {
   destroyMerged(source: Peer, isPersisted: boolean): void {
     const { regions, env, orphanedData } = this.#host;
     if (!regions.isCurrent(source) || (regions.isFrozen(source) && !isPersisted)) return;
+    const freeKeys = regions.retirePeer(source);
+    // The local target has taken the keys over in the batch that persisted the state.
+    if (isPersisted) freeKeys();
     source.markGone();
-    regions.stopPeer(source);
     const gone = source.region;
     env.log.write('info', 'region became part of another one', {
       region: gone.regionId,
@@ -169,6 +175,7 @@ export class Destroyer {
       .then(() => (isPersisted ? undefined : regions.saveMetadata(gone)))
       .then(
         () => {
+          freeKeys();
           this.#dropLog(gone.regionId);
           orphanedData.scheduleScan();
         },

@@ -2,7 +2,8 @@
  * Deletes orphaned data: keys in the engine that lie in no live region of this store, such as those of a removed replica.
  *
  * The cleaner finds the gaps between the live regions, and deletes the data in one gap at a time. That is safe because no Raft
- * entry writes outside a live region, and because a snapshot for an overlapping range waits until the deletion has finished.
+ * entry writes outside a live region or one that is still being destroyed, and because a snapshot for an overlapping range waits until
+ * the deletion has finished.
  */
 import { compareArrays } from '../../base/bytes.js';
 import type { Log } from '../../base/env.js';
@@ -77,7 +78,9 @@ export class OrphanedDataCleaner {
     const live = [...regions.peers.values()].flatMap((peer) =>
       peer.region.state === 'live' ? [peer.region] : [],
     );
-    const gaps = gapsBetween(live).filter((gap) => !this.#cleared.some((one) => isSame(one, gap)));
+    const gaps = gapsBetween([...live, ...regions.leaving]).filter(
+      (gap) => !this.#cleared.some((one) => isSame(one, gap)),
+    );
     if (gaps.length === 0) return [];
     const sizes = db.sizes();
     return gaps.filter(({ start, end }) => sizes.bytesIn(start, end) > 0);

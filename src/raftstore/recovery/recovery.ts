@@ -262,7 +262,8 @@ export class Recovery {
     const { storeId } = regions.store;
     const others = wanted.source === 0 ? this.#livePeers() : running;
     const isTaken = running.some((peer) => peer.regionId === regionId);
-    if (isTaken || others.some(({ region }) => overlaps(region, wanted)))
+    const owners = [...others.map(({ region }) => region), ...regions.leaving];
+    if (isTaken || owners.some((region) => overlaps(region, wanted)))
       throw busy(`another replica is in the way of region ${regionId}`);
     const isSettled =
       regions.peers.has(regionId) || regions.pending.get(regionId)?.isWriting === false;
