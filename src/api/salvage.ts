@@ -8,7 +8,7 @@ import { mustHoldFiles } from '../engine/inspect/check-workdir.js';
 import type { Finding } from '../engine/inspect/findings.js';
 import { withBadSectors } from '../engine/inspect/bad-sectors.js';
 import { openInspection } from '../engine/inspect/open-inspection.js';
-import { Salvage, type SalvagedRow } from '../engine/inspect/salvage.js';
+import { type LossListener, Salvage, type SalvagedRow } from '../engine/inspect/salvage.js';
 import { readMode, STANDALONE, wrongMode } from '../engine/files/mode-file.js';
 import type { FamilyName } from '../engine/options.js';
 import { type BatchInput, familyOf, rangeOf, SYSTEM_FAMILY } from '../engine/requests.js';
@@ -55,8 +55,13 @@ const PAGE_BYTES = MIB;
 const FAMILIES: readonly FamilyName[] = ['default', 'lock', 'write'];
 
 /** The rows of a range; `keepDoubtful` as in RepairOptions. Ascending only. @throws NokvError NOKV_NOT_FOUND, ModeError */
-export function salvageRows(workdir: string, range: RowRange, keepDoubtful: boolean): SalvagedRows {
-  const opened = openSalvage(workdir, keepDoubtful);
+export function salvageRows(
+  workdir: string,
+  range: RowRange,
+  keepDoubtful: boolean,
+  onLoss?: LossListener,
+): SalvagedRows {
+  const opened = openSalvage(workdir, keepDoubtful, onLoss);
   const { limit = Infinity } = range;
   return {
     pages: pagesOf(exportedRows(opened.salvage, range), limit),
@@ -123,6 +128,7 @@ async function writeRows(
 function openSalvage(
   workdir: string,
   keepDoubtful: boolean,
+  onLoss?: LossListener,
 ): { readonly salvage: Salvage; readonly close: () => void } {
   const env = createNodeEnv({ keepAccessTimes: true });
   const readable = { ...env, fs: withBadSectors(env.fs) };
@@ -130,7 +136,7 @@ function openSalvage(
   try {
     mustHoldFiles(inspection, 'read');
     inspection.findings.attempt(() => mustBeStandalone(readable, workdir));
-    const salvage = new Salvage(inspection, keepDoubtful);
+    const salvage = new Salvage(inspection, keepDoubtful, onLoss);
     const close = (): void => {
       salvage.close();
       inspection.close();

@@ -5,12 +5,16 @@ import { formatBytes, formatCountOf } from '../cli/format/units.js';
 import { OutputFile } from '../cli/io/output-file.js';
 import { startProgress } from '../cli/io/progress.js';
 import { keyRangeOf, rangeFlags } from '../cli/flags/range-flags.js';
-import { salvageError, salvageLines } from '../cli/reports/salvage-text.js';
+import { damagedCollectionLines, salvageError, salvageLines } from '../cli/reports/salvage-text.js';
 import { readTimeFlag } from '../cli/flags/time-flag.js';
 import { rateLimitFlag } from '../cli/flags/rate-flag.js';
 import { commitExport } from '../cli/io/export-checksum.js';
 import { gapFields, gapLines } from '../cli/reports/store-gaps.js';
 import { rateLimiterOf, workdirOf } from '../tools/open-rows.js';
+import {
+  type DamagedCollection,
+  DamagedCollections,
+} from '../tools/transfer/damaged-collections.js';
 import { withCollections } from '../tools/transfer/export-collections.js';
 import { type ExportSource, openSnapshot } from '../tools/transfer/open-snapshot.js';
 import { salvageRows, type SalvageReport } from '../api/salvage.js';
@@ -22,6 +26,7 @@ import type { RowPages } from '../api/row-store.js';
 interface ExportSummary extends Partial<SalvageReport> {
   rows: number;
   bytes: number;
+  damaged_collections?: readonly DamagedCollection[];
 }
 
 export default class Export extends BaseCommand<typeof Export> {
@@ -37,7 +42,8 @@ export default class Export extends BaseCommand<typeof Export> {
     'row count and a checksum, which `nokv import` checks. A later export to FILE ' +
     'removes the partial file of a killed process once that file is an hour old.\n\n' +
     'A corrupt workdir is refused. With --skip-damaged, the command exports every readable row, reports the file, offset and keys ' +
-    'of the rest, and exits with status 6. `nokv repair` writes the same rows to a new database.';
+    'of the rest, and exits with status 6. It marks the Redis collections that may lack elements, so that `nokv import` refuses ' +
+    'them. `nokv repair` writes the readable rows to a new database.';
   static override examples = [
     '<%= config.bin %> export --workdir ./data --out rows.jsonl',
     '<%= config.bin %> export --workdir ./data --prefix user: | gzip > users.jsonl.gz',
@@ -112,14 +118,19 @@ export default class Export extends BaseCommand<typeof Export> {
   async #salvage(out: string | undefined): Promise<ExportSummary | undefined> {
     const { flags } = this;
     const isKeeping = flags['keep-doubtful'];
-    const salvaged = salvageRows(workdirOf(flags), keyRangeOf(flags), isKeeping);
+    const damaged = new DamagedCollections();
+    const salvaged = salvageRows(workdirOf(flags), keyRangeOf(flags), isKeeping, damaged.onLoss);
     try {
-      const summary = await this.#export(this.#completed(salvaged.pages, salvaged), out);
+      const pages = damaged.filter(this.#completed(salvaged.pages, salvaged), isKeeping);
+      const summary = await this.#export(pages, out);
       const report = salvaged.report();
       for (const line of salvageLines(report, isKeeping, flags['key-format'])) this.note(line);
+      for (const line of damagedCollectionLines(damaged.found, isKeeping, flags['key-format']))
+        this.note(line);
       const error = salvageError(report);
       if (error !== undefined) this.failWith(error);
-      return summary && { ...summary, ...report };
+      const more = damaged.found.length === 0 ? {} : { damaged_collections: damaged.found };
+      return summary && { ...summary, ...report, ...more };
     } finally {
       salvaged.close();
     }

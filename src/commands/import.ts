@@ -23,6 +23,10 @@ import type { RowStore } from '../api/row-store.js';
 /** The maximum number of invalid lines to report. The rest are counted. */
 const BAD_LINES_NAMED_MAX = 10;
 
+const ELEMENTS_LEFT =
+  'elements of Redis collections that this import has written stay invisible and take space until it is finished: ' +
+  'run it again, with --skip-bad if the source is incomplete';
+
 /** The result, as --json prints it. */
 interface ImportSummary {
   rows: number;
@@ -126,6 +130,7 @@ export default class Import extends BaseCommand<typeof Import> {
         },
         onProgress: (position) => meter.update(position),
         onBadLine: (line, problem) => this.#noteBadLine(line, problem),
+        onElementsLeft: () => this.note(ELEMENTS_LEFT),
       });
     } finally {
       meter.stop();

@@ -2,7 +2,7 @@
 import { NokvError } from '../../base/errors.js';
 import { formatCountOf } from '../format/units.js';
 import { findingLines, type ShownFinding } from './findings-text.js';
-import type { KeyFormat } from '../format/key-format.js';
+import { formatKey, type KeyFormat } from '../format/key-format.js';
 
 interface ShownSalvage {
   readonly doubtful_rows: number;
@@ -65,4 +65,24 @@ export function salvageLines(
     );
   }
   return lines;
+}
+
+/** Names the Redis collections that may lack elements, and says what an import does with them. */
+export function damagedCollectionLines(
+  collections: readonly { readonly key: Uint8Array; readonly database: number }[],
+  isKeepingDoubtful: boolean,
+  keyFormat: KeyFormat,
+): string[] {
+  if (collections.length === 0) return [];
+  const effect = isKeepingDoubtful
+    ? 'an import takes them as they are'
+    : 'an import needs --skip-bad, and leaves them out (--keep-doubtful keeps them)';
+  const lines = collections
+    .slice(0, NAMED_MAX)
+    .map(({ key, database }) => `  ${formatKey(key, keyFormat, true)} in database ${database}`);
+  if (collections.length > NAMED_MAX) lines.push('  and others: see --json with --out');
+  return [
+    `${formatCountOf(collections.length, 'Redis collection')} may lack elements; ${effect}:`,
+    ...lines,
+  ];
 }

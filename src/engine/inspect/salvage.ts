@@ -44,6 +44,9 @@ export interface Gap {
   readonly table: TableReader | undefined;
 }
 
+/** Receives an inclusive range of encoded keys in which rows may be missing or stale, before any later key is returned. */
+export type LossListener = (lower: Uint8Array, upper: Uint8Array) => void;
+
 /** The maximum number of lost values that are reported individually. The rest are only counted. */
 const VALUES_NAMED_MAX = 1000;
 
@@ -56,13 +59,15 @@ export class Salvage {
   readonly #sources: SalvageSources;
   readonly #isKeepingDoubtful: boolean;
   readonly #nowMs: number;
+  readonly #onLoss: LossListener | undefined;
   #gaps: Gap[] = [];
   /** Gaps that no table cursor meets: whole tables, and those whose range deletes are lost. */
   #tableGaps: Gap[] = [];
   #tombstones = new RangeTombstones([]);
 
   /** The caller closes it, and then the inspection. */
-  constructor(inspection: Inspection, isKeepingDoubtful: boolean) {
+  constructor(inspection: Inspection, isKeepingDoubtful: boolean, onLoss?: LossListener) {
+    this.#onLoss = onLoss;
     this.#inspection = inspection;
     this.#sources = openSalvageSources(inspection);
     this.#isKeepingDoubtful = isKeepingDoubtful;
@@ -112,6 +117,7 @@ export class Salvage {
     const { tables, wals, lost } = this.#sources;
     const wholeGap = (meta: TableMeta, level: number): void => {
       this.#tableGaps.push({ lower: meta.lower, upper: meta.upper, meta, level, table: undefined });
+      this.#onLoss?.(meta.lower, meta.upper);
     };
     for (const { meta, level } of lost) wholeGap(meta, level);
     const tombstones = wals.flatMap(tombstonesOfLog);
@@ -127,6 +133,7 @@ export class Salvage {
   #cursorOf(source: { table: TableReader; level: number }, range: EntryRange): SoundCursor {
     const { table, level } = source;
     const entries = soundEntries(table, range, this.#inspection.findings, (lower, upper) => {
+      this.#onLoss?.(lower, upper);
       const last = this.#gaps.at(-1);
       // Corrupt blocks in a row are one gap.
       if (last?.table === table && compareArrays(lower, last.upper) <= 0) last.upper = upper;
@@ -180,6 +187,7 @@ export class Salvage {
     } catch (error) {
       if (!(error instanceof CorruptionError)) throw error;
       this.lostValues++;
+      this.#onLoss?.(key, key);
       if (this.lostValues <= VALUES_NAMED_MAX) {
         this.#inspection.findings.addError(error, keyRangeOf(key, key));
       }

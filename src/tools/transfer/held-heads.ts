@@ -58,6 +58,8 @@ const idTextOf = (key: Uint8Array): string =>
 const EMPTY_KEY_NAME = '\u0100';
 
 export class HeldHeads {
+  /** True once the source has had an element row. */
+  hasElements = false;
   /** By key. */
   readonly #heads = new Map<string, Head>();
   /** By id. */
@@ -81,6 +83,7 @@ export class HeldHeads {
     // Reserved keys and heads are not valid UTF-8, so they never arrive as strings.
     if (typeof key !== 'string' && key.length >= COLLECTION_PREFIX_BYTES) {
       if (isInRange(ELEMENT_ROWS, key)) {
+        this.hasElements = true;
         this.#last = this.#partsOf(key);
         if (this.#last.element === undefined && this.#last.hasHead) this.#begun.push(idTextOf(key));
         this.#last.element ??= textOf(key);

@@ -67,6 +67,8 @@ export interface ImportOptions {
   readonly onProgress?: (position: ImportPosition) => void;
   /** Called for every skipped line. `problem` is a clause that describes what is wrong with it. */
   readonly onBadLine?: (line: number, problem: string) => void;
+  /** Called if the import fails after it has read element rows, which then stay in the store without a key. */
+  readonly onElementsLeft?: () => void;
 }
 
 type ImportStore = Pick<RowStore, 'batch' | 'batchBytesMax' | 'notes'> &
@@ -274,6 +276,8 @@ class ImportRun {
       // The store accepts no more writes. The caller reports the original error instead of this one.
     }
     await this.#settle();
+    if (this.#held?.hasElements === true && this.#position.ordinal > 0)
+      this.#options.onElementsLeft?.();
   }
 
   /** Returns the part of a chunk that has not been imported yet. @throws NokvError if the imported part of the source has changed */

@@ -1,12 +1,17 @@
 /** Redis collections pass through the export of a key range and through an import whole, or not at all. */
 import { Readable } from 'node:stream';
-import { beforeAll, expect, it } from 'vitest';
+import { beforeAll, expect, it, vi } from 'vitest';
 import { exportedPages } from '../../../src/api/redis-empty-key.js';
 import type { RowRange } from '../../../src/api/row-store.js';
 import { SILENT_LOG } from '../../../src/base/env.js';
 import type { Db } from '../../../src/engine/db.js';
+import { openInspection } from '../../../src/engine/inspect/open-inspection.js';
+import { Salvage } from '../../../src/engine/inspect/salvage.js';
+import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
+import { rangeOf } from '../../../src/engine/requests.js';
 import { refuseKnownCollections } from '../../../src/redis/backend/embedded/import-check.js';
 import { Reaper } from '../../../src/redis/keyspace/reaper.js';
+import { DamagedCollections } from '../../../src/tools/transfer/damaged-collections.js';
 import { DbRows } from '../../../src/tools/transfer/db-rows.js';
 import { withCollections } from '../../../src/tools/transfer/export-collections.js';
 import { importLines, type ImportOptions } from '../../../src/tools/transfer/import.js';
@@ -100,7 +105,11 @@ it('leaves out a collection of which a bad line was skipped', async () => {
 
 it('does not mix in the elements that an abandoned import of an earlier export has left', async () => {
   const { db } = await serve();
-  await expect(importInto(db, lines.slice(0, 70))).rejects.toThrow('lacks elements');
+  const onElementsLeft = vi.fn();
+  await expect(importInto(db, lines.slice(0, 70), { onElementsLeft })).rejects.toThrow(
+    'lacks elements',
+  );
+  expect(onElementsLeft).toHaveBeenCalledOnce();
   await importInto(db, later, { isRestart: true });
   expect(await exportOf(db, {})).toEqual(later);
 });
@@ -145,4 +154,30 @@ it('does not mix the elements in the last key range of an export into a collecti
   const before = await exportOf(db, {});
   await importInto(db, lines.slice(3));
   expect(await exportOf(db, {})).toEqual(before);
+});
+
+it('does not import a collection whose elements lay in a corrupt block', async () => {
+  const { db, backend, env } = await serve();
+  const many = Array.from({ length: 300 }, (_, i) => `${i}`.padEnd(80, 'm'));
+  await run(backend, 0, 'SADD', 'whole', ...MEMBERS);
+  await run(backend, 3, 'SADD', 'torn', ...many);
+  await db.flush();
+  const { workdir } = db;
+  await db.close();
+  const table = env.fs.join(
+    workdir,
+    env.fs.list(workdir).find((name) => name.endsWith('.sst'))!,
+  );
+  env.fs.rot(table, env.fs.stat(table)!.bytes >> 1, 1);
+  const damaged = new DamagedCollections();
+  const salvage = new Salvage(openInspection(env, workdir, {}), false, damaged.onLoss);
+  const salvaged: string[] = [];
+  for await (const page of damaged.filter([[...salvage.read(rangeOf(FAMILY_DEFAULT, {}))]], false))
+    salvaged.push(...page.map(encodeRow));
+
+  const target = await serve();
+  await expect(importInto(target.db, salvaged)).rejects.toThrow('lacks elements');
+  expect(damaged.found).toEqual([{ key: new TextEncoder().encode('torn'), database: 3 }]);
+  await importInto(target.db, salvaged, { isSkippingBad: true });
+  expect((await exportOf(target.db, {})).length).toBe(1 + 61);
 });
