@@ -59,6 +59,11 @@ export default class Undo extends InspectingCommand<typeof Undo> {
       env: 'NOKV_UNDO_YES',
       default: false,
     }),
+    'skip-too-large': boolean({
+      description: 'leave keys alone whose old value exceeds 16 MiB, instead of refusing the undo',
+      env: 'NOKV_UNDO_SKIP_TOO_LARGE',
+      default: false,
+    }),
     'rate-limit': rateLimitFlag,
     'key-format': keyFormatFlag(),
     'column-family': columnFamilyFlag(),
@@ -101,7 +106,8 @@ export default class Undo extends InspectingCommand<typeof Undo> {
       asOf,
       until: flags.until,
       isDryRun: flags['dry-run'],
-      confirm: flags.yes ? undefined : (counts) => this.#confirm(counts),
+      skipTooLarge: flags['skip-too-large'],
+      confirm: flags.yes && flags['skip-too-large'] ? undefined : (counts) => this.#confirm(counts),
       onStart: (untilMs) =>
         this.note(`the times are --as-of ${formatTime(asOf)} --until ${formatTime(untilMs)}`),
       onLeftAlone: (key) => this.#list(key),
@@ -126,7 +132,7 @@ export default class Undo extends InspectingCommand<typeof Undo> {
   async #confirm({ restored, deleted }: UndoCounts): Promise<void> {
     this.#progress?.stop();
     const what = `Restore ${formatCountOf(restored, 'key')} and delete ${formatCountOf(deleted, 'key')}`;
-    await confirm(what, this.signal, 'Nothing was changed');
+    if (!this.flags.yes) await confirm(what, this.signal, 'Nothing was changed');
     await this.#startProgress('Undoing');
   }
 
@@ -172,13 +178,5 @@ export default class Undo extends InspectingCommand<typeof Undo> {
           `${leave} ${formatCount(writtenLater + tooLarge)} alone; ${formatCount(examined)} examined`,
       );
     }
-    if (tooLarge === 0 || isDryRun) return;
-    throw new NokvError(
-      'NOKV_REFUSED',
-      `Cannot restore ${formatCountOf(tooLarge, 'value')} above the 16 MiB of one write`,
-      {
-        hint: 'Save each with "nokv export --as-of", and load it with "nokv sst build" and "nokv sst ingest --cluster"',
-      },
-    );
   }
 }

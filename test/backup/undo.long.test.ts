@@ -206,6 +206,8 @@ it('hides a large collection from clients and the reaper until it is whole, and 
     const undoing = start('u', {
       asOf,
       bytesPerSecond: 400_000,
+      // This saves the first pass, so all progress is that of the copy.
+      skipTooLarge: true,
       onProgress: () => writes++,
       ...options,
     });
@@ -284,7 +286,7 @@ it('reaches a time between two outages of PD, and outlasts a third one', async (
   expect(await undo('y', { asOf, until })).toMatchObject({ writtenLater: 1 });
 });
 
-it('lists a value and a collection that do not fit into a write, and undoes the other keys', async () => {
+it('changes nothing if a value or an element does not fit into a write, unless it may skip them', async () => {
   const { world, db, ingest, undo, left, rows, mark } = await stage([]);
   const [id, large] = [new Uint8Array(12).fill(200), new Uint8Array(WRITE_BYTES_MAX)];
   const head = encodeHead('list', id, new Uint8Array(0), 0);
@@ -297,6 +299,11 @@ it('lists a value and a collection that do not fit into a write, and undoes the 
   const asOf = await mark();
   for (const key of ['u:large', 'u:list', 'u:small']) await world.settled(db.del(key));
   await world.settled(db.del(elementKey(id, 0x61, 0)));
-  expect(await undo('u:', { asOf })).toMatchObject({ restored: 1, tooLarge: 2 });
+  await expect(undo('u:', { asOf })).rejects.toThrow('Nothing was changed');
+  expect([left(), await rows()]).toEqual([['0:u:large', '0:u:list'], []]);
+  expect(await undo('u:', { asOf, skipTooLarge: true })).toMatchObject({
+    restored: 1,
+    tooLarge: 2,
+  });
   expect([left(), await rows()]).toEqual([['0:u:large', '0:u:list'], ['u:small=1']]);
 });

@@ -69,6 +69,17 @@ export async function isSameContent(calls: UndoCalls, a: KeyState, b: KeyState):
   return true;
 }
 
+/** True if the collection has an element that does not fit into a write. */
+export async function hasLargeElement(
+  calls: UndoCalls,
+  id: Uint8Array,
+  at: ReadSnapshot,
+): Promise<boolean> {
+  for await (const page of elementsOf(calls, id, at))
+    if (page.some((row) => bytesOf(row) > ELEMENT_BYTES_MAX)) return true;
+  return false;
+}
+
 /** Tells the reaper to check a collection at this time. It deletes the rows only if their owner no longer names the id. */
 export function checkAt(timeMs: number, id: Uint8Array): RowOperation {
   return putOf(FAMILY_DEFAULT, dueKey(timeMs, id), NOTHING);

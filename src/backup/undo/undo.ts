@@ -23,7 +23,14 @@ import {
   type RowRange,
   WRITE_BYTES_MAX,
 } from '../../rpc/messages/kv.js';
-import { checkAt, CollectionCopy, idIn, isSameContent, type KeyState } from './collections.js';
+import {
+  checkAt,
+  CollectionCopy,
+  hasLargeElement,
+  idIn,
+  isSameContent,
+  type KeyState,
+} from './collections.js';
 import { type Fix, FixWriter } from './fix-writer.js';
 import { selectedRows } from './spans.js';
 import { bytesOfAll, isSameRow, pairsOf, putOf, type RowPair, UndoCalls } from './undo-calls.js';
@@ -39,6 +46,8 @@ export interface UndoOptions {
   readonly until?: number | undefined;
   /** Counts and lists, but writes nothing. */
   readonly isDryRun?: boolean;
+  /** Leaves a key alone if its old value does not fit into a write. By default, such a key makes the undo refuse before it writes. */
+  readonly skipTooLarge?: boolean;
   /** If set, the undo counts first, and passes the counts to this function unless there is nothing to write. It rejects to cancel. */
   readonly confirm?: ((counts: UndoCounts) => Promise<void>) | undefined;
   /** Called once before the first read, with the wall time that counts as the end of the mistake. */
@@ -93,7 +102,7 @@ const NOTHING = new Uint8Array(0);
 /**
  * Runs an undo. Each key changes atomically, but the range as a whole does not.
  * @throws (rejects) NokvError NOKV_INVALID for times in the wrong order, NOKV_CHANGED if the cluster no longer has the state of `asOf`;
- * the errors of cluster calls; the reason of `signal`
+ * NOKV_REFUSED for a value that is too large; the errors of cluster calls; the reason of `signal`
  */
 export async function undoRange(
   env: Env,
@@ -118,9 +127,13 @@ export async function undoRange(
     options.onStart?.(untilMs);
     const pass = (more: Partial<UndoOptions>): Promise<UndoCounts> =>
       new UndoPass(env, calls, snapshots, { ...options, ...more }).run(ranges).catch(explain);
-    if (confirm !== undefined && options.isDryRun !== true) {
-      const planned = await pass({ isDryRun: true, onLeftAlone: () => Promise.resolve() });
-      if (planned.restored + planned.deleted > 0) await confirm(planned);
+    const isStrict = options.skipTooLarge !== true;
+    if ((isStrict || confirm !== undefined) && options.isDryRun !== true) {
+      const onLeftAlone = async (left: LeftKey): Promise<unknown> =>
+        isStrict && left.reason === 'too-large' ? options.onLeftAlone?.(left) : undefined;
+      const planned = await pass({ isDryRun: true, onLeftAlone });
+      if (isStrict && planned.tooLarge > 0) throw tooLarge(planned.tooLarge);
+      if (planned.restored + planned.deleted > 0) await confirm?.(planned);
     }
     return { ...(await pass({})), untilMs };
   } finally {
@@ -137,6 +150,17 @@ function checkTimes({ asOf, until }: UndoOptions, nowMs: number, historyMs: numb
   }
   // A young cluster serves every time before its start, as a state without any key.
   if (asOf < nowMs - historyMs - SAFE_POINT_LAG_MS) throw historyGone();
+}
+
+function tooLarge(count: number): NokvError {
+  const keys = count === 1 ? '1 key' : `${count} keys`;
+  const message = `Cannot undo: the old data of ${keys} exceeds the 16 MiB of one write. Nothing was changed`;
+  return new NokvError('NOKV_REFUSED', message, {
+    hint:
+      'Save each listed key with "nokv export --as-of", and give --skip-too-large to undo the others. Then load the saved rows with ' +
+      '"nokv sst build" and "nokv sst ingest --cluster"; see docs/operations/undo.md',
+    details: { too_large: count },
+  });
 }
 
 function explain(error: unknown): never {
@@ -279,6 +303,11 @@ class UndoPass {
       else this.#leave(family, key, 'written-later');
     };
     if (this.#options.isDryRun === true) {
+      if (
+        wantedId !== undefined &&
+        (await hasLargeElement(this.#calls, wantedId, this.#snapshots.before))
+      )
+        return this.#leave(family, key, 'too-large');
       // A write without operations only checks that the key is untouched.
       return after === present
         ? onEnd(true)
