@@ -306,6 +306,31 @@ describe('a restore into a cluster', () => {
     expect(await operator.lines()).toEqual(rows.map(lineOf));
   });
 
+  it('waits for a region that still refuses timestamps after an outage of PD', async () => {
+    const { world, operator, store } = await setUp(['m']);
+    const rows = sampleRows(10, 0);
+    await world.settled(writeBackup(operator.env, store, rows));
+    // From the first table on, PD answers the operator, but the leaders count it as unreachable.
+    const { clock } = operator.env;
+    let endMs = 0;
+    const undo = patch(
+      StoreTimestamps.prototype,
+      'next',
+      (original) =>
+        async function (this: StoreTimestamps, count, above) {
+          return clock.monotonicMs() < endMs ? 0 : original.call(this, count, above);
+        },
+    );
+    const get = store.get.bind(store);
+    store.get = (name, ...rest) => {
+      if (name.endsWith('.sst')) endMs ||= clock.monotonicMs() + 2000;
+      return get(name, ...rest);
+    };
+    await operator.restore({}, store).finally(undo);
+    expect(endMs).toBeGreaterThan(0);
+    expect(await operator.lines()).toEqual(rows.map(lineOf));
+  });
+
   it("continues after a kill and a prune, although the operator's clock is an hour behind", async () => {
     const { world, operator, store } = await setUp();
     const rows = sampleRows(60, 0);

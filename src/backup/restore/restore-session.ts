@@ -7,12 +7,17 @@ import { NokvError } from '../../base/errors.js';
 import { AdminSession } from '../../client/admin/admin-session.js';
 import { readForChange, setRestore } from '../../client/admin/cluster-settings.js';
 import { holdHistory } from '../../client/history-hold.js';
-import { type ClusterCalls, resultOf } from '../../client/routing/cluster-calls.js';
+import {
+  type ClusterCalls,
+  isSnapshotUnavailable,
+  resultOf,
+} from '../../client/routing/cluster-calls.js';
 import {
   type ConnectOptions,
   reachCluster,
   type ReachedCluster,
 } from '../../client/routing/reach-cluster.js';
+import { RetryPause } from '../../client/routing/retry-pause.js';
 import { BACKUP_FAMILIES } from '../../engine/backup/cluster-backup.js';
 import { wholeRangeOf } from '../../engine/backup/restore/restore-parts.js';
 import { FAMILY_NOTES } from '../../engine/key.js';
@@ -145,11 +150,22 @@ export class RestoreSession {
     await this.#change({ value: 0, step: 0, finishedId: this.state.value, finishedTs });
   }
 
-  /** Returns a snapshot that contains every acknowledged write. */
+  /**
+   * Returns a snapshot that contains every acknowledged write. After an outage of PD, a region refuses timestamps until its leader has
+   * reached PD again, so the call waits for that. @throws (rejects) TimeoutError
+   */
   async present(): Promise<ReadSnapshot> {
-    const hold = await holdHistory(this.#env, this.calls);
-    hold.release();
-    return hold.at;
+    const pause = new RetryPause(this.#env, WHAT, this.calls.nowMs() + CALL_TIMEOUT_MS);
+    for (;;) {
+      try {
+        const hold = await holdHistory(this.#env, this.calls);
+        hold.release();
+        return hold.at;
+      } catch (error) {
+        if (!isSnapshotUnavailable(error)) throw error;
+        await pause.wait(new Error('a region cannot reach PD', { cause: error }));
+      }
+    }
   }
 
   /** True if the cluster has a row that a backup would hold. The other notes of Redis gateways do not count. */
