@@ -64,6 +64,7 @@ export type RegionTrouble =
   | 'few-voters'
   | 'lagging'
   | 'few-replicas'
+  | 'not-redundant'
   | 'old-lock';
 
 export interface RegionSurvey extends Load {

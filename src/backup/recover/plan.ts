@@ -54,11 +54,16 @@ export interface RecoverOptions extends AdminCredentials {
   readonly signal?: AbortSignal | undefined;
 }
 
+export interface PlanOptions extends RecoverOptions {
+  /** Accepts lost stores that no node knows of. Without PD, a survivor may know only the stores with which it shares a region. */
+  readonly allowUnknownStores?: boolean | undefined;
+}
+
 /** @throws NokvError NOKV_INVALID for a wrong list of stores; as `findSurvivors` and `surveyLoss`; the reason of `signal` */
 export async function planRecovery(
   env: Env,
   lostStores: readonly number[],
-  options: RecoverOptions,
+  options: PlanOptions,
 ): Promise<RecoveryPlan> {
   const lost = [...new Set(lostStores)].sort((a, b) => a - b);
   if (
@@ -69,6 +74,7 @@ export async function planRecovery(
   const session = new AdminSession(env, options.addresses, options);
   try {
     const survivors = await findSurvivors(session, lost);
+    if (options.allowUnknownStores !== true) checkKnown(survivors, lost);
     const { clusterId, record, stores } = survivors;
     const { stuck } = await surveyLoss(session, survivors, lost, options.signal);
     const offsetMs = Math.max(
@@ -86,6 +92,17 @@ export async function planRecovery(
   } finally {
     session.close();
   }
+}
+
+/** A mistyped id would be banned for good, and the store that was meant would not. @throws NokvError NOKV_INVALID */
+function checkKnown({ known, record }: Survivors, lostStores: readonly number[]): void {
+  const unknown = lostStores.filter((id) => !known.has(id) && !record.bannedStores.includes(id));
+  if (unknown.length === 0) return;
+  const ids = [...known].filter((id) => !isPdStore(id)).sort((a, b) => a - b);
+  const message = `Cannot plan a recovery: no node knows of ${storesText(unknown)}, only of ${storesText(ids)}`;
+  throw new NokvError('NOKV_INVALID', message, {
+    hint: 'Check --lost-stores. If the ids are right, give --allow-unknown-stores',
+  });
 }
 
 /**

@@ -5,7 +5,7 @@ import { readInputFile } from '../../env/input-file.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import { type ApplyOptions, applyRecovery, type RecoveryReport } from './apply.js';
 import { decodePlan, encodePlan } from './plan-file.js';
-import { planRecovery, type RecoveryPlan } from './plan.js';
+import { type PlanOptions, planRecovery, type RecoveryPlan } from './plan.js';
 
 const clusterOf = (flags: ClusterFlags) => ({
   addresses: seedAddressesOf(flags),
@@ -17,10 +17,10 @@ export async function writePlanFile(
   flags: ClusterFlags,
   lostStores: readonly number[],
   file: { readonly dir: string; readonly base: string },
-  signal: AbortSignal,
+  options: Omit<PlanOptions, 'addresses'>,
 ): Promise<RecoveryPlan> {
   const env = createNodeEnv();
-  const plan = await planRecovery(env, lostStores, { ...clusterOf(flags), signal });
+  const plan = await planRecovery(env, lostStores, { ...options, ...clusterOf(flags) });
   replaceText(env.fs, file.dir, file.base, encodePlan(plan));
   return plan;
 }

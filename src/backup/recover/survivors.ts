@@ -20,6 +20,8 @@ export interface Survivors {
   readonly record: ClusterRecord;
   /** The stores that belong to the cluster and answer, by ascending id. */
   readonly stores: readonly StoreAddress[];
+  /** The ids of all stores that a node or PD mentions, lost ones included. */
+  readonly known: ReadonlySet<number>;
 }
 
 interface Answer extends StoreAddress {
@@ -81,6 +83,7 @@ export async function findSurvivors(
     clusterId: members[0]?.status.clusterId ?? '',
     record,
     stores: stores.sort((a, b) => a.storeId - b.storeId),
+    known,
   };
 }
 

@@ -57,6 +57,16 @@ const REGION_RULES: readonly RegionRule[] = [
     advice: 'Wait, and stop no other store meanwhile.',
   },
   {
+    trouble: 'not-redundant',
+    id: 'not-redundant',
+    severity: 'warning',
+    summary:
+      'Regions have too few replicas after a recovery. One more failure may stop them, or lose their data.',
+    advice:
+      'Start stores with --join and new store ids. PD then adds replicas; without PD, run "nokv regions add-peer". ' +
+      'See docs/operations/disasters.md.',
+  },
+  {
     trouble: 'few-replicas',
     id: 'few-replicas',
     severity: 'note',

@@ -94,6 +94,10 @@ export default class RecoverApply extends InspectingCommand<typeof RecoverApply>
     await this.text(
       `Rebuilt ${formatCountOf(regions.length, 'region')}. Every key has a region with a leader.`,
     );
+    if (regions.length > 0)
+      await this.text(
+        'Transactions from the time of the loss may lack some of their keys, whether they are listed or not.',
+      );
     await this.text(
       `Banned stores: ${bannedStores.join(', ')}. Wipe their workdirs before those machines run again.`,
     );

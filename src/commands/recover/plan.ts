@@ -1,5 +1,5 @@
 import { parse, resolve } from 'node:path';
-import { custom, string } from '@oclif/core/flags';
+import { boolean, custom, string } from '@oclif/core/flags';
 import type { PlannedRange, RecoveryPlan } from '../../backup/recover/plan.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { clusterFlags } from '../../cli/flags/common-flags.js';
@@ -33,6 +33,11 @@ export default class RecoverPlan extends InspectingCommand<typeof RecoverPlan> {
       env: 'NOKV_LOST_STORES',
       required: true,
     }),
+    'allow-unknown-stores': boolean({
+      description: 'accept lost stores that no surviving node knows of',
+      env: 'NOKV_ALLOW_UNKNOWN_STORES',
+      default: false,
+    }),
     out: string({
       description: 'the file to write the plan to',
       env: 'NOKV_PLAN_OUT',
@@ -45,8 +50,9 @@ export default class RecoverPlan extends InspectingCommand<typeof RecoverPlan> {
   override async run(): Promise<object> {
     const { writePlanFile } = await import('../../backup/recover/recover-at.js');
     const { flags, signal } = this;
+    const options = { signal, allowUnknownStores: flags['allow-unknown-stores'] };
     const plan = await this.keepAlive(
-      writePlanFile(flags, flags['lost-stores'], parse(resolve(flags.out)), signal),
+      writePlanFile(flags, flags['lost-stores'], parse(resolve(flags.out)), options),
     );
     await this.#show(plan);
     return {
@@ -65,9 +71,14 @@ export default class RecoverPlan extends InspectingCommand<typeof RecoverPlan> {
     else {
       await this.table(COLUMNS, ranges.map(rangeRow));
       await this.text(
-        `\n${formatCountOf(ranges.length, 'range')} without a majority. The recovery can lose acknowledged writes there,`,
+        `\n${formatCountOf(ranges.length, 'range')} without a majority. The recovery can lose acknowledged writes there.`,
       );
-      await this.text('and with them parts of transactions that also wrote to other ranges.');
+      await this.text(
+        'A transaction of that time that wrote to several ranges can lose only some of its keys.',
+      );
+      await this.text(
+        'No command can list such transactions, so check the keys that depend on each other afterwards.',
+      );
     }
     if (empty > 0) {
       await this.text(

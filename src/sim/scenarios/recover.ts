@@ -89,7 +89,9 @@ class RecoveryRun {
     await run.pass(pick(random, 0, 0, 1500));
     const ids = this.#lost.map(({ id }) => id);
     const makePlan = (env: Env) =>
-      insist(env, () => planRecovery(env, ids, { addresses: this.#addresses }));
+      insist(env, () =>
+        planRecovery(env, ids, { addresses: this.#addresses, allowUnknownStores: true }),
+      );
     // A replica that lags behind a healthy region may still give up its rows. They count only from the second plan on.
     await run.call(this.#operator, PHASE_MS, makePlan);
     await run.pass(500);

@@ -41,6 +41,8 @@ export type ControlPlaneAnswer = StoresReport | Error | undefined;
 export interface Examination extends Omit<ProbeResult, 'statuses'> {
   /** The statuses of the PD members that answer. */
   readonly members: readonly NodeStatus[];
+  /** True if a recovery has ever banned stores of the cluster. */
+  readonly isRecovered?: boolean;
 }
 
 export function clusterSurvey(
@@ -58,7 +60,7 @@ export function clusterSurvey(
   );
   const stores = storeSurveys(statuses, regions, report);
   const controlPlane = report === undefined ? 'down' : 'up';
-  const surveyed = regionSurveys(statuses, regions, nowMs);
+  const surveyed = regionSurveys(statuses, regions, nowMs, examination?.isRecovered === true);
   const nodes = [...statuses.values(), ...(examination?.members ?? [])].filter(
     (node) => node !== undefined,
   );
@@ -167,6 +169,7 @@ function regionSurveys(
   statuses: Statuses,
   regions: readonly ObservedRegion[],
   nowMs: number,
+  isRecovered: boolean,
 ): RegionSurvey[] {
   const [addresses, answering] = [addressesOf(statuses), answeringStores(statuses)];
   return regions.map((region) => {
@@ -179,7 +182,9 @@ function regionSurveys(
     if (isLed && cutOffVoters(status, members).length > 0) troubles.push('cut-off-peer');
     const voters = members.filter(({ isVoter }) => isVoter).length;
     if (isLed && voters < Math.min(REPLICAS_WANTED, members.length)) troubles.push('few-voters');
-    if (isLed && members.length < Math.min(REPLICAS_WANTED, answering.size))
+    // A recovery leaves too few stores, but no store that is down. PD does not report how many replicas it wants.
+    if (isLed && isRecovered && members.length < REPLICAS_WANTED) troubles.push('not-redundant');
+    else if (isLed && members.length < Math.min(REPLICAS_WANTED, answering.size))
       troubles.push('few-replicas');
     if (isLed && oldestLock !== 0 && nowMs - wallMsOf(oldestLock) >= OLD_LOCK_MS)
       troubles.push('old-lock');

@@ -10,6 +10,7 @@ import { type ClusterFlags, credentialsOf, seedAddressesOf } from '../../client/
 import { type AdminOptions, ClusterAdmin } from '../../client/admin/cluster-admin.js';
 import { LIST_STORES } from '../../client/admin/stores.js';
 import type { Statuses } from '../../client/admin/cluster-status.js';
+import type { ClusterRecord } from '../../rpc/messages/cluster-record.js';
 import type { ReportedStore } from '../../rpc/messages/pd.js';
 import { laterRestore, NO_RESTORE, restoreText } from '../../rpc/messages/restore-state.js';
 import type { NodeStatus } from '../../rpc/messages/status.js';
@@ -73,11 +74,14 @@ export class ClusterSurveyor {
       mayWriteAt: (storeId: number) => answer === undefined || reporting.has(storeId),
     };
     const { statuses, ...probes } = await probeCluster(host, first);
+    const records = await recordsOf(admin, statuses);
     const survey = clusterSurvey(statuses, answer, clock.nowMs(), members, {
       ...probes,
       members: memberStatuses,
+      isRecovered: records.some(({ bannedStores }) => bannedStores.length > 0),
     });
-    return { ...survey, restore: await runningRestore(admin, statuses) };
+    const restore = records.map((record) => record.restore).reduce(laterRestore, NO_RESTORE);
+    return { ...survey, restore: restore.value === 0 ? undefined : restoreText(restore) };
   }
 
   async #collect(): Promise<Collected> {
@@ -149,19 +153,13 @@ async function withReportedStores(
   return statuses;
 }
 
-/** Describes the restore in the records of the stores that answer. A store of an older release has no record. */
-async function runningRestore(
-  admin: ClusterAdmin,
-  statuses: Statuses,
-): Promise<string | undefined> {
+/** Returns the records of the stores that answer. A store of an older release has no record. */
+async function recordsOf(admin: ClusterAdmin, statuses: Statuses): Promise<ClusterRecord[]> {
   const addresses = [...statuses.keys()].filter((address) => statuses.get(address) !== undefined);
   const answers = addresses.map((address) =>
     admin.call('record', address, { kind: 'record', merge: undefined }).catch(() => undefined),
   );
-  const restore = (await Promise.all(answers))
-    .map((answer) => answer?.record.restore ?? NO_RESTORE)
-    .reduce(laterRestore, NO_RESTORE);
-  return restore.value === 0 ? undefined : restoreText(restore);
+  return (await Promise.all(answers)).flatMap((answer) => answer?.record ?? []);
 }
 
 async function statusesOfMembers(

@@ -7,9 +7,11 @@ import {
 } from '../../../src/backup/recover/apply.js';
 import { planRecovery, type RecoveryPlan } from '../../../src/backup/recover/plan.js';
 import type { Env } from '../../../src/base/env.js';
+import { diagnoseCluster } from '../../../src/cli/doctor/cluster-checks.js';
 import { AdminSession } from '../../../src/client/admin/admin-session.js';
 import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
 import { connectWithEnv } from '../../../src/client/index.js';
+import type { ClusterFlags } from '../../../src/client/connect-to.js';
 import type { RebuildStep } from '../../../src/rpc/messages/recover.js';
 import type { Store } from '../../../src/sim/cluster.js';
 import { NOKV_PROGRAM } from '../../../src/sim/nokv/program.js';
@@ -17,6 +19,7 @@ import { drawPlan, type Plan } from '../../../src/sim/plan.js';
 import { RECOVER } from '../../../src/sim/scenarios/recover.js';
 import { runScenario, type ScenarioRun } from '../../../src/sim/scenarios/scenario.js';
 import type { Machine } from '../../../src/sim/world/machine.js';
+import { ClusterSurveyor } from '../../../src/tools/diagnose/cluster-surveyor.js';
 
 const OPERATOR = '10.0.4.1';
 const OPTIONS = { faults: [], stormMs: 1000 };
@@ -62,6 +65,15 @@ class Stage {
 
   put(key: string, value: string): Promise<void> {
     return this.call(async (env) => (await connectWithEnv(env, this.address(1))).put(key, value));
+  }
+
+  /** Returns the ids of the doctor's errors and warnings. */
+  problems(): Promise<string[]> {
+    return this.call(async (env) => {
+      const surveyor = new ClusterSurveyor({ cluster: this.address(1) } as ClusterFlags, env);
+      const { findings } = diagnoseCluster(await surveyor.examine(), {});
+      return findings.filter(({ severity }) => severity !== 'note').map(({ id }) => id);
+    });
   }
 
   lose(...ids: number[]): void {
@@ -144,6 +156,7 @@ it('commits a transaction whose record was lost, and makes PD forget the lost st
     ]);
     expect(await stage.rows(['a', 'z'])).toEqual(['new', 'new']);
     expect(await stage.call((env) => stage.apply(env, plan))).toMatchObject({ regions: [] });
+    expect(await stage.problems()).toContain('not-redundant');
 
     stage.run.cluster.startToJoin(stage.store(4));
     await stage.run.pass(2000);
@@ -158,12 +171,18 @@ it('refuses wrong lists of stores and a stale plan, and keeps banned stores out'
   await onStage({}, async (stage) => {
     const { cluster } = stage.run;
     await stage.put('a', 'old');
+    expect(await stage.problems()).toEqual([]);
     stage.lose(2);
     expect(await stage.refusal((env) => stage.plan(env, [2, 3]))).toContain(
       'store 3 answers at 10.0.0.3',
     );
     stage.lose(3);
     expect(await stage.refusal((env) => stage.plan(env, [2]))).toContain('no answer from store 3');
+    expect(await stage.refusal((env) => stage.plan(env, [2, 3, 33]))).toContain(
+      'no node knows of store 33',
+    );
+    const options = { addresses: [stage.address(1)], allowUnknownStores: true };
+    expect(await stage.refusal((env) => planRecovery(env, [2, 3, 33], options))).toBe('no refusal');
     const plan = await stage.call((env) => stage.plan(env, [2, 3]));
     expect(await stage.refusal((env) => stage.apply(env, { ...plan, identity: '1' }))).toContain(
       'another cluster',
@@ -173,6 +192,7 @@ it('refuses wrong lists of stores and a stale plan, and keeps banned stores out'
     );
     await stage.call((env) => stage.apply(env, plan));
     await stage.put('a', 'new');
+    expect(await stage.problems()).toEqual(['not-redundant']);
 
     // The banned stores cannot reach store 1, so they elect a leader of their own.
     for (const other of ['10.0.0.2', '10.0.0.3']) cluster.net.link(other, '10.0.0.1').cut();
