@@ -61,7 +61,7 @@ export default class RecoverApply extends InspectingCommand<typeof RecoverApply>
       onProgress: (text: string) => this.note(text),
     };
     const report = await this.keepAlive(applyRecoveryAt(flags, plan, options));
-    await this.#show(report);
+    await this.#show(report, plan.ranges.length > 0);
     return {
       banned_stores: report.bannedStores,
       regions: report.regions.map(({ start, end, regionId, storeId, isEmpty }) => {
@@ -77,7 +77,10 @@ export default class RecoverApply extends InspectingCommand<typeof RecoverApply>
     };
   }
 
-  async #show({ bannedStores, regions, transactions }: RecoveryReport): Promise<void> {
+  async #show(
+    { bannedStores, regions, transactions }: RecoveryReport,
+    mayHaveLost: boolean,
+  ): Promise<void> {
     const regionRows = regions.map(({ start, end, regionId, storeId, isEmpty }) => {
       return [
         start ?? '(start)',
@@ -94,7 +97,7 @@ export default class RecoverApply extends InspectingCommand<typeof RecoverApply>
     await this.text(
       `Rebuilt ${formatCountOf(regions.length, 'region')}. Every key has a region with a leader.`,
     );
-    if (regions.length > 0)
+    if (mayHaveLost)
       await this.text(
         'Transactions from the time of the loss may lack some of their keys, whether they are listed or not.',
       );
