@@ -4,13 +4,14 @@
  * missing chunk has cut off.
  */
 import type { Env } from '../../../base/env.js';
-import { NokvError } from '../../../base/errors.js';
+import { CorruptionError, NokvError } from '../../../base/errors.js';
 import type { ObjectStore } from '../../../base/object-store.js';
-import { backupIds } from '../target.js';
+import { backupIds, locationOf } from '../target.js';
 import { backupsOf, firstBase, type FullBackup, readFullBackups } from './bases.js';
 import { Chain } from './chain.js';
+import { corruptLog } from './chunk.js';
 import { spansOf } from './coverage.js';
-import { baseName } from './layout.js';
+import { baseName, chainName } from './layout.js';
 import { backoffMs, Pause } from './pause.js';
 
 const CHECK_EVERY_MS = 3_600_000;
@@ -29,6 +30,8 @@ export interface KeeperHost {
   /** Takes a full backup, and resolves when the log has passed it. */
   fullBackup(): Promise<void>;
   onChecked(): void;
+  /** Makes the follower open the log again, which replaces a chain that cannot be read. */
+  reopen(): void;
   onError(error: NokvError): void;
 }
 
@@ -131,8 +134,7 @@ export class BaseKeeper {
   /** Marks the first base of a chain, so that readers can tell a deleted base from one that is still being taken. */
   async #newestBase(id: string): Promise<FullBackup | undefined> {
     const { store, signal } = this.#host;
-    const chain = await Chain.open(store, id, signal);
-    if (chain === undefined) return undefined;
+    const chain = await this.#openChain(id);
     const { value: span } = await spansOf(chain).next();
     if (span === undefined) return undefined;
     const backups = backupsOf(chain, (await readFullBackups(store, signal)).backups);
@@ -140,5 +142,21 @@ export class BaseKeeper {
     if (base !== undefined && chain.baseId === undefined)
       await store.put(baseName(id, base.id), new Uint8Array(0), signal);
     return base;
+  }
+
+  /** No full backup can help a chain that readers cannot open. @throws (rejects) CorruptionError */
+  async #openChain(id: string): Promise<Chain> {
+    const { store, signal } = this.#host;
+    try {
+      const chain = await Chain.open(store, id, signal);
+      if (chain !== undefined) return chain;
+      throw corruptLog('the log was deleted', locationOf(store, chainName(id)));
+    } catch (error) {
+      if (error instanceof CorruptionError) {
+        this.basedChain = undefined;
+        this.#host.reopen();
+      }
+      throw error;
+    }
   }
 }

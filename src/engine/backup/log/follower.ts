@@ -133,6 +133,7 @@ class Follower implements LogFollower {
       chain: () => this.#chain,
       fullBackup: () => this.#fullBackup(),
       onChecked: () => this.#publish(),
+      reopen: () => void (this.#writer = undefined),
       onError: (error) => this.#warn('full backup failed; will retry', error),
     });
   }

@@ -392,6 +392,20 @@ describe('a restore', () => {
     expect((await verifyLog(env, store)).problems).toEqual([]);
   });
 
+  it.each(['deleted', 'corrupt'])(
+    'is possible again once a running follower has found its chain %s',
+    async (what) => {
+      const { store, cluster, follow } = world();
+      const follower = await follow({ fullBackupEveryMs: 3000 });
+      await cluster.writeFor(1);
+      const name = [...store.objects.keys()].find((one) => one.endsWith('.chain')) as string;
+      await (what === 'deleted' ? store.remove(name) : store.put(name, new Uint8Array(1)));
+      await cluster.writeFor(8);
+      await cluster.checkRestore(follower.stats().checkpointMs as number);
+      expect(follower.stats().lagMs).toBeLessThan(2000);
+    },
+  );
+
   it('is possible again once a follower has found a missing chunk', async () => {
     const { clock, store, cluster, follow, windows } = await logged(4);
     await store.remove(store.chunks()[2] as string);
