@@ -7,12 +7,16 @@ import { SplitWorld } from './split-world.js';
 
 const HISTORY_MS = 4_000;
 
-/** Cuts a client off, lets it call `watch`, and returns the first change that it gets when the link heals after `outageMs`. */
-async function firstChangeAfter(outageMs: number, prefix: string): Promise<string | undefined> {
+function startWorld(): Promise<SplitWorld> {
   const times = { tickMs: 100, electionTicks: 6, heartbeatTicks: 2 };
   const world = new SplitWorld(1, ['n'], { times }, [1]);
   world.world.simulation = new SeedHooks({ historyMs: HISTORY_MS }, new Prng(1));
-  await world.start();
+  return world.start();
+}
+
+/** Cuts a client off, lets it call `watch`, and returns the first change that it gets when the link heals after `outageMs`. */
+async function firstChangeAfter(outageMs: number, prefix: string): Promise<string | undefined> {
+  const world = await startWorld();
   const [watcher, writer] = [await world.connect(), await world.connect()];
   world.net.link('10.0.2.1', '10.0.0.1').cut();
   const watch = watcher.watch({ prefix });
@@ -38,5 +42,31 @@ it.each(['z', ''])(
     await expect(firstChangeAfter(2 * HISTORY_MS, prefix)).rejects.toMatchObject({
       code: 'NOKV_HISTORY_GONE',
     });
+  },
+);
+
+it.each(['z', ''])(
+  'outlasts a step of the safe point before its first read, with the prefix "%s"',
+  async (prefix) => {
+    const world = await startWorld();
+    const [watcher, writer] = [await world.connect(), await world.connect()];
+    await world.world.run(HISTORY_MS + 1_000);
+    // This value fills the part of the Raft log that a changefeed reads, so older changes have to come from the engine.
+    await world.settled(writer.put('z', new Uint8Array(3 << 20)));
+    await world.settled(writer.del('z'));
+    world.kill(1);
+    const watch = watcher.watch({ prefix });
+    await world.world.run(100);
+    await world.settled(world.startStore(1));
+    await world.settled(writer.put('z', 'after the call'));
+    // A consumer that copies the range scans it now.
+    await world.world.run(HISTORY_MS / 2);
+    let last: string | undefined;
+    while (last !== 'after the call') {
+      const { done, value: change } = await world.settled(watch.next());
+      expect(done).toBe(false);
+      if (change?.type === 'put') last = text(change.value.subarray(0, 20));
+    }
+    await world.settled(Promise.all([watcher.close(), writer.close()]));
   },
 );

@@ -14,6 +14,7 @@
  *      more pages until that position is the goal.
  */
 import { compareArrays } from '../../base/bytes.js';
+import { hasCode } from '../../base/errors.js';
 import {
   type ChangedRow,
   type ChangePosition,
@@ -93,6 +94,8 @@ export class RangeFeed {
   #onPollEnd: () => void;
   /** The monotonic time at which the position last advanced. */
   #movedMs: number;
+  /** Finds the starting position again. It is set only while the feed stands at a guessed start. */
+  #beginAgain: (() => Promise<void>) | undefined;
 
   constructor(calls: WatchCalls, watcher: Watcher, range: FeedRange) {
     this.#calls = calls;
@@ -115,21 +118,40 @@ export class RangeFeed {
    * node once, so that retries ask for the same instant.
    * @throws (rejects) errors that a retry cannot fix
    */
-  async beginNow(sinceMs: number): Promise<void> {
+  beginNow(sinceMs: number): Promise<void> {
+    return this.#begin(sinceMs, this.#calls.nodes.clocksAt(sinceMs));
+  }
+
+  async #begin(sinceMs: number, clocks: ReadonlyMap<Caller, number>): Promise<void> {
     const { start, end } = this.#range;
-    const clocks = this.#calls.nodes.clocksAt(sinceMs);
     const nowhere = { version: 0, key: undefined };
-    while (this.#parts.length === 0) {
+    for (;;) {
       try {
         const regions = this.#cut([{ start, end, after: nowhere }]);
         const fetch = (upTo: number): Promise<ChangesResult[]> =>
           this.#fetchBeginnings(regions, { sinceMs, upTo }, clocks);
-        const beginnings = await replaceGuesses(await fetch(0), () => fetch(OLDEST_KEPT));
-        this.#parts = firstParts(regions, beginnings);
+        const answers = await fetch(0);
+        this.#parts = firstParts(regions, await replaceGuesses(answers, () => fetch(OLDEST_KEPT)));
+        this.#beginAgain = answers.some(isGuess) ? () => this.#begin(sinceMs, clocks) : undefined;
+        return;
       } catch (error) {
         await this.#calls.recover(error);
       }
     }
+  }
+
+  /**
+   * Prepares a retry. A guessed start is a safe point, so the next step of that safe point passes it, although the history since the
+   * call is still kept. A feed that has not moved yet therefore asks for its start again.
+   * @throws (rejects) errors that a retry cannot fix
+   */
+  async #recover(error: unknown): Promise<void> {
+    if (this.#beginAgain === undefined || !hasCode(error, 'NOKV_HISTORY_GONE'))
+      return this.#calls.recover(error);
+    const refused = lowestVersionOf(this.#parts);
+    await this.#beginAgain();
+    if (lowestVersionOf(this.#parts) <= refused) throw error;
+    this.#polls.clear();
   }
 
   /**
@@ -166,7 +188,7 @@ export class RangeFeed {
         if (parts.length === 1) yield await this.#follow(parts[0] as RegionPart);
         else yield* this.#round(parts);
       } catch (error) {
-        await this.#calls.recover(error);
+        await this.#recover(error);
       }
     }
   }
@@ -226,6 +248,7 @@ export class RangeFeed {
   /** Moves every part that is behind `to` forward. Once no part is ahead of `to`, the parts collapse into one. */
   #advance(to: ChangePosition): void {
     const { start, end } = this.#range;
+    this.#beginAgain = undefined;
     const isPast = this.#parts.every(({ after }) => comparePositions(after, to) <= 0);
     this.#parts = isPast
       ? [{ start, end, after: to }]
@@ -330,6 +353,11 @@ export class RangeFeed {
   }
 }
 
+const isGuess = ({ to, closed }: ChangesResult): boolean => closed === 0 && to.version > 0;
+
+const lowestVersionOf = (parts: readonly Part[]): number =>
+  parts.reduce((least, { after }) => Math.min(least, after.version), Infinity);
+
 /**
  * A replica that started after the call of `watch` can only guess its starting version, and names the oldest version that it
  * keeps. The other regions must go back as far, or the transactions in between would be reported in part. Safe points differ
@@ -339,7 +367,6 @@ async function replaceGuesses(
   answers: readonly ChangesResult[],
   fetchOldest: () => Promise<ChangesResult[]>,
 ): Promise<readonly Beginning[]> {
-  const isGuess = ({ to, closed }: ChangesResult): boolean => closed === 0 && to.version > 0;
   const beginnings = answers.map(({ to: { version }, closed }) => {
     return { version, limit: closed === version || answers.length === 1 ? Infinity : closed };
   });
