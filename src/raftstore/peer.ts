@@ -33,6 +33,7 @@ import {
   type RefusedTimestamps,
   type RegionMeta,
 } from './region/metadata.js';
+import { wallMsOf } from './region/timestamp.js';
 import { isRepairedBy } from './repair/lost-rows.js';
 import { isBulkCall } from '../rpc/messages/ingest.js';
 import type { SafePoints } from '../rpc/messages/pd.js';
@@ -692,6 +693,9 @@ export class Peer {
   /** Proposes an entry that carries the leader's time, a safe point and a bound for log truncation. 0 leaves a value unchanged. */
   proposeSafePoint(safePoint: number, keepFrom: number): void {
     if (!this.isLeader || this.#region.appliedTerm !== this.#term) return;
+    // Compaction may have dropped rows that expired before the floor. The entry's time must expire them on the other replicas too.
+    const floor = this.#host.floor.unrecordedBy(this.#region);
+    if (floor > 0) this.clock.advanceTo(wallMsOf(floor));
     this.#writes.proposeSafePoint(safePoint, keepFrom);
   }
 

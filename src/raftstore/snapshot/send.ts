@@ -134,7 +134,7 @@ export class SnapshotSender {
       region.applied,
       region.appliedTerm,
       region.members,
-      encodeTicket({ ticket, region, floor: floor.forSnapshotOf(region) }),
+      encodeTicket({ ticket, region, floor: floor.unrecordedBy(region) }),
     );
   }
 

@@ -115,8 +115,8 @@ export class SafePointFloor {
     void this.#startSaving(this.#next.safePoint);
   }
 
-  /** The floor that the receiver of a Raft snapshot of this replica needs, or 0 if the metadata tells how much history is gone. */
-  forSnapshotOf(region: RegionMeta): number {
+  /** The floor up to which this replica may have collected its history, or 0 if the metadata tells how much history is gone. */
+  unrecordedBy(region: RegionMeta): number {
     // `of` can also be the end of a restore, which is not a safe point of PD.
     const floor = Math.min(this.#value, this.of(region));
     return floor > region.safePoint ? floor : 0;

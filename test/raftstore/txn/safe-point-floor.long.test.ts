@@ -202,3 +202,64 @@ describe('a leader that cannot record the floor without a follower', () => {
     await two.close();
   });
 });
+
+const TTL_MS = 20_000;
+
+/** Lets the rows expire, and passes their expiry with the floor. The stores in `killed` die before they can compact, and store 3 compacts. */
+async function collectOnStore3(two: TwoRegions, killed: readonly number[] = []): Promise<void> {
+  const { group, pd } = two;
+  await group.pass(TTL_MS + 1_000);
+  const safePoint = await two.timestamp();
+  pd.points = { safePoint, released: 0 };
+  const floorOf = (id: number): number => group.stores.get(id)!.regions.floor.value;
+  await group.until(() => IDS.every((id) => floorOf(id) === safePoint), 1_000);
+  for (const id of killed) group.kill(id);
+  pd.points = { safePoint, released: safePoint };
+  const { db, regions } = group.stores.get(3)!;
+  await group.until(() => regions.gcSafePoint === safePoint, 1_000);
+  await group.pass(1_000);
+  let isDone = false;
+  void db.db.flush().then(() => db.db.compact().then(() => (isDone = true)));
+  await group.until(() => isDone);
+  expect(wallMsOf(safePoint)).toBeGreaterThan(two.peerOn(3, 1)!.region.nowMs);
+  expect([...db.db.storedEntries()].filter(({ family }) => family === FAMILY_DEFAULT)).toEqual([]);
+}
+
+describe('a replica that has collected a row which is live at its applied index', () => {
+  it('agrees with the others after it has caught up and become the leader', async () => {
+    const two = await new TwoRegions(1).start();
+    await two.lead(1, 1);
+    await two.lead(2, 1);
+    await two.group.put('a', 'expiring', TTL_MS);
+    await two.group.put('b', 'expiring', TTL_MS);
+    await two.group.pass(500);
+    two.group.cutOff.add(3);
+    await two.write('b', 'lasting');
+    await collectOnStore3(two);
+    two.group.cutOff.clear();
+    await two.lead(1, 3);
+    expect([await two.leaderOf(1), await two.read('a'), await two.read('b')]).toEqual([
+      3,
+      '-',
+      'lasting',
+    ]);
+    await two.close();
+  });
+
+  it('makes the row expire for the others, also without PD and with clocks that are behind', async () => {
+    const two = await new TwoRegions(1, { hibernateTicks: 20 }).start();
+    const { group, pd } = two;
+    await two.lead(1, 1);
+    await group.put('a', 'expiring', TTL_MS);
+    await collectOnStore3(two, [1, 2]);
+    group.kill(3);
+    pd.isAway = true;
+    group.clock.jumpWall(-3_600_000);
+    await group.startAll(false);
+    for (const id of [3, 1]) {
+      await two.lead(1, id);
+      expect([await two.leaderOf(1), await two.read('a')]).toEqual([id, '-']);
+    }
+    await two.close();
+  });
+});
