@@ -88,7 +88,7 @@ export async function applyRecovery(
   );
   try {
     await checkAddresses(session, plan);
-    const survivors = await findSurvivors(all, plan.lostStores);
+    const survivors = await findSurvivors(all, plan.lostStores, plan.survivors);
     checkSurvivors(survivors, plan);
     checkRanges(survivors, await surveyLoss(all, survivors, plan.lostStores, options.signal), plan);
     return await new Rounds(all, survivors, plan, options).run();
@@ -201,7 +201,11 @@ class Rounds {
     const isNew = ({ storeId }: { readonly storeId: number }): boolean =>
       !this.#isLost(storeId) && this.#survivors.stores.every((store) => store.storeId !== storeId);
     if (!replicas.some(({ peers }) => peers.some(isNew))) return false;
-    const survivors = await findSurvivors(this.#session, this.#plan.lostStores);
+    const survivors = await findSurvivors(
+      this.#session,
+      this.#plan.lostStores,
+      this.#survivors.stores,
+    );
     if (!survivors.stores.some(isNew)) return false;
     this.#survivors = survivors;
     this.#watch = new RangeWatch(this.#session, survivors.stores);

@@ -77,6 +77,7 @@ export async function planRecovery(
     if (options.allowUnknownStores !== true) checkKnown(survivors, lost);
     const { clusterId, record, stores } = survivors;
     const { stuck } = await surveyLoss(session, survivors, lost, options.signal);
+    if (stuck.some(({ source }) => source === undefined)) checkAllAnswer(survivors);
     const offsetMs = Math.max(
       0,
       ...(await clocksOf(session, stores)).map((clock) => clock.offsetMs),
@@ -102,6 +103,16 @@ function checkKnown({ known, record }: Survivors, lostStores: readonly number[])
   const message = `Cannot plan a recovery: no node knows of ${storesText(unknown)}, only of ${storesText(ids)}`;
   throw new NokvError('NOKV_INVALID', message, {
     hint: 'Check --lost-stores. If the ids are right, give --allow-unknown-stores',
+  });
+}
+
+/** A node that is only restarting may have the keys that all others lack, and would serve them beside the empty region. */
+function checkAllAnswer({ unidentified }: Survivors): void {
+  if (unidentified.length === 0) return;
+  const message = `Cannot recover: no answer from ${unidentified.join(', ')}, which may have keys that no other store has`;
+  throw new NokvError('NOKV_REFUSED', message, {
+    hint: 'Start that node. If it is lost, take its address out of --cluster',
+    retryable: true,
   });
 }
 

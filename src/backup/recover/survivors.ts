@@ -22,6 +22,8 @@ export interface Survivors {
   readonly stores: readonly StoreAddress[];
   /** The ids of all stores that a node or PD mentions, lost ones included. */
   readonly known: ReadonlySet<number>;
+  /** The session's addresses that do not answer, and that no node lists as the address of a store. */
+  readonly unidentified: readonly string[];
 }
 
 interface Answer extends StoreAddress {
@@ -36,15 +38,18 @@ export const storesText = (ids: readonly number[]): string =>
   `${ids.length === 1 ? 'store' : 'stores'} ${ids.join(', ')}`;
 
 /**
- * Follows all addresses that the nodes and PD know. Stores that an earlier recovery has banned count as lost.
+ * Follows all addresses that the nodes and PD know. Stores that an earlier recovery has banned count as lost. The `expected`
+ * stores must answer even if no node mentions them: a store that has dropped its frozen replicas names no other store.
  * @throws NokvError NOKV_REFUSED if a lost store answers, another store does not, or a node runs an older release; the last failure if
  * no address answers
  */
 export async function findSurvivors(
   session: AdminSession,
   lost: readonly number[],
+  expected: readonly StoreAddress[] = [],
 ): Promise<Survivors> {
-  const { answers, known } = await discover(session);
+  const { answers, known, unidentified } = await discover(session);
+  for (const { storeId } of expected) known.add(storeId);
   let record = answers.map((answer) => answer.record).reduce(mergeRecords);
   const isBanned = (storeId: number): boolean => record.bannedStores.includes(storeId);
   const running = new Map(
@@ -84,6 +89,7 @@ export async function findSurvivors(
     record,
     stores: stores.sort((a, b) => a.storeId - b.storeId),
     known,
+    unidentified,
   };
 }
 
@@ -107,9 +113,14 @@ async function upgradableRecord(session: AdminSession): Promise<ClusterRecord> {
 /** Returns the stores that answer, and the ids of all stores that any node mentions. */
 async function discover(
   session: AdminSession,
-): Promise<{ readonly answers: readonly Answer[]; readonly known: ReadonlySet<number> }> {
+): Promise<{
+  readonly answers: readonly Answer[];
+  readonly known: Set<number>;
+  readonly unidentified: readonly string[];
+}> {
   session.addresses.forEach(addressOf);
   const [answers, known, tried] = [[] as Answer[], new Set<number>(), new Set<string>()];
+  const identified = new Set<string>();
   let failure: unknown = new NokvError('NOKV_REFUSED', 'Cannot recover: no store answers', {
     hint: 'Give the addresses of the surviving stores in --cluster',
   });
@@ -120,6 +131,7 @@ async function discover(
     try {
       const status = await session.nodeStatus(address);
       listed.push(...status.stores);
+      if (isPdStore(status.storeId)) identified.add(address);
       if (!isPdStore(status.storeId)) {
         const { record } = await session.call('record', address, {
           kind: 'record',
@@ -136,7 +148,10 @@ async function discover(
       if (!(error instanceof NokvError) || error.details['protocol'] !== undefined) throw error;
       failure = error;
     }
-    for (const { storeId } of listed) known.add(storeId);
+    for (const store of listed) {
+      known.add(store.storeId);
+      identified.add(store.address);
+    }
     await Promise.all(listed.map((store) => visit(store.address)));
   };
   await Promise.all(session.addresses.map(visit));
@@ -144,7 +159,9 @@ async function discover(
   // The other stores must be able to reach a survivor, so its own address wins over one that the operator has given.
   const isOwn = ({ storeId, address, status }: Answer): number =>
     Number(status.stores.some((one) => one.storeId === storeId && one.address === address));
-  return { answers: answers.sort((a, b) => isOwn(a) - isOwn(b)), known };
+  for (const { address } of answers) identified.add(address);
+  const unidentified = session.addresses.filter((address) => !identified.has(address));
+  return { answers: answers.sort((a, b) => isOwn(a) - isOwn(b)), known, unidentified };
 }
 
 /** @throws as `AdminSession.call` */

@@ -326,6 +326,25 @@ it('includes a store that joins meanwhile, and does not apply the same plan to a
   });
 });
 
+it('does not overlook a silent survivor that no other store mentions', async () => {
+  await onStage({ stores: 5, pdMembers: 0, cuts: ['m'], isSpread: true }, async (stage) => {
+    // Store 5 has no replica. The two regions are on stores 1 to 3 and 2 to 4.
+    const addresses = [1, 5].map(stage.address);
+    stage.lose(2, 3, 4);
+    const plan = await stage.call((env) => planRecovery(env, [2, 3, 4], { addresses }));
+    const unknown = { storeId: 6, address: stage.address(6) };
+    const options = { addresses, allowEmptyRanges: true };
+    const larger = { ...plan, survivors: [...plan.survivors, unknown] };
+    expect(await stage.refusal((env) => applyRecovery(env, larger, options))).toContain(
+      'no answer from store 6',
+    );
+    const all = { addresses: [...addresses, unknown.address] };
+    expect(await stage.refusal((env) => planRecovery(env, [2, 3, 4], all))).toContain(
+      `no answer from ${unknown.address}`,
+    );
+  });
+});
+
 it.each([1, 2])('passes seed %i of the scenario', async (seed) => {
   expect(
     (await runScenario(RECOVER, seed, NOKV_PROGRAM, OPTIONS)).violation?.message,
