@@ -693,9 +693,11 @@ export class Peer {
   /** Proposes an entry that carries the leader's time, a safe point and a bound for log truncation. 0 leaves a value unchanged. */
   proposeSafePoint(safePoint: number, keepFrom: number): void {
     if (!this.isLeader || this.#region.appliedTerm !== this.#term) return;
-    // Compaction may have dropped rows that expired before the floor. The entry's time must expire them on the other replicas too.
-    const floor = this.#host.floor.unrecordedBy(this.#region);
-    if (floor > 0) this.clock.advanceTo(wallMsOf(floor));
+    // Compaction drops rows that expired before the floor or PD's safe point, so the entry's time must expire them on all replicas.
+    // The clock may be behind both, because PD answers reports even while it hands out no timestamps.
+    const fromPd = Math.min(safePoint, this.#timestamps?.safePoints.safePoint ?? 0);
+    const collected = Math.max(fromPd, this.#host.floor.unrecordedBy(this.#region));
+    if (collected > 0) this.clock.advanceTo(wallMsOf(collected));
     this.#writes.proposeSafePoint(safePoint, keepFrom);
   }
 

@@ -262,4 +262,31 @@ describe('a replica that has collected a row which is live at its applied index'
     }
     await two.close();
   });
+
+  it('makes the row expire for the others if PD sends a safe point but no timestamps', async () => {
+    const two = await new TwoRegions(1).start();
+    const { group, pd } = two;
+    await two.lead(1, 1);
+    await group.put('a', 'expiring', TTL_MS);
+    await group.pass(500);
+    for (const id of IDS) group.kill(id);
+    await group.pass(2 * TTL_MS);
+    const safePoint = await two.timestamp();
+    pd.timestamps = () => Promise.reject(new Error('PD waits for reports'));
+    group.clock.jumpWall(-3_600_000);
+    await group.startAll(false);
+    await two.lead(1, 3);
+    pd.points = { safePoint, released: safePoint };
+    const { db, regions } = group.stores.get(3)!;
+    await group.until(() => regions.gcSafePoint === safePoint, 1_000);
+    await group.pass(1_000);
+    let isDone = false;
+    void db.db.flush().then(() => db.db.compact().then(() => (isDone = true)));
+    await group.until(() => isDone);
+    for (const id of [3, 1]) {
+      await two.lead(1, id);
+      expect([await two.leaderOf(1), await two.read('a')]).toEqual([id, '-']);
+    }
+    await two.close();
+  });
 });
