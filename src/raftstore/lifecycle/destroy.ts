@@ -138,20 +138,24 @@ export class Destroyer {
     { regionId, memberVersion }: RegionMeta,
     freeKeys?: () => void,
   ): Promise<void> {
-    const { env, regions, bootstrap, orphanedData } = this.#host;
+    const { env, bootstrap, orphanedData } = this.#host;
     const region = waitingRegion(regionId, drawPeerId(env.random), memberVersion);
+    if (!(await this.#save(region, 'cannot store a new peer id after a removal'))) return;
+    freeKeys?.();
+    bootstrap.addPending(region);
+    orphanedData.scheduleScan();
+  }
+
+  /** Writes the metadata, and retries after transient errors, because the replica owns its keys until then. Returns true on success. */
+  async #save(region: RegionMeta, warning: string): Promise<boolean> {
+    const { env, regions } = this.#host;
     for (;;) {
       try {
         await regions.saveMetadata(region);
-        freeKeys?.();
-        bootstrap.addPending(region);
-        orphanedData.scheduleScan();
-        return;
+        return true;
       } catch (error) {
-        env.log.write('warn', 'cannot store a new peer id after a removal', {
-          message: String(error),
-        });
-        if (!(error instanceof NokvError) || !error.retryable) return;
+        env.log.write('warn', warning, { message: String(error) });
+        if (!(error instanceof NokvError) || !error.retryable) return false;
         await env.clock.sleep(RETRY_MS);
       }
     }
@@ -170,21 +174,15 @@ export class Destroyer {
       region: gone.regionId,
       other: gone.dependsOn?.regionId,
     });
-    this.#host
+    void this.#host
       .drained(source)
-      .then(() => (isPersisted ? undefined : regions.saveMetadata(gone)))
-      .then(
-        () => {
-          freeKeys();
-          this.#dropLog(gone.regionId);
-          orphanedData.scheduleScan();
-        },
-        (error: unknown) => {
-          env.log.write('warn', 'cannot destroy the replica of a merged region', {
-            message: String(error),
-          });
-        },
-      );
+      .then(() => isPersisted || this.#save(gone, 'cannot destroy the replica of a merged region'))
+      .then((isSaved) => {
+        if (!isSaved) return;
+        freeKeys();
+        this.#dropLog(gone.regionId);
+        orphanedData.scheduleScan();
+      });
   }
 
   /** Destroys a peer that a recovery has replaced. Its stored metadata is `gone` already, or it has no data. */
