@@ -58,7 +58,7 @@ export interface ChangesResult {
   readonly closed: number;
 }
 
-/** As `upTo` of a call without a position, this asks for the oldest version that the region keeps. */
+/** A call without a position sets `upTo` to this value to ask for the oldest version that the region keeps. */
 export const OLDEST_KEPT = 1;
 
 /** The bytes that a change counts for in a response, in addition to its key and value. */
