@@ -30,6 +30,7 @@ export interface Proposal {
   readonly changes: TransactionChanges;
   /** The log index, or 0 until the Raft core has appended the entry. */
   index: number;
+  /** The term in which the entry was proposed. */
   term: number;
 }
 
@@ -195,6 +196,8 @@ export class Proposals {
     term: number,
     termAt: (index: number) => number,
   ): readonly SettledProposal[] {
+    // A new leader can overwrite an entry before the Raft core has handed it out, so that `place` never sees it.
+    while ((this.#list[this.#placed]?.term ?? term) < term) this.#placed++;
     const settled: SettledProposal[] = [];
     const left: Proposal[] = [];
     for (let i = 0; i < this.#placed; i++) {

@@ -544,7 +544,7 @@ export class WriteQueue implements AdminProposer {
       return;
     }
     assert(version > order.lastVersion(region), 'write-queue: assigned timestamps only grow');
-    const proposal = { data, entry, waiters, changes, index: 0, term: 0 };
+    const proposal = { data, entry, waiters, changes, index: 0, term: this.#host.term };
     proposals.add(proposal);
     this.#host.traffic.addWrites(operations.length, draft.bytes);
     if (more.split !== undefined || more.merge !== undefined) this.#rangeChange = proposal;

@@ -9,7 +9,7 @@ const utf8 = new TextEncoder();
 const KEY = utf8.encode('key');
 
 /** An entry that sets one row to its name. */
-function propose(proposals: Proposals, name: string): Proposal {
+function propose(proposals: Proposals, name: string, term = 2): Proposal {
   const operation = { kind: KIND_PUT, family: FAMILY_DEFAULT, key: KEY, expiresAt: 0, version: 1 };
   const entry = {
     rangeVersion: 1,
@@ -26,7 +26,7 @@ function propose(proposals: Proposals, name: string): Proposal {
     waiters: [],
     changes: new TransactionChanges(),
     index: 0,
-    term: 0,
+    term,
   };
   proposals.add(proposal);
   return proposal;
@@ -69,6 +69,14 @@ describe('Proposals', () => {
       { proposal: lost, isApplied: false },
       { proposal: kept, isApplied: true },
     ]);
+  });
+
+  it('drops the last proposal if a new leader overwrote it before it reached the log', () => {
+    const proposals = new Proposals();
+    const lost = propose(proposals, 'lost', 4);
+    expect(proposals.settle(8, 4, () => 4)).toEqual([]);
+    expect(proposals.settle(9, 5, () => 5)).toEqual([{ proposal: lost, isApplied: false }]);
+    expect([pending(proposals), proposals.count]).toEqual([undefined, 0]);
   });
 
   it('forgets rows that are in the engine, while others are in flight', () => {
