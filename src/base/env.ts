@@ -215,7 +215,7 @@ export interface ConnectionHandler {
   onDrain(): void;
   /** The other side sends nothing more. */
   onEnd(): void;
-  /** The last call. `reason` is undefined for an orderly end. */
+  /** The last call. `reason` is an IoError, or undefined for an orderly end. */
   onClose(reason: Error | undefined): void;
 }
 

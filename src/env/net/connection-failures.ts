@@ -1,4 +1,4 @@
-/** Explains why a connection could not be opened: DNS, TCP or TLS. */
+/** Explains why a connection could not be opened (DNS, TCP or TLS), or why it broke. */
 import type { X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import type { Server, TLSSocket } from 'node:tls';
@@ -74,6 +74,15 @@ export function dialFailure(
       cause,
     },
   );
+}
+
+/** Converts the error of an open socket. Callers retry only a NokvError, and take any other error for a defect. */
+export function brokenConnection(path: string, cause: NodeJS.ErrnoException): IoError {
+  const info = { op: cause.syscall ?? 'read', path, errno: cause.code ?? 'EIO' };
+  return new IoError(info, {
+    cause,
+    hint: 'The other side has stopped, or the network has failed',
+  });
 }
 
 /** Says why the other side would reject this side's certificate because of its dates, or returns undefined. */

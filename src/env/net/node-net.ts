@@ -20,7 +20,7 @@ import { IoError, NokvError } from '../../base/errors.js';
 import { clientContextOf } from './client-context.js';
 import { admitSocket, budgetConnections, isShortOfDescriptors } from './descriptor-budget.js';
 import { ThrottledLog } from '../../base/throttled-log.js';
-import { logHandshakeFailures, validityProblem } from './connection-failures.js';
+import { brokenConnection, logHandshakeFailures, validityProblem } from './connection-failures.js';
 import { addressText, Dial } from './dial.js';
 import { limitHandshakes } from './handshake-queue.js';
 import { NameResolver } from './name-resolver.js';
@@ -376,7 +376,7 @@ function attach(
   // Before anything can fail: an error without a listener would end the process.
   let reason: Error | undefined;
   socket.on('error', (error) => {
-    reason = error;
+    reason = brokenConnection(connection.remoteAddress, error);
   });
   const handler = accept(connection);
   socket.on('drain', () => handler.onDrain());

@@ -20,6 +20,7 @@ class Peer implements ConnectionHandler {
   readonly connection: Connection;
   readonly received: Buffer[] = [];
   readonly events: string[] = [];
+  reason: Error | undefined;
   onEvent: () => void = () => undefined;
 
   constructor(connection: Connection) {
@@ -44,6 +45,7 @@ class Peer implements ConnectionHandler {
   }
 
   onClose(reason: Error | undefined): void {
+    this.reason = reason;
     this.#note(reason === undefined ? 'close' : 'broken');
   }
 
@@ -189,6 +191,8 @@ describe('NodeNet', () => {
     client.resetAndDestroy();
     await peer.until(() => peer.events.length > 0);
     expect(peer.events).toEqual(['broken']);
+    const path = peer.connection.remoteAddress;
+    expect(peer.reason).toMatchObject({ code: 'NOKV_IO', errno: 'ECONNRESET', path });
     const second = await open();
     const closed = once(second.client, 'close');
     second.peer.connection.destroy();
