@@ -111,9 +111,7 @@ async function upgradableRecord(session: AdminSession): Promise<ClusterRecord> {
 }
 
 /** Returns the stores that answer, and the ids of all stores that any node mentions. */
-async function discover(
-  session: AdminSession,
-): Promise<{
+async function discover(session: AdminSession): Promise<{
   readonly answers: readonly Answer[];
   readonly known: Set<number>;
   readonly unidentified: readonly string[];
