@@ -1,5 +1,5 @@
 /**
- * The build. All of it goes under dist/, except the manifest and the command reference:
+ * The build. All of it goes under dist/, except three tracked files:
  *
  *   dist/*.js, dist/node, dist/types   the library: `import 'nokv'` (build/library.mjs, build/types.mjs)
  *   dist/env/worker-entry.js           its worker thread, which it also carries as text (build/worker.mjs)
@@ -8,6 +8,7 @@
  *   dist/THIRD-PARTY-NOTICES.txt       licences of what these contain of others (build/notices.mjs)
  *   oclif.manifest.json                what --help shows; tracked
  *   docs/reference/commands.md         the same as a page of the manual; tracked (build/command-reference.mjs)
+ *   src/base/wasm-module.ts            the compiled form of wasm-module.wat; tracked (build/wasm.mjs)
  *
  *   node scripts/build.mjs             everything, from a clean dist
  *   node scripts/build.mjs --dev       command line and manifest only, no type check: what bin/dev.js runs
@@ -27,6 +28,7 @@ import { writeNotices } from './build/notices.mjs';
 import { buildPage, embedPage } from './build/page.mjs';
 import { buildS3, embedS3 } from './build/s3.mjs';
 import { buildTypes } from './build/types.mjs';
+import { writeWasmModule } from './build/wasm.mjs';
 import { buildWorker, embedWorker } from './build/worker.mjs';
 import { answerHelp } from './lib/usage.mjs';
 
@@ -86,13 +88,16 @@ async function buildForDevelopment() {
 // A command is what the bundle holds, never TypeScript found beside it.
 delete process.env['NODE_ENV'];
 if (process.argv[2] === '--dev') {
+  await writeWasmModule(root);
   await buildForDevelopment();
   await writeManifest(root);
   writeCommandReference(root);
 } else {
-  const stamp = inputsStamp();
-  const isFresh = existsSync(stampFile) && readFileSync(stampFile, 'utf8') === stamp;
+  const isFresh = existsSync(stampFile) && readFileSync(stampFile, 'utf8') === inputsStamp();
   if (!isFresh || process.argv[2] !== '--if-stale') {
+    // The compiled module is itself an input, so the stamp is taken after it.
+    await writeWasmModule(root);
+    const stamp = inputsStamp();
     await buildAll();
     await writeManifest(root);
     writeCommandReference(root);

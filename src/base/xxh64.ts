@@ -1,71 +1,29 @@
 /**
- * The low 32 bits of XXH64, the checksum of bulk data. It runs in WebAssembly (xxh64-module.ts) if that is available. Otherwise
+ * The low 32 bits of XXH64, the checksum of bulk data. It runs in WebAssembly (wasm.ts) if that is available. Otherwise
  * (`node --jitless`) a BigInt version, a thousand times slower, keeps files readable.
  */
 import { copyBytes } from './bytes.js';
-import {
-  INPUT_BYTES,
-  PRIME_1,
-  PRIME_2,
-  PRIME_3,
-  PRIME_4,
-  PRIME_5,
-  xxh64Module,
-} from './xxh64-module.js';
+import { type Wasm, WASM } from './wasm.js';
 
 /** XXH64 takes its input in stripes of this size. */
 const STRIPE_BYTES = 32;
-
-interface Machine {
-  /** The module's memory: [0, INPUT_BYTES). */
-  readonly input: Uint8Array;
-  readonly begin: (seed: number) => void;
-  readonly stripes: (length: number) => void;
-  readonly finish: (length: number, total: number) => number;
-  readonly digest: (length: number, seed: number) => number;
-}
-
-/** The part of the WebAssembly API that is used here. TypeScript declares this API only in its browser libraries. */
-interface WebAssemblyApi {
-  readonly Module: new (bytes: Uint8Array) => object;
-  readonly Instance: new (module: object) => {
-    readonly exports: Omit<Machine, 'input'> & {
-      readonly memory: { readonly buffer: ArrayBuffer };
-    };
-  };
-}
-
-function makeMachine(): Machine | null {
-  const api = (globalThis as { WebAssembly?: WebAssemblyApi }).WebAssembly;
-  if (api === undefined) return null;
-  try {
-    const { memory, begin, stripes, finish, digest } = new api.Instance(
-      new api.Module(xxh64Module()),
-    ).exports;
-    return { input: new Uint8Array(memory.buffer), begin, stripes, finish, digest };
-  } catch {
-    // A WebAssembly memory reserves gigabytes of address space, which may exceed the limit of the process (ulimit -v).
-    return null;
-  }
-}
-
-/** The module instance, or null if WebAssembly is unavailable. Instantiation takes a third of a millisecond. */
-const MACHINE = makeMachine();
+/** A long input is copied to the module in pieces of this size, which stay in the processor's cache. A multiple of STRIPE_BYTES. */
+const INPUT_BYTES = 64 * 1024;
 
 /** Returns true if the WebAssembly version is available. Writers choose their checksum type by this; readers must follow the file. */
 export function hasFastXxh64(): boolean {
-  return MACHINE !== null;
+  return WASM !== undefined;
 }
 
-/** The low 32 bits of XXH64 of a byte range, unsigned. `seed` is an unsigned 32-bit number. */
+/** The low 32 bits of XXH64 of a byte range, unsigned. `seed` is an unsigned 32-bit number. `WASM.bytes` is hashed in place. */
 export function xxh64(bytes: Uint8Array, start: number, length: number, seed: number): number {
-  if (MACHINE === null) return slowXxh64(bytes, start, length, seed);
-  const { input } = MACHINE;
+  if (WASM === undefined) return slowXxh64(bytes, start, length, seed);
+  if (bytes === WASM.bytes) return WASM.digest(start, length, seed) >>> 0;
   if (length <= INPUT_BYTES) {
-    copyBytes(bytes, start, input, 0, length);
-    return MACHINE.digest(length, seed) >>> 0;
+    copyBytes(bytes, start, WASM.bytes, 0, length);
+    return WASM.digest(0, length, seed) >>> 0;
   }
-  return hashInPieces(MACHINE, 0, bytes, start, length, seed);
+  return hashInPieces(WASM, 0, bytes, start, length, seed);
 }
 
 /** Hashes a byte range with each of the two seeds in `pair`, and replaces the seeds with the results. It copies the input only once. */
@@ -77,31 +35,31 @@ export function xxh64Pair(
 ): void {
   const first = pair[0] as number;
   const second = pair[1] as number;
-  if (MACHINE === null || length > INPUT_BYTES) {
+  if (WASM === undefined || length > INPUT_BYTES) {
     pair[0] = xxh64(bytes, start, length, first >>> 0);
     pair[1] = xxh64(bytes, start, length, second >>> 0);
     return;
   }
-  copyBytes(bytes, start, MACHINE.input, 0, length);
-  pair[0] = MACHINE.digest(length, first);
-  pair[1] = MACHINE.digest(length, second);
+  copyBytes(bytes, start, WASM.bytes, 0, length);
+  pair[0] = WASM.digest(0, length, first);
+  pair[1] = WASM.digest(0, length, second);
 }
 
 /** `xxh64` of `head` followed by `tail`. It is fast for a short head and a long tail. */
 export function xxh64OfParts(head: Uint8Array, tail: Uint8Array, seed: number): number {
-  if (MACHINE === null || head.length > INPUT_BYTES || tail.length < STRIPE_BYTES) {
+  if (WASM === undefined || head.length > INPUT_BYTES || tail.length < STRIPE_BYTES) {
     const whole = new Uint8Array(head.length + tail.length);
     whole.set(head);
     whole.set(tail, head.length);
     return xxh64(whole, 0, whole.length, seed);
   }
-  MACHINE.input.set(head);
-  return hashInPieces(MACHINE, head.length, tail, 0, tail.length, seed);
+  WASM.bytes.set(head);
+  return hashInPieces(WASM, head.length, tail, 0, tail.length, seed);
 }
 
-/** Hashes the first `filled` bytes of the machine's input, followed by a byte range. Requires STRIPE_BYTES in all. */
+/** Hashes the first `filled` bytes of the input area, followed by a byte range. Requires STRIPE_BYTES in all. */
 function hashInPieces(
-  machine: Machine,
+  wasm: Wasm,
   filled: number,
   bytes: Uint8Array,
   start: number,
@@ -110,15 +68,22 @@ function hashInPieces(
 ): number {
   const total = filled + length;
   const end = start + length;
-  machine.begin(seed);
+  wasm.begin(seed);
   for (; filled + end - start > INPUT_BYTES; filled = 0) {
-    copyBytes(bytes, start, machine.input, filled, INPUT_BYTES - filled);
-    machine.stripes(INPUT_BYTES);
+    copyBytes(bytes, start, wasm.bytes, filled, INPUT_BYTES - filled);
+    wasm.stripes(0, INPUT_BYTES);
     start += INPUT_BYTES - filled;
   }
-  copyBytes(bytes, start, machine.input, filled, end - start);
-  return machine.finish(filled + end - start, total) >>> 0;
+  copyBytes(bytes, start, wasm.bytes, filled, end - start);
+  return wasm.finish(0, filled + end - start, total) >>> 0;
 }
+
+/** The primes of the XXH64 specification. */
+const PRIME_1 = 0x9e3779b185ebca87n;
+const PRIME_2 = 0xc2b2ae3d27d4eb4fn;
+const PRIME_3 = 0x165667b19e3779f9n;
+const PRIME_4 = 0x85ebca77c2b2ae63n;
+const PRIME_5 = 0x27d4eb2f165667c5n;
 
 const u64 = (value: bigint): bigint => BigInt.asUintN(64, value);
 const rotate = (value: bigint, bits: bigint): bigint =>

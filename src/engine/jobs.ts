@@ -25,7 +25,7 @@ import { runFlush } from './background/flush-job.js';
 import { FrugalFs } from './files/frugal-fs.js';
 import { runScrub, type ScrubJob } from './scrub/scrub-job.js';
 import { BuilderMemory } from './sst/builder-memory.js';
-import { JS_LZ4 } from './sst/codec.js';
+import { LZ4 } from './sst/codec.js';
 import { PrefixRules } from './sst/prefix-rules.js';
 import { TableBuilder } from './sst/table-builder.js';
 import { TableReader } from './sst/table-reader.js';
@@ -148,7 +148,7 @@ function tableAccess(
         createdMs,
         blockBytes: settings.blockBytes,
         filterBitsPerKey: settings.filterBitsPerKey,
-        codec: settings.compression === 'lz4' ? JS_LZ4 : undefined,
+        codec: settings.compression === 'lz4' ? LZ4 : undefined,
         prefixRules,
         memory: memory.builder,
       }),

@@ -9,7 +9,7 @@ import { MemoryFile } from '../external/memory-file.js';
 import { ROW_SEQ } from '../external/table-writer.js';
 import { userKeyOf } from '../key.js';
 import type { BuilderMemory } from '../sst/builder-memory.js';
-import { JS_LZ4 } from '../sst/codec.js';
+import { LZ4 } from '../sst/codec.js';
 import { EXTERNAL_FILE_NUMBER } from '../sst/format.js';
 import { TableBuilder } from '../sst/table-builder.js';
 
@@ -50,7 +50,7 @@ export class TableInMemory {
       createdMs,
       blockBytes: settings.blockBytes,
       filterBitsPerKey: settings.filterBitsPerKey,
-      codec: settings.compression === 'lz4' ? JS_LZ4 : undefined,
+      codec: settings.compression === 'lz4' ? LZ4 : undefined,
       external: () => ({ maxOrdinarySeq: ROW_SEQ, managed: null }),
       memory,
     });

@@ -20,7 +20,7 @@ import { makeDurableDirectory } from '../files/durable-directory.js';
 import type { RangeTombstone } from '../range-tombstones.js';
 import { shownKey } from '../shown-key.js';
 import { FactCounter } from '../sst/external-facts.js';
-import { JS_LZ4 } from '../sst/codec.js';
+import { LZ4 } from '../sst/codec.js';
 import { EXTERNAL_FILE_NUMBER } from '../sst/format.js';
 import { TableBuilder } from '../sst/table-builder.js';
 import type { TableMeta } from '../table-meta.js';
@@ -301,7 +301,7 @@ export class ExternalOutputs {
       createdMs: clock.nowMs(),
       blockBytes: table.blockBytes,
       filterBitsPerKey: table.filterBitsPerKey,
-      codec: table.compression === 'lz4' ? JS_LZ4 : undefined,
+      codec: table.compression === 'lz4' ? LZ4 : undefined,
       external: () => facts.facts(),
     });
     return this.#builder;

@@ -13,7 +13,7 @@ import type { BlockCache } from '../cache/block-cache.js';
 import type { TableSettings } from '../compaction/job-spec.js';
 import { NO_EXPIRY } from '../entry.js';
 import type { BuilderMemory } from '../sst/builder-memory.js';
-import { JS_LZ4 } from '../sst/codec.js';
+import { LZ4 } from '../sst/codec.js';
 import { PrefixRules } from '../sst/prefix-rules.js';
 import { type PlacedTable, removeTables } from './ingest-job.js';
 import { type KeySpan, PlainTable, PlainTableBuilder } from './plain-table.js';
@@ -94,7 +94,7 @@ export function* runStamp(
     createdMs: env.clock.nowMs(),
     blockBytes: settings.blockBytes,
     filterBitsPerKey: settings.filterBitsPerKey,
-    codec: settings.compression === 'lz4' ? JS_LZ4 : undefined,
+    codec: settings.compression === 'lz4' ? LZ4 : undefined,
     prefixRules: new PrefixRules(settings.prefixRules ?? []),
     memory,
   };

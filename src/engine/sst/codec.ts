@@ -32,8 +32,7 @@ export interface Codec {
   ): boolean;
 }
 
-/** LZ4 without native code: about 200 MB/s. */
-export const JS_LZ4: Codec = {
+export const LZ4: Codec = {
   id: CODEC_LZ4,
   name: 'lz4',
   compress: compressLz4,
@@ -41,7 +40,7 @@ export const JS_LZ4: Codec = {
 };
 
 /** Codecs that a reader knows without help; a faster one of the same id may be put in front. */
-export const BUILT_IN_CODECS: readonly Codec[] = [JS_LZ4];
+export const BUILT_IN_CODECS: readonly Codec[] = [LZ4];
 
 /** The codec with this id, the caller's ones first; undefined when unknown. */
 export function findCodec(id: number, preferred: readonly Codec[] = []): Codec | undefined {

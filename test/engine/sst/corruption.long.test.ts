@@ -6,7 +6,7 @@ import { encodeKey, FAMILY_DEFAULT, hashEncodedKey, KeyBuffer } from '../../../s
 import { BlockCursor } from '../../../src/engine/sst/block-cursor.js';
 import { BlockIndex } from '../../../src/engine/sst/block-index.js';
 import { isDataBlock, searchBlock } from '../../../src/engine/sst/block-search.js';
-import { JS_LZ4 } from '../../../src/engine/sst/codec.js';
+import { LZ4 } from '../../../src/engine/sst/codec.js';
 import { decodeFooter, FOOTER_BYTES } from '../../../src/engine/sst/format.js';
 import { LookupResult } from '../../../src/engine/sst/lookup-result.js';
 import { decodeProperties } from '../../../src/engine/sst/properties.js';
@@ -78,7 +78,7 @@ function meetsDamage(table: Small, what: string): boolean {
 
 describe.each([
   ['plain', { blockBytes: 100 }],
-  ['compressed', { blockBytes: 300, codec: JS_LZ4 }],
+  ['compressed', { blockBytes: 300, codec: LZ4 }],
 ])('a damaged table (%s)', (_name, options: Partial<TableBuilderOptions>) => {
   const small = buildSmall(options);
   const propertiesAt = new DataView(small.content.buffer).getUint32(

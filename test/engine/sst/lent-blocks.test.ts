@@ -4,7 +4,7 @@ import { BlockCache } from '../../../src/engine/cache/block-cache.js';
 import { BlockOwner } from '../../../src/engine/cache/block-owner.js';
 import { KIND_PUT, NO_EXPIRY } from '../../../src/engine/entry.js';
 import { RowBatch } from '../../../src/engine/iterators/row-batch.js';
-import { JS_LZ4 } from '../../../src/engine/sst/codec.js';
+import { LZ4 } from '../../../src/engine/sst/codec.js';
 import type { TableCursor } from '../../../src/engine/sst/table-cursor.js';
 import { ValueMemory } from '../../../src/engine/read/value-memory.js';
 import { build, entryOf, type ModelEntry, openBuilt, put, randomEntries } from './table-model.js';
@@ -76,7 +76,7 @@ it.each([1, 2, 3, 4, 5, 6])('a cursor goes on from a block that was evicted (see
   for (let round = 0; round < 30; round++) {
     const entries = mostlyPlain(random, 1 + (seed % 3));
     const cache = new BlockCache(400_000);
-    const reader = openBuilt(build(entries, seed % 2 === 0 ? { codec: JS_LZ4 } : {}), cache);
+    const reader = openBuilt(build(entries, seed % 2 === 0 ? { codec: LZ4 } : {}), cache);
     const pass = reader.newCursor();
     for (pass.first(); pass.valid;) pass.next();
     pass.close();

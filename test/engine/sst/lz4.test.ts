@@ -1,5 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
+import { WASM, WINDOWS_BYTES, WINDOWS_START } from '../../../src/base/wasm.js';
+import { compressLz4InJs, decompressLz4InJs } from '../../../src/engine/sst/lz4-js.js';
 import { compressLz4, decompressLz4 } from '../../../src/engine/sst/lz4.js';
 
 function sample(random: Prng, length: number): Uint8Array {
@@ -25,6 +27,13 @@ function roundTrip(bytes: Uint8Array): { size: number; restored: Uint8Array } {
   const restored = new Uint8Array(bytes.length + 3);
   const isWhole = decompressLz4(packed, 7, size, restored, 2, bytes.length);
   expect(isWhole).toBe(true);
+  // Each implementation reads what the other one wrote.
+  const crossed = new Uint8Array(bytes.length);
+  expect(decompressLz4InJs(packed, 7, size, crossed, 0, bytes.length)).toBe(true);
+  expect(Buffer.compare(crossed, bytes)).toBe(0);
+  const sizeInJs = compressLz4InJs(bytes, 0, bytes.length, packed, 0, packed.length);
+  expect(decompressLz4(packed, 0, sizeInJs, crossed.fill(0), 0, bytes.length)).toBe(true);
+  expect(Buffer.compare(crossed, bytes)).toBe(0);
   return { size, restored: restored.slice(2, 2 + bytes.length) };
 }
 
@@ -71,20 +80,87 @@ describe('LZ4', () => {
     expect(compressLz4(noise, 0, 1000, new Uint8Array(2000), 0, 900)).toBe(0);
   });
 
-  it('refuses damaged input without throwing and without writing outside the target', () => {
-    for (let seed = 1; seed <= 3000; seed++) {
+  it('restores every short length, and every short period', () => {
+    for (let length = 0; length < 80; length++) {
+      for (let period = 1; period < 18; period += length % 3 === 0 ? 1 : 7) {
+        const bytes = Uint8Array.from({ length }, (_, i) => i % period);
+        expect(Buffer.compare(roundTrip(bytes).restored, bytes), `${length}, ${period}`).toBe(0);
+      }
+    }
+  });
+
+  it('restores a block that is larger than the staging area', () => {
+    const bytes = Buffer.alloc(1_200_000, 'a large block ');
+    expect(Buffer.compare(roundTrip(bytes).restored, bytes)).toBe(0);
+  });
+
+  it('writes the same bytes whatever it compressed before', () => {
+    const pack = (seed: number): Uint8Array => {
+      const packed = new Uint8Array(4000);
+      return packed.subarray(
+        0,
+        compressLz4(sample(new Prng(seed), 3000), 0, 3000, packed, 0, 4000),
+      );
+    };
+    const first = pack(1);
+    pack(2);
+    expect(Buffer.compare(pack(1), first)).toBe(0);
+  });
+});
+
+describe('LZ4 in the memory of the module', () => {
+  const memory = WASM?.bytes as Uint8Array;
+  const GUARD = 32;
+  const TARGET = WINDOWS_START + GUARD;
+  const isGuard = (start: number): boolean =>
+    memory.subarray(start, start + GUARD).every((byte) => byte === 0x55);
+
+  /** Puts a source at the very end of the memory, where a read beyond it traps, and guards a target. Returns the source's address. */
+  function place(source: Uint8Array, targetLength: number): number {
+    const at = WINDOWS_START + WINDOWS_BYTES - source.length;
+    memory.set(source, at);
+    memory.fill(0x55, TARGET - GUARD, TARGET + targetLength + GUARD);
+    return at;
+  }
+
+  it('compresses within its source and its room', () => {
+    for (let seed = 1; seed <= 1000; seed++) {
       const random = new Prng(seed);
-      const bytes = sample(random, 200);
-      const packed = new Uint8Array(1000);
-      const size = compressLz4(bytes, 0, 200, packed, 0, 1000);
-      packed[random.below(size)] = random.u32();
-      const target = new Uint8Array(300).fill(0x55);
-      decompressLz4(packed, 0, random.chance(1, 2) ? size : random.below(size), target, 50, 200);
-      const outside = [...target.subarray(0, 50), ...target.subarray(250)];
+      const bytes = sample(random, random.below(600));
+      const room = random.below(random.chance(1, 2) ? 60 : 700);
+      const size = compressLz4(memory, place(bytes, room), bytes.length, memory, TARGET, room);
       expect(
-        outside.every((byte) => byte === 0x55),
+        size <= room && isGuard(TARGET - GUARD) && isGuard(TARGET + room),
         `seed ${seed}`,
       ).toBe(true);
+      if (size === 0) continue;
+      const restored = new Uint8Array(bytes.length);
+      decompressLz4(memory, TARGET, size, restored, 0, bytes.length);
+      expect(Buffer.compare(restored, bytes), `seed ${seed}`).toBe(0);
+    }
+  });
+
+  it('judges corrupt input as the JavaScript decoder does, and both stay within their ranges', () => {
+    for (let seed = 1; seed <= 3000; seed++) {
+      const random = new Prng(seed);
+      const packed = new Uint8Array(1000);
+      const size = compressLz4(sample(random, 200), 0, 200, packed, 0, 1000);
+      packed[random.below(size)] = random.chance(1, 4) ? 255 : random.u32();
+      const source = packed.subarray(0, random.chance(2, 3) ? size : random.below(size));
+      const length = random.chance(2, 3) ? 200 : random.below(220);
+      const [inWasm, inJs] = [decompressLz4, decompressLz4InJs].map((decompress) => {
+        const isWhole = decompress(
+          memory,
+          place(source, length),
+          source.length,
+          memory,
+          TARGET,
+          length,
+        );
+        expect(isGuard(TARGET - GUARD) && isGuard(TARGET + length), `seed ${seed}`).toBe(true);
+        return isWhole && Buffer.from(memory.subarray(TARGET, TARGET + length)).toString('hex');
+      });
+      expect(inWasm, `seed ${seed}`).toBe(inJs);
     }
   });
 });

@@ -6,7 +6,7 @@ import { BlockCache } from '../../../src/engine/cache/block-cache.js';
 import { KIND_DELETE, KIND_RANGE_DELETE, KIND_VALUE_POINTER } from '../../../src/engine/entry.js';
 import { encodeKey, FAMILY_DEFAULT, keySuccessor } from '../../../src/engine/key.js';
 import { BuilderMemory } from '../../../src/engine/sst/builder-memory.js';
-import { JS_LZ4 } from '../../../src/engine/sst/codec.js';
+import { LZ4 } from '../../../src/engine/sst/codec.js';
 import { PrefixRules } from '../../../src/engine/sst/prefix-rules.js';
 import { TableBuilder } from '../../../src/engine/sst/table-builder.js';
 import { TableReader } from '../../../src/engine/sst/table-reader.js';
@@ -167,7 +167,7 @@ describe('TableBuilder.add', () => {
       put(key('b'), 1, new Uint8Array(3000)),
       put(key('c'), 1, noise),
     ];
-    const built = build(entries, { codec: JS_LZ4, blockBytes: 1 });
+    const built = build(entries, { codec: LZ4, blockBytes: 1 });
     const codecs = [...openBuilt(built).blocks()].map((block) => block.codec);
     expect(codecs).toEqual([0, 1, 0]);
     expect(openBuilt(built).verify()).toEqual([]);

@@ -5,7 +5,7 @@ import { BlockCache } from '../../../src/engine/cache/block-cache.js';
 import { KIND_PUT, NO_EXPIRY } from '../../../src/engine/entry.js';
 import { RowBatch } from '../../../src/engine/iterators/row-batch.js';
 import { encodeKey, FAMILY_DEFAULT, hashEncodedKey, KeyBuffer } from '../../../src/engine/key.js';
-import { JS_LZ4 } from '../../../src/engine/sst/codec.js';
+import { LZ4 } from '../../../src/engine/sst/codec.js';
 import { LookupResult } from '../../../src/engine/sst/lookup-result.js';
 import type { TableBuilderOptions } from '../../../src/engine/sst/table-builder.js';
 import type { TableReader } from '../../../src/engine/sst/table-reader.js';
@@ -119,7 +119,7 @@ const SHAPES: Shape[] = [
     name: 'compressed blocks',
     versionsMax: 10,
     valueMax: 3,
-    options: { blockBytes: 700, codec: JS_LZ4 },
+    options: { blockBytes: 700, codec: LZ4 },
     cacheBytes: 1 << 20,
   },
 ];
@@ -290,7 +290,7 @@ describe('TableReader.get', () => {
       entries.push(put(encodeKey(FAMILY_DEFAULT, key), i + 1, value));
     }
     entries.sort((a, b) => compareArrays(a.key, b.key));
-    for (const codec of [undefined, JS_LZ4]) {
+    for (const codec of [undefined, LZ4]) {
       const reader = openBuilt(build(entries, { codec }));
       for (const entry of entries) expectSame(getEntry(reader, entry.key), entry);
       const cursor = reader.newCursor();
@@ -353,7 +353,7 @@ describe('TableReader.newPass', () => {
   it('gives all entries, and loads neither filter nor separators', () => {
     const entries = randomEntries(new Prng(16), 500, 3, 200);
     for (const expectedBytes of [undefined, Infinity]) {
-      const reader = openBuilt(build(entries, { codec: JS_LZ4 }));
+      const reader = openBuilt(build(entries, { codec: LZ4 }));
       const pass = reader.newPass({ readaheadBytes: 8192, fillCache: false, expectedBytes });
       const found: (ModelEntry | undefined)[] = [];
       for (pass.first(); pass.valid; pass.next()) found.push(entryOf(pass));

@@ -1,0 +1,82 @@
+/**
+ * This thread's instance of the WebAssembly module (wasm-module.wat), which computes XXH64 and LZ4, and the layout of its memory.
+ *
+ *   address         bytes          content
+ *   0               STAGING_BYTES  input: a copy of the source of the current call
+ *   OUTPUT_START    STAGING_BYTES  output: the result of the current call, before it is copied to its target
+ *   TABLE_START     64 KiB         the hash table of the LZ4 encoder
+ *   WINDOWS_START   WINDOWS_BYTES  windows of scan cursors; the module touches only the ranges that a caller names
+ *
+ * The memory never grows, because growing would detach all views of it. A page takes no physical memory before its first use.
+ *
+ * `xxh64`, `compressLz4` and `decompressLz4`, and with them `TableFile.check` and `TableFile.restore`, work in place on every range whose
+ * array is `WASM.bytes` itself (not another view of the same memory). They copy other ranges through the input and output areas.
+ * A caller may read a block into the input area, but the next call with a source elsewhere overwrites it.
+ */
+import { KIB, MIB } from './limits.js';
+import { WASM_MODULE_BASE64 } from './wasm-module.js';
+
+const PAGE_BYTES = 64 * KIB;
+/** The size of the input area and of the output area. It holds a block of the largest `blockBytes`, unless its last row is large. */
+export const STAGING_BYTES = MIB + PAGE_BYTES;
+export const OUTPUT_START = STAGING_BYTES;
+export const TABLE_START = OUTPUT_START + STAGING_BYTES;
+/** All databases of a thread share the windows, so one allocator per thread must divide them. */
+export const WINDOWS_START = TABLE_START + PAGE_BYTES;
+export const WINDOWS_BYTES = 4 * MIB;
+/** The LZ4 decoder relies on a memory of less than 16 MiB. */
+const PAGES = (WINDOWS_START + WINDOWS_BYTES) / PAGE_BYTES;
+
+/** The exports of the module. wasm-module.wat describes them. The hashes are signed 32-bit numbers. */
+interface WasmExports {
+  readonly digest: (at: number, length: number, seed: number) => number;
+  readonly begin: (seed: number) => void;
+  readonly stripes: (at: number, length: number) => void;
+  readonly finish: (at: number, length: number, total: number) => number;
+  readonly compress: (
+    source: number,
+    length: number,
+    target: number,
+    room: number,
+    table: number,
+  ) => number;
+  readonly decompress: (
+    source: number,
+    sourceLength: number,
+    target: number,
+    targetLength: number,
+  ) => number;
+}
+
+export interface Wasm extends WasmExports {
+  /** The whole memory. An index into it is an address. */
+  readonly bytes: Uint8Array;
+}
+
+/** The part of the WebAssembly API that is used here. TypeScript declares this API only in its browser libraries. */
+interface WebAssemblyApi {
+  readonly Memory: new (pages: { initial: number; maximum: number }) => {
+    readonly buffer: ArrayBuffer;
+  };
+  readonly Module: new (bytes: Uint8Array) => object;
+  readonly Instance: new (module: object, imports: object) => { readonly exports: WasmExports };
+}
+
+function instantiate(): Wasm | undefined {
+  const api = (globalThis as { WebAssembly?: WebAssemblyApi }).WebAssembly;
+  if (api === undefined) return undefined;
+  try {
+    const memory = new api.Memory({ initial: PAGES, maximum: PAGES });
+    const module = new api.Module(Buffer.from(WASM_MODULE_BASE64, 'base64'));
+    const { exports } = new api.Instance(module, { host: { memory } });
+    const { digest, begin, stripes, finish, compress, decompress } = exports;
+    const bytes = new Uint8Array(memory.buffer);
+    return { bytes, digest, begin, stripes, finish, compress, decompress };
+  } catch {
+    // A WebAssembly memory reserves gigabytes of address space, which may exceed the limit of the process (ulimit -v).
+    return undefined;
+  }
+}
+
+/** Undefined if WebAssembly is unavailable, as under `node --jitless`. Every user has a fallback in JavaScript. */
+export const WASM: Wasm | undefined = instantiate();
