@@ -166,6 +166,7 @@ export type {
 } from './engine/external/table-writer.js';
 export type {
   DeleteRangeOptions,
+  GetOptions,
   Key,
   ReadOptions,
   Value,

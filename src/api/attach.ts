@@ -10,7 +10,7 @@ import {
 import type { Given } from '../encoding/encoding.js';
 import type { EncodingOptions } from '../encoding/row-format.js';
 import type { As, Asked, CallEncodings, TypedEncodings } from '../encoding/types.js';
-import { checkNames, type ReadOptions } from '../engine/requests.js';
+import { checkNames, type GetOptions, type ReadOptions } from '../engine/requests.js';
 import type { DbHandle } from '../engine/shared/messages.js';
 import {
   type AttachOptions,
@@ -23,7 +23,7 @@ import type { Scan, ScanOptions } from './types.js';
 
 /** The read methods of a database or collection in a worker thread. They behave like the same methods of `Db`. */
 export interface ReaderRows<K = Uint8Array, V = Uint8Array> {
-  get(key: Given<K>, options?: ReadOptions): V | undefined;
+  get(key: Given<K>, options?: GetOptions): V | undefined;
   getMany(keys: readonly Given<K>[], options?: ReadOptions): (V | undefined)[];
   has(key: Given<K>, options?: ReadOptions): boolean;
   scan(options?: ScanOptions<K>): Scan<K, V>;

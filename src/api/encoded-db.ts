@@ -13,6 +13,7 @@ import type {
   BatchInput,
   DeleteOptions,
   DeleteRangeOptions,
+  GetOptions,
   Key,
   PutOptions,
   ReadOptions,
@@ -39,7 +40,7 @@ export class EncodedDb extends EngineDb {
     this.#view = new DbView(this, BYTE_ROWS);
   }
 
-  override get(key: Key, options?: ReadOptions): Uint8Array | undefined {
+  override get(key: Key, options?: GetOptions): Uint8Array | undefined {
     if (options === undefined || !isEncoded(options)) return super.get(key, options);
     return this.#view.get(key, options) as Uint8Array | undefined;
   }

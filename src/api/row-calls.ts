@@ -4,7 +4,7 @@
  */
 import type { Encoding, Given } from '../encoding/encoding.js';
 import type { As, Asked, CallEncodings, TypedEncodings } from '../encoding/types.js';
-import type { ReadOptions, WriteOptions } from '../engine/requests.js';
+import type { GetOptions, ReadOptions, WriteOptions } from '../engine/requests.js';
 import type { Snapshot } from '../engine/read/snapshot.js';
 import type { BeginOptions } from '../engine/txn/oracle.js';
 import type { TransactionOptions, UpdateOptions } from '../engine/txn/run.js';
@@ -29,7 +29,7 @@ import type {
   TxnPutOptions,
 } from './types.js';
 
-/** The read methods. `R` is the type of the read options, and `Past` names the scan options that a transaction does not accept. */
+/** The read methods. `R` is the type of the read options, and `Past` names the options that a transaction does not accept. */
 interface Reads<K, V, R, Past extends string = never> {
   /**
    * Returns the newest value of a key, or undefined if the key does not exist.
@@ -37,9 +37,9 @@ interface Reads<K, V, R, Past extends string = never> {
    */
   get<KE extends Asked = undefined, VE extends Asked = undefined>(
     key: Given<As<K, KE>>,
-    options: R & CallEncodings<KE, VE>,
+    options: R & Omit<GetOptions, Past> & CallEncodings<KE, VE>,
   ): As<V, VE> | undefined;
-  get(key: Given<K>, options?: R): V | undefined;
+  get(key: Given<K>, options?: R & Omit<GetOptions, Past>): V | undefined;
 
   /** Returns the values of several keys, in the order of `keys`, all read from the same snapshot. */
   getMany<KE extends Asked = undefined, VE extends Asked = undefined>(

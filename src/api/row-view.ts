@@ -13,21 +13,28 @@ import type { RowFormat } from '../encoding/row-format.js';
 import type { DbIterator } from '../engine/read/db-iterator.js';
 import { checkKeys, type Key, type ScanOptions, type Value } from '../engine/requests.js';
 import type { Scan } from '../engine/read/scan.js';
+import type { LookupResult } from '../engine/sst/lookup-result.js';
 import { DecodedIterator, DecodedScan } from './row-cursors.js';
 
-/** The byte-level methods that databases and transactions share. A transaction's writes do not return promises. */
-export interface ByteRows {
+/** The byte-level methods that databases, transactions and the readers in other threads share. */
+export interface ByteReads {
   get(key: Key, options?: object): Uint8Array | undefined;
+  /** @internal */
+  borrow(key: Key, options?: object): LookupResult | undefined;
   getMany(keys: readonly Key[], options?: object): (Uint8Array | undefined)[];
   has(key: Key, options?: object): boolean;
+  scan(options?: ScanOptions): Scan;
+}
+
+/** The byte-level methods that databases and transactions share. A transaction's writes do not return promises. */
+export interface ByteRows extends ByteReads {
   put(key: Key, value: Value, options?: object): unknown;
   del(key: Key, options?: object): unknown;
   deleteRange(start: Key, end: Key, options?: object): unknown;
-  scan(options?: ScanOptions): Scan;
   iterator(options?: ScanOptions): DbIterator;
 }
 
-export class ReadingView<R extends Pick<ByteRows, 'get' | 'getMany' | 'has' | 'scan'>> {
+export class ReadingView<R extends ByteReads> {
   /** The encodings and key prefix of this view. */
   readonly format: RowFormat;
   protected readonly rows: R;
@@ -39,7 +46,13 @@ export class ReadingView<R extends Pick<ByteRows, 'get' | 'getMany' | 'has' | 's
 
   get(key: unknown, options?: CallOptions): unknown {
     const format = this.formatOf(options);
-    const found = this.rows.get(format.keyOf(key), plainOptions(options));
+    const stored = format.keyOf(key);
+    if (format.decodesInPlace) {
+      const lent = this.rows.borrow(stored, plainOptions(options));
+      if (lent === undefined) return undefined;
+      return format.valueFromPart(lent.bytes, lent.start, lent.length, key);
+    }
+    const found = this.rows.get(stored, plainOptions(options));
     return found === undefined ? undefined : format.valueFrom(found, key);
   }
 

@@ -46,6 +46,11 @@ export class TypedDb extends DbView {
     return this.#db.isClosed;
   }
 
+  /** @internal */
+  borrow(...args: Parameters<Db['borrow']>): ReturnType<Db['borrow']> {
+    return this.#db.borrow(...args);
+  }
+
   entryReader(): EntryReader {
     return this.#db.entryReader();
   }

@@ -58,6 +58,8 @@ export type Given<T> =
 export interface Coder extends Codec<unknown> {
   /** The name of the encoding in error messages. */
   readonly label: string;
+  /** Decodes bytes[start, start + length). Only an encoding whose results never refer to their input has this method. */
+  decodePart?(bytes: Uint8Array, start: number, length: number): unknown;
   /** Encodes a key prefix for a prefix scan. Absent if the encoding does not preserve prefixes. */
   prefixOf?(value: unknown): Uint8Array | string;
 }
@@ -81,9 +83,10 @@ function jsonOf(value: unknown): string {
   return text;
 }
 
-function decodeJson(bytes: Uint8Array): unknown {
-  const heapBytes = endangeredHeapBytes(bytes.length);
-  if (heapBytes === undefined) return JSON.parse(decodeUtf8(bytes));
+function decodeJson(source: Uint8Array, start = 0, length = source.length): unknown {
+  const heapBytes = endangeredHeapBytes(length);
+  if (heapBytes === undefined) return JSON.parse(decodeUtf8(source, start, length));
+  const bytes = source.subarray(start, start + length);
   checkJsonSize(bytes, heapBytes);
   // Node keeps a long Latin-1 string outside the heap, which leaves the whole heap to the decoded value.
   const buffer = bufferOver(bytes.buffer, bytes.byteOffset, bytes.length);
@@ -99,8 +102,8 @@ export const BYTES: Coder = {
 
 const CODERS: Readonly<Record<EncodingName, Coder>> = {
   bytes: BYTES,
-  utf8: { label: 'utf8', encode: textOf, decode: decodeUtf8, prefixOf: textOf },
-  json: { label: 'json', encode: jsonOf, decode: decodeJson },
+  utf8: { label: 'utf8', encode: textOf, decode: decodeUtf8, decodePart: decodeUtf8, prefixOf: textOf },
+  json: { label: 'json', encode: jsonOf, decode: decodeJson, decodePart: decodeJson },
   msgpack: { label: 'msgpack', encode: encodeMsgpack, decode: decodeMsgpack },
   ordered: {
     label: 'ordered',

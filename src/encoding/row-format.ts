@@ -3,6 +3,7 @@
  * the key. The code is pure; the database and the cluster client share it.
  */
 import { inspect } from 'node:util';
+import { detach } from '../base/bytes.js';
 import { NokvError } from '../base/errors.js';
 import { readableKey } from '../base/escaped-text.js';
 import { isBytes, isError } from '../base/realms.js';
@@ -44,6 +45,11 @@ export class RowFormat {
   /** True if keys and values are stored unchanged. */
   get isPlain(): boolean {
     return this.prefix.length === 0 && this.#key === BYTES && this.#value === BYTES;
+  }
+
+  /** True if `valueFromPart` needs no copy of the stored value. */
+  get decodesInPlace(): boolean {
+    return this.#value.decodePart !== undefined;
   }
 
   /** Returns a copy of this format with the given encodings. @throws TypeError for an unknown encoding */
@@ -104,6 +110,15 @@ export class RowFormat {
     }
   }
 
+  /** Like `valueFrom`, for bytes[start, start + length). The result does not refer to `bytes`. */
+  valueFromPart(bytes: Uint8Array, start: number, length: number, key: unknown): unknown {
+    try {
+      return decodePart(this.#value, bytes, start, length);
+    } catch (error) {
+      throw unreadable(`the value of key ${shown(key)}`, this.#value, error);
+    }
+  }
+
   /**
    * Encodes range bounds as stored keys. At the top level of a database, the range excludes the rows of collections unless the
    * key encoding is `bytes`.
@@ -126,6 +141,11 @@ export class RowFormat {
       return coder.prefixOf(prefix);
     });
   }
+}
+
+function decodePart(coder: Coder, bytes: Uint8Array, start: number, length: number): unknown {
+  if (coder.decodePart !== undefined) return coder.decodePart(bytes, start, length);
+  return coder.decode(detach(bytes, start, length));
 }
 
 function joined(prefix: Uint8Array, key: Bytes): Uint8Array {

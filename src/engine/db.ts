@@ -55,6 +55,7 @@ import {
   EMPTY,
   expiryOf,
   familyOf,
+  type GetOptions,
   isConditional,
   type Key,
   NAMES,
@@ -73,6 +74,7 @@ import type { DbHandle } from './shared/messages.js';
 import { SharedReads } from './shared/shared-reads.js';
 import { openSources } from './read/sources.js';
 import type { Snapshot, SnapshotRegistry } from './read/snapshot.js';
+import type { LookupResult } from './sst/lookup-result.js';
 import { collectStats, type Stats } from './stats.js';
 import { type BeginOptions, Oracle } from './txn/oracle.js';
 import { runTransaction, runView, type TransactionOptions, type UpdateOptions } from './txn/run.js';
@@ -182,10 +184,11 @@ export class Db {
   }
 
   /**
-   * Returns the newest value of a key, or undefined if the key does not exist. The caller owns the returned bytes.
+   * Returns the newest value of a key, or undefined if the key does not exist. The caller owns the returned bytes, unless
+   * `reuse` is set.
    * @throws CorruptionError, ClosedError; TypeError or RangeError for a bad key
    */
-  get(key: Key, options?: ReadOptions): Uint8Array | undefined {
+  get(key: Key, options?: GetOptions): Uint8Array | undefined {
     const state = this.#state;
     if (state === undefined) throw new ClosedError('get');
     const buffer = this.#readKey;
@@ -193,10 +196,25 @@ export class Db {
       buffer.encode(FAMILY_DEFAULT, key);
       return this.#reader.get(state, buffer, this.#visibleSeq(), SEQ_MAX, 0, true);
     }
-    buffer.encode(familyOf(options, NAMES.read), key);
+    buffer.encode(familyOf(options, NAMES.get), key);
     const at = limitsOf(options, this.#snapshots, this.#visibleSeq());
+    if (options.reuse === true) return this.#reader.getReused(state, buffer, at);
     if (at.pinned !== undefined) return this.#reader.getPinned(at.pinned, buffer, at.versionMax);
     return this.#reader.get(state, buffer, at.seq, at.versionMax, at.atMs, at.isNewest);
+  }
+
+  /** Like `get`, but the value is valid only until the next call into the database, and must not be modified. @internal */
+  borrow(key: Key, options?: GetOptions): LookupResult | undefined {
+    const state = this.#state;
+    if (state === undefined) throw new ClosedError('get');
+    const buffer = this.#readKey;
+    if (options === undefined) {
+      buffer.encode(FAMILY_DEFAULT, key);
+      return this.#reader.borrow(state, buffer, this.#visibleSeq(), SEQ_MAX, 0, true);
+    }
+    buffer.encode(familyOf(options, NAMES.get), key);
+    const at = limitsOf(options, this.#snapshots, this.#visibleSeq());
+    return this.#reader.borrowAt(state, buffer, at);
   }
 
   /** Returns the values of several keys, in the order of `keys`, all read from the same snapshot. */

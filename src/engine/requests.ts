@@ -33,6 +33,14 @@ export interface ReadOptions {
   readonly columnFamily?: FamilyName;
 }
 
+export interface GetOptions extends ReadOptions {
+  /**
+   * Returns the value in reused memory, which is faster. The next `get` with this option overwrites it: copy what you keep. Default
+   * false.
+   */
+  readonly reuse?: boolean;
+}
+
 export interface WriteOptions {
   /** Overrides the database's `durability` option for this write. */
   readonly durability?: Durability;
@@ -142,6 +150,7 @@ const namesOf = (text: string): ReadonlySet<string> => new Set(text.split(' '));
 /** The option names that each call accepts. `laterPut` and `laterDelete` are for writes without a `durability` of their own. */
 export const NAMES = {
   read: namesOf('snapshot version columnFamily'),
+  get: namesOf('snapshot version columnFamily reuse'),
   scan: namesOf('snapshot version columnFamily gte gt lte lt prefix reverse limit keysOnly reuse'),
   range: namesOf('columnFamily gte gt lte lt prefix'),
   iterator: namesOf('snapshot version columnFamily gte gt lte lt prefix'),

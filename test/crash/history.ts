@@ -218,9 +218,9 @@ export function readContent(db: Db): Content {
     content.set(Buffer.from(key).toString('latin1'), Buffer.from(value));
   }
   for (const [key, value] of content) {
-    const got = db.get(key);
-    if (got === undefined || Buffer.compare(got, value) !== 0) {
-      throw new Error(`get and scan differ at ${key}`);
+    for (const got of [db.get(key, { reuse: true }), db.get(key)]) {
+      if (got === undefined || Buffer.compare(got, value) !== 0)
+        throw new Error(`get and scan differ at ${key}`);
     }
   }
   return content;

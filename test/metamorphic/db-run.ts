@@ -280,7 +280,8 @@ class DbRun {
         const read = this.#read(step.read);
         if (read === undefined) return undefined;
         if (step.op === 'has') return [String(db.has(keyOf(step.key), read))];
-        if (step.op === 'get') return [textOf(db.get(keyOf(step.key), read))];
+        const reuse = step.op === 'get' && step.key.length % 3 !== 0;
+        if (step.op === 'get') return [textOf(db.get(keyOf(step.key), { ...read, reuse }))];
         return db.getMany(step.keys.map(keyOf), read).map(textOf);
       }
     }

@@ -2,9 +2,8 @@
  * The point read path. The newest entry of a key is determined by (version, sequence number), never by the source that holds it.
  * A source is therefore skipped only if nothing in it can be newer than the best entry found so far.
  *
- * The lookup does not allocate. The value is copied once, into memory that the caller owns.
+ * The lookup does not allocate. `get` copies the value once, into memory that the caller owns, and `borrow` leaves it in place.
  */
-import { detach } from '../../base/bytes.js';
 import { ClosedError } from '../../base/errors.js';
 import { SEQ_MAX } from '../../base/limits.js';
 import {
@@ -28,6 +27,7 @@ import type { TombstoneSet } from '../range-tombstones.js';
 import type { TombstoneRun } from '../tombstone-run.js';
 import type { Level, OpenTable, TreeVersion } from '../tree-version.js';
 import { ValueMemory } from './value-memory.js';
+import { ValueScratch } from './value-scratch.js';
 import { VALUE_RECORD_HEADER_BYTES } from '../vlog/format.js';
 import type { RecordPlace } from '../vlog/joined-reads.js';
 import type { ValueLogReader } from '../vlog/reader.js';
@@ -182,6 +182,10 @@ export class PointReader {
   readonly #hot: HotRing | undefined;
   readonly #nowMs: () => number;
   readonly #memory: ValueMemory;
+  /** Holds a value whose block may be evicted before the caller has read the value. */
+  readonly #scratch: ValueScratch;
+  /** Holds the result of `getReused`. No other call overwrites it, so the caller can pass that result to a write. */
+  readonly #reused: ValueScratch;
   /** The key buffer of `getMany`, created on first use. */
   #key: KeyBuffer | undefined;
   /** The newest entry found so far. */
@@ -189,8 +193,8 @@ export class PointReader {
   #candidate: LookupResult;
   /** #best lies in a cached block, which the next read of a table may evict. */
   #isBorrowed: boolean;
-  /** True if `#best.bytes` is exactly the value and is not shared, so it can be returned without another copy. */
-  #isOwned: boolean;
+  /** True if the entry that was just found should enter the row cache. */
+  #isCacheable: boolean;
 
   constructor(
     valueLog: ValueLogReader,
@@ -203,11 +207,13 @@ export class PointReader {
     this.#hot = hot;
     this.#nowMs = nowMs;
     this.#memory = new ValueMemory();
+    this.#scratch = new ValueScratch();
+    this.#reused = new ValueScratch();
     this.#key = undefined;
     this.#best = new LookupResult();
     this.#candidate = new LookupResult();
     this.#isBorrowed = false;
-    this.#isOwned = false;
+    this.#isCacheable = false;
   }
 
   /**
@@ -223,8 +229,14 @@ export class PointReader {
     atMs: number,
     isNewest: boolean,
   ): Uint8Array | undefined {
-    const found = this.borrow(state, key, seqMax, versionMax, atMs, isNewest);
-    return found === undefined ? undefined : this.#valueOf(found);
+    const found = this.#lookUp(state, key, seqMax, versionMax, atMs, isNewest);
+    return found === undefined ? undefined : this.#own(key, found);
+  }
+
+  /** Like `get`, but the result is valid only until the next call of this method. The caller may modify it. */
+  getReused(state: ReadState, key: KeyBuffer, limits: ReadLimits): Uint8Array | undefined {
+    const found = this.borrowAt(state, key, limits);
+    return found === undefined ? undefined : this.#reused.arrayOf(found);
   }
 
   /**
@@ -243,9 +255,9 @@ export class PointReader {
     const values = keys.map((given, index) => {
       key.encode(family, given);
       if (pinned !== undefined) return this.getPinned(pinned, key, versionMax);
-      const found = this.borrow(state, key, seq, versionMax, expiryAtMs, isNewest, true);
+      const found = this.#lookUp(state, key, seq, versionMax, expiryAtMs, isNewest);
       if (found === undefined) return undefined;
-      if (found.kind !== KIND_VALUE_POINTER) return this.#valueOf(found);
+      if (found.kind !== KIND_VALUE_POINTER) return this.#own(key, found);
       pending.push(pendingValue(index, found, isNewest ? key : undefined));
       return undefined;
     });
@@ -257,10 +269,7 @@ export class PointReader {
     return values;
   }
 
-  /**
-   * Like `get`, but avoids copying the value. The result is valid only until the next call into the database. With
-   * `keepsPointer`, a value pointer is returned instead of being followed.
-   */
+  /** Like `get`, but does not copy the value. The caller must not modify it, and it is valid only until the next call into the database. */
   borrow(
     state: ReadState,
     key: KeyBuffer,
@@ -268,49 +277,83 @@ export class PointReader {
     versionMax: number,
     atMs: number,
     isNewest: boolean,
-    keepsPointer = false,
   ): LookupResult | undefined {
-    if (this.#hot !== undefined) this.#hot.touch(key);
-    const rows = this.#rows;
-    this.#isOwned = false;
-    if (rows.get(key, this.#best)) {
-      const row = this.#best;
-      // The row cache holds the newest entry of a key. If that entry is within this read's limits, it is the result.
-      if (row.seq <= seqMax && row.version <= versionMax) {
-        return this.#isExpired(row, atMs) ? undefined : row;
-      }
-    }
-    const entry = this.#search(state, key, seqMax, versionMax, atMs);
-    if (entry === undefined) return undefined;
-    if (keepsPointer && entry.kind === KIND_VALUE_POINTER) return entry;
-    // Adding a row to the cache may evict blocks, so a value that lies in a cached block must be copied first.
-    if (entry.kind === KIND_VALUE_POINTER || this.#isBorrowed) this.#own(entry);
-    if (isNewest) rows.put(key, entry, entry.bytes, entry.start, entry.length);
-    return entry;
+    const found = this.#lookUp(state, key, seqMax, versionMax, atMs, isNewest);
+    return found === undefined ? undefined : this.#lend(key, found);
+  }
+
+  /** Like `borrow`, for a read that may have a snapshot with its own state (see `getPinned`). */
+  borrowAt(state: ReadState, key: KeyBuffer, limits: ReadLimits): LookupResult | undefined {
+    const { seq, versionMax, atMs, isNewest, pinned } = limits;
+    if (pinned === undefined) return this.borrow(state, key, seq, versionMax, atMs, isNewest);
+    const found = this.#lookUpPinned(pinned, key, versionMax);
+    return found === undefined ? undefined : this.#lend(key, found);
+  }
+
+  /** Like `borrowAt`, but the result stays valid when `state` is released and its memtables are recycled. */
+  borrowDetached(state: ReadState, key: KeyBuffer, limits: ReadLimits): LookupResult | undefined {
+    const found = this.borrowAt(state, key, limits);
+    if (found !== undefined) this.#scratch.hold(found);
+    return found;
   }
 
   /**
    * Like `get`, for a snapshot of a read-only database, which has its own state. This bypasses the row cache. The cache belongs
    * to the current state, where the same sequence numbers may mean other writes if the workdir has been recreated.
    */
-  getPinned(
+  getPinned(pinned: Pinned, key: KeyBuffer, versionMax: number): Uint8Array | undefined {
+    const found = this.#lookUpPinned(pinned, key, versionMax);
+    return found === undefined ? undefined : this.#own(key, found);
+  }
+
+  /** Finds the visible entry of a key in the row cache or the sources. It does not follow a value pointer. */
+  #lookUp(
+    state: ReadState,
+    key: KeyBuffer,
+    seqMax: number,
+    versionMax: number,
+    atMs: number,
+    isNewest: boolean,
+  ): LookupResult | undefined {
+    if (this.#hot !== undefined) this.#hot.touch(key);
+    const row = this.#best;
+    // The row cache holds the newest entry of a key. If that entry is within this read's limits, it is the result.
+    if (this.#rows.get(key, row) && row.seq <= seqMax && row.version <= versionMax) {
+      this.#isCacheable = false;
+      return this.#isExpired(row, atMs) ? undefined : row;
+    }
+    this.#isCacheable = isNewest;
+    return this.#search(state, key, seqMax, versionMax, atMs);
+  }
+
+  #lookUpPinned(
     { state, seq, createdMs }: Pinned,
     key: KeyBuffer,
     versionMax: number,
-  ): Uint8Array | undefined {
+  ): LookupResult | undefined {
     if (this.#hot !== undefined) this.#hot.touch(key);
-    this.#isOwned = false;
-    const entry = this.#search(state as ReadState, key, seq, versionMax, createdMs);
-    if (entry === undefined) return undefined;
-    if (entry.kind === KIND_VALUE_POINTER) this.#own(entry);
-    return this.#valueOf(entry);
+    this.#isCacheable = false;
+    return this.#search(state as ReadState, key, seq, versionMax, createdMs);
   }
 
-  /** The value of the entry that was just found, owned by the caller. */
-  #valueOf(entry: LookupResult): Uint8Array {
-    return this.#isOwned
-      ? entry.bytes
-      : this.#memory.copyOf(entry.bytes, entry.start, entry.length);
+  /** Returns the value of the entry that was just found, owned by the caller, and caches its row. */
+  #own(key: KeyBuffer, entry: LookupResult): Uint8Array {
+    const value =
+      entry.kind === KIND_VALUE_POINTER
+        ? this.#valueLog.read(entry.bytes, entry.start)
+        : this.#memory.copyOf(entry.bytes, entry.start, entry.length);
+    if (this.#isCacheable) this.#rows.put(key, entry, value, 0, value.length);
+    return value;
+  }
+
+  /** Points the entry that was just found at its value, and caches its row. */
+  #lend(key: KeyBuffer, entry: LookupResult): LookupResult {
+    entry.isOwned = false;
+    if (entry.kind === KIND_VALUE_POINTER) this.#valueLog.borrow(entry.bytes, entry.start, entry);
+    // Adding a row to the cache may evict blocks, so a value that lies in a cached block must be copied first.
+    else if (this.#isCacheable && this.#isBorrowed) this.#scratch.hold(entry);
+    if (this.#isCacheable) this.#rows.put(key, entry, entry.bytes, entry.start, entry.length);
+    return entry;
   }
 
   /** Finds the newest visible entry without the row cache. Returns undefined if it is a delete, expired or range-deleted. */
@@ -325,20 +368,6 @@ export class PointReader {
     const entry = this.#best;
     if (entry.kind === KIND_DELETE || this.#isExpired(entry, atMs)) return undefined;
     return isCovered(state, key, entry, seqMax, versionMax) ? undefined : entry;
-  }
-
-  /** Copies the value of a found entry into private memory, from the value log if necessary. */
-  #own(entry: LookupResult): void {
-    const value =
-      entry.kind === KIND_VALUE_POINTER
-        ? this.#valueLog.read(entry.bytes, entry.start)
-        : this.#memory.copyOf(entry.bytes, entry.start, entry.length);
-    entry.bytes = value;
-    entry.view = undefined;
-    entry.start = 0;
-    entry.length = value.length;
-    this.#isOwned = true;
-    this.#isBorrowed = false;
   }
 
   /**
@@ -426,10 +455,8 @@ export class PointReader {
     if (found && this.#isBorrowed) {
       // The next table read may evict the block that holds the best entry, so copy it. This is rare: only managed versions make
       // it necessary to search an older table after a hit in a newer one.
-      const best = this.#best;
-      best.bytes = detach(best.bytes, best.start, best.length);
-      best.view = undefined;
-      best.start = 0;
+      this.#best.isOwned = false;
+      this.#scratch.hold(this.#best);
       this.#isBorrowed = false;
     }
     this.#candidate.view = undefined;

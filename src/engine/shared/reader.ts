@@ -19,6 +19,7 @@ import {
   checkKeys,
   checkNames,
   familyOf,
+  type GetOptions,
   type Key,
   NAMES,
   type ReadOptions,
@@ -27,6 +28,7 @@ import {
 import { Scan, scanPlanOf } from '../read/scan.js';
 import { type Snapshot, SnapshotRegistry } from '../read/snapshot.js';
 import { ReusedMemory, ROW_BALLAST_WORDS, ValueMemory } from '../read/value-memory.js';
+import type { LookupResult } from '../sst/lookup-result.js';
 import { StateFollower, type FollowerOptions } from './follower.js';
 import { type DbHandle, GREETING, SHARED_FORMAT } from './messages.js';
 import { type ReadPoint, ReadControl } from './read-control.js';
@@ -157,13 +159,28 @@ export class Reader {
   }
 
   /**
-   * Returns the newest value of a key, or undefined if the key does not exist. The caller owns the returned bytes.
+   * Returns the newest value of a key, or undefined if the key does not exist. The caller owns the returned bytes, unless
+   * `reuse` is set.
    * @throws CorruptionError, ClosedError; TypeError or RangeError for a bad key
    */
-  get(key: Key, options?: ReadOptions): Uint8Array | undefined {
+  get(key: Key, options?: GetOptions): Uint8Array | undefined {
     const state = this.#begin('get');
     try {
       return this.#get(state, key, options);
+    } catch (error) {
+      throw reasonOf(this.#control, 'get', error);
+    } finally {
+      this.#end();
+    }
+  }
+
+  /** Like `get`, but the value is valid only until the next call of this reader, and must not be modified. @internal */
+  borrow(key: Key, options: GetOptions = {}): LookupResult | undefined {
+    const state = this.#begin('get');
+    try {
+      this.#key.encode(familyOf(options, NAMES.get), key);
+      // The writer may recycle a memtable as soon as this call ends.
+      return this.#points.borrowDetached(state, this.#key, this.#limitsOf(options));
     } catch (error) {
       throw reasonOf(this.#control, 'get', error);
     } finally {
@@ -305,14 +322,15 @@ export class Reader {
     return lowest;
   }
 
-  #get(state: ReadState, key: Key, options?: ReadOptions): Uint8Array | undefined {
+  #get(state: ReadState, key: Key, options?: GetOptions): Uint8Array | undefined {
     if (options === undefined) {
       this.#key.encode(FAMILY_DEFAULT, key);
       return this.#points.get(state, this.#key, this.#readPoint.seq, SEQ_MAX, 0, true);
     }
-    this.#key.encode(familyOf(options, NAMES.read), key);
-    const { seq, atMs, versionMax, isNewest } = this.#limitsOf(options);
-    return this.#points.get(state, this.#key, seq, versionMax, atMs, isNewest);
+    this.#key.encode(familyOf(options, NAMES.get), key);
+    const at = this.#limitsOf(options);
+    if (options.reuse === true) return this.#points.getReused(state, this.#key, at);
+    return this.#points.get(state, this.#key, at.seq, at.versionMax, at.atMs, at.isNewest);
   }
 
   #limitsOf(options: ReadOptions): ReadLimits {

@@ -1,6 +1,6 @@
 /**
  * A reusable holder of one found entry, so that a lookup allocates nothing. `bytes[start, start + length)` is
- * the value (or value pointer), *borrowed* until the next operation of the block cache.
+ * the value (or value pointer), *borrowed* until the next call into the database unless `isOwned` is set.
  */
 export class LookupResult {
   /** KIND_PUT, KIND_DELETE or KIND_VALUE_POINTER; 0 before the first lookup. */
@@ -14,4 +14,15 @@ export class LookupResult {
   view: DataView | undefined = undefined;
   start = 0;
   length = 0;
+  /** True if `bytes` is exactly the value and nothing else refers to it, so the receiver may keep it. */
+  isOwned = false;
+
+  /** Points the result at another copy of its value. */
+  setValue(bytes: Uint8Array, start: number, length: number, isOwned: boolean): void {
+    this.bytes = bytes;
+    this.view = undefined;
+    this.start = start;
+    this.length = length;
+    this.isOwned = isOwned;
+  }
 }

@@ -50,6 +50,7 @@ import type { Snapshot } from '../read/snapshot.js';
 import { ScanSpan } from '../read/scan-span.js';
 import { openSources } from '../read/sources.js';
 import type { ValueMemory } from '../read/value-memory.js';
+import { LookupResult } from '../sst/lookup-result.js';
 import type { ValueLogReader } from '../vlog/reader.js';
 import { refusedCommit } from './attempts.js';
 import { keyText, type PendingWrite, type Savepoint, WriteSet } from './write-set.js';
@@ -191,6 +192,23 @@ export class Transaction {
     const { seq, createdMs, state: pinned } = this.snapshot;
     if (pinned !== undefined) return reader.getPinned(this.snapshot, buffer, this.#versionMax);
     return reader.get(this.#readState('get'), buffer, seq, this.#versionMax, createdMs, false);
+  }
+
+  /** Like `get`, but the value is valid only until the next call into the database, and must not be modified. @internal */
+  borrow(key: Key, options?: TxnReadOptions): LookupResult | undefined {
+    const buffer = this.#encode('get', key, options);
+    const own = this.#own(buffer);
+    if (own !== undefined) return own.isDelete ? undefined : borrowed(own.value);
+    if (this.writes.isDeleted(buffer.bytes, 0, buffer.length)) return undefined;
+    this.reads?.addPoint(buffer);
+    const { snapshot } = this;
+    return this.#parts.reader.borrowAt(this.#readState('get'), buffer, {
+      seq: snapshot.seq,
+      versionMax: this.#versionMax,
+      atMs: snapshot.createdMs,
+      isNewest: false,
+      pinned: snapshot.state === undefined ? undefined : snapshot,
+    });
   }
 
   /** The values of several keys, in their order. */
@@ -490,4 +508,10 @@ export class Transaction {
   #mustBeOpen(call: string): void {
     if (this.#state !== 'open') throw new TransactionDoneError(call, this.#state);
   }
+}
+
+function borrowed(value: Uint8Array): LookupResult {
+  const result = new LookupResult();
+  result.setValue(value, 0, value.length, false);
+  return result;
 }

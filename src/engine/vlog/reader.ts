@@ -9,6 +9,7 @@ import type { Fs, FsFile } from '../../base/env.js';
 import { CorruptionError, IoError } from '../../base/errors.js';
 import { KIB, MIB } from '../../base/limits.js';
 import { ValueMemory } from '../read/value-memory.js';
+import { LookupResult } from '../sst/lookup-result.js';
 import {
   decodeValueLogHeader,
   recordSeed,
@@ -72,6 +73,7 @@ export class ValueLogReader {
   readonly #open: (fileNumber: number) => ValueLogFile;
   readonly #files: Map<number, ValueLogFile>;
   readonly #memory: ValueMemory;
+  readonly #found: LookupResult;
   #scratch: Uint8Array;
   /** Values read so far and their bytes, for stats. */
   reads: number;
@@ -82,6 +84,7 @@ export class ValueLogReader {
     this.#open = open;
     this.#files = new Map();
     this.#memory = new ValueMemory();
+    this.#found = new LookupResult();
     this.#scratch = new Uint8Array(0);
     this.reads = 0;
     this.readBytes = 0;
@@ -92,9 +95,14 @@ export class ValueLogReader {
    * @throws CorruptionError when the record is corrupt or lies behind the end of its file.
    */
   read(pointer: Uint8Array, at: number): Uint8Array {
-    const fileNumber = pointerFileNumber(pointer, at);
-    const segment = this.#segment(fileNumber);
-    return this.#readOne(segment, pointerStart(pointer, at), pointerLength(pointer, at));
+    this.borrow(pointer, at, this.#found);
+    return this.#takeFound();
+  }
+
+  /** Like `read`, but points `out` at the value without copying it. Unless `out.isOwned` is set, the next read overwrites it. */
+  borrow(pointer: Uint8Array, at: number, out: LookupResult): void {
+    const segment = this.#segment(pointerFileNumber(pointer, at));
+    this.#readOne(segment, pointerStart(pointer, at), pointerLength(pointer, at), out);
   }
 
   /**
@@ -110,11 +118,9 @@ export class ValueLogReader {
       const bytes = read.records.length > 1 ? this.#readJoined(segment, read) : undefined;
       for (const record of read.records) {
         const { start, length } = record;
-        const value =
-          bytes === undefined
-            ? this.#readOne(segment, start, length)
-            : this.#valueOf(segment, bytes, start - read.start, start, length);
-        take(record, value);
+        if (bytes === undefined) this.#readOne(segment, start, length, this.#found);
+        else this.#findValue(segment, bytes, start - read.start, start, length, this.#found);
+        take(record, this.#takeFound());
       }
     }
   }
@@ -134,29 +140,38 @@ export class ValueLogReader {
     return bytes;
   }
 
-  #readOne(segment: ValueLogFile, start: number, length: number): Uint8Array {
+  #readOne(segment: ValueLogFile, start: number, length: number, out: LookupResult): void {
     this.reads++;
     this.readBytes += length;
-    if (length >= DIRECT_BYTES_MIN) {
-      const value = this.#readDirect(segment, start, length);
-      if (value !== undefined) return value;
+    const value = length >= DIRECT_BYTES_MIN ? this.#readDirect(segment, start, length) : undefined;
+    if (value !== undefined) {
+      out.setValue(value, 0, value.length, true);
+      return;
     }
     const bytes = this.#scratchFor(length);
     const count = segment.file.read(bytes, 0, length, start);
     if (count < length) throw pastEnd(segment, start, length, count);
-    return this.#valueOf(segment, bytes, 0, start, length);
+    this.#findValue(segment, bytes, 0, start, length, out);
   }
 
-  /** Verifies a record as `checkRecord` does, and copies its value. */
-  #valueOf(
+  /** Verifies a record as `checkRecord` does, and points `out` at its value. */
+  #findValue(
     segment: ValueLogFile,
     bytes: Uint8Array,
     base: number,
     start: number,
     length: number,
-  ): Uint8Array {
+    out: LookupResult,
+  ): void {
     const valueLength = checkRecord(segment, bytes, base, start, length);
-    return this.#memory.copyOf(bytes, base + length - valueLength, valueLength);
+    out.setValue(bytes, base + length - valueLength, valueLength, false);
+  }
+
+  /** Returns the value in #found, owned by the caller. It clears #found, which would otherwise keep a large value alive. */
+  #takeFound(): Uint8Array {
+    const { bytes, start, length, isOwned } = this.#found;
+    this.#found.bytes = this.#scratch;
+    return isOwned ? bytes : this.#memory.copyOf(bytes, start, length);
   }
 
   /**

@@ -58,6 +58,7 @@ function expectSame(reader: Reader, db: Db, prng: Prng): void {
   expect(reader.getMany(keys).map(text)).toEqual(db.getMany(keys).map(text));
   for (const key of keys) {
     expect(text(reader.get(key))).toBe(text(db.get(key)));
+    expect(text(reader.get(key, { reuse: true }))).toBe(text(db.get(key)));
     expect(reader.has(key)).toBe(db.has(key));
     expect(text(reader.get(key, { version: 500 }))).toBe(text(db.get(key, { version: 500 })));
   }

@@ -175,8 +175,7 @@ export class EmbeddedView implements KeyspaceView {
   #read(family: number, key: Uint8Array): Uint8Array | undefined {
     const found = this.#reader.borrow(family, key, this.nowMs);
     if (found === undefined) return undefined;
-    const { bytes, start, length } = found;
-    return length === bytes.length ? bytes : pooledCopy(bytes, start, length);
+    return found.isOwned ? found.bytes : pooledCopy(found.bytes, found.start, found.length);
   }
 
   /** Like `#stored`, but takes a large value from the cache if it is current. */
@@ -201,8 +200,7 @@ export class EmbeddedView implements KeyspaceView {
     const found = this.#reader.borrow(FAMILY_DEFAULT, key, this.nowMs);
     if (this.counting !== COUNT_NONE) this.#count(found !== undefined);
     if (found === undefined) return undefined;
-    // A value that fills its whole buffer was read from disk into its own memory, and can be returned as it is.
-    if (found.length === found.bytes.length) return found.bytes;
+    if (found.isOwned) return found.bytes;
     const borrowed = this.#borrowed;
     borrowed.bytes = found.bytes;
     borrowed.start = found.start;
