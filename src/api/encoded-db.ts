@@ -50,6 +50,19 @@ export class EncodedDb extends EngineDb {
     return this.#view.getMany(keys, options) as (Uint8Array | undefined)[];
   }
 
+  override getAsync(key: Key, options?: ReadOptions): Promise<Uint8Array | undefined> {
+    if (!isEncoded(options)) return super.getAsync(key, options);
+    return this.#view.getAsync(key, options) as Promise<Uint8Array | undefined>;
+  }
+
+  override getManyAsync(
+    keys: readonly Key[],
+    options?: ReadOptions,
+  ): Promise<(Uint8Array | undefined)[]> {
+    if (!isEncoded(options)) return super.getManyAsync(keys, options);
+    return this.#view.getManyAsync(keys, options) as Promise<(Uint8Array | undefined)[]>;
+  }
+
   override has(key: Key, options?: ReadOptions): boolean {
     return isEncoded(options) ? this.#view.has(key, options) : super.has(key, options);
   }

@@ -48,6 +48,23 @@ interface Reads<K, V, R, Past extends string = never> {
   ): (As<V, VE> | undefined)[];
   getMany(keys: readonly Given<K>[], options?: R): (V | undefined)[];
 
+  /**
+   * Like `get`, but waits for the disk in the thread pool instead of blocking this thread. It reads the data as of the call.
+   * @throws (rejects) the errors of `get`
+   */
+  getAsync<KE extends Asked = undefined, VE extends Asked = undefined>(
+    key: Given<As<K, KE>>,
+    options: R & CallEncodings<KE, VE>,
+  ): Promise<As<V, VE> | undefined>;
+  getAsync(key: Given<K>, options?: R): Promise<V | undefined>;
+
+  /** Like `getMany`, but does not block this thread. It waits for several keys at once, and reads all of them as of the call. */
+  getManyAsync<KE extends Asked = undefined, VE extends Asked = undefined>(
+    keys: readonly Given<As<K, KE>>[],
+    options: R & CallEncodings<KE, VE>,
+  ): Promise<(As<V, VE> | undefined)[]>;
+  getManyAsync(keys: readonly Given<K>[], options?: R): Promise<(V | undefined)[]>;
+
   /** Returns true if the key exists. Does not read the value log. */
   has<KE extends Asked = undefined>(
     key: Given<As<K, KE>>,

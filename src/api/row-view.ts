@@ -22,6 +22,8 @@ export interface ByteReads {
   /** @internal */
   borrow(key: Key, options?: object): LookupResult | undefined;
   getMany(keys: readonly Key[], options?: object): (Uint8Array | undefined)[];
+  getAsync(key: Key, options?: object): Promise<Uint8Array | undefined>;
+  getManyAsync(keys: readonly Key[], options?: object): Promise<(Uint8Array | undefined)[]>;
   has(key: Key, options?: object): boolean;
   scan(options?: ScanOptions): Scan;
 }
@@ -82,6 +84,20 @@ export class ReadingView<R extends ByteReads> {
 }
 
 export class RowView<R extends ByteRows = ByteRows> extends ReadingView<R> {
+  async getAsync(key: unknown, options?: CallOptions): Promise<unknown> {
+    const format = this.formatOf(options);
+    const found = await this.rows.getAsync(format.keyOf(key), plainOptions(options));
+    return found === undefined ? undefined : format.valueFrom(found, key);
+  }
+
+  async getManyAsync(keys: readonly unknown[], options?: CallOptions): Promise<unknown[]> {
+    const format = this.formatOf(options);
+    const given = checkKeys(keys as readonly Key[]);
+    const stored = given.map((key) => format.keyOf(key));
+    const values = await this.rows.getManyAsync(stored, plainOptions(options));
+    return values.map((found, i) => found && format.valueFrom(found, given[i]));
+  }
+
   put(key: unknown, value: unknown, options?: CallOptions): unknown {
     const format = this.formatOf(options);
     const stored = format.keyOf(key);

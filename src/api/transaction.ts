@@ -67,6 +67,19 @@ export class ByteTransaction extends EngineTransaction {
     return this.#view.getMany(keys, options) as (Uint8Array | undefined)[];
   }
 
+  override getAsync(key: Key, options?: TxnReadOptions): Promise<Uint8Array | undefined> {
+    if (!isEncoded(options)) return super.getAsync(key, options);
+    return this.#view.getAsync(key, options) as Promise<Uint8Array | undefined>;
+  }
+
+  override getManyAsync(
+    keys: readonly Key[],
+    options?: TxnReadOptions,
+  ): Promise<(Uint8Array | undefined)[]> {
+    if (!isEncoded(options)) return super.getManyAsync(keys, options);
+    return this.#view.getManyAsync(keys, options) as Promise<(Uint8Array | undefined)[]>;
+  }
+
   override has(key: Key, options?: TxnReadOptions): boolean {
     return isEncoded(options) ? this.#view.has(key, options) : super.has(key, options);
   }

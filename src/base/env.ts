@@ -47,6 +47,11 @@ export interface FsFile {
   /** Reads up to `length` bytes at `position` into `target[start...]`; returns the count, short only at the end of the file. */
   read(target: Uint8Array, start: number, length: number, position: number): number;
   /**
+   * Like `read`, but off the calling thread. The caller must not touch the target until the promise settles. If the method is absent,
+   * asynchronous reads of the database block.
+   */
+  readAsync?(target: Uint8Array, start: number, length: number, position: number): Promise<number>;
+  /**
    * Writes `source[start, start + length)` at `position`; returns the count written, which may be
    * short (a full disk): the caller continues, and meets the error.
    */
@@ -119,6 +124,8 @@ export interface Fs {
    * meaning.
    */
   realPath?(path: string): string;
+  /** Present only on a simulated disk, whose clock stands still during a call: the milliseconds that a blocking read counts as. */
+  readonly simulatedReadMs?: number;
 }
 
 /**
@@ -147,6 +154,8 @@ export interface Host {
   readonly name: string;
   /** Files and sockets that the process may have open; absent when the platform does not say. */
   readonly openFilesMax?: number | undefined;
+  /** The size of the thread pool that runs syncs and asynchronous reads. If it is absent, the pool has 4 threads. */
+  readonly poolThreads?: number | undefined;
   /** The memory that the process may use. If it is absent, AMPLE_MEMORY applies. */
   readonly memory?: MemorySize | undefined;
 }

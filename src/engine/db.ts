@@ -1,6 +1,6 @@
 /**
  * The embedded database: the public API, and the place where the parts of the engine are connected. One thread owns a database.
- * Reads are synchronous, writes return promises, and flushes and compactions run in worker threads. The methods here mostly
+ * Most reads are synchronous, writes return promises, and flushes and compactions run in worker threads. The methods here mostly
  * validate their arguments and delegate:
  *
  *   write: write-queue.ts -> value log -> write-ahead log -> memtable
@@ -12,6 +12,7 @@ import { ClosedError, NokvError, ReadOnlyError } from '../base/errors.js';
 import { SEQ_MAX } from '../base/limits.js';
 import { runAll } from '../base/run-all.js';
 import type { Env } from '../base/env.js';
+import { AsyncPointReader } from './async/async-point-reader.js';
 import { Background } from './background/background.js';
 import type { BatchOperation } from './batch.js';
 import type { Core } from './core.js';
@@ -226,6 +227,22 @@ export class Db {
     const family = familyOf(options, NAMES.read);
     const at = limitsOf(options, this.#snapshots, this.#visibleSeq());
     return this.#reader.getMany(state, family, checked, at);
+  }
+
+  /**
+   * Like `get`, but waits for the disk in the thread pool instead of blocking this thread. It reads the database as of the call.
+   * @throws (rejects) the errors of `get`
+   */
+  async getAsync(key: Key, options?: ReadOptions): Promise<Uint8Array | undefined> {
+    return this.parts.asyncReader.get(key, options);
+  }
+
+  /** Like `getMany`, but does not block this thread. It waits for several keys at once, and reads all of them as of the call. */
+  async getManyAsync(
+    keys: readonly Key[],
+    options?: ReadOptions,
+  ): Promise<(Uint8Array | undefined)[]> {
+    return this.parts.asyncReader.getMany(keys, options);
   }
 
   /** Returns true if the key exists. Does not read the value log. */
@@ -580,7 +597,7 @@ export class Db {
     return this.#state === undefined;
   }
 
-  /** Finishes pending writes, stops background work, syncs everything and releases the directory lock. Idempotent. */
+  /** Finishes pending writes and reads, stops background work, syncs everything and releases the directory lock. Idempotent. */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
@@ -598,6 +615,7 @@ export class Db {
       () => this.#core.logFollower?.stop(),
       () => this.#flushForClose().catch(passFullDisk),
       () => this.#background?.close(),
+      () => this.parts.asyncReader.drain(),
       () => this.#endReads(),
       () => this.#core.close(this.#queue?.lastSeq ?? this.#core.lastSeq),
     ]);
@@ -644,6 +662,14 @@ export class Db {
       snapshots: this.#snapshots,
       holds: this.#holds,
       reader: this.#reader,
+      asyncReader: new AsyncPointReader({
+        clock: this.#env.clock,
+        reads: this.#core.tree.reads,
+        reader: this.#reader,
+        snapshots: this.#snapshots,
+        state: () => this.#state,
+        visibleSeq: () => this.#visibleSeq(),
+      }),
       valueLog: this.#core.tree.valueLog,
       memory: this.#rowMemory,
       key: new KeyBuffer(),

@@ -8,6 +8,7 @@ import type { Env, Fs } from '../base/env.js';
 import { CorruptionError, IoError, NokvError, ReadOnlyError } from '../base/errors.js';
 import { FILE_NUMBER_MAX } from '../base/limits.js';
 import { FORMAT_VERSION, FORMAT_VERSION_WRITTEN_MIN } from '../log/format-version.js';
+import { DiskReads } from './async/disk-reads.js';
 import type { BlockCache } from './cache/block-cache.js';
 import type { TableCache } from './cache/table-cache.js';
 import { FileRemover } from './files/file-remover.js';
@@ -28,6 +29,8 @@ export interface TreeParts {
   readonly env: Env;
   /** Limits how many file descriptors the readers of tables and segments hold. By default, every file stays open. */
   readonly frugal?: FrugalFs | undefined;
+  /** Given by a caller that opens value-log segments itself, through the same gate. */
+  readonly reads?: DiskReads;
   readonly workdir: string;
   readonly manifest: Manifest;
   readonly blockCache: BlockCache;
@@ -40,6 +43,8 @@ export interface TreeParts {
 
 export class Tree {
   readonly valueLog: ValueLogReader;
+  /** Makes the reads of tables and value-log segments asynchronous on request. */
+  readonly reads: DiskReads;
   readonly manifest: Manifest;
   #current: TreeVersion;
   readonly #parts: TreeParts;
@@ -68,7 +73,11 @@ export class Tree {
   constructor(parts: TreeParts) {
     this.#parts = parts;
     const { env, frugal } = parts;
-    this.#readFiles = frugal === undefined ? env.fs : { open: (path) => frugal.lend(path) };
+    this.reads = parts.reads ?? new DiskReads(env);
+    const { gate } = this.reads;
+    this.#readFiles = gate.over(
+      frugal === undefined ? env.fs : { open: (path) => frugal.lend(path) },
+    );
     this.workdir = parts.workdir;
     this.#nextFileNumber = 1;
     this.#appended = 0;
@@ -82,7 +91,8 @@ export class Tree {
     this.onChange = () => undefined;
     this.remover = new FileRemover(parts.env.fs, parts.env.log);
     this.traffic = new LevelTraffic(parts.env.clock.monotonicMs());
-    this.valueLog = new ValueLogReader((fileNumber) => this.#openSegment(fileNumber));
+    // The header of a segment cannot be fetched asynchronously, because the file is closed again if its read throws.
+    this.valueLog = new ValueLogReader((number) => gate.blocking(() => this.#openSegment(number)));
     const version = parts.manifest.version;
     this.#openTables(version);
     this.#current = this.#makeVersion(version);

@@ -2,8 +2,8 @@
  * An open file on the real disk: a thin wrapper around the synchronous calls of node:fs. A cached read costs about a microsecond,
  * so a successful call allocates no closure and no object here.
  *
- * One thread uses a file; only `sync` runs in the thread pool. The descriptor is not closed during a sync, because its number
- * could then be reused for another file.
+ * One thread uses a file; only `sync` and `readAsync` run in the thread pool. The descriptor is not closed during such a call, because
+ * its number could then be reused for another file.
  */
 import {
   closeSync,
@@ -11,6 +11,7 @@ import {
   fdatasyncSync,
   fstatSync,
   ftruncateSync,
+  read,
   readSync,
   writeSync,
 } from 'node:fs';
@@ -30,15 +31,15 @@ export class NodeFile implements FsFile {
   readonly path: string;
   #descriptor: number;
   #closed: boolean;
-  /** Calls of fdatasync in the thread pool. */
-  #syncs: number;
+  /** The calls that are in the thread pool. */
+  #pooledCalls: number;
 
   /** Takes over an open descriptor. */
   constructor(path: string, descriptor: number) {
     this.path = path;
     this.#descriptor = descriptor;
     this.#closed = false;
-    this.#syncs = 0;
+    this.#pooledCalls = 0;
   }
 
   read(target: Uint8Array, start: number, length: number, position: number): number {
@@ -65,6 +66,24 @@ export class NodeFile implements FsFile {
     while (done < length) {
       const want = Math.min(length - done, CALL_BYTES_MAX);
       const count = readSync(this.#descriptor, target, start + done, want, position + done);
+      if (count === 0) break;
+      done += count;
+    }
+    return done;
+  }
+
+  async readAsync(
+    target: Uint8Array,
+    start: number,
+    length: number,
+    position: number,
+  ): Promise<number> {
+    let done = 0;
+    while (done < length) {
+      const want = Math.min(length - done, CALL_BYTES_MAX);
+      const count = await this.#inPool<number>('read', (callback) => {
+        read(this.#descriptor, target, start + done, want, position + done, callback);
+      });
       if (count === 0) break;
       done += count;
     }
@@ -101,19 +120,29 @@ export class NodeFile implements FsFile {
   }
 
   sync(): Promise<void> {
-    if (this.#closed) return Promise.reject(this.#closedError('sync'));
-    this.#syncs++;
+    return this.#inPool('sync', (callback) => {
+      fdatasync(this.#descriptor, (error) => callback(error, undefined));
+    });
+  }
+
+  /** Runs a call in the thread pool, and keeps the descriptor open until it has ended. */
+  #inPool<T>(
+    op: string,
+    submit: (callback: (error: Error | null, result: T) => void) => void,
+  ): Promise<T> {
+    if (this.#closed) return Promise.reject(this.#closedError(op));
     return new Promise((resolve, reject) => {
-      fdatasync(this.#descriptor, (error) => {
-        this.#syncs--;
+      submit((error, result) => {
+        this.#pooledCalls--;
         try {
-          if (this.#closed && this.#syncs === 0) this.#release();
+          if (this.#closed && this.#pooledCalls === 0) this.#release();
           if (error) throw error;
-          resolve();
+          resolve(result);
         } catch (failure) {
-          reject(toIoError('sync', this.path, failure));
+          reject(toIoError(op, this.path, failure));
         }
       });
+      this.#pooledCalls++;
     });
   }
 
@@ -129,7 +158,7 @@ export class NodeFile implements FsFile {
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
-    if (this.#syncs === 0) this.#release();
+    if (this.#pooledCalls === 0) this.#release();
   }
 
   /** The descriptor is gone also when the system reports a late write error (network disks). */

@@ -11,8 +11,16 @@ export function createNodeHost(): Host {
     pid: process.pid,
     name: hostname(),
     openFilesMax: readOpenFilesMax(),
+    poolThreads: poolThreads(),
     memory: memorySize(),
   };
+}
+
+/** The size of libuv's thread pool, if the environment sets it. libuv clamps it in the same way. */
+function poolThreads(): number | undefined {
+  const given = process.env['UV_THREADPOOL_SIZE'];
+  if (given === undefined) return undefined;
+  return Math.min(Math.max(Number.parseInt(given, 10) || 1, 1), 1024);
 }
 
 /** Reads the descriptor limit from /proc on Linux. Returns undefined on other systems. */

@@ -76,6 +76,18 @@ describe('NodeFs files', () => {
     await expect(file.sync()).rejects.toMatchObject({ op: 'sync', errno: 'EBADF' });
   });
 
+  it('finish an asynchronous read that began before the close', async () => {
+    const fs = new NodeFs();
+    const file = fs.open(fs.join(temporaryDirectory(), 'file'), 'create');
+    file.write(Uint8Array.of(1, 2, 3), 0, 3, 0);
+    const target = new Uint8Array(4);
+    expect(await file.readAsync?.(target, 0, 4, 2)).toBe(1);
+    const count = file.readAsync?.(target, 1, 2, 0);
+    file.close();
+    expect([await count, ...target]).toEqual([2, 3, 1, 2, 0]);
+    await expect(file.readAsync?.(target, 0, 1, 0)).rejects.toMatchObject({ errno: 'EBADF' });
+  });
+
   it('throw a wrong range as it is, not as a failure of the disk', () => {
     const fs = new NodeFs();
     const file = fs.open(fs.join(temporaryDirectory(), 'file'), 'create');

@@ -114,6 +114,7 @@ class DbRun {
   /** Maintenance that was not waited for. */
   #pending: Promise<unknown>[];
   #ingests: number;
+  #pointReads: number;
 
   constructor(seed: number, run: number, model: ModelRun) {
     this.#seed = seed;
@@ -132,6 +133,7 @@ class DbRun {
     this.#isStepDurable = false;
     this.#pending = [];
     this.#ingests = 0;
+    this.#pointReads = 0;
   }
 
   async start(): Promise<void> {
@@ -280,9 +282,15 @@ class DbRun {
         const read = this.#read(step.read);
         if (read === undefined) return undefined;
         if (step.op === 'has') return [String(db.has(keyOf(step.key), read))];
-        const reuse = step.op === 'get' && step.key.length % 3 !== 0;
-        if (step.op === 'get') return [textOf(db.get(keyOf(step.key), { ...read, reuse }))];
-        return db.getMany(step.keys.map(keyOf), read).map(textOf);
+        // The reads of a program alternate between both forms, and the runs of a program start with different ones.
+        const isAsync = (this.#run + this.#pointReads++) % 2 === 1;
+        if (step.op === 'get') {
+          const [key, reuse] = [keyOf(step.key), step.key.length % 3 !== 0];
+          if (isAsync) return [textOf(await db.getAsync(key, read))];
+          return [textOf(db.get(key, { ...read, reuse }))];
+        }
+        const keys = step.keys.map(keyOf);
+        return (isAsync ? await db.getManyAsync(keys, read) : db.getMany(keys, read)).map(textOf);
       }
     }
   }

@@ -5,11 +5,15 @@
  * process needs descriptors too. Without this, a tree that has grown to the limit could never shrink, since a compaction opens
  * its inputs in addition to the tables that are open for reads.
  *
+ * A file keeps its descriptor while an asynchronous read uses it. At most half of the limit is pinned in this way, so that the other
+ * half can still be closed on demand. Reads of further files wait.
+ *
  * Reopening is safe only in the writing process, where a file keeps its name while it is in use. A follower must keep its files
  * open, because the writer may delete them.
  */
 import type { DirectoryLock, FileStat, Fs, FsFile, OpenMode } from '../../base/env.js';
 import { IoError, NokvError } from '../../base/errors.js';
+import { readAsyncFrom } from './read-async.js';
 
 /** Lent files leave this many descriptors, plus a quarter of the rest, to other uses. */
 const RESERVE = 64;
@@ -42,6 +46,9 @@ export class FrugalFs implements Fs {
   /** The part of #heldMax that is left to other threads. */
   #setAside: number;
   readonly #claim: FrugalFsOptions['claim'];
+  /** The number of lent files that asynchronous reads are using. */
+  #pinned: number;
+  readonly #onUnpin: (() => void)[];
 
   constructor(fs: Fs, { openFilesMax = Infinity, lendsAll = false, claim }: FrugalFsOptions = {}) {
     this.#fs = fs;
@@ -50,6 +57,8 @@ export class FrugalFs implements Fs {
     this.#heldMax = lentFilesMax(openFilesMax);
     this.#setAside = 0;
     this.#claim = claim;
+    this.#pinned = 0;
+    this.#onUnpin = [];
   }
 
   /** Opens a lent file. The file must not be deleted or modified until it is closed. */
@@ -71,8 +80,7 @@ export class FrugalFs implements Fs {
 
   /** Closes the oldest lent files until the others, and `coming` new ones, are within the limits. */
   trim(coming = 0): void {
-    const ownMax = Math.max(LENT_MIN, this.#heldMax - this.#setAside);
-    const wanted = Math.min(this.#held.size + coming, ownMax);
+    const wanted = Math.min(this.#held.size + coming, this.#ownMax);
     const granted = this.#claim?.(wanted) ?? wanted;
     for (const file of this.#held) {
       if (this.#held.size + coming <= granted) break;
@@ -80,9 +88,36 @@ export class FrugalFs implements Fs {
     }
   }
 
-  /** Closes the descriptors of all lent files, and halves the number that may stay open. Returns false if none was open. */
+  get #ownMax(): number {
+    return Math.max(LENT_MIN, this.#heldMax - this.#setAside);
+  }
+
+  /** Counts one more lent file as pinned, after `open` has given it a descriptor. Returns false if the caller must await `unpinned`. */
+  tryPin(open: () => void): boolean {
+    if (2 * this.#pinned >= this.#ownMax) return false;
+    try {
+      open();
+    } catch (error) {
+      if (isOutOfDescriptors(error) && this.#pinned > 0) return false;
+      throw error;
+    }
+    this.#pinned++;
+    return true;
+  }
+
+  unpin(): void {
+    this.#pinned--;
+    for (const resume of this.#onUnpin.splice(0)) resume();
+  }
+
+  /** Resolves at the next call of `unpin`. */
+  unpinned(): Promise<void> {
+    return new Promise((resolve) => this.#onUnpin.push(resolve));
+  }
+
+  /** Closes the descriptors of all unpinned lent files, and halves the number that may stay open. Returns false if it closed none. */
   release(): boolean {
-    if (this.#held.size === 0) return false;
+    if (this.#held.size === this.#pinned) return false;
     this.#heldMax = Math.max(LENT_MIN, Math.min(this.#heldMax, Math.floor(this.#held.size / 2)));
     for (const file of [...this.#held]) file.release();
     return true;
@@ -196,6 +231,8 @@ class LentFile implements FsFile {
   /** undefined when the descriptor was given back. */
   #file: FsFile | undefined;
   #isClosed: boolean;
+  /** The asynchronous reads that are using the descriptor. */
+  #reads: number;
 
   constructor(path: string, fs: FrugalFs, held: Set<LentFile>) {
     this.path = path;
@@ -203,12 +240,30 @@ class LentFile implements FsFile {
     this.#held = held;
     this.#file = fs.openToLend(path);
     this.#isClosed = false;
+    this.#reads = 0;
     held.add(this);
   }
 
   read(target: Uint8Array, start: number, length: number, position: number): number {
     const file = this.#file ?? this.#reopen('read');
     return file.read(target, start, length, position);
+  }
+
+  async readAsync(
+    target: Uint8Array,
+    start: number,
+    length: number,
+    position: number,
+  ): Promise<number> {
+    const open = (): FsFile => this.#file ?? this.#reopen('read');
+    while (this.#reads === 0 && !this.#fs.tryPin(open)) await this.#fs.unpinned();
+    this.#reads++;
+    try {
+      return await readAsyncFrom(open(), target, start, length, position);
+    } finally {
+      if (--this.#reads === 0) this.#fs.unpin();
+      if (this.#isClosed) this.release();
+    }
   }
 
   size(): number {
@@ -236,7 +291,9 @@ class LentFile implements FsFile {
     this.release();
   }
 
+  /** Gives up the descriptor, unless it is pinned. */
   release(): void {
+    if (this.#reads > 0) return;
     this.#held.delete(this);
     this.#file?.close();
     this.#file = undefined;

@@ -24,6 +24,7 @@
 import type { Env } from '../../base/env.js';
 import { ChangedError, CorruptionError, IoError, NokvError } from '../../base/errors.js';
 import { isError } from '../../base/realms.js';
+import { DiskReads } from '../async/disk-reads.js';
 import { BlockCache } from '../cache/block-cache.js';
 import { TableCache } from '../cache/table-cache.js';
 import { Core, type Follower, type FollowedState } from '../core.js';
@@ -97,6 +98,7 @@ interface Loaded {
 class WorkdirFollower implements Follower {
   readonly #env: Env;
   readonly #fs: ReadOnlyFs;
+  readonly #reads: DiskReads;
   readonly #workdir: string;
   readonly #options: Options;
   readonly #pool: ArenaPool;
@@ -113,6 +115,7 @@ class WorkdirFollower implements Follower {
   constructor(env: Env, fs: ReadOnlyFs, workdir: string, options: Options, pool: ArenaPool) {
     this.#env = env;
     this.#fs = fs;
+    this.#reads = new DiskReads(env);
     this.#workdir = workdir;
     this.#options = options;
     this.#pool = pool;
@@ -136,7 +139,7 @@ class WorkdirFollower implements Follower {
       const tableCache = new TableCache(options.indexCacheBytes);
       const pruning = new ScanPruning(prefixRulesFor(options.prefixFilters));
       const parts = { env, workdir, manifest, blockCache, tableCache, pruning };
-      const tree = new Tree({ ...parts, isReadOnly: true });
+      const tree = new Tree({ ...parts, reads: this.#reads, isReadOnly: true });
       this.#tree = tree;
       this.#fixed = manifest;
       for (const segment of loaded.newSegments) tree.valueLog.add(segment);
@@ -421,7 +424,8 @@ class WorkdirFollower implements Follower {
         throw new CorruptionError(what, { file, offset, expected: sealedBytes, actual: bytes });
       }
       try {
-        opened.push(ValueLogFile.open(this.#fs, file, { fileNumber, identity }));
+        const fs = this.#reads.gate.over(this.#fs);
+        opened.push(ValueLogFile.open(fs, file, { fileNumber, identity }));
       } catch (error) {
         if (error instanceof IoError && error.errno === 'ENOENT') {
           throw new CorruptionError(FILE_MISSING, { file, offset: 0 }, { cause: error });

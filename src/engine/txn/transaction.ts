@@ -20,6 +20,7 @@ import {
   TransactionDoneError,
   type TransactionEnd,
 } from '../../base/errors.js';
+import type { AsyncPointReader } from '../async/async-point-reader.js';
 import { DbIterator } from '../read/db-iterator.js';
 import { MergingCursor } from '../iterators/merging.js';
 import { VisibleCursor } from '../iterators/visible.js';
@@ -85,6 +86,7 @@ export interface TransactionParts {
   readonly env: Env;
   readonly options: Options;
   readonly reader: PointReader;
+  readonly asyncReader: AsyncPointReader;
   readonly valueLog: ValueLogReader;
   /** Allocates the rows that scans return. */
   readonly memory: ValueMemory;
@@ -214,6 +216,39 @@ export class Transaction {
   /** The values of several keys, in their order. */
   getMany(keys: readonly Key[], options?: TxnReadOptions): (Uint8Array | undefined)[] {
     return checkKeys(keys).map((key) => this.get(key, options));
+  }
+
+  /** Like `get`, but does not block this thread. It sees the transaction's writes as of the call. */
+  async getAsync(key: Key, options?: TxnReadOptions): Promise<Uint8Array | undefined> {
+    return (await this.#getManyAsync([key], options))[0];
+  }
+
+  /** Like `getMany`, but does not block this thread. It sees the transaction's writes as of the call. */
+  getManyAsync(
+    keys: readonly Key[],
+    options?: TxnReadOptions,
+  ): Promise<(Uint8Array | undefined)[]> {
+    return this.#getManyAsync(keys, options);
+  }
+
+  async #getManyAsync(
+    keys: readonly Key[],
+    options: TxnReadOptions | undefined,
+  ): Promise<(Uint8Array | undefined)[]> {
+    const stored: Key[] = [];
+    // Each key has its value from the transaction's writes, or its index in `stored`.
+    const sources = checkKeys(keys).map((key) => {
+      const buffer = this.#encode('get', key, options);
+      const own = this.#own(buffer);
+      if (own !== undefined)
+        return own.isDelete ? undefined : detach(own.value, 0, own.value.length);
+      if (this.writes.isDeleted(buffer.bytes, 0, buffer.length)) return undefined;
+      this.reads?.addPoint(buffer);
+      return stored.push(key) - 1;
+    });
+    const at = { ...options, snapshot: this.snapshot, version: this.#versionMax };
+    const values = await this.#parts.asyncReader.getMany(stored, at);
+    return sources.map((source) => (typeof source === 'number' ? values[source] : source));
   }
 
   /** Returns true if the key exists. Does not read the value log. */

@@ -13,6 +13,9 @@ export interface MemDisk {
   readonly pendingSyncs: PendingSync[];
   /** Called when a sync becomes pending. */
   readonly onPendingSync: ((pending: PendingSync) => void) | undefined;
+  /** Called when an asynchronous read starts. The read takes effect when `complete` is called. */
+  readonly onAsyncRead: ((complete: () => void, bytes: number) => void) | undefined;
+  blockingReads: number;
   readonly isHalted: boolean;
   /** Called before each operation that changes nothing. @throws IoError when a fault strikes or the process is dead. */
   enter(op: MemOperationName, path: string): void;
@@ -57,6 +60,7 @@ export class MemFile implements FsFile {
   readonly #node: MemFileNode;
   readonly #writable: boolean;
   #closed: boolean;
+  #asyncReads: number;
 
   constructor(fs: MemDisk, node: MemFileNode, path: string, writable: boolean) {
     this.path = path;
@@ -64,12 +68,38 @@ export class MemFile implements FsFile {
     this.#node = node;
     this.#writable = writable;
     this.#closed = false;
+    this.#asyncReads = 0;
     node.handles++;
     fs.countOpen(1);
   }
 
   read(target: Uint8Array, start: number, length: number, position: number): number {
     this.#mustBeOpen('read');
+    this.#fs.blockingReads++;
+    return this.#read(target, start, length, position);
+  }
+
+  /** Like a real file, this one keeps its descriptor until the read has ended, even if it is closed meanwhile. */
+  async readAsync(
+    target: Uint8Array,
+    start: number,
+    length: number,
+    position: number,
+  ): Promise<number> {
+    this.#mustBeOpen('read');
+    this.#asyncReads++;
+    try {
+      await new Promise<void>((complete) => {
+        if (this.#fs.onAsyncRead === undefined) complete();
+        else this.#fs.onAsyncRead(complete, length);
+      });
+      return this.#read(target, start, length, position);
+    } finally {
+      if (--this.#asyncReads === 0 && this.#closed) this.#release();
+    }
+  }
+
+  #read(target: Uint8Array, start: number, length: number, position: number): number {
     checkRange(target, start, length, position);
     if (length === 0) return 0;
     this.#fs.enter('read', this.path);
@@ -174,6 +204,10 @@ export class MemFile implements FsFile {
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
+    if (this.#asyncReads === 0) this.#release();
+  }
+
+  #release(): void {
     this.#node.handles--;
     this.#fs.countOpen(-1);
     this.#node.maybeFree();

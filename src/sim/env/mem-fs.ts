@@ -70,6 +70,12 @@ export class MemFs implements Fs, MemDisk {
   readonly pendingSyncs: PendingSync[];
   /** Called when a sync becomes pending. A simulated machine uses it to complete the sync after a delay. */
   onPendingSync: ((pending: PendingSync) => void) | undefined;
+  /** Called when an asynchronous read starts, which then lasts until `complete` is called. By default it ends in a microtask. */
+  onAsyncRead: ((complete: () => void, bytes: number) => void) | undefined;
+  /** The time that a blocking read counts as, in milliseconds. It does not move the clock. */
+  simulatedReadMs: number;
+  /** The number of calls of `read` so far. */
+  blockingReads: number;
   /** Boots of the machine and processes on it so far; a power loss adds to both, a kill to the second. */
   readonly bootCount: number;
   readonly processCount: number;
@@ -96,6 +102,9 @@ export class MemFs implements Fs, MemDisk {
     this.syncMode = options.syncMode ?? 'microtask';
     this.pendingSyncs = [];
     this.onPendingSync = undefined;
+    this.onAsyncRead = undefined;
+    this.simulatedReadMs = 0;
+    this.blockingReads = 0;
     this.bootCount = machine?.bootCount ?? 1;
     this.processCount = machine?.processCount ?? 1;
     this.#options = options;
