@@ -22,14 +22,14 @@ export interface ByteReads {
   /** @internal */
   borrow(key: Key, options?: object): LookupResult | undefined;
   getMany(keys: readonly Key[], options?: object): (Uint8Array | undefined)[];
-  getAsync(key: Key, options?: object): Promise<Uint8Array | undefined>;
-  getManyAsync(keys: readonly Key[], options?: object): Promise<(Uint8Array | undefined)[]>;
   has(key: Key, options?: object): boolean;
   scan(options?: ScanOptions): Scan;
 }
 
 /** The byte-level methods that databases and transactions share. A transaction's writes do not return promises. */
 export interface ByteRows extends ByteReads {
+  getAsync(key: Key, options?: object): Promise<Uint8Array | undefined>;
+  getManyAsync(keys: readonly Key[], options?: object): Promise<(Uint8Array | undefined)[]>;
   put(key: Key, value: Value, options?: object): unknown;
   del(key: Key, options?: object): unknown;
   deleteRange(start: Key, end: Key, options?: object): unknown;
