@@ -7,6 +7,7 @@ import { compareArrays, indexAbove } from '../base/bytes.js';
 import type { KeyBuffer } from './key.js';
 import type { Version } from './manifest/version.js';
 import { RangeTombstones } from './range-tombstones.js';
+import { L0Seeks } from './read/l0-seeks.js';
 import { ScanPruning } from './read/scan-pruning.js';
 import type { TableReader } from './sst/table-reader.js';
 import { dataBytes, type TableMeta } from './table-meta.js';
@@ -79,6 +80,8 @@ export class TreeVersion {
   readonly entries: number;
   /** Decides which tables a bounded cursor can skip. All versions of the tree share it. */
   readonly pruning: ScanPruning;
+  /** Counts what L0 costs scans. Each version takes it over from the previous one. */
+  readonly l0Seeks: L0Seeks;
   /** The range tombstones of the tables, grouped by sorted run. Runs without tombstones are omitted. */
   readonly tombstones: readonly TombstoneRun[];
   /** The combined range tombstones of L0. The next version reuses them if the L0 tables with tombstones are the same. */
@@ -121,6 +124,7 @@ export class TreeVersion {
       ...tombstoneRuns(this.levels),
     ];
     this.pruning = pruning;
+    this.l0Seeks = previous?.l0Seeks ?? new L0Seeks();
     this.#references = 1;
     this.#onRelease = onRelease;
   }

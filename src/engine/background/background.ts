@@ -113,6 +113,8 @@ export class Background {
   /** Detects that writes have paused, to start an idle compaction. */
   #idleTimer: Timer | undefined;
   #hiddenTimer: Timer | undefined;
+  /** Defers the pick that scans ask for until the current read is over. */
+  #seeksTimer: Timer | undefined;
   #isIdle: boolean;
   #isClosing: boolean;
   /** The number of callers that have paused automatic compaction. Several may be waiting for their turn. */
@@ -145,6 +147,7 @@ export class Background {
     compactionRunner.onMove(() => {
       this.kick();
     });
+    tree.current.l0Seeks.listener = () => this.#onL0Seeks();
     this.#sealed = [];
     this.#flushing = undefined;
     this.#compacting = undefined;
@@ -425,6 +428,7 @@ export class Background {
     this.#idleTimer?.cancel();
     this.#idleTimer = undefined;
     this.#hiddenTimer?.cancel();
+    this.#seeksTimer?.cancel();
     this.#compactionRunner.cancel();
     await this.#compacting;
     while (this.#flushing !== undefined) await this.#flushing;
@@ -525,6 +529,14 @@ export class Background {
       this.#env.log.write('warn', 'space of range deletes not freed', { message: error.message });
       if (hasCode(error, 'NOKV_NO_SPACE')) this.watchRangeDeletes();
     }
+  }
+
+  #onL0Seeks(): void {
+    if (!this.#options.autoCompaction || !this.#mayCompact()) return;
+    this.#seeksTimer ??= this.#env.clock.setTimer(0, () => {
+      this.#seeksTimer = undefined;
+      this.kick();
+    });
   }
 
   #mayCompact(): boolean {

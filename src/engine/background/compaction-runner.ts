@@ -117,7 +117,8 @@ export class CompactionRunner {
   /** Returns the most useful compaction, or undefined. With `isIdle`, reclaiming space is enough to justify one. */
   pick(isIdle: boolean): CompactionPlan | undefined {
     const options = this.#pickOptions();
-    const context = this.#pickContext(this.#garbageToCollect(isIdle), isIdle);
+    const l0Seeks = this.#core.tree.current.l0Seeks.total;
+    const context = { ...this.#pickContext(this.#garbageToCollect(isIdle), isIdle), l0Seeks };
     const plan = pickCompaction(this.#version(), options, context);
     const isCrowded = this.#core.tree.current.runs.length >= this.#options.l0SlowdownTrigger;
     if (plan !== undefined || !isCrowded) return plan;
@@ -213,6 +214,9 @@ export class CompactionRunner {
       this.counters.byReason[plan.reason] = (this.counters.byReason[plan.reason] ?? 0) + 1;
     } finally {
       this.claims.release(claim);
+      // A failed job uses up the seeks too, so that scans cannot make it run again and again, for example on a full disk.
+      if (plan.inputs[0]?.level === 0 && plan.outputLevel > 0)
+        this.#core.tree.current.l0Seeks.reset();
     }
     await this.dropEmptySegments();
   }

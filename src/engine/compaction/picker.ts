@@ -9,7 +9,7 @@
  *  - only one job at a time writes to a given range of a level.
  */
 import { compareArrays } from '../../base/bytes.js';
-import { LEVEL_COUNT } from '../../base/limits.js';
+import { KIB, LEVEL_COUNT, MIB } from '../../base/limits.js';
 import { firstTableAbove } from '../iterators/run-cursor.js';
 import type { TableMeta } from '../table-meta.js';
 import type { Claims } from './claims.js';
@@ -32,6 +32,8 @@ export type CompactionReason =
   | 'l0-merge'
   /** Tiered policy: L0 runs of similar size. */
   | 'l0-tier'
+  /** Scans have spent as much on seeks into L0 as its compaction costs. */
+  | 'l0-seeks'
   /** A level is above its target. */
   | 'level-size'
   /** Tables with many tombstones, or with range deletes that hide much, go down. */
@@ -65,6 +67,8 @@ export interface PickContext {
   readonly valueLogsToEmpty: ReadonlySet<number>;
   /** No writes for a while: work that only saves space may be done. */
   readonly isIdle: boolean;
+  /** The seeks into L0 that a compaction would have saved scans (read/l0-seeks.ts). Default 0. */
+  readonly l0Seeks?: number;
 }
 
 export interface CompactionInput {
@@ -106,6 +110,10 @@ const HYBRID_SCORE = 2;
 const VALUE_LOG_TABLES_MAX = 4;
 /** A compaction triggered by range deletes reads at most this many bytes per byte that they cover. */
 const READ_PER_HIDDEN_MAX = 4;
+/** A seek reads, verifies and searches at least one block, which costs about as much as compacting this many bytes. */
+const SEEK_BYTES = 4 * KIB;
+/** The fixed cost of a compaction, above all its syncs, expressed in compacted bytes. */
+const JOB_BYTES = 4 * MIB;
 const NO_CUT = Number.MAX_SAFE_INTEGER;
 
 /** The most useful compaction that can start now, or undefined. */
@@ -172,6 +180,7 @@ class Picker {
       this.#pickValueLog() ??
       this.#pickGarbage() ??
       this.#pickSmall() ??
+      this.#pickSought() ??
       this.#pickIdle()
     );
   }
@@ -524,6 +533,20 @@ class Picker {
       if (plan !== undefined) return { ...plan, targetTableBytes: NO_CUT, outputsMax: 1 };
     }
     return undefined;
+  }
+
+  /**
+   * Compacts L0 once scans have paid for it. Whether or not the scans continue, the total cost is then at most twice that of the
+   * better choice. The tiered policy is exempt, because its user has chosen fewer writes over faster reads.
+   */
+  #pickSought(): CompactionPick | undefined {
+    const paidBytes = (this.#context.l0Seeks ?? 0) * SEEK_BYTES - JOB_BYTES;
+    if (paidBytes < 0 || this.#options.compactionPolicy === 'tiered') return undefined;
+    const bytesMax = INPUT_TABLES_MAX * this.#options.tableBytes;
+    const runs = tablesOf(this.#tree, 0);
+    const plan = this.#planL0('l0-seeks', this.#scores[0] as number, runs, bytesMax);
+    if (plan === undefined || plan.isMove) return plan;
+    return tablesBytes(plan.inputs.map(({ meta }) => meta)) <= paidBytes ? plan : undefined;
   }
 
   #pickIdle(): CompactionPick | undefined {

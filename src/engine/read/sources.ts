@@ -21,7 +21,7 @@ export function openSources(
   span?: ScanSpan,
   rows = Number.POSITIVE_INFINITY,
 ): EntryCursor[] {
-  const { runs, disjointRuns, levels, pruning, entries } = state.tree;
+  const { runs, disjointRuns, levels, pruning, l0Seeks, entries } = state.tree;
   // Assume that the rows are spread over the tables in proportion to their size.
   const optionsFor = (bytes: number): TableCursorOptions => ({
     readaheadBytes: READAHEAD_BYTES,
@@ -30,16 +30,20 @@ export function openSources(
   const sources: EntryCursor[] = [state.active.memtable.openCursor()];
   try {
     for (const memtable of state.sealed) sources.push(memtable.memtable.openCursor());
+    const memtables = sources.length;
     // If the L0 tables are disjoint, treat them as one sorted run, so that each is opened only when the cursor reaches it.
     const sorted = disjointRuns === undefined ? levels : [disjointRuns, ...levels];
     for (const run of disjointRuns === undefined ? runs : []) {
       if (span === undefined || pruning.mayHold(run, span))
         sources.push(run.reader.newCursor(optionsFor(dataBytes(run.meta))));
     }
+    let deeperRuns = 0;
     for (const level of sorted) {
-      if (span === undefined || pruning.levelMayHold(level, span))
-        sources.push(cursorOver(level, optionsFor(level.dataBytes)));
+      if (span !== undefined && !pruning.levelMayHold(level, span)) continue;
+      sources.push(cursorOver(level, optionsFor(level.dataBytes)));
+      if (level.number > 0) deeperRuns++;
     }
+    if (span !== undefined) l0Seeks.count(sources.length - memtables - deeperRuns, deeperRuns);
     return sources;
   } catch (error) {
     // Each cursor pins its table's index until it is closed, and the caller will never see these cursors.

@@ -30,7 +30,7 @@ import { type Snapshot, SnapshotRegistry } from '../read/snapshot.js';
 import { ReusedMemory, ROW_BALLAST_WORDS, ValueMemory } from '../read/value-memory.js';
 import type { LookupResult } from '../sst/lookup-result.js';
 import { StateFollower, type FollowerOptions } from './follower.js';
-import { type DbHandle, GREETING, SHARED_FORMAT } from './messages.js';
+import { type DbHandle, GREETING, type SeeksMessage, SHARED_FORMAT } from './messages.js';
 import { type ReadPoint, ReadControl } from './read-control.js';
 import { READERS_MAX, SNAPSHOTS_MAX } from './words.js';
 
@@ -149,6 +149,11 @@ export class Reader {
     this.#key = new KeyBuffer();
     this.#rowMemory = new ValueMemory(ROW_BALLAST_WORDS);
     this.#holds = new Set();
+    const { l0Seeks } = follower.tree.current;
+    l0Seeks.listener = (seeks: SeeksMessage): void => {
+      l0Seeks.reset();
+      channel.post(seeks);
+    };
     this.#readPoint = { seq: 0, writes: 0, clears: 0 };
     this.#nextReadPoint = { seq: 0, writes: 0, clears: 0 };
     this.#forget = (hash) => rows.remove(hash);

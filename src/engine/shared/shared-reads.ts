@@ -15,6 +15,7 @@ import { DESCRIPTORS_PER_READER } from './file-budget.js';
 import {
   type DbHandle,
   GREETING,
+  type SeeksMessage,
   SHARED_FORMAT,
   type SharedMemtable,
   type StateMessage,
@@ -80,6 +81,7 @@ export class SharedReads {
 
   #onMessage(message: unknown): void {
     const state = this.#state();
+    if (typeof message === 'number') state?.tree.l0Seeks.add(message satisfies SeeksMessage);
     if (message !== GREETING || state === undefined) return;
     this.#makeRoomFor(this.#control.threads().length);
     if (this.#posted.length === 0) {

@@ -9,7 +9,7 @@
  *
  * Commands: `pick` and `manual` (from=, to=) show the plan; `shape` shows base level, targets and scores.
  * Arguments: l0-trigger (4), base (MiB, 2048), table (MiB, 64), policy, pinned=seq,..., keep-from,
- * floor, now, empty=FILE,..., idle, moves (a safe point moves on).
+ * floor, now, empty=FILE,..., idle, moves (a safe point moves on), seeks (of scans into L0).
  */
 import { describe, expect, it } from 'vitest';
 import { MIB, SEQ_MAX } from '../../../src/base/limits.js';
@@ -110,6 +110,7 @@ function contextOf({ args }: DataCase, busy: readonly CompactionInput[]): PickCo
     },
     valueLogsToEmpty: new Set(numbers('empty', '')),
     isIdle: args.has('idle'),
+    l0Seeks: Number(args.get('seeks') ?? 0),
   };
 }
 
