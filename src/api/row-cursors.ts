@@ -1,7 +1,7 @@
 /** Wraps the byte-level scans and iterators to decode each row. */
 import type { RowFormat } from '../encoding/row-format.js';
 import type { DbIterator } from '../engine/read/db-iterator.js';
-import type { Row as ByteRow } from '../engine/iterators/row-batch.js';
+import type { Row as ByteRow } from '../engine/read/row.js';
 import type { Scan } from '../engine/read/scan.js';
 import type { Row } from './types.js';
 

@@ -3,7 +3,7 @@
  * database that this process opened (db-rows.ts) or behind a client. To add a backend, implement `RowStore` and open it in
  * src/tools/open-rows.ts.
  */
-import type { Row } from '../engine/iterators/row-batch.js';
+import type { Row } from '../engine/read/row.js';
 import type { FamilyName } from '../engine/options.js';
 import type {
   BatchInput,

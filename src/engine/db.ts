@@ -25,7 +25,7 @@ import { CompactionRunner } from './background/compaction-runner.js';
 import { KIND_DELETE, KIND_PUT, NO_EXPIRY } from './entry.js';
 import { DbIterator } from './read/db-iterator.js';
 import { DiskRoom, passFullDisk } from './write/disk-room.js';
-import { type CursorSource, EntryReader, type OpenCursor } from './read/entry-reader.js';
+import { type CursorSource, EntryReader } from './read/entry-reader.js';
 import { type StoredEntry, storedEntries } from './read/entry-scan.js';
 import {
   type ExportRange,
@@ -35,10 +35,14 @@ import {
 import type { BuiltTable } from './external/built-table.js';
 import { Ingester, type IngestOptions, type IngestResult } from './external/ingest.js';
 import { FlushRunner } from './background/flush-runner.js';
+import type { EntryCursor } from './iterators/entry-cursor.js';
+import type { RowQuery } from './iterators/flat-cursor.js';
 import { MergingCursor } from './iterators/merging.js';
 import { FAMILY_DEFAULT, KeyBuffer } from './key.js';
 import type { LoggedMemtable } from './write/logged-memtable.js';
-import { openVisible } from './read/open-visible.js';
+import { openFlat, openVisible, rowQueryOf } from './read/open-visible.js';
+import { ReusedRows } from './read/reused-row.js';
+import { TurningCursor } from './read/turning-cursor.js';
 import type { Durability, OpenOptions, Options } from './options.js';
 import type { DbParts } from './parts.js';
 import { limitsOf } from './read/read-limits.js';
@@ -83,7 +87,7 @@ import type { Transaction } from './txn/transaction.js';
 import { type KeyVersion, openVersions, type VersionsOptions } from './txn/versions.js';
 import { writeIf } from './txn/write-if.js';
 import { ValuePlacement } from './write/value-placement.js';
-import { ReusedMemory, ROW_BALLAST_WORDS, ValueMemory } from './read/value-memory.js';
+import { ROW_BALLAST_WORDS, ValueMemory } from './read/value-memory.js';
 import { checkRatio, type CollectOptions, type SegmentReport } from './vlog/gc-picker.js';
 import { WriteQueue } from './write/write-queue.js';
 
@@ -256,7 +260,8 @@ export class Db {
 
   /** Returns a reader of values and their metadata, for the higher layers of this package. It is valid until `close`. */
   entryReader(): EntryReader {
-    const open: CursorSource = (options, atMs) => this.#openCursor('walk', options, atMs);
+    const open: CursorSource = (options, atMs) =>
+      this.#openCursor('walk', openVisible, options, atMs);
     const host = { ...this.parts, key: new KeyBuffer() };
     return new EntryReader(host, () => this.#visibleSeq(), open);
   }
@@ -354,17 +359,20 @@ export class Db {
   scan(options: ScanOptions = {}): Scan {
     checkNames(options, NAMES.scan);
     const plan = scanPlanOf(options);
-    const { cursor, hold } = this.#openCursor('scan', options);
+    const open = plan.isReverse ? openVisible : openFlat;
+    const { cursor, hold } = this.#openCursor<EntryCursor>('scan', open, options);
     const { valueLog } = this.parts;
     const { buffers } = this.#core.blockCache;
-    const memory = options.reuse === true ? new ReusedMemory(buffers) : this.#rowMemory;
-    return new Scan(cursor, plan, valueLog, memory, this.#env.clock, hold);
+    const reused = options.reuse === true ? new ReusedRows(this.#rowMemory, buffers) : undefined;
+    return new Scan(cursor, plan, valueLog, this.#rowMemory, this.#env.clock, hold, reused);
   }
 
   /** Returns a seekable, bidirectional iterator. It takes the options of `scan`, except `limit`, `reverse` and `keysOnly`. */
   iterator(options: Omit<ScanOptions, 'limit' | 'reverse' | 'keysOnly'> = {}): DbIterator {
     checkNames(options, NAMES.iterator);
-    const { cursor, hold } = this.#openCursor('iterator', options);
+    const open = (state: ReadState, query: RowQuery): EntryCursor =>
+      new TurningCursor(state, query);
+    const { cursor, hold } = this.#openCursor('iterator', open, options);
     return new DbIterator(cursor, familyOf(options), this.parts.valueLog, this.#rowMemory, hold);
   }
 
@@ -379,13 +387,18 @@ export class Db {
     return storedEntries(cursor, this.#core.tree.valueLog, new Hold(state, cursor, this.#holds));
   }
 
-  #openCursor(call: string, options: ScanOptions, atMs?: number): OpenCursor {
+  #openCursor<C extends EntryCursor>(
+    call: string,
+    open: (state: ReadState, query: RowQuery) => C,
+    options: ScanOptions,
+    atMs?: number,
+  ): { readonly cursor: C; readonly hold: Hold } {
     if (this.#state === undefined) throw new ClosedError(call);
     const { snapshot } = options;
     this.#snapshots.check(snapshot);
     const state = snapshot?.state ?? this.#state;
     const nowMs = atMs ?? snapshot?.createdMs ?? this.#env.clock.nowMs();
-    const cursor = openVisible(state, options, snapshot?.seq ?? this.#visibleSeq(), nowMs);
+    const cursor = open(state, rowQueryOf(options, snapshot?.seq ?? this.#visibleSeq(), nowMs));
     return { cursor, hold: new Hold(state, cursor, this.#holds) };
   }
 

@@ -111,8 +111,8 @@ export interface ScanOptions extends ReadOptions {
   /** Skips reading the values. Each row has an empty value. */
   readonly keysOnly?: boolean;
   /**
-   * Reuses memory between rows, which is faster. A row is then valid only until the next is read: copy what you keep. Default
-   * false.
+   * Reuses memory between rows, which is faster. The scan then returns one object for all rows, and a row is valid only until the
+   * next is read: copy what you keep. `take` always returns copies. Default false.
    */
   readonly reuse?: boolean;
 }

@@ -34,7 +34,7 @@ export class OpenTable {
   }
 }
 
-/** A sorted run of tables with disjoint ranges: one level below L0. */
+/** A sorted run of tables with disjoint ranges: one level below L0, or a part of L0. */
 export class Level {
   readonly number: number;
   readonly tables: readonly OpenTable[];
@@ -70,10 +70,13 @@ export class TreeVersion {
   readonly version: Version;
   /** The tables of L0, newest first. */
   readonly runs: readonly OpenTable[];
-  /** The tables of L0 in key order, if no two of them overlap. That is typical when keys grow with time. */
-  readonly disjointRuns: Level | undefined;
   /** Levels below L0 that hold tables, upper ones first. */
   readonly levels: readonly Level[];
+  /**
+   * The inputs of a scan: each table of L0, newest first, and then `levels`. If no two tables of L0 overlap, which is typical when keys
+   * grow with time, they form a single run.
+   */
+  readonly sortedRuns: readonly Level[];
   /** The highest version in any table. A read that found a newer entry in a memtable can skip the tree. */
   readonly maxVersion: number;
   /** Number of entries in all tables. */
@@ -109,11 +112,11 @@ export class TreeVersion {
     this.version = version;
     this.runs = (version.levels[0] ?? []).map(openOf);
     for (const run of this.runs) run.reader.setLevel(0);
-    this.disjointRuns = disjointLevel(this.runs);
     this.levels = version.levels
       .slice(1)
       .map((metas, i) => new Level(i + 1, metas.map(openOf)))
       .filter((level) => level.tables.length > 0);
+    this.sortedRuns = [...sortedRunsOf(this.runs), ...this.levels];
     const all = this.tables();
     this.maxVersion = all.reduce((max, table) => Math.max(max, table.meta.maxVersion), 0);
     this.entries = all.reduce((sum, table) => sum + table.meta.entries, 0);
@@ -167,14 +170,16 @@ function overlapping(
   return isKnown ? known : new OverlappingTables(tables);
 }
 
-/** Tables of L0 as one sorted run, or undefined when two of them overlap. */
-function disjointLevel(runs: readonly OpenTable[]): Level | undefined {
-  if (runs.length < 2) return undefined;
+/** Returns the tables of L0 as one sorted run if they are disjoint, and otherwise as one run each. */
+function sortedRunsOf(runs: readonly OpenTable[]): Level[] {
+  if (runs.length === 0) return [];
   const tables = [...runs].sort((a, b) => compareArrays(a.meta.lower, b.meta.lower));
   for (let i = 1; i < tables.length; i++) {
     const before = tables[i - 1] as OpenTable;
     const table = tables[i] as OpenTable;
-    if (compareArrays(before.meta.upper, table.meta.lower) > 0) return undefined;
+    if (compareArrays(before.meta.upper, table.meta.lower) > 0) {
+      return runs.map((run) => new Level(0, [run]));
+    }
   }
-  return new Level(0, tables);
+  return [new Level(0, tables)];
 }

@@ -1,7 +1,7 @@
 /** `iterator()`, `keys()` and `values()` of a `Level`: abstract-level's classes over Rows. */
 import type { AbstractLevel as AbstractLevelClass } from 'abstract-level';
 import type { Db } from '../api/open.js';
-import type { Row } from '../engine/iterators/row-batch.js';
+import type { Row } from '../engine/read/row.js';
 import type { Snapshot } from '../engine/read/snapshot.js';
 import { AbstractIterator, AbstractKeyIterator, AbstractValueIterator } from './abstract.js';
 import { type Data, decodeTo } from './format.js';

@@ -5,7 +5,7 @@
 import type { Db } from '../api/open.js';
 import { compareArrays } from '../base/bytes.js';
 import { KIB, MIB } from '../base/limits.js';
-import type { Row } from '../engine/iterators/row-batch.js';
+import type { Row } from '../engine/read/row.js';
 import type { Scan } from '../api/types.js';
 import type { Snapshot } from '../engine/read/snapshot.js';
 import { LevelError, levelError } from './errors.js';

@@ -94,9 +94,7 @@ describe.each(['art', 'skiplist'] as const)('a range of keys (%s)', (memtable) =
           count === 1 ? [scan.next()].filter((row) => row !== undefined) : scan.take(count);
         expect(found.map(({ key }) => text(key))).toEqual(wanted);
         const values = wanted.map((key) => (keysOnly ? '' : rows.get(key)));
-        // With `reuse` the last row alone is still there.
-        if (!reuse) expect(found.map(({ value }) => text(value))).toEqual(values);
-        else expect(text(found.at(-1)?.value)).toEqual(values.at(-1));
+        expect(found.map(({ value }) => text(value))).toEqual(values);
         at += wanted.length;
         left -= wanted.length;
         // At its end a scan stays.

@@ -13,7 +13,7 @@ import { TableWriter } from '../../src/engine/external/table-writer.js';
 import { startJob } from '../../src/engine/jobs.js';
 import type { Durability, OpenOptions } from '../../src/engine/options.js';
 import type { DbIterator } from '../../src/engine/read/db-iterator.js';
-import type { Row } from '../../src/engine/iterators/row-batch.js';
+import type { Row } from '../../src/engine/read/row.js';
 import type { Scan } from '../../src/engine/read/scan.js';
 import type { Snapshot } from '../../src/engine/read/snapshot.js';
 import { randomSteps } from '../../src/sim/env/inline-executor.js';
@@ -262,10 +262,10 @@ class DbRun {
         return scan === undefined ? undefined : textOfRows(scan.take(step.count));
       }
       case 'scan': {
-        const scan = this.#scan(step.scan);
+        const scan = this.#scan(step.scan, step.way === 'iterate');
         if (scan === undefined) return undefined;
         if (step.way === 'take') return textOfRows(scan.take(Number.POSITIVE_INFINITY));
-        if (step.way === 'iterate') return textOfRows([...scan]);
+        if (step.way === 'iterate') return Array.from(scan, (row) => textOfRows([row])).flat();
         const rows: Row[] = [];
         for await (const row of scan) rows.push(row);
         return textOfRows(rows);
@@ -376,7 +376,7 @@ class DbRun {
     };
   }
 
-  #scan(spec: ScanSpec): Scan | undefined {
+  #scan(spec: ScanSpec, reuse = false): Scan | undefined {
     const read = this.#read(spec);
     if (read === undefined) return undefined;
     const bounds = Object.entries(spec.range).map(
@@ -387,6 +387,7 @@ class DbRun {
       ...Object.fromEntries(bounds),
       reverse: spec.reverse,
       keysOnly: spec.keysOnly,
+      reuse,
       ...(spec.limit < 0 ? {} : { limit: spec.limit }),
     });
   }
@@ -525,6 +526,8 @@ class DbRun {
       disk = how === 'kill' ? disk.killClone() : disk.crashClone({ seed: this.#random.u32() });
       this.#pending = [];
       this.#reader = undefined;
+      // A real crash would free the windows of the open scans. Without them, later programs would not scan in place.
+      for (const hold of [...this.#db.parts.holds]) hold.release();
       this.abandon();
     }
     this.#transactions.clear();

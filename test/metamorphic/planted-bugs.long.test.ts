@@ -6,6 +6,7 @@ import { describe, expect, it } from 'vitest';
 import { SEQ_MAX } from '../../src/base/limits.js';
 import { RowCache } from '../../src/engine/cache/row-cache.js';
 import { TombstoneJoiner } from '../../src/engine/compaction/tombstone-joiner.js';
+import { FlatSource } from '../../src/engine/iterators/flat-source.js';
 import { VisibleCursor } from '../../src/engine/iterators/visible.js';
 import { RangeTombstones } from '../../src/engine/range-tombstones.js';
 import { RecentWrites } from '../../src/engine/txn/recent-writes.js';
@@ -59,6 +60,15 @@ const PLANTED_BUGS: readonly PlantedBug[] = [
     plant: () =>
       patch(VisibleCursor.prototype, 'prev', () => {
         return function (this: VisibleCursor) {
+          this.next();
+        };
+      }),
+  },
+  {
+    name: 'a forward scan does not skip the older versions of a key',
+    plant: () =>
+      patch(FlatSource.prototype, 'nextKey', () => {
+        return function (this: FlatSource) {
           this.next();
         };
       }),

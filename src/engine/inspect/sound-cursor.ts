@@ -55,7 +55,6 @@ export class SoundCursor implements EntryCursor {
   }
 
   nextKey = unreachableMove;
-  nextKeyInto = unreachableMove;
   seek = unreachableMove;
   seekBefore = unreachableMove;
   last = unreachableMove;

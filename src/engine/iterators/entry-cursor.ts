@@ -7,7 +7,6 @@
  * the next move. Any move may throw CorruptionError. The position is then undefined until the next seek, seekBefore, first or
  * last.
  */
-import type { RowBatch } from './row-batch.js';
 
 export interface EntryCursor {
   valid: boolean;
@@ -38,11 +37,6 @@ export interface EntryCursor {
   prev(): void;
   /** Forward over the remaining versions of the current key, to the newest entry of the next one. Requires valid. */
   nextKey(): void;
-  /**
-   * Like nextKey, but also adds as many keys as possible to the batch. It stops at the first key that it did not add or, if the
-   * batch fills up, at the last key added, whose value must not be used. Requires a valid cursor and a batch that is not full.
-   */
-  nextKeyInto(batch: RowBatch): void;
   /** Releases what the cursor pins. Idempotent; the cursor is unusable afterwards. */
   close(): void;
 }

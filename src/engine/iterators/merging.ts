@@ -18,7 +18,6 @@
 import { assert, INVARIANTS } from '../../base/assert.js';
 import { compareBytes, copyBytes, equalBytes } from '../../base/bytes.js';
 import type { EntryCursor } from './entry-cursor.js';
-import type { RowBatch } from './row-batch.js';
 
 const NO_BYTES = new Uint8Array(0);
 
@@ -197,23 +196,6 @@ export class MergingCursor implements EntryCursor {
       return;
     }
     winner.source.nextKey();
-    winner.load();
-    this.#settle(winner);
-  }
-
-  /** Lets the winning source fill the batch up to the runner-up's key. */
-  nextKeyInto(batch: RowBatch): void {
-    assert(this.valid, 'merging cursor: nextKeyInto needs a current entry');
-    const winner = this.#winner as Head;
-    if (!this.#forward || this.#isKeyShared(winner)) {
-      this.#leaveKey();
-      return;
-    }
-    const runnerUp = (this.#runnerUp ??= this.#bestLoser(winner));
-    if (runnerUp?.valid === true) {
-      batch.stopBefore(runnerUp.keyBytes, runnerUp.keyStart, runnerUp.keyLength);
-    }
-    winner.source.nextKeyInto(batch);
     winner.load();
     this.#settle(winner);
   }

@@ -25,7 +25,6 @@ import { KIND_DELETE, NO_EXPIRY } from '../entry.js';
 import type { TombstoneSet } from '../range-tombstones.js';
 import type { EntryCursor } from './entry-cursor.js';
 import type { MergingCursor } from './merging.js';
-import type { RowBatch } from './row-batch.js';
 
 const NO_BYTES = new Uint8Array(0);
 
@@ -170,35 +169,6 @@ export class VisibleCursor implements EntryCursor {
   /** One entry per key is shown, so this is `next`. */
   nextKey(): void {
     this.next();
-  }
-
-  /** Adds nothing to the batch, because a cursor stacked on this one must examine each row. */
-  nextKeyInto(_batch: RowBatch): void {
-    this.next();
-  }
-
-  /**
-   * Adds the following rows to the batch. It stops on the last row added if the batch fills up, and otherwise past the end.
-   * Requires a valid cursor after a forward move, and a batch that is not full.
-   */
-  take(batch: RowBatch): void {
-    assert(this.valid, 'visible cursor: take needs a current entry');
-    assert(this.#forward, 'visible cursor: take goes forward only');
-    const merge = this.#merge;
-    const isPlain = this.#tombstones.length === 0;
-    while (!batch.isFull) {
-      this.valid = false;
-      if (isPlain) {
-        batch.startRun(this.#seqMax, this.#versionMax, this.#upper);
-        merge.nextKeyInto(batch);
-      } else {
-        merge.nextKey();
-      }
-      const isAdded = batch.isFull;
-      this.#findForward();
-      if (!this.valid) return;
-      if (!isAdded) batch.add(this);
-    }
   }
 
   close(): void {

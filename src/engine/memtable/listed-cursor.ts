@@ -69,10 +69,6 @@ export class ListedCursor implements EntryCursor {
     this.next();
   }
 
-  nextKeyInto(): void {
-    this.next();
-  }
-
   seekBefore(): void {
     this.prev();
   }

@@ -10,7 +10,6 @@
  */
 import { assert } from '../../base/assert.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
-import type { RowBatch } from '../iterators/row-batch.js';
 import {
   entryExpiresAt,
   entryKeyLength,
@@ -135,11 +134,6 @@ export class MemtableCursor implements EntryCursor {
   /** To the newest entry of the next key. Requires valid. */
   nextKey(): void {
     this.#enterKey(this.#artPath !== undefined ? this.#artPath.next() : this.#list().next());
-  }
-
-  /** Adds nothing: values of an arena have to be copied. */
-  nextKeyInto(_batch: RowBatch): void {
-    this.nextKey();
   }
 
   prev(): void {

@@ -9,7 +9,7 @@ import { ClosedError } from '../../base/errors.js';
 import { KIND_VALUE_POINTER } from '../entry.js';
 import { encodeKey, keySuccessor } from '../key.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
-import { userKey, valueOf } from '../iterators/row-batch.js';
+import { userKey, valueOf } from './row.js';
 import type { Hold } from './read-view.js';
 import type { ValueMemory } from './value-memory.js';
 import { VALUE_RECORD_HEADER_BYTES } from '../vlog/format.js';

@@ -13,9 +13,11 @@ export class L0Seeks {
   listener: ((seeks: number) => void) | undefined = undefined;
   #unreported = 0;
 
-  /** Counts one seek of a cursor that merges the given numbers of sorted runs. One run would remain after any compaction. */
-  count(l0Runs: number, deeperRuns: number): void {
-    const extra = deeperRuns > 0 ? l0Runs : l0Runs - 1;
+  /** Counts one seek of a cursor that merges the sorted runs with these level numbers. One run would remain after any compaction. */
+  count(runs: readonly { readonly number: number }[]): void {
+    let l0Runs = 0;
+    for (const { number } of runs) if (number === 0) l0Runs++;
+    const extra = Math.min(l0Runs, runs.length - 1);
     if (extra > 0) this.add(extra);
   }
 

@@ -1,28 +1,49 @@
-/** Opens a cursor over the rows of a range that are visible to a reader. */
+/**
+ * Opens cursors over the rows of a range that are visible to a reader. The caller must retain the read state while it uses a cursor.
+ */
 import { SEQ_MAX } from '../../base/limits.js';
+import { FlatCursor, type RowQuery } from '../iterators/flat-cursor.js';
+import { FlatSource } from '../iterators/flat-source.js';
 import { MergingCursor } from '../iterators/merging.js';
 import { VisibleCursor } from '../iterators/visible.js';
 import type { ReadState } from './read-view.js';
 import { checkVersion, familyOf, rangeOf, type ScanOptions } from '../requests.js';
 import { ScanSpan } from './scan-span.js';
-import { openSources } from './sources.js';
+import { openSources, runsFor } from './sources.js';
+import { BlockFeed, UNKNOWN_BYTES } from '../sst/block-feed.js';
 
-/**
- * The cursor sees entries up to `seqMax`, and evaluates expiry at `nowMs`. `options.snapshot` is ignored. The caller must retain
- * `state` while it uses the cursor. @throws CorruptionError, IoError, RangeError for bad bounds
- */
-export function openVisible(
-  state: ReadState,
-  options: ScanOptions,
-  seqMax: number,
-  nowMs: number,
-): VisibleCursor {
-  const range = rangeOf(familyOf(options), options);
+/** The query sees entries up to `seqMax`, and evaluates expiry at `nowMs`. `options.snapshot` is ignored. @throws RangeError */
+export function rowQueryOf(options: ScanOptions, seqMax: number, nowMs: number): RowQuery {
+  const { lower, upper } = rangeOf(familyOf(options), options);
   const versionMax = checkVersion(options.version) ?? SEQ_MAX;
-  const span = new ScanSpan(range.lower, range.upper);
-  const merge = new MergingCursor(openSources(state, span, options.limit));
+  const limit = options.limit ?? Number.POSITIVE_INFINITY;
+  return { lower, upper, seqMax, versionMax, nowMs, limit };
+}
+
+/** Opens the general cursor, which moves in both directions. @throws CorruptionError, IoError */
+export function openVisible(state: ReadState, query: RowQuery): VisibleCursor {
+  const { lower, upper, seqMax, versionMax, nowMs, limit } = query;
+  const merge = new MergingCursor(openSources(state, new ScanSpan(lower, upper), limit));
   const tombstones = state.rangeTombstones();
-  const { lower, upper } = range;
-  // Avoid { ...range } here. V8 would add the other properties one by one, which costs as much as reading a row or two.
   return new VisibleCursor(merge, { lower, upper, seqMax, versionMax, nowMs, tombstones });
+}
+
+/** Opens the flat cursor, which is faster but moves only forward. @throws CorruptionError, IoError */
+export function openFlat(state: ReadState, query: RowQuery): FlatCursor {
+  const { lower, upper, limit } = query;
+  const { entries, l0Seeks } = state.tree;
+  const runs = runsFor(state.tree, new ScanSpan(lower, upper));
+  const sources = [FlatSource.ofMemtable(0, state.active.memtable.openCursor())];
+  for (const { memtable } of state.sealed) {
+    sources.push(FlatSource.ofMemtable(sources.length, memtable.openCursor()));
+  }
+  for (const run of runs) {
+    // Assume that the rows are spread over the runs in proportion to their size.
+    const expectedBytes =
+      limit === Number.POSITIVE_INFINITY
+        ? UNKNOWN_BYTES
+        : Math.floor((Math.max(0, limit - 1) * run.dataBytes) / Math.max(1, entries));
+    sources.push(FlatSource.ofRun(sources.length, run, new BlockFeed(upper, expectedBytes)));
+  }
+  return new FlatCursor(sources, state.rangeTombstones(), query, () => l0Seeks.count(runs));
 }

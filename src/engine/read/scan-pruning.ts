@@ -53,19 +53,7 @@ export class ScanPruning {
     };
   }
 
-  /** Returns false if the table certainly has no entry in the range. @throws CorruptionError, IoError if its filter has to be read */
-  mayHold(table: Table, span: ScanSpan): boolean {
-    const { counters } = this;
-    const { lower, upper } = table.meta;
-    counters.candidates++;
-    if (compareArrays(upper, span.lower) <= 0 || compareArrays(lower, span.upper) >= 0) {
-      counters.pruned++;
-      return false;
-    }
-    return this.#filterMayHold(table, span);
-  }
-
-  /** Like `mayHold`, for a level. Only the tables that overlap the range are checked. */
+  /** Returns false if the level certainly has no entry in the range. @throws CorruptionError, IoError if a filter has to be read */
   levelMayHold(level: Level, span: ScanSpan): boolean {
     const { tables } = level;
     const first = level.indexFor(span.lower, 0, span.lower.length);

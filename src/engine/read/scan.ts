@@ -6,20 +6,19 @@
  * skipped: the scan returns the rows before it and then throws.
  */
 import type { Clock } from '../../base/env.js';
+import { KIND_VALUE_POINTER } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
-import { type Row, RowBatch } from '../iterators/row-batch.js';
-import { VisibleCursor } from '../iterators/visible.js';
 import { keySuccessor } from '../key.js';
 import type { Hold } from './read-view.js';
 import { boundOf, familyOf, isLimit, type Key, type ScanOptions } from '../requests.js';
+import type { ReusedRows } from './reused-row.js';
+import { OwnedRows, type Row, type RowMaker } from './row.js';
 import type { ValueMemory } from './value-memory.js';
 import type { ValueLogReader } from '../vlog/reader.js';
 
 /** Rows between two turns of the event loop of an async scan. */
 const CHUNK_ROWS = 256;
-/** The scan reads rows ahead in batches of at most this size. With a higher limit or none, it starts with a small batch. */
-const BATCH_ROWS_MAX = 128;
-const BATCH_ROWS_FIRST = 8;
+const EMPTY = new Uint8Array(0);
 /** The shared result of an exhausted iterator. */
 const DONE: IteratorResult<Row, void> = Object.freeze({ done: true, value: undefined });
 
@@ -51,28 +50,25 @@ export interface ScanIterator<T> extends Iterator<T, void, void> {
 
 export class Scan implements Iterable<Row>, AsyncIterable<Row> {
   readonly #cursor: EntryCursor;
-  /** The same cursor, when rows may be read ahead of the caller. */
-  readonly #ahead: VisibleCursor | undefined;
   readonly #plan: ScanPlan;
+  readonly #valueLog: ValueLogReader;
   readonly #clock: Clock;
   readonly #hold: Hold;
-  /** The rows that were read ahead. Those from index #at on have not been returned yet. */
-  readonly #batch: RowBatch;
-  readonly #memory: ValueMemory;
-  #at: number;
-  #batchRows: number;
-  /** An error to throw after the last row of the batch, and on every later call. It is wrapped because any value can be thrown. */
+  readonly #owned: OwnedRows;
+  readonly #reused: ReusedRows | undefined;
+  /** The error that ended the scan, which every later call throws again. It is wrapped because any value can be thrown. */
   #failure: { readonly error: unknown } | undefined;
   /** Rows that may still be handed out. */
   #left: number;
   #isStarted: boolean;
   /** The encoded key of the last seek, or undefined to start at the first row of the range. */
   #target: Uint8Array | undefined;
-  /** The cursor has come to its end. */
-  #isOver: boolean;
   #isClosed: boolean;
 
-  /** Created by `Db.scan()` and `Transaction.scan()`. `cursor` yields one entry per key, and `hold` pins its sources. */
+  /**
+   * Created by `Db.scan()` and `Transaction.scan()`. `cursor` yields one entry per key, and `hold` pins its sources. `reused` is
+   * given for a scan with `reuse: true`.
+   */
   constructor(
     cursor: EntryCursor,
     plan: ScanPlan,
@@ -80,66 +76,66 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
     memory: ValueMemory,
     clock: Clock,
     hold: Hold,
+    reused?: ReusedRows,
   ) {
     this.#cursor = cursor;
-    this.#ahead = cursor instanceof VisibleCursor && !plan.isReverse ? cursor : undefined;
     this.#plan = plan;
+    this.#valueLog = valueLog;
     this.#clock = clock;
     this.#hold = hold;
-    this.#batch = new RowBatch(valueLog, memory, plan.isKeysOnly);
-    this.#memory = memory;
-    this.#at = 0;
-    this.#batchRows = plan.limit <= BATCH_ROWS_MAX ? plan.limit : BATCH_ROWS_FIRST;
+    this.#owned = new OwnedRows(memory);
+    this.#reused = reused;
     this.#failure = undefined;
     this.#left = plan.limit;
     this.#isStarted = false;
     this.#target = undefined;
-    this.#isOver = false;
     this.#isClosed = false;
   }
 
   /** The next row, or undefined at the end (the scan is closed then). @throws CorruptionError, IoError */
   next(): Row | undefined {
-    if (this.#at === this.#batch.rows.length) this.#memory.restart();
-    const row = this.#advance();
-    if (row === undefined) this.#throwFailure();
-    return row;
-  }
-
-  /** Returns the next row, or undefined at the end or after a failure. */
-  #advance(): Row | undefined {
-    if (this.#isClosed) {
-      this.#memory.finish();
-      return undefined;
-    }
-    if (this.#hold.isReleased) throw this.#hold.refusal('scan on');
-    if (this.#at === this.#batch.rows.length) this.#fill();
-    const row = this.#batch.rows[this.#at];
-    if (row === undefined) {
-      this.#end();
-      return undefined;
-    }
-    this.#at++;
-    // Rows are copies, so the sources can be released as soon as the limit is reached, without waiting for another call.
-    this.#left--;
-    if (this.#left === 0) this.#end();
-    return row;
+    return this.nextAs(this.#reused ?? this.#owned);
   }
 
   /**
-   * Returns the next `count` rows, or fewer if the scan ends. If a read fails, this throws and does not return the rows before
-   * the failure; iterate row by row to get those. @throws CorruptionError, IoError
+   * Like `next`, but `maker` makes the row straight from the cursor's bytes. If the maker throws, the row counts as read and the scan
+   * can continue. @internal
+   */
+  nextAs<T>(maker: RowMaker<T>): T | undefined {
+    if (this.#isClosed) return this.#afterEnd();
+    if (this.#hold.isReleased) throw this.#hold.refusal('scan on');
+    const cursor = this.#cursor;
+    let value: Uint8Array | undefined;
+    try {
+      if (this.#left > 0) this.#step();
+      if (this.#left > 0 && cursor.valid) value = this.#separateValue();
+    } catch (error) {
+      this.#failure = { error };
+    }
+    if (this.#left === 0 || this.#failure !== undefined || !cursor.valid) {
+      this.#end();
+      return this.#afterEnd();
+    }
+    if (--this.#left > 0) return maker.rowOf(cursor, value);
+    // The row is a copy, so the sources can be released as soon as the limit is reached, without waiting for another call.
+    try {
+      return maker.rowOf(cursor, value);
+    } finally {
+      this.#end();
+    }
+  }
+
+  /**
+   * Returns the next `count` rows, or fewer if the scan ends. The caller owns them, even with `reuse: true`. If a read fails, this
+   * throws and does not return the rows before the failure; iterate row by row to get those. @throws CorruptionError, IoError
    */
   take(count: number): Row[] {
     const rows: Row[] = [];
-    if (this.#at === this.#batch.rows.length) this.#memory.restart();
-    if (!this.#isStarted && count > 0) this.#batchRows = Math.min(count, BATCH_ROWS_MAX);
     while (rows.length < count) {
-      const row = this.#advance();
+      const row = this.nextAs(this.#owned);
       if (row === undefined) break;
       rows.push(row);
     }
-    if (rows.length < count) this.#throwFailure();
     return rows;
   }
 
@@ -153,13 +149,6 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
     if (this.#isClosed) return;
     this.#target = this.#plan.isReverse ? keySuccessor(target) : target;
     this.#isStarted = false;
-    this.#isOver = false;
-    // Discard the rows that were read ahead, and any failure among them.
-    this.#failure = undefined;
-    this.#at = 0;
-    this.#batch.reset(0);
-    // A caller that seeks usually reads only a few rows before it seeks again.
-    this.#batchRows = 1;
   }
 
   [Symbol.iterator](): ScanIterator<Row> {
@@ -182,10 +171,7 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
 
   /** Releases the scan's sources. Idempotent. */
   close(): void {
-    if (this.#isClosed) return;
-    // The caller never reached the failed row, so the failure is not reported.
-    this.#failure = undefined;
-    this.#end();
+    if (!this.#isClosed) this.#end();
   }
 
   [Symbol.dispose](): void {
@@ -197,28 +183,19 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
     this.#hold.release();
   }
 
-  #throwFailure(): void {
+  /** Answers a request for a row after the scan has ended. The previous row is no longer valid then, so its memory is free. */
+  #afterEnd(): undefined {
+    this.#reused?.finish();
     if (this.#failure !== undefined) throw this.#hold.reasonOf('scan on', this.#failure.error);
+    return undefined;
   }
 
-  /** Refills the batch. The batch stays empty at the end of the range, or when the next row cannot be read. */
-  #fill(): void {
-    const batch = this.#batch;
-    this.#at = 0;
-    batch.reset(this.#ahead === undefined ? 1 : Math.min(this.#batchRows, this.#left));
-    if (this.#left === 0 || this.#isOver || this.#failure !== undefined) return;
-    try {
-      this.#step();
-      if (this.#cursor.valid) {
-        batch.add(this.#cursor);
-        this.#batchRows = Math.min(2 * this.#batchRows, BATCH_ROWS_MAX);
-        if (this.#ahead === undefined || batch.isFull) return;
-        this.#ahead.take(batch);
-      }
-      this.#isOver = !this.#cursor.valid;
-    } catch (error) {
-      this.#failure = { error };
-    }
+  /** Returns the value of the current row, unless that is to be taken from the cursor. @throws CorruptionError, IoError */
+  #separateValue(): Uint8Array | undefined {
+    if (this.#plan.isKeysOnly) return EMPTY;
+    const cursor = this.#cursor;
+    if (cursor.kind !== KIND_VALUE_POINTER) return undefined;
+    return this.#valueLog.read(cursor.valueBytes, cursor.valueStart);
   }
 
   #step(): void {

@@ -1,19 +1,25 @@
-/** Opens the cursors that a scan merges: one for each memtable, L0 run and level that may have matching entries, newest first. */
+/** Selects the sources that a scan merges, and opens the general cursor of each: memtables first, then the sorted runs, newest first. */
 import { KIB } from '../../base/limits.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { RunCursor } from '../iterators/run-cursor.js';
 import type { ReadState } from './read-view.js';
 import type { ScanSpan } from './scan-span.js';
 import type { TableCursorOptions } from '../sst/table-cursor.js';
-import { dataBytes } from '../table-meta.js';
-import type { Level, OpenTable } from '../tree-version.js';
+import type { Level, OpenTable, TreeVersion } from '../tree-version.js';
 
 /** Small enough that the data stays in the CPU cache until its values are copied. */
 const READAHEAD_BYTES = 64 * KIB;
 
+/** Returns the sorted runs that may have entries within `span`. @throws CorruptionError, IoError if a filter has to be read */
+export function runsFor({ sortedRuns, pruning }: TreeVersion, span: ScanSpan): Level[] {
+  const runs: Level[] = [];
+  for (const run of sortedRuns) if (pruning.levelMayHold(run, span)) runs.push(run);
+  return runs;
+}
+
 /**
  * The caller must retain `state` while it uses the cursors, and must use them only within `span`, if given. `rows` is the most
- * that the caller will read. If this function throws, it leaves no cursor open.
+ * that the caller will read. A cursor opens a table only when it reaches it.
  * @throws CorruptionError, IoError
  */
 export function openSources(
@@ -21,38 +27,20 @@ export function openSources(
   span?: ScanSpan,
   rows = Number.POSITIVE_INFINITY,
 ): EntryCursor[] {
-  const { runs, disjointRuns, levels, pruning, l0Seeks, entries } = state.tree;
-  // Assume that the rows are spread over the tables in proportion to their size.
-  const optionsFor = (bytes: number): TableCursorOptions => ({
-    readaheadBytes: READAHEAD_BYTES,
-    expectedBytes: rows < Number.POSITIVE_INFINITY ? (rows * bytes) / entries : undefined,
-  });
+  const { tree } = state;
+  const runs = span === undefined ? tree.sortedRuns : runsFor(tree, span);
+  if (span !== undefined) tree.l0Seeks.count(runs);
   const sources: EntryCursor[] = [state.active.memtable.openCursor()];
-  try {
-    for (const memtable of state.sealed) sources.push(memtable.memtable.openCursor());
-    const memtables = sources.length;
-    // If the L0 tables are disjoint, treat them as one sorted run, so that each is opened only when the cursor reaches it.
-    const sorted = disjointRuns === undefined ? levels : [disjointRuns, ...levels];
-    for (const run of disjointRuns === undefined ? runs : []) {
-      if (span === undefined || pruning.mayHold(run, span))
-        sources.push(run.reader.newCursor(optionsFor(dataBytes(run.meta))));
-    }
-    let deeperRuns = 0;
-    for (const level of sorted) {
-      if (span !== undefined && !pruning.levelMayHold(level, span)) continue;
-      sources.push(cursorOver(level, optionsFor(level.dataBytes)));
-      if (level.number > 0) deeperRuns++;
-    }
-    if (span !== undefined) l0Seeks.count(sources.length - memtables - deeperRuns, deeperRuns);
-    return sources;
-  } catch (error) {
-    // Each cursor pins its table's index until it is closed, and the caller will never see these cursors.
-    for (const source of sources) source.close();
-    throw error;
+  for (const { memtable } of state.sealed) sources.push(memtable.openCursor());
+  for (const run of runs) {
+    // Assume that the rows are spread over the runs in proportion to their size.
+    const expectedBytes =
+      rows < Number.POSITIVE_INFINITY ? (rows * run.dataBytes) / tree.entries : undefined;
+    sources.push(cursorOver(run, { readaheadBytes: READAHEAD_BYTES, expectedBytes }));
   }
+  return sources;
 }
 
-function cursorOver(level: Level, options: TableCursorOptions): EntryCursor {
-  const { tables, metas } = level;
+function cursorOver({ tables, metas }: Level, options: TableCursorOptions): EntryCursor {
   return new RunCursor(metas, (index) => (tables[index] as OpenTable).reader.newCursor(options));
 }

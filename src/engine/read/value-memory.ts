@@ -10,10 +10,9 @@
  * Ballast costs time too, so callers that allocate heap objects anyway use less of it.
  */
 import { KIB } from '../../base/limits.js';
-import type { BufferPool } from '../cache/buffer-pool.js';
 
 /** V8 keeps the bytes of a typed array of at most this length on its own heap, which is cheapest. */
-const HEAP_VALUE_MAX = 64;
+export const HEAP_VALUE_MAX = 64;
 /** One ballast array is allocated per this many bytes of values. */
 const PACE_BYTES = 64 * KIB;
 /** The length of a ballast array. Each element takes 8 bytes. */
@@ -55,16 +54,6 @@ export class ValueMemory {
     return copy;
   }
 
-  /** Signals that the values returned so far are no longer in use. Only ReusedMemory acts on it. */
-  restart(): void {
-    // Nothing to do: each value has its own memory.
-  }
-
-  /** Signals that no more values will be requested. Only ReusedMemory acts on it. */
-  finish(): void {
-    // Nothing to do: the callers own the memory.
-  }
-
   /** Returns zeroed memory that the caller owns. */
   fresh(length: number): Uint8Array {
     if (length > HEAP_VALUE_MAX) this.#pace(length);
@@ -83,49 +72,5 @@ export class ValueMemory {
     this.#bytes = 0;
     const words = length < VALUE_LARGE ? this.#ballastWords : this.#largeBallastWords;
     this.ballast = new Array<undefined>(words);
-  }
-}
-
-const NO_BYTES = new Uint8Array(0);
-/** Large enough for the values of one batch of rows, including its last value, which may exceed the batch's byte limit. */
-const REUSED_BYTES = 64 * KIB;
-
-/**
- * The allocator of scans with `reuse: true`. It copies values into one reused buffer, because a new ArrayBuffer costs several
- * times as much as copying 1000 bytes. A value that does not fit gets its own memory.
- */
-export class ReusedMemory extends ValueMemory {
-  readonly #pool: BufferPool;
-  /** Empty until it is needed. */
-  #buffer: Uint8Array;
-  #at: number;
-
-  constructor(pool: BufferPool) {
-    super(ROW_BALLAST_WORDS);
-    this.#pool = pool;
-    this.#buffer = NO_BYTES;
-    this.#at = 0;
-  }
-
-  /** Starts overwriting the buffer from its beginning. */
-  override restart(): void {
-    this.#at = 0;
-  }
-
-  override finish(): void {
-    this.#pool.give(this.#buffer);
-    this.#buffer = NO_BYTES;
-  }
-
-  override copyOf(source: Uint8Array, start: number, length: number): Uint8Array {
-    if (length <= HEAP_VALUE_MAX) return super.copyOf(source, start, length);
-    if (this.#buffer.length === 0) this.#buffer = this.#pool.take(REUSED_BYTES);
-    const at = this.#at;
-    const buffer = this.#buffer;
-    if (at + length > buffer.length) return super.copyOf(source, start, length);
-    buffer.set(source.subarray(start, start + length), at);
-    // Align to 8 bytes, so that a value can be viewed as an array of numbers.
-    this.#at = (at + length + 7) & ~7;
-    return new Uint8Array(buffer.buffer, buffer.byteOffset + at, length);
   }
 }

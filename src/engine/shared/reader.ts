@@ -12,7 +12,8 @@ import { isSharedMemory } from '../../base/realms.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { FAMILY_DEFAULT, KeyBuffer } from '../key.js';
 import { resolveOptions } from '../options.js';
-import { openVisible } from '../read/open-visible.js';
+import { openFlat, openVisible, rowQueryOf } from '../read/open-visible.js';
+import { ReusedRows } from '../read/reused-row.js';
 import { limitsOf } from '../read/read-limits.js';
 import { Hold, PointReader, type ReadLimits, type ReadState } from '../read/read-view.js';
 import {
@@ -27,7 +28,7 @@ import {
 } from '../requests.js';
 import { Scan, scanPlanOf } from '../read/scan.js';
 import { type Snapshot, SnapshotRegistry } from '../read/snapshot.js';
-import { ReusedMemory, ROW_BALLAST_WORDS, ValueMemory } from '../read/value-memory.js';
+import { ROW_BALLAST_WORDS, ValueMemory } from '../read/value-memory.js';
 import type { LookupResult } from '../sst/lookup-result.js';
 import { StateFollower, type FollowerOptions } from './follower.js';
 import { type DbHandle, GREETING, type SeeksMessage, SHARED_FORMAT } from './messages.js';
@@ -229,13 +230,14 @@ export class Reader {
     const state = this.#begin('scan');
     try {
       const { seq, atMs } = this.#limitsOf(options);
-      const cursor = openVisible(state, options, seq, atMs === 0 ? this.#env.clock.nowMs() : atMs);
+      const query = rowQueryOf(options, seq, atMs === 0 ? this.#env.clock.nowMs() : atMs);
+      const cursor = plan.isReverse ? openVisible(state, query) : openFlat(state, query);
       const { epoch, tree } = this.#follower;
       const control = this.#control;
       const hold = new EpochHold(state, cursor, this.#holds, epoch, control, () => this.#end());
       const { buffers } = this.#follower.blockCache;
-      const memory = options.reuse === true ? new ReusedMemory(buffers) : this.#rowMemory;
-      return new Scan(cursor, plan, tree.valueLog, memory, this.#env.clock, hold);
+      const reused = options.reuse === true ? new ReusedRows(this.#rowMemory, buffers) : undefined;
+      return new Scan(cursor, plan, tree.valueLog, this.#rowMemory, this.#env.clock, hold, reused);
     } catch (error) {
       throw reasonOf(this.#control, 'scan', error);
     } finally {

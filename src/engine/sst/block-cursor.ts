@@ -1,6 +1,6 @@
 /**
- * A cursor inside one data block: the decoding half of TableCursor, which extends it over all blocks (one
- * object, so that a move touches one set of fields). The current key is rebuilt in a private buffer.
+ * A cursor inside one data block. It is the decoding half of TableCursor and FlatSource, which extend it over all blocks, so that a
+ * move touches the fields of only one object. The current key is rebuilt in a private buffer.
  *
  * Invariants: while positioned, entriesStart <= entryAt <= nextAt <= limit, values end at entriesStart, and
  * keyBytes[0, keyLength) is the key of the entry at entryAt. Anything else in the block is corruption:
@@ -15,7 +15,6 @@ import {
   KIND_VALUE_POINTER,
   NO_EXPIRY,
 } from '../entry.js';
-import type { RowBatch } from '../iterators/row-batch.js';
 import {
   entriesEnd,
   findRestart,
@@ -57,7 +56,7 @@ export abstract class BlockCursor {
   protected isSameKey = false;
 
   /** Added to stored sequence numbers. It is 0 except in external tables. */
-  protected readonly seqBase: number;
+  protected seqBase: number;
 
   constructor(seqBase = 0) {
     this.seqBase = seqBase;
@@ -141,15 +140,6 @@ export abstract class BlockCursor {
   /** To the newest entry of the next key; false at the end of the block. */
   protected nextKeyInBlock(): boolean {
     while (this.parseEntry()) if (!this.isSameKey) return true;
-    return false;
-  }
-
-  /** Implements EntryCursor.nextKeyInto within this block. Returns false at the end of the block. */
-  protected nextKeysInBlock(batch: RowBatch): boolean {
-    while (this.parseEntry()) {
-      if (this.isSameKey) continue;
-      if (!batch.addPlain(this) || batch.isFull) return true;
-    }
     return false;
   }
 

@@ -1,10 +1,8 @@
 /**
- * A bidirectional cursor over all entries of one table, in internal order.
+ * A bidirectional cursor over all entries of one table, in internal order. Forward scans use iterators/flat-source.ts instead.
  *
  * The cursor exposes only private memory. It copies a cached block (0.1 us for 4 KiB), so that no eviction can change a key or
- * value before the next move. The exception is filling a row batch, which reads the cached block in place: nothing else runs
- * meanwhile, and the rows are copies. After a full batch the cursor may still point into the cache (#isLent). Only its key is
- * valid then, and the next move copies or rereads the block.
+ * value before the next move.
  *
  * Uncached blocks are read with readahead: `expectedBytes` if that is known, otherwise 16 KiB, doubling with each further read in
  * the same direction, up to `readaheadBytes`. Cached blocks are skipped unless a few of them lie between uncached ones. Only the
@@ -18,7 +16,6 @@ import { KIB } from '../../base/limits.js';
 import type { BlockCache } from '../cache/block-cache.js';
 import type { BlockOwner } from '../cache/block-owner.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
-import type { RowBatch } from '../iterators/row-batch.js';
 import { BlockCursor } from './block-cursor.js';
 import type { BlockIndex } from './block-index.js';
 import { CODEC_NONE } from './codec.js';
@@ -72,10 +69,6 @@ export class TableCursor extends BlockCursor implements EntryCursor {
   #bytesSinceSeek = 0;
   /** The first block since the seek. */
   #seekBlock = -1;
-  /** True if the current block is borrowed from the cache instead of copied. */
-  #isLent = false;
-  /** True while a batch is being filled, when cached blocks may be borrowed. */
-  #mayBorrow = false;
   #isClosed = false;
 
   /** Made by TableReader.newCursor. */
@@ -150,37 +143,16 @@ export class TableCursor extends BlockCursor implements EntryCursor {
   }
 
   next(): void {
-    if (this.#isLent) this.#takeBlock();
     if (!this.parseEntry()) this.#enterNext();
   }
 
   prev(): void {
-    if (this.#isLent) this.#takeBlock();
     if (!this.prevInBlock()) this.#enterPrevious();
   }
 
   /** To the first entry of the next key: skips older versions of the current one. Requires valid. */
   nextKey(): void {
-    if (this.#isLent) this.#takeBlock();
     if (!this.nextKeyInBlock()) this.#enterNextKey();
-  }
-
-  nextKeyInto(batch: RowBatch): void {
-    if (this.#isLent) this.#takeBlock();
-    this.#mayBorrow = true;
-    try {
-      this.#fillBatch(batch);
-    } finally {
-      this.#mayBorrow = false;
-    }
-    if (this.#isLent && this.valid && !batch.isFull) this.#takeBlock();
-  }
-
-  #fillBatch(batch: RowBatch): void {
-    while (!this.nextKeysInBlock(batch)) {
-      this.#enterNextKey();
-      if (!this.valid || !batch.addPlain(this) || batch.isFull) return;
-    }
   }
 
   close(): void {
@@ -251,7 +223,6 @@ export class TableCursor extends BlockCursor implements EntryCursor {
   /** Makes a block current, before its first entry. */
   #enter(block: number, isForward: boolean): void {
     this.#block = block;
-    this.#isLent = false;
     if (this.#seekBlock === -1) this.#seekBlock = block;
     const slot = this.#owner.id === -1 ? -1 : (this.#owner.slots[block] as number);
     if (slot >= 0) {
@@ -270,27 +241,9 @@ export class TableCursor extends BlockCursor implements EntryCursor {
     cache.touch(slot, this.#owner.levelClass);
     const length = cache.lengthOf(slot);
     const start = cache.startOf(slot);
-    if (this.#mayBorrow) {
-      this.openBlock(cache.bytesOf(slot), start, length);
-      this.#isLent = true;
-      return;
-    }
     this.#takeRestored(length);
     copyBytes(cache.bytesOf(slot), start, this.#restored, 0, length);
     this.openBlock(this.#restored, 0, length);
-  }
-
-  /** Replaces the borrowed block with a private copy and keeps the position. The borrowed block may have been evicted. */
-  #takeBlock(): void {
-    const { blockStart, entryAt, keyLength } = this;
-    const { nextAt, nextValueAt, valueStart } = this;
-    this.#enter(this.#block, true);
-    const by = this.blockStart - blockStart;
-    this.keyLength = keyLength;
-    this.entryAt = entryAt + by;
-    this.nextAt = nextAt + by;
-    this.nextValueAt = nextValueAt + by;
-    this.valueStart = valueStart + by;
   }
 
   /** Reads `block` and as many neighbours in the direction of travel as the readahead allows. */

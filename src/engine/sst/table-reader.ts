@@ -15,6 +15,7 @@ import { BlockOwner } from '../cache/block-owner.js';
 import type { KeyBuffer } from '../key.js';
 import type { RangeTombstone } from '../range-tombstones.js';
 import { type TableMeta, valueLogBytes } from '../table-meta.js';
+import type { PinnedTable } from './block-feed.js';
 import { BlockIndex } from './block-index.js';
 import {
   isDataBlock,
@@ -356,6 +357,14 @@ export class TableReader {
     this.wasIndexUsed = true;
     loaded.hold();
     return new TableCursor(this.#file, loaded, this.#cache, this.#owner, this.#seqBase, options);
+  }
+
+  /** Returns the parts that a BlockFeed reads. The caller must release the index before it closes the table. */
+  pin(): PinnedTable {
+    const index = this.#loaded ?? this.#load();
+    this.wasIndexUsed = true;
+    index.hold();
+    return { file: this.#file, index, cache: this.#cache, owner: this.#owner };
   }
 
   /** Like newCursor, but for one sequential pass over all entries. It loads neither the filter nor the separators. */

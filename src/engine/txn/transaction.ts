@@ -22,8 +22,7 @@ import {
 } from '../../base/errors.js';
 import type { AsyncPointReader } from '../async/async-point-reader.js';
 import { DbIterator } from '../read/db-iterator.js';
-import { MergingCursor } from '../iterators/merging.js';
-import { VisibleCursor } from '../iterators/visible.js';
+import { TurningCursor } from '../read/turning-cursor.js';
 import { FAMILY_DEFAULT, type KeyBuffer } from '../key.js';
 import { type RangeOptions, rangeToClear } from '../key-range.js';
 import type { Durability, Options } from '../options.js';
@@ -48,8 +47,6 @@ import {
 } from '../requests.js';
 import { Scan, scanPlanOf } from '../read/scan.js';
 import type { Snapshot } from '../read/snapshot.js';
-import { ScanSpan } from '../read/scan-span.js';
-import { openSources } from '../read/sources.js';
 import type { ValueMemory } from '../read/value-memory.js';
 import { LookupResult } from '../sst/lookup-result.js';
 import type { ValueLogReader } from '../vlog/reader.js';
@@ -491,16 +488,15 @@ export class Transaction {
     return { cursor, hold: new Hold(state, cursor, this.#holds) };
   }
 
-  #openRows(state: ReadState, lower: Uint8Array, upper: Uint8Array, limit?: number): VisibleCursor {
-    const sources = openSources(state, new ScanSpan(lower, upper), limit);
-    return new VisibleCursor(new MergingCursor(sources), {
-      lower,
-      upper,
-      seqMax: this.snapshot.seq,
-      versionMax: this.#versionMax,
-      nowMs: this.snapshot.createdMs,
-      tombstones: state.rangeTombstones(),
-    });
+  #openRows(
+    state: ReadState,
+    lower: Uint8Array,
+    upper: Uint8Array,
+    limit = Infinity,
+  ): TurningCursor {
+    const { seq: seqMax, createdMs: nowMs } = this.snapshot;
+    const versionMax = this.#versionMax;
+    return new TurningCursor(state, { lower, upper, seqMax, versionMax, nowMs, limit });
   }
 
   #encode(call: string, key: Key, options: TxnReadOptions | undefined): KeyBuffer {

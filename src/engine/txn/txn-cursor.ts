@@ -15,8 +15,6 @@ import { assert } from '../../base/assert.js';
 import { compareArrays, compareBytes } from '../../base/bytes.js';
 import { KIND_PUT, NO_EXPIRY } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
-import type { RowBatch } from '../iterators/row-batch.js';
-import type { VisibleCursor } from '../iterators/visible.js';
 import { keySuccessor } from '../key.js';
 import { EMPTY } from '../requests.js';
 import { type KeySpan, spanOf } from './key-spans.js';
@@ -56,7 +54,7 @@ export class TxnCursor implements EntryCursor {
   valueStart: number;
   valueLength: number;
 
-  readonly #rows: VisibleCursor;
+  readonly #rows: EntryCursor;
   readonly #options: TxnCursorOptions;
   readonly #own: readonly PendingWrite[];
   /** The own writes within the bounds: [#from, #to). */
@@ -70,7 +68,7 @@ export class TxnCursor implements EntryCursor {
   #isOver: boolean;
   #span: ReadSpan | undefined;
 
-  constructor(rows: VisibleCursor, options: TxnCursorOptions) {
+  constructor(rows: EntryCursor, options: TxnCursorOptions) {
     this.valid = false;
     this.keyBytes = EMPTY;
     this.keyStart = 0;
@@ -159,11 +157,6 @@ export class TxnCursor implements EntryCursor {
 
   /** One entry per key is shown, so this is `next`. */
   nextKey(): void {
-    this.next();
-  }
-
-  /** Does not read ahead into the batch, because rows that the caller never sees would enter the read set. */
-  nextKeyInto(_batch: RowBatch): void {
     this.next();
   }
 

@@ -19,7 +19,7 @@ import { assert } from '../../base/assert.js';
 import { NokvError } from '../../base/errors.js';
 import { KEY_BYTES_MAX, LINE_BYTES_MAX, MIB } from '../../base/limits.js';
 import { jsonErrorReason } from '../../base/secrets.js';
-import type { Row } from '../../engine/iterators/row-batch.js';
+import type { Row } from '../../engine/read/row.js';
 
 /** A row to write. A string stands for its UTF-8 bytes. */
 export interface ParsedRow {

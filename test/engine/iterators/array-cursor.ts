@@ -2,7 +2,6 @@
 import { compareArrays } from '../../../src/base/bytes.js';
 import { viewlessKey, type ModelEntry } from '../model-entry.js';
 import type { EntryCursor } from '../../../src/engine/iterators/entry-cursor.js';
-import type { RowBatch } from '../../../src/engine/iterators/row-batch.js';
 
 export class ArrayCursor implements EntryCursor {
   valid = false;
@@ -16,17 +15,15 @@ export class ArrayCursor implements EntryCursor {
   valueBytes = new Uint8Array(0);
   valueStart = 0;
   valueLength = 0;
-  readonly #addsRows: boolean;
   isClosed = false;
   /** A move to the entry at this index fails, as that to a damaged block does. */
   brokenAt: number | undefined = undefined;
   readonly #entries: readonly ModelEntry[];
   #at = -1;
 
-  /** `entries` in internal order. With `addsRows` rows are added to batches. */
-  constructor(entries: readonly ModelEntry[], addsRows = false) {
+  /** `entries` in internal order. */
+  constructor(entries: readonly ModelEntry[]) {
     this.#entries = entries;
-    this.#addsRows = addsRows;
   }
 
   seek(key: Uint8Array, start: number, length: number): void {
@@ -68,11 +65,6 @@ export class ArrayCursor implements EntryCursor {
     )
       at++;
     this.#show(at);
-  }
-
-  nextKeyInto(batch: RowBatch): void {
-    do this.nextKey();
-    while (this.#addsRows && this.valid && batch.addPlain(this) && !batch.isFull);
   }
 
   close(): void {

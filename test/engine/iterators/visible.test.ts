@@ -5,14 +5,12 @@ import { SEQ_MAX } from '../../../src/base/limits.js';
 import type { Prng } from '../../../src/base/prng.js';
 import { KIND_PUT, NO_EXPIRY } from '../../../src/engine/entry.js';
 import { MergingCursor } from '../../../src/engine/iterators/merging.js';
-import { RowBatch } from '../../../src/engine/iterators/row-batch.js';
 import { VisibleCursor } from '../../../src/engine/iterators/visible.js';
 import {
   type RangeTombstone,
   RangeTombstones,
   type TombstoneSet,
 } from '../../../src/engine/range-tombstones.js';
-import { ValueMemory } from '../../../src/engine/read/value-memory.js';
 import {
   compareEntries,
   entryAt,
@@ -27,9 +25,6 @@ import {
 import { ArrayCursor } from './array-cursor.js';
 
 const KEYS = 10;
-/** Histories have no value pointers. */
-const NO_VALUE_LOG = { read: (): Uint8Array => expect.fail() };
-const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
 
 interface Scene {
   readonly cursor: VisibleCursor;
@@ -53,12 +48,7 @@ function scene(random: Prng): Scene {
   const upper = random.chance(1, 2) ? keyOf(keyName(random.below(KEYS))) : undefined;
   const parts: ModelEntry[][] = [[], [], []];
   for (const entry of history.entries) (parts[random.below(3)] as ModelEntry[]).push(entry);
-  const ownedParts = random.below(8);
-  const merge = new MergingCursor(
-    parts.map(
-      (part, i) => new ArrayCursor(part.sort(compareEntries), ((ownedParts >> i) & 1) === 1),
-    ),
-  );
+  const merge = new MergingCursor(parts.map((part) => new ArrayCursor(part.sort(compareEntries))));
   const sources: RangeTombstone[][] = [[], []];
   for (const one of history.tombstones) (sources[random.below(2)] as RangeTombstone[]).push(one);
   const tombstones = sources.map((list) => new RangeTombstones(list));
@@ -85,23 +75,6 @@ describe('VisibleCursor', () => {
         cursor.next();
       }
       expect(cursor.valid).toBe(false);
-    });
-  });
-
-  it('takes the same rows in batches of any size, and stands on the last one', () => {
-    forSeeds(1000, (random) => {
-      const { cursor, rows } = scene(random);
-      const batch = new RowBatch(NO_VALUE_LOG, new ValueMemory(), false);
-      const taken: string[] = [];
-      const fill = (): void => {
-        batch.reset(1 + random.below(8));
-        batch.add(cursor);
-        if (!batch.isFull) cursor.take(batch);
-        for (const row of batch.rows) taken.push(`${text(row.key)}=${text(row.value)}`);
-        if (cursor.valid) expectRow(cursor, rows[taken.length - 1]);
-      };
-      for (cursor.first(); cursor.valid; cursor.valid && cursor.next()) fill();
-      expect(taken).toEqual(rows.map((row) => show(row).replace(/@.*=/, '=')));
     });
   });
 
@@ -172,14 +145,7 @@ describe('VisibleCursor after a failed move', () => {
     ['next, turned', 3, (cursor) => cursor.next()],
     ['prev', -1, (cursor) => cursor.prev()],
     ['prev, turned', 0, (cursor) => cursor.prev()],
-    ['take', 3, (cursor) => takeAll(cursor)],
   ];
-
-  function takeAll(cursor: VisibleCursor): void {
-    const batch = new RowBatch(NO_VALUE_LOG, new ValueMemory(), false);
-    batch.reset(100);
-    cursor.take(batch);
-  }
 
   /** A cursor that stands on b, and came there forward or backward. */
   function onB(tombstones: readonly TombstoneSet[], isForward: boolean) {
@@ -197,7 +163,6 @@ describe('VisibleCursor after a failed move', () => {
     expect(cursor.valid).toBe(false);
     expect(() => cursor.next()).toThrow(AssertionError);
     expect(() => cursor.prev()).toThrow(AssertionError);
-    expect(() => takeAll(cursor)).toThrow(AssertionError);
     expect(cursor.valid).toBe(false);
   }
 

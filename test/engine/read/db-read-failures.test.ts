@@ -3,13 +3,9 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { ClosedError, CorruptionError } from '../../../src/base/errors.js';
 import type { Db } from '../../../src/engine/db.js';
 import type { DbIterator } from '../../../src/engine/read/db-iterator.js';
-import type { EntryCursor } from '../../../src/engine/iterators/entry-cursor.js';
-import type { Row } from '../../../src/engine/iterators/row-batch.js';
-import type { ReadState } from '../../../src/engine/read/read-view.js';
+import type { Row } from '../../../src/engine/read/row.js';
 import type { Scan } from '../../../src/engine/read/scan.js';
-import { openSources } from '../../../src/engine/read/sources.js';
 import { TableReader } from '../../../src/engine/sst/table-reader.js';
-import { ArrayCursor } from '../iterators/array-cursor.js';
 import { type OpenedDb, openSim, text, TINY, WORKDIR } from '../db-fixture.js';
 
 const ROWS = 600;
@@ -222,35 +218,14 @@ describe('a scan', () => {
 });
 
 describe('opening a reader', () => {
-  it('closes the sources that are open when one can not be opened', () => {
-    const open = [new ArrayCursor([]), new ArrayCursor([]), new ArrayCursor([])];
-    const [active, sealed, first] = open.map((cursor) => ({
-      newCursor: () => cursor,
-      openCursor: () => cursor,
-    }));
-    const table = (reader: unknown): unknown => ({ reader, meta: { bytes: 1, valueLog: [] } });
-    const broken = {
-      newCursor: (): EntryCursor => {
-        throw new Error('table: broken');
-      },
-    };
-    const state = {
-      active: { memtable: active },
-      sealed: [{ memtable: sealed }],
-      tree: { runs: [table(first), table(broken)], levels: [], entries: 1 },
-    };
-    expect(() => openSources(state as unknown as ReadState)).toThrow('table: broken');
-    expect(open.map((cursor) => cursor.isClosed)).toEqual([true, true, true]);
-  });
-
   it('leaves nothing open when an option is refused', async () => {
     await db.put('z', '1');
     await db.flush();
-    const opens = vi.spyOn(TableReader.prototype, 'newCursor');
+    const opens = vi.spyOn(TableReader.prototype, 'pin');
     expect(() => db.scan({ version: -1 })).toThrow(RangeError);
     expect(() => db.iterator({ version: -1 })).toThrow(RangeError);
     expect(opens).not.toHaveBeenCalled();
-    db.scan().close();
+    db.scan({ limit: 1 }).next();
     expect(opens).toHaveBeenCalled();
     opens.mockRestore();
   });

@@ -12,7 +12,7 @@ async function openTable(): Promise<OpenedDb> {
   return opened;
 }
 
-describe('Db.scan reads ahead', () => {
+describe('Db.scan reads blocks ahead', () => {
   it('and still hands out every row before the damage, and then the failure', async () => {
     const { db, env } = await openTable();
     const table = env.fs.list(WORKDIR).find((name) => name.endsWith('.sst')) as string;

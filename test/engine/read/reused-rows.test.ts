@@ -1,9 +1,10 @@
+import { inspect } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import type { Db } from '../../../src/engine/db.js';
 import { openSim, rowsOf, text, TINY } from '../db-fixture.js';
 
-/** Short, long, in the value log, and more of them than fit into one batch. */
+/** The values are short, long or in the value log. They come from two tables and the memtable. */
 async function openRows(): Promise<Db> {
   const { db } = await openSim({ ...TINY, autoCompaction: false });
   for (let i = 100; i < 500; i++) {
@@ -54,6 +55,45 @@ describe('rows whose memory is used again', () => {
     expect(rowsOf(db.scan({ gte: 'key400', reuse: true }))).toHaveLength(100);
     expect(text(row?.value)).toBe('110'.padEnd(770, '.'));
     expect(rowsOf(last)).toEqual(rowsOf(db.scan({ limit: 5 })));
+    await db.close();
+  });
+
+  it('are one object, which can be spread, cloned and printed like any row', async () => {
+    const db = await openRows();
+    const [scan, plain] = [db.scan({ gte: 'key110', reuse: true }), db.scan({ gte: 'key111' })];
+    const [first, row, expected] = [scan.next(), scan.next(), plain.next()];
+    expect(row).toBe(first);
+    expect({ ...row }).toEqual(expected);
+    expect(structuredClone(row)).toEqual(expected);
+    expect(inspect(row)).toBe(inspect(expected));
+    await db.close();
+  });
+
+  it.each(['key110', 'key300'])('outlive a scan that is left early (%s)', async (gte) => {
+    const db = await openRows();
+    await db.put('key300', 'in the memtable'.repeat(9));
+    const expected = db.scan({ gte, limit: 1 }).next();
+    const [row] = db.scan({ gte, reuse: true });
+    const value = row?.value;
+    rowsOf(db.scan({ reuse: true }));
+    await db.close();
+    expect({ key: row?.key, value }).toEqual(expected);
+  });
+
+  it('can be overwritten by the caller without harm to the database', async () => {
+    const db = await openRows();
+    await db.put('key300', 'in the memtable'.repeat(9));
+    const expected = rowsOf(db.scan());
+    const scan = db.scan({ reuse: true });
+    for (let i = 0; i < 250; i++) {
+      const row = scan.next();
+      expect(row?.value.byteOffset).toBe(0);
+      for (const bytes of [row?.key, row?.value])
+        new Uint8Array(bytes?.buffer as ArrayBuffer).fill(7);
+    }
+    scan.seek('');
+    expect(rowsOf(scan)).toEqual(expected);
+    expect(rowsOf(db.scan())).toEqual(expected);
     await db.close();
   });
 

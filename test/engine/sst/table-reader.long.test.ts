@@ -2,14 +2,11 @@ import { describe, expect, it } from 'vitest';
 import { compareArrays } from '../../../src/base/bytes.js';
 import { Prng } from '../../../src/base/prng.js';
 import { BlockCache } from '../../../src/engine/cache/block-cache.js';
-import { KIND_PUT, NO_EXPIRY } from '../../../src/engine/entry.js';
-import { RowBatch } from '../../../src/engine/iterators/row-batch.js';
 import { encodeKey, FAMILY_DEFAULT, hashEncodedKey, KeyBuffer } from '../../../src/engine/key.js';
 import { LZ4 } from '../../../src/engine/sst/codec.js';
 import { LookupResult } from '../../../src/engine/sst/lookup-result.js';
 import type { TableBuilderOptions } from '../../../src/engine/sst/table-builder.js';
 import type { TableReader } from '../../../src/engine/sst/table-reader.js';
-import { ValueMemory } from '../../../src/engine/read/value-memory.js';
 import {
   build,
   entryOf,
@@ -185,51 +182,6 @@ describe.each(SHAPES)('TableReader, $name', (shape) => {
     }
     cursor.close();
     cursor.close();
-  });
-
-  it.each(SEEDS)('a cursor adds to a batch what nextKey would show (seed %i)', (seed) => {
-    const random = new Prng(200 + seed);
-    const entries = randomEntries(random, 400, shape.versionsMax, shape.valueMax);
-    const reader = openBuilt(build(entries, shape.options), new BlockCache(shape.cacheBytes));
-    for (let round = 0; round < 40; round++) {
-      const expectedBytes = random.chance(1, 2) ? undefined : random.below(3000);
-      const cursor = reader.newCursor({ expectedBytes });
-      const batch = new RowBatch({ read: () => expect.fail() }, new ValueMemory(), false);
-      const seqMax = random.chance(1, 2) ? MAX : random.below(5000);
-      const end = random.chance(1, 3) ? randomTarget(random) : undefined;
-      const isPlain = (entry: ModelEntry): boolean =>
-        entry.kind === KIND_PUT &&
-        entry.expiresAt === NO_EXPIRY &&
-        entry.seq <= seqMax &&
-        (end === undefined || compareArrays(entry.key, end) < 0);
-      const heads = entries.filter(
-        (entry, i) => i === 0 || compareArrays(entry.key, (entries[i - 1] as ModelEntry).key) > 0,
-      );
-      const from = randomTarget(random);
-      cursor.seek(from, 0, from.length);
-      let at = heads.findIndex((entry) => compareArrays(entry.key, from) >= 0);
-      while (cursor.valid) {
-        expect(entryOf(cursor)).toEqual(heads[at]);
-        const rowsMax = 1 + random.below(20);
-        batch.reset(rowsMax);
-        batch.startRun(seqMax, MAX, end);
-        cursor.nextKeyInto(batch);
-        const added: ModelEntry[] = [];
-        at++;
-        for (; at < heads.length && added.length < rowsMax; at++) {
-          if (!isPlain(heads[at] as ModelEntry)) break;
-          added.push(heads[at] as ModelEntry);
-        }
-        // Of a full batch the last row stays current.
-        if (added.length === rowsMax) at--;
-        expect(batch.rows.map((row) => row.value)).toEqual(added.map((entry) => entry.value));
-        expect(batch.rows.map((row) => encodeKey(FAMILY_DEFAULT, row.key))).toEqual(
-          added.map((entry) => entry.key),
-        );
-      }
-      expect(at).toBe(at === -1 ? -1 : heads.length);
-      cursor.close();
-    }
   });
 
   it('walks all entries forward and backward', () => {

@@ -1,0 +1,96 @@
+/**
+ * The row of a scan with `reuse: true`. The scan returns the same object for every row. Its `key` is decoded on first use, and its
+ * `value` is a view of one reused buffer, because a new ArrayBuffer costs several times as much as copying 1,000 bytes.
+ *
+ * The value is not a view of the cursor's memory, for two reasons. The last row must stay valid after the scan has closed, as in
+ * `const [{ value }] = db.scan(...)`, but the next scan overwrites the cursor's windows. And a write to the view must not reach a
+ * memtable or a verified block.
+ */
+import { bufferOver, copyBytes } from '../../base/bytes.js';
+import type { BufferPool } from '../cache/buffer-pool.js';
+import { type Row, type RowBytes, type RowMaker, userKey } from './row.js';
+import { HEAP_VALUE_MAX, type ValueMemory } from './value-memory.js';
+
+const EMPTY: Uint8Array = new Uint8Array(0);
+
+class ReusedRow implements Row {
+  /** `key` is an own property, so that spreading or cloning a row includes it. All rows share the getter, and so one object shape. */
+  static readonly #KEY: PropertyDescriptor = {
+    enumerable: true,
+    get(this: ReusedRow): Uint8Array {
+      return (this.#key ??= userKey(this.#encoded, 0, this.#encodedLength, this.#memory));
+    },
+  };
+
+  declare readonly key: Uint8Array;
+  declare value: Uint8Array;
+  readonly #memory: ValueMemory;
+  #encoded: Uint8Array = new Uint8Array(HEAP_VALUE_MAX);
+  #encodedLength = 0;
+  #key: Uint8Array | undefined = undefined;
+
+  constructor(memory: ValueMemory) {
+    this.#memory = memory;
+    Object.defineProperty(this, 'key', ReusedRow.#KEY);
+    this.value = EMPTY;
+  }
+
+  /** This method is static, so that the user's row has no methods. */
+  static setKey(row: ReusedRow, { keyBytes, keyStart, keyLength }: RowBytes): void {
+    if (keyLength > row.#encoded.length) row.#encoded = new Uint8Array(2 * keyLength);
+    copyBytes(keyBytes, keyStart, row.#encoded, 0, keyLength);
+    row.#encodedLength = keyLength;
+    row.#key = undefined;
+  }
+
+  /** Makes `console.log` show the key instead of a getter. */
+  [Symbol.for('nodejs.util.inspect.custom')](): Row {
+    return { key: this.key, value: this.value };
+  }
+}
+
+export class ReusedRows implements RowMaker<Row> {
+  readonly #row: ReusedRow;
+  readonly #memory: ValueMemory;
+  readonly #pool: BufferPool;
+  /** It is empty until a value needs it. A value lies at its start, so it can be viewed as an array of any kind of numbers. */
+  #buffer = EMPTY;
+  /** The view of the last value in #buffer. The next value uses it again if it has the same length. */
+  #view = EMPTY;
+
+  constructor(memory: ValueMemory, pool: BufferPool) {
+    this.#row = new ReusedRow(memory);
+    this.#memory = memory;
+    this.#pool = pool;
+  }
+
+  rowOf(bytes: RowBytes, value: Uint8Array | undefined): Row {
+    const row = this.#row;
+    ReusedRow.setKey(row, bytes);
+    row.value = value ?? this.#copyValue(bytes);
+    return row;
+  }
+
+  /** Returns the buffer to the pool. The caller must have asked for a row after the last one, which ends the validity of that row. */
+  finish(): void {
+    this.#pool.give(this.#buffer);
+    this.#buffer = EMPTY;
+    this.#view = EMPTY;
+  }
+
+  #copyValue({ valueBytes, valueStart, valueLength }: RowBytes): Uint8Array {
+    if (valueLength <= HEAP_VALUE_MAX) {
+      return this.#memory.copyOf(valueBytes, valueStart, valueLength);
+    }
+    if (valueLength !== this.#view.length) this.#resize(valueLength);
+    const view = this.#view;
+    view.set(bufferOver(valueBytes.buffer, valueBytes.byteOffset + valueStart, valueLength));
+    return view;
+  }
+
+  #resize(length: number): void {
+    // An outgrown buffer does not return to the pool, where a cursor could take it while the user still has a view of it.
+    if (length > this.#buffer.length) this.#buffer = this.#pool.take(length);
+    this.#view = new Uint8Array(this.#buffer.buffer, this.#buffer.byteOffset, length);
+  }
+}

@@ -1,0 +1,14 @@
+import { describe, it } from 'vitest';
+import { checkCorruptDatabase, checkSoundDatabase } from './random-database.js';
+
+const SEEDS = Array.from({ length: 60 }, (_, i) => 100 + i);
+
+describe('the flat cursor agrees with the general cursor', () => {
+  it.each(SEEDS)('on a sound database (seed %i)', async (seed) => {
+    await checkSoundDatabase(seed);
+  });
+
+  it.each(SEEDS)('on a corrupt database (seed %i)', async (seed) => {
+    await checkCorruptDatabase(seed);
+  });
+});
