@@ -20,14 +20,15 @@ import type { RecoveryReport } from './recovery/recovery-report.js';
 import { nothingWritten } from './write/nothing-written.js';
 import type { LogPosition } from '../log/record-log.js';
 import { SnapshotRegistry } from './read/snapshot.js';
-import { manifestInit, type Tree } from './tree.js';
+import type { Tree } from './tree.js';
 import { newIdentity } from './files/unique-identity.js';
 import { ActiveValueLog } from './vlog/active-value-log.js';
 import { ValueLogWriter } from './vlog/writer.js';
 import type { ReplayedSegment } from './recovery/wal-recovery.js';
 import { ChangeHistory } from './watch/change-history.js';
 import type { LoadedRetention } from './watch/retention-file.js';
-import { WalWriter } from './wal/writer.js';
+import { NextSegment } from './wal/next-segment.js';
+import type { WalWriter } from './wal/writer.js';
 
 export interface CoreParts {
   readonly env: Env;
@@ -65,6 +66,9 @@ export interface Follower {
   refresh(mayStop: boolean): FollowedState | undefined;
 }
 
+/** Whether `createMemtable` syncs the manifest edit that names the new segment, or leaves that sync to its caller. */
+export type NameSync = 'blocking' | 'deferred';
+
 /** New values go to this bucket; compaction jobs write survivors to higher ones. */
 export const FRESH_BUCKET = 0;
 
@@ -99,8 +103,7 @@ export class Core {
   readonly #lock: DirectoryLock | undefined;
   /** Segments that may hold records that are not durable, oldest first; the last one is active. */
   readonly #unsyncedLogs: WalWriter[];
-  /** Segments whose directory entry is durable. */
-  readonly #listedLogs: Set<number>;
+  readonly #nextSegment: NextSegment;
   /** Seal records of durable segments that have not been written to the manifest yet. */
   readonly #seals: SealEdit[];
   #segmentsDeleted: number;
@@ -120,7 +123,7 @@ export class Core {
     this.snapshots = new SnapshotRegistry();
     this.#lock = parts.lock;
     this.#unsyncedLogs = [];
-    this.#listedLogs = new Set();
+    this.#nextSegment = new NextSegment(parts.env, parts.tree);
     this.#seals = [];
     this.#segmentsDeleted = 0;
     this.valueLog = new ActiveValueLog(
@@ -152,12 +155,16 @@ export class Core {
   /**
    * Creates a memtable with a new WAL segment that follows the segment of `previous`. The empty segment is durable when this
    * returns. Recovery relies on that: if a segment that the manifest names is missing, a power loss cannot explain it. The
-   * segment must have been flushed and deleted, and the manifest must have lost its tail. @throws IoError
+   * segment must have been flushed and deleted, and the manifest must have lost its tail.
+   *
+   * The edit that names the segment must be durable before the first record is written. Otherwise a power loss could keep the
+   * records but lose the edit. @throws IoError
    */
   createMemtable(
     bytes: number,
     entries: number,
     previous: LoggedMemtable | undefined,
+    nameSync: NameSync,
   ): LoggedMemtable {
     const { env, options, pool } = this;
     // Allocate first, because allocation can fail. Once the manifest names the new segment, the previous one must take no more
@@ -165,7 +172,7 @@ export class Core {
     const arena = pool.acquire(FIRST_RECORD_AT + bytes, indexBytesFor(options.memtable, entries));
     let wal: WalWriter;
     try {
-      wal = this.#createLog(previous);
+      wal = this.#createLog(previous, nameSync);
     } catch (error) {
       pool.release(arena);
       throw nothingWritten(error);
@@ -182,32 +189,28 @@ export class Core {
     );
   }
 
-  #createLog(previous: LoggedMemtable | undefined): WalWriter {
+  #createLog(previous: LoggedMemtable | undefined, nameSync: NameSync): WalWriter {
     const { env, tree } = this;
     // Check this first, or each rejected write would leave a file behind.
     tree.mustTakeEdits();
-    const fileNumber = tree.nextFileNumber();
-    const path = env.fs.join(this.workdir, walName(fileNumber));
-    const wal = WalWriter.create(env.fs, path, {
-      ...manifestInit(env, fileNumber),
-      formatVersion: tree.formatVersion,
-      continues: tree.manifest.syncedPosition(),
-    });
+    const wal = this.#nextSegment.take();
     try {
-      wal.syncBlocking();
-      this.#listLog(fileNumber);
-      tree.note(addWalEdit(env, fileNumber, previous?.wal));
-      // Without this sync, a power loss could keep the segment's records but lose the manifest edit that names it.
-      tree.manifest.syncBlocking();
+      tree.note(addWalEdit(env, wal.fileNumber, previous?.wal));
+      if (nameSync === 'blocking') tree.manifest.syncBlocking();
     } catch (error) {
       wal.close();
       const { failure } = tree.manifest;
-      if (failure === undefined) env.fs.remove(path);
+      if (failure === undefined) env.fs.remove(wal.path);
       // The edit may or may not be durable. If it is, recovery needs the new segment and expects the previous one to end here.
       else previous?.wal?.latch(failure);
       throw error;
     }
     return wal;
+  }
+
+  /** Starts to prepare the segment of the next memtable in the background, unless that has begun already. */
+  prepareNextLog(): void {
+    this.#nextSegment.prepare();
   }
 
   /**
@@ -216,7 +219,7 @@ export class Core {
    */
   #firstMemtable(): LoggedMemtable {
     try {
-      return this.createMemtable(0, 0, undefined);
+      return this.createMemtable(0, 0, undefined, 'blocking');
     } catch (error) {
       if (!hasCode(error, 'NOKV_NO_SPACE') || this.tree.manifest.failure !== undefined) throw error;
       return this.#emptyMemtable();
@@ -243,7 +246,6 @@ export class Core {
       const mark = all.find(({ fileNumber }) => fileNumber === wal.fileNumber);
       // The segment was flushed while an older one was being synced. Its entries are durable in a table, and its file is closed.
       if (mark === undefined || !this.#unsyncedLogs.includes(wal)) continue;
-      if (!this.#listedLogs.has(wal.fileNumber)) this.#listLog(wal.fileNumber);
       await wal.sync(mark);
       const isActive = this.#unsyncedLogs[this.#unsyncedLogs.length - 1] === wal;
       // A segment that was active when its sync began may have received more records, and been sealed, in the meantime.
@@ -306,6 +308,7 @@ export class Core {
       () => {
         this.history.close();
       },
+      () => this.#nextSegment.close(),
       () => (isWriter ? this.#closeClean(lastSeq) : undefined),
       () => {
         for (const wal of this.#unsyncedLogs) wal.close();
@@ -382,16 +385,9 @@ export class Core {
     return this.valueLog.activeNumber ?? this.tree.manifest.version.nextFileNumber;
   }
 
-  /** Makes the directory entry of a segment durable. */
-  #listLog(fileNumber: number): void {
-    this.env.fs.syncDirectory(this.workdir);
-    this.#listedLogs.add(fileNumber);
-  }
-
   #forgetUnsynced(wal: WalWriter): void {
     const at = this.#unsyncedLogs.indexOf(wal);
     if (at >= 0) this.#unsyncedLogs.splice(at, 1);
-    this.#listedLogs.delete(wal.fileNumber);
   }
 
   /** Creates a value-log segment. Like a WAL segment, the empty file and its manifest entry are durable before it takes any data. */

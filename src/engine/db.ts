@@ -709,6 +709,7 @@ export class Db {
       onFailure: (error) =>
         this.#env.log.write('error', 'writes stopped after a failure', { message: String(error) }),
       logs: core,
+      names: core.tree,
       format: core.format,
       onRangeDelete: () => this.#background?.watchRangeDeletes(),
       delayMs: (bytes) => background.delayMs(bytes),
@@ -719,9 +720,15 @@ export class Db {
   #nextMemtable(bytes: number, entries: number): LoggedMemtable | undefined {
     const background = this.#background as Background;
     // `bytes` is 0 for an explicit flush.
-    if (background.mustWait(bytes === 0)) return undefined;
+    const isFlush = bytes === 0;
+    if (background.mustWait(isFlush)) return undefined;
     const sealed = (this.#state as ReadState).active;
-    const next = this.#core.createMemtable(bytes, entries, sealed);
+    const next = this.#core.createMemtable(
+      bytes,
+      entries,
+      sealed,
+      isFlush ? 'blocking' : 'deferred',
+    );
     sealed.isSealed = true;
     this.#sealed = [sealed, ...this.#sealed];
     this.#state = new ReadState(next, this.#sealed, this.#core.tree.current);

@@ -274,6 +274,11 @@ export class Tree {
     if (!this.hasSyncedNames) await this.manifest.sync();
   }
 
+  /** Like `syncNames`, but blocks the thread. */
+  syncNamesBlocking(): void {
+    if (!this.hasSyncedNames) this.manifest.syncBlocking();
+  }
+
   /** True if all edits that `syncNames` covers are already durable. */
   get hasSyncedNames(): boolean {
     // A rewrite made durable everything that the old manifest said.

@@ -7,6 +7,7 @@ import {
   closeSync,
   constants,
   existsSync,
+  fsync,
   fsyncSync,
   linkSync,
   lstatSync,
@@ -20,6 +21,7 @@ import {
   unlinkSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { promisify } from 'node:util';
 import type { DirectoryLock, FileStat, Fs, FsFile, Host, OpenMode } from '../base/env.js';
 import { IoError } from '../base/errors.js';
 import { type DirectoryLockOptions, takeDirectoryLock } from './lock/directory-lock.js';
@@ -55,6 +57,12 @@ function mkdirWithParents(directory: string): void {
     mkdirWithParents(parent);
     mkdirSync(directory);
   }
+}
+
+/** Swallows the errors with which some file systems refuse to sync a directory. @throws IoError for any other error */
+function passUnsupportedSync(directory: string, error: unknown): void {
+  const errno = errnoOf(error);
+  if (errno !== 'EINVAL' && errno !== 'EISDIR') throw toIoError('syncdir', directory, error);
 }
 
 const OPEN_FLAGS: Readonly<Record<OpenMode, number>> = {
@@ -246,7 +254,7 @@ export class NodeFs implements Fs {
     }
   }
 
-  /** Windows cannot open a directory for this; some file systems refuse it with EINVAL or EISDIR. */
+  /** Windows cannot open a directory for this. */
   syncDirectory(directory: string): void {
     if (process.platform === 'win32') return;
     try {
@@ -257,9 +265,22 @@ export class NodeFs implements Fs {
         closeSync(descriptor);
       }
     } catch (error) {
-      const errno = errnoOf(error);
-      if (errno === 'EINVAL' || errno === 'EISDIR') return;
-      throw toIoError('syncdir', directory, error);
+      passUnsupportedSync(directory, error);
+    }
+  }
+
+  /** Opens the directory in this thread, because the path could lead to another one by the time the thread pool runs. */
+  async syncDirectoryLater(directory: string): Promise<void> {
+    if (process.platform === 'win32') return;
+    try {
+      const descriptor = openSync(directory, constants.O_RDONLY);
+      try {
+        await promisify(fsync)(descriptor);
+      } finally {
+        closeSync(descriptor);
+      }
+    } catch (error) {
+      passUnsupportedSync(directory, error);
     }
   }
 

@@ -2,6 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../src/engine/db.js';
 import { startJob } from '../../src/engine/jobs.js';
+import { RUN_MANUALLY } from '../../src/sim/env/inline-executor.js';
 import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
 import { MemFs } from '../../src/sim/env/mem-fs.js';
 import { createSimEnv } from '../../src/sim/env/sim-env.js';
@@ -66,24 +67,30 @@ describe('a power loss', () => {
 describe('a sync of several log segments', () => {
   it('passes over one that was flushed while an older one was synced', async () => {
     const fs = new MemFs();
-    const { db } = await openOn(fs, { ...SMALL, memtableCount: 6, autoCompaction: false });
+    const options = { ...SMALL, memtableCount: 6, autoCompaction: false };
+    const { db, env } = await openOn(fs, options, 1, RUN_MANUALLY);
     const sync = (part: string): void => {
       for (const one of [...fs.pendingSyncs]) if (one.path.includes(part)) one.complete();
     };
+    const logs = (): string[] => fs.list(WORKDIR).filter((name) => name.endsWith('.wal'));
+    // Two sealed segments, whose flushes have not run yet, the active segment and the prepared one.
+    for (const key of ['b1', 'b2', 'b3']) {
+      await db.put(key, Buffer.alloc(40_000, key));
+      await new Promise(setImmediate);
+    }
     fs.syncMode = 'manual';
-    // Two sealed segments, whose flushes wait for the manifest, and the active one.
-    for (const key of ['b1', 'b2', 'b3']) await db.put(key, Buffer.alloc(40_000, key));
-    const [first] = fs.list(WORKDIR).filter((name) => name.endsWith('.wal'));
+    const [first, , active, prepared] = logs();
     const durable = db.put('b4', 'x', { durability: 'disk' });
     for (let turn = 0; turn < 40; turn++) {
-      sync('MANIFEST');
       await new Promise(setImmediate);
+      env.executor.advance('flush', Infinity);
+      sync('MANIFEST');
     }
     expect(fs.pendingSyncs.map((one) => one.path)).toEqual([fs.join(WORKDIR, first ?? '')]);
     fs.syncMode = 'microtask';
     fs.completeSyncs();
     await durable;
-    expect(fs.list(WORKDIR).filter((name) => name.endsWith('.wal'))).toHaveLength(1);
+    expect(logs()).toEqual([active, prepared]);
     await db.close();
   });
 });

@@ -2,6 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { type Db, openDb } from '../../src/engine/db.js';
 import { TableWriter } from '../../src/engine/external/table-writer.js';
+import { walName } from '../../src/engine/files/file-names.js';
 import { startJob } from '../../src/engine/jobs.js';
 import { RUN_MANUALLY, type StepPolicy } from '../../src/sim/env/inline-executor.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
@@ -79,10 +80,7 @@ describe('a follower', () => {
     const reader = await openDb(readerEnv, WORKDIR, narrow);
     for (const key of ['b1', 'b2', 'b3', 'b4', 'b5']) await db.put(key, Buffer.alloc(40_000, key));
     await ingest(db, env, 'z');
-    const last = env.fs
-      .list(WORKDIR)
-      .filter((name) => name.endsWith('.wal'))
-      .at(-1) as string;
+    const last = walName(db.stats().wal.active_segment);
     // A second look at the logs would fail: what the first one showed would stay.
     const fault = env.fs.injectFault({ op: 'open', path: last, nth: 2, errno: 'EMFILE' });
     reader.refresh();

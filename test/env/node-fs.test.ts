@@ -60,6 +60,9 @@ describe('NodeFs files', () => {
     expect(other.write(new Uint8Array(1), 0, 1, 0)).toBe(1);
     other.close();
     fs.syncDirectory(directory);
+    await fs.syncDirectoryLater(directory);
+    const absent = fs.syncDirectoryLater(fs.join(directory, 'absent'));
+    await expect(absent).rejects.toMatchObject({ op: 'syncdir', errno: 'ENOENT' });
   });
 
   it('answer EBADF once closed, and close twice without complaint', async () => {

@@ -102,6 +102,13 @@ export class FakeFs implements Fs {
     this.syncedFiles = new Map(this.files);
   }
 
+  syncDirectoryLater(directory: string): Promise<void> {
+    return new Promise((resolve) => {
+      this.syncDirectory(directory);
+      resolve();
+    });
+  }
+
   removeLater(path: string): Promise<void> {
     try {
       this.remove(path);

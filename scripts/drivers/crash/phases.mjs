@@ -5,7 +5,7 @@
  *   open                    from the start to the open database
  *   flush, compaction, gc   from the start of the job to the durable version edit; a compaction
  *                           that moves values is called gc
- *   rotation                creation of a log segment, to the manifest's note of it
+ *   rotation                creation of a log segment, and the manifest edit that names it
  *   rewrite                 creation of a manifest, to the durable swap of CURRENT
  *   close
  */
@@ -106,6 +106,11 @@ function watchFs(fs, watch) {
       if (watch.isSwapped) watch.end('rewrite');
       watch.isSwapped = false;
     },
+    syncDirectoryLater(path) {
+      const synced = around(() => fs.syncDirectoryLater(path));
+      watch.end('rotation');
+      return synced;
+    },
     remove(path) {
       around(() => fs.remove(path));
       removed(path);
@@ -123,6 +128,8 @@ function watchFile(file, watch, isManifest) {
     path: file.path,
     read: (target, start, length, position) => file.read(target, start, length, position),
     write(source, start, length, position) {
+      const edit = isManifest ? Buffer.from(source.subarray(start, start + length)) : undefined;
+      if (edit?.includes('"addWal"') && !watch.active.has('rewrite')) watch.begin('rotation');
       watch.step();
       const count = file.write(source, start, length, position);
       watch.step();

@@ -50,6 +50,8 @@ export class FlushRunner {
       this.entriesDropped += result.statistics.entriesIn - result.statistics.entriesOut;
     }
     this.builtMs = this.#env.clock.monotonicMs();
+    // The index of the history refers to the next segment, so the manifest must name that segment durably first.
+    if (this.#core.history.isOn) await tree.syncNames();
     await this.#core.history.keep(memtable);
     await this.#install(memtable, result?.table);
     this.#core.removeLog(memtable);

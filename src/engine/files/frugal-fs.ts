@@ -187,6 +187,10 @@ export class FrugalFs implements Fs {
     });
   }
 
+  syncDirectoryLater(directory: string): Promise<void> {
+    return this.#fs.syncDirectoryLater(directory);
+  }
+
   freeBytes(path: string): number | undefined {
     return this.#fs.freeBytes(path);
   }

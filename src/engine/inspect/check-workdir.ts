@@ -15,7 +15,7 @@ import {
 } from '../entry.js';
 import { segmentPath } from '../files/file-names.js';
 import { isEncodedKey } from '../key.js';
-import { checkLeftOverLogs } from '../recovery/left-over-logs.js';
+import { checkLeftOverLogs, followsActiveLog } from '../recovery/left-over-logs.js';
 import {
   checkManifestContinues,
   type LoadedManifest,
@@ -23,7 +23,7 @@ import {
 } from '../manifest/manifest-reader.js';
 import type { Version } from '../manifest/version.js';
 import { readMode } from '../files/mode-file.js';
-import type { LogHeader } from '../../log/record-log.js';
+import { LOG_HEADER_BYTES, type LogHeader } from '../../log/record-log.js';
 import type { TableReader } from '../sst/table-reader.js';
 import { recordToCut } from '../recovery/wal-recovery.js';
 import { type Finding, type KeyRange, keyRangeOf } from './findings.js';
@@ -306,6 +306,11 @@ export function listStrays(inspection: Inspection): void {
   }
 }
 
+/** True for the empty segment that a writer has prepared for its next memtable (wal/next-segment.ts). */
+function isPreparedLog({ bytes, fileNumber }: WorkdirFile, version: Version): boolean {
+  return bytes === LOG_HEADER_BYTES && followsActiveLog(version, fileNumber);
+}
+
 export function isInUse(
   file: WorkdirFile,
   version: Version,
@@ -324,7 +329,7 @@ export function isInUse(
     case 'table':
       return tables.has(file.fileNumber);
     case 'wal':
-      return version.wals.has(file.fileNumber);
+      return version.wals.has(file.fileNumber) || isPreparedLog(file, version);
     case 'valueLog':
       return version.valueLog.has(file.fileNumber);
     case 'temporary':

@@ -100,6 +100,10 @@ export class ReadOnlyFs implements Fs {
     throw refused('sync', directory);
   }
 
+  syncDirectoryLater(directory: string): Promise<void> {
+    return Promise.reject(refused('sync', directory));
+  }
+
   lockDirectory(directory: string): DirectoryLock {
     throw refused('lock', directory);
   }

@@ -13,6 +13,7 @@ import {
   type LoadedManifest,
   stampOf,
 } from '../manifest/manifest-reader.js';
+import type { Version } from '../manifest/version.js';
 import { crashOf } from '../../log/record-log-tail.js';
 import type { LogHeader } from '../../log/record-log.js';
 import { readWalStart } from '../wal/reader.js';
@@ -62,13 +63,25 @@ export function checkLeftOverLogs(
 function checkLeftOver(manifest: LoadedManifest, start: LogStart, bootId: string): void {
   const { fileNumber, header, hasRecord, name } = start;
   checkManifestContinues(manifest, header);
-  // A segment with a lower number has been flushed. The check below excludes power losses, which can drop an unsynced edit.
-  if (fileNumber < manifest.version.nextFileNumber || !hasRecord) return;
+  // The number of a prepared segment is allocated early, so edits that precede its own may have raised nextFileNumber above it.
+  const { version } = manifest;
+  const isNewer = fileNumber >= version.nextFileNumber || followsActiveLog(version, fileNumber);
+  // Any other segment has been flushed or dropped. The check below excludes power losses, which can drop an unsynced edit.
+  if (!isNewer || !hasRecord) return;
   if (crashOf(header.bootId, bootId) !== 'process') return;
   throw new CorruptionError(`manifest has lost the edit that names ${name}, which holds records`, {
     file: manifest.path,
     offset: manifest.tail.bytes,
   });
+}
+
+/**
+ * True if a segment is newer than the one that was taking writes in `version`. A segment that recovery has dropped never is,
+ * because the same edit seals all segments that recovery keeps.
+ */
+export function followsActiveLog({ wals, sealedWals }: Version, fileNumber: number): boolean {
+  const newest = Math.max(0, ...wals.keys());
+  return newest > 0 && newest < fileNumber && !sealedWals.has(newest);
 }
 
 /** Reads the start of a segment. Returns undefined if its creation was interrupted, or if it has been deleted since. */

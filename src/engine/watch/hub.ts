@@ -91,6 +91,8 @@ export class WatchHub implements Audience {
     if (this.#visible === undefined) {
       // A database that was opened on a full disk has no WAL segment yet.
       if (queue.active.logNumber === 0) queue.rotate();
+      // A token must not refer to a segment that a power loss can remove from the manifest.
+      queue.syncSegmentName();
       this.#visible = visibleEnd(this.#parts, this.#reader);
       this.#queue = queue;
       queue.onVisible = (group) => {

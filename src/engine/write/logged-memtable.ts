@@ -98,6 +98,13 @@ export class LoggedMemtable {
     return this.cursor === FIRST_RECORD_AT;
   }
 
+  /** True if a quarter of the memtable is used, which is the time to prepare the WAL segment of its successor. */
+  get isFillingUp(): boolean {
+    return (
+      4 * this.cursor >= this.data.length || 4 * this.separatedBytes >= this.#separatedBytesMax
+    );
+  }
+
   /** True if a record of `bytes` with `entries` entries fits, in addition to the pending entries that are not indexed yet. */
   hasRoomFor(bytes: number, entries: number): boolean {
     return (

@@ -4,6 +4,7 @@ import type { FormatGate } from './format-gate.js';
 import type { KeyBuffer } from '../key.js';
 import type { LoggedMemtable } from './logged-memtable.js';
 import type { LogPosition } from '../../log/record-log.js';
+import type { Tree } from '../tree.js';
 
 /** The log segments that are not durable yet, the active one included. */
 export interface SyncedLogs {
@@ -11,13 +12,16 @@ export interface SyncedLogs {
   logMarks(): LogPosition[];
   /** Syncs the records before `marks`, oldest segment first. The marks must be taken before the value log is synced. */
   syncLogs(marks: readonly LogPosition[]): Promise<void>;
+  /** Starts to prepare the segment of the next memtable in the background. Repeated calls are cheap and do nothing. */
+  prepareNextLog(): void;
 }
 
 /** What the queue needs of the database around it. */
 export interface WriteQueueHost {
   /**
    * A fresh memtable with its log, able to take a record of `bytes` and `entries`, or undefined when
-   * memory is full: `resume()` is called when there is room. The previous one is sealed.
+   * memory is full: `resume()` is called when there is room. The previous one is sealed. Unless `bytes` is 0, the queue must sync
+   * `names` before it writes a record to the new log.
    * @throws IoError when the log cannot be created.
    */
   nextMemtable(bytes: number, entries: number): LoggedMemtable | undefined;
@@ -33,6 +37,8 @@ export interface WriteQueueHost {
   /** A range delete has become visible. */
   onRangeDelete(): void;
   readonly logs: SyncedLogs;
+  /** Syncs the manifest edits that name segments. */
+  readonly names: Pick<Tree, 'syncNames' | 'syncNamesBlocking'>;
   readonly format: Pick<FormatGate, 'admitKey' | 'admitBatch'>;
   /** Milliseconds by which the acknowledgement of `bytes` is held back (write slowdown). */
   delayMs(bytes: number): number;

@@ -12,6 +12,10 @@
  * A failed or short write undoes only its own group, and later writes may succeed. A failed sync, or a write that cannot be
  * undone, is latched: the queue fails permanently and acknowledges nothing more.
  *
+ * When a memtable is full, its successor takes over a WAL segment that was prepared in the background. No record may be written
+ * to that segment before the manifest edit that names it is durable. The first group therefore stays open, and takes all writes,
+ * while the manifest is synced off the thread. Only a caller that needs the group written at once waits with a blocking sync.
+ *
  * The queue runs on one thread, and everything except the sync itself is synchronous.
  */
 import { copyBytes, detach } from '../../base/bytes.js';
@@ -73,6 +77,10 @@ export class WriteQueue {
   /** The groups that are in the WAL and wait for their own sync or that of an earlier group. */
   readonly #written: WriteGroup[];
   #isSyncing: boolean;
+  /** Set while the edit that names the active segment is being synced. Resolves after the open group has been committed or failed. */
+  #naming: Promise<void> | undefined;
+  /** The segment that the latest `#naming` is for. */
+  #namingLog: number;
   readonly #waiters: WriteWaiters;
   #groupsThisTurn: number;
   #failure: unknown;
@@ -104,11 +112,13 @@ export class WriteQueue {
     this.#group = undefined;
     this.#written = [];
     this.#isSyncing = false;
+    this.#naming = undefined;
+    this.#namingLog = 0;
     this.#waiters = new WriteWaiters(clock, this.counters);
     this.#groupsThisTurn = 0;
     this.#failure = undefined;
     this.#tracker = undefined;
-    this.#commitSoon = () => this.#commitOpenGroup();
+    this.#commitSoon = () => this.#commitUnlessNaming();
   }
 
   /** Writes queued for room, not yet in a group. */
@@ -170,6 +180,10 @@ export class WriteQueue {
   /** Resolves when everything acknowledged so far is durable. */
   sync(): Promise<void> {
     this.#checkFailure();
+    return this.#naming?.then(() => this.#syncAll()) ?? this.#syncAll();
+  }
+
+  #syncAll(): Promise<void> {
     this.#commitForMore();
     const group = new WriteGroup(this.active, this.#valueLog.mark());
     group.needsSync = true;
@@ -180,6 +194,10 @@ export class WriteQueue {
 
   /** Resolves when every write that already has a sequence number is visible. Rejects if the last of them fails. */
   untilVisible(): Promise<void> {
+    return this.#naming?.then(() => this.#allVisible()) ?? this.#allVisible();
+  }
+
+  #allVisible(): Promise<void> {
     this.#commitOpenGroup();
     return this.#written.at(-1)?.promise ?? Promise.resolve();
   }
@@ -235,6 +253,16 @@ export class WriteQueue {
     this.#commitOpenGroup();
   }
 
+  /** Blocks the thread until the manifest durably names the active segment. A failed sync fails the queue. */
+  syncSegmentName(): void {
+    if (this.#naming === undefined) return;
+    try {
+      this.#host.names.syncNamesBlocking();
+    } catch (error) {
+      this.fail(error);
+    }
+  }
+
   /** Seals the active memtable for an explicit flush. Returns false if there is no room for another memtable yet. @throws IoError */
   rotate(): boolean {
     this.#commitForMore();
@@ -259,6 +287,7 @@ export class WriteQueue {
   /** Resolves when all earlier writes have finished. It does not report their failures, which go to their own callers. */
   async drain(): Promise<void> {
     await this.#waiters.passed();
+    if (this.#naming !== undefined) await this.#naming;
     this.#commitOpenGroup();
     const last = this.#written.at(-1);
     while (last !== undefined && this.#written.includes(last)) await this.#clock.nextTurn();
@@ -321,7 +350,7 @@ export class WriteQueue {
     const group = this.#group ?? this.#openGroup();
     this.#encode(group, kind, isSeparated, key, value, expiresAt, version);
     if (durability === 'disk') group.needsSync = true;
-    if (group.memtable.cursor - group.recordStart >= GROUP_BYTES_MAX) this.#commitOpenGroup();
+    if (group.memtable.cursor - group.recordStart >= GROUP_BYTES_MAX) this.#commitUnlessNaming();
     return group.promise;
   }
 
@@ -354,7 +383,7 @@ export class WriteQueue {
     }
     guard?.placed(this.lastSeq);
     if (durability === 'disk') group.needsSync = true;
-    if (group.memtable.cursor - group.recordStart >= GROUP_BYTES_MAX) this.#commitOpenGroup();
+    if (group.memtable.cursor - group.recordStart >= GROUP_BYTES_MAX) this.#commitUnlessNaming();
     return group.promise;
   }
 
@@ -453,7 +482,30 @@ export class WriteQueue {
     }
     if (next === undefined) return false;
     this.active = next;
+    this.#naming = this.#commitWhenNamed(next, this.#naming);
+    // The new memtable is likely to fill up too, so its successor gets the longest possible lead.
+    this.#host.logs.prepareNextLog();
     return true;
+  }
+
+  /**
+   * Syncs the edit that names the segment of `memtable`, and then commits the open group. `earlier` is the same wait for the
+   * previous memtable, if that has not ended. Never rejects.
+   */
+  async #commitWhenNamed(
+    memtable: LoggedMemtable,
+    earlier: Promise<void> | undefined,
+  ): Promise<void> {
+    this.#namingLog = memtable.logNumber;
+    try {
+      await this.#host.names.syncNames();
+    } catch (error) {
+      this.fail(error);
+    }
+    if (earlier !== undefined) await earlier;
+    if (this.#namingLog !== memtable.logNumber) return;
+    this.#naming = undefined;
+    this.#commitOpenGroup();
   }
 
   /**
@@ -494,7 +546,12 @@ export class WriteQueue {
     this.#checkFailure();
   }
 
+  #commitUnlessNaming(): void {
+    if (this.#naming === undefined) this.#commitOpenGroup();
+  }
+
   #commitOpenGroup(): void {
+    if (this.#group !== undefined) this.syncSegmentName();
     const group = this.#group;
     if (group === undefined) return;
     this.#group = undefined;
@@ -521,6 +578,7 @@ export class WriteQueue {
     this.counters.groups++;
     this.counters.entries += group.entries;
     this.counters.bytes += payload;
+    if (memtable.isFillingUp) this.#host.logs.prepareNextLog();
     this.#finishWritten(group);
   }
 

@@ -253,6 +253,13 @@ export class MemFs implements Fs, MemDisk {
     this.mutate('syncdir', directory, '', 0, 0, () => this.#tree.sync(node));
   }
 
+  syncDirectoryLater(directory: string): Promise<void> {
+    return new Promise((resolve) => {
+      this.syncDirectory(directory);
+      resolve();
+    });
+  }
+
   freeBytes(path: string): number | undefined {
     this.enter('stat', path);
     this.#mustFind('stat', path);

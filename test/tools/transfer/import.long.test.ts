@@ -208,7 +208,10 @@ describe('importLines', () => {
       const env = simulate(nth);
       // So little room that batches wait, and are in flight together.
       const db = await openDb(env, '/db', { memtableBytes: 64 * 1024 });
-      const fault = env.fs.injectFault({ op: 'write', path: '.wal', nth, errno: 'EIO' });
+      // The header of a segment is written ahead of time, and its failure would fail no batch.
+      const hasHeader = (path: string): boolean =>
+        path.endsWith('.wal') && env.fs.peek(path)?.length !== 0;
+      const fault = env.fs.injectFault({ op: 'write', path: hasHeader, nth, errno: 'EIO' });
       const run = importLines(new DbRows(db), chunksOf(textOf(lines)), {
         ...OPTIONS,
         durability: 'disk',
