@@ -14,6 +14,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { Redis } from 'ioredis';
 import { startNokv, startRedis, stopServer } from '../lib/redis-servers.mjs';
+import { median } from '../lib/rounds.mjs';
 import { flagsOf } from '../lib/usage.mjs';
 
 const flags = flagsOf(import.meta.url, {
@@ -27,7 +28,6 @@ const flags = flagsOf(import.meta.url, {
 const MEMBERS_PER_CALL = 1000;
 
 const output = async (program, ...args) => (await promisify(execFile)(program, args)).stdout;
-const median = (values) => values.toSorted((a, b) => a - b)[values.length >> 1];
 
 /** Requests a second, by the name of the line. */
 async function benchmark({ port }, ...args) {

@@ -3,8 +3,8 @@
  * for each operation and returns what that call returns: a result that is there at once is returned
  * as it is and never awaited, anything else is a promise.
  *
- * Fairness rules every adapter keeps: a read returns a value the caller may keep; a write resolves
- * when it is acknowledged at the asked durability and visible; a scan touches every value.
+ * Fairness rules every adapter keeps: a read returns a value the caller may keep, unless `reads` says otherwise;
+ * a write resolves when it is acknowledged at the asked durability and visible; a scan touches every value.
  */
 import type { OpenOptions } from '../engine/options.js';
 import type { AttemptCounts } from './counted-transaction.js';
@@ -13,12 +13,20 @@ import type { BenchKey, KeyForm } from './keys.js';
 /** os: acknowledged = survives a crash of the process. disk: acknowledged = synced. */
 export type BenchDurability = 'os' | 'disk';
 
+/** borrowed: gets and scans return reused memory. owned: both return values that the caller may keep. */
+export const READ_MODES = ['borrowed', 'owned'] as const;
+export type ReadMode = (typeof READ_MODES)[number];
+
 export interface EngineOptions {
   readonly durability: BenchDurability;
   /** Block cache, bytes, where the engine has one. */
   readonly cacheBytes: number;
   /** Write buffer, bytes. */
   readonly memtableBytes: number;
+  /** True if other engines use their default compression. NoKV always follows its own options. Default false. */
+  readonly compresses?: boolean;
+  /** nokv: who owns the results of reads. By default, gets are owned and scans are borrowed. */
+  readonly reads?: ReadMode;
   /** nokv: index of the memtables. */
   readonly memtable: 'art' | 'skiplist';
   /** nokv: values of at least this many bytes go to the value log. */

@@ -5,7 +5,7 @@
  *
  * What is timed: a load from its first insert until back pressure is gone; a workload from its first
  * operation to its last acknowledgement. What background work is left is waited for after either, and
- * reported, but not counted.
+ * reported, but not counted. With `settles: false`, it runs on during the next workload.
  */
 import { unlessAborted } from '../base/aborted.js';
 import { NokvError } from '../base/errors.js';
@@ -40,6 +40,10 @@ export interface RunSettings {
   readonly values: ValueSizes;
   /** Share of every value that repeats one byte, 0 to 1. */
   readonly compressibility: number;
+  /** Absent for random values. */
+  readonly valueData?: 'json';
+  /** False if a workload starts without waiting for the flushes and compactions that the previous phase left. Default true. */
+  readonly settles?: boolean;
   /** Rows of the longest scan. */
   readonly scanLengthMax: number;
   /** Load before every workload. */
@@ -109,7 +113,7 @@ class EngineRun {
     this.#rings = makeRings(
       settings.clients,
       settings.values,
-      settings.compressibility,
+      settings.valueData ?? settings.compressibility,
       new Prng(settings.seed),
     );
     for (const ring of this.#rings) for (const size of ring.sizes) this.#sizes.record(size);
@@ -188,7 +192,14 @@ class EngineRun {
     const cacheBytes = this.#cacheBytes();
     const keys = this.#keys.length;
     const { handle } = this.#engine;
-    const database = { handle, cacheBytes, indexCacheBytes, keys, insertOrder };
+    const database = {
+      handle,
+      cacheBytes,
+      indexCacheBytes,
+      reads: engine.reads,
+      keys,
+      insertOrder,
+    };
     await this.#unlessStopped(readers.open(database));
   }
 
@@ -251,7 +262,7 @@ class EngineRun {
     const doneMs = machine.nowMs();
     await this.#unlessStopped(this.#engine.unthrottled());
     const throttledMs = machine.nowMs() - doneMs;
-    await this.#unlessStopped(this.#engine.idle());
+    if (this.#settings.settles !== false) await this.#unlessStopped(this.#engine.idle());
     const settleMs = machine.nowMs() - doneMs;
     progress.end();
     checkResult(this.#engine.name, workload, result);

@@ -5,11 +5,11 @@
 import { MIB } from '../base/limits.js';
 import type { OpenOptions } from '../engine/options.js';
 import { CHOOSER_DEFAULTS, type ChooserOptions } from './choosers.js';
-import type { BenchDurability, EngineOptions } from './engine.js';
+import type { BenchDurability, EngineOptions, ReadMode } from './engine.js';
 import { type InsertOrder, KEYS_MAX } from './keys.js';
 import { type PropertyFile, parsePropertyFile } from './property-file.js';
 import type { RunSettings } from './runner.js';
-import { valueSizesFromFlags } from './values.js';
+import { type ValueData, valueSizesFromFlags } from './values.js';
 import {
   DISTRIBUTIONS,
   type Distribution,
@@ -71,7 +71,10 @@ export interface GivenSettings {
   readonly valueDeviation?: number | undefined;
   readonly valuePercentiles?: string | undefined;
   readonly compressibility?: number | undefined;
+  readonly valueData?: ValueData | undefined;
   readonly fresh?: boolean | undefined;
+  readonly settle?: boolean | undefined;
+  readonly reads?: ReadMode | undefined;
   readonly transactions?: boolean | undefined;
   readonly readers?: number | undefined;
   readonly durability?: BenchDurability | undefined;
@@ -137,6 +140,8 @@ export function resolveSettings(given: GivenSettings): ResolvedSettings {
     ),
     fresh: given.fresh ?? false,
     ...(given.transactions === true ? { transactions: true } : {}),
+    ...(given.settle === false ? { settles: false } : {}),
+    ...valueDataOf(given),
     ...readersOf(given),
     engine: engineOptionsOf(given),
   };
@@ -150,6 +155,19 @@ export function resolveSettings(given: GivenSettings): ResolvedSettings {
     throw invalid('threads that read go at no fixed rate', 'Leave out --rate or --readers');
   }
   return { settings, ignoredProperties: file?.ignored ?? [] };
+}
+
+/** Omits the setting for random values, so that the run still matches older baselines. */
+function valueDataOf({
+  valueData,
+  compressibility,
+}: GivenSettings): Pick<RunSettings, 'valueData'> {
+  if (valueData !== 'json') return {};
+  if (compressibility === undefined) return { valueData };
+  throw invalid(
+    '--value-compressibility applies only to random values',
+    'Leave it out, or leave out --value-data',
+  );
 }
 
 /** Omits the setting if there are no readers, so that the run still matches older baselines. */
@@ -169,6 +187,8 @@ function engineOptionsOf(given: GivenSettings): EngineOptions {
     cacheBytes: bytesOf(given.cacheMb) ?? options.cacheBytes ?? DEFAULTS.cacheMb * MIB,
     memtableBytes: bytesOf(given.memtableMb) ?? options.memtableBytes ?? DEFAULTS.memtableMb * MIB,
     valueThreshold: given.valueThreshold ?? options.valueThreshold ?? DEFAULTS.valueThreshold,
+    ...(given.valueData === 'json' ? { compresses: true } : {}),
+    ...(given.reads === undefined ? {} : { reads: given.reads }),
     nokv: options,
   };
 }

@@ -6,6 +6,7 @@
  */
 import type { HistogramData } from '../base/histogram.js';
 import type { OperationStream } from './draw.js';
+import type { ReadMode } from './engine.js';
 import type { InsertOrder } from './keys.js';
 import { READ, SCAN } from './workloads.js';
 
@@ -127,6 +128,7 @@ export interface SharedDatabase {
   /** The cache size per thread. */
   readonly cacheBytes: number;
   readonly indexCacheBytes: number | undefined;
+  readonly reads?: ReadMode | undefined;
   /** The number of keys in the run. */
   readonly keys: number;
   readonly insertOrder: InsertOrder;

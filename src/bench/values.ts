@@ -4,7 +4,7 @@
  *   offset  size  field    (little-endian; only in values of at least 8 bytes)
  *        0     4  record   number of the record, modulo 2^32: a read checks it
  *        4     4  stamp    counts up, so that no two values of a client are equal
- *        8     -  filling  random bytes; the last part repeats one byte when values compress
+ *        8     -  filling  JSON text (json-text.ts), or random bytes whose last part may repeat one byte
  *
  * Ownership: a ring belongs to one client, and a client has one write under way, so a value is
  * never changed while an engine may still read it.
@@ -12,6 +12,7 @@
 import { assert } from '../base/assert.js';
 import { MIB, VALUE_BYTES_MAX } from '../base/limits.js';
 import type { Prng } from '../base/prng.js';
+import { JsonText } from './json-text.js';
 import { invalid } from './workloads.js';
 
 export type ValueSizes =
@@ -32,6 +33,9 @@ export interface SizePoint {
   readonly percent: number;
   readonly bytes: number;
 }
+
+export const VALUE_DATA = ['random', 'json'] as const;
+export type ValueData = (typeof VALUE_DATA)[number];
 
 /** Values below this carry no record number. */
 export const STAMP_BYTES = 8;
@@ -195,21 +199,20 @@ export function isValueOf(value: Uint8Array, record: number): boolean {
   return found === (record | 0);
 }
 
-/**
- * One ring per client. `compressibility` in [0, 1] is the share of every value that repeats one byte.
- */
+/** Returns one ring per client. A numeric `filling` selects random bytes, and is the share of every value that repeats one byte. */
 export function makeRings(
   clients: number,
   sizes: ValueSizes,
-  compressibility: number,
+  filling: number | 'json',
   prng: Prng,
 ): ValueRing[] {
+  const nextValue = valueMaker(filling, prng);
   const perRing = ringLength(clients, sizes);
   const rings: ValueRing[] = [];
   for (let client = 0; client < clients; client++) {
     const values: Buffer[] = [];
     for (let i = 0; i < perRing; i++) {
-      values.push(makeValue(drawSize(sizes, prng), compressibility, prng));
+      values.push(nextValue(drawSize(sizes, prng)));
     }
     rings.push(new ValueRing(values, client * 0x0100_0000));
   }
@@ -234,7 +237,13 @@ function largestSize(sizes: ValueSizes): number {
   }
 }
 
-function makeValue(size: number, compressibility: number, prng: Prng): Buffer {
+function valueMaker(filling: number | 'json', prng: Prng): (size: number) => Buffer {
+  if (filling !== 'json') return (size) => randomValue(size, filling, prng);
+  const text = new JsonText(prng);
+  return (size) => text.next(size);
+}
+
+function randomValue(size: number, compressibility: number, prng: Prng): Buffer {
   const value = Buffer.alloc(size, 0x6e);
   prng.fill(value.subarray(0, Math.round(size * (1 - compressibility))));
   return value;

@@ -20,6 +20,12 @@ describe('runEngine', () => {
     expect(rows[2]).toMatchObject({ misses: 0, writeAmplification: null, diskBytes: 4096 });
   });
 
+  it('does not wait for background work with settles: false', async () => {
+    const engine = new MapEngine(false);
+    await runEngine(engine, settings({ workloads: parseWorkloads('E'), settles: false }), place());
+    expect(engine.idled).toBe(0);
+  });
+
   it('fresh: loads an empty database before every workload', async () => {
     const engine = new MapEngine(false);
     const machine = new FakeMachine();

@@ -35,6 +35,13 @@ describe('resolveSettings', () => {
     });
   });
 
+  it('names the newer settings only if they are given, so that older baselines still match', () => {
+    expect(resolveSettings({ valueData: 'random', settle: true })).toEqual(resolveSettings({}));
+    const { settings } = resolveSettings({ valueData: 'json', settle: false, reads: 'owned' });
+    const engine = { compresses: true, reads: 'owned' };
+    expect(settings).toMatchObject({ valueData: 'json', settles: false, engine });
+  });
+
   it('takes options of nokv from a file, and what was given by name before them', () => {
     const options = {
       cacheBytes: 0,
@@ -108,6 +115,7 @@ describe('resolveSettings', () => {
     [{ readers: 1, rate: 100 }, 'threads that read go at no fixed rate'],
     [{ theta: 1 }, 'theta out of range'],
     [{ theta: NaN }, 'theta out of range'],
+    [{ compressibility: 0.5, valueData: 'json' as const }, 'applies only to random values'],
     [{ compressibility: 2 }, 'value-compressibility is out of range'],
     [{ distribution: 'uniform' }, 'a distribution without a mix'],
     [{ workloads: 'AC', transactions: true }, 'transactions without a read-modify-write'],

@@ -1,5 +1,7 @@
+import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
+import { JSON_TEMPLATE, JsonText } from '../../src/bench/json-text.js';
 import {
   type ValueSizes,
   drawSize,
@@ -7,6 +9,7 @@ import {
   makeRings,
   valueSizesFromFlags,
 } from '../../src/bench/values.js';
+import { LZ4 } from '../../src/engine/sst/codec.js';
 
 function sizesOf(sizes: ValueSizes): number[] {
   const prng = new Prng(11);
@@ -100,5 +103,29 @@ describe('ValueRing', () => {
     const [ring] = makeRings(1, { kind: 'fixed', bytes: 3 }, 0, new Prng(1));
     expect(ring!.take(5).length).toBe(3);
     expect(isValueOf(ring!.take(5), 6)).toBe(true);
+  });
+});
+
+describe('JSON values', () => {
+  it('are lines of records that LZ4 shrinks to about half', () => {
+    const text = new JsonText(new Prng(42));
+    const block = Buffer.concat(Array.from({ length: 8 }, () => text.next(1000)));
+    expect(block.toString('latin1', 0, 1000)).toMatch(/^(\{"package":"[a-z]+-[a-z]+",.*\}\n)+\{/);
+    const bytes = LZ4.compress(block, 0, block.length, new Uint8Array(8000), 0, 8000);
+    expect(bytes / block.length).toBeGreaterThan(0.42);
+    expect(bytes / block.length).toBeLessThan(0.58);
+  });
+
+  it('carry their record like random values', () => {
+    const [ring] = makeRings(1, { kind: 'fixed', bytes: 64 }, 'json', new Prng(1));
+    const value = ring!.take(77);
+    expect(isValueOf(value, 77)).toBe(true);
+    expect(value.toString('latin1', 8)).toMatch(/^e":"[a-z]+-/);
+  });
+
+  it('have the same template in the Go program', () => {
+    const path = new URL('../../scripts/bench/rivals/ycsb/values.go', import.meta.url);
+    const parts = /jsonTemplate = `(.*)` \+\s+`(.*)` \+ "\\n"/.exec(readFileSync(path, 'utf8'));
+    expect(`${parts?.slice(1).join('')}\n`).toBe(JSON_TEMPLATE);
   });
 });

@@ -60,7 +60,7 @@ export class ClassicLevelEngine implements BenchEngine {
     this.#db = new ClassicLevel(directory, {
       keyEncoding: 'utf8',
       valueEncoding: 'buffer',
-      compression: false,
+      compression: options.compresses === true,
       cacheSize: options.cacheBytes,
       writeBufferSize: options.memtableBytes,
     });

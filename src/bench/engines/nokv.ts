@@ -4,8 +4,16 @@
  */
 import { attach, type Db, type DbHandle, open, type Reader } from '../../index.js';
 import { type AttemptCounts, runCounted } from '../counted-transaction.js';
-import { type BenchEngine, type EngineOptions, type EngineStats, touch } from '../engine.js';
+import {
+  type BenchEngine,
+  type EngineOptions,
+  type EngineStats,
+  type ReadMode,
+  touch,
+} from '../engine.js';
 import type { SharedDatabase } from '../shared-operations.js';
+
+const BORROWED = { reuse: true };
 
 export class NokvEngine implements BenchEngine {
   readonly name: string;
@@ -15,6 +23,7 @@ export class NokvEngine implements BenchEngine {
   #db!: Db;
   /** The database itself, or its Reader in another thread. */
   #rows!: Db | Reader;
+  #reads: ReadMode | undefined;
   #checksum = 0;
 
   /** `memtable` overrides the run's choice (engines nokv-art and nokv-skiplist). */
@@ -33,6 +42,7 @@ export class NokvEngine implements BenchEngine {
       valueThreshold: options.valueThreshold,
     });
     this.#rows = this.#db;
+    this.#reads = options.reads;
   }
 
   get handle(): DbHandle {
@@ -40,7 +50,8 @@ export class NokvEngine implements BenchEngine {
   }
 
   /** Attaches to an open database from a reader thread, instead of `open`. Only reads and scans work afterwards. */
-  attach({ handle, cacheBytes, indexCacheBytes }: SharedDatabase): void {
+  attach({ handle, cacheBytes, indexCacheBytes, reads }: SharedDatabase): void {
+    this.#reads = reads;
     const caches = { cacheBytes, ...(indexCacheBytes === undefined ? {} : { indexCacheBytes }) };
     this.#rows = attach(handle as DbHandle, caches);
   }
@@ -54,7 +65,7 @@ export class NokvEngine implements BenchEngine {
   }
 
   read(key: string): Uint8Array | undefined {
-    return this.#rows.get(key);
+    return this.#reads === 'borrowed' ? this.#rows.get(key, BORROWED) : this.#rows.get(key);
   }
 
   modify(key: string, value: Uint8Array, counts: AttemptCounts): Promise<Uint8Array | undefined> {
@@ -68,7 +79,8 @@ export class NokvEngine implements BenchEngine {
   scan(start: string, count: number): number {
     let rows = 0;
     let checksum = 0;
-    for (const { value } of this.#rows.scan({ gte: start, limit: count, reuse: true })) {
+    const reuse = this.#reads !== 'owned';
+    for (const { value } of this.#rows.scan({ gte: start, limit: count, reuse })) {
       checksum += touch(value);
       rows++;
     }

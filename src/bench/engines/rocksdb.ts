@@ -63,7 +63,7 @@ export class RocksDbEngine implements BenchEngine {
     await promised<void>((callback) =>
       this.#db.open(
         {
-          compression: false,
+          compression: options.compresses === true,
           cacheSize: options.cacheBytes,
           writeBufferSize: options.memtableBytes,
         },

@@ -2,6 +2,7 @@
 import { basename } from 'node:path';
 import { boolean, integer, option, string } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
+import { READ_MODES } from '../../bench/engine.js';
 import {
   checkInstalled,
   checkTransactions,
@@ -14,6 +15,7 @@ import { planReports, publish } from '../../bench/publish.js';
 import type { JsonReport } from '../../bench/report.js';
 import type { BenchRow } from '../../bench/rows.js';
 import { DEFAULTS, type GivenSettings, resolveSettings } from '../../bench/settings.js';
+import { VALUE_DATA } from '../../bench/values.js';
 import { DISTRIBUTIONS } from '../../bench/workloads.js';
 import { runHere, runYcsb } from '../../bench/ycsb.js';
 import { bytesFlag, clusterFlags } from '../../cli/flags/common-flags.js';
@@ -130,6 +132,12 @@ export default class BenchYcsb extends MeasuringCommand<typeof BenchYcsb> {
       env: 'NOKV_BENCH_FRESH',
       helpGroup: RUN,
     }),
+    'no-settle': boolean({
+      description:
+        'start each workload while flushes and compactions still run (default: wait for them)',
+      env: 'NOKV_BENCH_NO_SETTLE',
+      helpGroup: RUN,
+    }),
     transactions: boolean({
       description:
         'run each read-modify-write as a transaction, retried on conflict (default: a read, then a write)',
@@ -173,6 +181,13 @@ export default class BenchYcsb extends MeasuringCommand<typeof BenchYcsb> {
       env: 'NOKV_BENCH_VALUE_PERCENTILES',
       helpGroup: DATA,
     }),
+    'value-data': option({
+      description:
+        'content of the values: random bytes, or JSON text that compresses to about half (default random)',
+      env: 'NOKV_BENCH_VALUE_DATA',
+      options: VALUE_DATA,
+      helpGroup: DATA,
+    })(),
     'value-compressibility': string({
       description: 'compressible fraction of each value, 0 to 1 (default 0)',
       env: 'NOKV_BENCH_VALUE_COMPRESSIBILITY',
@@ -217,6 +232,13 @@ export default class BenchYcsb extends MeasuringCommand<typeof BenchYcsb> {
         'what an acknowledged write survives: os, a process crash; disk, a power loss (default os)',
       env: 'NOKV_BENCH_DURABILITY',
       options: ['os', 'disk'] as const,
+      helpGroup: ENGINE,
+    })(),
+    reads: option({
+      description:
+        "whether NoKV's gets and scans return reused memory or values of their own (default: owned gets, borrowed scans)",
+      env: 'NOKV_BENCH_READS',
+      options: READ_MODES,
       helpGroup: ENGINE,
     })(),
     memtable: option({
@@ -321,7 +343,10 @@ export default class BenchYcsb extends MeasuringCommand<typeof BenchYcsb> {
       valueDeviation: flags['value-std'],
       valuePercentiles: flags['value-percentiles'],
       compressibility: await optional(flags['value-compressibility']),
+      valueData: flags['value-data'],
       fresh: flags.fresh,
+      settle: !flags['no-settle'],
+      reads: flags.reads,
       transactions: flags.transactions,
       // A cluster always syncs a write before acknowledging it.
       durability: flags.cluster === undefined ? flags.durability : 'disk',

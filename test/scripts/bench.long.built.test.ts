@@ -1,0 +1,40 @@
+/** Runs the benchmarks of the engine at a tiny size and without Go, to see that they print their tables. */
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { temporaryDirectory } from '../env/temp-directory.js';
+import { DRIVER_TIMEOUT, runProgram } from './run-driver.js';
+
+type Rows = Record<string, Record<string, number | null>>;
+
+/** Returns the rows of each table. Every figure must be a number. */
+async function tablesOf(line: string, ...more: string[]): Promise<Rows[]> {
+  const [name, ...flags] = `${line} --rounds 1 --json`.split(' ');
+  const lines = (await runProgram(`scripts/bench/${name}.mjs`, ...flags, ...more)).trim();
+  const tables = lines.split('\n').map((text) => (JSON.parse(text) as { rows: Rows }).rows);
+  for (const row of tables.flatMap((rows) => Object.values(rows)))
+    expect(Object.values(row)).not.toContain(null);
+  return tables;
+}
+
+it('bench:rivals measures one thread and a reader', DRIVER_TIMEOUT, async () => {
+  const size = '--records 400 --operations 400';
+  const [rows] = await tablesOf(`rivals --without-go --only large --reads borrowed ${size}`);
+  const row = { 'C, 4 KiB': expect.any(Number) };
+  expect(rows).toEqual({ NoKV: row, 'NoKV, --readers 1': row });
+});
+
+it('bench:busy-scans measures scans with and without updates', DRIVER_TIMEOUT, async () => {
+  const [rows] = await tablesOf('busy-scans --records 200 --operations 200');
+  expect(rows?.['idle']).toMatchObject({ 'thousand updates/s': 0, 'idle / this': 1 });
+  expect(rows?.['with updates']?.['thousand updates/s']).toBeGreaterThan(0);
+});
+
+it('bench:json measures rows and documents of a package list', DRIVER_TIMEOUT, async () => {
+  const file = join(temporaryDirectory(), 'Packages');
+  const stanza = (i: number): string => `Package: p${i}\nDescription: größer\n and longer\n\n`;
+  writeFileSync(file, Array.from({ length: 50 }, (_, i) => stanza(i)).join(''));
+  const tables = await tablesOf('json --without-go', '--file', file);
+  const names = ['NoKV', 'classic-level', 'NoKV / best'];
+  expect(tables.map((rows) => Object.keys(rows))).toEqual([names, names]);
+});
