@@ -67,7 +67,7 @@ export interface OpenOptions {
   readonly memtableBytes?: number;
   /** Maximum number of memtables, including the active one. Writes stall when all are full. Default 4. */
   readonly memtableCount?: number;
-  /** Size of the block cache in bytes; 0 disables it. Default 64 MiB. */
+  /** Size of the cache of rows, blocks and resident tables, in bytes; 0 disables it. Default 64 MiB. */
   readonly cacheBytes?: number;
   /** Size of the cache of table indexes and filters, in bytes. Default 64 MiB. */
   readonly indexCacheBytes?: number;

@@ -25,10 +25,11 @@ async function judge(
   { history, flushed }: Workdir,
   ending: Ending,
   isCut = false,
+  cacheBytes = 0,
 ): Promise<Verdict> {
   let opened;
   try {
-    opened = await openOn(disk, TINY);
+    opened = await openOn(disk, { ...TINY, cacheBytes });
     const content = readContent(opened.db);
     const all = history.issued;
     if (history.match(content, { low: all, operations: all }) === all) return 'right';
@@ -53,7 +54,9 @@ async function judgeDamage(workdir: Workdir, damage: Damage, ending: Ending): Pr
   const disk = workdir.fs.clone();
   damage.apply(disk);
   try {
-    return await judge(disk, workdir, ending, damage.isLogCut);
+    // With a cache, the tables become resident.
+    const cacheBytes = damage.what.length % 2 === 0 ? 0 : 262_144;
+    return await judge(disk, workdir, ending, damage.isLogCut, cacheBytes);
   } catch (error) {
     throw new Error(`${ending}: ${damage.what}: ${String(error)}`, { cause: error });
   }

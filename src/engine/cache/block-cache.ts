@@ -19,18 +19,21 @@
  * Admission: a point read caches its row, so the block is admitted only on a second request soon afterwards (`reserveAgain`). The
  * same applies to scans once memory is full, because most blocks are not worth the copy and the eviction. A *dense* block holds
  * pointers to values many times its size. It is admitted at once and its hits count DENSE_WORTH times, because the row cache
- * would need that much more memory for the same hits.
+ * would need that much more memory for the same hits. The blocks of resident tables (residency.ts) and the pages of their hash
+ * indexes get the same preference. They take ordinary slots, so the budget covers them, and they are evicted once they are no longer read.
  *
  * The cache is synchronous and belongs to one thread. There is no pinning: the bytes of a slot are *borrowed* until the next
  * reserve, drop or row insertion, and a caller that needs them longer must copy them.
  */
 import { assert, INVARIANTS } from '../../base/assert.js';
+import { viewOf } from '../../base/codec.js';
 import type { Memory } from '../../base/env.js';
 import { KIB, MIB } from '../../base/limits.js';
 import type { BlockOwner } from './block-owner.js';
 import { BufferPool } from './buffer-pool.js';
 import { ChunkSource } from './chunk-source.js';
 import { fingerprint, GhostList } from './ghost-list.js';
+import { Residency, type ResidencyStats } from './residency.js';
 import { SizeClasses, SLOT_BYTES_MIN } from './size-classes.js';
 import { type ChunkLender, RowCache, rowIndexBytes } from './row-cache.js';
 
@@ -46,7 +49,7 @@ const META_BYTES_PER_SLOT = 25;
 const HITS = 0x03;
 const MAIN = 0x04;
 const USED = 0x10;
-/** Marks a block of a dense table. */
+/** Marks a block of a dense or resident table. */
 const DENSE = 0x20;
 /** What a hit of a dense block counts, against one of as many bytes of rows. */
 const DENSE_WORTH = 32;
@@ -62,6 +65,9 @@ const EVICTION_STEPS_MAX = 128;
 const START_CHUNKS = 8;
 /** The number of chunks, its own and of other classes, that a class samples before it steals one. */
 const STEAL_SAMPLES = 8;
+
+/** Resident tables may plan for this share of the chunks, after two for rows and hash indexes. */
+const RESIDENT_SHARE = 0.75;
 
 /** Counters since the cache was made, and its memory; plain data. */
 export interface BlockCacheStats {
@@ -79,6 +85,7 @@ export interface BlockCacheStats {
   /** Blocks too large for a slot, and all of them when the budget is 0. */
   readonly rejected: number;
   readonly chunksMoved: number;
+  readonly resident: ResidencyStats;
 }
 
 /** One size class; queues are doubly linked through the slot arrays, free slots singly. */
@@ -99,6 +106,7 @@ export class BlockCache implements ChunkLender {
   readonly chunkBytes: number;
   readonly chunksMax: number;
   readonly rows: RowCache;
+  readonly residency: Residency;
   /** Buffers for reads that bypass the cache. */
   readonly buffers: BufferPool;
   readonly #slotsPerChunk: number;
@@ -106,6 +114,7 @@ export class BlockCache implements ChunkLender {
   readonly #classes: SizeClasses;
   readonly #states: ClassState[];
   readonly #chunks: Uint8Array[];
+  readonly #views: DataView[];
   readonly #source: ChunkSource;
   readonly #chunkClass: Uint8Array;
   /** Slot size of each chunk, bytes. */
@@ -155,6 +164,7 @@ export class BlockCache implements ChunkLender {
     this.#classes = new SizeClasses(chunkBytes);
     this.#states = Array.from(this.#classes.sizes, () => new ClassState());
     this.#chunks = [];
+    this.#views = [];
     this.#source = new ChunkSource(chunkBytes, this.chunksMax, memory);
     this.#chunkClass = new Uint8Array(this.chunksMax);
     this.#chunkSlotBytes = new Uint32Array(this.chunksMax);
@@ -167,6 +177,7 @@ export class BlockCache implements ChunkLender {
     this.#previous = this.#next;
     this.#ghosts = new GhostList(Math.ceil((this.chunksMax * this.#slotsPerChunk) / 4));
     this.rows = new RowCache(this, indexBytes);
+    this.residency = new Residency(Math.max(0, this.chunksMax - 2) * chunkBytes * RESIDENT_SHARE);
     this.#owners = [];
     this.#freeIds = [];
     this.#hits = new Float64Array(2);
@@ -198,9 +209,14 @@ export class BlockCache implements ChunkLender {
 
   /** Counts a hit on a slot of this level class and keeps the block longer. */
   touch(slot: number, levelClass: number): void {
+    this.keep(slot);
+    (this.#hits[levelClass] as number)++;
+  }
+
+  /** Like `touch`, but leaves the metrics alone. */
+  keep(slot: number): void {
     const state = this.#state[slot] as number;
     if ((state & HITS) !== HITS) this.#state[slot] = state + 1;
-    (this.#hits[levelClass] as number)++;
   }
 
   countMiss(levelClass: number): void {
@@ -210,6 +226,11 @@ export class BlockCache implements ChunkLender {
   /** The chunk that holds a slot; borrowed. */
   bytesOf(slot: number): Uint8Array {
     return this.#chunks[slot >>> this.#slotShift] as Uint8Array;
+  }
+
+  /** A view of the whole chunk that holds a slot. */
+  viewOf(slot: number): DataView {
+    return this.#views[slot >>> this.#slotShift] as DataView;
   }
 
   /** Start of a slot's bytes in its chunk. */
@@ -222,13 +243,6 @@ export class BlockCache implements ChunkLender {
 
   lengthOf(slot: number): number {
     return this.#length[slot] as number;
-  }
-
-  /** Corrects the length of a slot just reserved (not above the reserved one). */
-  setLength(slot: number, length: number): void {
-    assert(length <= (this.#length[slot] as number), 'block cache: slot length grows');
-    this.#usedBytes += length - (this.#length[slot] as number);
-    this.#length[slot] = length;
   }
 
   /**
@@ -254,7 +268,7 @@ export class BlockCache implements ChunkLender {
 
   /** Like `reserve`, but also returns -1 unless the block was requested recently. Point reads and scans use it. */
   reserveAgain(owner: BlockOwner, block: number, length: number): number {
-    if (owner.isDense) return this.reserve(owner, block, length);
+    if (owner.isDense || owner.isResident) return this.reserve(owner, block, length);
     const print = fingerprint(owner.id, block);
     if (!this.#ghosts.take(print)) {
       this.#ghosts.add(print);
@@ -304,11 +318,12 @@ export class BlockCache implements ChunkLender {
       evictions: this.#evictions,
       rejected: this.#rejected,
       chunksMoved: this.#chunksMoved,
+      resident: this.residency.stats(),
     };
   }
 
   /** A slot for (owner, item), in its queue; -1 when rejected. */
-  #take({ id: owner, isDense }: BlockOwner, item: number, length: number): number {
+  #take({ id: owner, isDense, isResident }: BlockOwner, item: number, length: number): number {
     const slot =
       length > this.#classes.bytesMax || this.chunksMax === 0 ? NONE : this.#claim(length);
     if (slot === NONE) {
@@ -323,7 +338,7 @@ export class BlockCache implements ChunkLender {
     this.#length[slot] = length;
     const isReturning = this.#ghosts.take(fingerprint(owner, item));
     // A dense block starts with one hit. Otherwise a chunk of such blocks could be stolen before its first hit.
-    this.#state[slot] = USED | (isReturning ? MAIN : 0) | (isDense ? DENSE | 1 : 0);
+    this.#state[slot] = USED | (isReturning ? MAIN : 0) | (isDense || isResident ? DENSE | 1 : 0);
     this.#push(slot);
     return slot;
   }
@@ -374,7 +389,9 @@ export class BlockCache implements ChunkLender {
 
   #growChunks(): void {
     if (this.#chunks.length === 0) this.#makeSlots();
-    this.#chunks.push(this.#source.take());
+    const chunk = this.#source.take();
+    this.#chunks.push(chunk);
+    this.#views.push(viewOf(chunk));
   }
 
   #makeSlots(): void {

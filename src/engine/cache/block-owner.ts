@@ -8,11 +8,14 @@ export class BlockOwner {
   id: number;
   /** True if the table's blocks hold pointers to values of many times their own size. */
   readonly isDense: boolean;
+  /** True while the table is resident (residency.ts). The cache then treats its blocks like those of a dense table. */
+  isResident: boolean;
 
   constructor(levelClass: number, isDense = false) {
     this.slots = new Int32Array(0);
     this.levelClass = levelClass;
     this.isDense = isDense;
+    this.isResident = false;
     this.id = -1;
   }
 }

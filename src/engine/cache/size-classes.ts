@@ -3,6 +3,8 @@
  * of a chunk. A block wastes 6 % of its slot on average.
  */
 export const SLOT_BYTES_MIN = 1024;
+/** The ratio of each slot size to the previous one. */
+export const SLOT_GROWTH = 1.125;
 const GRAIN = 64;
 
 export class SizeClasses {
@@ -18,7 +20,7 @@ export class SizeClasses {
     for (
       let size = SLOT_BYTES_MIN;
       size < bytesMax;
-      size = Math.ceil((size * 1.125) / GRAIN) * GRAIN
+      size = Math.ceil((size * SLOT_GROWTH) / GRAIN) * GRAIN
     ) {
       sizes.push(size);
     }

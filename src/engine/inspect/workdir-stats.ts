@@ -242,7 +242,10 @@ function cacheFigures(): WorkdirStats['cache'] {
     index_hit_rate: null,
     iterator_reused: null,
     row_hit_rate: null,
-    block: unknown(new BlockCache(0).stats()),
+    block: {
+      ...unknown(new BlockCache(0).stats()),
+      resident: unknown(new BlockCache(0).residency.stats()),
+    },
     rows: unknown(new BlockCache(0).rows.stats()),
     index: unknown(new TableCache(0).stats()),
     readahead: { reads: null, blocks: null, blocksAhead: null },

@@ -175,6 +175,12 @@ interface PendingValue extends RecordPlace, RowStamp {
   readonly key: RowKey | undefined;
 }
 
+/**
+ * A value in a resident table is in memory already, so only one in this many reads copies it to the row cache. That admits the hot rows,
+ * for which it pays to skip the memtables. The number is prime, so that the choice does not follow a pattern in the reads.
+ */
+const RESIDENT_ROW_PERIOD = 5;
+
 export class PointReader {
   readonly #valueLog: ValueLogReader;
   readonly #rows: RowCache;
@@ -193,6 +199,10 @@ export class PointReader {
   #candidate: LookupResult;
   /** #best lies in a cached block, which the next read of a table may evict. */
   #isBorrowed: boolean;
+  /** True if #best comes from a resident table. */
+  #isResident: boolean;
+  /** Counts the reads of values in resident tables, modulo RESIDENT_ROW_PERIOD. */
+  #residentReads: number;
   /** True if the entry that was just found should enter the row cache. */
   #isCacheable: boolean;
 
@@ -213,6 +223,8 @@ export class PointReader {
     this.#best = new LookupResult();
     this.#candidate = new LookupResult();
     this.#isBorrowed = false;
+    this.#isResident = false;
+    this.#residentReads = 0;
     this.#isCacheable = false;
   }
 
@@ -322,8 +334,15 @@ export class PointReader {
       this.#isCacheable = false;
       return this.#isExpired(row, atMs) ? undefined : row;
     }
-    this.#isCacheable = isNewest;
-    return this.#search(state, key, seqMax, versionMax, atMs);
+    const entry = this.#search(state, key, seqMax, versionMax, atMs);
+    this.#isCacheable = isNewest && entry !== undefined && this.#isWorthCaching(entry);
+    return entry;
+  }
+
+  #isWorthCaching(entry: LookupResult): boolean {
+    if (!this.#isResident || entry.kind === KIND_VALUE_POINTER) return true;
+    this.#residentReads = (this.#residentReads + 1) % RESIDENT_ROW_PERIOD;
+    return this.#residentReads === 0;
   }
 
   #lookUpPinned(
@@ -455,13 +474,14 @@ export class PointReader {
     if (found && this.#isBorrowed) {
       // The next table read may evict the block that holds the best entry, so copy it. This is rare: only managed versions make
       // it necessary to search an older table after a hit in a newer one.
-      this.#best.isOwned = false;
       this.#scratch.hold(this.#best);
       this.#isBorrowed = false;
     }
-    this.#candidate.view = undefined;
-    const isThere = table.reader.get(key, seqMax, versionMax, this.#candidate);
-    return this.#keepNewer(found, isThere, true);
+    const candidate = this.#candidate;
+    if (!table.reader.get(key, seqMax, versionMax, candidate)) return found;
+    this.#keepNewer(found, true);
+    if (this.#best === candidate) this.#isResident = table.reader.isResident;
+    return true;
   }
 
   #findInMemtable(
@@ -485,24 +505,24 @@ export class PointReader {
     candidate.view = view;
     candidate.start = entryValueStart(view, at);
     candidate.length = entryValueLength(view, at);
-    return this.#keepNewer(found, true, false);
+    this.#keepNewer(found, false);
+    return true;
   }
 
   /** Makes the candidate the best one when it is newer. */
-  #keepNewer(found: boolean, isCandidate: boolean, isBorrowed: boolean): boolean {
-    if (!isCandidate) return found;
+  #keepNewer(found: boolean, isBorrowed: boolean): void {
     const candidate = this.#candidate;
     const best = this.#best;
     if (found) {
       const isNewer =
         candidate.version > best.version ||
         (candidate.version === best.version && candidate.seq > best.seq);
-      if (!isNewer) return true;
+      if (!isNewer) return;
     }
     this.#best = candidate;
     this.#candidate = best;
     this.#isBorrowed = isBorrowed;
-    return true;
+    this.#isResident = false;
   }
 }
 

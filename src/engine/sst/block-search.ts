@@ -108,14 +108,24 @@ export function findRestart(
   return limit + RESTART_BYTES * low;
 }
 
+/** The payload of a data block, bytes[start, start + length). It must satisfy isDataBlock. */
+export interface BlockPayload {
+  readonly bytes: Uint8Array;
+  /** A view of all of `bytes`, if one exists. */
+  readonly view: DataView | undefined;
+  readonly start: number;
+  readonly length: number;
+}
+
 /**
- * Finds the first entry of exactly this key with seq <= seqMax and version <= versionMax. `seqBase` is added to stored
- * sequence numbers: 0 but in external tables. Requires isDataBlock.
+ * Finds the first entry of exactly this key with seq <= seqMax and version <= versionMax, from the restart point at offset `restart` on.
+ * Unless `mayStartAtKey` is set, the search gives up with SEARCH_ABSENT if that point has the key itself, because newer versions may
+ * precede it. `seqBase` is added to stored sequence numbers: 0 but in external tables.
  */
 export function searchBlock(
-  bytes: Uint8Array,
-  start: number,
-  length: number,
+  { bytes, view, start, length }: BlockPayload,
+  restart: number,
+  mayStartAtKey: boolean,
   key: KeyBuffer,
   seqMax: number,
   versionMax: number,
@@ -124,7 +134,6 @@ export function searchBlock(
 ): number {
   const { bytes: target, length: targetLength } = key;
   const limit = entriesEnd(bytes, start, length);
-  const restart = findRestart(bytes, start, length, target, 0, targetLength);
   let at = start + readU32(bytes, restart);
   let valueEnd = start + readU32(bytes, restart + 4);
   let matched = 0;
@@ -163,6 +172,7 @@ export function searchBlock(
     } else if (keyLength > targetLength) {
       return SEARCH_ABSENT;
     } else if (keyLength === targetLength) {
+      if (matched === 0 && !mayStartAtKey) return SEARCH_ABSENT;
       const seq = readVarint(bytes, seqAt) + seqBase;
       const version =
         (kind & FLAG_VERSION) === 0 ? seq : readVarint(bytes, skipVarint(bytes, seqAt));
@@ -172,9 +182,8 @@ export function searchBlock(
         out.seq = seq;
         out.version = version;
         out.expiresAt = (kind & FLAG_EXPIRY) === 0 ? NO_EXPIRY : readExpiry(bytes, seqAt, kind);
-        out.bytes = bytes;
-        out.start = valueEnd - valueLength;
-        out.length = valueLength;
+        out.setValue(bytes, valueEnd - valueLength, valueLength, false);
+        out.view = view;
         return SEARCH_FOUND;
       }
     }

@@ -2,7 +2,7 @@
  * A reader for one open table. The file stays open. The index and filter are loaded on first use and may be dropped to stay
  * within a budget (cache/table-cache.ts). Data blocks live in the block cache.
  *
- * `get` is the hottest path of the engine: filter, index and block are flat arrays, a cached block is found with one array read,
+ * `get` (table-lookup.ts) is the hottest path of the engine: filter, index and block are flat arrays, a cached block is found with one array read,
  * and nothing is allocated.
  *
  * A reader belongs to one thread. The code that opened it closes it once no version refers to the table.
@@ -17,15 +17,8 @@ import type { RangeTombstone } from '../range-tombstones.js';
 import { type TableMeta, valueLogBytes } from '../table-meta.js';
 import type { PinnedTable } from './block-feed.js';
 import { BlockIndex } from './block-index.js';
-import {
-  isDataBlock,
-  SEARCH_DAMAGED,
-  SEARCH_END,
-  SEARCH_FOUND,
-  searchBlock,
-} from './block-search.js';
 import { filterMayContain, FILTER_LINE_BYTES, isFilter, openFilter } from './bloom.js';
-import { type Codec, CODEC_NONE } from './codec.js';
+import type { Codec } from './codec.js';
 import { BLOCK_TRAILER_BYTES, type Footer } from './format.js';
 import type { LookupResult } from './lookup-result.js';
 import { rebased } from './external-facts.js';
@@ -33,6 +26,7 @@ import { type PrefixRules, prefixRulesOf } from './prefix-rules.js';
 import { decodeProperties, type TableProperties } from './properties.js';
 import { type HeldIndex, TableCursor, type TableCursorOptions } from './table-cursor.js';
 import { readFooter, TableFile } from './table-file.js';
+import { TableLookup } from './table-lookup.js';
 import { TablePass } from './table-pass.js';
 import { verifyTable, type VerifyProgress } from './table-verify.js';
 import { decodeRangeTombstones } from './tombstone-block.js';
@@ -138,16 +132,13 @@ export class TableReader {
   readonly #footer: Footer;
   readonly #cache: BlockCache;
   readonly #owner: BlockOwner;
+  readonly #lookup: TableLookup;
   /** Added to every stored sequence number. It is 0 except in ingested tables. */
   readonly #seqBase: number;
   readonly #onDamagedFilter: TableReaderOptions['onDamagedFilter'];
   #loaded: LoadedIndex | undefined;
   #tombstones: readonly RangeTombstone[] | undefined;
   #prefixRules: PrefixRules | undefined;
-  /** The block that #fetch made current. */
-  #blockBytes: Uint8Array;
-  #blockStart: number;
-  #blockLength: number;
   #isClosed: boolean;
 
   private constructor(
@@ -165,14 +156,12 @@ export class TableReader {
     this.#footer = footer;
     this.#cache = cache;
     this.#owner = new BlockOwner(1, valueLogBytes(meta) > DENSE_RATIO * meta.bytes);
+    this.#lookup = new TableLookup(this.#file, footer, meta, cache, this.#owner);
     this.#seqBase = meta.seqBase ?? 0;
     this.#onDamagedFilter = options.onDamagedFilter;
     this.#loaded = undefined;
     this.#tombstones = undefined;
     this.#prefixRules = undefined;
-    this.#blockBytes = new Uint8Array(0);
-    this.#blockStart = 0;
-    this.#blockLength = 0;
     this.#isClosed = false;
   }
 
@@ -259,6 +248,11 @@ export class TableReader {
     return this.#loaded === undefined ? 0 : this.#loaded.bytes;
   }
 
+  /** True while the cache keeps the whole table (cache/residency.ts). */
+  get isResident(): boolean {
+    return this.#owner.isResident;
+  }
+
   /** Made outside of a database. */
   get isExternal(): boolean {
     return this.#footer.isExternal;
@@ -312,43 +306,7 @@ export class TableReader {
     this.wasIndexUsed = true;
     if (!filterMayContain(loaded.filter, loaded.filterLines, loaded.filterProbes, key.hash))
       return false;
-    const blocks = loaded.blocks;
-    const cache = this.#cache;
-    const owner = this.#owner;
-    for (let block = blocks.find(key.bytes, 0, key.length); block < blocks.count; block++) {
-      const slot = owner.slots[block] as number;
-      let answer: number;
-      if (slot >= 0) {
-        cache.touch(slot, owner.levelClass);
-        answer = searchBlock(
-          cache.bytesOf(slot),
-          cache.startOf(slot),
-          cache.lengthOf(slot),
-          key,
-          seqMax,
-          versionMax,
-          out,
-          this.#seqBase,
-        );
-      } else {
-        this.#fetch(blocks, block);
-        answer = searchBlock(
-          this.#blockBytes,
-          this.#blockStart,
-          this.#blockLength,
-          key,
-          seqMax,
-          versionMax,
-          out,
-          this.#seqBase,
-        );
-      }
-      if (answer === SEARCH_FOUND) return true;
-      if (answer === SEARCH_DAMAGED)
-        throw this.#file.corruption('data block is malformed', blocks.offsets[block] as number);
-      if (answer !== SEARCH_END || blocks.continues[block] === 0) return false;
-    }
-    return false;
+    return this.#lookup.get(loaded.blocks, key, seqMax, versionMax, out);
   }
 
   /** A cursor, not positioned. The caller closes it before the table. */
@@ -486,6 +444,7 @@ export class TableReader {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.dropIndex();
+    this.#cache.residency.forget(this.#lookup);
     this.#cache.drop(this.#owner);
     this.#file.close();
   }
@@ -532,63 +491,6 @@ export class TableReader {
       this.#onDamagedFilter(error);
       openFilter(target);
     }
-  }
-
-  /** Reads an uncached block and makes it current. The block enters the cache if it was also requested recently. */
-  #fetch(index: BlockIndex, block: number): void {
-    const offset = index.offsets[block] as number;
-    const size = (index.offsets[block + 1] as number) - offset;
-    this.#cache.countMiss(this.#owner.levelClass);
-    if (this.#footer.codec === CODEC_NONE) this.#fetchPlain(block, offset, size);
-    else this.#fetchCompressed(block, offset, size);
-  }
-
-  /** Reads straight into the slot. */
-  #fetchPlain(block: number, offset: number, size: number): void {
-    const cache = this.#cache;
-    const slot = cache.reserveAgain(this.#owner, block, size);
-    const bytes = slot < 0 ? cache.buffers.scratch(1, size) : cache.bytesOf(slot);
-    const start = slot < 0 ? 0 : cache.startOf(slot);
-    const length = size - BLOCK_TRAILER_BYTES;
-    try {
-      this.#file.read(bytes, start, size, offset);
-      const codec = this.#file.check(bytes, start, size, offset);
-      if (codec !== CODEC_NONE || !isDataBlock(bytes, start, length)) {
-        throw this.#file.corruption('data block is malformed', offset);
-      }
-    } catch (error) {
-      if (slot >= 0) cache.release(slot);
-      throw error;
-    }
-    if (slot >= 0) cache.setLength(slot, length);
-    this.#setBlock(bytes, start, length);
-  }
-
-  #fetchCompressed(block: number, offset: number, size: number): void {
-    const cache = this.#cache;
-    const stored = cache.buffers.scratch(0, size);
-    this.#file.read(stored, 0, size, offset);
-    const codec = this.#file.check(stored, 0, size, offset);
-    const length = this.#file.payloadLength(codec, stored, 0, size, offset);
-    const slot = cache.reserveAgain(this.#owner, block, length);
-    const bytes = slot < 0 ? cache.buffers.scratch(1, length) : cache.bytesOf(slot);
-    const start = slot < 0 ? 0 : cache.startOf(slot);
-    try {
-      if (codec === CODEC_NONE) bytes.set(stored.subarray(0, length), start);
-      else this.#file.restore(codec, stored, 0, size, offset, bytes, start, length);
-      if (!isDataBlock(bytes, start, length))
-        throw this.#file.corruption('data block is malformed', offset);
-    } catch (error) {
-      if (slot >= 0) cache.release(slot);
-      throw error;
-    }
-    this.#setBlock(bytes, start, length);
-  }
-
-  #setBlock(bytes: Uint8Array, start: number, length: number): void {
-    this.#blockBytes = bytes;
-    this.#blockStart = start;
-    this.#blockLength = length;
   }
 }
 

@@ -5,7 +5,7 @@ import { BlockCache } from '../../../src/engine/cache/block-cache.js';
 import { encodeKey, FAMILY_DEFAULT, hashEncodedKey, KeyBuffer } from '../../../src/engine/key.js';
 import { BlockCursor } from '../../../src/engine/sst/block-cursor.js';
 import { BlockIndex } from '../../../src/engine/sst/block-index.js';
-import { isDataBlock, searchBlock } from '../../../src/engine/sst/block-search.js';
+import { findRestart, isDataBlock, searchBlock } from '../../../src/engine/sst/block-search.js';
 import { LZ4 } from '../../../src/engine/sst/codec.js';
 import { decodeFooter, FOOTER_BYTES } from '../../../src/engine/sst/format.js';
 import { LookupResult } from '../../../src/engine/sst/lookup-result.js';
@@ -230,9 +230,13 @@ describe('decoders behind the checksum', () => {
       [
         'search',
         block,
-        (bytes) =>
-          isDataBlock(bytes, 0, bytes.length) &&
-          searchBlock(bytes, 0, bytes.length, key, MAX, MAX, new LookupResult(), 0),
+        (bytes) => {
+          const { length } = bytes;
+          if (!isDataBlock(bytes, 0, length)) return;
+          const restart = findRestart(bytes, 0, length, key.bytes, 0, key.length);
+          const payload = { bytes, view: undefined, start: 0, length };
+          searchBlock(payload, restart, true, key, MAX, MAX, new LookupResult(), 0);
+        },
       ],
     ];
     for (const [name, bytes, decode] of decoders) {

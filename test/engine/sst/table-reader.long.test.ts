@@ -269,7 +269,10 @@ describe('TableReader.get', () => {
   });
 
   it('reads a block twice for neighbouring keys, then serves it from the cache', () => {
-    const entries = randomEntries(new Prng(5), 300, 1, 100);
+    // The rows are too large for a resident table.
+    const entries = Array.from({ length: 300 }, (_, i) =>
+      put(encodeKey(FAMILY_DEFAULT, `key ${i + 100}`), 1, new Uint8Array(400)),
+    );
     const cache = new BlockCache(1 << 20);
     const reader = openBuilt(build(entries), cache);
     for (const entry of entries) getEntry(reader, entry.key);

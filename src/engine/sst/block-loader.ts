@@ -1,0 +1,157 @@
+/**
+ * Supplies the point lookups of one table with data blocks, from the block cache or the file. These are the only disk reads of a lookup,
+ * apart from the index. A block is verified and decompressed before it becomes current or enters the cache.
+ *
+ * Nothing changes before a read has returned, so the caller can repeat a call after any exception.
+ */
+import { copyBytes } from '../../base/bytes.js';
+import { NokvError } from '../../base/errors.js';
+import { KIB } from '../../base/limits.js';
+import type { BlockCache } from '../cache/block-cache.js';
+import type { BlockOwner } from '../cache/block-owner.js';
+import type { BlockIndex } from './block-index.js';
+import { isDataBlock } from './block-search.js';
+import { CODEC_NONE } from './codec.js';
+import type { Footer } from './format.js';
+import type { TableFile } from './table-file.js';
+
+/** An extent consists of the blocks that start within one aligned range of this size. Loading it delays one lookup, so it is small. */
+const EXTENT_BYTES = 64 * KIB;
+const EMPTY: Uint8Array = new Uint8Array(0);
+
+export class BlockLoader {
+  /** The payload of the current block is bytes[start, start + length). It is borrowed until the next operation of the block cache. */
+  bytes: Uint8Array;
+  /** A view of all of `bytes`, if the block is cached. */
+  view: DataView | undefined;
+  start: number;
+  length: number;
+  readonly #file: TableFile;
+  readonly #cache: BlockCache;
+  readonly #owner: BlockOwner;
+  readonly #isCompressed: boolean;
+  /** 1 for each extent that has been read. An extent is read only once, so a crowded cache cannot multiply the disk reads. */
+  #touched: Uint8Array;
+
+  constructor(file: TableFile, footer: Footer, cache: BlockCache, owner: BlockOwner) {
+    this.bytes = EMPTY;
+    this.view = undefined;
+    this.start = 0;
+    this.length = 0;
+    this.#file = file;
+    this.#cache = cache;
+    this.#owner = owner;
+    this.#isCompressed = footer.codec !== CODEC_NONE;
+    this.#touched = EMPTY;
+  }
+
+  /** Makes a block current if it is cached, and returns false otherwise. */
+  loadCached(block: number): boolean {
+    const slot = this.#owner.slots[block] as number;
+    if (slot < 0) return false;
+    this.#cache.touch(slot, this.#owner.levelClass);
+    this.#showSlot(slot);
+    return true;
+  }
+
+  /** Makes a block current. With `wantsExtent`, its neighbours enter the cache too. @throws CorruptionError, IoError, FormatError */
+  load(index: BlockIndex, block: number, wantsExtent: boolean): void {
+    if (this.loadCached(block)) return;
+    const owner = this.#owner;
+    if (wantsExtent) this.#cacheExtent(index, block);
+    const slot = owner.slots[block] as number;
+    if (slot >= 0) this.#showSlot(slot);
+    else this.#decode(index, block, this.#read(index, block, block + 1), 0);
+    this.#cache.countMiss(owner.levelClass);
+  }
+
+  /**
+   * Caches the extent of a block at its first touch. A fault here must not fail the lookup, because it may lie in a block that the lookup
+   * does not need. A faulty block stays uncached, so the lookups that do need it read it alone and report the fault.
+   */
+  #cacheExtent(index: BlockIndex, block: number): void {
+    const { offsets, count } = index;
+    if (this.#touched === EMPTY)
+      this.#touched = new Uint8Array(Math.ceil((offsets[count] as number) / EXTENT_BYTES));
+    const extent = Math.floor((offsets[block] as number) / EXTENT_BYTES);
+    if (this.#touched[extent] === 1) return;
+    const lower = extent * EXTENT_BYTES;
+    let first = block;
+    let end = block + 1;
+    while (first > 0 && (offsets[first - 1] as number) >= lower) first--;
+    while (end < count && (offsets[end] as number) < lower + EXTENT_BYTES) end++;
+    // The last block can have any size.
+    if ((offsets[end] as number) > lower + 2 * EXTENT_BYTES) end--;
+    const stored = first < end ? unlessFaulty(() => this.#read(index, first, end)) : undefined;
+    this.#touched[extent] = 1;
+    if (stored === undefined) return;
+    for (let other = first; other < end; other++) {
+      if ((this.#owner.slots[other] as number) >= 0) continue;
+      const at = (offsets[other] as number) - (offsets[first] as number);
+      unlessFaulty(() => this.#decode(index, other, stored, at));
+    }
+  }
+
+  /**
+   * Reads the stored blocks [first, end) to the start of a scratch buffer. An uncached payload must end up in buffer 1, because loading the
+   * range tombstones overwrites buffer 0 before the lookup's value is copied.
+   */
+  #read({ offsets }: BlockIndex, first: number, end: number): Uint8Array {
+    const offset = offsets[first] as number;
+    const size = (offsets[end] as number) - offset;
+    const stored = this.#cache.buffers.scratch(this.#isCompressed ? 0 : 1, size);
+    this.#file.read(stored, 0, size, offset);
+    return stored;
+  }
+
+  /** Verifies the stored block at `stored[at]`, offers it to the cache, and makes it current. */
+  #decode({ offsets }: BlockIndex, block: number, stored: Uint8Array, at: number): void {
+    const file = this.#file;
+    const cache = this.#cache;
+    const offset = offsets[block] as number;
+    const size = (offsets[block + 1] as number) - offset;
+    const codec = file.check(stored, at, size, offset);
+    if (codec !== CODEC_NONE && !this.#isCompressed)
+      throw file.corruption('data block is malformed', offset);
+    const length = file.payloadLength(codec, stored, at, size, offset);
+    const slot = cache.reserveAgain(this.#owner, block, length);
+    if (slot >= 0) this.#showSlot(slot);
+    else if (this.#isCompressed) this.#show(cache.buffers.scratch(1, length), 0, length);
+    else this.#show(stored, at, length);
+    const { bytes, start } = this;
+    try {
+      if (codec !== CODEC_NONE) file.restore(codec, stored, at, size, offset, bytes, start, length);
+      else if (bytes !== stored) copyBytes(stored, at, bytes, start, length);
+      if (!isDataBlock(bytes, start, length))
+        throw file.corruption('data block is malformed', offset);
+    } catch (error) {
+      if (slot >= 0) cache.release(slot);
+      throw error;
+    }
+  }
+
+  #showSlot(slot: number): void {
+    const cache = this.#cache;
+    this.bytes = cache.bytesOf(slot);
+    this.view = cache.viewOf(slot);
+    this.start = cache.startOf(slot);
+    this.length = cache.lengthOf(slot);
+  }
+
+  #show(bytes: Uint8Array, start: number, length: number): void {
+    this.bytes = bytes;
+    this.view = undefined;
+    this.start = start;
+    this.length = length;
+  }
+}
+
+/** Returns undefined if `step` meets corruption or an I/O error. */
+function unlessFaulty<T>(step: () => T): T | undefined {
+  try {
+    return step();
+  } catch (error) {
+    if (error instanceof NokvError) return undefined;
+    throw error;
+  }
+}
