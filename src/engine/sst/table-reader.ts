@@ -2,8 +2,8 @@
  * A reader for one open table. The file stays open. The index and filter are loaded on first use and may be dropped to stay
  * within a budget (cache/table-cache.ts). Data blocks live in the block cache.
  *
- * `get` (table-lookup.ts) is the hottest path of the engine: filter, index and block are flat arrays, a cached block is found with one array read,
- * and nothing is allocated.
+ * `get` (table-lookup.ts) is the hottest path of the engine: filter, index and block are flat arrays, a cached block is found with one
+ * array read, and nothing is allocated.
  *
  * A reader belongs to one thread. The code that opened it closes it once no version refers to the table.
  */
