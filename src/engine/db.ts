@@ -364,7 +364,16 @@ export class Db {
     const { valueLog } = this.parts;
     const { buffers } = this.#core.blockCache;
     const reused = options.reuse === true ? new ReusedRows(this.#rowMemory, buffers) : undefined;
-    return new Scan(cursor, plan, valueLog, this.#rowMemory, this.#env.clock, hold, reused);
+    return new Scan(
+      cursor,
+      plan,
+      valueLog,
+      this.#rowMemory,
+      this.#env.clock,
+      hold,
+      reused,
+      this.#core.tree.reads,
+    );
   }
 
   /** Returns a seekable, bidirectional iterator. It takes the options of `scan`, except `limit`, `reverse` and `keysOnly`. */

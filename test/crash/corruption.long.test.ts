@@ -8,7 +8,7 @@ import { NokvError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import { type Damage, damages, type Ending, smallWorkdir, TINY, type Workdir } from './damage.js';
-import { namesFile, readContent } from './history.js';
+import { namesFile, readContent, readContentAsync } from './history.js';
 import { abandon, filesBelow, openOn, WORKDIR } from './simulation.js';
 
 const FULL = process.env['FULL'] === '1';
@@ -26,11 +26,12 @@ async function judge(
   ending: Ending,
   isCut = false,
   cacheBytes = 0,
+  isAsync = false,
 ): Promise<Verdict> {
   let opened;
   try {
     opened = await openOn(disk, { ...TINY, cacheBytes });
-    const content = readContent(opened.db);
+    const content = isAsync ? await readContentAsync(opened.db) : readContent(opened.db);
     const all = history.issued;
     if (history.match(content, { low: all, operations: all }) === all) return 'right';
     const { walTornBytes, walLostSegments } = opened.db.recovery;
@@ -53,10 +54,12 @@ async function judge(
 async function judgeDamage(workdir: Workdir, damage: Damage, ending: Ending): Promise<Verdict> {
   const disk = workdir.fs.clone();
   damage.apply(disk);
+  // About half of the cases at each place are read asynchronously.
+  const isAsync = damage.what.charCodeAt(damage.what.length - 1) % 2 === 0;
   try {
     // With a cache, the tables become resident.
     const cacheBytes = damage.what.length % 2 === 0 ? 0 : 262_144;
-    return await judge(disk, workdir, ending, damage.isLogCut, cacheBytes);
+    return await judge(disk, workdir, ending, damage.isLogCut, cacheBytes, isAsync);
   } catch (error) {
     throw new Error(`${ending}: ${damage.what}: ${String(error)}`, { cause: error });
   }

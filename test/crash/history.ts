@@ -226,6 +226,21 @@ export function readContent(db: Db): Content {
   return content;
 }
 
+/** Like `readContent`, through the asynchronous reads. */
+export async function readContentAsync(db: Db): Promise<Content> {
+  const content = new Map<string, Buffer>();
+  for await (const { key, value } of db.scan()) {
+    content.set(Buffer.from(key).toString('latin1'), Buffer.from(value));
+  }
+  const values = await db.getManyAsync([...content.keys()]);
+  for (const [i, [key, value]] of [...content].entries()) {
+    const got = values[i];
+    if (got === undefined || Buffer.compare(got, value) !== 0)
+      throw new Error(`getManyAsync and scan differ at ${key}`);
+  }
+  return content;
+}
+
 /** The error is one that an operator can act on: a NokvError that names a file of the workdir, in itself or a cause. */
 export function namesFile(error: unknown): boolean {
   let current: unknown = error;

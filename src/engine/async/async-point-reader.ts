@@ -60,6 +60,11 @@ export class AsyncPointReader {
     this.#onDrained = undefined;
   }
 
+  /** True if recent reads were so slow that a caller who can wait should use this reader instead of blocking. */
+  get isDiskSlow(): boolean {
+    return this.#host.reads.isSlow;
+  }
+
   /** @throws (or rejects with) the errors of `Db.get` */
   get(key: Key, options: ReadOptions = {}): Value | Promise<Value> {
     const view = this.#viewOf('get', options);

@@ -43,11 +43,13 @@ export const ABORTED = Symbol('aborted');
 /** A run fetches no more once it has this many bytes. A single value may be larger. */
 const RUN_BYTES_MAX = 16 * MIB;
 /** The ranges of one round. Code that catches READ_DEFERRED, goes on to other keys and then rethrows it has them fetched together. */
-const ROUND_RANGES_MAX = 256;
+export const ROUND_RANGES_MAX = 256;
 const READAHEAD_BYTES = 256 * KIB;
+/** A scan joins ranges that lie at most this far apart into one fetch. */
+const JOINED_GAP_BYTES = 4 * KIB;
 /** What a sequential read keeps between runs. A scan seeks all its sources again after an abort, and finds their blocks here. */
 const KEPT_BYTES_MAX = 2 * MIB;
-const KEPT_EXTENTS_MAX = 64;
+const KEPT_EXTENTS_MAX = 128;
 
 export class AsyncRead implements Attempt {
   readonly #host: AsyncReadHost;
@@ -79,6 +81,11 @@ export class AsyncRead implements Attempt {
   run<T>(work: () => T): T | Promise<T> {
     const result = this.attempt(work);
     return result === ABORTED ? this.#complete(work) : result;
+  }
+
+  /** True during `runBlocking`, which is also how a run ends that has exceeded its limits. */
+  get isBlocking(): boolean {
+    return !this.#mayDefer;
   }
 
   /** Calls `work` once, without touching the disk. */
@@ -125,8 +132,11 @@ export class AsyncRead implements Attempt {
     // The readahead keeps doubling within one run. Otherwise a long stretch of deleted rows would be passed again for every fetch.
     const fetched =
       extents?.withReadahead(range, Math.max(READAHEAD_BYTES, this.#runBytes)) ?? range;
-    missing.push(fetched);
-    this.#runBytes += fetched.length;
+    const last = this.#readsAhead ? missing.at(-1) : undefined;
+    const joined = last && joinedRange(last, fetched);
+    if (joined !== undefined) this.#runBytes -= (missing.pop() as FileRange).length;
+    missing.push(joined ?? fetched);
+    this.#runBytes += (joined ?? fetched).length;
   }
 
   get #readsAhead(): boolean {
@@ -177,6 +187,14 @@ export class AsyncRead implements Attempt {
 function contains(outer: FileRange, { file, position, length }: FileRange): boolean {
   const isAfterStart = outer.file === file && outer.position <= position;
   return isAfterStart && position + length <= outer.position + outer.length;
+}
+
+/** Returns one range that covers both, if they are neighbours. */
+function joinedRange(a: FileRange, b: FileRange): FileRange | undefined {
+  const position = Math.min(a.position, b.position);
+  const length = Math.max(a.position + a.length, b.position + b.length) - position;
+  const lengthMax = Math.min(a.length + b.length + JOINED_GAP_BYTES, READAHEAD_BYTES);
+  return a.file === b.file && length <= lengthMax ? { file: a.file, position, length } : undefined;
 }
 
 function bytesOf(ranges: readonly FileRange[]): number {

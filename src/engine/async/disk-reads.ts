@@ -1,7 +1,13 @@
 /** Connects the parts of the asynchronous reads of one database. read-gate.ts explains the mechanism. */
 import type { Env } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
-import { AsyncRead, type AsyncReadHost, type ReadPolicy } from './async-read.js';
+import {
+  type ABORTED,
+  AsyncRead,
+  type AsyncReadHost,
+  LOOKUP,
+  type ReadPolicy,
+} from './async-read.js';
 import { DiskMonitor } from './disk-monitor.js';
 import { FetchBudget } from './fetch-budget.js';
 import { Fetcher } from './fetcher.js';
@@ -23,6 +29,11 @@ export class DiskReads {
   /** True if recent reads were so slow that a caller who can wait should read asynchronously. Reads are timed from its first use on. */
   get isSlow(): boolean {
     return this.gate.monitor.isSlow;
+  }
+
+  /** Calls `work` once. Returns ABORTED instead of touching the disk. */
+  tryInMemory<T>(work: () => T): T | typeof ABORTED {
+    return this.newRead(LOOKUP).attempt(work);
   }
 
   newRead(policy: ReadPolicy): AsyncRead {

@@ -15,7 +15,7 @@
  *    checks for IoError or CorruptionError is safe. A cursor may be invalid afterwards, but a seek must make it work again.
  * 3. It reads only bytes that no longer change. In the active value-log segment, those end with the newest visible record.
  * 4. It neither starts background work nor calls the application synchronously, because their reads would be deferred too. Such a
- *    call goes into a microtask, or through `ReadGate.blocking`.
+ *    call goes into a microtask or a timer, or through `ReadGate.blocking`.
  * 5. It reads through the file that the tree has opened, and does not open and close a file within one lookup.
  *
  * The sizes and offsets of the reads may differ from one attempt to the next, for example because a cache has changed.
@@ -50,6 +50,11 @@ export class ReadGate {
   /** Runs `work` with blocking reads, even during an attempt. */
   blocking<T>(work: () => T): T {
     return this.during(undefined, work);
+  }
+
+  /** Lets the rest of the running attempt block. Code calls this before an effect that must not be repeated. */
+  endAttempt(): void {
+    this.attempt = undefined;
   }
 
   /** Runs `work`, and passes its file reads to `attempt`. */

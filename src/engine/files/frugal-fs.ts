@@ -203,6 +203,10 @@ export class FrugalFs implements Fs {
     return this.#fs.join(...parts);
   }
 
+  get simulatedReadMs(): number {
+    return this.#fs.simulatedReadMs ?? 0;
+  }
+
   realPath(path: string): string {
     return this.#fs.realPath?.(path) ?? path;
   }

@@ -1,11 +1,14 @@
 /**
  * A scan returns the rows of a range snapshot, in either direction. It can be iterated synchronously, or asynchronously, in which
- * case it yields to the event loop between chunks.
+ * case it waits for the disk in the thread pool, and yields to the event loop between chunks.
  *
  * A scan pins its tables, memtables and value-log files until it is exhausted, is closed or fails. Unreadable data is never
  * skipped: the scan returns the rows before it and then throws.
  */
 import type { Clock } from '../../base/env.js';
+import { AsyncSteps } from '../async/async-steps.js';
+import type { DiskReads } from '../async/disk-reads.js';
+import { READ_DEFERRED } from '../async/read-gate.js';
 import { KIND_VALUE_POINTER } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { keySuccessor } from '../key.js';
@@ -56,6 +59,9 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
   readonly #hold: Hold;
   readonly #owned: OwnedRows;
   readonly #reused: ReusedRows | undefined;
+  readonly #reads: DiskReads | undefined;
+  /** Created by the first asynchronous step. */
+  #steps: AsyncSteps | undefined;
   /** The error that ended the scan, which every later call throws again. It is wrapped because any value can be thrown. */
   #failure: { readonly error: unknown } | undefined;
   /** Rows that may still be handed out. */
@@ -67,7 +73,7 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
 
   /**
    * Created by `Db.scan()` and `Transaction.scan()`. `cursor` yields one entry per key, and `hold` pins its sources. `reused` is
-   * given for a scan with `reuse: true`.
+   * given for a scan with `reuse: true`. Without `reads`, asynchronous iteration blocks on the disk.
    */
   constructor(
     cursor: EntryCursor,
@@ -77,6 +83,7 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
     clock: Clock,
     hold: Hold,
     reused?: ReusedRows,
+    reads?: DiskReads,
   ) {
     this.#cursor = cursor;
     this.#plan = plan;
@@ -85,6 +92,8 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
     this.#hold = hold;
     this.#owned = new OwnedRows(memory);
     this.#reused = reused;
+    this.#reads = reads;
+    this.#steps = undefined;
     this.#failure = undefined;
     this.#left = plan.limit;
     this.#isStarted = false;
@@ -110,6 +119,7 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
       if (this.#left > 0) this.#step();
       if (this.#left > 0 && cursor.valid) value = this.#separateValue();
     } catch (error) {
+      if (error === READ_DEFERRED) throw error;
       this.#failure = { error };
     }
     if (this.#left === 0 || this.#failure !== undefined || !cursor.valid) {
@@ -123,6 +133,30 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
     } finally {
       this.#end();
     }
+  }
+
+  /** Like `next`, but returns a promise instead of blocking on the disk. @internal */
+  nextAsync(): Row | undefined | Promise<Row | undefined> {
+    return this.nextAsyncAs(this.#reused ?? this.#owned);
+  }
+
+  /** Like `nextAs`, but returns a promise instead of blocking on the disk. @internal */
+  nextAsyncAs<T>(maker: RowMaker<T>): T | undefined | Promise<T | undefined> {
+    if (this.#reads === undefined) return this.nextAs(maker);
+    const steps = (this.#steps ??= new AsyncSteps(this.#reads, this.#cursor, this.#plan.isReverse));
+    return steps.run(() => {
+      const isOnRow = this.#isStarted && this.#cursor.valid;
+      if (isOnRow) steps.markPosition();
+      try {
+        return this.nextAs(steps.outsideAttempt(maker));
+      } catch (error) {
+        if (error !== READ_DEFERRED) throw error;
+        steps.requestValuesAhead(this.#valueLog, this.#left - 1);
+        if (isOnRow) this.#target = steps.resumeKey();
+        this.#isStarted = false;
+        throw error;
+      }
+    });
   }
 
   /**
@@ -159,7 +193,8 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
     try {
       // Do not buffer rows here, because the caller may seek between two of them.
       for (let rows = 1; ; rows++) {
-        const row = this.next();
+        const next = this.nextAsync();
+        const row = next instanceof Promise ? await next : next;
         if (row === undefined) return;
         yield row;
         if (rows % CHUNK_ROWS === 0) await this.#clock.nextTurn();

@@ -8,6 +8,7 @@ import { detach } from '../../base/bytes.js';
 import type { Env } from '../../base/env.js';
 import { CorruptionError, IoError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
+import type { DiskReads } from '../async/disk-reads.js';
 import { readRangeTable } from '../backup/range-table.js';
 import type { RangeTable, RangeTablePlan } from '../backup/range-table-job.js';
 import type { BatchOperation } from '../batch.js';
@@ -50,6 +51,7 @@ export class ClusterDb {
   readonly lost: LostRanges;
   /** Point reads that evaluate expiry at a time given by the caller. */
   readonly reader: EntryReader;
+  readonly diskReads: DiskReads;
   /** The calls of `readRangeTable` that have not settled yet. */
   rangeTablesPending = 0;
   readonly #core: Core;
@@ -65,6 +67,7 @@ export class ClusterDb {
     this.salvager = new Salvager(db);
     this.lost = new LostRanges(db);
     this.reader = db.entryReader();
+    this.diskReads = core.tree.reads;
     this.#core = core;
     this.#snapshots = core.snapshots;
     this.#exports = new Set();

@@ -1,4 +1,5 @@
 /** Holds the asynchronous reads of a simulated disk until a test lets them finish. */
+import type { DiskReads } from '../../../src/engine/async/disk-reads.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 
 /** Resolves when all pending microtasks have run. */
@@ -40,4 +41,12 @@ export class HeldReads {
     this.#fs.onAsyncRead = undefined;
     await this.step();
   }
+}
+
+/** Makes a database regard its disk as slow. `read` must read from the disk each time. */
+export function slowDown(fs: MemFs, reads: DiskReads, read: () => unknown): void {
+  fs.simulatedReadMs = 50;
+  for (let i = 0; i < 10 && !reads.isSlow; i++) read();
+  if (!reads.isSlow) throw new Error('the reads have not reached the disk');
+  fs.blockingReads = 0;
 }

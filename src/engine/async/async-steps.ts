@@ -1,0 +1,116 @@
+/**
+ * The state that a scan needs in order to advance without blocking. A deferred read leaves the scan's cursor in the middle of a move, so
+ * the scan seeks to the row after the last one that it has returned. The fetched bytes are read ahead and kept for a while
+ * (async-read.ts), so that such seeks are rare and find their blocks in memory.
+ */
+import { copyBytes } from '../../base/bytes.js';
+import { KIB } from '../../base/limits.js';
+import { KIND_VALUE_POINTER } from '../entry.js';
+import type { EntryCursor } from '../iterators/entry-cursor.js';
+import { keySuccessor } from '../key.js';
+import type { RowMaker } from '../read/row.js';
+import type { ValueLogReader } from '../vlog/reader.js';
+import { pointerLength } from '../vlog/value-pointer.js';
+import { type AsyncRead, SCAN } from './async-read.js';
+import type { DiskReads } from './disk-reads.js';
+
+/** Limits on the rows that are searched for values to fetch ahead, and on the stored bytes of those values. */
+const AHEAD_ROWS_FIRST = 4;
+const AHEAD_ROWS_MAX = 64;
+const AHEAD_BYTES_MAX = 512 * KIB;
+
+export class AsyncSteps {
+  readonly #reads: DiskReads;
+  readonly #read: AsyncRead;
+  readonly #cursor: EntryCursor;
+  readonly #isReverse: boolean;
+  /** The step that waits for the disk. */
+  #waiting: Promise<unknown> | undefined;
+  /** The encoded key of `markPosition` is #key[0, #keyLength). */
+  #key: Uint8Array;
+  #keyLength: number;
+  /** It starts small, because the caller may want only a few rows. */
+  #aheadRows: number;
+
+  constructor(reads: DiskReads, cursor: EntryCursor, isReverse: boolean) {
+    this.#reads = reads;
+    this.#read = reads.newRead(SCAN);
+    this.#cursor = cursor;
+    this.#isReverse = isReverse;
+    this.#waiting = undefined;
+    this.#key = new Uint8Array(0);
+    this.#keyLength = 0;
+    this.#aheadRows = AHEAD_ROWS_FIRST;
+  }
+
+  /** Like `AsyncRead.run`, but a step waits for the steps that were requested before it. */
+  run<T>(step: () => T): T | Promise<T> {
+    if (this.#waiting !== undefined) {
+      const again = (): T | Promise<T> => this.run(step);
+      return this.#waiting.then(again, again);
+    }
+    const result = this.#read.run(step);
+    if (!(result instanceof Promise)) return result;
+    const finished: Promise<T> = result.finally(() => {
+      this.#waiting = undefined;
+    });
+    this.#waiting = finished;
+    return finished;
+  }
+
+  /** Wraps a maker so that it runs outside the attempt, because it may call a decoder of the application. */
+  outsideAttempt<T>(maker: RowMaker<T>): RowMaker<T> {
+    return {
+      rowOf: (bytes, value) => {
+        this.#reads.gate.endAttempt();
+        return maker.rowOf(bytes, value);
+      },
+    };
+  }
+
+  /** Remembers the key of the cursor's current row, which the next move overwrites. */
+  markPosition(): void {
+    const { keyBytes, keyStart, keyLength } = this.#cursor;
+    if (keyLength > this.#key.length) this.#key = new Uint8Array(2 * keyLength);
+    copyBytes(keyBytes, keyStart, this.#key, 0, keyLength);
+    this.#keyLength = keyLength;
+  }
+
+  /** Returns the target of the seek that leads to the row after the marked one. */
+  resumeKey(): Uint8Array {
+    const key = this.#key.slice(0, this.#keyLength);
+    return this.#isReverse ? key : keySuccessor(key);
+  }
+
+  /**
+   * Requests the values of up to `rowsMax` further rows, so that they are fetched together with the one that was just deferred. It moves
+   * the cursor. Errors are dropped, because the scan meets them again when it gets there.
+   */
+  requestValuesAhead(valueLog: ValueLogReader, rowsMax: number): void {
+    const cursor = this.#cursor;
+    if (!cursor.valid) return;
+    let rows = Math.min(rowsMax, this.#aheadRows);
+    this.#aheadRows = Math.min(2 * this.#aheadRows, AHEAD_ROWS_MAX);
+    for (let bytes = 0; rows > 0 && this.#tryMove(); rows--) {
+      if (cursor.kind !== KIND_VALUE_POINTER) continue;
+      bytes += pointerLength(cursor.valueBytes, cursor.valueStart);
+      if (bytes > AHEAD_BYTES_MAX) return;
+      try {
+        valueLog.read(cursor.valueBytes, cursor.valueStart);
+      } catch {
+        // A deferred read has recorded its range.
+      }
+    }
+  }
+
+  /** Returns false at the end of the range, and if the move has failed or was deferred. */
+  #tryMove(): boolean {
+    try {
+      if (this.#isReverse) this.#cursor.prev();
+      else this.#cursor.next();
+      return this.#cursor.valid;
+    } catch {
+      return false;
+    }
+  }
+}

@@ -1,0 +1,88 @@
+import { describe, expect, it } from 'vitest';
+import { ClosedError, CorruptionError } from '../../../src/base/errors.js';
+import { rowsOf, text } from '../db-fixture.js';
+import { filesOf, KEYS, keyOf, openCold, ROWS, valueOf } from './fixture.js';
+import { HeldReads, nextTurn } from './held-reads.js';
+
+const ALL = KEYS.map((key, i) => `${key}=${valueOf(i)}`);
+
+/** Appends `key=value` of every row to `rows`. */
+async function collect(
+  scan: AsyncIterable<{ key: Uint8Array; value: Uint8Array }>,
+  rows: string[] = [],
+): Promise<string[]> {
+  for await (const { key, value } of scan) rows.push(`${text(key)}=${text(value)}`);
+  return rows;
+}
+
+describe('an asynchronous scan', () => {
+  it.each([{}, { cacheBytes: 0, indexCacheBytes: 0 }, { compression: 'lz4' }] as const)(
+    'returns the rows of a synchronous one without a blocking read, with options %j',
+    async (options) => {
+      const { db, env } = await openCold(options);
+      const ranges = [
+        {},
+        { reverse: true },
+        { gt: keyOf(7), limit: 50, reuse: true },
+        { keysOnly: true },
+      ];
+      const found: string[][] = [];
+      for (const range of ranges) found.push(await collect(db.scan(range)));
+      expect(env.fs.blockingReads).toBe(0);
+      expect(found).toEqual(ranges.map((range) => rowsOf(db.scan(range))));
+      expect(found[0]).toEqual(ALL);
+      await db.close();
+    },
+  );
+
+  it('fetches several values of the value log at a time', async () => {
+    const { db, env } = await openCold({ cacheBytes: 0, valueThreshold: 32 }, 1);
+    const held = new HeldReads(env.fs);
+    const rows = collect(db.scan({ reverse: true }));
+    expect(await held.finish()).toBeLessThan(ROWS / 8);
+    expect(await rows).toEqual([...ALL].reverse());
+    await db.close();
+  });
+
+  it('keeps its snapshot across a compaction, and follows a seek that is made while it waits', async () => {
+    const { db, env } = await openCold({ cacheBytes: 0 });
+    const [held, scan] = [new HeldReads(env.fs), db.scan()];
+    const rows = collect(scan);
+    await db.deleteRange('a', 'z');
+    await db.compact();
+    await db.collectValueLog({ ratio: 0.1 });
+    scan.seek(keyOf(100));
+    await held.release();
+    expect(await rows).toEqual(ALL.slice(100));
+    await db.close();
+  });
+
+  it('hands out each row once to two loops', async () => {
+    const { db } = await openCold({ cacheBytes: 0 });
+    const [scan, rows] = [db.scan(), [] as string[]];
+    await Promise.all([collect(scan, rows), collect(scan, rows)]);
+    expect(rows.sort()).toEqual(ALL);
+    await db.close();
+  });
+
+  it('returns the rows before a corrupt value, and then throws', async () => {
+    const opened = await openCold({}, 1);
+    const path = filesOf(opened, '.vlog')[0] as string;
+    opened.env.fs.rot(path, Buffer.from(opened.env.fs.readFile(path)).indexOf(valueOf(30)), 1);
+    const rows: string[] = [];
+    await expect(collect(opened.db.scan(), rows)).rejects.toThrow(CorruptionError);
+    expect(rows).toEqual(ALL.slice(0, 30));
+    await opened.db.close();
+  });
+
+  it('fails if the database is closed while it waits, and leaves no file open', async () => {
+    const { db, env } = await openCold();
+    const held = new HeldReads(env.fs);
+    const failure = collect(db.scan()).catch((error: unknown) => error);
+    await nextTurn();
+    await db.close();
+    await held.release();
+    expect(await failure).toBeInstanceOf(ClosedError);
+    expect(env.fs.openFiles).toBe(0);
+  });
+});
