@@ -107,19 +107,30 @@ export class KeyvNokv {
   }
 
   async get(key: string): Promise<unknown> {
-    return this.#read((db) => valueAt(db, this.#keyOf(key)));
+    return this.#read((db) => {
+      const stored = this.#keyOf(key);
+      return isSlow(db) ? db.getAsync(stored).then(decoded) : decoded(db.get(stored));
+    });
   }
 
   async getMany(keys: readonly string[]): Promise<unknown[]> {
-    return this.#read((db) => keys.map((key) => valueAt(db, this.#keyOf(key))));
+    return this.#read(async (db) => {
+      const stored = keys.map((key) => this.#keyOf(key));
+      return (isSlow(db) ? await db.getManyAsync(stored) : db.getMany(stored)).map(decoded);
+    });
   }
 
   async has(key: string): Promise<boolean> {
-    return this.#read((db) => db.has(this.#keyOf(key)));
+    return (await this.hasMany([key])).includes(true);
   }
 
   async hasMany(keys: readonly string[]): Promise<boolean[]> {
-    return this.#read((db) => keys.map((key) => db.has(this.#keyOf(key))));
+    return this.#read((db) =>
+      existsEach(
+        db,
+        keys.map((key) => this.#keyOf(key)),
+      ),
+    );
   }
 
   /** `ttl` in milliseconds. */
@@ -151,15 +162,19 @@ export class KeyvNokv {
   /** Returns for each key whether it existed. A key that is repeated no longer exists the second time. */
   async #deleteEach(keys: readonly string[]): Promise<boolean[]> {
     const db = await this.#database();
+    const stored = keys.map((key) => this.#keyOf(key));
+    // The delete does not wait for the lookup, or a later write could overtake it. The lookup sees the keys as of its call.
+    // Absent keys are deleted too, because a write to them may be in flight.
+    const [existed] = await Promise.all([
+      existsEach(db, stored),
+      db.batch(stored.map((key) => ({ type: 'del', key }))),
+    ]);
     const seen = new Set<string>();
-    const existed = keys.map((key) => {
+    return keys.map((key, i) => {
       const isFirst = !seen.has(key);
       seen.add(key);
-      return isFirst && db.has(this.#keyOf(key));
+      return isFirst && existed[i] === true;
     });
-    // Delete absent keys too, because a write to them may be in flight.
-    await db.batch(keys.map((key) => ({ type: 'del', key: this.#keyOf(key) })));
-    return existed;
   }
 
   /** Deletes the rows of the namespace; all, when there is none. @throws TypeError (rejects) when the adapter has several namespaces */
@@ -192,9 +207,9 @@ export class KeyvNokv {
   }
 
   /** Runs a read and also emits its error as an event, because keyv swallows read errors. */
-  async #read<T>(read: (db: Db) => T): Promise<T> {
+  async #read<T>(read: (db: Db) => T | Promise<T>): Promise<T> {
     try {
-      return read(await this.#database());
+      return await read(await this.#database());
     } catch (error) {
       this.#tell(error);
       throw error;
@@ -241,8 +256,16 @@ function opened(db: Db): Promise<SharedDb> {
   return Promise.resolve({ db, close: () => Promise.resolve() });
 }
 
-function valueAt(db: Db, key: Key): unknown {
-  const bytes = db.get(key);
+/** Reads are asynchronous only while the disk is slow, because a blocking read from the page cache is several times cheaper. */
+function isSlow(db: Db): boolean {
+  return db.parts.asyncReader.isDiskSlow;
+}
+
+function existsEach(db: Db, keys: readonly Key[]): boolean[] | Promise<boolean[]> {
+  return isSlow(db) ? db.parts.asyncReader.hasMany(keys) : keys.map((key) => db.has(key));
+}
+
+function decoded(bytes: Uint8Array | undefined): unknown {
   return bytes === undefined ? undefined : fromBytes(bytes);
 }
 

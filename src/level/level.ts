@@ -26,6 +26,9 @@ interface ReadOptions {
   readonly snapshot?: AbstractSnapshotClass;
 }
 
+/** A read returns a promise only while the disk is slow, because a blocking read from the page cache is several times cheaper. */
+type Awaitable<T> = T | Promise<T>;
+
 /** The supported features, as a level-supports manifest. */
 const MANIFEST = {
   encodings: { buffer: true, utf8: true, view: true },
@@ -150,35 +153,47 @@ export class Level<K = string, V = string> extends AbstractLevel<Data, K, V> {
   }
 
   /** @internal */
-  _get(key: Data, options: ReadOptions): Data | undefined {
-    return this._getSync(key, options);
+  _get(key: Data, options: ReadOptions): Awaitable<Data | undefined> {
+    const { db } = this.#open as OpenLocation;
+    if (!db.parts.asyncReader.isDiskSlow) return this._getSync(key, options);
+    const decode = decodeTo(options.valueEncoding);
+    return db
+      .getAsync(key, pinnedBy(options.snapshot))
+      .then((value) => value && decode(value), rethrow);
   }
 
   /** @internal */
-  _getMany(keys: Data[], { valueEncoding, snapshot }: ReadOptions): (Data | undefined)[] {
+  _getMany(
+    keys: Data[],
+    { valueEncoding, snapshot }: ReadOptions,
+  ): Awaitable<(Data | undefined)[]> {
     const decode = decodeTo(valueEncoding);
+    const decodeAll = (values: (Uint8Array | undefined)[]): (Data | undefined)[] =>
+      values.map((value) => value && decode(value));
     try {
-      const values = this.nokv.getMany(keys, pinnedBy(snapshot));
-      return values.map((value) => (value === undefined ? undefined : decode(value)));
+      const [db, pinned] = [this.nokv, pinnedBy(snapshot)];
+      if (!db.parts.asyncReader.isDiskSlow) return decodeAll(db.getMany(keys, pinned));
+      return db.getManyAsync(keys, pinned).then(decodeAll, rethrow);
     } catch (error) {
       throw levelError(error);
     }
   }
 
   /** @internal */
-  _has(key: Data, { snapshot }: ReadOptions): boolean {
-    try {
-      return this.nokv.has(key, pinnedBy(snapshot));
-    } catch (error) {
-      throw levelError(error);
-    }
+  _has(key: Data, options: ReadOptions): Awaitable<boolean> {
+    const found = this._hasMany([key], options);
+    return found instanceof Promise
+      ? found.then((all) => all.includes(true))
+      : found.includes(true);
   }
 
   /** @internal */
-  _hasMany(keys: Data[], options: ReadOptions): boolean[] {
+  _hasMany(keys: Data[], options: ReadOptions): Awaitable<boolean[]> {
     try {
-      const pinned = pinnedBy(options.snapshot);
-      return keys.map((key) => this.nokv.has(key, pinned));
+      const [db, pinned] = [this.nokv, pinnedBy(options.snapshot)];
+      const { asyncReader } = db.parts;
+      if (!asyncReader.isDiskSlow) return keys.map((key) => db.has(key, pinned));
+      return Promise.resolve(asyncReader.hasMany(keys, pinned)).catch(rethrow);
     } catch (error) {
       throw levelError(error);
     }

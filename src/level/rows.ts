@@ -1,14 +1,14 @@
 /**
  * The row source of a `Level`'s three iterators. It reads ahead from a snapshot taken at its creation, and yields to the event
- * loop between batches, so that a long loop over `next()` does not starve other work.
+ * loop between batches, so that a long loop over `next()` does not starve other work. While the disk is slow, it does not block on it.
  */
 import type { Db } from '../api/open.js';
 import { compareArrays } from '../base/bytes.js';
 import { KIB, MIB } from '../base/limits.js';
 import type { Row } from '../engine/read/row.js';
-import type { Scan } from '../api/types.js';
+import type { Scan } from '../engine/read/scan.js';
 import type { Snapshot } from '../engine/read/snapshot.js';
-import { LevelError, levelError } from './errors.js';
+import { LevelError, levelError, rethrow } from './errors.js';
 import type { Data } from './format.js';
 
 /** An encoded range from abstract-level, with at most one bound at each end. */
@@ -33,6 +33,14 @@ export interface RowsOptions<T> {
   readonly itemOf: (row: Row) => T;
   /** True if `itemOf` copies what it needs and keeps no reference to the row's memory. */
   readonly isCopied: boolean;
+}
+
+/** The items of one read, and the limits at which it ends. */
+interface Batch<T> {
+  readonly items: T[];
+  readonly count: number;
+  readonly bytesMax: number;
+  bytes: number;
 }
 
 /** The growth factor of the read-ahead. It starts small, because callers often want only one row. */
@@ -110,7 +118,7 @@ export class Rows<T> {
   #open({ reverse, limit: _, ...bounds }: Range): Scan {
     const { keysOnly, isCopied } = this.#options;
     const snapshot = this.#snapshot;
-    return this.#db.scan({ ...bounds, reverse, keysOnly, snapshot, reuse: isCopied });
+    return this.#db.scan({ ...bounds, reverse, keysOnly, snapshot, reuse: isCopied }) as Scan;
   }
 
   #nextTurn(): Promise<void> {
@@ -123,35 +131,55 @@ export class Rows<T> {
     this.#range = undefined;
   }
 
-  #readAhead(): T | undefined {
-    this.#items = this.#read(this.#ahead, this.#options.bytesMax ?? AHEAD_BYTES);
+  #readAhead(): T | undefined | Promise<T | undefined> {
+    const items = this.#read(this.#ahead, this.#options.bytesMax ?? AHEAD_BYTES);
     this.#ahead = Math.min(AHEAD_GROWTH * this.#ahead, AHEAD_MAX);
-    this.#at = 1;
-    return this.#items[0];
+    return items instanceof Promise
+      ? items.then((all) => this.#firstOf(all))
+      : this.#firstOf(items);
   }
 
-  #read(count: number, bytesMax: number): T[] {
-    const { itemOf, signal } = this.#options;
-    if (signal?.aborted === true) throw aborted();
+  /** Keeps the other items for the following calls. */
+  #firstOf(items: T[]): T | undefined {
+    this.#items = items;
+    this.#at = 1;
+    return items[0];
+  }
+
+  #read(count: number, bytesMax: number): T[] | Promise<T[]> {
+    if (this.#options.signal?.aborted === true) throw aborted();
     this.#isFresh = false;
-    const items: T[] = [];
-    if (this.#range === undefined) return items;
-    let bytes = 0;
+    return this.#fill({ items: [], count, bytesMax, bytes: 0 });
+  }
+
+  /** abstract-level neither seeks nor closes an iterator while the promise is pending. */
+  #fill(batch: Batch<T>): T[] | Promise<T[]> {
+    const { items, count, bytesMax } = batch;
+    const { asyncReader } = this.#db.parts;
     try {
-      const scan = (this.#scan ??= this.#open(this.#range));
-      while (items.length < count && (bytes < bytesMax || bytes === 0)) {
-        const row = scan.next();
-        if (row === undefined) {
-          this.#end();
-          break;
-        }
-        bytes += row.key.length + row.value.length;
-        items.push(itemOf(row));
+      while (this.#range !== undefined && items.length < count) {
+        if (batch.bytes >= bytesMax && batch.bytes > 0) break;
+        const scan = (this.#scan ??= this.#open(this.#range));
+        const next = asyncReader.isDiskSlow ? scan.nextAsync() : scan.next();
+        if (next instanceof Promise)
+          return next.then((row) => this.#fill(this.#add(batch, row)), rethrow);
+        this.#add(batch, next);
       }
     } catch (error) {
       throw levelError(error);
     }
     return items;
+  }
+
+  /** Adds a row to the batch, or ends the iteration if there is none. */
+  #add(batch: Batch<T>, row: Row | undefined): Batch<T> {
+    if (row === undefined) {
+      this.#end();
+    } else {
+      batch.bytes += row.key.length + row.value.length;
+      batch.items.push(this.#options.itemOf(row));
+    }
+    return batch;
   }
 }
 
