@@ -165,6 +165,14 @@ export interface CommitSignal {
   notify(waiter: CommitWaiter): void;
 }
 
+/** The rows that are being fetched for a command. */
+export interface Prefetch {
+  /** Resolves after a failed read too. The command then meets the error itself. */
+  readonly ready: Promise<void>;
+  /** Calls `work`, whose reads find the fetched rows in memory even if no cache has taken them. */
+  use(work: () => void): void;
+}
+
 export interface Backend {
   /**
    * Calls the closure `body` with a view of the keys, and commits all of its writes or none. Closures are serializable. A closure
@@ -195,8 +203,8 @@ export interface Backend {
 
   /**
    * The fast path of GET: looks up the non-empty key bytes[start, start + length). The result is valid until the next call to the
-   * backend. Returns UNSETTLED, without counting a lookup, if the key may have an uncommitted write or is not a plain string.
-   * `wallMs` is a recent reading of the wall clock.
+   * backend. Returns UNSETTLED, without counting a lookup, if the key may have an uncommitted write, is not a plain string,
+   * or has to be read from a slow disk. `wallMs` is a recent reading of the wall clock.
    */
   find?(
     bytes: Uint8Array,
@@ -204,6 +212,16 @@ export interface Backend {
     length: number,
     wallMs: number,
   ): FoundBytes | typeof UNSETTLED | undefined;
+
+  /** True while reads from the local disk are slow, so that commands should `prefetch` their rows. */
+  readonly isDiskSlow?: boolean;
+
+  /**
+   * Rehearses closures to learn which rows they read, and fetches those from the disk without blocking. Returns undefined if all of them
+   * are in memory. A rehearsal changes nothing: writes, results and exceptions are discarded, and a key that is not fetched yet may look
+   * absent. `closures` is called again for each rehearsal.
+   */
+  prefetch?(closures: () => readonly ((view: View) => unknown)[]): Prefetch | undefined;
 
   /**
    * Like `update` with ALL_KEYS, but returns CHANGED if a watched key no longer has its stamp. `keys` lists the keys that the

@@ -12,3 +12,5 @@ export const HOLD_END = 8;
 export const HOLD_PAUSE = 16;
 /** A blocking command has no reply yet. */
 export const HOLD_BLOCKED = 32;
+/** The next command waits until its rows have been fetched from a slow disk. */
+export const HOLD_DISK = 64;

@@ -11,15 +11,16 @@
  */
 import type { Connection, ConnectionHandler } from '../../base/env.js';
 import { isSameSecret } from './admission.js';
-import type { CommitSignal } from '../backend.js';
+import type { CommitSignal, Prefetch } from '../backend.js';
 import { MemoryAccount } from '../client-memory.js';
 import type { Command } from './client.js';
 import { ClientOutput, UNREAD_BYTES_MAX, UNREAD_MS_MAX } from './client-output.js';
 import { ClientState } from './client-state.js';
 import { type DispatchedClient, Dispatcher } from './dispatcher.js';
 import { runTransaction } from './execute-transaction.js';
-import { HOLD_BLOCKED, HOLD_END, HOLD_OUTPUT, HOLD_PAUSE, HOLD_QUEUE } from './holds.js';
+import { HOLD_BLOCKED, HOLD_DISK, HOLD_END, HOLD_OUTPUT, HOLD_PAUSE, HOLD_QUEUE } from './holds.js';
 import { ownArguments } from '../protocol/own-arguments.js';
+import { closuresToRehearse } from './prefetch.js';
 import { Backlog } from '../push/push-limit.js';
 import { type RepliedClient, Replies } from './replies.js';
 import { RedisError, type Reply } from '../protocol/reply.js';
@@ -65,8 +66,10 @@ export class Session
   isFinishing: boolean;
   #isEnded: boolean;
   isClosed: boolean;
-  /** A copy of the command that waits for the end of CLIENT PAUSE. */
+  /** A copy of the command that waits for the end of CLIENT PAUSE, or for the disk. */
   #postponed: Buffer[] | undefined;
+  /** The rows that were fetched for the postponed command. */
+  #prefetched: Prefetch | undefined;
   /** The approximate wall time in milliseconds at which all output was sent and the socket was half-closed, or 0 before that. */
   endedMs: number;
 
@@ -98,6 +101,7 @@ export class Session
     this.#isEnded = false;
     this.isClosed = false;
     this.#postponed = undefined;
+    this.#prefetched = undefined;
     this.endedMs = 0;
     this.#greet();
   }
@@ -194,17 +198,23 @@ export class Session
 
   #takeCommands(): void {
     const reader = this.#reader;
-    const { writer } = this.server;
+    const { writer, backend } = this.server;
     while (this.#holds === 0) {
       if (this.#postponed === undefined && this.#queue.length === 0) this.#takeGets();
       const args = this.#postponed ?? reader.next();
       if (args === undefined) break;
       if (this.#maybePostpone(args)) break;
+      const prefetched = this.#prefetched;
+      if (prefetched === undefined && backend.isDiskSlow === true && this.#maybePrefetch(args))
+        break;
       this.tracker?.beforeCommand(this.lastCommand, this.transaction.isOpen);
-      this.#dispatcher.execute(args);
+      if (prefetched === undefined) this.#dispatcher.execute(args);
+      else this.#executeWith(prefetched, args);
       this.stepReplyMode();
       if (writer.pendingBytes >= TURN_BYTES_MAX) this.#send();
     }
+    // If another hold has kept the command from running, its rows must not stay in memory meanwhile.
+    this.#prefetched = undefined;
     if (!this.#inputMemory.resize(reader.heapBytes, reader.pendingBytes)) {
       reader.overflow();
       this.#inputMemory.clear();
@@ -232,6 +242,32 @@ export class Session
     }
     this.#postponed = undefined;
     return false;
+  }
+
+  /**
+   * Postpones the command if it would have to wait for the disk. It then runs as if it had arrived later: once, atomically, and before the
+   * later commands of this client.
+   */
+  #maybePrefetch(args: Buffer[]): boolean {
+    let current = args;
+    const prefetch = this.server.backend.prefetch?.(() => closuresToRehearse(this, current));
+    if (prefetch === undefined) return false;
+    current = ownArguments(args);
+    this.#postponed = current;
+    this.#holds |= HOLD_DISK;
+    prefetch.ready.then(
+      () => {
+        this.#prefetched = prefetch;
+        this.releaseSoon(HOLD_DISK);
+      },
+      (error: unknown) => this.#onDefect(error),
+    );
+    return true;
+  }
+
+  #executeWith(prefetched: Prefetch, args: Buffer[]): void {
+    this.#prefetched = undefined;
+    prefetched.use(() => this.#dispatcher.execute(args));
   }
 
   onPauseOver(): void {
@@ -306,7 +342,9 @@ export class Session
     const isHeld = (this.#holds & (HOLD_OUTPUT | HOLD_END)) !== 0;
     const isListening = this.subscriptions !== undefined || this.server.monitors.has(this);
     const isWaiting =
-      isListening || this.#queue.length > 0 || (this.#holds & (HOLD_BLOCKED | HOLD_PAUSE)) !== 0;
+      isListening ||
+      this.#queue.length > 0 ||
+      (this.#holds & (HOLD_BLOCKED | HOLD_PAUSE | HOLD_DISK)) !== 0;
     if (isListening && this.#isBehind(nowMs)) this.#cutOff();
     else if (isHeld && this.#output.bufferedBytes > 0) {
       if (idleMs > UNREAD_MS_MAX) this.#cutOff();

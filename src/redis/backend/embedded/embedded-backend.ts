@@ -4,7 +4,7 @@
  * Each command is a closure that runs to completion on this thread, with synchronous reads, so nothing is locked or retried. Its
  * changes go to an in-memory overlay (pending.ts), which is committed in batches (commit-queue.ts). Only the reply waits: until
  * the batch with the command's changes, or with changes that it has read, has the configured durability. A read that has seen no
- * pending change is answered at once, without a promise.
+ * pending change is answered at once, without a promise. While the disk is slow, a command first has its rows fetched (rehearsal.ts).
  *
  * Other code in the process may read the database at any time. It must not write while the gateway serves it, or the key counts
  * are wrong until the next open. See docs/internals/redis-storage.md.
@@ -12,6 +12,8 @@
 import { assert } from '../../../base/assert.js';
 import type { Clock, Env } from '../../../base/env.js';
 import { hasCode } from '../../../base/errors.js';
+import { ABORTED, REQUEST } from '../../../engine/async/async-read.js';
+import type { DiskReads } from '../../../engine/async/disk-reads.js';
 import type { Db } from '../../../engine/db.js';
 import type { Durability } from '../../../engine/options.js';
 import {
@@ -21,6 +23,7 @@ import {
   type FoundBytes,
   type KeyspaceView,
   type Lookups,
+  type Prefetch,
   type RowPage,
   type Stamp,
   UNSETTLED,
@@ -36,6 +39,7 @@ import { type Counts, keyOfIndexKey } from './layout.js';
 import { type KeySource, visitStoredKeys } from './live-keys.js';
 import { type PendingBatch, PendingWrites } from './pending.js';
 import { dropStoredRows, listStoredRows } from './plain-rows.js';
+import { Rehearsal } from './rehearsal.js';
 import { openCount } from './stored-count.js';
 import { WallTime } from './wall-time.js';
 import { WatchedKeys } from './watched-keys.js';
@@ -61,6 +65,7 @@ export class EmbeddedBackend implements Backend {
   waitsFor: PendingBatch | undefined;
   onExpired: ((key: Uint8Array) => void) | undefined;
   readonly #db: Db;
+  readonly #reads: DiskReads;
   readonly #pending: PendingWrites;
   readonly #commits: CommitQueue;
   /** The expiry index of each database. */
@@ -79,6 +84,7 @@ export class EmbeddedBackend implements Backend {
   /** Called by `openEmbeddedBackend`. `counts` are the key counts of `db`. */
   constructor(env: Env, db: Db, counts: Counts) {
     this.#db = db;
+    this.#reads = db.parts.tree.reads;
     this.#time = new WallTime(env.clock);
     const pending = new PendingWrites(counts, env.random.u32());
     const reader = db.entryReader();
@@ -148,7 +154,38 @@ export class EmbeddedBackend implements Backend {
   ): FoundBytes | typeof UNSETTLED | undefined {
     if (hasReservedPrefix(bytes, start, length)) return UNSETTLED;
     if (this.#pending.maybeHas(bytes, start, length)) return UNSETTLED;
-    return this.#view.find(bytes, start, length, this.#time.of(wallMs));
+    const nowMs = this.#time.of(wallMs);
+    if (this.#reads.isSlow) return this.#findInMemory(bytes, start, length, nowMs);
+    return this.#view.find(bytes, start, length, nowMs);
+  }
+
+  #findInMemory(
+    bytes: Uint8Array,
+    start: number,
+    length: number,
+    nowMs: number,
+  ): FoundBytes | typeof UNSETTLED | undefined {
+    const found = this.#reads.tryInMemory(() => this.#view.find(bytes, start, length, nowMs));
+    return found === ABORTED ? UNSETTLED : found;
+  }
+
+  get isDiskSlow(): boolean {
+    return this.#reads.isSlow;
+  }
+
+  prefetch(closures: () => readonly ((view: View) => unknown)[]): Prefetch | undefined {
+    const read = this.#reads.newRead(REQUEST);
+    const ready = read.run(() => {
+      // The read has exceeded its limits. The command itself will block for the remaining rows.
+      if (read.isBlocking) return;
+      this.#begin(this.#time.nowMs());
+      try {
+        new Rehearsal(this.#view, this.#pending).run(closures());
+      } finally {
+        this.#isRunning = false;
+      }
+    });
+    return ready instanceof Promise ? { ready, use: (work) => read.runBlocking(work) } : undefined;
   }
 
   /**
