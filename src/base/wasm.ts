@@ -17,7 +17,7 @@ import { KIB, MIB } from './limits.js';
 import { WASM_MODULE_BASE64 } from './wasm-module.js';
 
 const PAGE_BYTES = 64 * KIB;
-/** The size of the input area and of the output area. It holds a block of the largest `blockBytes`, unless its last row is large. */
+/** The size of the input area and of the output area. Only a table block with a very large value or `blockBytes` exceeds it. */
 export const STAGING_BYTES = MIB + PAGE_BYTES;
 export const OUTPUT_START = STAGING_BYTES;
 export const TABLE_START = OUTPUT_START + STAGING_BYTES;

@@ -118,7 +118,7 @@ export class Core {
     this.tableCache = parts.tableCache;
     this.report = parts.report;
     this.follower = parts.follower;
-    this.format = new FormatGate(parts.tree);
+    this.format = new FormatGate(parts.tree, parts.options);
     this.hotKeys = new HotKeys(parts.env.clock, parts.options);
     this.snapshots = new SnapshotRegistry();
     this.#lock = parts.lock;
@@ -399,12 +399,14 @@ export class Core {
     env.fs.makeDirectory(directory);
     const path = tree.segmentPath(fileNumber, FRESH_BUCKET);
     const identity = newIdentity(env.random);
-    const writer = ValueLogWriter.create(env.fs, path, {
+    const header = {
       fileNumber,
       bucket: FRESH_BUCKET,
       identity,
       createdMs: env.clock.nowMs(),
-    });
+      allowsCompression: this.format.allowsCompressedValues,
+    };
+    const writer = ValueLogWriter.create(env.fs, path, header, this.format.compression === 'lz4');
     try {
       writer.syncBlocking();
       this.#listSegment(writer);

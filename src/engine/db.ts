@@ -165,7 +165,7 @@ export class Db {
       retention,
       minValueLogInMemory: () => this.#state?.minValueLogInMemory() ?? 0,
     });
-    const flush = new FlushRunner(env, options, core, retention);
+    const flush = new FlushRunner(env, core, retention);
     this.#background = new Background(env, options, core.tree, flush, this.#compaction, {
       onFlushed: (memtable) => this.#onFlushed(memtable),
       onPressureChanged: () => this.#queue?.resume(),

@@ -12,7 +12,7 @@
  *      [20    8 version]    when FLAG_VERSION; else version = seq
  *      [ .    8 expiresAt]  when FLAG_EXPIRY; wall milliseconds
  *        .    . key         encoded key (key.ts)
- *        .    . value       kind PUT: the value; VALUE_POINTER: 12 bytes; RANGE_DELETE: the encoded end key
+ *        .    . value       kind PUT: the value; VALUE_POINTER: 12 or 16 bytes; RANGE_DELETE: the encoded end key
  *
  * Arena offset 0 is never an entry, so that 0 means "none".
  */

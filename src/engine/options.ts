@@ -71,14 +71,17 @@ export interface OpenOptions {
   readonly cacheBytes?: number;
   /** Size of the cache of table indexes and filters, in bytes. Default 64 MiB. */
   readonly indexCacheBytes?: number;
-  /** Target size of a data block before compression, in bytes. Default 4 KiB. */
+  /** Target size of a data block, in bytes. A block that compresses holds twice as much data. Default 4 KiB. */
   readonly blockBytes?: number;
   /** Bloom filter bits per key; 0 disables filters. Default 10. */
   readonly filterBitsPerKey?: number;
   /** Key prefixes to add to the Bloom filters, so that a scan within one prefix can skip tables. Default none. */
   readonly prefixFilters?: readonly PrefixFilter[];
-  /** Block compression. Default `none`. */
-  readonly compression?: Compression;
+  /**
+   * Compression of new tables and, in a workdir of format 5 or later, of new values in the value log. Default `auto`, which means `lz4`
+   * in such a workdir and `none` in an older one. This option never changes the format of a workdir.
+   */
+  readonly compression?: Compression | 'auto';
   /** Target size of a table below L0, in bytes. Default 64 MiB. */
   readonly tableBytes?: number;
   /** L0 compacts directly into the last level until that level exceeds this many bytes. Default 2 GiB. */
@@ -202,7 +205,7 @@ export const OPTION_RULES: { readonly [Name in keyof Required<OpenOptions>]: Rul
   blockBytes: bytes(4 * KIB, 256, 4 * MIB),
   filterBitsPerKey: count(10, 0, 32),
   prefixFilters: { kind: 'prefixes', initial: [] },
-  compression: choice('none', 'lz4'),
+  compression: choice('auto', 'none', 'lz4'),
   tableBytes: bytes(64 * MIB, 16 * KIB, 2 * GIB),
   baseLevelBytes: bytes(2 * GIB, 64 * KIB, 1024 * GIB),
   compactionPolicy: choice('leveled', 'tiered', 'hybrid'),

@@ -38,6 +38,8 @@ export interface TableMeta {
   /** Earliest expiry of an entry in wall milliseconds, 0 when none expires. */
   readonly earliestExpiry: number;
   readonly valueLog: readonly ValueLogReference[];
+  /** The bytes that compression saved in those records. It is absent if it is 0, and therefore in every format before 5. */
+  readonly valueLogSavedBytes?: number;
   /** Wall milliseconds. */
   readonly createdMs: number;
   /**
@@ -55,6 +57,11 @@ export interface TableMeta {
 /** Sum of the value-log bytes a table refers to. */
 export function valueLogBytes(meta: TableMeta): number {
   return sumOfBytes(meta.valueLog);
+}
+
+/** The size that the value-log records of a table would have without compression. */
+export function rawValueLogBytes(meta: TableMeta): number {
+  return valueLogBytes(meta) + (meta.valueLogSavedBytes ?? 0);
 }
 
 export function sumOfBytes(items: readonly { readonly bytes: number }[]): number {

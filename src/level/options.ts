@@ -4,14 +4,14 @@
  */
 import type { AbstractDatabaseOptions, AbstractOpenOptions } from 'abstract-level';
 import { GIB, KIB, MIB } from '../base/limits.js';
-import { type Compression, OPTION_RULES, type OpenOptions } from '../engine/options.js';
+import { OPTION_RULES, type OpenOptions } from '../engine/options.js';
 
 export interface LevelOpenOptions
   extends
     Omit<OpenOptions, 'compression' | 'createIfMissing' | 'errorIfExists'>,
     AbstractOpenOptions {
-  /** true stands for `lz4`. Default `none`. */
-  readonly compression?: Compression | boolean | undefined;
+  /** true stands for `lz4`. Default `auto`. */
+  readonly compression?: OpenOptions['compression'] | boolean | undefined;
   /** An alias of `cacheBytes`. */
   readonly cacheSize?: number | undefined;
   /** An alias of `memtableBytes`. */

@@ -7,7 +7,13 @@
  */
 
 /** The newest version, which new workdirs get; u16 on disk. An existing workdir keeps its own (engine/write/format-gate.ts). */
-export const FORMAT_VERSION = 4;
+export const FORMAT_VERSION = 5;
+
+/**
+ * The newest version that release 880dfc0 reads. Files get it when that release may still have to open them: the workdirs of a cluster
+ * before its version is raised, all Raft logs, and a workdir restored from a backup that does not record its format.
+ */
+export const FORMAT_VERSION_COMPATIBLE = 4;
 
 /** The oldest version this build writes. Opening an older workdir for writing raises it to this one. */
 export const FORMAT_VERSION_WRITTEN_MIN = 3;
@@ -36,5 +42,9 @@ export const FORMAT_STEPS: readonly FormatStep[] = [
   {
     version: 4,
     change: 'Keys may be empty, and range deletes may reach to the end of a column family.',
+  },
+  {
+    version: 5,
+    change: 'Value-log records may be compressed with LZ4, and their pointers then have 16 bytes.',
   },
 ];

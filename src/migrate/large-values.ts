@@ -11,9 +11,9 @@ import type { Inspection } from '../engine/inspect/open-inspection.js';
 import { ALL_ENTRIES, soundEntries } from '../engine/inspect/sound-entries.js';
 import type { EntryCursor } from '../engine/iterators/entry-cursor.js';
 import { shownKey } from '../engine/shown-key.js';
-import { type TableMeta, valueLogBytes } from '../engine/table-meta.js';
+import { type TableMeta, rawValueLogBytes } from '../engine/table-meta.js';
 import { VALUE_RECORD_HEADER_BYTES } from '../engine/vlog/format.js';
-import { pointerLength } from '../engine/vlog/value-pointer.js';
+import { pointerRawLength } from '../engine/vlog/value-pointer.js';
 import { WRITE_BYTES_MAX } from '../rpc/messages/kv.js';
 
 type StoredEntry = Pick<
@@ -60,7 +60,7 @@ export function findLargeValue(
     .filter(
       ({ meta }) =>
         meta.rawBytes > WRITE_BYTES_MAX ||
-        meta.valueLog.some(({ bytes }) => bytes > WRITE_BYTES_MAX),
+        meta.valueLog.some(({ bytes }) => bytes + (meta.valueLogSavedBytes ?? 0) > WRITE_BYTES_MAX),
     )
     .sort((a, b) => averageRowBytes(b.meta) - averageRowBytes(a.meta));
   let readBytes = 0;
@@ -76,13 +76,15 @@ export function findLargeValue(
 }
 
 const averageRowBytes = (meta: TableMeta): number =>
-  (meta.rawBytes + valueLogBytes(meta)) / meta.entries;
+  (meta.rawBytes + rawValueLogBytes(meta)) / meta.entries;
 
 function largeValueOf(entry: StoredEntry): LargeValue | undefined {
   const { keyBytes, keyStart, keyLength, kind, valueBytes, valueStart, valueLength } = entry;
   const bytes =
     kind === KIND_VALUE_POINTER
-      ? pointerLength(valueBytes, valueStart) - VALUE_RECORD_HEADER_BYTES - keyLength
+      ? pointerRawLength(valueBytes, valueStart, valueLength) -
+        VALUE_RECORD_HEADER_BYTES -
+        keyLength
       : valueLength;
   // The limit counts the key too. An encoded key has two more bytes than the key itself, apart from escapes.
   if (bytes + keyLength - 2 <= WRITE_BYTES_MAX) return undefined;

@@ -18,7 +18,7 @@ it('raises the format that other commands keep', () => {
   const place = ['--workdir', join(base, WORKDIR)];
   expect(nokv(['put', 'k', 'v', ...place]).status).toBe(0);
   expect(JSON.parse(nokv(['upgrade', '--json', ...place]).stdout)).toMatchObject({
-    data: { format_before: 3, format: 4 },
+    data: { format_before: 3, format: 5 },
   });
-  expect(nokv(['upgrade', ...place]).stdout).toBe('the workdir already has the newest format, 4\n');
+  expect(nokv(['upgrade', ...place]).stdout).toBe('the workdir already has the newest format, 5\n');
 });

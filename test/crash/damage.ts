@@ -27,7 +27,7 @@ export interface Workdir {
 
 const bytes = (length: number, tag: string): Buffer => Buffer.alloc(length, tag);
 
-/** Tables of several blocks, range tombstones, two buckets of the value log, a log with a tail. */
+/** Tables of several blocks, range tombstones, two buckets of the value log with plain and compressed values, a log with a tail. */
 export async function smallWorkdir(ending: Ending): Promise<Workdir> {
   const fs = new MemFs();
   const history = new History();
@@ -39,7 +39,7 @@ export async function smallWorkdir(ending: Ending): Promise<Workdir> {
     if (error !== undefined) throw error;
   };
   for (let i = 0; i < 10; i++) await write(put(`a${i}`, bytes(30, `a${i}.`)));
-  for (let i = 0; i < 5; i++) await write(put(`v${i}`, bytes(60, `v${i}.`)));
+  for (let i = 0; i < 5; i++) await write(put(`v${i}`, bytes(i < 4 ? 60 : 200, `v${i}.`)));
   await db.flush();
   // The segment is sealed by the close; half of it is overwritten, then collected.
   await db.close();
@@ -53,7 +53,7 @@ export async function smallWorkdir(ending: Ending): Promise<Workdir> {
   await db.flush();
   const flushed = history.issued;
   await write(put('t1', bytes(12, 't1.')));
-  await write(put('t2', bytes(48, 't2.')), { type: 'del', key: 'a0' });
+  await write(put('t2', bytes(150, 't2.')), { type: 'del', key: 'a0' });
   await write({ type: 'deleteRange', start: 'a4', end: 'a6' });
   await write(put('t3', bytes(3, 't3.')));
   if (ending === 'closed') await db.close();

@@ -3,7 +3,7 @@
  * workload passes through everything that changes files: rotation of logs and value logs, flush, compaction,
  * value-log collection, manifest rewrite, range deletes, close and reopen; shortly, or over and over.
  */
-import type { Prng } from '../../src/base/prng.js';
+import { Prng } from '../../src/base/prng.js';
 import { NokvError } from '../../src/base/errors.js';
 import type { Db } from '../../src/engine/db.js';
 import type { Durability } from '../../src/engine/options.js';
@@ -83,10 +83,14 @@ async function runStep(
 
 type MakePut = (key: string, bytes: number) => Write;
 
-/** Puts whose values all differ. */
+/** Puts whose values all differ. Small values compress. Large ones do not, because they are meant to fill files. */
 function newPut(): MakePut {
   let stamp = 0;
-  return (key, bytes) => ({ type: 'put', key, value: Buffer.alloc(bytes, `${stamp++}.`) });
+  return (key, bytes) => {
+    const value = Buffer.alloc(bytes, `${stamp++}.`);
+    if (bytes >= 10_000) new Prng(stamp).fill(value.subarray(16));
+    return { type: 'put', key, value };
+  };
 }
 
 const del = (key: string): Write => ({ type: 'del', key });

@@ -39,12 +39,13 @@ describe('format pages', () => {
     const log = ManifestLog.create(
       fs,
       'w',
-      { fileNumber: 1, identity: '00112233445566aa', bootId: BOOT },
+      { fileNumber: 1, identity: '00112233445566aa', formatVersion: 4, bootId: BOOT },
       1_700_000_000_000,
     );
     const wal = WalWriter.create(fs, WAL_PATH, {
       fileNumber: 9,
       identity: '8899aabbccddeeff',
+      formatVersion: 4,
       bootId: BOOT,
       continues: log.syncedPosition(),
     });
@@ -78,6 +79,26 @@ describe('format pages', () => {
     writer.append(key, 0, key.length, 9, 9, Buffer.from('value'), 0, 5);
     writer.flush();
     expect(dumpOn(page('vlog'), '4e 4f 4b')).toBe(hex(fs.readFile('/v/00003.vlog')));
+  });
+
+  it('show a compressed value and its pointer as they are written', () => {
+    const { fs } = createSimEnv(1);
+    const header = {
+      fileNumber: 3,
+      bucket: 0,
+      identity: '0123456789abcdef',
+      createdMs: 0,
+      allowsCompression: true,
+    };
+    const writer = ValueLogWriter.create(fs, '/00003.vlog', header, true);
+    const key = encodeKey(FAMILY_DEFAULT, 'k');
+    writer.append(key, 0, key.length, 9, 9, Buffer.alloc(200, 'a'), 0, 200);
+    writer.flush();
+    const pointer = new Uint8Array(writer.lastPointerSize);
+    writer.encodeLastPointer(pointer, 0);
+    const text = page('vlog').replaceAll('  ', ' ');
+    expect(text).toContain(`\`${hex(fs.readFile('/00003.vlog').subarray(64 + 28 + key.length))}\``);
+    expect(text).toContain(`\`${hex(pointer)}\``);
   });
 
   it('show encoded keys as they are', () => {

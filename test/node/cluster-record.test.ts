@@ -351,6 +351,7 @@ describe('a client', () => {
 
 describe('the cluster version', () => {
   const storeRowFormat = ({ db }: ClusterNode) => db.reader.get(FAMILY_SYSTEM, STORE_KEY, 1)?.[0];
+  const workdirFormat = ({ db }: ClusterNode) => db.db.parts.tree.formatVersion;
 
   it('is raised only when all nodes are upgraded, and then keeps older ones out', async () => {
     past.createsLegacy = true;
@@ -370,6 +371,7 @@ describe('the cluster version', () => {
     expect(await cluster.agreed()).toMatchObject({ version: 1, isolation: 'snapshot' });
     const nodes = () => [...cluster.stores.values(), ...cluster.members.values()];
     expect(nodes().map(storeRowFormat)).toEqual([1, 1, 1, 1]);
+    expect(nodes().map(workdirFormat)).toEqual([4, 4, 4, 4]);
     expect(nodes().some((node) => node.cluster.allows(2))).toBe(false);
     await expect(cluster.command((admin) => admin.setHistory(60_000))).rejects.toThrow(
       'needs cluster version 2',
@@ -377,6 +379,7 @@ describe('the cluster version', () => {
 
     await raise();
     expect(nodes().map(storeRowFormat)).toEqual([2, 2, 2, 2]);
+    expect(nodes().map(workdirFormat)).toEqual([5, 5, 5, 5]);
     expect(nodes().every((node) => node.cluster.allows(2))).toBe(true);
     const settings = await cluster.command((admin) => admin.settings());
     expect(settings.record.isolation).toBe('snapshot');
@@ -387,6 +390,14 @@ describe('the cluster version', () => {
     const first = cluster.stores.get(1)!;
     expect([2, 3].map((id) => first.store.addressBook.isConnected(id))).toEqual([true, false]);
     expect(first.server.connections.stores).toBe(1);
+  });
+
+  it('gives the nodes of a new cluster the newest workdir format', async () => {
+    const cluster = await new Cluster(new SimulatedWorld(9), 1, 1, 1).start();
+    await cluster.agreed();
+    expect([...cluster.stores.values(), ...cluster.members.values()].map(workdirFormat)).toEqual([
+      5, 5,
+    ]);
   });
 
   it('names an upgrade as the fix when a node is too old for a call', async () => {

@@ -228,7 +228,7 @@ export class CompactionRunner {
       tree: this.#core.tree,
       claims: this.claims,
       retention: this.#host.retention,
-      table: tableSettings(this.#options),
+      table: tableSettings(this.#core),
       lane: COMPACTION_LANE,
       identitySeed: () => identitySeed(this.#env),
     };
@@ -346,7 +346,7 @@ export class CompactionRunner {
       kind: 'compaction',
       directory: this.#core.workdir,
       identitySeed: identitySeed(this.#env),
-      table: tableSettings(this.#options),
+      table: tableSettings(this.#core),
       retention: this.#host.retention.current(),
       cancel: this.#cancel,
       inputs: plan.inputs.map(({ level, meta }) => ({
@@ -367,7 +367,7 @@ export class CompactionRunner {
     plan: CompactionPlan,
   ): { sources: ValueLogSource[]; target: ValueLogTarget } | undefined {
     if (plan.valueLogsToEmpty.length === 0) return undefined;
-    const { tree, workdir } = this.#core;
+    const { tree, workdir, format } = this.#core;
     const sources: ValueLogSource[] = [];
     let bucket = 0;
     for (const fileNumber of plan.valueLogsToEmpty) {
@@ -395,6 +395,8 @@ export class CompactionRunner {
         bucket: targetBucket,
         identity: newIdentity(this.#env.random),
         bytesMax: this.#options.valueLogFileBytes,
+        allowsCompression: format.allowsCompressedValues,
+        compresses: format.compression === 'lz4',
       },
     };
   }
@@ -435,8 +437,8 @@ export function identitySeed(env: Env): number {
   return env.random.u32() * 0x10_0000 + (env.random.u32() & 0xf_ffff);
 }
 
-export function tableSettings(options: Options): CompactionJob['table'] {
-  const { blockBytes, filterBitsPerKey, compression } = options;
+export function tableSettings({ options, format }: Core): CompactionJob['table'] {
+  const { blockBytes, filterBitsPerKey } = options;
   const { plain } = prefixRulesFor(options.prefixFilters);
-  return { blockBytes, filterBitsPerKey, compression, prefixRules: plain };
+  return { blockBytes, filterBitsPerKey, compression: format.compression, prefixRules: plain };
 }

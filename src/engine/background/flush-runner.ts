@@ -7,7 +7,6 @@ import type { FlushJob, FlushResult } from '../compaction/job-spec.js';
 import { identitySeed, tableSettings } from './compaction-runner.js';
 import type { Core } from '../core.js';
 import type { LoggedMemtable } from '../write/logged-memtable.js';
-import type { Options } from '../options.js';
 import type { RetentionSource } from './retention.js';
 import type { TableMeta } from '../table-meta.js';
 
@@ -15,7 +14,6 @@ export const FLUSH_LANE = 'flush';
 
 export class FlushRunner {
   readonly #env: Env;
-  readonly #options: Options;
   readonly #core: Core;
   readonly #retention: RetentionSource;
   /** Table bytes written. */
@@ -24,9 +22,8 @@ export class FlushRunner {
   /** Monotonic milliseconds at which the last table was built. */
   builtMs: number;
 
-  constructor(env: Env, options: Options, core: Core, retention: RetentionSource) {
+  constructor(env: Env, core: Core, retention: RetentionSource) {
     this.#env = env;
-    this.#options = options;
     this.#core = core;
     this.#retention = retention;
     this.bytesWritten = 0;
@@ -88,7 +85,7 @@ export class FlushRunner {
       kind: 'flush',
       directory: this.#core.workdir,
       identitySeed: identitySeed(this.#env),
-      table: tableSettings(this.#options),
+      table: tableSettings(this.#core),
       retention: this.#retention.current(),
       memtable: memtable.memtable.descriptor(),
       fileNumber: this.#core.tree.nextFileNumber(),

@@ -8,7 +8,7 @@ import type { KeyRange, Retention } from '../compaction/drop-rules.js';
 import type { LoggedMemtable } from '../write/logged-memtable.js';
 import { estimateTableBytes } from '../read/range-estimate.js';
 import type { TombstoneSet } from '../range-tombstones.js';
-import { valueLogBytes } from '../table-meta.js';
+import { rawValueLogBytes } from '../table-meta.js';
 import type { Level, OpenTable, TreeVersion } from '../tree-version.js';
 
 /** Fewer hidden bytes than this do not justify a flush or a compaction. */
@@ -22,7 +22,7 @@ type Tables = Pick<TreeVersion, 'runs' | 'levels'>;
 export function mayHideMuch(tree: TreeVersion, active: LoggedMemtable): boolean {
   if (tree.tombstones.length === 0 && active.memtable.rangeTombstones.length === 0) return false;
   let bytes = 0;
-  for (const { meta } of tree.tables()) bytes += meta.rawBytes + valueLogBytes(meta);
+  for (const { meta } of tree.tables()) bytes += meta.rawBytes + rawValueLogBytes(meta);
   return bytes >= HIDDEN_BYTES_MIN;
 }
 

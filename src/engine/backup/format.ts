@@ -12,7 +12,11 @@
 import { TextDecoder, TextEncoder } from 'node:util';
 import { crc32Of } from '../../base/crc32.js';
 import { CorruptionError, FormatError } from '../../base/errors.js';
-import { FORMAT_VERSION, FORMAT_VERSION_WRITTEN_MIN } from '../../log/format-version.js';
+import {
+  FORMAT_VERSION,
+  FORMAT_VERSION_COMPATIBLE,
+  FORMAT_VERSION_WRITTEN_MIN,
+} from '../../log/format-version.js';
 import { decodeEdit, encodeEdit, type VersionEdit } from '../manifest/version-edit.js';
 import {
   applyEdit,
@@ -22,6 +26,11 @@ import {
 } from '../manifest/version.js';
 
 export const BACKUP_FORMAT = 1;
+/**
+ * The version in the record of a workdir whose format is newer than FORMAT_VERSION_COMPATIBLE. Release 880dfc0 ignores `workdirFormat`,
+ * and this version makes it refuse the backup. Version 2 is the record of a cluster.
+ */
+const RECORD_FORMAT_OF_NEWER_WORKDIR = 3;
 export const FILES_DIRECTORY = 'files';
 export const FILES_FOLDER = `${FILES_DIRECTORY}/`;
 /** Holds one folder for the tables of each cluster backup. */
@@ -127,9 +136,9 @@ export function checkMarker(bytes: Uint8Array, file: string): void {
 
 /** Encodes a record as three lines: the head, an edit that builds the state from an empty version, and the CRC-32 of both. */
 export function encodeRecord({ files, ...head }: BackupHead, edit: VersionEdit): Uint8Array {
-  const first = utf8.encode(
-    `${JSON.stringify({ version: BACKUP_FORMAT, ...head, files: [...files.keys()] })}\n`,
-  );
+  const isNewer = (head.workdirFormat ?? 0) > FORMAT_VERSION_COMPATIBLE;
+  const version = isNewer ? RECORD_FORMAT_OF_NEWER_WORKDIR : BACKUP_FORMAT;
+  const first = utf8.encode(`${JSON.stringify({ version, ...head, files: [...files.keys()] })}\n`);
   const state = encodeEdit(edit);
   const sum = crc32Of(NEWLINE, crc32Of(state, crc32Of(first)));
   const last = utf8.encode(crcLine(sum));
@@ -164,7 +173,7 @@ function decodeHead(bytes: Uint8Array, file: string): BackupHead {
     });
   }
   const fields = objectOf(bytes.subarray(0, bytes.indexOf(0x0a)), file);
-  checkVersion(fields['version'], file);
+  if (fields['version'] !== RECORD_FORMAT_OF_NEWER_WORKDIR) checkVersion(fields['version'], file);
   const { id, createdMs, workdir, database, databaseCreatedMs, workdirFormat, files } = fields;
   if (
     !Number.isSafeInteger(id) ||

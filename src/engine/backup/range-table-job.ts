@@ -17,7 +17,7 @@ import { ListedCursor, type ListedEntries } from '../memtable/listed-cursor.js';
 import { type RangeTombstone, RangeTombstones } from '../range-tombstones.js';
 import type { BuilderMemory } from '../sst/builder-memory.js';
 import { ValueLogFile, ValueLogReader } from '../vlog/reader.js';
-import { pointerLength } from '../vlog/value-pointer.js';
+import { pointerRawLength } from '../vlog/value-pointer.js';
 import { type TableContent, TableInMemory } from './table-in-memory.js';
 
 /** What to read, and how much of it. */
@@ -133,7 +133,8 @@ class RowCopy {
     const { keyBytes, keyStart, keyLength, kind, expiresAt } = this.#cursor;
     let { valueBytes, valueStart, valueLength } = this.#cursor;
     const isPointer = kind === KIND_VALUE_POINTER;
-    this.#bytes += keyLength + (isPointer ? pointerLength(valueBytes, valueStart) : valueLength);
+    this.#bytes +=
+      keyLength + (isPointer ? pointerRawLength(valueBytes, valueStart, valueLength) : valueLength);
     if (this.#bytes > this.#job.bytesMax && this.#table !== undefined) return false;
     if (isPointer) {
       valueBytes = this.#valueLog.read(valueBytes, valueStart);

@@ -37,7 +37,7 @@ export async function readRangeTable(
   range: KeyRange,
   plan: RangeTablePlan,
 ): Promise<RangeTable> {
-  const { env, options, tree } = core;
+  const { env, tree } = core;
   const { lower } = range;
   if (compareArrays(lower, range.upper) >= 0) return { table: undefined, next: undefined };
   state.retain();
@@ -58,7 +58,7 @@ export async function readRangeTable(
       ...{ ...plan, lower, upper, seqMax, memtables, inputs },
       valueLog: segmentsOf(core, state, inputs),
       tombstones: tombstonesIn(state, { lower, upper }),
-      table: tableSettings(options),
+      table: tableSettings(core),
       identity: newIdentity(env.random),
     };
     const { table, next } = (await tree.runJob(() => env.executor.run(LANE, job))) as RangeTable;

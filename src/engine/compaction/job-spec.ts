@@ -12,7 +12,7 @@ import type { KeyRange, Retention } from './drop-rules.js';
 
 /** How tables are written. */
 export interface TableSettings {
-  /** Data block target, bytes before compression. */
+  /** Data block target, in bytes. A block that compresses holds twice as much data. */
   readonly blockBytes: number;
   /** 0 writes no filter. */
   readonly filterBitsPerKey: number;
@@ -70,6 +70,10 @@ export interface ValueLogTarget {
   readonly identity: string;
   /** No value is moved beyond this size, bytes; what is left stays where it is. */
   readonly bytesMax: number;
+  /** True if the workdir's format allows compressed records. Default false. */
+  readonly allowsCompression?: boolean;
+  /** True if values that are not compressed yet are compressed as they move. Default false. */
+  readonly compresses?: boolean;
 }
 
 /** Sorted tables merged into sorted tables. */

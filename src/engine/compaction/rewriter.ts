@@ -182,6 +182,7 @@ export class Rewriter {
     const relocation = this.#relocation;
     let valueBytes = input.valueBytes;
     let valueStart = input.valueStart;
+    let valueLength = input.valueLength;
     this.#writeHeld();
     this.#startOutputKey();
     if (input.kind === KIND_VALUE_POINTER && relocation?.wants(valueBytes, valueStart) === true) {
@@ -194,9 +195,11 @@ export class Rewriter {
         seq,
         valueBytes,
         valueStart,
+        valueLength,
       );
       valueBytes = relocation.pointer;
       valueStart = 0;
+      valueLength = relocation.pointerSize;
     }
     this.#outputs.add(
       input.keyBytes,
@@ -208,11 +211,11 @@ export class Rewriter {
       input.expiresAt,
       valueBytes,
       valueStart,
-      input.valueLength,
+      valueLength,
     );
     const isPointer = input.kind === KIND_VALUE_POINTER;
     const separated = isPointer ? pointerLength(valueBytes, valueStart) : 0;
-    this.#noteGarbage(input.keyLength + input.valueLength, separated);
+    this.#noteGarbage(input.keyLength + valueLength, separated);
   }
 
   #hold(decision: number): void {

@@ -1,7 +1,8 @@
 /**
  * Garbage collection of the value log, as a part of compaction: live values of the files that are to be
  * emptied are copied to a new file when the compaction meets their pointers, and the new pointers go
- * to the output tables. Key, version and sequence number stay, so no reader can tell.
+ * to the output tables. Key, version and sequence number stay, so no reader can tell. A compressed record is copied as it
+ * is, so a collection never needs more space than the live records take.
  *
  * The new file is created with the first moved value, and synced by `finish` before any table of the
  * job is made known.
@@ -10,10 +11,10 @@ import type { JobEnv } from '../../base/env.js';
 import { valueLogName } from '../files/file-names.js';
 import { ValueLogFile, ValueLogReader } from '../vlog/reader.js';
 import {
-  encodeValuePointer,
+  COMPRESSED_POINTER_SIZE,
   pointerFileNumber,
   pointerLength,
-  VALUE_POINTER_SIZE,
+  pointerRawLength,
 } from '../vlog/value-pointer.js';
 import { ValueLogWriter } from '../vlog/writer.js';
 import type { NewValueLog, ValueLogSource, ValueLogTarget } from './job-spec.js';
@@ -25,8 +26,9 @@ export class ValueRelocation {
   readonly #reader: ValueLogReader;
   #writer: ValueLogWriter | undefined;
   #count: number;
-  /** The pointer made by the last `move`. Borrowed until the next one. */
+  /** The pointer made by the last `move` is `pointer[0, pointerSize)`. Borrowed until the next one. */
   readonly pointer: Uint8Array;
+  pointerSize: number;
 
   constructor(env: JobEnv, sources: readonly ValueLogSource[], target: ValueLogTarget) {
     const byNumber = new Map(sources.map((source) => [source.fileNumber, source]));
@@ -39,7 +41,8 @@ export class ValueRelocation {
     });
     this.#writer = undefined;
     this.#count = 0;
-    this.pointer = new Uint8Array(VALUE_POINTER_SIZE);
+    this.pointer = new Uint8Array(COMPRESSED_POINTER_SIZE);
+    this.pointerSize = 0;
   }
 
   /** Returns true if the value lies in a file that is being emptied and the new file has room for it. */
@@ -58,17 +61,22 @@ export class ValueRelocation {
     seq: number,
     pointerBytes: Uint8Array,
     at: number,
+    size: number,
   ): number {
-    const value = this.#reader.read(pointerBytes, at);
     const writer = this.#writer ?? this.#create();
-    writer.append(keyBytes, keyStart, keyLength, seq, version, value, 0, value.length);
-    encodeValuePointer(
-      this.pointer,
-      0,
-      this.#target.fileNumber,
-      writer.lastStart,
-      writer.lastLength,
-    );
+    if (size === COMPRESSED_POINTER_SIZE) {
+      const record = this.#reader.readStored(pointerBytes, at);
+      writer.appendCompressed(
+        record,
+        pointerLength(pointerBytes, at),
+        pointerRawLength(pointerBytes, at, size),
+      );
+    } else {
+      const value = this.#reader.read(pointerBytes, at);
+      writer.append(keyBytes, keyStart, keyLength, seq, version, value, 0, value.length);
+    }
+    writer.encodeLastPointer(this.pointer, 0);
+    this.pointerSize = writer.lastPointerSize;
     this.#count++;
     return writer.lastLength;
   }
@@ -104,10 +112,10 @@ export class ValueRelocation {
 
   #create(): ValueLogWriter {
     const { fs, clock } = this.#env;
-    const { fileNumber, bucket, identity, directory } = this.#target;
+    const { fileNumber, bucket, identity, directory, allowsCompression, compresses } = this.#target;
     const path = fs.join(directory, valueLogName(fileNumber));
-    const createdMs = clock.nowMs();
-    this.#writer = ValueLogWriter.create(fs, path, { fileNumber, bucket, identity, createdMs });
+    const header = { fileNumber, bucket, identity, createdMs: clock.nowMs(), allowsCompression };
+    this.#writer = ValueLogWriter.create(fs, path, header, compresses);
     return this.#writer;
   }
 }

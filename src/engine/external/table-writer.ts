@@ -38,7 +38,7 @@ export interface TableWriterOptions {
   readonly name?: string;
   /** A table is cut at the first key behind this size, bytes, 4 KiB to 2 GiB. Default 64 MiB. */
   readonly tableBytes?: number;
-  /** Data block target, bytes before compression, 256 bytes to 1 MiB. Default 4 KiB. */
+  /** Data block target, 256 bytes to 1 MiB. A block that compresses holds twice as much data. Default 4 KiB. */
   readonly blockBytes?: number;
   /** Bloom filter bits per key, 0 to 32; 0 writes no filter. Default 10. */
   readonly filterBitsPerKey?: number;

@@ -9,7 +9,13 @@ import { viewOf } from '../../base/codec.js';
 import { CorruptionError } from '../../base/errors.js';
 import { hashEncodedKey, userKeyOf } from '../key.js';
 import { VALUE_LOG_HEADER_BYTES, VALUE_RECORD_HEADER_BYTES } from '../vlog/format.js';
-import { checkRecord, type ValueLogFile } from '../vlog/reader.js';
+import {
+  checkRecord,
+  decompressRecord,
+  isCompressedRecord,
+  recordValueLength,
+  type ValueLogFile,
+} from '../vlog/reader.js';
 import { pointerFileNumber, pointerLength, pointerStart } from '../vlog/value-pointer.js';
 import type { FindingList } from './findings.js';
 import type { SegmentInspection } from './open-inspection.js';
@@ -65,7 +71,7 @@ class WalkedSegment {
   }
 }
 
-/** The pointer of an entry: 12 bytes at `at`. */
+/** The pointer of an entry, which begins at `at`. */
 export interface EntryPointer {
   readonly ekey: Uint8Array;
   readonly seq: number;
@@ -221,7 +227,7 @@ export class ValueLogCheck {
       throw new CorruptionError(what, { file: path, offset: start });
     }
     const record = this.#read(file, start, length);
-    checkRecord(file, record, 0, start, length);
+    checkValue(file, record, start, length);
     const view = viewOf(record);
     const keyLength = view.getUint32(8, true) & 0xff_ffff;
     const isOurs =
@@ -253,6 +259,13 @@ export class ValueLogCheck {
   }
 }
 
+/** Verifies a record, and that its value can be decompressed. @throws CorruptionError */
+function checkValue(file: ValueLogFile, record: Uint8Array, start: number, length: number): void {
+  checkRecord(file, record, 0, start, length);
+  if (!isCompressedRecord(record, 0)) return;
+  decompressRecord(file, record, 0, start, Buffer.allocUnsafe(recordValueLength(record, 0)));
+}
+
 function faultOf(
   file: ValueLogFile,
   record: Uint8Array,
@@ -261,7 +274,7 @@ function faultOf(
 ): string | undefined {
   if (record.length < length) return 'value record is incomplete';
   try {
-    checkRecord(file, record, 0, start, length);
+    checkValue(file, record, start, length);
     return undefined;
   } catch (error) {
     if (!(error instanceof CorruptionError)) throw error;

@@ -146,6 +146,9 @@ export function jsonOfMeta(meta: TableMeta): Record<string, unknown> {
     staleBytes: meta.staleBytes,
     earliestExpiry: meta.earliestExpiry,
     valueLog: meta.valueLog.map(({ fileNumber, bytes, count }) => ({ fileNumber, bytes, count })),
+    ...(meta.valueLogSavedBytes === undefined
+      ? {}
+      : { valueLogSavedBytes: meta.valueLogSavedBytes }),
     createdMs: meta.createdMs,
     ...(meta.seqBase === undefined ? {} : { seqBase: meta.seqBase }),
   };
@@ -314,6 +317,9 @@ export function metaOf(json: unknown): TableMeta {
     staleBytes: fields.number('staleBytes', 0, SEQ_MAX),
     earliestExpiry: fields.number('earliestExpiry', 0, SEQ_MAX),
     valueLog: fields.list('valueLog', (item) => referenceOf(item, 'valueLog')),
+    ...(fields.has('valueLogSavedBytes')
+      ? { valueLogSavedBytes: fields.number('valueLogSavedBytes', 1, SEQ_MAX) }
+      : {}),
     createdMs: fields.number('createdMs', 0, SEQ_MAX),
     ...(fields.has('seqBase') ? { seqBase: fields.number('seqBase', 0, SEQ_MAX) } : {}),
   };

@@ -14,7 +14,7 @@ import type { Hold } from './read-view.js';
 import type { ValueMemory } from './value-memory.js';
 import { VALUE_RECORD_HEADER_BYTES } from '../vlog/format.js';
 import type { ValueLogReader } from '../vlog/reader.js';
-import { pointerLength } from '../vlog/value-pointer.js';
+import { pointerRawLength } from '../vlog/value-pointer.js';
 
 export class DbIterator {
   readonly #cursor: EntryCursor;
@@ -64,7 +64,9 @@ export class DbIterator {
     this.#mustBeValid();
     const { kind, keyLength, valueBytes, valueStart, valueLength } = this.#cursor;
     if (kind !== KIND_VALUE_POINTER) return valueLength;
-    return pointerLength(valueBytes, valueStart) - VALUE_RECORD_HEADER_BYTES - keyLength;
+    return (
+      pointerRawLength(valueBytes, valueStart, valueLength) - VALUE_RECORD_HEADER_BYTES - keyLength
+    );
   }
 
   /** The expiry time of the current row in wall-clock milliseconds, or 0 if it never expires. Requires `valid`. */

@@ -27,7 +27,7 @@ import type { TableMeta } from '../table-meta.js';
 import type { OpenTable } from '../tree-version.js';
 import { type KeySpan, mergeSpans } from '../txn/key-spans.js';
 import { VALUE_RECORD_HEADER_BYTES } from '../vlog/format.js';
-import { pointerLength, VALUE_POINTER_SIZE } from '../vlog/value-pointer.js';
+import { pointerRawLength, VALUE_POINTER_SIZE } from '../vlog/value-pointer.js';
 
 export interface RangeEstimate {
   readonly rows: number;
@@ -162,7 +162,12 @@ function rowBytes(
 ): number {
   const keyBytes = keyLength - KEY_ENDS_BYTES;
   if (kind !== KIND_VALUE_POINTER) return keyBytes + valueLength;
-  return keyBytes + pointerLength(valueBytes, valueStart) - VALUE_RECORD_HEADER_BYTES - keyLength;
+  return (
+    keyBytes +
+    pointerRawLength(valueBytes, valueStart, valueLength) -
+    VALUE_RECORD_HEADER_BYTES -
+    keyLength
+  );
 }
 
 function addTable(
@@ -213,9 +218,9 @@ function coveredIn(
   return mergeSpans(spans);
 }
 
-/** Returns the total size of a table's keys and values. */
-function bytesOf({ entries, rawBytes, valueLog }: TableMeta): number {
-  let bytes = rawBytes - KEY_ENDS_BYTES * entries;
+/** Returns the total size of a table's keys and values, without compression. */
+function bytesOf({ entries, rawBytes, valueLog, valueLogSavedBytes = 0 }: TableMeta): number {
+  let bytes = rawBytes + valueLogSavedBytes - KEY_ENDS_BYTES * entries;
   // A value-log record repeats the key. That is negligible next to a separated value, so it is not subtracted.
   for (const log of valueLog)
     bytes += log.bytes - log.count * (VALUE_RECORD_HEADER_BYTES + VALUE_POINTER_SIZE);

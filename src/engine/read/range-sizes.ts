@@ -1,6 +1,7 @@
 /**
  * Estimates the bytes between two user keys, and the key that splits them in half. It works from key samples of the tables and
- * memtables, each of which represents a known number of bytes.
+ * memtables, each of which represents a known number of bytes. Sizes are those before compression, so that a range does not
+ * shrink when it is flushed, and replicas with different settings agree.
  */
 import { compareArrays } from '../../base/bytes.js';
 import { IoError } from '../../base/errors.js';
@@ -9,6 +10,7 @@ import {
   entryKeyLength,
   entryKeyStart,
   entryKind,
+  entryValueLength,
   entryValueStart,
   KIND_VALUE_POINTER,
 } from '../entry.js';
@@ -16,8 +18,8 @@ import { FAMILY_SYSTEM } from '../key.js';
 import { type Memtable, SAMPLE_ENTRIES } from '../memtable/memtable.js';
 import type { ReadState } from './read-view.js';
 import type { TableReader } from '../sst/table-reader.js';
-import { dataBytes, type TableMeta, valueLogBytes } from '../table-meta.js';
-import { pointerLength } from '../vlog/value-pointer.js';
+import { dataBytes, rawValueLogBytes, type TableMeta } from '../table-meta.js';
+import { pointerRawLength } from '../vlog/value-pointer.js';
 
 /** Samples per table. This gives a resolution of 2 MiB for a 64 MiB table. */
 const SAMPLES = 32;
@@ -106,7 +108,7 @@ export class RangeSizes {
 }
 
 function samplesOf(meta: TableMeta, reader: TableReader): readonly Sample[] {
-  const all = dataBytes(meta) + valueLogBytes(meta);
+  const all = (reader.isCompressed ? meta.rawBytes : dataBytes(meta)) + rawValueLogBytes(meta);
   const bytes = all / SAMPLES;
   const samples: Sample[] = [];
   for (let i = 0; i < SAMPLES; i++) {
@@ -122,7 +124,9 @@ function samplesIn({ samples, data, view }: Memtable): readonly Sample[] {
     pending += at - previous;
     previous = at;
     if (entryKind(view, at) === KIND_VALUE_POINTER) {
-      pending += SAMPLE_ENTRIES * pointerLength(data, entryValueStart(view, at));
+      pending +=
+        SAMPLE_ENTRIES *
+        pointerRawLength(data, entryValueStart(view, at), entryValueLength(view, at));
     }
     if (pending < SAMPLE_BYTES) return [];
     const bytes = pending;

@@ -31,7 +31,12 @@ import { ValueScratch } from './value-scratch.js';
 import { VALUE_RECORD_HEADER_BYTES } from '../vlog/format.js';
 import type { RecordPlace } from '../vlog/joined-reads.js';
 import type { ValueLogReader } from '../vlog/reader.js';
-import { pointerFileNumber, pointerLength, pointerStart } from '../vlog/value-pointer.js';
+import {
+  pointerFileNumber,
+  pointerLength,
+  pointerRawLength,
+  pointerStart,
+} from '../vlog/value-pointer.js';
 
 /** The sources of reads, newest first, like RocksDB's SuperVersion. It is immutable, and is replaced whenever the set changes. */
 export class ReadState {
@@ -432,7 +437,7 @@ export class PointReader {
   foundValueBytes(key: KeyBuffer): number {
     const { kind, bytes, start, length } = this.#best;
     if (kind !== KIND_VALUE_POINTER) return length;
-    return pointerLength(bytes, start) - VALUE_RECORD_HEADER_BYTES - key.length;
+    return pointerRawLength(bytes, start, length) - VALUE_RECORD_HEADER_BYTES - key.length;
   }
 
   #isExpired(entry: LookupResult, atMs: number): boolean {

@@ -61,6 +61,7 @@ import { hasSegmentHeader, mayBeLost } from './value-probe.js';
 import { manifestInit, Tree } from '../tree.js';
 import { replaySegments, type ReplayedSegment } from './wal-recovery.js';
 import { loadRetention } from '../watch/retention-file.js';
+import { FORMAT_VERSION, FORMAT_VERSION_COMPATIBLE } from '../../log/format-version.js';
 import { writeAgain } from '../../log/write-whole.js';
 
 /**
@@ -78,8 +79,9 @@ export async function openFor<T>(
   const core = await openCore(env, settledPath(env.fs, workdir), options, given, modes);
   try {
     if (!options.readOnly) {
-      if (options.upgradeFormat === true) core.tree.upgradeFormat();
+      // In a cluster, the cluster version decides about later formats, so that a node can be rolled back until it is raised.
       if (!modes.includes(STANDALONE)) core.tree.requireFormat(FORMAT_OPEN_RANGES, 'cluster');
+      else if (options.upgradeFormat === true) core.tree.upgradeFormat();
     } else if (modes.includes(STANDALONE)) {
       core.refusesLostRanges = readMode(env.fs, core.workdir).mode !== STANDALONE;
     }
@@ -112,7 +114,8 @@ async function openCore(
   try {
     const retention = loadRetention(env.fs, workdir, given);
     const parts = { workdir, options: { ...options, ...retention.settings }, lock, retention };
-    const core = await openLocked({ ...env, fs: frugal }, frugal, parts);
+    const newFormat = modes.includes(STANDALONE) ? FORMAT_VERSION : FORMAT_VERSION_COMPATIBLE;
+    const core = await openLocked({ ...env, fs: frugal }, frugal, parts, newFormat);
     if (lock.isOfCopy === true) env.log.write('warn', COPY_OF_LIVE, { workdir });
     return core;
   } catch (error) {
@@ -176,6 +179,7 @@ async function openLocked(
   env: Env,
   frugal: FrugalFs,
   parts: Pick<CoreParts, 'workdir' | 'options' | 'lock' | 'retention'>,
+  newFormat: number,
 ): Promise<Core> {
   const { workdir, options } = parts;
   const watch = new Stopwatch(env);
@@ -197,7 +201,13 @@ async function openLocked(
   const rewriteBytes = options.manifestRewriteBytes;
   const manifest =
     loaded === undefined
-      ? ManifestLog.create(env.fs, workdir, manifestInit(env, 1), env.clock.nowMs(), rewriteBytes)
+      ? ManifestLog.create(
+          env.fs,
+          workdir,
+          { ...manifestInit(env, 1), formatVersion: newFormat },
+          env.clock.nowMs(),
+          rewriteBytes,
+        )
       : ManifestLog.open(env.fs, workdir, loaded, rewriteBytes);
   let tree: Tree | undefined;
   try {

@@ -14,6 +14,7 @@ import type { RangeTable, RangeTablePlan } from '../backup/range-table-job.js';
 import type { BatchOperation } from '../batch.js';
 import { type ChangesPlan, ChangesSince } from './changes-since.js';
 import { type KeyRange, rangesMeet } from '../compaction/drop-rules.js';
+import { FORMAT_COMPRESSED_VALUES } from '../write/format-gate.js';
 import { identitySeed, tableSettings } from '../background/compaction-runner.js';
 import type { Core } from '../core.js';
 import { type DiskUse, diskUse, hasRoomToSpare } from '../write/disk-room.js';
@@ -80,6 +81,11 @@ export class ClusterDb {
   sizes(): RangeSizes {
     this.#sizes.refresh(this.reader.state);
     return this.#sizes;
+  }
+
+  /** Durably raises the workdir to the format with compressed values. The cluster version must allow it. @throws IoError, ReadOnlyError */
+  allowCompressedValues(): void {
+    this.#core.tree.requireFormat(FORMAT_COMPRESSED_VALUES, 'cluster version');
   }
 
   /** Takes a snapshot of the current state that evaluates expiry at `wallMs`. The caller must close it. */
@@ -208,7 +214,7 @@ export class ClusterDb {
 
   #outputs(directory: string): Pick<ExportJob, 'plan' | 'identitySeed'> {
     const { env, options } = this.#core;
-    const [table, tableBytes] = [tableSettings(options), options.tableBytes];
+    const [table, tableBytes] = [tableSettings(this.#core), options.tableBytes];
     const plan = { directory, name: REGION_ROWS, table, tableBytes };
     return { plan, identitySeed: identitySeed(env) };
   }
@@ -258,9 +264,14 @@ export class ClusterDb {
     paths: readonly string[],
     system: readonly BatchOperation[],
   ): Promise<void> {
-    const { env, workdir, options } = this.#core;
+    const { env, workdir } = this.#core;
     const directory = env.fs.join(workdir, INCOMING_DIRECTORY);
-    const plan = { directory, name: SYSTEM_ROWS, table: tableSettings(options), tableBytes: MIB };
+    const plan = {
+      directory,
+      name: SYSTEM_ROWS,
+      table: tableSettings(this.#core),
+      tableBytes: MIB,
+    };
     const written = await writeSystemRows(env, plan, system);
     const { ingester } = this.db;
     assert(ingester !== undefined, 'cluster db: it is not read-only');
@@ -294,10 +305,10 @@ export class ClusterDb {
 
   /** Durably ingests a table that has passed `checkTable`. @throws the errors of `Db.ingest`. The database is unchanged then. */
   async ingestTable(table: Uint8Array, stamp: Stamp): Promise<void> {
-    const { env, options } = this.#core;
+    const { env } = this.#core;
     const { ingester } = this.db;
     assert(ingester !== undefined, 'cluster db: it is not read-only');
-    const [identity, settings] = [newIdentity(env.random), tableSettings(options)];
+    const [identity, settings] = [newIdentity(env.random), tableSettings(this.#core)];
     await this.#stampInput.lend(table, (shared) =>
       ingester.ingestStamped({ ...stamp, table: shared, identity, settings }),
     );

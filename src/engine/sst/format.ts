@@ -46,6 +46,7 @@ export interface BlockHandle {
 export interface Footer {
   /** The checksum type of the blocks (base/checksum.ts). */
   readonly checksumType: number;
+  /** The codec of the compressed data blocks. CODEC_NONE promises that there are none. */
   readonly codec: number;
   /** EXTERNAL_FILE_NUMBER in an external table. */
   readonly fileNumber: number;

@@ -82,7 +82,10 @@ export function decodeProperties(
   if (lower === undefined || upper === undefined || typeof options !== 'object' || options === null)
     throw bad();
   const forecast = forecastOf(fields['forecast']);
-  const described = { ...numbers, bytes, identity, lower, upper, valueLog };
+  const saved = fields['valueLogSavedBytes'];
+  if (saved !== undefined && !Number.isSafeInteger(saved)) throw bad();
+  const optional = saved === undefined ? {} : { valueLogSavedBytes: saved as number };
+  const described = { ...numbers, bytes, identity, lower, upper, valueLog, ...optional };
   const meta: TableMeta = forecast === undefined ? described : { ...described, forecast };
   const given = fields['external'];
   const external = given === undefined ? undefined : decodeExternalFacts(given);

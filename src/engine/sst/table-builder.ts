@@ -16,12 +16,19 @@ import { ForecastBuilder } from '../background/garbage-forecast.js';
 import { hashEncodedKey, keySuccessor } from '../key.js';
 import type { RangeTombstone } from '../range-tombstones.js';
 import { sumOfBytes, type TableMeta, type ValueLogReference } from '../table-meta.js';
-import { pointerFileNumber, pointerLength, VALUE_POINTER_SIZE } from '../vlog/value-pointer.js';
+import {
+  COMPRESSED_POINTER_SIZE,
+  pointerFileNumber,
+  pointerLength,
+  pointerRawLength,
+  VALUE_POINTER_SIZE,
+} from '../vlog/value-pointer.js';
 import { BlockBuilder } from './block-builder.js';
 import { IndexBuilder } from './block-index.js';
 import { buildFilter } from './bloom.js';
 import { BuilderMemory } from './builder-memory.js';
 import { type Codec, CODEC_NONE } from './codec.js';
+import { compressedBytesMax, CompressionBackoff } from './compression-backoff.js';
 import {
   BLOCK_BYTES_DEFAULT,
   BLOCK_TRAILER_BYTES,
@@ -45,7 +52,7 @@ export interface TableBuilderOptions {
   readonly identity: string;
   /** Wall milliseconds. */
   readonly createdMs: number;
-  /** A block is closed at this payload size, bytes. */
+  /** A block is closed at this payload size, bytes; see LARGE_ROWS and COMPRESSED_BLOCK_FACTOR for the exceptions. */
   readonly blockBytes?: number;
   /** 0 writes a filter that passes every key. */
   readonly filterBitsPerKey?: number;
@@ -64,6 +71,8 @@ const WRITE_BYTES = 256 * KIB;
 const OUTPUT_BYTES = 2 * WRITE_BYTES;
 /** Rows of at least 1/8 of the block size get half-size blocks, because a point read wastes work on the other rows in its block. */
 const LARGE_ROWS = 8;
+/** While blocks compress, they take this many times the block size, which compresses better and is about the block size on disk. */
+const COMPRESSED_BLOCK_FACTOR = 2;
 const EMPTY: Uint8Array = new Uint8Array(0);
 /** Kept free of entries for filter, index and properties, which are far below it at this size. */
 const TABLE_TAIL_BYTES = 512 * MIB;
@@ -82,6 +91,11 @@ export class TableBuilder {
   readonly #index: IndexBuilder;
   readonly #tombstones: RangeTombstone[];
   readonly #valueLog: Map<number, { fileNumber: number; bytes: number; count: number }>;
+  #valueLogSavedBytes: number;
+  readonly #backoff: CompressionBackoff;
+  #isLastBlockCompressed: boolean;
+  /** The codec for the footer. It stays CODEC_NONE until a block is compressed, so that readers can take their faster path. */
+  #usedCodec: number;
   /** File offset of the output buffer's first byte. */
   #written: number;
   /** Stored size of a sealed block whose separator waits for the next key; 0 when none does. */
@@ -117,6 +131,10 @@ export class TableBuilder {
     this.#index = new IndexBuilder(this.#memory.takeIndex());
     this.#tombstones = [];
     this.#valueLog = new Map();
+    this.#valueLogSavedBytes = 0;
+    this.#backoff = new CompressionBackoff();
+    this.#isLastBlockCompressed = false;
+    this.#usedCodec = CODEC_NONE;
     this.#written = 0;
     this.#pendingSize = 0;
     this.#hashes = this.#memory.takeHashes();
@@ -207,9 +225,7 @@ export class TableBuilder {
       this.#earliestExpiry = expiresAt;
     }
     const payloadBytes = blocks.payloadBytes();
-    const isLargeRows = payloadBytes * LARGE_ROWS >= blocks.entries * this.#blockBytes;
-    const target = isLargeRows ? this.#blockBytes / 2 : this.#blockBytes;
-    if (payloadBytes >= target) this.#closeBlock();
+    if (payloadBytes >= this.#blockTarget(payloadBytes)) this.#closeBlock();
   }
 
   /** Adds a range tombstone, in any order. The bounds are copied. Requires lower < upper. */
@@ -263,12 +279,11 @@ export class TableBuilder {
     );
     const bytes = properties.offset + properties.size + FOOTER_BYTES;
     const { fileNumber, identity } = this.#options;
-    const codec = this.#options.codec?.id ?? CODEC_NONE;
     const blockCount = this.#index.count;
     blocks.append(
       encodeFooter({
         checksumType: this.#checksumType,
-        codec,
+        codec: this.#usedCodec,
         fileNumber,
         isExternal: external !== undefined,
         identity,
@@ -335,7 +350,8 @@ export class TableBuilder {
   }
 
   #notePointer(bytes: Uint8Array, start: number, length: number): void {
-    assert(length === VALUE_POINTER_SIZE, 'table builder: malformed value pointer');
+    const isPointer = length === VALUE_POINTER_SIZE || length === COMPRESSED_POINTER_SIZE;
+    assert(isPointer, 'table builder: malformed value pointer');
     const fileNumber = pointerFileNumber(bytes, start);
     let reference = this.#valueLog.get(fileNumber);
     if (reference === undefined) {
@@ -344,6 +360,8 @@ export class TableBuilder {
     }
     reference.bytes += pointerLength(bytes, start);
     reference.count++;
+    this.#valueLogSavedBytes +=
+      pointerRawLength(bytes, start, length) - pointerLength(bytes, start);
   }
 
   #checkRoom(bytes: number): void {
@@ -354,10 +372,19 @@ export class TableBuilder {
     });
   }
 
+  /** Returns the payload size at which the current block is closed. */
+  #blockTarget(payloadBytes: number): number {
+    if (this.#isLastBlockCompressed) return COMPRESSED_BLOCK_FACTOR * this.#blockBytes;
+    const isLargeRows = payloadBytes * LARGE_ROWS >= this.#blocks.entries * this.#blockBytes;
+    return isLargeRows ? this.#blockBytes / 2 : this.#blockBytes;
+  }
+
   #closeBlock(): void {
     const blocks = this.#blocks;
     blocks.finishPayload();
     const codecId = this.#compress();
+    this.#isLastBlockCompressed = codecId !== CODEC_NONE;
+    if (codecId !== CODEC_NONE) this.#usedCodec = codecId;
     this.#pendingSize = this.#seal(codecId).size;
     if (blocks.start >= WRITE_BYTES) this.#flush(blocks.start - (blocks.start % WRITE_BYTES));
   }
@@ -365,13 +392,14 @@ export class TableBuilder {
   /** Replaces the payload by its compressed form when that saves an eighth; returns the codec id. */
   #compress(): number {
     const codec = this.#options.codec;
-    if (codec === undefined) return CODEC_NONE;
+    if (codec === undefined || !this.#backoff.shouldTry()) return CODEC_NONE;
     const blocks = this.#blocks;
     const rawLength = blocks.at - blocks.start;
-    const room = rawLength - (rawLength >>> 3) - 4;
+    const room = compressedBytesMax(rawLength) - 4;
     if (room <= 0) return CODEC_NONE;
     if (this.#scratch.length < room) this.#scratch = new Uint8Array(room);
     const length = codec.compress(blocks.bytes, blocks.start, rawLength, this.#scratch, 0, room);
+    this.#backoff.record(length !== 0);
     if (length === 0) return CODEC_NONE;
     blocks.at = blocks.start;
     blocks.putU32(rawLength);
@@ -439,6 +467,7 @@ export class TableBuilder {
       staleBytes: this.#staleBytes,
       earliestExpiry: this.#earliestExpiry,
       valueLog,
+      ...(this.#valueLogSavedBytes === 0 ? {} : { valueLogSavedBytes: this.#valueLogSavedBytes }),
       createdMs: this.#options.createdMs,
       ...(forecast === undefined ? {} : { forecast }),
     };

@@ -18,7 +18,7 @@ import { type TableMeta, valueLogBytes } from '../table-meta.js';
 import type { PinnedTable } from './block-feed.js';
 import { BlockIndex } from './block-index.js';
 import { filterMayContain, FILTER_LINE_BYTES, isFilter, openFilter } from './bloom.js';
-import type { Codec } from './codec.js';
+import { type Codec, CODEC_NONE } from './codec.js';
 import { BLOCK_TRAILER_BYTES, type Footer } from './format.js';
 import type { LookupResult } from './lookup-result.js';
 import { rebased } from './external-facts.js';
@@ -256,6 +256,11 @@ export class TableReader {
   /** Made outside of a database. */
   get isExternal(): boolean {
     return this.#footer.isExternal;
+  }
+
+  /** True if some data blocks may be compressed. */
+  get isCompressed(): boolean {
+    return this.#footer.codec !== CODEC_NONE;
   }
 
   /** The open file, for a caller that copies it. The caller must not close it. */

@@ -17,12 +17,12 @@
  *
  * Record
  *        0    4 checksum of bytes 4..end, seeded with the segment's identity and the record's offset
- *        4    4 value length
+ *        4    4 stored length of the value
  *        8    3 key length (encoded key)
- *       11    1 zero
+ *       11    1 codec of the value: 0 none, 1 LZ4 (compressed-value.ts; only from format version 3 on)
  *       12    8 seq
  *       20    8 version
- *       28    . encoded key, value
+ *       28    . encoded key, stored value
  */
 import { CHECKSUM_TYPES, isChecksumType } from '../../base/checksum.js';
 import { CHECKSUM_CRC32, crc32 } from '../../base/crc32.js';
@@ -32,8 +32,11 @@ import { CorruptionError, FormatError } from '../../base/errors.js';
 export const VALUE_LOG_MAGIC = 'NOKVVLG1'; // on disk, frozen
 /** Version 2 allows checksums other than CRC-32. Builds that write version 1 ignore the checksum type. */
 export const VALUE_LOG_FORMAT = 2;
+/** Version 3 allows compressed records. Older builds ignore the codec byte, so they must refuse the whole segment. */
+export const VALUE_LOG_FORMAT_COMPRESSED = 3;
 export const VALUE_LOG_HEADER_BYTES = 64; // on disk, frozen
 export const VALUE_RECORD_HEADER_BYTES = 28; // on disk, frozen
+export const RECORD_CODEC_AT = 11; // on disk, frozen
 
 export interface ValueLogHeaderInit {
   readonly fileNumber: number;
@@ -41,6 +44,8 @@ export interface ValueLogHeaderInit {
   /** 16 hexadecimal digits. */
   readonly identity: string;
   readonly createdMs: number;
+  /** True if the segment may hold compressed records, which requires workdir format 5. Default false. */
+  readonly allowsCompression?: boolean | undefined;
 }
 
 export interface ValueLogHeader extends ValueLogHeaderInit {
@@ -52,7 +57,9 @@ export function encodeValueLogHeader(header: ValueLogHeader): Uint8Array {
   const bytes = new Uint8Array(VALUE_LOG_HEADER_BYTES);
   const view = viewOf(bytes);
   for (let i = 0; i < 8; i++) bytes[i] = VALUE_LOG_MAGIC.charCodeAt(i);
-  view.setUint16(8, VALUE_LOG_FORMAT, true);
+  const version =
+    header.allowsCompression === true ? VALUE_LOG_FORMAT_COMPRESSED : VALUE_LOG_FORMAT;
+  view.setUint16(8, version, true);
   bytes[10] = header.checksumType;
   view.setUint32(12, header.bucket, true);
   putU64(view, 16, header.fileNumber);
@@ -84,11 +91,11 @@ export function decodeValueLogHeader(bytes: Uint8Array, file: string): ValueLogH
     });
   }
   const version = view.getUint16(8, true);
-  if (version > VALUE_LOG_FORMAT) {
+  if (version > VALUE_LOG_FORMAT_COMPRESSED) {
     throw new FormatError('Cannot read value log: it has a newer format', {
       file,
       found: version,
-      supported: VALUE_LOG_FORMAT,
+      supported: VALUE_LOG_FORMAT_COMPRESSED,
     });
   }
   for (let i = 0; i < 8; i++) {
@@ -110,6 +117,7 @@ export function decodeValueLogHeader(bytes: Uint8Array, file: string): ValueLogH
     bucket: view.getUint32(12, true),
     identity: identityAt(bytes, 24),
     createdMs: getU64(view, 32),
+    allowsCompression: version === VALUE_LOG_FORMAT_COMPRESSED,
   };
 }
 

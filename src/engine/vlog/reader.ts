@@ -9,9 +9,12 @@ import type { Fs, FsFile } from '../../base/env.js';
 import { CorruptionError, IoError } from '../../base/errors.js';
 import { KIB, MIB } from '../../base/limits.js';
 import { ValueMemory } from '../read/value-memory.js';
+import { CODEC_LZ4, CODEC_NONE } from '../sst/codec.js';
 import { LookupResult } from '../sst/lookup-result.js';
+import { compressedValueLength, decompressValue } from './compressed-value.js';
 import {
   decodeValueLogHeader,
+  RECORD_CODEC_AT,
   recordSeed,
   VALUE_LOG_HEADER_BYTES,
   VALUE_RECORD_HEADER_BYTES,
@@ -75,6 +78,8 @@ export class ValueLogReader {
   readonly #memory: ValueMemory;
   readonly #found: LookupResult;
   #scratch: Uint8Array;
+  /** Holds the last compressed value that was borrowed. It is allocated for the first one. */
+  #restored: Uint8Array | undefined;
   /** Values read so far and their bytes, for stats. */
   reads: number;
   readBytes: number;
@@ -86,12 +91,13 @@ export class ValueLogReader {
     this.#memory = new ValueMemory();
     this.#found = new LookupResult();
     this.#scratch = new Uint8Array(0);
+    this.#restored = undefined;
     this.reads = 0;
     this.readBytes = 0;
   }
 
   /**
-   * The value that the pointer at `pointer[at, at + 12)` leads to; owned by the caller.
+   * The value that the pointer at `pointer[at]` leads to; owned by the caller.
    * @throws CorruptionError when the record is corrupt or lies behind the end of its file.
    */
   read(pointer: Uint8Array, at: number): Uint8Array {
@@ -103,6 +109,21 @@ export class ValueLogReader {
   borrow(pointer: Uint8Array, at: number, out: LookupResult): void {
     const segment = this.#segment(pointerFileNumber(pointer, at));
     this.#readOne(segment, pointerStart(pointer, at), pointerLength(pointer, at), out);
+  }
+
+  /**
+   * Returns memory that begins with the verified record of a pointer, as it is stored. The memory is borrowed until the next read.
+   * @throws the errors of `read`
+   */
+  readStored(pointer: Uint8Array, at: number): Uint8Array {
+    const segment = this.#segment(pointerFileNumber(pointer, at));
+    const start = pointerStart(pointer, at);
+    const length = pointerLength(pointer, at);
+    const bytes = this.#scratchFor(length);
+    const count = segment.file.read(bytes, 0, length, start);
+    if (count < length) throw pastEnd(segment, start, length, count);
+    checkRecord(segment, bytes, 0, start, length);
+    return bytes;
   }
 
   /**
@@ -154,7 +175,7 @@ export class ValueLogReader {
     this.#findValue(segment, bytes, 0, start, length, out);
   }
 
-  /** Verifies a record as `checkRecord` does, and points `out` at its value. */
+  /** Verifies a record as `checkRecord` does, and points `out` at its value, which it decompresses if necessary. */
   #findValue(
     segment: ValueLogFile,
     bytes: Uint8Array,
@@ -163,8 +184,19 @@ export class ValueLogReader {
     length: number,
     out: LookupResult,
   ): void {
-    const valueLength = checkRecord(segment, bytes, base, start, length);
-    out.setValue(bytes, base + length - valueLength, valueLength, false);
+    checkRecord(segment, bytes, base, start, length);
+    const valueLength = recordValueLength(bytes, base);
+    if (!isCompressedRecord(bytes, base)) {
+      out.setValue(bytes, base + length - valueLength, valueLength, false);
+      return;
+    }
+    // A value in #found goes to a caller who owns it, so it is decoded straight into memory of its own.
+    const isOwned = out === this.#found || valueLength > DIRECT_BYTES_MIN;
+    const target = isOwned
+      ? this.#memory.uninitialized(valueLength)
+      : (this.#restored ??= new Uint8Array(DIRECT_BYTES_MIN));
+    decompressRecord(segment, bytes, base, start, target);
+    out.setValue(target, 0, valueLength, isOwned);
   }
 
   /** Returns the value in #found, owned by the caller. It clears #found, which would otherwise keep a large value alive. */
@@ -176,12 +208,13 @@ export class ValueLogReader {
 
   /**
    * Reads a value straight into the memory that the caller gets, and verifies the record. Returns undefined when the key is
-   * long or the record is corrupt. The caller then reads the whole record, and reports what is wrong with it.
+   * long, or the record is compressed or corrupt. The caller then reads the whole record, and reports what is wrong with it.
    */
   #readDirect(segment: ValueLogFile, start: number, length: number): Uint8Array | undefined {
     const { file, header, seed } = segment;
     const head = this.#scratchFor(HEAD_BYTES);
     if (file.read(head, 0, HEAD_BYTES, start) < HEAD_BYTES) return undefined;
+    if (isCompressedRecord(head, 0)) return undefined;
     const valueStart = valueStartOf(head, 0);
     const valueLength = readU32(head, 4);
     if (valueStart > HEAD_BYTES || valueStart + valueLength !== length) return undefined;
@@ -231,8 +264,8 @@ export class ValueLogReader {
 }
 
 /**
- * Verifies the record at `bytes[base, base + length)`, read from offset `start`; returns the length of
- * its value, which ends the record. @throws CorruptionError
+ * Verifies the record at `bytes[base, base + length)`, read from offset `start`. The record ends with its value, which may be
+ * compressed (`isCompressedRecord`). @throws CorruptionError
  */
 export function checkRecord(
   segment: ValueLogFile,
@@ -240,7 +273,7 @@ export function checkRecord(
   base: number,
   start: number,
   length: number,
-): number {
+): void {
   const file = segment.file.path;
   if (length < VALUE_RECORD_HEADER_BYTES) {
     throw new CorruptionError('value pointer is shorter than a record', { file, offset: start });
@@ -256,11 +289,47 @@ export function checkRecord(
       actual,
     });
   }
-  const valueLength = readU32(bytes, base + 4);
-  if (valueStartOf(bytes, base) + valueLength !== length) {
+  if (valueStartOf(bytes, base) + readU32(bytes, base + 4) !== length) {
     throw new CorruptionError('value pointer does not fit its record', { file, offset: start });
   }
-  return valueLength;
+  if (!isCompressedRecord(bytes, base)) return;
+  const isKnown =
+    bytes[base + RECORD_CODEC_AT] === CODEC_LZ4 && segment.header.allowsCompression === true;
+  if (!isKnown || recordValueLength(bytes, base) < 0) throw malformedValue(segment, start);
+}
+
+export function isCompressedRecord(bytes: Uint8Array, base: number): boolean {
+  return bytes[base + RECORD_CODEC_AT] !== CODEC_NONE;
+}
+
+/** The length of the value of a verified record, after decompression. */
+export function recordValueLength(bytes: Uint8Array, base: number): number {
+  const storedLength = readU32(bytes, base + 4);
+  if (!isCompressedRecord(bytes, base)) return storedLength;
+  return compressedValueLength(bytes, base + valueStartOf(bytes, base), storedLength);
+}
+
+/**
+ * Restores the value of a verified, compressed record to the start of `target`, which must have room for `recordValueLength` bytes.
+ * @throws CorruptionError
+ */
+export function decompressRecord(
+  segment: ValueLogFile,
+  bytes: Uint8Array,
+  base: number,
+  start: number,
+  target: Uint8Array,
+): void {
+  const storedLength = readU32(bytes, base + 4);
+  if (decompressValue(bytes, base + valueStartOf(bytes, base), storedLength, target)) return;
+  throw malformedValue(segment, start);
+}
+
+function malformedValue(segment: ValueLogFile, start: number): CorruptionError {
+  return new CorruptionError('compressed value is malformed', {
+    file: segment.file.path,
+    offset: start,
+  });
 }
 
 /** Bytes of header and key of the record at `base`. */
@@ -290,6 +359,7 @@ export interface ValueLogRecord {
   readonly version: number;
   /** Encoded key, owned. */
   readonly key: Uint8Array;
+  /** The length after decompression. */
   readonly valueLength: number;
 }
 
@@ -325,14 +395,14 @@ export function readRecord(segment: ValueLogFile, start: number, length: number)
   const bytes = new Uint8Array(length);
   const count = segment.file.read(bytes, 0, length, start);
   if (count < length) throw pastEnd(segment, start, length, count);
-  const valueLength = checkRecord(segment, bytes, 0, start, length);
+  checkRecord(segment, bytes, 0, start, length);
   const view = viewOf(bytes);
   return {
     start,
     length,
     seq: getU64(view, 12),
     version: getU64(view, 20),
-    key: bytes.slice(VALUE_RECORD_HEADER_BYTES, length - valueLength),
-    valueLength,
+    key: bytes.slice(VALUE_RECORD_HEADER_BYTES, valueStartOf(bytes, 0)),
+    valueLength: recordValueLength(bytes, 0),
   };
 }

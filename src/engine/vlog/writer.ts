@@ -6,23 +6,38 @@
  * Invariant: syncedBytes <= flushedBytes <= bytes; everything below flushedBytes is in the file, and below syncedBytes
  * durable.
  */
+import { assert } from '../../base/assert.js';
 import { copyBytes } from '../../base/bytes.js';
-import { putU64, viewOf } from '../../base/codec.js';
+import { putU64, viewOf, writeU32 } from '../../base/codec.js';
 import { checksum, newChecksumType } from '../../base/checksum.js';
 import type { Fs, FsFile } from '../../base/env.js';
 import { IoError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
 import { writeWhole } from '../../log/write-whole.js';
+import { CODEC_LZ4, CODEC_NONE } from '../sst/codec.js';
+import { CompressionBackoff } from '../sst/compression-backoff.js';
+import { COMPRESSED_VALUE_BYTES_MIN, compressValue } from './compressed-value.js';
 import {
   encodeValueLogHeader,
+  RECORD_CODEC_AT,
   recordSeed,
   VALUE_LOG_HEADER_BYTES,
   VALUE_RECORD_HEADER_BYTES,
   type ValueLogHeader,
   type ValueLogHeaderInit,
 } from './format.js';
+import {
+  COMPRESSED_POINTER_SIZE,
+  encodeValuePointer,
+  VALUE_POINTER_SIZE,
+} from './value-pointer.js';
 
 const BUFFER_BYTES = 256 * KIB;
+
+/** Returns the most bytes that the pointer to a value of this length can take. */
+export function pointerSizeMax(valueLength: number): number {
+  return valueLength < COMPRESSED_VALUE_BYTES_MIN ? VALUE_POINTER_SIZE : COMPRESSED_POINTER_SIZE;
+}
 
 export class ValueLogWriter {
   readonly header: ValueLogHeader;
@@ -35,6 +50,9 @@ export class ValueLogWriter {
   /** Place of the last appended record: what its pointer holds. */
   lastStart: number;
   lastLength: number;
+  #lastRawLength: number;
+  /** Undefined if the writer does not compress. */
+  readonly #backoff: CompressionBackoff | undefined;
   #buffer: Uint8Array;
   #view: DataView;
   #fill: number;
@@ -48,7 +66,7 @@ export class ValueLogWriter {
   /** What each sync that is under way will have made durable. */
   readonly #syncing: Set<{ target: number }>;
 
-  private constructor(file: FsFile, header: ValueLogHeader) {
+  private constructor(file: FsFile, header: ValueLogHeader, compresses: boolean) {
     this.header = header;
     this.file = file;
     this.bytes = VALUE_LOG_HEADER_BYTES;
@@ -56,6 +74,8 @@ export class ValueLogWriter {
     this.syncedBytes = 0;
     this.lastStart = 0;
     this.lastLength = 0;
+    this.#lastRawLength = 0;
+    this.#backoff = compresses ? new CompressionBackoff() : undefined;
     this.#buffer = new Uint8Array(BUFFER_BYTES);
     this.#view = viewOf(this.#buffer);
     this.#fill = 0;
@@ -65,8 +85,16 @@ export class ValueLogWriter {
     this.#syncing = new Set();
   }
 
-  /** Creates the file with its header; the directory is not yet synced. @throws IoError */
-  static create(fs: Fs, path: string, init: ValueLogHeaderInit): ValueLogWriter {
+  /**
+   * Creates the file with its header; the directory is not yet synced. With `compresses`, the writer compresses values if the header
+   * allows that. @throws IoError
+   */
+  static create(
+    fs: Fs,
+    path: string,
+    init: ValueLogHeaderInit,
+    compresses = false,
+  ): ValueLogWriter {
     const header = { ...init, checksumType: newChecksumType() };
     const file = fs.open(path, 'create');
     try {
@@ -76,7 +104,7 @@ export class ValueLogWriter {
       fs.remove(path);
       throw error;
     }
-    return new ValueLogWriter(file, header);
+    return new ValueLogWriter(file, header, compresses && header.allowsCompression === true);
   }
 
   /** Appends one record to the buffer; sets lastStart and lastLength. @throws IoError when the buffer had to be written. */
@@ -90,32 +118,47 @@ export class ValueLogWriter {
     valueStart: number,
     valueLength: number,
   ): void {
-    const length = VALUE_RECORD_HEADER_BYTES + keyLength + valueLength;
-    if (this.#fill + length > this.#buffer.length) {
-      this.flush();
-      if (length > this.#buffer.length) this.#growTo(length);
-    }
+    const rawLength = VALUE_RECORD_HEADER_BYTES + keyLength + valueLength;
+    this.#makeRoom(rawLength);
     const at = this.#fill;
+    const valueAt = at + VALUE_RECORD_HEADER_BYTES + keyLength;
+    const compressed = this.#compress(value, valueStart, valueLength, valueAt);
+    if (compressed === 0) copyBytes(value, valueStart, this.#buffer, valueAt, valueLength);
+    const storedLength = compressed === 0 ? valueLength : compressed;
     const view = this.#view;
-    view.setUint32(at + 4, valueLength, true);
+    view.setUint32(at + 4, storedLength, true);
     view.setUint32(at + 8, keyLength, true);
+    view.setUint8(at + RECORD_CODEC_AT, compressed === 0 ? CODEC_NONE : CODEC_LZ4);
     putU64(view, at + 12, seq);
     putU64(view, at + 20, version);
     copyBytes(key, keyStart, this.#buffer, at + VALUE_RECORD_HEADER_BYTES, keyLength);
-    copyBytes(
-      value,
-      valueStart,
-      this.#buffer,
-      at + VALUE_RECORD_HEADER_BYTES + keyLength,
-      valueLength,
+    this.#seal(valueAt + storedLength - at, rawLength);
+  }
+
+  /** Appends a verified, compressed record of another segment without decoding it. `rawLength` is from its pointer. @throws IoError */
+  appendCompressed(record: Uint8Array, length: number, rawLength: number): void {
+    assert(this.header.allowsCompression === true, 'value log: the segment allows compression');
+    this.#makeRoom(length);
+    copyBytes(record, 0, this.#buffer, this.#fill, length);
+    this.#seal(length, rawLength);
+  }
+
+  /** The size of the pointer to the last appended record. */
+  get lastPointerSize(): number {
+    return this.#lastRawLength === this.lastLength ? VALUE_POINTER_SIZE : COMPRESSED_POINTER_SIZE;
+  }
+
+  /** Writes the pointer to the last appended record, which takes `lastPointerSize` bytes. */
+  encodeLastPointer(target: Uint8Array, at: number): void {
+    const end = encodeValuePointer(
+      target,
+      at,
+      this.header.fileNumber,
+      this.lastStart,
+      this.lastLength,
     );
-    const seed = recordSeed(this.header.identity, this.bytes);
-    const { checksumType } = this.header;
-    view.setUint32(at, checksum(checksumType, this.#buffer, at + 4, length - 4, seed), true);
-    this.lastStart = this.bytes;
-    this.lastLength = length;
-    this.#fill += length;
-    this.bytes += length;
+    if (this.lastPointerSize === COMPRESSED_POINTER_SIZE)
+      writeU32(target, end, this.#lastRawLength);
   }
 
   hasPending(): boolean {
@@ -197,6 +240,35 @@ export class ValueLogWriter {
 
   close(): void {
     this.file.close();
+  }
+
+  #makeRoom(length: number): void {
+    if (this.#fill + length <= this.#buffer.length) return;
+    this.flush();
+    if (length > this.#buffer.length) this.#growTo(length);
+  }
+
+  /** Compresses a value into the buffer at `at`. Returns the stored length, or 0 if the value is to be stored as it is. */
+  #compress(value: Uint8Array, start: number, length: number, at: number): number {
+    const backoff = this.#backoff;
+    if (backoff === undefined || length < COMPRESSED_VALUE_BYTES_MIN || !backoff.shouldTry())
+      return 0;
+    const stored = compressValue(value, start, length, this.#buffer, at);
+    backoff.record(stored !== 0);
+    return stored;
+  }
+
+  /** Adds the checksum to the record at the end of the buffer, and makes it the last record. */
+  #seal(length: number, rawLength: number): void {
+    const at = this.#fill;
+    const seed = recordSeed(this.header.identity, this.bytes);
+    const { checksumType } = this.header;
+    this.#view.setUint32(at, checksum(checksumType, this.#buffer, at + 4, length - 4, seed), true);
+    this.lastStart = this.bytes;
+    this.lastLength = length;
+    this.#lastRawLength = rawLength;
+    this.#fill += length;
+    this.bytes += length;
   }
 
   #growTo(length: number): void {

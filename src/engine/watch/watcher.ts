@@ -11,12 +11,13 @@ import {
   entryKeyLength,
   entryKeyStart,
   entryKind,
+  entryValueLength,
   entryValueStart,
   KIND_RANGE_DELETE,
   KIND_VALUE_POINTER,
 } from '../entry.js';
 import type { DbParts } from '../parts.js';
-import { pointerFileNumber, pointerLength } from '../vlog/value-pointer.js';
+import { pointerFileNumber, pointerRawLength } from '../vlog/value-pointer.js';
 import { changeOf } from './change-of.js';
 import { type Listener, rangeAt, type WatchHub } from './hub.js';
 import type { KeptIngest } from './index-file.js';
@@ -255,7 +256,7 @@ export class Watcher implements Watch, Listener {
     this.#readBytes += entryBytes(view, at);
     if (entryKind(view, at) === KIND_VALUE_POINTER) {
       const pointerAt = entryValueStart(view, at);
-      this.#readBytes += pointerLength(bytes, pointerAt);
+      this.#readBytes += pointerRawLength(bytes, pointerAt, entryValueLength(view, at));
       const isThere = this.#parts.tree.current.version.valueLog.has(
         pointerFileNumber(bytes, pointerAt),
       );

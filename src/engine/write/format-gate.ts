@@ -7,6 +7,7 @@ import { ENCODED_KEY_BYTES_MIN } from '../../base/limits.js';
 import type { BatchOperation } from '../batch.js';
 import { KIND_RANGE_DELETE } from '../entry.js';
 import type { KeyBuffer } from '../key.js';
+import type { Compression, Options } from '../options.js';
 import { nothingWritten } from './nothing-written.js';
 import type { TableMeta } from '../table-meta.js';
 import type { Tree } from '../tree.js';
@@ -15,13 +16,28 @@ import type { Tree } from '../tree.js';
 export const FORMAT_OPEN_RANGES = 4;
 /** The first format with Redis collections and numbered databases, whose rows an older gateway would serve as strings. */
 export const FORMAT_REDIS_TYPES = 4;
+/** The first format with compressed value-log records. No write raises a workdir to it: only its owner or the cluster version does. */
+export const FORMAT_COMPRESSED_VALUES = 5;
 
-/** Every method throws IoError or ReadOnlyError when the format cannot be raised; the write has had no effect then. */
+/** The `admit` methods throw IoError or ReadOnlyError when the format cannot be raised; the write has had no effect then. */
 export class FormatGate {
   readonly #tree: Tree;
+  readonly #compression: Options['compression'];
 
-  constructor(tree: Tree) {
+  constructor(tree: Tree, { compression }: Options) {
     this.#tree = tree;
+    this.#compression = compression;
+  }
+
+  /** True if new value-log segments may hold compressed records. */
+  get allowsCompressedValues(): boolean {
+    return this.#tree.formatVersion >= FORMAT_COMPRESSED_VALUES;
+  }
+
+  /** The compression of new files. Every format allows compressed tables, but with `auto` an older workdir stays as it was. */
+  get compression(): Compression {
+    if (this.#compression !== 'auto') return this.#compression;
+    return this.allowsCompressedValues ? 'lz4' : 'none';
   }
 
   admitKey(key: KeyBuffer): void {

@@ -36,7 +36,8 @@ import { nothingWritten } from './nothing-written.js';
 import { RECORD_HEADER_BYTES } from '../../log/record-log.js';
 import type { WriteControl } from '../shared/write-control.js';
 import type { ActiveValueLog } from '../vlog/active-value-log.js';
-import { encodeValuePointer, VALUE_POINTER_SIZE } from '../vlog/value-pointer.js';
+import { VALUE_POINTER_SIZE } from '../vlog/value-pointer.js';
+import { pointerSizeMax } from '../vlog/writer.js';
 import { WAL_BATCH } from '../wal/format.js';
 import type { WalWriter } from '../wal/writer.js';
 import { BATCH_HEADER_BYTES, WriteGroup, type WriteTracker } from './write-group.js';
@@ -341,7 +342,7 @@ export class WriteQueue {
   ): Promise<void> | undefined {
     this.#hot?.admit(key);
     const isSeparated = kind === KIND_PUT && this.#host.isSeparated(family, key, value.length);
-    const stored = isSeparated ? VALUE_POINTER_SIZE : value.length;
+    const stored = isSeparated ? pointerSizeMax(value.length) : value.length;
     const size = entrySize(key.length, stored, version !== 0, expiresAt !== 0);
     const valueBytes = isSeparated ? value.length : 0;
     if (!this.#host.hasDiskFor(size, valueBytes, kind !== KIND_PUT)) return undefined;
@@ -406,6 +407,8 @@ export class WriteQueue {
     }
     let bytes = 0;
     let separated = 0;
+    // The limit of a batch does not depend on compression, but the memtable needs room for the longer pointers.
+    let pointerRoom = 0;
     for (const operation of operations) {
       key.encode(operation.family, operation.key);
       const isSeparated =
@@ -413,10 +416,12 @@ export class WriteQueue {
         this.#host.isSeparated(operation.family, key, operation.value.length);
       const stored = isSeparated ? VALUE_POINTER_SIZE : operation.value.length;
       bytes += entrySize(key.length, stored, operation.version !== 0, operation.expiresAt !== 0);
-      if (isSeparated) separated += operation.value.length;
+      if (!isSeparated) continue;
+      separated += operation.value.length;
+      pointerRoom += pointerSizeMax(operation.value.length) - VALUE_POINTER_SIZE;
     }
     checkBatchSize(operations.length, bytes + separated);
-    return { logBytes: bytes, valueBytes: separated };
+    return { logBytes: bytes + pointerRoom, valueBytes: separated };
   }
 
   /** Encodes one entry at the cursor. Requires room. */
@@ -443,7 +448,7 @@ export class WriteQueue {
     this.lastSeq = seq;
     const data = memtable.data;
     const entryStart = memtable.cursor;
-    const valueLength = isSeparated ? VALUE_POINTER_SIZE : value.length;
+    const valueLength = isSeparated ? this.#valueLog.writer.lastPointerSize : value.length;
     const storedKind = isSeparated ? KIND_VALUE_POINTER : kind;
     let at = putEntryHeader(
       memtable.view,
@@ -457,12 +462,8 @@ export class WriteQueue {
     );
     copyBytes(key.bytes, 0, data, at, key.length);
     at += key.length;
-    if (isSeparated) {
-      const writer = this.#valueLog.writer;
-      encodeValuePointer(data, at, writer.header.fileNumber, writer.lastStart, writer.lastLength);
-    } else {
-      copyBytes(value, 0, data, at, valueLength);
-    }
+    if (isSeparated) this.#valueLog.writer.encodeLastPointer(data, at);
+    else copyBytes(value, 0, data, at, valueLength);
     memtable.cursor = at + valueLength;
     group.entries++;
     group.lastSeq = seq;

@@ -16,6 +16,7 @@ import { viewOf } from '../../base/codec.js';
 import type { Env, FsFile } from '../../base/env.js';
 import { CorruptionError, NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
+import { FORMAT_VERSION_COMPATIBLE } from '../../log/format-version.js';
 import { createLogFile, RecordLogWriter } from '../../log/record-log-writer.js';
 import {
   LOG_HEADER_BYTES,
@@ -445,7 +446,8 @@ export class RaftLog {
     const identity = [random.u32(), random.u32()]
       .map((word) => word.toString(16).padStart(8, '0'))
       .join('');
-    const init = { fileNumber, identity, bootId: host.bootId, continues };
+    const formatVersion = FORMAT_VERSION_COMPATIBLE;
+    const init = { fileNumber, identity, formatVersion, bootId: host.bootId, continues };
     const file = createLogFile(fs, path, MAGIC_RAFT, init);
     const header = { checksumType: file.checksumType };
     this.#segments.push({ fileNumber, path, header, entries: 0, entryBytes: 0 });

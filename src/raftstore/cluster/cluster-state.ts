@@ -12,6 +12,7 @@ import {
   BANNED_STORES_MAX,
   BLANK_RECORD,
   CLUSTER_VERSION_MAX,
+  CLUSTER_VERSION_OF_PROTOCOL_4,
   type ClusterRecord,
   identityText,
   LEGACY_RECORD,
@@ -98,6 +99,20 @@ export class ClusterState {
     return this.record.version >= version;
   }
 
+  /**
+   * Raises the format of the workdir as far as the cluster version allows. The node works in either format, so a failure is only
+   * logged, and the next start or change of the record tries again.
+   */
+  raiseWorkdirFormat(): void {
+    if (!this.allows(CLUSTER_VERSION_OF_PROTOCOL_4)) return;
+    try {
+      this.#db.allowCompressedValues();
+    } catch (error) {
+      if (!(error instanceof NokvError)) throw error;
+      this.#log.write('warn', 'cannot upgrade the workdir format', { message: error.message });
+    }
+  }
+
   /** Runs a change after all earlier ones have ended, so that each builds on what is durable. */
   serialize(change: () => Promise<void>): Promise<void> {
     const changed = this.#changing.then(change);
@@ -151,6 +166,7 @@ export class ClusterState {
     assert(row.record.version >= this.record.version, 'cluster: the version only grows');
     await this.#db.db.commit([storePut(this.#store, row.record.version), recordPut(row)], 'disk');
     this.#row = row;
+    this.raiseWorkdirFormat();
   }
 }
 

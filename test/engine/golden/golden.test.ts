@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
-import { FORMAT_VERSION, FORMAT_VERSION_WRITTEN_MIN } from '../../../src/log/format-version.js';
+import { FORMAT_VERSION_WRITTEN_MIN } from '../../../src/log/format-version.js';
 import { FOOTER_BYTES } from '../../../src/engine/sst/format.js';
 import { startJob } from '../../../src/engine/jobs.js';
 import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
@@ -78,7 +78,7 @@ describe('a workdir of format version 3', () => {
     const rows = rowsOf(db.scan());
     expect(rows.length).toBeGreaterThan(10);
     await db.put('', 'first');
-    expect(versions()).toEqual([FORMAT_VERSION]);
+    expect(versions()).toEqual([4]);
     await db.compact();
     await db.close();
     const again = await openDb(createSimEnv(2, env.fs, { startJob }), WORKDIR);

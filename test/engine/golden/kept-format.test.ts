@@ -1,10 +1,11 @@
-/** A workdir of format 3 keeps that format until its owner upgrades it or uses a feature that needs format 4. */
+/** A workdir keeps its format until its owner upgrades it or uses a feature that needs a newer one. */
 import { describe, expect, it } from 'vitest';
 import { type Db, openDb } from '../../../src/api/open.js';
 import { restoreWith } from '../../../src/api/restore-workdir.js';
 import { openClusterDb } from '../../../src/engine/region/cluster-db.js';
 import { openDb as openEngine } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
+import { FOOTER_BYTES } from '../../../src/engine/sst/format.js';
 import { startJob } from '../../../src/engine/jobs.js';
 import { CLUSTER, writeMode } from '../../../src/engine/files/mode-file.js';
 import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
@@ -18,6 +19,20 @@ import { diskOf } from './golden-disk.js';
 function formatOf({ fs }: SimEnv, workdir = WORKDIR): number {
   const logs = fs.list(workdir).filter((name) => /^MANIFEST|\.wal$/.test(name));
   return Math.max(...logs.map((name) => fs.readFile(`${workdir}/${name}`)[8] as number));
+}
+
+/** The distinct format versions of the segments of fresh values, and the distinct codecs in the footers of the tables. */
+function filesOf({ fs }: SimEnv): { segments: number[]; codecs: number[] } {
+  const bytesOf = (directory: string, ending: string, at: number): number[] => {
+    const names = fs.list(directory).filter((name) => name.endsWith(ending));
+    return [
+      ...new Set(names.map((name) => fs.readFile(`${directory}/${name}`).at(at) as number)),
+    ].sort();
+  };
+  return {
+    segments: bytesOf(`${WORKDIR}/vlog/bucket-000`, '.vlog', 8),
+    codecs: bytesOf(WORKDIR, '.sst', 11 - FOOTER_BYTES),
+  };
 }
 
 async function ingest(db: Db, env: SimEnv, key: string): Promise<void> {
@@ -76,7 +91,7 @@ describe('a workdir of format 3', () => {
     const upgrading = createSimEnv(3, env.fs, { startJob });
     await (await openDb(upgrading, WORKDIR, { upgradeFormat: true })).close();
     const again = await openDb(createSimEnv(2, env.fs, { startJob }), WORKDIR);
-    expect(again.parts.tree.formatVersion).toBe(4);
+    expect(again.parts.tree.formatVersion).toBe(5);
     expect(text(again.get('key-00'))).toBe('overwritten');
     await again.close();
   });
@@ -116,5 +131,55 @@ describe('a workdir of format 3', () => {
     await db.put('', 'v');
     expect(formatOf(env)).toBe(4);
     await db.close();
+  });
+});
+
+describe('a workdir of format 4', () => {
+  async function write(db: Db): Promise<void> {
+    await db.put('inline', 'i'.repeat(1000));
+    await db.put('separated', 's'.repeat(5000));
+    await db.flush();
+  }
+  const recordVersion = ({ fs }: SimEnv): string =>
+    Buffer.from(fs.readFile('/backups/000001.backup')).toString('latin1', 0, 13);
+
+  it.each([
+    ['auto', [0]],
+    ['lz4', [0, 1]],
+  ] as const)(
+    'keeps its format and its plain values with the compression %s',
+    async (compression, codecs) => {
+      const env = diskOf('version-4');
+      const db = await openDb(env, WORKDIR, { compression, autoCompaction: false });
+      await write(db);
+      await db.backup('/backups');
+      await db.close();
+      await restoreWith(env, '/backups', '/restored');
+      expect([formatOf(env), formatOf(env, '/restored')]).toEqual([4, 4]);
+      expect(filesOf(env)).toEqual({ segments: [2], codecs });
+      expect(recordVersion(env)).toBe('{"version":1,');
+    },
+  );
+
+  it('compresses new files after an upgrade, and reads the old ones beside them', async () => {
+    const env = diskOf('version-4');
+    const db = await openDb(env, WORKDIR, { upgradeFormat: true, autoCompaction: false });
+    await write(db);
+    expect(
+      ['', 'key-01', 'large', 'large in the log', 'separated'].map((key) => text(db.get(key))),
+    ).toEqual(['empty', 'value 1', 'L'.repeat(300), 'M'.repeat(300), 's'.repeat(5000)]);
+    await db.backup('/backups');
+    await db.close();
+    await restoreWith(env, '/backups', '/restored');
+    expect([formatOf(env), formatOf(env, '/restored')]).toEqual([5, 5]);
+    expect(filesOf(env)).toEqual({ segments: [2, 3], codecs: [0, 1] });
+    expect(recordVersion(env)).toBe('{"version":3,');
+  });
+
+  it('is not upgraded by the options of a cluster node', async () => {
+    const env = diskOf('version-4');
+    writeMode(env.fs, WORKDIR, { mode: CLUSTER });
+    await (await openClusterDb(env, WORKDIR, { upgradeFormat: true })).db.close();
+    expect(formatOf(env)).toBe(4);
   });
 });

@@ -6,6 +6,7 @@ import type { Env } from '../../../base/env.js';
 import type { ObjectStore } from '../../../base/object-store.js';
 import { writeWhole } from '../../../log/write-whole.js';
 import { segmentPath, tableName, VALUE_LOG_DIRECTORY } from '../../files/file-names.js';
+import { FORMAT_VERSION_COMPATIBLE } from '../../../log/format-version.js';
 import { ManifestLog } from '../../manifest/manifest-log.js';
 import { manifestInit } from '../../tree.js';
 import { type BackupRecord, FILES_FOLDER } from '../format.js';
@@ -48,6 +49,7 @@ export async function copyBackup(
   for (const directory of directories) fs.syncDirectory(directory);
   if (version.valueLog.size > 0) fs.syncDirectory(fs.join(workdir, VALUE_LOG_DIRECTORY));
   const fresh = manifestInit(env, version.nextFileNumber);
-  const init = { ...fresh, identity: database ?? fresh.identity, formatVersion: workdirFormat };
+  const formatVersion = workdirFormat ?? FORMAT_VERSION_COMPATIBLE;
+  const init = { ...fresh, identity: database ?? fresh.identity, formatVersion };
   ManifestLog.create(fs, workdir, init, clock.nowMs(), undefined, version).close();
 }
