@@ -8,7 +8,12 @@ import { World } from '../src/sim/world/world.js';
 
 const LINK = { delayUs: 100, jitterUs: 400, bytesPerUs: 100, lossPerMille: 0 };
 /** Of nodes that hold little. */
-export const ENGINE = { memtableBytes: 65_536, memtableCount: 3, cacheBytes: 262_144 };
+export const ENGINE = {
+  memtableBytes: 65_536,
+  memtableCount: 3,
+  cacheBytes: 262_144,
+  compression: 'none',
+} as const;
 
 export class SimulatedWorld {
   readonly world: World;

@@ -194,6 +194,7 @@ describe('vlog gc', () => {
   it('collects, and says what it did with each segment', async () => {
     const workdir = join(base, 'garbage');
     const db = await open(workdir, {
+      compression: 'none',
       valueThreshold: 100,
       valueLogFileBytes: 64 * 1024,
       autoCompaction: false,

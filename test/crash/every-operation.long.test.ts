@@ -40,7 +40,7 @@ async function runReference(
 ): Promise<Run> {
   const fs = new MemFs();
   const history = new History();
-  const options = { ...SMALL, durability };
+  const options = { ...SMALL, compression: 'lz4', durability } as const;
   const checker = new CrashChecker(history, options);
   fs.onOperation = (operation, when) => {
     if (when !== 'before' || operation.index % PARTS !== PART - 1) return;

@@ -45,7 +45,7 @@ async function runWithFault(
   fs.makeDirectory(WORKDIR);
   fs.syncAll();
   const history = new History();
-  const options = { ...SMALL, durability };
+  const options = { ...SMALL, compression: 'lz4', durability } as const;
   const errors: Error[] = [];
   const first = fs.operationCount;
   const injected = fault === undefined ? undefined : fs.injectFault(fault);
@@ -104,7 +104,7 @@ async function checkOutcome(outcome: Outcome, durability: Durability): Promise<v
   const promised = history.promisedAfterKill();
   const found = history.match(readContent(opened.db), promised);
   if (typeof found === 'string') throw new Error(`in the running process: ${found}`);
-  const options = { ...SMALL, durability };
+  const options = { ...SMALL, compression: 'lz4', durability } as const;
   const killed = fs.killClone();
   const cut = fs.crashClone(LOSE_UNSYNCED);
   await checkCrashed({ fs: killed, promised, what: 'kill' }, history, options);

@@ -15,11 +15,13 @@ import type { OpenOptions } from '../../src/engine/options.js';
 import type { StepPolicy } from '../../src/sim/env/inline-executor.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import { createSimEnv, type SimEnv } from '../../src/sim/env/sim-env.js';
+import { UNCOMPRESSED } from '../engine/db-fixture.js';
 
 export const WORKDIR = '/db';
 
 /** Everything as small as it may be; values of keys that start with "b" stay in the log and the tables, however big. */
 export const SMALL: OpenOptions = {
+  ...UNCOMPRESSED,
   memtableBytes: 65_536,
   memtableCount: 3,
   tableBytes: 16_384,

@@ -6,8 +6,12 @@ import { createSimEnv, type SimEnv, type SimEnvOptions } from '../../src/sim/env
 
 export const WORKDIR = '/db';
 
+/** Tests fill values with repeated bytes and rely on their size in the files, so the fixtures compress only if a test asks for it. */
+export const UNCOMPRESSED = { compression: 'none' } as const;
+
 /** Room for little: a few KiB rotate a memtable, make tables and value-log segments. */
 export const TINY: OpenOptions = {
+  ...UNCOMPRESSED,
   memtableBytes: 64 * 1024,
   tableBytes: 16 * 1024,
   blockBytes: 256,
@@ -27,13 +31,13 @@ export async function openSim(
   envOptions: SimEnvOptions = {},
 ): Promise<OpenedDb> {
   const env = createSimEnv(1, undefined, { startJob, ...envOptions });
-  return { db: await openDb(env, WORKDIR, options), env };
+  return { db: await openDb(env, WORKDIR, { ...UNCOMPRESSED, ...options }), env };
 }
 
 /** The same disk, by a new process; the old one must be closed. */
 export async function reopen(before: OpenedDb, options: OpenOptions = {}): Promise<OpenedDb> {
   const env = createSimEnv(2, before.env.fs, { startJob, clock: before.env.clock });
-  return { db: await openDb(env, WORKDIR, options), env };
+  return { db: await openDb(env, WORKDIR, { ...UNCOMPRESSED, ...options }), env };
 }
 
 /** The process dies without a word; the disk stays. */
@@ -45,7 +49,7 @@ export async function killAndReopen(
   before.env.fs.halt();
   before.env.executor.abandon();
   const env = createSimEnv(3, disk, { startJob, clock: before.env.clock });
-  return { db: await openDb(env, WORKDIR, options), env };
+  return { db: await openDb(env, WORKDIR, { ...UNCOMPRESSED, ...options }), env };
 }
 
 export function text(bytes: Uint8Array | undefined): string | undefined {

@@ -17,6 +17,7 @@ import type { Call, RequestId, RpcResponse } from '../../src/rpc/messages/calls.
 import type { Pd } from '../../src/rpc/messages/pd.js';
 import type { PeerMessage } from '../../src/rpc/messages/peer.js';
 import type { Transport } from '../../src/rpc/services.js';
+import { UNCOMPRESSED } from '../engine/db-fixture.js';
 
 export const IDS = [1, 2, 3] as const;
 export const TICK_MS = 100;
@@ -94,6 +95,7 @@ export class StoreGroup {
       },
       ...this.#options,
       limits: this.#options.limitsOf?.get(storeId) ?? this.#options.limits,
+      engine: { ...UNCOMPRESSED, ...this.#options.engine },
       ...how,
     };
     this.#links.set(storeId, new Set(options.addresses.keys()));

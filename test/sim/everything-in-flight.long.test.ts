@@ -33,6 +33,7 @@ const LIVES = 4;
 function mixedOptions(random: Prng): OpenOptions {
   return {
     ...SMALL,
+    compression: pick(random, 'none', 'lz4'),
     memtable: pick(random, 'art', 'skiplist'),
     memtableCount: 2 + random.below(4),
     compactionPolicy: pick(random, 'leveled', 'tiered', 'hybrid'),

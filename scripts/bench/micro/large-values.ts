@@ -35,7 +35,7 @@ function median(figures: number[]): string {
 }
 
 const path = mkdtempSync(join(tmpdir(), 'nokv-large-values-'));
-const db = await open(path, { cacheBytes: 16 << 20 });
+const db = await open(path, { cacheBytes: 16 << 20, compression: 'none' });
 const value = new Uint8Array(4096).fill(7);
 for (let first = 0; first < ROWS; first += GROUP_KEYS) {
   await Promise.all(groupFrom(first).map((key) => db.put(key, value)));

@@ -52,7 +52,7 @@ function measure(db: Db, label: string, work: (from: string) => void): void {
 
 for (const cacheMb of [512, 64]) {
   const path = mkdtempSync(join(tmpdir(), 'nokv-scan-'));
-  const db = await open(path, { cacheBytes: cacheMb << 20 });
+  const db = await open(path, { cacheBytes: cacheMb << 20, compression: 'none' });
   await put(db, 1);
   await db.compact();
   await put(db, NEWER_EVERY);

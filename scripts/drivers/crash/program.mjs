@@ -37,9 +37,15 @@ function valueBytes(random) {
   return 12_000 + random.below(8000);
 }
 
-/** A row is (tag, length): its bytes follow from them. */
+const noise = randomFrom(1);
+const NOISE = Buffer.from(Array.from({ length: 20_000 }, () => noise.below(256)));
+
+/** A row is (tag, length): its bytes follow from them. Short rows compress. Long ones do not, so that they fill the value log. */
 export function rowBytes({ tag, length }) {
-  return length === 0 ? Buffer.alloc(0) : Buffer.alloc(length, `${tag}|`);
+  if (length === 0) return Buffer.alloc(0);
+  const bytes = Buffer.alloc(length, `${tag}|`);
+  if (length >= 3000) NOISE.copy(bytes, 64);
+  return bytes;
 }
 
 function step(random, tag) {

@@ -25,7 +25,11 @@ interface Salvaged {
 /** Two levels: the upper one has newer values, deletes, and a range delete for some of the rows below. */
 async function build(): Promise<{ disk: SimEnv['fs']; rows: Map<string, string> }> {
   const env = createSimEnv(7, undefined, { startJob });
-  const db = await openDb(env, '/db', { valueThreshold: 300, valueLogBuckets: 1 });
+  const db = await openDb(env, '/db', {
+    valueThreshold: 300,
+    valueLogBuckets: 1,
+    compression: 'none',
+  });
   const all = Array.from({ length: ROWS }, (_, i) => i);
   await db.batch(
     all.map((i) => ({ type: 'put', key: keyOf(i), value: `old ${i} ${'.'.repeat(60)}` })),
