@@ -36,6 +36,7 @@ export type Knob =
 export const RARE_BRANCHES = [
   'commit in doubt',
   'commit in doubt meets a new epoch',
+  'read waits for the disk',
   'scan moves to a timestamp',
   'replicas are compared',
   'request id has expired',

@@ -106,6 +106,11 @@ export interface PeerHost {
   readonly onWork: (peer: Peer) => void;
 }
 
+/** Returns a test for the requests whose deadline has passed at a monotonic time, or whose caller has gone. */
+function expiredAt(nowMs: number): (request: PendingRequest) => boolean {
+  return ({ untilMs, isGone }) => untilMs <= nowMs || isGone();
+}
+
 const MAINTENANCE_MS = 1000;
 /**
  * A deposed leader waits this many ticks to learn the fate of its entries. It may be cut off, so it then answers their writes as in doubt.
@@ -283,6 +288,13 @@ export class Peer {
         return isOrdered();
       },
       env: this.#host.env,
+      leaderTerm: () => (this.isLeader && this.#problem === '' ? this.#term : 0),
+      mayServeStaleReads: () =>
+        !this.isLeader && !this.#isInstallingSnapshot && !this.#host.floor.isAbove(this.#region),
+      wantTurn: () => {
+        this.wake();
+        this.#host.onWork(this);
+      },
       readIndex: (context) => {
         this.callRaft(() => {
           this.node.readIndex(context);
@@ -497,14 +509,7 @@ export class Peer {
     const { term, rangeVersion, call } = pending.request;
     // A changefeed polls all the time, so it must not keep the region from hibernating.
     if (call.kind !== 'changes') this.wake();
-    const isBelowFloor = this.#host.floor.isAbove(this.#region);
-    if (
-      !this.isLeader &&
-      !this.#isInstallingSnapshot &&
-      !isBelowFloor &&
-      this.#reads.serveStaleRead(pending)
-    )
-      return;
+    if (this.#reads.serveStaleRead(pending)) return;
     if (!this.isLeader || (term !== 0 && term !== this.#term) || this.#problem !== '') {
       pending.resolve(NOT_LEADER);
     } else if (rangeVersion !== 0 && rangeVersion !== this.#region.rangeVersion) {
@@ -517,7 +522,7 @@ export class Peer {
     ) {
       this.#writes.take(pending);
     } else if (call.kind === 'changes') {
-      if (isBelowFloor) pending.resolve(OVERLOADED);
+      if (this.#host.floor.isAbove(this.#region)) pending.resolve(OVERLOADED);
       else this.changes.take(pending);
     } else if (this.#reads.count >= PENDING_REQUESTS_MAX) {
       pending.resolve(OVERLOADED);
@@ -544,6 +549,7 @@ export class Peer {
     this.traffic.tick(nowMs);
     this.#ticksAsFollower = this.isLeader ? 0 : this.#ticksAsFollower + 1;
     this.#expire(this.#ticksAsFollower > DEPOSED_TICKS ? Number.POSITIVE_INFINITY : nowMs);
+    for (const { resolve } of this.#reads.removeStaleIf(expiredAt(nowMs))) resolve(EXPIRED);
     // A region that fell back to local timestamps rejects cross-region transactions until it gets one from PD again.
     if (this.#order.isLocalOrder && this.isLeader) this.#writes.wantTimestamp();
   }
@@ -779,8 +785,7 @@ export class Peer {
   }
 
   #expire(nowMs: number): void {
-    const isExpired = ({ untilMs, isGone }: PendingRequest): boolean =>
-      untilMs <= nowMs || isGone();
+    const isExpired = expiredAt(nowMs);
     const expired = [...this.#writes.removeIf(isExpired), ...this.#reads.removeIf(isExpired)];
     for (const { resolve } of expired) resolve(EXPIRED);
     this.#proposals.expire(nowMs, (waiter) => {

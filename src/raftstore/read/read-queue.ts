@@ -4,7 +4,8 @@
  * 1. All reads of one turn share one ReadIndex request, by which a quorum confirms that this peer still leads.
  * 2. The reads wait until the store has applied the commit index that ReadIndex returned.
  * 3. read-rules.ts checks the snapshot and the locks. A read also waits for entries in flight that will write into its snapshot.
- * 4. region-reader.ts reads the rows from the engine.
+ * 4. region-reader.ts reads the rows from the engine. While the disk is slow, a read that misses the caches waits for its bytes, and
+ *    then starts again at stage 3 (disk-waits.ts).
  *
  * The field `at` of a read selects its snapshot:
  *
@@ -21,6 +22,7 @@
  */
 import type { Env } from '../../base/env.js';
 import { NokvError, RaftError } from '../../base/errors.js';
+import { READ_DEFERRED } from '../../engine/async/read-gate.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import type { BackupCall } from '../../rpc/messages/backup.js';
 import type { Call, Result } from '../../rpc/messages/calls.js';
@@ -43,6 +45,7 @@ import {
 import { heldBy } from '../txn/held-history.js';
 import { keyLocked } from '../txn/lock-view.js';
 import { readBackupTable, scanOf } from './backup-read.js';
+import { DiskWaits } from './disk-waits.js';
 import { staleSnapshotAt } from './stale-read.js';
 import type { Proposal, Proposals } from '../write/proposals.js';
 import { IS_BEHIND, NEEDS_TIMESTAMP, rangeRead, type ReadRules } from './read-rules.js';
@@ -81,6 +84,12 @@ export interface ReadQueueHost {
   /** True if the region's versions follow the timestamps of PD. */
   readonly usesPdTimestamps: boolean;
   readonly env: Pick<Env, 'clock' | 'simulation'>;
+  /** The term in which this peer leads, or 0 if it does not lead. */
+  leaderTerm(): number;
+  /** True if this peer is a follower whose rows are fit for stale reads. */
+  mayServeStaleReads(): boolean;
+  /** Asks the store for a turn. */
+  wantTurn(): void;
   /** Starts a ReadIndex request. `confirm` later receives the same context. */
   readIndex(context: Uint8Array): void;
   /** Proposes an entry that replicates the leader's time. */
@@ -161,6 +170,9 @@ export class ReadQueue {
   /** The reads that are confirmed and wait for their index to be applied. */
   #readable: ConfirmedReads[];
   #held: HeldRead[];
+  /** The reads that wait for the disk: those of a leader, and the stale reads of a follower. */
+  readonly #onDisk: DiskWaits;
+  readonly #staleOnDisk: DiskWaits;
   /** The monotonic time until which the leader closes versions for stale reads. */
   #closeUntilMs: number;
 
@@ -171,6 +183,8 @@ export class ReadQueue {
     this.#lastNumber = 0;
     this.#readable = [];
     this.#held = [];
+    this.#onDisk = new DiskWaits(host.db.diskReads, host.env.simulation);
+    this.#staleOnDisk = new DiskWaits(host.db.diskReads, host.env.simulation);
     this.#closeUntilMs = 0;
   }
 
@@ -184,10 +198,21 @@ export class ReadQueue {
   }
 
   /**
-   * Serves a stale read on a follower, if no later entry can write into its snapshot. Returns false if the read has to go to the
-   * leader, which then closes versions regularly so that followers can serve the next ones.
+   * Serves a stale read on a follower, if no later entry can write into its snapshot. Returns false if the peer has to handle the
+   * request in another way. A read that the follower cannot serve goes to the leader, which then closes versions regularly so that
+   * followers can serve the next ones.
    */
-  serveStaleRead({ request, resolve }: PendingRequest): boolean {
+  serveStaleRead(read: PendingRequest): boolean {
+    if (!this.#host.mayServeStaleReads()) return false;
+    if (!this.#staleOnDisk.isUsedFor(read)) return this.#serveStaleNow(read);
+    this.#staleOnDisk.serve(read, () => {
+      if (!this.#host.mayServeStaleReads() || !this.#serveStaleNow(read)) read.resolve(NOT_LEADER);
+    });
+    return true;
+  }
+
+  /** @throws READ_DEFERRED */
+  #serveStaleNow({ request, resolve }: PendingRequest): boolean {
     const { call } = request;
     if ((call.kind !== 'get' && call.kind !== 'scan') || call.at?.version !== 0) return false;
     const { row: region, usesPdTimestamps } = this.#host;
@@ -207,6 +232,7 @@ export class ReadQueue {
       if (typeof result === 'symbol' || !('kind' in result)) return false;
       resolve(found(result));
     } catch (error) {
+      if (error === READ_DEFERRED) throw error;
       resolve(refusedFor(error));
     }
     return true;
@@ -259,6 +285,29 @@ export class ReadQueue {
   }
 
   #answer(read: PendingRead): void {
+    const term = this.#onDisk.isUsedFor(read) ? this.#host.leaderTerm() : 0;
+    if (term === 0) this.#answerNow(read);
+    else this.#answerWithoutBlocking(read, term);
+  }
+
+  /**
+   * The ReadIndex of the read stays valid however long the disk takes. A deposed leader still refuses the read, because a Raft snapshot
+   * may be replacing its rows by then.
+   */
+  #answerWithoutBlocking(read: PendingRead, term: number): void {
+    this.#onDisk.serve(read, (hasWaited) => {
+      if (this.#host.leaderTerm() !== term) {
+        read.resolve(NOT_LEADER);
+        return;
+      }
+      this.#answerNow(read);
+      // The read may be queued again, and no turn is under way that would see it.
+      if (hasWaited && this.count > 0) this.#host.wantTurn();
+    });
+  }
+
+  /** @throws READ_DEFERRED */
+  #answerNow(read: PendingRead): void {
     if (read.isGone() || read.request.room?.isFull === true) {
       read.resolve(read.isGone() ? EXPIRED : NO_RESPONSE_ROOM);
       return;
@@ -268,6 +317,7 @@ export class ReadQueue {
       // The range may have changed while the read waited.
       checkEpoch(this.#host.row, rangeVersion);
       const result = this.#read(call, read.firstMs);
+      this.#host.db.diskReads.gate.endAttempt();
       if (result === TIME_UNKNOWN) {
         this.#mustReachTimeSoon(call);
         // The read is repeated after an entry has replicated the leader's time.
@@ -285,6 +335,7 @@ export class ReadQueue {
       else if ('reply' in result) void result.reply.then(read.resolve);
       else read.resolve(found(result));
     } catch (error) {
+      if (error === READ_DEFERRED) throw error;
       read.resolve(refusedFor(error));
     }
   }
@@ -478,6 +529,7 @@ export class ReadQueue {
       this.#waiting = this.#waiting.filter((read) => !isOver(read));
       this.#held = this.#held.filter(({ read }) => !isOver(read));
     }
+    for (const read of this.#onDisk.removeIf(isOver)) over.push(read);
     for (const [number, reads] of this.#confirming) {
       if (!reads.every(isOver)) continue;
       for (const read of reads) over.push(read);
@@ -493,12 +545,19 @@ export class ReadQueue {
     return over;
   }
 
+  /** Like `removeIf`, for the stale reads that wait for the disk. They do not depend on the leadership, so `removeIf` leaves them. */
+  removeStaleIf(isOver: (read: PendingRequest) => boolean): PendingRequest[] {
+    return this.#staleOnDisk.removeIf(isOver);
+  }
+
   /** Refuses all reads, including confirmed ones, because the peer is stopping. */
   close(): void {
     this.refuseAll();
     const left = [
       ...this.#readable.flatMap(({ reads }) => reads),
       ...this.#held.map(({ read }) => read),
+      ...this.#onDisk.removeIf(() => true),
+      ...this.#staleOnDisk.removeIf(() => true),
     ];
     for (const { resolve } of left) resolve(NOT_LEADER);
     this.#readable = [];

@@ -5,6 +5,8 @@
 import { NokvError } from '../../base/errors.js';
 import type { SimulationHooks } from '../../base/simulation.js';
 import { SEQ_MAX } from '../../base/limits.js';
+import { ROUND_RANGES_MAX } from '../../engine/async/async-read.js';
+import { READ_DEFERRED } from '../../engine/async/read-gate.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import {
   FAMILY_DEFAULT,
@@ -14,6 +16,7 @@ import {
   locksOf,
 } from '../../engine/key.js';
 import type { FamilyName } from '../../engine/options.js';
+import type { DbIterator } from '../../engine/read/db-iterator.js';
 import { LOCKS_FAMILIES, NOTES_FAMILY } from '../../engine/requests.js';
 import type { Result } from '../../rpc/messages/calls.js';
 import {
@@ -105,13 +108,21 @@ export class RegionReader {
     const judged = call.at === undefined ? times : timesAt(call.at, times);
     const values: (FoundValue | undefined)[] = [];
     let bytes = 0;
+    let deferred = 0;
     for (const key of call.keys) {
       if (values.length > 0 && bytes > call.bytesMax) break;
-      const value = this.value(call.family, key, judged, versionMax);
-      if (value === TIME_UNKNOWN) return TIME_UNKNOWN;
-      values.push(value);
-      bytes += value?.value.length ?? 0;
+      try {
+        const value = this.value(call.family, key, judged, versionMax);
+        if (value === TIME_UNKNOWN) return TIME_UNKNOWN;
+        values.push(value);
+        bytes += value?.value.length ?? 0;
+      } catch (error) {
+        // The lookups go on, so that the bytes of many keys are fetched together. A later error may concern a key beyond the page.
+        if (error !== READ_DEFERRED && deferred === 0) throw error;
+        if (++deferred === ROUND_RANGES_MAX) break;
+      }
     }
+    if (deferred > 0) throw READ_DEFERRED;
     this.#traffic?.addReads(values.length, bytes);
     this.#traffic?.keys.record(call.keys[0]);
     return { kind: 'get', values, at, nowMs: Math.max(times.leaderMs, at.timeMs) };
@@ -197,6 +208,9 @@ export class RegionReader {
     try {
       const rows: FoundRow[] = [];
       const isEnd = this.#readRows(call, at, snapshot, judged.leaderMs, rows);
+      const bytes = rows.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+      this.#traffic?.addReads(rows.length, bytes);
+      this.#traffic?.keys.record(rows[0]?.key);
       if (isEnd === TIME_UNKNOWN) return TIME_UNKNOWN;
       return { kind: 'scan', rows, isEnd, at, nowMs: Math.max(times.leaderMs, at.timeMs) };
     } finally {
@@ -219,22 +233,23 @@ export class RegionReader {
       snapshot,
     });
     let bytes = 0;
+    let deferred = 0;
     try {
       let isThere = call.isReverse ? iterator.last() : iterator.first();
-      while (isThere) {
-        if (rows.length >= call.rowsMax || bytes > call.bytesMax) return false;
+      while (isThere && rows.length < call.rowsMax && bytes <= call.bytesMax) {
         const { expiresAt } = iterator;
         if (hasExpired(expiresAt, leaderMs)) return TIME_UNKNOWN;
         const { key } = iterator;
-        const value = call.isKeysOnly ? NOTHING : iterator.value;
-        rows.push({ key, value, expiresAt });
-        bytes += key.length + value.length;
+        const value = call.isKeysOnly ? NOTHING : valueUnlessDeferred(iterator);
+        // The scan goes on after a deferred value, so that the values of a page are fetched together.
+        if (value === undefined && ++deferred === ROUND_RANGES_MAX) break;
+        rows.push({ key, value: value ?? NOTHING, expiresAt });
+        bytes += key.length + (value?.length ?? iterator.valueBytes);
         isThere = call.isReverse ? iterator.prev() : iterator.next();
       }
-      return true;
+      if (deferred > 0) throw READ_DEFERRED;
+      return !isThere;
     } finally {
-      this.#traffic?.addReads(rows.length, bytes);
-      this.#traffic?.keys.record(rows[0]?.key);
       iterator.close();
     }
   }
@@ -249,6 +264,15 @@ const timesAt = ({ timeMs }: ReadSnapshot, { regionMs }: ReadTimes): ReadTimes =
 };
 
 const NOTHING = new Uint8Array(0);
+
+function valueUnlessDeferred(iterator: DbIterator): Uint8Array | undefined {
+  try {
+    return iterator.value;
+  } catch (error) {
+    if (error === READ_DEFERRED) return undefined;
+    throw error;
+  }
+}
 
 function hasExpired(expiresAt: number, nowMs: number): boolean {
   return expiresAt !== 0 && expiresAt <= nowMs;

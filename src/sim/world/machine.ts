@@ -43,6 +43,12 @@ interface Running {
 /** One in this many syncs takes up to SLOW_FACTOR times as long. */
 const SLOW_ONE_IN = 50;
 const SLOW_FACTOR = 40;
+/** An asynchronous read takes READ_US, plus up to READ_SPREAD_US. */
+const READ_US = 50;
+const READ_SPREAD_US = 200;
+/** On a slow disk, a read is delayed by this share of the delay of a sync, up to READ_DELAY_MS_MAX. */
+const READ_DELAY_SHARE = 1 / 4;
+const READ_DELAY_MS_MAX = 100;
 
 export class Machine implements NetHost {
   readonly name: string;
@@ -51,6 +57,7 @@ export class Machine implements NetHost {
   readonly #net: SimNet;
   readonly #options: MachineOptions;
   readonly #random: Prng;
+  readonly #readRandom: Prng;
   readonly #time: TimeOfMachine;
   #disk: MemFs;
   #running: Running | undefined;
@@ -77,6 +84,7 @@ export class Machine implements NetHost {
     this.#net = net;
     this.#options = options;
     this.#random = world.random(`machine ${name}`);
+    this.#readRandom = world.random(`reads of ${name}`);
     this.#time = {
       rate: 1 + (options.driftPpm ?? 0) / 1e6,
       wallStartMs: WORLD_START_MS + (options.wallOffsetMs ?? 0),
@@ -165,6 +173,7 @@ export class Machine implements NetHost {
     running.process.isDead = true;
     disk.halt();
     disk.onPendingSync = undefined;
+    disk.onAsyncRead = undefined;
     for (const executor of running.executors) executor.abandon();
     this.#net.forget(running.process);
   }
@@ -179,9 +188,17 @@ export class Machine implements NetHost {
     this.#callsLeft = 0;
   }
 
-  /** From now on syncs take up to `ms` longer. */
+  /**
+   * From now on syncs take up to `ms` longer, and reads are slow too. A blocking read takes no simulated time, but the engine counts it
+   * as slow and turns to asynchronous reads, which do take time.
+   */
   delaySyncs(ms: number): void {
     this.#syncDelayUs = ms * 1000;
+    this.#disk.simulatedReadMs = this.#readDelayMs;
+  }
+
+  get #readDelayMs(): number {
+    return Math.min((READ_DELAY_SHARE * this.#syncDelayUs) / 1000, READ_DELAY_MS_MAX);
   }
 
   /** The next sync fails, and some of what it should have written is lost. */
@@ -213,6 +230,12 @@ export class Machine implements NetHost {
 
   #watch(disk: MemFs, process: SimProcess): void {
     disk.onPendingSync = (pending) => this.#endLater(pending);
+    disk.simulatedReadMs = this.#readDelayMs;
+    disk.onAsyncRead = (complete) => {
+      const us =
+        READ_US + this.#readRandom.below(READ_SPREAD_US + Math.ceil(1000 * this.#readDelayMs));
+      process.post(us, EVENT_KINDS.disk, complete);
+    };
     disk.onOperation = (operation, when) => {
       if (when !== 'before' || process.isDead) return;
       this.#world.trace.mix(operation.offset * 16 + operation.op.length);
