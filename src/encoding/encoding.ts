@@ -58,6 +58,8 @@ export type Given<T> =
 export interface Coder extends Codec<unknown> {
   /** The name of the encoding in error messages. */
   readonly label: string;
+  /** True if the methods run code of the application, which may call into the database. */
+  readonly isCustom?: boolean;
   /** Decodes bytes[start, start + length). Only an encoding whose results never refer to their input has this method. */
   decodePart?(bytes: Uint8Array, start: number, length: number): unknown;
   /** Encodes a key prefix for a prefix scan. Absent if the encoding does not preserve prefixes. */
@@ -136,6 +138,7 @@ export function coderOf(encoding: Encoding, option: 'keyEncoding' | 'valueEncodi
   };
   return {
     label: `${option} of your own`,
+    isCustom: true,
     encode,
     decode: (bytes) => codec.decode(bytes),
     prefixOf: encode,

@@ -52,6 +52,11 @@ export class RowFormat {
     return this.#value.decodePart !== undefined;
   }
 
+  /** True if decoding a key runs code of the application. */
+  get hasCustomKeys(): boolean {
+    return this.#key.isCustom === true;
+  }
+
   /** Returns a copy of this format with the given encodings. @throws TypeError for an unknown encoding */
   with({ keyEncoding, valueEncoding }: EncodingOptions, prefix = this.prefix): RowFormat {
     const key = keyEncoding === undefined ? this.#key : coderOf(keyEncoding, 'keyEncoding');
@@ -89,6 +94,16 @@ export class RowFormat {
       return this.#key.decode(own);
     } catch (error) {
       throw unreadable(`key ${shown(own)}`, this.#key, error);
+    }
+  }
+
+  /** Like `keyFrom`, for bytes[0, length). The result does not refer to `bytes`. */
+  keyFromPart(bytes: Uint8Array, length: number): unknown {
+    const start = this.prefix.length;
+    try {
+      return decodePart(this.#key, bytes, start, length - start);
+    } catch (error) {
+      throw unreadable(`key ${shown(bytes.subarray(start, length))}`, this.#key, error);
     }
   }
 

@@ -2,6 +2,7 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { attachReader, type Reader } from '../../src/api/attach.js';
 import { type Db, openDb } from '../../src/api/open.js';
+import type { Row } from '../../src/api/types.js';
 import type { OpenOptions } from '../../src/engine/options.js';
 import { text } from '../engine/db-fixture.js';
 import { ThreadHub, WRITER } from '../engine/shared/thread-hub.js';
@@ -82,6 +83,34 @@ describe.each(PLACES)('out of %s', (_, isFlushed, options) => {
     expect(reader.collection('numbers', JSON_VALUES).get('one')).toEqual([1]);
     expect(reader.collection('numbers', JSON_VALUES).get('two')).toBeUndefined();
   });
+
+  it('scans decode in place, and go on after a row that cannot be decoded', async () => {
+    const { db } = await openFilled();
+    const typed = { keyEncoding: 'utf8', valueEncoding: 'utf8' } as const;
+    const expected = LENGTHS.map((length) => `row ${length}=${jsonOf(length)}`).sort();
+    const isExpected = (rows: Iterable<Row<string, string>>): boolean =>
+      `${Array.from(rows, ({ key, value }) => `${key}=${value}`).sort()}` === `${expected}`;
+    const range = { ...typed, prefix: 'row' };
+    using transaction = db.begin();
+    const awaited = [];
+    for await (const row of db.scan(range)) awaited.push(row);
+    expect(isExpected(awaited)).toBe(true);
+    expect(isExpected([...db.scan({ ...range, reuse: true })])).toBe(true);
+    expect(isExpected(db.scan({ ...range, reverse: true }).take(99))).toBe(true);
+    expect(isExpected(transaction.scan(range))).toBe(true);
+
+    using scan = db.scan(typed);
+    expect(() => scan.take(3)).toThrow(/value of key 'invalid'.*not UTF-8/);
+    expect(scan.next()).toEqual({ key: 'replacement', value: '"\uFFFD é"' });
+  });
+
+  it('a custom key decoder may read from the database during a scan', async () => {
+    const { db } = await openFilled();
+    const decode = (bytes: Uint8Array): string | undefined => db.get('row 16384') && text(bytes);
+    const keyEncoding = { encode: (key: string | undefined) => key ?? '', decode };
+    const [row] = db.scan({ keyEncoding, valueEncoding: 'utf8', prefix: 'row 4096' });
+    expect(row?.value === jsonOf(4096)).toBe(true);
+  });
 });
 
 it('a transaction that decodes in place reads its own writes, and its reads can conflict', async () => {
@@ -108,6 +137,16 @@ it('a snapshot of a read-only database serves borrowed reads', async () => {
   expect(follower.get('key', JSON_VALUES)).toBe(2);
   expect(text(follower.get('key', { snapshot, reuse: true }))).toBe(jsonOf(5000));
   expect(follower.get('key', { snapshot, ...JSON_VALUES })).toBe(JSON.parse(jsonOf(5000)));
+});
+
+it('a scan that decodes in place restores escaped and long keys, each in its own memory', async () => {
+  await using db = await openDb(newEnv(), '/db');
+  const keys = ['\0\x01', 'a', 'é'.repeat(100), '\uFFFD'];
+  const texts = db.collection('texts', { keyEncoding: 'utf8', ...JSON_VALUES });
+  await Promise.all(keys.map((key, i) => texts.put(key, i)));
+  expect([...texts.scan()]).toEqual(keys.map((key, value) => ({ key, value })));
+  const rows = [...texts.scan({ keyEncoding: 'bytes' })];
+  expect(rows.map(({ key }) => Buffer.from(key).toString())).toEqual(keys);
 });
 
 it('only get accepts reuse', async () => {

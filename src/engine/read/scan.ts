@@ -17,6 +17,7 @@ import { boundOf, familyOf, isLimit, type Key, type ScanOptions } from '../reque
 import type { ReusedRows } from './reused-row.js';
 import { OwnedRows, type Row, type RowMaker } from './row.js';
 import type { ValueMemory } from './value-memory.js';
+import { LookupResult } from '../sst/lookup-result.js';
 import type { ValueLogReader } from '../vlog/reader.js';
 
 /** Rows between two turns of the event loop of an async scan. */
@@ -57,11 +58,13 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
   readonly #valueLog: ValueLogReader;
   readonly #clock: Clock;
   readonly #hold: Hold;
-  readonly #owned: OwnedRows;
-  readonly #reused: ReusedRows | undefined;
   readonly #reads: DiskReads | undefined;
   /** Created by the first asynchronous step. */
   #steps: AsyncSteps | undefined;
+  #owned: RowMaker<Row>;
+  #reused: ReusedRows | undefined;
+  /** Receives the values of the value log after `decodeWith`. */
+  #borrowed: LookupResult | undefined;
   /** The error that ended the scan, which every later call throws again. It is wrapped because any value can be thrown. */
   #failure: { readonly error: unknown } | undefined;
   /** Rows that may still be handed out. */
@@ -94,11 +97,22 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
     this.#reused = reused;
     this.#reads = reads;
     this.#steps = undefined;
+    this.#borrowed = undefined;
     this.#failure = undefined;
     this.#left = plan.limit;
     this.#isStarted = false;
     this.#target = undefined;
     this.#isClosed = false;
+  }
+
+  /**
+   * Lets `maker` make all rows, whose real type the caller must assert. The maker only borrows the values from the value log too, so it
+   * must decode them before it calls into the database. Requires that no row has been read. @internal
+   */
+  decodeWith(maker: RowMaker<object>): void {
+    this.#owned = maker as RowMaker<Row>;
+    this.#reused = undefined;
+    this.#borrowed = new LookupResult();
   }
 
   /** The next row, or undefined at the end (the scan is closed then). @throws CorruptionError, IoError */
@@ -230,7 +244,10 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
     if (this.#plan.isKeysOnly) return EMPTY;
     const cursor = this.#cursor;
     if (cursor.kind !== KIND_VALUE_POINTER) return undefined;
-    return this.#valueLog.read(cursor.valueBytes, cursor.valueStart);
+    const borrowed = this.#borrowed;
+    if (borrowed === undefined) return this.#valueLog.read(cursor.valueBytes, cursor.valueStart);
+    this.#valueLog.borrow(cursor.valueBytes, cursor.valueStart, borrowed);
+    return borrowed.bytes.subarray(borrowed.start, borrowed.start + borrowed.length);
   }
 
   #step(): void {
