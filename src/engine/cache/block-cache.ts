@@ -279,6 +279,11 @@ export class BlockCache implements ChunkLender {
     return this.reserve(owner, block, length);
   }
 
+  /** The size of the largest block that can be cached. */
+  get blockBytesMax(): number {
+    return this.#classes.bytesMax;
+  }
+
   /** True if the budget still has an unused chunk. */
   get hasRoom(): boolean {
     return this.#source.hasChunk;

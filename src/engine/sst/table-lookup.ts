@@ -55,7 +55,7 @@ export class TableLookup implements ResidencyCandidate {
     cache: BlockCache,
     owner: BlockOwner,
   ) {
-    this.residentBytes = residentBytesOf(meta, footer);
+    this.residentBytes = residentBytesOf(meta, footer, cache);
     this.lookups = 0;
     this.#file = file;
     this.#cache = cache;
@@ -140,11 +140,13 @@ export class TableLookup implements ResidencyCandidate {
  * Estimates the cache memory of a resident table. The decompressed size of a table is not recorded, so its raw bytes stand in for it, which
  * overstates keys with long common prefixes.
  */
-function residentBytesOf({ entries, rawBytes }: TableMeta, footer: Footer): number {
+function residentBytesOf({ entries, rawBytes }: TableMeta, footer: Footer, cache: BlockCache): number {
   const { codec, filter, blockCount } = footer;
   const payloadBytes =
     codec === CODEC_NONE ? filter.offset : rawBytes + ENTRY_HEADER_BYTES * entries;
-  if (payloadBytes > RESIDENT_ENTRY_BYTES_MAX * entries || blockCount > RESIDENT_BLOCKS_MAX)
+  const hasSmallEntries = payloadBytes <= RESIDENT_ENTRY_BYTES_MAX * entries;
+  const hasCacheableBlocks = payloadBytes <= cache.blockBytesMax * blockCount;
+  if (!hasSmallEntries || !hasCacheableBlocks || blockCount > RESIDENT_BLOCKS_MAX)
     return Number.POSITIVE_INFINITY;
   const slotBytes = Math.max(Math.ceil(SLOT_GROWTH * payloadBytes), SLOT_BYTES_MIN * blockCount);
   return slotBytes + hashIndexBytes(entries);

@@ -163,3 +163,10 @@ it('a table of large rows does not become resident', () => {
   for (const entry of entries) lookUp(reader, entry.key);
   expect(reader.isResident).toBe(false);
 });
+
+it('a table whose blocks exceed the slots of the cache does not become resident', () => {
+  const entries = smallRows(1500);
+  const reader = openBuilt(build(entries, { blockBytes: 60_000 }), new BlockCache(MIB));
+  for (const entry of entries.slice(0, 100)) lookUp(reader, entry.key);
+  expect(reader.isResident).toBe(false);
+});
