@@ -188,7 +188,8 @@ describe('openDb', () => {
     ],
     [null, 'The options must be an object'],
   ])('refuses the options %j', async (options, message) => {
-    await expect(openSim(options as object)).rejects.toThrow(message);
+    const env = createSimEnv(1, undefined, { startJob });
+    await expect(openDb(env, WORKDIR, options as object)).rejects.toThrow(message);
   });
 
   const long = 'a'.repeat(65_536);

@@ -58,6 +58,8 @@ describe('a region that nobody uses', () => {
       await two.group.until(isLed, 30);
       two.group.cutOff.clear();
       if (how === 'dies') await two.group.start(leader);
+      // The old leader refuses writes once it learns of the new term.
+      await two.group.until(() => peersOf(two, 1).filter(({ isLeader }) => isLeader).length === 1);
       expect(await two.write('a', '2')).toBe('done');
       await two.group.until(() => restingIn(two, 1) === 3);
       await two.close();

@@ -15,7 +15,7 @@ describe('DbRows', () => {
 
   it('gives the rows before one that cannot be read', async () => {
     const env = createSimEnv(1, undefined, { startJob });
-    const db = await openDb(env, '/db', { valueThreshold: 100 });
+    const db = await openDb(env, '/db', { valueThreshold: 100, compression: 'none' });
     await db.put('a', 'sound');
     await db.put('b', 'x'.repeat(5000));
     await db.close();
