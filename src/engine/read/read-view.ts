@@ -17,6 +17,7 @@ import {
   KIND_VALUE_POINTER,
   NO_EXPIRY,
 } from '../entry.js';
+import { RowAdmission } from '../cache/row-admission.js';
 import type { RowCache, RowKey, RowStamp } from '../cache/row-cache.js';
 import type { HotRing } from '../hot/hot-ring.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
@@ -44,11 +45,13 @@ export class ReadState {
   /** Sealed memtables, newest first. */
   readonly sealed: readonly LoggedMemtable[];
   readonly tree: TreeVersion;
+  readonly #sources: readonly (LoggedMemtable | TreeVersion)[];
 
   constructor(active: LoggedMemtable, sealed: readonly LoggedMemtable[], tree: TreeVersion) {
     this.active = active;
     this.sealed = sealed;
     this.tree = tree;
+    this.#sources = [active, ...sealed, tree];
   }
 
   /**
@@ -61,7 +64,8 @@ export class ReadState {
     for (const table of this.sealed) {
       if (table.memtable.rangeTombstones.length > 0) lists.push(table.rangeTombstones());
     }
-    return [...lists, ...this.tree.tombstones];
+    for (const run of this.tree.tombstones) lists.push(run);
+    return lists;
   }
 
   /** Lowest value-log file that an entry in memory may point into. */
@@ -75,7 +79,7 @@ export class ReadState {
 
   /** Pins all sources until `release` is called. If one of them has already been freed, it throws and pins none. */
   retain(): void {
-    const sources = [this.active, ...this.sealed, this.tree];
+    const sources = this.#sources;
     let count = 0;
     try {
       for (; count < sources.length; count++) sources[count]?.retain();
@@ -180,15 +184,10 @@ interface PendingValue extends RecordPlace, RowStamp {
   readonly key: RowKey | undefined;
 }
 
-/**
- * A value in a resident table is in memory already, so only one in this many reads copies it to the row cache. That admits the hot rows,
- * for which it pays to skip the memtables. The number is prime, so that the choice does not follow a pattern in the reads.
- */
-const RESIDENT_ROW_PERIOD = 5;
-
 export class PointReader {
   readonly #valueLog: ValueLogReader;
   readonly #rows: RowCache;
+  readonly #admission: RowAdmission;
   /** Samples reads for hot-key tracking. Undefined if that is disabled. */
   readonly #hot: HotRing | undefined;
   readonly #nowMs: () => number;
@@ -204,10 +203,6 @@ export class PointReader {
   #candidate: LookupResult;
   /** #best lies in a cached block, which the next read of a table may evict. */
   #isBorrowed: boolean;
-  /** True if #best comes from a resident table. */
-  #isResident: boolean;
-  /** Counts the reads of values in resident tables, modulo RESIDENT_ROW_PERIOD. */
-  #residentReads: number;
   /** True if the entry that was just found should enter the row cache. */
   #isCacheable: boolean;
 
@@ -219,6 +214,7 @@ export class PointReader {
   ) {
     this.#valueLog = valueLog;
     this.#rows = rows;
+    this.#admission = new RowAdmission();
     this.#hot = hot;
     this.#nowMs = nowMs;
     this.#memory = new ValueMemory();
@@ -228,8 +224,6 @@ export class PointReader {
     this.#best = new LookupResult();
     this.#candidate = new LookupResult();
     this.#isBorrowed = false;
-    this.#isResident = false;
-    this.#residentReads = 0;
     this.#isCacheable = false;
   }
 
@@ -275,7 +269,7 @@ export class PointReader {
       const found = this.#lookUp(state, key, seq, versionMax, expiryAtMs, isNewest);
       if (found === undefined) return undefined;
       if (found.kind !== KIND_VALUE_POINTER) return this.#own(key, found);
-      pending.push(pendingValue(index, found, isNewest ? key : undefined));
+      pending.push(pendingValue(index, found, this.#isCacheable ? key : undefined));
       return undefined;
     });
     if (pending.length === 0) return values;
@@ -344,10 +338,11 @@ export class PointReader {
     return entry;
   }
 
-  #isWorthCaching(entry: LookupResult): boolean {
-    if (!this.#isResident || entry.kind === KIND_VALUE_POINTER) return true;
-    this.#residentReads = (this.#residentReads + 1) % RESIDENT_ROW_PERIOD;
-    return this.#residentReads === 0;
+  /** A value from a table is always cached, because its block usually is not. */
+  #isWorthCaching({ kind, bytes, start, length }: LookupResult): boolean {
+    if (kind === KIND_VALUE_POINTER)
+      return this.#admission.admits(pointerRawLength(bytes, start, length));
+    return this.#isBorrowed || this.#admission.admits(length);
   }
 
   #lookUpPinned(
@@ -485,7 +480,6 @@ export class PointReader {
     const candidate = this.#candidate;
     if (!table.reader.get(key, seqMax, versionMax, candidate)) return found;
     this.#keepNewer(found, true);
-    if (this.#best === candidate) this.#isResident = table.reader.isResident;
     return true;
   }
 
@@ -527,7 +521,6 @@ export class PointReader {
     this.#best = candidate;
     this.#candidate = best;
     this.#isBorrowed = isBorrowed;
-    this.#isResident = false;
   }
 }
 
