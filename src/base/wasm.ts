@@ -51,6 +51,9 @@ interface WasmExports {
 export interface Wasm extends WasmExports {
   /** The whole memory. An index into it is an address. */
   readonly bytes: Uint8Array;
+  readonly view: DataView;
+  /** The same as `bytes.buffer`, whose getter is slow. */
+  readonly buffer: ArrayBuffer;
 }
 
 /** The part of the WebAssembly API that is used here. TypeScript declares this API only in its browser libraries. */
@@ -70,8 +73,9 @@ function instantiate(): Wasm | undefined {
     const module = new api.Module(Buffer.from(WASM_MODULE_BASE64, 'base64'));
     const { exports } = new api.Instance(module, { host: { memory } });
     const { digest, begin, stripes, finish, compress, decompress } = exports;
-    const bytes = new Uint8Array(memory.buffer);
-    return { bytes, digest, begin, stripes, finish, compress, decompress };
+    const { buffer } = memory;
+    const [bytes, view] = [new Uint8Array(buffer), new DataView(buffer)];
+    return { bytes, view, buffer, digest, begin, stripes, finish, compress, decompress };
   } catch {
     // A WebAssembly memory reserves gigabytes of address space, which may exceed the limit of the process (ulimit -v).
     return undefined;

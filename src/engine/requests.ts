@@ -144,6 +144,8 @@ const FAMILIES: Readonly<Record<FamilyName, number>> = {
   ...Object.fromEntries([...LOCKS_FAMILIES].map(([family, name]) => [name, locksOf(family)])),
 };
 export const EMPTY = new Uint8Array(0);
+/** The lower bound of each family byte. Ranges share these arrays, so they must not be modified. */
+const FAMILY_BOUNDS = Array.from({ length: 256 }, (_, family) => Uint8Array.of(family));
 
 const namesOf = (text: string): ReadonlySet<string> => new Set(text.split(' '));
 
@@ -362,8 +364,8 @@ export function rangeOf(
   family: number,
   options: ScanOptions,
 ): { lower: Uint8Array; upper: Uint8Array } {
-  let lower: Uint8Array = Uint8Array.of(family);
-  let upper: Uint8Array = Uint8Array.of(family + 1);
+  let lower = FAMILY_BOUNDS[family] as Uint8Array;
+  let upper = FAMILY_BOUNDS[family + 1] as Uint8Array;
   const raise = (bound: Uint8Array): void => {
     if (compareArrays(bound, lower) > 0) lower = bound;
   };

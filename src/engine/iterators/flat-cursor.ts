@@ -14,6 +14,7 @@ import { assert, unreachable } from '../../base/assert.js';
 import { compareBytes } from '../../base/bytes.js';
 import { KIND_DELETE, NO_EXPIRY } from '../entry.js';
 import type { TombstoneSet } from '../range-tombstones.js';
+import { compareKeyMemory, type KeyMemory } from '../sst/key-memory.js';
 import type { EntryCursor } from './entry-cursor.js';
 import { FlatSource } from './flat-source.js';
 
@@ -36,6 +37,7 @@ export interface RowQuery {
 export class FlatCursor implements EntryCursor {
   valid = false;
   keyBytes = NO_BYTES;
+  keyMemory: KeyMemory | undefined = undefined;
   readonly keyStart = 0;
   keyLength = 0;
   version = 0;
@@ -193,6 +195,7 @@ export class FlatCursor implements EntryCursor {
 
   #show(entry: FlatSource): void {
     this.keyBytes = entry.keyBytes;
+    this.keyMemory = entry.keyMemory;
     this.keyLength = entry.keyLength;
     this.version = entry.version;
     this.seq = entry.seq;
@@ -229,7 +232,7 @@ function precedes(a: FlatSource, b: FlatSource): boolean {
 }
 
 function compareKeys(a: FlatSource, b: FlatSource): number {
-  return compareBytes(a.keyBytes, 0, a.keyLength, b.keyBytes, 0, b.keyLength);
+  return compareKeyMemory(a.keyMemory, a.keyLength, b.keyMemory, b.keyLength);
 }
 
 /** Compares from the end, because neighbouring keys usually differ there. Requires that `a` is valid. */

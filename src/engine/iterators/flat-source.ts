@@ -50,7 +50,8 @@ export class FlatSource extends BlockCursor {
   static sentinel(key: Uint8Array): FlatSource {
     const source = new FlatSource(-1, undefined, undefined, undefined);
     source.valid = true;
-    source.keyBytes = key;
+    if (key.length > source.keyBytes.length) source.growKey(key.length, 0);
+    copyBytes(key, 0, source.keyBytes, 0, key.length);
     source.keyLength = key.length;
     source.version = Number.POSITIVE_INFINITY;
     return source;
@@ -117,7 +118,7 @@ export class FlatSource extends BlockCursor {
     this.valid = memtable.valid;
     if (!memtable.valid) return;
     const { keyLength } = memtable;
-    if (keyLength > this.keyBytes.length) this.keyBytes = new Uint8Array(2 * keyLength);
+    if (keyLength > this.keyBytes.length) this.growKey(keyLength, 0);
     copyBytes(memtable.keyBytes, memtable.keyStart, this.keyBytes, 0, keyLength);
     this.keyLength = keyLength;
     this.version = memtable.version;

@@ -6,8 +6,10 @@
  * `const [{ value }] = db.scan(...)`, but the next scan overwrites the cursor's windows. And a write to the view must not reach a
  * memtable or a verified block.
  */
-import { bufferOver, copyBytes } from '../../base/bytes.js';
+import { copyBytes } from '../../base/bytes.js';
+import { WASM } from '../../base/wasm.js';
 import type { BufferPool } from '../cache/buffer-pool.js';
+import { KeyMemory } from '../sst/key-memory.js';
 import { type Row, type RowBytes, type RowMaker, userKey } from './row.js';
 import { HEAP_VALUE_MAX, type ValueMemory } from './value-memory.js';
 
@@ -18,14 +20,14 @@ class ReusedRow implements Row {
   static readonly #KEY: PropertyDescriptor = {
     enumerable: true,
     get(this: ReusedRow): Uint8Array {
-      return (this.#key ??= userKey(this.#encoded, 0, this.#encodedLength, this.#memory));
+      return (this.#key ??= userKey(this.#encoded.bytes, 0, this.#encodedLength, this.#memory));
     },
   };
 
   declare readonly key: Uint8Array;
   declare value: Uint8Array;
   readonly #memory: ValueMemory;
-  #encoded: Uint8Array = new Uint8Array(HEAP_VALUE_MAX);
+  #encoded = new KeyMemory();
   #encodedLength = 0;
   #key: Uint8Array | undefined = undefined;
 
@@ -36,9 +38,11 @@ class ReusedRow implements Row {
   }
 
   /** This method is static, so that the user's row has no methods. */
-  static setKey(row: ReusedRow, { keyBytes, keyStart, keyLength }: RowBytes): void {
-    if (keyLength > row.#encoded.length) row.#encoded = new Uint8Array(2 * keyLength);
-    copyBytes(keyBytes, keyStart, row.#encoded, 0, keyLength);
+  static setKey(row: ReusedRow, bytes: RowBytes): void {
+    const { keyMemory, keyLength } = bytes;
+    if (keyLength > row.#encoded.bytes.length) row.#encoded = new KeyMemory(2 * keyLength);
+    if (keyMemory !== undefined) row.#encoded.copyFrom(keyMemory.view, keyMemory.at, 0, keyLength);
+    else copyBytes(bytes.keyBytes, bytes.keyStart, row.#encoded.bytes, 0, keyLength);
     row.#encodedLength = keyLength;
     row.#key = undefined;
   }
@@ -84,13 +88,15 @@ export class ReusedRows implements RowMaker<Row> {
     }
     if (valueLength !== this.#view.length) this.#resize(valueLength);
     const view = this.#view;
-    view.set(bufferOver(valueBytes.buffer, valueBytes.byteOffset + valueStart, valueLength));
+    // The constructor takes half the time of `subarray`.
+    if (valueBytes === WASM?.bytes) view.set(new Uint8Array(WASM.buffer, valueStart, valueLength));
+    else copyBytes(valueBytes, valueStart, view, 0, valueLength);
     return view;
   }
 
   #resize(length: number): void {
     // An outgrown buffer does not return to the pool, where a cursor could take it while the user still has a view of it.
     if (length > this.#buffer.length) this.#buffer = this.#pool.take(length);
-    this.#view = new Uint8Array(this.#buffer.buffer, this.#buffer.byteOffset, length);
+    this.#view = this.#buffer.subarray(0, length);
   }
 }

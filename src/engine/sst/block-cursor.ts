@@ -7,6 +7,8 @@
  * `damaged` throws.
  */
 import { compareBytes, equalBytes } from '../../base/bytes.js';
+import { viewOf } from '../../base/codec.js';
+import { WASM } from '../../base/wasm.js';
 import {
   FLAG_EXPIRY,
   FLAG_VERSION,
@@ -15,22 +17,21 @@ import {
   KIND_VALUE_POINTER,
   NO_EXPIRY,
 } from '../entry.js';
-import {
-  entriesEnd,
-  findRestart,
-  isDataBlock,
-  readU32,
-  readVarint,
-  skipVarint,
-} from './block-search.js';
+import { checkedEntriesEnd, findRestart, readU32, readVarint, skipVarint } from './block-search.js';
 import { RESTART_BYTES } from './format.js';
+import { KeyMemory } from './key-memory.js';
 
 const EMPTY: Uint8Array = new Uint8Array(0);
+const EMPTY_VIEW = viewOf(EMPTY);
+/** From this length on, `set` copies the new part of a key faster than a loop. */
+const LONG_SUFFIX_BYTES = 200;
 
 export abstract class BlockCursor {
   valid = false;
-  /** Grows on demand; up to 64 bytes stay on the JavaScript heap, where an allocation costs a tenth. */
-  keyBytes: Uint8Array = new Uint8Array(64);
+  /** `growKey` replaces it for a longer key. */
+  keyMemory = new KeyMemory();
+  /** The same as `keyMemory.bytes`. */
+  keyBytes: Uint8Array = this.keyMemory.bytes;
   readonly keyStart = 0;
   keyLength = 0;
   version = 0;
@@ -42,6 +43,8 @@ export abstract class BlockCursor {
   valueStart = 0;
   valueLength = 0;
 
+  /** A view of all of `valueBytes`, while the cursor is in a block. */
+  #view = EMPTY_VIEW;
   protected blockStart = 0;
   protected blockLength = 0;
   /** End of the entries, begin of the restart points. */
@@ -67,12 +70,15 @@ export abstract class BlockCursor {
 
   /** Enters a payload, before its first entry. */
   protected openBlock(bytes: Uint8Array, start: number, length: number): void {
-    if (!isDataBlock(bytes, start, length)) this.damaged('data block is malformed');
+    if (bytes !== this.valueBytes) this.#view = bytes === WASM?.bytes ? WASM.view : viewOf(bytes);
     this.valueBytes = bytes;
+    const view = this.#view;
+    const limit = checkedEntriesEnd(view, start, length);
+    if (limit < 0) this.damaged('data block is malformed');
     this.blockStart = start;
     this.blockLength = length;
-    this.limit = entriesEnd(bytes, start, length);
-    this.entriesStart = start + readU32(bytes, this.limit);
+    this.limit = limit;
+    this.entriesStart = start + view.getUint32(limit, true);
     this.nextAt = this.entriesStart;
     this.nextValueAt = start;
     this.keyLength = 0;
@@ -98,11 +104,17 @@ export abstract class BlockCursor {
     const kind = bytes[at++] as number;
     let valueLength = bytes[at++] as number;
     if (valueLength >= 128) {
-      valueLength = readVarint(bytes, at - 1);
-      at = skipVarint(bytes, at);
+      const second = bytes[at] as number;
+      valueLength = second < 128 ? valueLength - 128 + (second << 7) : readVarint(bytes, at - 1);
+      at = second < 128 ? at + 1 : skipVarint(bytes, at);
     }
-    const seq = readVarint(bytes, at) + this.seqBase;
-    at = skipVarint(bytes, at);
+    // The sequence number has several bytes, so reading and skipping it in one pass pays.
+    let byte = bytes[at++] as number;
+    let seq = this.seqBase + (byte & 0x7f);
+    for (let scale = 128; byte >= 128; scale *= 128) {
+      byte = bytes[at++] as number;
+      seq += (byte & 0x7f) * scale;
+    }
     this.seq = seq;
     this.version = seq;
     this.expiresAt = NO_EXPIRY;
@@ -115,20 +127,12 @@ export abstract class BlockCursor {
     this.kind = kind & KIND_MASK;
     if (this.kind < KIND_PUT || this.kind > KIND_VALUE_POINTER) this.damaged('unknown entry kind');
     const keyLength = shared + unshared;
-    if (keyLength > this.keyBytes.length) this.#growKey(keyLength, shared);
-    const key = this.keyBytes;
-    let difference = keyLength ^ this.keyLength;
-    if (unshared <= 48) {
-      for (let i = 0; i < unshared; i++) {
-        const byte = bytes[at + i] as number;
-        difference |= byte ^ (key[shared + i] as number);
-        key[shared + i] = byte;
-      }
-    } else {
-      if (difference === 0 && !equalBytes(key, shared, bytes, at, unshared)) difference = 1;
-      key.set(bytes.subarray(at, end), shared);
-    }
-    this.isSameKey = difference === 0;
+    if (keyLength > this.keyBytes.length) this.growKey(keyLength, shared);
+    this.isSameKey =
+      keyLength === this.keyLength && equalBytes(this.keyBytes, shared, bytes, at, unshared);
+    // The restart points follow the entries, so the copy may read past the key.
+    if (unshared < LONG_SUFFIX_BYTES) this.keyMemory.copyFrom(this.#view, at, shared, unshared);
+    else this.keyBytes.set(bytes.subarray(at, end), shared);
     this.keyLength = keyLength;
     this.valueStart = valueStart;
     this.valueLength = valueLength;
@@ -202,9 +206,10 @@ export abstract class BlockCursor {
     return at;
   }
 
-  #growKey(length: number, kept: number): void {
-    const grown = new Uint8Array(2 * length);
-    grown.set(this.keyBytes.subarray(0, kept));
-    this.keyBytes = grown;
+  /** Makes room for a key of `length` bytes, and keeps the first `kept` bytes of the current key. */
+  protected growKey(length: number, kept: number): void {
+    this.keyMemory = new KeyMemory(2 * length);
+    this.keyMemory.bytes.set(this.keyBytes.subarray(0, kept));
+    this.keyBytes = this.keyMemory.bytes;
   }
 }

@@ -66,6 +66,16 @@ export function isDataBlock(bytes: Uint8Array, start: number, length: number): b
   return start + readU32(bytes, limit) < limit && readU32(bytes, limit + 4) === 0;
 }
 
+/** Combines `isDataBlock` and `entriesEnd` for a caller that has a view. Returns -1 if the payload is no data block. */
+export function checkedEntriesEnd(view: DataView, start: number, length: number): number {
+  if (length < 4 + RESTART_BYTES) return -1;
+  const count = view.getUint32(start + length - 4, true);
+  if (count === 0 || RESTART_BYTES * count > length - 4) return -1;
+  const limit = start + length - 4 - RESTART_BYTES * count;
+  const isSound = start + view.getUint32(limit, true) < limit && view.getUint32(limit + 4) === 0;
+  return isSound ? limit : -1;
+}
+
 /** Compares the key at a restart point with a target. `at` is the entry's offset. */
 function compareRestart(
   bytes: Uint8Array,
