@@ -140,18 +140,23 @@
     (i32.store8 (local.get $out) (local.get $rest))
     (i32.add (local.get $out) (i32.const 1)))
 
+  ;; The low three bytes of this factor are zero, so a product depends only on five of the eight bytes that are loaded. A hash of five
+  ;; bytes finds fewer and longer matches than a hash of four, which makes both encoding and decoding faster.
+  (global $HASH_FACTOR i64 (i64.const 0xcf1bbcdcbb000000))
+
   ;; A greedy encoder with one probe per position, like the reference's fast mode. Returns the length of the block, or 0 if the block
   ;; does not fit into $room bytes. It may give up a few bytes early.
   ;;
   ;; $table is the address of 8,192 u16 slots. A slot holds the low 16 bits of the last position with its hash, so a candidate is never
-  ;; more than 65,535 bytes away. The table is cleared first, so that the output depends only on the input.
+  ;; more than 65,535 bytes away. The table is cleared first, so that the output depends only on the input. One byte after the
+  ;; source may be loaded, so the source must not end where the memory does.
   (func (export "compress") (param $source i32) (param $length i32) (param $target i32) (param $room i32) (param $table i32) (result i32)
     (local $at i32)        ;; The next input byte.
     (local $anchor i32)    ;; The first input byte that is not encoded yet.
     (local $end i32)
     (local $out i32)
     (local $limit i32)     ;; The end of the target.
-    (local $probes i32)    ;; 64 plus the number of probes since the last match.
+    (local $probes i32)    ;; 16 plus the number of probes since the last match.
     (local $word i32)
     (local $slot i32)
     (local $offset i32)    ;; The distance from a match to its earlier occurrence.
@@ -169,20 +174,20 @@
     (local.set $limit (i32.add (local.get $target) (local.get $room)))
     (block $lastLiterals
       (loop $sequence
-        ;; Find four bytes that occurred before. The step grows with every 64 misses, so incompressible input is crossed quickly.
-        (local.set $probes (i32.const 64))
+        ;; Find four bytes that occurred before. The step grows with every 16 misses, so incompressible input is crossed quickly.
+        (local.set $probes (i32.const 16))
         (block $found
           (loop $probe
             (br_if $lastLiterals (i32.gt_u (i32.add (local.get $at) (i32.const 12)) (local.get $end)))
             (local.set $word (i32.load (local.get $at)))
-            (local.set $slot (i32.shr_u (i32.mul (local.get $word) (i32.const 0x9e3779b1)) (i32.const 19)))
+            (local.set $slot (i32.wrap_i64 (i64.shr_u (i64.mul (i64.load (local.get $at)) (global.get $HASH_FACTOR)) (i64.const 51))))
             (local.set $slot (i32.add (local.get $table) (i32.shl (local.get $slot) (i32.const 1))))
             (local.set $i (i32.sub (local.get $at) (local.get $source)))
             (local.set $offset (i32.and (i32.sub (local.get $i) (i32.load16_u (local.get $slot))) (i32.const 0xffff)))
             (i32.store16 (local.get $slot) (local.get $i))
             (if (i32.eq (i32.load (i32.sub (local.get $at) (local.get $offset))) (local.get $word))
               (then (br_if $found (local.get $offset))))
-            (local.set $at (i32.add (local.get $at) (i32.shr_u (local.get $probes) (i32.const 6))))
+            (local.set $at (i32.add (local.get $at) (i32.shr_u (local.get $probes) (i32.const 4))))
             (local.set $probes (i32.add (local.get $probes) (i32.const 1)))
             (br $probe)))
 
@@ -246,7 +251,7 @@
 
         ;; The positions inside the match were skipped. Entering one near its end finds more matches at little cost.
         (local.set $i (i32.sub (local.get $stop) (i32.const 2)))
-        (local.set $slot (i32.shr_u (i32.mul (i32.load (local.get $i)) (i32.const 0x9e3779b1)) (i32.const 19)))
+        (local.set $slot (i32.wrap_i64 (i64.shr_u (i64.mul (i64.load (local.get $i)) (global.get $HASH_FACTOR)) (i64.const 51))))
         (i32.store16 (i32.add (local.get $table) (i32.shl (local.get $slot) (i32.const 1))) (i32.sub (local.get $i) (local.get $source)))
         (local.set $at (local.get $stop))
         (local.set $anchor (local.get $stop))
