@@ -51,9 +51,9 @@ export function storedRange(format: RowFormat, range: object): object {
 export function rangeOptions(format: RowFormat, options: CallOptions | undefined): object {
   if (options === undefined) return format.boundsOf({});
   if (typeof options !== 'object' || (options as unknown) === null) return options;
-  const plain = Object.entries(plainOptions(options) as object);
-  const others = plain.filter(([name]) => !BOUNDS.includes(name));
-  return { ...Object.fromEntries(others), ...format.boundsOf(options as Bounds<unknown>) };
+  const plain = plainOptions(options) as Bounds<unknown>;
+  const { prefix: _prefix, gte: _gte, gt: _gt, lte: _lte, lt: _lt, ...others } = plain;
+  return Object.assign(others, format.boundsOf(options as Bounds<unknown>));
 }
 
 /** The fields of a batch operation that encodings affect. */
