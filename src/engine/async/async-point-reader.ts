@@ -187,6 +187,8 @@ export class AsyncPointReader {
   #isUnchanged({ state, seq }: View, key: KeyBuffer): boolean {
     const visibleSeq = this.#host.visibleSeq();
     if (visibleSeq === seq) return true;
+    // An ingest adds its tables to the state before their rows become visible, so the call may have begun in between.
+    if (state.tree.version.lastSeq > seq) return false;
     return [state.active, ...state.sealed].every(
       ({ memtable }) =>
         memtable.rangeTombstones.length === 0 &&

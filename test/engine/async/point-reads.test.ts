@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { ClosedError, CorruptionError } from '../../../src/base/errors.js';
 import { openDb } from '../../../src/engine/db.js';
+import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import { startJob } from '../../../src/engine/jobs.js';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';
 import { openTexts } from '../../api/fixture.js';
@@ -66,6 +67,26 @@ describe('getAsync and getManyAsync', () => {
       await db.close();
     },
   );
+
+  it('do not cache a value that an ingest replaces, whose table was installed but not visible at the call', async () => {
+    const { db, env } = await openCold();
+    const writer = new TableWriter(env, '/in');
+    writer.put(keyOf(3), 'new');
+    const files = (await writer.finish()).map(({ file }) => file);
+    const held = new HeldReads(env.fs);
+    const { tree } = db.parts;
+    const { onChange } = tree;
+    let value: Promise<Uint8Array | undefined> | undefined;
+    tree.onChange = () => {
+      onChange();
+      queueMicrotask(() => void (value ??= db.getAsync(keyOf(3))));
+    };
+    await db.ingest(files);
+    await held.release();
+    expect(text(await value)).toBe(valueOf(3));
+    expect(text(db.get(keyOf(3)))).toBe('new');
+    await db.close();
+  });
 
   it('evaluate expiry at the time of the call', async () => {
     const { db, env } = await openCold();
