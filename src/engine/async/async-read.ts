@@ -10,7 +10,7 @@ import type { Clock, FsFile } from '../../base/env.js';
 import { KIB, MIB } from '../../base/limits.js';
 import { Extents } from './extents.js';
 import type { FetchBudget } from './fetch-budget.js';
-import { type Fetcher, type FileRange, isSameRange } from './fetcher.js';
+import { type Fetcher, type FileRange, isSameRange, type Requester } from './fetcher.js';
 import { type Attempt, READ_DEFERRED, type ReadGate } from './read-gate.js';
 
 /** What the asynchronous reads of one database share. */
@@ -51,7 +51,9 @@ const JOINED_GAP_BYTES = 4 * KIB;
 const KEPT_BYTES_MAX = 2 * MIB;
 const KEPT_EXTENTS_MAX = 128;
 
-export class AsyncRead implements Attempt {
+export class AsyncRead implements Attempt, Requester {
+  /** The owner sets this when it no longer wants the result, so that queued fetches are dropped. `work` must then return at once. */
+  isCancelled: boolean;
   readonly #host: AsyncReadHost;
   readonly #policy: ReadPolicy;
   /** Created by the first fetch, because most reads need none. */
@@ -64,6 +66,7 @@ export class AsyncRead implements Attempt {
   #mayDefer: boolean;
 
   constructor(host: AsyncReadHost, policy: ReadPolicy) {
+    this.isCancelled = false;
     this.#host = host;
     this.#policy = policy;
     this.#extents = undefined;
@@ -176,9 +179,12 @@ export class AsyncRead implements Attempt {
   #fetch(range: FileRange): Promise<void> {
     const { fetcher } = this.#host;
     // Readahead may reach records that were not complete when it began. This scan never reads them, but a newer one could.
-    const fetched = this.#policy.isSequential ? fetcher.fetch(range) : fetcher.fetchShared(range);
+    const fetched = this.#policy.isSequential
+      ? fetcher.fetch(range, [this])
+      : fetcher.fetchShared(range, this);
     return fetched.then(
-      (bytes) => (this.#extents ??= new Extents()).add(range, bytes),
+      // A read that has joined a dropped fetch misses the range again in its next attempt.
+      (bytes) => bytes && (this.#extents ??= new Extents()).add(range, bytes),
       (error: unknown) => void this.#failures.push({ range, error }),
     );
   }

@@ -13,9 +13,15 @@ export interface FileRange {
   readonly length: number;
 }
 
+/** A read that waits for a fetch. */
+export interface Requester {
+  readonly isCancelled: boolean;
+}
+
 interface SharedFetch {
   readonly range: FileRange;
-  readonly bytes: Promise<Uint8Array>;
+  readonly requesters: Requester[];
+  readonly bytes: Promise<Uint8Array | undefined>;
 }
 
 /** The second fetch keeps a thread busy while the event loop has not yet seen the end of the first. */
@@ -40,11 +46,18 @@ export class Fetcher {
     this.#free = FETCHES_PER_THREAD * threads;
   }
 
-  /** Returns the bytes of a range, which are fewer at the end of the file. @throws (rejects) IoError */
-  async fetch({ file, position, length }: FileRange): Promise<Uint8Array> {
+  /**
+   * Returns the bytes of a range, which are fewer at the end of the file. Returns undefined, and leaves the disk alone, if all
+   * requesters have been cancelled while the fetch was queued. @throws (rejects) IoError
+   */
+  async fetch(
+    { file, position, length }: FileRange,
+    requesters: readonly Requester[],
+  ): Promise<Uint8Array | undefined> {
     if (this.#free > 0) this.#free--;
     else await new Promise<void>((resolve) => this.#waiting.push(resolve));
     try {
+      if (requesters.every(({ isCancelled }) => isCancelled)) return undefined;
       const bytes = new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);
       const count = await readAsyncFrom(file, bytes, 0, length, position);
       return count === length ? bytes : bytes.subarray(0, count);
@@ -59,13 +72,17 @@ export class Fetcher {
    * Like `fetch`, but joins an unfinished fetch of the same range, such as the index that all first lookups of a table need. The bytes
    * of the range must no longer change in the file, and the caller must not modify the result.
    */
-  fetchShared(range: FileRange): Promise<Uint8Array> {
+  fetchShared(range: FileRange, requester: Requester): Promise<Uint8Array | undefined> {
     const { position } = range;
     const other = this.#shared.get(position);
-    if (other !== undefined)
-      return isSameRange(other.range, range) ? other.bytes : this.fetch(range);
-    const bytes = this.fetch(range);
-    this.#shared.set(position, { range, bytes });
+    if (other !== undefined && isSameRange(other.range, range)) {
+      other.requesters.push(requester);
+      return other.bytes;
+    }
+    const requesters = [requester];
+    const bytes = this.fetch(range, requesters);
+    if (other !== undefined) return bytes;
+    this.#shared.set(position, { range, requesters, bytes });
     const forget = (): void => void this.#shared.delete(position);
     bytes.then(forget, forget);
     return bytes;

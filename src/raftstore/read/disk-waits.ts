@@ -4,19 +4,19 @@
  * a read that has waited for an entry in flight.
  */
 import type { SimulationHooks } from '../../base/simulation.js';
-import { REQUEST } from '../../engine/async/async-read.js';
+import { type AsyncRead, REQUEST } from '../../engine/async/async-read.js';
 import type { DiskReads } from '../../engine/async/disk-reads.js';
 import type { PendingRequest } from '../write/write-queue.js';
 
 export class DiskWaits {
   readonly #reads: DiskReads;
   readonly #simulation: SimulationHooks | undefined;
-  readonly #waiting: Set<PendingRequest>;
+  readonly #waiting: Map<PendingRequest, AsyncRead>;
 
   constructor(reads: DiskReads, simulation: SimulationHooks | undefined) {
     this.#reads = reads;
     this.#simulation = simulation;
-    this.#waiting = new Set();
+    this.#waiting = new Map();
   }
 
   /** True if the request reads rows on this thread, and the disk is slow. */
@@ -31,22 +31,30 @@ export class DiskWaits {
    */
   serve(read: PendingRequest, evaluate: (hasWaited: boolean) => void): void {
     let hasWaited = false;
-    const outcome = this.#reads.newRead(REQUEST).run(() => {
-      if (hasWaited && !this.#waiting.has(read)) return;
+    const fetches = this.#reads.newRead(REQUEST);
+    const outcome = fetches.run(() => {
+      if (fetches.isCancelled) return;
       evaluate(hasWaited);
       this.#waiting.delete(read);
     });
     if (!(outcome instanceof Promise)) return;
     hasWaited = true;
-    this.#waiting.add(read);
+    this.#waiting.set(read, fetches);
     this.#simulation?.reach('read waits for the disk');
   }
 
-  /** Removes and returns the reads for which `isOver` is true. They are not evaluated again. */
+  /**
+   * Removes and returns the reads for which `isOver` is true. Their queued fetches are dropped. Otherwise the retries of expired reads
+   * would lengthen the queue without bound, and every new read would expire behind them.
+   */
   removeIf(isOver: (read: PendingRequest) => boolean): PendingRequest[] {
-    if (this.#waiting.size === 0) return [];
-    const over = [...this.#waiting].filter(isOver);
-    for (const read of over) this.#waiting.delete(read);
+    const over: PendingRequest[] = [];
+    for (const [read, fetches] of this.#waiting) {
+      if (!isOver(read)) continue;
+      fetches.isCancelled = true;
+      this.#waiting.delete(read);
+      over.push(read);
+    }
     return over;
   }
 }

@@ -20,10 +20,10 @@ function valuesOf({ result, failure }: RpcResponse): unknown {
 }
 
 /** Starts a group whose rows are on the disks, and makes the disk of the leader or of a follower slow. */
-async function start(isLeader = true) {
+async function start(isLeader = true, names = NAMES) {
   const group = new StoreGroup(1, { engine: { cacheBytes: 0, valueThreshold: 200 } });
   await group.startAll();
-  for (const [i, name] of NAMES.entries()) await group.put(name, VALUES[i] as string);
+  for (const name of names) await group.put(name, name.repeat(300));
   const writtenMs = group.clock.nowMs();
   await group.pass();
   await group.put('z', 'later');
@@ -61,6 +61,25 @@ describe('a store with a slow disk', () => {
     expect(valuesOf(await (brief as Promise<RpcResponse>))).toBe('NOKV_TIMEOUT');
     await held.release();
     expect(valuesOf(await (patient as Promise<RpcResponse>))).toBe('NOKV_NOT_LEADER');
+    await group.closeAll();
+  });
+
+  it('drops the queued fetches of an expired read, except those that another read has joined', async () => {
+    const names = [...'abcdefghijklmnopqrst'];
+    const { group, store, held } = await start(true, names);
+    const keys = names.map((name) => Buffer.from(name));
+    let expired: RpcResponse | undefined;
+    void group.ask(store, { ...GET, keys }, undefined, 200).then((answer) => (expired = answer));
+    const patient = group.ask(store, { ...GET, keys: keys.slice(-1) }, undefined, 60_000);
+    await group.until(() => held.count > 0);
+    // The pool takes eight fetches of values, and the others are queued.
+    for (let round = 0; round < 10 && held.count < 8; round++) await held.step();
+    await group.until(() => expired !== undefined);
+    expect(expired?.failure?.code).toBe('NOKV_TIMEOUT');
+    const started = held.sizes.length;
+    await held.finish();
+    expect(held.sizes.length - started).toBe(1);
+    expect(valuesOf(await patient)).toEqual(['t'.repeat(300)]);
     await group.closeAll();
   });
 
