@@ -165,8 +165,10 @@ export class KeyvNokv {
     const stored = keys.map((key) => this.#keyOf(key));
     // The delete does not wait for the lookup, or a later write could overtake it. The lookup sees the keys as of its call.
     // Absent keys are deleted too, because a write to them may be in flight.
+    const lookup = existsEach(db, stored);
     const [existed] = await Promise.all([
-      existsEach(db, stored),
+      // An asynchronous lookup fails too late to stop the delete, so the call must not reject. The keys then count as present.
+      lookup instanceof Promise ? lookup.catch(() => stored.map(() => true)) : lookup,
       db.batch(stored.map((key) => ({ type: 'del', key }))),
     ]);
     const seen = new Set<string>();

@@ -96,4 +96,14 @@ describe('the keyv adapter', () => {
     expect([await store.get('a'), fs.blockingReads]).toEqual(['new', 0]);
     await level.close();
   });
+
+  it('does not reject a delete that has taken effect although its lookup has failed', async () => {
+    const level = await filledLevel('/keyv-failing');
+    const store = new KeyvNokv(level.nokv);
+    await store.set('a', 'old');
+    (await slowDiskOf(level.nokv)).injectFault({ op: 'read', errno: 'EIO', times: Infinity });
+    expect(await store.delete('a')).toBe(true);
+    expect(await store.get('a')).toBeUndefined();
+    await level.close();
+  });
 });
