@@ -260,8 +260,15 @@ export class WriteQueue {
     try {
       this.#host.names.syncNamesBlocking();
     } catch (error) {
-      this.fail(error);
+      this.#failNaming(error);
     }
+  }
+
+  /** The writes that waited for the new segment get the error of the disk itself, and only later writes get a ReadOnlyError. */
+  #failNaming(error: unknown): void {
+    const open = this.#group;
+    if (open !== undefined && open.entries > 0) open.reject(nothingWritten(error));
+    this.fail(error);
   }
 
   /** Seals the active memtable for an explicit flush. Returns false if there is no room for another memtable yet. @throws IoError */
@@ -501,7 +508,7 @@ export class WriteQueue {
     try {
       await this.#host.names.syncNames();
     } catch (error) {
-      this.fail(error);
+      this.#failNaming(error);
     }
     if (earlier !== undefined) await earlier;
     if (this.#namingLog !== memtable.logNumber) return;

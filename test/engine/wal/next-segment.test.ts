@@ -147,7 +147,7 @@ describe('a full memtable', () => {
   it('refuses the waiting writes, with nothing written, if the manifest cannot be synced', async () => {
     const { db, fs, write, finishSyncs } = await openInRotation();
     fs.pendingSyncs.find(({ path }) => path === MANIFEST)?.fail('EIO');
-    await expect(write).rejects.toMatchObject({ code: 'NOKV_READ_ONLY', outcome: 'none' });
+    await expect(write).rejects.toMatchObject({ code: 'NOKV_IO', outcome: 'none' });
     await expect(db.put('later', '1')).rejects.toMatchObject({ code: 'NOKV_READ_ONLY' });
     finishSyncs();
     expect(await keysIn(fs.killClone())).toEqual(keysUpTo(ROWS_PER_MEMTABLE));
