@@ -2,7 +2,8 @@
 import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import { MIB } from '../base/limits.js';
-import { type Db, openDb } from '../engine/db.js';
+import type { Core } from '../engine/core.js';
+import { Db } from '../engine/db.js';
 import { REDIS_EMPTY_KEY } from '../engine/digest/empty-key.js';
 import { mustHoldFiles } from '../engine/inspect/check-workdir.js';
 import type { Finding } from '../engine/inspect/findings.js';
@@ -11,8 +12,10 @@ import { openInspection } from '../engine/inspect/open-inspection.js';
 import { type LossListener, Salvage, type SalvagedRow } from '../engine/inspect/salvage.js';
 import { readMode, STANDALONE, wrongMode } from '../engine/files/mode-file.js';
 import type { FamilyName } from '../engine/options.js';
+import { openFor } from '../engine/recovery/recovery.js';
 import { type BatchInput, familyOf, rangeOf, SYSTEM_FAMILY } from '../engine/requests.js';
 import { createNodeEnv } from '../env/node-env.js';
+import { FORMAT_VERSION_COMPATIBLE } from '../log/format-version.js';
 import { asRedisRow, coversEmptyKey } from './redis-empty-key.js';
 import type { RowRange, StoredRow } from './row-store.js';
 import { isStrayName } from '../base/stray-names.js';
@@ -83,7 +86,8 @@ function redisEmptyKey(salvage: Salvage): SalvagedRow[] {
 }
 
 /**
- * Writes the readable rows into a new database at `out`.
+ * Writes the readable rows into a new database at `out`. It has the format of the corrupt workdir, so that a repair does not prevent a
+ * rollback, but at least FORMAT_VERSION_COMPATIBLE.
  * @throws the errors of `salvageRows`; NokvError NOKV_INVALID if `out` exists and is not empty
  */
 export async function repairWorkdir(
@@ -92,11 +96,12 @@ export async function repairWorkdir(
   options: RepairOptions,
 ): Promise<RepairReport> {
   const env = createNodeEnv();
-  const { salvage, close } = openSalvage(workdir, options.keepDoubtful);
+  const { salvage, format, close } = openSalvage(workdir, options.keepDoubtful);
   try {
     mustBeEmpty(env, out);
     try {
-      const db = await openDb(env, out, { errorIfExists: true });
+      const make = (core: Core): Db => new Db(env, core.workdir, core.options, core);
+      const db = await openFor(env, out, { errorIfExists: true }, make, [STANDALONE], format);
       await writeRows(salvage, db, options).finally(() => db.close());
     } catch (error) {
       await options.onFailure();
@@ -129,7 +134,7 @@ function openSalvage(
   workdir: string,
   keepDoubtful: boolean,
   onLoss?: LossListener,
-): { readonly salvage: Salvage; readonly close: () => void } {
+): { readonly salvage: Salvage; readonly format: number; readonly close: () => void } {
   const env = createNodeEnv({ keepAccessTimes: true });
   const readable = { ...env, fs: withBadSectors(env.fs) };
   const inspection = openInspection(readable, workdir, { withoutCurrent: true });
@@ -141,7 +146,8 @@ function openSalvage(
       salvage.close();
       inspection.close();
     };
-    return { salvage, close };
+    const found = inspection.manifest.header?.formatVersion ?? 0;
+    return { salvage, format: Math.max(found, FORMAT_VERSION_COMPATIBLE), close };
   } catch (error) {
     inspection.close();
     throw error;

@@ -66,7 +66,8 @@ import { writeAgain } from '../../log/write-whole.js';
 
 /**
  * Opens a workdir and passes its Core to `make`. If `make` throws, the Core is closed here, because the caller has no way to
- * release the lock. @throws LockedError, ModeError, CorruptionError, FormatError, IoError, NokvError NOKV_INVALID
+ * release the lock. A workdir that has to be created gets the format `newFormat`.
+ * @throws LockedError, ModeError, CorruptionError, FormatError, IoError, NokvError NOKV_INVALID
  */
 export async function openFor<T>(
   env: Env,
@@ -74,9 +75,11 @@ export async function openFor<T>(
   given: OpenOptions,
   make: (core: Core) => T,
   modes: readonly string[] = [STANDALONE],
+  newFormat = modes.includes(STANDALONE) ? FORMAT_VERSION : FORMAT_VERSION_COMPATIBLE,
 ): Promise<T> {
   const options = resolveOptions(given);
-  const core = await openCore(env, settledPath(env.fs, workdir), options, given, modes);
+  const path = settledPath(env.fs, workdir);
+  const core = await openCore(env, path, options, given, modes, newFormat);
   try {
     if (!options.readOnly) {
       // In a cluster, the cluster version decides about later formats, so that a node can be rolled back until it is raised.
@@ -100,6 +103,7 @@ async function openCore(
   options: Options,
   given: OpenOptions,
   modes: readonly string[],
+  newFormat: number,
 ): Promise<Core> {
   checkMode(env, workdir, options.readOnly, modes);
   refuseBackups(env, workdir);
@@ -114,7 +118,6 @@ async function openCore(
   try {
     const retention = loadRetention(env.fs, workdir, given);
     const parts = { workdir, options: { ...options, ...retention.settings }, lock, retention };
-    const newFormat = modes.includes(STANDALONE) ? FORMAT_VERSION : FORMAT_VERSION_COMPATIBLE;
     const core = await openLocked({ ...env, fs: frugal }, frugal, parts, newFormat);
     if (lock.isOfCopy === true) env.log.write('warn', COPY_OF_LIVE, { workdir });
     return core;
