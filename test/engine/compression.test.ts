@@ -107,6 +107,21 @@ describe('a new database', () => {
     },
   );
 
+  it('keeps to the table size when a compaction rewrites its tables without compression', async () => {
+    const options = { tableBytes: 16_384, valueThreshold: 1 << 20 };
+    const { db: first, env } = await filled(options);
+    await first.flush();
+    await fill(first);
+    await first.flush();
+    await first.close();
+    const db = await openDb(envOn(env.fs, 2), WORKDIR, { ...options, compression: 'none' });
+    await db.compact();
+    const sizes = tablesOf(db).map(({ meta }) => meta.bytes);
+    expect(Math.max(...sizes)).toBeLessThan(3 * options.tableBytes);
+    expect(rowsOf(db.scan())).toEqual(ROWS);
+    await db.close();
+  });
+
   it('builds large blocks of rows that compress, and the usual table of rows that do not', async () => {
     const blocksOf = async (compression: 'auto' | 'none', isNoise: boolean) => {
       const db = await openDb(envOn(), WORKDIR, { compression });

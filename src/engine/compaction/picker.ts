@@ -564,8 +564,9 @@ class Picker {
   ): CompactionPick {
     const metas = inputs.map((input) => input.meta);
     const targetTableBytes = outputLevel === 0 ? NO_CUT : this.#options.tableBytes;
-    const outputsMax =
-      outputLevel === 0 ? 1 : Math.ceil((2 * tablesBytes(metas)) / targetTableBytes) + 4;
+    // The last output takes whatever is left, and compressed inputs grow if compression has been turned off since.
+    const bytes = metas.reduce((sum, meta) => sum + Math.max(meta.bytes, meta.rawBytes), 0);
+    const outputsMax = outputLevel === 0 ? 1 : Math.ceil((2 * bytes) / targetTableBytes) + 4;
     return {
       reason,
       score,
