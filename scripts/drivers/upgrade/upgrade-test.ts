@@ -8,11 +8,14 @@ import { Testbed } from '../chaos/testbed.js';
 import { CUTS, operationsTable, startWorkloads } from '../chaos/workloads.js';
 import { type Node, THIS_BUILD } from '../../lib/cluster-plan.js';
 import { abandonLocks, checkLocksResolve, LOCK_CUTS } from './abandoned-locks.js';
+import { filesOfNewerFormat } from './disk-formats.js';
 import { defaultIsolation } from './isolation.js';
 import { DATA_CUT, OldData } from './old-data.js';
 import { checkRaisingIsRefused, operate } from './operator.js';
 
 const TIMEOUT_MS = 30_000;
+/** This row compresses well, and its value goes to the value log. */
+const LARGE = { key: 'new/large', value: 'compressible '.repeat(1000) };
 type Release = 'old' | 'new';
 
 export interface UpgradeSettings extends Settings {
@@ -200,20 +203,34 @@ export class UpgradeTest implements Test {
 
   /** The workdirs now hold everything that new nodes write before the version is raised, including the cluster identity. */
   async #goBack(): Promise<void> {
-    const { cluster } = this.#bed;
+    const { cluster, run } = this.#bed;
     const [store, pd] = [cluster.stores[0]!, await cluster.busiest(cluster.pds)];
+    await this.#withClient('new', (db) =>
+      run.retry('writing a large row', () => db.put(LARGE.key, LARGE.value)),
+    );
     await this.#replace(pd, 'old');
     await checkRaisingIsRefused(this.#bed, pd);
     await this.#replace(store, 'old');
+    await run.until('the old store leads', () => this.#bed.moveLeader(LARGE.key, 1));
+    const value = await this.#withClient('old', (db) =>
+      run.retry('reading the large row', () => db.get(LARGE.key)),
+    );
+    checkEqual(value, LARGE.value, 'the large row on the old store');
     await this.#splitAndMerge(1);
     await this.#replace(store, 'new');
     await this.#replace(pd, 'new');
   }
 
   async #raiseVersion(): Promise<void> {
-    const { cluster } = this.#bed;
+    const { cluster, run } = this.#bed;
+    const newerFiles = (): string[][] =>
+      cluster.nodes.map((node) => filesOfNewerFormat(cluster.workdirOf(node)));
+    checkEqual(newerFiles().flat(), [], 'the files of a newer format before the upgrade');
     const { version = 0 } = await operate(this.#bed, 'upgrade');
     check(version > 1, () => `the cluster version is ${version} after the upgrade`);
+    await run.until('every workdir has the new format', () =>
+      newerFiles().every((files) => files.length > 0),
+    );
     await this.#load!.untilProgress();
     await Promise.all(
       [cluster.stores[1]!, cluster.pds[1]!].map((node) => this.#checkOldNodeExits(node)),
