@@ -2,15 +2,20 @@
 import { describe, expect, it } from 'vitest';
 import type { Db } from '../../src/api/open.js';
 import { KeyvNokv } from '../../src/keyv/index.js';
-import type { MemFs } from '../../src/sim/env/mem-fs.js';
+import { MemFs } from '../../src/sim/env/mem-fs.js';
 import { HeldReads, nextTurn, slowDown } from '../engine/async/held-reads.js';
 import { SimLevel } from './sim-level.js';
 
 const KEYS = Array.from({ length: 40 }, (_, i) => `k${10 + i}`);
 
+function diskOf({ parts: { env } }: Db): MemFs {
+  if (env.fs instanceof MemFs) return env.fs;
+  throw new Error('the database is not on a simulated disk');
+}
+
 /** Moves the rows to the disk, and makes it slow. */
 async function slowDiskOf(db: Db): Promise<MemFs> {
-  const fs = db.parts.env.fs as MemFs;
+  const fs = diskOf(db);
   await db.flush();
   // No cache keeps the properties of a table.
   const load = (): void => {
@@ -30,7 +35,7 @@ describe('a Level', () => {
   it('blocks while the disk is fast', async () => {
     const level = await filledLevel('/fast');
     await level.nokv.flush();
-    const held = new HeldReads(level.nokv.parts.env.fs as MemFs);
+    const held = new HeldReads(diskOf(level.nokv));
     expect(await level.get('k10')).toHaveLength(300);
     expect(await level.keys().all()).toEqual(KEYS);
     expect(held.sizes).toEqual([]);

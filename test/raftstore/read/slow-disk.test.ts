@@ -65,7 +65,7 @@ describe('a store with a slow disk', () => {
   });
 
   it('drops the queued fetches of an expired read, except those that another read has joined', async () => {
-    const names = [...'abcdefghijklmnopqrst'];
+    const names = Array.from('abcdefghijklmnopqrst');
     const { group, store, held } = await start(true, names);
     const keys = names.map((name) => Buffer.from(name));
     let expired: RpcResponse | undefined;
