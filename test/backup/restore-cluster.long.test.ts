@@ -214,16 +214,18 @@ describe('a restore into a cluster', () => {
     const earlyMs = operator.env.clock.nowMs();
     await world.world.run(100);
     await operator.killAt(0.8);
-    await world.settled(world.startStore(3));
-    for (let step = 0; step < 300; step++, await world.world.run(5))
-      expect(await askStore3(earlyMs)).toBeUndefined();
+    // The leader may take some seconds to connect again to a store that was down for long.
+    const startAndProbe = async (): Promise<void> => {
+      await world.settled(world.startStore(3));
+      for (let step = 0; step < 1200; step++, await world.world.run(5))
+        expect(await askStore3(earlyMs)).toBeUndefined();
+    };
+    await startAndProbe();
     const [caughtUp] = world.nodes.get(3)?.store.peers ?? [];
     expect(caughtUp?.region.nowMs).toBeGreaterThan(earlyMs);
     world.kill(3, 2);
     await operator.restore();
-    await world.settled(world.startStore(3));
-    for (let step = 0; step < 300; step++, await world.world.run(5))
-      expect(await askStore3(earlyMs)).toBeUndefined();
+    await startAndProbe();
     expect(await operator.lines()).toEqual(rows.map(lineOf));
   });
 
