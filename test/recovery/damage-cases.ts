@@ -7,7 +7,7 @@ import { viewOf } from '../../src/base/codec.js';
 import { FORMAT_VERSION } from '../../src/log/format-version.js';
 import { LOG_HEADER_BYTES, RECORD_HEADER_BYTES } from '../../src/log/record-log.js';
 import { EXTERNAL_FORMAT_VERSION, FOOTER_BYTES } from '../../src/engine/sst/format.js';
-import { VALUE_LOG_FORMAT } from '../../src/engine/vlog/format.js';
+import { VALUE_LOG_FORMAT_COMPRESSED } from '../../src/engine/vlog/format.js';
 import { readWalHeader } from '../../src/engine/wal/reader.js';
 import { MemFs } from '../../src/sim/env/mem-fs.js';
 import { type Ending, smallWorkdir, TINY, type Workdir } from '../crash/damage.js';
@@ -417,7 +417,7 @@ const CASES: readonly DamageCase[] = [
     name: 'value log: newer format version',
     endings: EVERY,
     harm: (disk) => {
-      disk.upgrade(disk.segment, VALUE_LOG_FORMAT + 1, { at: 0, crcAt: 60 });
+      disk.upgrade(disk.segment, VALUE_LOG_FORMAT_COMPRESSED + 1, { at: 0, crcAt: 60 });
       return { refused: 'NOKV_FORMAT', file: disk.segment };
     },
   },

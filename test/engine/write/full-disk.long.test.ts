@@ -11,7 +11,7 @@ import { abandon, type Opened, openOn, SMALL } from '../../crash/simulation.js';
 const CAPACITY = 3_000_000;
 const INLINE: OpenOptions = { ...SMALL, valueThreshold: 100_000 };
 /** All of it fits into one memtable, whose log and table do not fit side by side. */
-const ONE_MEMTABLE: OpenOptions = { valueThreshold: 100_000 };
+const ONE_MEMTABLE: OpenOptions = { valueThreshold: 100_000, compression: 'none' };
 
 const keyOf = (i: number): string => `k${String(i).padStart(5, '0')}`;
 
