@@ -401,7 +401,8 @@ describe('a damaged workdir', () => {
       ),
     );
     const lines = run.stdout.split(/(?<=\n)/);
-    expect(lines.length).toBeGreaterThan(2500);
+    // A compressed block holds 8 KiB, or about 800 of these rows.
+    expect(lines.length).toBeGreaterThan(2100);
     expect(lines.length).toBeLessThan(3000);
     expect(lines.every((line) => others.includes(line))).toBe(true);
 
