@@ -8,8 +8,8 @@ type Report = ReturnType<typeof readManifestState>;
 export default class Manifest extends InspectingCommand<typeof Manifest> {
   static override summary = 'Print the state that the manifest records.';
   static override description =
-    'The state is the result of all edits: the levels, the write-ahead logs and the value log. The command only reads, so the ' +
-    'workdir may be in use.';
+    'The state is the result of all edits: the disk format, the levels, the write-ahead logs and the value log. The command ' +
+    'only reads, so the workdir may be in use.';
   static override examples = [
     '<%= config.bin %> manifest --workdir ./data',
     '<%= config.bin %> manifest --workdir ./data --json',
@@ -30,6 +30,7 @@ export default class Manifest extends InspectingCommand<typeof Manifest> {
         `min_wal=${report.min_wal_number}`,
     );
     await this.text(`Closed cleanly       : ${report.is_clean_close ? 'yes' : 'no'}`);
+    await this.text(`Disk format          : ${report.format ?? '-'}`);
     await this.#lists(report);
     await this.showFindings(report.findings);
     return report;

@@ -30,6 +30,8 @@ export interface ManifestReport {
     readonly bytes: number;
     readonly edits: number;
   };
+  /** The disk format of the workdir; null if the header of the manifest cannot be read. */
+  readonly format: number | null;
   readonly log_pointer: LogPointer;
   readonly next_file_number: number;
   readonly last_seq: number;
@@ -81,6 +83,7 @@ export function manifestReport(inspection: Inspection): ManifestReport {
       bytes: manifest.bytes,
       edits: manifest.edits.length,
     },
+    format: manifest.header?.formatVersion ?? null,
     log_pointer: { segment: last?.fileNumber ?? null, offset: last?.validBytes ?? null },
     next_file_number: version.nextFileNumber,
     last_seq: version.lastSeq,
