@@ -1,9 +1,11 @@
+import { boolean } from '@oclif/core/flags';
 import { aborted } from '../base/aborted.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { optionsFlag, workdirFlag } from '../cli/flags/common-flags.js';
 import { formatBytes, formatCount, formatCountOf, formatDuration } from '../cli/format/units.js';
 import { startProgress } from '../cli/io/progress.js';
 import { tableLines, type Column } from '../cli/format/table.js';
+import { rewriteFiles } from '../engine/background/rewrite-files.js';
 import type { Db } from '../engine/db.js';
 import type { Stats } from '../engine/stats.js';
 import { openWorkdir } from '../api/open-workdir.js';
@@ -42,12 +44,23 @@ export default class Compact extends BaseCommand<typeof Compact> {
   static override description =
     'The command flushes the memtables and compacts every level into the last one, which drops overwritten, deleted and expired ' +
     'rows. It removes value-log segments that are no longer referenced, and prints the sizes before and after. It is safe to ' +
-    'interrupt, because each compaction is installed atomically.';
+    'interrupt, because each compaction is installed atomically.\n\n' +
+    'Files without garbage are left alone. --rewrite replaces them too, for example to compress existing data after `nokv upgrade`. ' +
+    'Values that are already compressed stay so. Pass the options of your program with --options, because they shape the new files.';
   static override examples = [
     '<%= config.bin %> compact --workdir ./data',
+    '<%= config.bin %> compact --workdir ./data --rewrite',
     '<%= config.bin %> compact --workdir ./data --json --quiet',
   ];
-  static override flags = { workdir: workdirFlag, options: optionsFlag };
+  static override flags = {
+    workdir: workdirFlag,
+    options: optionsFlag,
+    rewrite: boolean({
+      description: 'also rewrite the tables and value-log segments that have no garbage',
+      env: 'NOKV_REWRITE',
+      default: false,
+    }),
+  };
 
   override async run(): Promise<CompactSummary> {
     const { workdir, options } = this.flags;
@@ -73,7 +86,7 @@ export default class Compact extends BaseCommand<typeof Compact> {
     });
     const poll = setInterval(() => progress.update(db.stats().compaction.bytes_read), POLL_MS);
     try {
-      await Promise.race([db.compact(), aborted(signal)]);
+      await Promise.race([this.flags.rewrite ? rewriteFiles(db) : db.compact(), aborted(signal)]);
     } finally {
       clearInterval(poll);
       progress.stop();

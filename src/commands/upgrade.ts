@@ -12,7 +12,8 @@ export default class Upgrade extends BaseCommand<typeof Upgrade> {
   static override summary = 'Upgrade a workdir to the newest disk format.';
   static override description =
     'A workdir keeps its format, so that the release that created it can still open it, until you run this command or a write ' +
-    'needs a newer format. Format 5 turns compression on for new files. The upgrade rewrites only the manifest. It cannot be ' +
+    'needs a newer format. Format 5 turns compression on for new files. The upgrade rewrites only the manifest; ' +
+    '`nokv compact --rewrite` then compresses the existing data. The upgrade cannot be ' +
     'undone: older releases refuse the workdir afterwards. Exits with status 5 if another process has the workdir open.';
   static override examples = [
     '<%= config.bin %> upgrade --workdir ./data',

@@ -368,6 +368,19 @@ describe('compact', () => {
     expect(text.stdout).toMatch(/^entries +1,000 +1,000$/m);
     expect(nokv(['export', '--workdir', workdir, '--limit', '1']).stdout).toBe(lineOf(0));
   });
+
+  it('compresses files without garbage only with --rewrite', async () => {
+    const workdir = path('rewritten');
+    const db = await open(workdir, { compression: 'none' });
+    await db.put('separated', 'v'.repeat(100_000));
+    await db.close();
+    const valueLogBytes = (...flags: string[]): unknown => {
+      const { data } = jsonOf(nokv(['compact', '-w', workdir, '--json', '--quiet', ...flags]));
+      return (data['after'] as Record<string, number>)['value_log_bytes'];
+    };
+    expect(valueLogBytes()).toBeGreaterThan(100_000);
+    expect(valueLogBytes('--rewrite')).toBeLessThan(10_000);
+  });
 });
 
 describe('a damaged workdir', () => {

@@ -20,6 +20,7 @@ import {
   type PickContext,
   pickHiding,
   pickManual,
+  pickOldTable,
   type PickOptions,
 } from '../compaction/picker.js';
 import type { SalvageResult } from '../compaction/salvage-job.js';
@@ -160,6 +161,18 @@ export class CompactionRunner {
     return plan;
   }
 
+  /**
+   * Picks the next step of replacing every table and segment with a file number below `fileNumberEnd`. Returns undefined when that is
+   * complete. Segments come first, because moving their values rewrites tables too.
+   */
+  pickOldFiles(fileNumberEnd: number): CompactionPlan | undefined {
+    const wanted = this.#segmentsToCollect(0, fileNumberEnd);
+    const context = this.#pickContext(wanted, false);
+    const [version, options] = [this.#version(), this.#pickOptions()];
+    const collection = wanted.size === 0 ? undefined : pickCompaction(version, options, context);
+    return collection ?? pickOldTable(version, options, context, fileNumberEnd);
+  }
+
   /** Every value-log segment with its garbage, and what collection at this ratio would do. */
   report(ratio: number): SegmentReport[] {
     return valueLogGarbage({
@@ -267,10 +280,12 @@ export class CompactionRunner {
   }
 
   /** Chooses segments to collect, smallest first, as long as the disk has room for a copy of their live values, and at least one. */
-  #segmentsToCollect(ratio: number): ReadonlySet<number> {
+  #segmentsToCollect(ratio: number, fileNumberEnd = Infinity): ReadonlySet<number> {
     const segments = this.report(ratio).filter(
       ({ verdict, fileNumber }) =>
-        verdict === 'collect' && !this.claims.quarantined.has(fileNumber),
+        verdict === 'collect' &&
+        fileNumber < fileNumberEnd &&
+        !this.claims.quarantined.has(fileNumber),
     );
     const chosen = new Set<number>();
     if (segments.length === 0) return chosen;

@@ -140,6 +140,16 @@ export function pickManual(
   return new Picker(tree, options, context).pickRange(range, seqMax);
 }
 
+/** Picks a table with a file number below `fileNumberEnd`, to be rewritten in its level. Returns undefined if there is none. */
+export function pickOldTable(
+  tree: Tree,
+  options: PickOptions,
+  context: PickContext,
+  fileNumberEnd: number,
+): CompactionPick | undefined {
+  return new Picker(tree, options, context).pickOldTable(fileNumberEnd);
+}
+
 /**
  * Picks a table to compact one level down if that is cheap relative to the bytes its range deletes cover (`hidden`, by file
  * number).
@@ -205,6 +215,17 @@ class Picker {
     }
     const worthIt = this.#planSmall('manual', LAST_LEVEL, tables, WORTH_IT);
     return worthIt ?? this.#planSmall('manual', LAST_LEVEL, tables, ALL);
+  }
+
+  pickOldTable(fileNumberEnd: number): CompactionPick | undefined {
+    for (let level = LAST_LEVEL; level >= 0; level--) {
+      for (const table of tablesOf(this.#tree, level)) {
+        if (table.fileNumber >= fileNumberEnd) continue;
+        const plan = this.#planRewrite('manual', level, [table]);
+        if (plan !== undefined) return plan;
+      }
+    }
+    return undefined;
   }
 
   pickHiding(hidden: ReadonlyMap<number, number>): CompactionPick | undefined {
