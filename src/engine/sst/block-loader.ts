@@ -65,6 +65,11 @@ export class BlockLoader {
     this.#cache.countMiss(owner.levelClass);
   }
 
+  /** Drops the current block. A large uncached block has memory of its own, which every table would otherwise keep alive. */
+  forget(): void {
+    this.#show(EMPTY, 0, 0);
+  }
+
   /**
    * Caches the extent of a block at its first touch. A fault here must not fail the lookup, because it may lie in a block that the lookup
    * does not need. A faulty block stays uncached, so the lookups that do need it read it alone and report the fault.

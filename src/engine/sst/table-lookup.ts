@@ -100,7 +100,9 @@ export class TableLookup implements ResidencyCandidate {
       const { bytes, start, length } = loader;
       const at = entriesEnd(bytes, start, length) + RESTART_BYTES * restart;
       const base = this.#seqBase;
-      if (searchBlock(loader, at, isKeyBoundary, key, seqMax, versionMax, out, base) === SEARCH_FOUND) {
+      if (
+        searchBlock(loader, at, isKeyBoundary, key, seqMax, versionMax, out, base) === SEARCH_FOUND
+      ) {
         residency.hashHits++;
         return true;
       }
@@ -123,9 +125,14 @@ export class TableLookup implements ResidencyCandidate {
       const { bytes, start, length } = loader;
       const at = findRestart(bytes, start, length, key.bytes, 0, key.length);
       const answer = searchBlock(loader, at, true, key, seqMax, versionMax, out, this.#seqBase);
+      loader.forget();
       if (answer === SEARCH_FOUND) {
         if (block === first)
-          this.#hashIndex?.add(key.hash, block, (at - entriesEnd(bytes, start, length)) / RESTART_BYTES);
+          this.#hashIndex?.add(
+            key.hash,
+            block,
+            (at - entriesEnd(bytes, start, length)) / RESTART_BYTES,
+          );
         return true;
       }
       if (answer === SEARCH_DAMAGED)
@@ -140,7 +147,11 @@ export class TableLookup implements ResidencyCandidate {
  * Estimates the cache memory of a resident table. The decompressed size of a table is not recorded, so its raw bytes stand in for it, which
  * overstates keys with long common prefixes.
  */
-function residentBytesOf({ entries, rawBytes }: TableMeta, footer: Footer, cache: BlockCache): number {
+function residentBytesOf(
+  { entries, rawBytes }: TableMeta,
+  footer: Footer,
+  cache: BlockCache,
+): number {
   const { codec, filter, blockCount } = footer;
   const payloadBytes =
     codec === CODEC_NONE ? filter.offset : rawBytes + ENTRY_HEADER_BYTES * entries;
