@@ -117,7 +117,7 @@ export interface RowCalls<K, V> extends Reads<K, V, ReadOptions>, RangeCalls<K, 
 
   /**
    * Applies all operations atomically. If several write the same key, the last one wins. An operation with `in` applies to that
-   * collection. The caller must not modify the keys and values until the promise settles.
+   * collection. The keys and values are copied before the call returns.
    */
   batch<const P extends readonly unknown[]>(
     operations: readonly [...{ [I in keyof P]: OperationIn<P[I], K, V> }],

@@ -1,5 +1,6 @@
 /** The parts of an atomic batch: its operations, and the guard that can veto it just before it gets its sequence numbers. */
 
+import { detach } from '../base/bytes.js';
 import { BATCH_BYTES_MAX, BATCH_ENTRIES_MAX, KEY_BYTES_MAX } from '../base/limits.js';
 import { isBytes } from '../base/realms.js';
 import { entrySize } from './entry.js';
@@ -20,6 +21,13 @@ export interface BatchOperation {
   readonly expiresAt: number;
   /** Managed version, or 0 for version = seq. */
   readonly version: number;
+}
+
+/** Returns the operation with its own copies of the key and the value. */
+export function ownedOperation(operation: BatchOperation): BatchOperation {
+  const { key, value } = operation;
+  const ownKey = typeof key === 'string' ? key : detach(key, 0, key.length);
+  return { ...operation, key: ownKey, value: detach(value, 0, value.length) };
 }
 
 /** Returns an upper bound on the encoded size of a batch without encoding its keys, or Infinity if a key may be invalid. */

@@ -277,8 +277,7 @@ export class Db {
   }
 
   /**
-   * Like `batch`, for the higher layers of this package. The caller has already validated the operations, and must not modify
-   * them until the promise settles.
+   * Like `batch`, for the higher layers of this package. The caller has already validated the operations.
    */
   commit(operations: readonly BatchOperation[], durability: Durability): Promise<void> {
     try {
@@ -338,8 +337,8 @@ export class Db {
   }
 
   /**
-   * Applies all operations atomically. If several write the same key, the last one wins. The caller must not modify their keys
-   * and values until the promise settles.
+   * Applies all operations atomically. If several write the same key, the last one wins. Their keys and values are copied before
+   * the call returns.
    */
   batch(operations: readonly BatchInput[], options: WriteOptions = {}): Promise<void> {
     try {

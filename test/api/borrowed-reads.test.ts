@@ -126,6 +126,25 @@ it('a transaction that decodes in place reads its own writes, and its reads can 
   await expect(transaction.commit()).rejects.toMatchObject({ code: 'NOKV_CONFLICT' });
 });
 
+it('a batch that has to wait keeps the reused bytes that it was given', async () => {
+  await using db = await openDb(newEnv(), '/db', { memtableBytes: 65_536, memtableCount: 2 });
+  await Promise.all(['a', 'b', 'c'].map((key) => db.put(key, key)));
+  const fill = Array.from({ length: 300 }, (_, i) => db.put(`fill ${i}`, '.'.repeat(1000)));
+  expect(db.stats().write.stall_count).toBeGreaterThan(0);
+  const reused = (key: string): Uint8Array => db.get(key, REUSE) as Uint8Array;
+  const batches = [
+    db.batch([{ type: 'put', key: 'copy', value: reused('a') }]),
+    db.batch([{ type: 'del', key: reused('a') }]),
+    db.batch([
+      { type: 'put', key: 'new', value: '', ifAbsent: true },
+      { type: 'deleteRange', start: reused('b'), end: 'bb' },
+    ]),
+  ];
+  reused('c');
+  await Promise.all([...fill, ...batches]);
+  expect(db.getMany(['copy', 'a', 'b', 'c']).map(text)).toEqual(['a', undefined, undefined, 'c']);
+});
+
 it('a snapshot of a read-only database serves borrowed reads', async () => {
   const env = newEnv();
   await using db = await openDb(env, '/db');

@@ -33,9 +33,10 @@ export async function writeIf(
 
 /** Copies the key and values of an operation, because the caller may reuse its buffers. */
 function detached(operation: BatchInput): BatchInput {
-  if (operation.type === 'deleteRange') return operation;
   const copy = <T extends Value>(bytes: T): T =>
     typeof bytes === 'string' ? bytes : (detach(bytes, 0, bytes.length) as T);
+  if (operation.type === 'deleteRange')
+    return { ...operation, start: copy(operation.start), end: copy(operation.end) };
   const key = copy(operation.key);
   const { ifValue } = operation;
   if (ifValue !== undefined) valueBytes(ifValue);

@@ -23,7 +23,13 @@ import type { Clock } from '../../base/env.js';
 import { ReadOnlyError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import { runSoon } from '../../base/microtask.js';
-import { type BatchGuard, batchBytesMost, type BatchOperation, checkBatchSize } from '../batch.js';
+import {
+  type BatchGuard,
+  batchBytesMost,
+  type BatchOperation,
+  checkBatchSize,
+  ownedOperation,
+} from '../batch.js';
 import type { RowCache } from '../cache/row-cache.js';
 import type { KeyRange } from '../compaction/drop-rules.js';
 import { entryBytes, entrySize, KIND_PUT, KIND_VALUE_POINTER, putEntryHeader } from '../entry.js';
@@ -158,8 +164,8 @@ export class WriteQueue {
   }
 
   /**
-   * Writes all operations as one atomic record. The caller must not modify them until the promise settles. `key` is a scratch
-   * buffer for encoding their keys. An error from the guard is passed on unchanged: it is thrown, or it rejects the promise if
+   * Writes all operations as one atomic record. Their keys and values are copied before the call returns. `key` is a scratch
+   * buffer for encoding the keys. An error from the guard is passed on unchanged: it is thrown, or it rejects the promise if
    * the batch had to wait for room.
    */
   writeBatch(
@@ -173,9 +179,15 @@ export class WriteQueue {
     if (operations.length === 0) return durability === 'disk' ? this.sync() : Promise.resolve();
     const size = this.#batchSize(operations, key);
     this.#host.format.admitBatch(operations);
-    const place = () => this.#placeBatch(operations, size, key, durability, guard);
-    const done = this.#waiters.count === 0 ? place() : undefined;
-    return done ?? this.#waiters.add(size.logBytes, place);
+    if (this.#waiters.count === 0) {
+      const done = this.#placeBatch(operations, size, key, durability, guard);
+      if (done !== undefined) return done;
+    }
+    // A value may come from a `get` with `reuse: true`, which any other task of the application can overwrite during the wait.
+    const own = operations.map(ownedOperation);
+    return this.#waiters.add(size.logBytes, () =>
+      this.#placeBatch(own, size, key, durability, guard),
+    );
   }
 
   /** Resolves when everything acknowledged so far is durable. */
