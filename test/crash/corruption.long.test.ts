@@ -6,9 +6,16 @@
 import { describe, expect, it } from 'vitest';
 import { NokvError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
+import type { Db } from '../../src/engine/db.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import { type Damage, damages, type Ending, smallWorkdir, TINY, type Workdir } from './damage.js';
-import { namesFile, readContent, readContentAsync } from './history.js';
+import {
+  checkPointReads,
+  type Content,
+  namesFile,
+  readContent,
+  readContentAsync,
+} from './history.js';
 import { abandon, filesBelow, openOn, WORKDIR } from './simulation.js';
 
 const FULL = process.env['FULL'] === '1';
@@ -18,6 +25,24 @@ const TIMEOUT_MS = FULL ? 7_200_000 : 60_000;
 const STRIDE = 60;
 
 type Verdict = 'right' | 'refused' | 'tail lost';
+
+/** With this cache, the tables become resident. */
+const CACHE_BYTES = 262_144;
+
+const isRefusal = (error: unknown): boolean => error instanceof NokvError && namesFile(error);
+const reportsLostTail = ({ recovery }: Db): boolean =>
+  recovery.walTornBytes + recovery.walLostSegments > 0;
+
+/** A scan ends at the first corrupt block, so only this check makes point reads meet it. Each must be right or be refused. */
+function checkEachKey(db: Db, content: Content): void {
+  for (const [key, value] of content) {
+    try {
+      checkPointReads(db, key, value);
+    } catch (error) {
+      if (!isRefusal(error)) throw error;
+    }
+  }
+}
 
 /** Opens and reads. @throws Error when the answer is not one of the allowed ones */
 async function judge(
@@ -34,9 +59,8 @@ async function judge(
     const content = isAsync ? await readContentAsync(opened.db) : readContent(opened.db);
     const all = history.issued;
     if (history.match(content, { low: all, operations: all }) === all) return 'right';
-    const { walTornBytes, walLostSegments } = opened.db.recovery;
     // Cut between two records, the last segment is what a crash a moment earlier would have left.
-    const isTold = walTornBytes + walLostSegments > 0 || isCut;
+    const isTold = reportsLostTail(opened.db) || isCut;
     if (ending === 'closed' || !isTold) {
       throw new Error(`silent: ${history.match(content, { low: all, operations: all })}`);
     }
@@ -44,8 +68,10 @@ async function judge(
     if (typeof found === 'string') throw new Error(`more than a tail is lost: ${found}`);
     return 'tail lost';
   } catch (error) {
-    if (error instanceof NokvError && namesFile(error)) return 'refused';
-    throw error;
+    if (!isRefusal(error)) throw error;
+    if (opened !== undefined && !reportsLostTail(opened.db))
+      checkEachKey(opened.db, history.latest());
+    return 'refused';
   } finally {
     if (opened !== undefined) abandon(opened);
   }
@@ -57,8 +83,7 @@ async function judgeDamage(workdir: Workdir, damage: Damage, ending: Ending): Pr
   // About half of the cases at each place are read asynchronously.
   const isAsync = damage.what.charCodeAt(damage.what.length - 1) % 2 === 0;
   try {
-    // With a cache, the tables become resident.
-    const cacheBytes = damage.what.length % 2 === 0 ? 0 : 262_144;
+    const cacheBytes = damage.what.length % 2 === 0 ? 0 : CACHE_BYTES;
     return await judge(disk, workdir, ending, damage.isLogCut, cacheBytes, isAsync);
   } catch (error) {
     throw new Error(`${ending}: ${damage.what}: ${String(error)}`, { cause: error });
@@ -72,6 +97,16 @@ describe.each(['closed', 'killed', 'powered off'] as const)('a workdir that was 
     for (const part of ['CURRENT', 'MANIFEST-', '.wal', '.sst', 'bucket-000', 'bucket-001']) {
       expect(files).toContain(part);
     }
+  });
+
+  it('is read through resident tables and their hash index', async () => {
+    const opened = await openOn((await smallWorkdir(ending)).fs, {
+      ...TINY,
+      cacheBytes: CACHE_BYTES,
+    });
+    readContent(opened.db);
+    expect(opened.db.stats().cache.block.resident.hashHits).toBeGreaterThan(0);
+    abandon(opened);
   });
 
   it(

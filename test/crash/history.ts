@@ -217,13 +217,18 @@ export function readContent(db: Db): Content {
   for (const { key, value } of db.scan()) {
     content.set(Buffer.from(key).toString('latin1'), Buffer.from(value));
   }
-  for (const [key, value] of content) {
-    for (const got of [db.get(key, { reuse: true }), db.get(key)]) {
-      if (got === undefined || Buffer.compare(got, value) !== 0)
-        throw new Error(`get and scan differ at ${key}`);
-    }
-  }
+  for (const [key, value] of content) checkPointReads(db, key, value);
   return content;
+}
+
+/**
+ * Reads a key in every way. `has` enters the key into the hash index of a resident table but not into the row cache, so the first `get`
+ * uses that index, and the second one the row cache. @throws NokvError; Error if a read does not find `value`
+ */
+export function checkPointReads(db: Db, key: string, value: Buffer): void {
+  const isRight = (got: Uint8Array | undefined): boolean => got !== undefined && value.equals(got);
+  if (db.has(key) && isRight(db.get(key, { reuse: true })) && isRight(db.get(key))) return;
+  throw new Error(`a point read finds something else at ${key}`);
 }
 
 /** Like `readContent`, through the asynchronous reads. */

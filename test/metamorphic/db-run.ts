@@ -13,7 +13,7 @@ import { TableWriter } from '../../src/engine/external/table-writer.js';
 import { startJob } from '../../src/engine/jobs.js';
 import type { Durability, OpenOptions } from '../../src/engine/options.js';
 import type { DbIterator } from '../../src/engine/read/db-iterator.js';
-import type { Row } from '../../src/engine/read/row.js';
+import { OwnedRows, type Row } from '../../src/engine/read/row.js';
 import type { Scan } from '../../src/engine/read/scan.js';
 import type { Snapshot } from '../../src/engine/read/snapshot.js';
 import { randomSteps } from '../../src/sim/env/inline-executor.js';
@@ -264,6 +264,11 @@ class DbRun {
       case 'scan': {
         const scan = this.#scan(step.scan, step.way === 'iterate');
         if (scan === undefined) return undefined;
+        if (step.way !== 'iterate' && this.#run % 2 === 0) {
+          // Like the text encodings, this maker only borrows the values from the value log.
+          const owned = new OwnedRows(db.parts.memory);
+          scan.decodeWith({ rowOf: (bytes, value) => owned.rowOf(bytes, value?.slice()) });
+        }
         if (step.way === 'take') return textOfRows(scan.take(Number.POSITIVE_INFINITY));
         if (step.way === 'iterate') return Array.from(scan, (row) => textOfRows([row])).flat();
         const rows: Row[] = [];
@@ -352,12 +357,11 @@ class DbRun {
       return { type, key: keyOf(write.key), value, ...common, ...this.#expiry(write) };
     });
     const options = durability === undefined ? {} : { durability };
-    return this.#db.batch(operations, options).then(() => {
-      for (const operation of operations) {
-        if (operation.type === 'put') (operation.value as Buffer).fill(0xdb);
-      }
-      return undefined;
-    });
+    const done = this.#db.batch(operations, options);
+    for (const operation of operations) {
+      if (operation.type === 'put') (operation.value as Buffer).fill(0xdb);
+    }
+    return done.then(() => undefined);
   }
 
   #expiry(write: Extract<WriteSpec, { type: 'put' }>): { ttlMs?: number; expiresAt?: number } {

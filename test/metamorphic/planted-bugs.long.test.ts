@@ -9,6 +9,7 @@ import { TombstoneJoiner } from '../../src/engine/compaction/tombstone-joiner.js
 import { FlatSource } from '../../src/engine/iterators/flat-source.js';
 import { VisibleCursor } from '../../src/engine/iterators/visible.js';
 import { RangeTombstones } from '../../src/engine/range-tombstones.js';
+import { HashIndex, NO_PLACE } from '../../src/engine/sst/hash-index.js';
 import { RecentWrites } from '../../src/engine/txn/recent-writes.js';
 import { Transaction } from '../../src/engine/txn/transaction.js';
 import { WriteSet } from '../../src/engine/txn/write-set.js';
@@ -70,6 +71,16 @@ const PLANTED_BUGS: readonly PlantedBug[] = [
       patch(FlatSource.prototype, 'nextKey', () => {
         return function (this: FlatSource) {
           this.next();
+        };
+      }),
+  },
+  {
+    name: 'the hash index of a resident table fails for the keys that it knows',
+    plant: () =>
+      patch(HashIndex.prototype, 'find', (find) => {
+        return function (this: HashIndex, hash) {
+          if (find.call(this, hash) !== NO_PLACE) throw new Error('planted');
+          return NO_PLACE;
         };
       }),
   },
