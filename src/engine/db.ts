@@ -361,8 +361,7 @@ export class Db {
     const open = plan.isReverse ? openVisible : openFlat;
     const { cursor, hold } = this.#openCursor<EntryCursor>('scan', open, options);
     const { valueLog } = this.parts;
-    const { buffers } = this.#core.blockCache;
-    const reused = options.reuse === true ? new ReusedRows(this.#rowMemory, buffers) : undefined;
+    const reused = options.reuse === true ? new ReusedRows(this.#rowMemory) : undefined;
     return new Scan(
       cursor,
       plan,

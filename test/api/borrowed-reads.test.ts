@@ -145,6 +145,13 @@ it('a batch that has to wait keeps the reused bytes that it was given', async ()
   expect(db.getMany(['copy', 'a', 'b', 'c']).map(text)).toEqual(['a', undefined, undefined, 'c']);
 });
 
+it('the iterator of a typed scan inherits the iterator helpers, as a generator does', async () => {
+  await using db = await openDb(newEnv(), '/db', JSON_VALUES);
+  const helpers = Object.getPrototypeOf(Object.getPrototypeOf([].values())) as object;
+  using scan = db.scan();
+  expect(Object.prototype.isPrototypeOf.call(helpers, scan[Symbol.iterator]())).toBe(true);
+});
+
 it('a snapshot of a read-only database serves borrowed reads', async () => {
   const env = newEnv();
   await using db = await openDb(env, '/db');

@@ -2,18 +2,20 @@
  * The row of a scan with `reuse: true`. The scan returns the same object for every row. Its `key` is decoded on first use, and its
  * `value` is a view of one reused buffer, because a new ArrayBuffer costs several times as much as copying 1,000 bytes.
  *
- * The value is not a view of the cursor's memory, for two reasons. The last row must stay valid after the scan has closed, as in
- * `const [{ value }] = db.scan(...)`, but the next scan overwrites the cursor's windows. And a write to the view must not reach a
- * memtable or a verified block.
+ * The buffer is never the memory of a cursor, for two reasons. The last row must stay valid after the scan has closed, as in
+ * `const [{ value }] = db.scan(...)`, while other scans run.
+ * And a write to the view, however late, must not reach a memtable or a verified block.
  */
 import { copyBytes } from '../../base/bytes.js';
+import { KIB } from '../../base/limits.js';
 import { WASM } from '../../base/wasm.js';
-import type { BufferPool } from '../cache/buffer-pool.js';
 import { KeyMemory } from '../sst/key-memory.js';
 import { type Row, type RowBytes, type RowMaker, userKey } from './row.js';
 import { HEAP_VALUE_MAX, type ValueMemory } from './value-memory.js';
 
 const EMPTY: Uint8Array = new Uint8Array(0);
+/** A larger buffer is not kept for the next scan. */
+const SPARE_BYTES_MAX = 64 * KIB;
 
 class ReusedRow implements Row {
   /** `key` is an own property, so that spreading or cloning a row includes it. All rows share the getter, and so one object shape. */
@@ -56,16 +58,14 @@ class ReusedRow implements Row {
 export class ReusedRows implements RowMaker<Row> {
   readonly #row: ReusedRow;
   readonly #memory: ValueMemory;
-  readonly #pool: BufferPool;
   /** It is empty until a value needs it. A value lies at its start, so it can be viewed as an array of any kind of numbers. */
   #buffer = EMPTY;
   /** The view of the last value in #buffer. The next value uses it again if it has the same length. */
   #view = EMPTY;
 
-  constructor(memory: ValueMemory, pool: BufferPool) {
+  constructor(memory: ValueMemory) {
     this.#row = new ReusedRow(memory);
     this.#memory = memory;
-    this.#pool = pool;
   }
 
   rowOf(bytes: RowBytes, value: Uint8Array | undefined): Row {
@@ -75,9 +75,10 @@ export class ReusedRows implements RowMaker<Row> {
     return row;
   }
 
-  /** Returns the buffer to the pool. The caller must have asked for a row after the last one, which ends the validity of that row. */
-  finish(): void {
-    this.#pool.give(this.#buffer);
+  /** Leaves the buffer to the next scan. The caller must have asked for a row after the last one, which ends the validity of that row. */
+  recycle(): void {
+    const buffer = this.#buffer;
+    if (buffer.length > 0 && buffer.length <= SPARE_BYTES_MAX) this.#memory.spare = buffer;
     this.#buffer = EMPTY;
     this.#view = EMPTY;
   }
@@ -95,8 +96,17 @@ export class ReusedRows implements RowMaker<Row> {
   }
 
   #resize(length: number): void {
-    // An outgrown buffer does not return to the pool, where a cursor could take it while the user still has a view of it.
-    if (length > this.#buffer.length) this.#buffer = this.#pool.take(length);
-    this.#view = this.#buffer.subarray(0, length);
+    if (length > this.#buffer.length) this.#buffer = this.#largerBuffer(length);
+    this.#view = length === this.#buffer.length ? this.#buffer : this.#buffer.subarray(0, length);
+  }
+
+  #largerBuffer(length: number): Uint8Array {
+    const memory = this.#memory;
+    const { spare } = memory;
+    if (spare === undefined || spare.length < length) {
+      return memory.fresh(Math.max(length, 2 * this.#buffer.length));
+    }
+    memory.spare = undefined;
+    return spare;
   }
 }

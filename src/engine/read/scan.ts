@@ -232,9 +232,10 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
     this.#hold.release();
   }
 
-  /** Answers a request for a row after the scan has ended. The previous row is no longer valid then, so its memory is free. */
+  /** Answers a request for a row after the scan has ended. */
   #afterEnd(): undefined {
-    this.#reused?.finish();
+    // Programs for release 880dfc0 may use the last row of a scan that ran out of rows, but not of one that reached its limit.
+    if (this.#left === 0) this.#reused?.recycle();
     if (this.#failure !== undefined) throw this.#hold.reasonOf('scan on', this.#failure.error);
     return undefined;
   }
@@ -294,3 +295,9 @@ class RowIterator implements IterableIterator<Row, void, void> {
     return this;
   }
 }
+
+// From Node 22 on, the common prototype of all built-in iterators has helpers such as `map` and `toArray`.
+Object.setPrototypeOf(
+  RowIterator.prototype,
+  Object.getPrototypeOf(Object.getPrototypeOf([].values())) as object,
+);

@@ -27,6 +27,8 @@ export const ROW_BALLAST_WORDS = BALLAST_WORDS / 2;
 export class ValueMemory {
   /** The latest ballast array. It is never read. */
   ballast: undefined[];
+  /** A buffer that one scan with `reuse: true` has left for the next (reused-row.ts). */
+  spare: Uint8Array | undefined;
   /** Bytes handed out since the last ballast. */
   #bytes: number;
   readonly #ballastWords: number;
@@ -38,6 +40,7 @@ export class ValueMemory {
     this.#largeBallastWords = ballastWords ?? LARGE_BALLAST_WORDS;
     this.#bytes = 0;
     this.ballast = [];
+    this.spare = undefined;
   }
 
   /** A copy of a byte range, owned by the receiver. */

@@ -235,8 +235,7 @@ export class Reader {
       const { epoch, tree } = this.#follower;
       const control = this.#control;
       const hold = new EpochHold(state, cursor, this.#holds, epoch, control, () => this.#end());
-      const { buffers } = this.#follower.blockCache;
-      const reused = options.reuse === true ? new ReusedRows(this.#rowMemory, buffers) : undefined;
+      const reused = options.reuse === true ? new ReusedRows(this.#rowMemory) : undefined;
       return new Scan(cursor, plan, tree.valueLog, this.#rowMemory, this.#env.clock, hold, reused);
     } catch (error) {
       throw reasonOf(this.#control, 'scan', error);

@@ -80,6 +80,21 @@ describe('rows whose memory is used again', () => {
     expect({ key: row?.key, value }).toEqual(expected);
   });
 
+  it.each([{}, { limit: 10 }])('do no harm after the end of their scan (%j)', async (options) => {
+    const db = await openRows();
+    let last: Uint8Array = new Uint8Array(0);
+    for (const { value } of db.scan({ ...options, prefix: 'key11', reuse: true })) last = value;
+    const expected = rowsOf(db.scan({ reverse: true }));
+    rowsOf(db.scan({ reuse: true }));
+    if (!('limit' in options)) expect(text(last)).toBe(text(db.get('key119')));
+    // A late write to the value must not reach the blocks of another scan.
+    const other = db.scan({ reverse: true });
+    const first = other.take(1);
+    new Uint8Array(last.buffer).fill(7);
+    expect(rowsOf([...first, ...other])).toEqual(expected);
+    await db.close();
+  });
+
   it('can be overwritten by the caller without harm to the database', async () => {
     const db = await openRows();
     await db.put('key300', 'in the memtable'.repeat(9));
