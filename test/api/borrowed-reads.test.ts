@@ -89,7 +89,9 @@ describe.each(PLACES)('out of %s', (_, isFlushed, options) => {
     const typed = { keyEncoding: 'utf8', valueEncoding: 'utf8' } as const;
     const expected = LENGTHS.map((length) => `row ${length}=${jsonOf(length)}`).sort();
     const isExpected = (rows: Iterable<Row<string, string>>): boolean =>
-      `${Array.from(rows, ({ key, value }) => `${key}=${value}`).sort()}` === `${expected}`;
+      Array.from(rows, ({ key, value }) => `${key}=${value}`)
+        .sort()
+        .join() === expected.join();
     const range = { ...typed, prefix: 'row' };
     using transaction = db.begin();
     const awaited = [];

@@ -144,7 +144,7 @@ describe('full disks on all stores', () => {
     const world = new FaultWorld(11, 0, { ...SMALL_LOG, engine: { memtableBytes: 8 * MIB } });
     const client = await world.start();
     const keys = Array.from({ length: 8 }, (_, i) => `row/${i}`);
-    const value = new Uint8Array(512 * KIB);
+    const value = new Uint8Array(512 * KIB).map(() => random.below(256));
     for (const key of keys) await world.settled(client.put(key, value));
     for (const id of IDS) world.store(id).die({ kind: 'kill' });
     for (const id of IDS) leaveRoom(world, id, 256 * KIB);
