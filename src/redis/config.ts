@@ -169,6 +169,10 @@ export class GatewayConfig {
     return found;
   }
 
+  isMutable(name: string): boolean {
+    return this.#settings.get(name)?.set !== undefined;
+  }
+
   /** Sets all or none. Returns the text of an error, without its code. */
   setAll(pairs: readonly (readonly [name: string, value: string])[]): string | undefined {
     const names = new Set<string>();

@@ -18,6 +18,7 @@ import type { DataCommand } from './command.js';
 import { commandTable, missingCommands } from './commands/all-commands.js';
 import type { CommandTable } from './command-table.js';
 import type { GatewayConfig } from './config.js';
+import { GatewayGroup, type GroupOptions } from './group/gateway-group.js';
 import { GatewayCounters, gatewayStats } from './stats/counters.js';
 import { shown, storeError, unsupportedCommand } from './protocol/error-text.js';
 import { FailureLog } from './stats/failure-log.js';
@@ -60,6 +61,8 @@ export interface GatewayOptions {
   readonly facts: ServerFacts;
   /** Without them, scripts are refused. */
   readonly scriptTools?: ScriptTools;
+  /** Without it, the gateway shares no settings, scripts or cursors with other gateways. */
+  readonly group?: GroupOptions | undefined;
   /** SHUTDOWN was called. */
   readonly onShutdown: () => void;
 }
@@ -83,6 +86,7 @@ export class Gateway implements SessionHost, QuickGetHost {
   readonly waitLines: WaitQueues;
   readonly bodies: ClosureRunner;
   readonly blocked: BlockedClients;
+  readonly group: GatewayGroup | undefined;
   readonly names: NameCache;
   readonly outputBudget: OutputBudget;
   readonly clientMemory: ClientMemory;
@@ -151,6 +155,7 @@ export class Gateway implements SessionHost, QuickGetHost {
     const isQuick = get !== undefined && options.backend.find !== undefined;
     this.quickGet = isQuick ? new QuickGet(this, get) : undefined;
     this.runId = hexDigits(options.random, RUN_ID_DIGITS);
+    this.group = options.group && new GatewayGroup(this, options.log, options.group);
     this.startedMs = options.clock.nowMs();
     this.randomFraction = () => options.random.u32() / 4_294_967_296;
     this.#log = options.log;
@@ -396,9 +401,14 @@ export class Gateway implements SessionHost, QuickGetHost {
   // Periodic work.
 
   start(): void {
+    this.group?.start();
+    this.#tickLater();
+  }
+
+  #tickLater(): void {
     this.#timer = this.clock.setTimer(TICK_MS, () => {
       this.#tick();
-      if (!this.#isClosing) this.start();
+      if (!this.#isClosing) this.#tickLater();
     });
   }
 
@@ -463,6 +473,7 @@ export class Gateway implements SessionHost, QuickGetHost {
     this.scripts?.engine.slow.close();
     this.#timer?.cancel();
     this.#reaper.stop();
+    this.group?.stop();
     // What clients have sent is answered before they go.
     this.pause.end();
     for (const session of this.#sessions.values()) session.finish();

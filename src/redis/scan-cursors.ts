@@ -80,6 +80,22 @@ export class ScanCursors implements CursorStore {
     return cursor.key;
   }
 
+  /** Like `find`, but does not count as a use of the cursor. */
+  keyOf(number: number): Uint8Array | undefined {
+    return this.#cursor(number)?.key;
+  }
+
+  /** Adds a cursor that another gateway has handed out. `key` is not copied. */
+  adopt(number: number, key: Uint8Array): void {
+    if (this.#cursor(number) !== undefined) return;
+    this.#makeRoom(2 * key.length);
+    // The key may already have a number here, so the entry gets a name that no key has.
+    const cursor = { number, key, name: `\u0100${number}`, before: 0, users: 1, kind: this.#going };
+    this.#going.set(number, cursor);
+    this.#byName.set(cursor.name, cursor);
+    this.#bytes += 2 * key.length;
+  }
+
   #cursor(number: number): Cursor | undefined {
     return this.#going.get(number) ?? this.#begun.get(number) ?? this.#done.get(number);
   }

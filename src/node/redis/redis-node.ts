@@ -253,6 +253,7 @@ export class RedisNode {
     const options = this.#options;
     return new Gateway({
       backend: this.#store.backend,
+      group: this.#store.group,
       commands: DATA_COMMANDS,
       scriptTools: SCRIPT_TOOLS,
       clock: this.#env.clock,

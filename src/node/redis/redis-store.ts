@@ -8,12 +8,16 @@ import type { createNodeEnv } from '../../env/node-env.js';
 import type { Backend } from '../../redis/backend.js';
 import { totalKeysOf } from '../../redis/keyspace/key-counts.js';
 import { ClusterBackend } from '../../redis/backend/cluster/cluster-backend.js';
+import { GatewayLink } from '../../redis/backend/relay/gateway-link.js';
+import type { GroupOptions } from '../../redis/group/gateway-group.js';
 import { type ClusterFlags, credentialsOf, seedAddressesOf } from '../../client/connect-to.js';
 import { openEmbeddedBackend } from '../../redis/backend/embedded/embedded-backend.js';
 import { loadOptions } from '../../api/open-workdir.js';
 
 export interface RedisStore {
   readonly backend: Backend;
+  /** Present on a cluster. */
+  readonly group?: GroupOptions;
   /** The main storage metrics, for the INFO command. */
   figures(): ReadonlyMap<string, string | number>;
   /** All storage metrics, for /debug/vars. */
@@ -91,6 +95,7 @@ export async function openClusterStore(env: NodeEnv, place: ClusterFlags): Promi
   const backend = new ClusterBackend(env, cluster);
   return {
     backend,
+    group: { link: new GatewayLink(env, cluster), cursors: backend.cursors },
     figures: () => new Map([['cluster', place.cluster ?? '']]),
     stats: () => ({}),
     keyCount: () => totalKeysOf(backend),

@@ -4,13 +4,13 @@ import { OK, RedisError, type Reply, ReplyMap } from '../protocol/reply.js';
 import { helpReply, type Subcommands, subcommand } from './arguments.js';
 import { sessionCommand } from './session-command.js';
 
-type Run = (client: Client, args: readonly Buffer[]) => Reply;
+type Run = (client: Client, args: readonly Buffer[]) => Reply | Promise<Reply>;
 
 function get(client: Client, args: readonly Buffer[]): Reply {
   return new ReplyMap(client.server.config.matching(args.slice(2)));
 }
 
-function set(client: Client, args: readonly Buffer[]): Reply {
+function set({ server }: Client, args: readonly Buffer[]): Reply | Promise<Reply> {
   if (args.length % 2 === 1) {
     return new RedisError("ERR wrong number of arguments for 'config|set' command");
   }
@@ -19,7 +19,8 @@ function set(client: Client, args: readonly Buffer[]): Reply {
     const name = (args[i] as Buffer).toString().toLowerCase();
     pairs.push([name, (args[i + 1] as Buffer).toString()]);
   }
-  const problem = client.server.config.setAll(pairs);
+  const problem = (server.group?.settings ?? server.config).setAll(pairs);
+  if (problem instanceof Promise) return problem.then(() => OK);
   return problem === undefined ? OK : new RedisError(`ERR ${problem}`);
 }
 

@@ -58,9 +58,11 @@ export const TRANSACTION_COMMANDS: readonly SessionCommand[] = [
       exec,
     ),
     // Later commands may run while the transaction waits for the disk, unless it contains a session command such as SELECT or
-    // SUBSCRIBE. Those take effect only when EXEC is answered.
+    // SUBSCRIBE. Those take effect only when EXEC is answered, as SCRIPT does on other gateways.
     isPassable: ({ transaction }) =>
-      !transaction.queued.some(({ entry }) => entry.command.kind === 'session'),
+      !transaction.queued.some(
+        ({ entry }) => entry.command.kind === 'session' || entry.name === 'script',
+      ),
   },
   sessionCommand(
     'discard',

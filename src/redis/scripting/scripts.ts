@@ -71,6 +71,12 @@ export class Scripts implements ScriptMetrics {
     return script;
   }
 
+  /** Adds a script that another gateway has loaded. It is compiled when it first runs. */
+  adopt(text: Buffer): void {
+    const sha = this.#tools.sha1(text);
+    if (this.#use(sha) === undefined) this.#loaded.add(parseScript(sha, text));
+  }
+
   flush(): void {
     this.#loaded.clear();
     this.#evaluated.clear();

@@ -10,6 +10,7 @@ import type { ClientPause } from './client-pause.js';
 import type { CommandSpec, DataCommand } from '../command.js';
 import type { CommandTable, TableEntry } from '../command-table.js';
 import type { GatewayConfig } from '../config.js';
+import type { GatewayGroup } from '../group/gateway-group.js';
 import type { GatewayCounters } from '../stats/counters.js';
 import type { Broker } from '../push/broker.js';
 import type { Subscriber } from '../push/channels.js';
@@ -146,6 +147,8 @@ export interface Server {
   readonly monitors: Monitors;
   readonly tracking: Tracking;
   readonly blocked: BlockedClients;
+  /** What this gateway shares with the other gateways of its cluster. Undefined on a workdir. */
+  readonly group: GatewayGroup | undefined;
   /** Makes everything acknowledged so far durable. */
   save(): Promise<void>;
   /** Shuts the server down, as a termination signal would. */

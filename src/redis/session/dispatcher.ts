@@ -212,7 +212,11 @@ export class Dispatcher {
     } catch (error) {
       reply = this.#server.errorReply(error);
     }
-    if (!(reply instanceof Promise)) this.#replies.answer(reply, entry);
+    const { group } = this.#server;
+    if (group?.isShared(entry.name) === true) {
+      const shared = Promise.resolve(reply).then((own) => group.share(entry.name, args, own));
+      this.#waitFor(shared, entry);
+    } else if (!(reply instanceof Promise)) this.#replies.answer(reply, entry);
     // A command over all keys runs beside later commands, and could be overtaken by them when it has to start again.
     else if (command.kind === 'keyspace') this.#waitFor(reply, entry);
     else this.#replies.promise(reply, entry, heldBytesOf(args));

@@ -112,15 +112,20 @@ class Run {
   }
 
   rest(replies: Reply[]): Reply | Promise<Reply> {
+    const { group } = this.#client.server;
     let hasPromise = false;
     const all = this.#queued.map(({ entry, args }, i): Reply | Promise<Reply> => {
       const reply =
         entry.command.kind === 'session'
           ? this.#session(entry.command, args)
           : (replies[i] as Reply);
-      if (reply instanceof Promise) hasPromise = true;
-      else this.#host.onQueuedExecuted(entry, reply);
-      return reply;
+      if (!(reply instanceof Promise)) this.#host.onQueuedExecuted(entry, reply);
+      const shared =
+        reply instanceof Promise || group === undefined
+          ? reply
+          : group.share(entry.name, args, reply);
+      if (shared instanceof Promise) hasPromise = true;
+      return shared;
     });
     return hasPromise ? Promise.all(all.map((one) => Promise.resolve(one))) : (all as Reply[]);
   }

@@ -12,5 +12,5 @@ export const HOLD_END = 8;
 export const HOLD_PAUSE = 16;
 /** A blocking command has no reply yet. */
 export const HOLD_BLOCKED = 32;
-/** The next command waits until its rows have been fetched from a slow disk. */
+/** The next command waits for a fetch: of its rows from a slow disk, or of what another gateway has shared. */
 export const HOLD_DISK = 64;

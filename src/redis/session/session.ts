@@ -68,6 +68,8 @@ export class Session
   isClosed: boolean;
   /** A copy of the command that waits for the end of CLIENT PAUSE, or for the disk. */
   #postponed: Buffer[] | undefined;
+  /** The postponed command, if the shared state that it needs has been requested. */
+  #prepared: Buffer[] | undefined;
   /** The rows that were fetched for the postponed command. */
   #prefetched: Prefetch | undefined;
   /** The approximate wall time in milliseconds at which all output was sent and the socket was half-closed, or 0 before that. */
@@ -101,6 +103,7 @@ export class Session
     this.#isEnded = false;
     this.isClosed = false;
     this.#postponed = undefined;
+    this.#prepared = undefined;
     this.#prefetched = undefined;
     this.endedMs = 0;
     this.#greet();
@@ -198,12 +201,13 @@ export class Session
 
   #takeCommands(): void {
     const reader = this.#reader;
-    const { writer, backend } = this.server;
+    const { writer, backend, group } = this.server;
     while (this.#holds === 0) {
       if (this.#postponed === undefined && this.#queue.length === 0) this.#takeGets();
       const args = this.#postponed ?? reader.next();
       if (args === undefined) break;
       if (this.#maybePostpone(args)) break;
+      if (group !== undefined && this.#maybePrepare(args)) break;
       const prefetched = this.#prefetched;
       if (prefetched === undefined && backend.isDiskSlow === true && this.#maybePrefetch(args))
         break;
@@ -262,6 +266,20 @@ export class Session
       },
       (error: unknown) => this.#onDefect(error),
     );
+    return true;
+  }
+
+  /** Postpones the command if it needs a script, a cursor or settings from another gateway. */
+  #maybePrepare(args: Buffer[]): boolean {
+    const isPrepared = args === this.#prepared;
+    this.#prepared = undefined;
+    if (isPrepared || !this.isAuthenticated) return false;
+    const { group, table } = this.server;
+    const ready = group?.prepare(table.find(args[0] as Buffer)?.name ?? '', args);
+    if (ready === undefined) return false;
+    this.#postponed = this.#prepared = ownArguments(args);
+    this.#holds |= HOLD_DISK;
+    void ready.then(() => this.releaseSoon(HOLD_DISK));
     return true;
   }
 

@@ -53,6 +53,7 @@ export class ClusterBackend implements Backend {
   readonly hasMonotonicTime = true;
   readonly lookups: Lookups;
   readonly relay: ClusterRelay;
+  readonly cursors: ScanCursors;
   hasFailed: boolean;
   clears: number;
   readonly #host: BatchHost;
@@ -69,6 +70,7 @@ export class ClusterBackend implements Backend {
     this.lookups = { hits: 0, misses: 0 };
     this.hasFailed = false;
     this.clears = 0;
+    this.cursors = new ScanCursors(random.u32() / 2 ** 32);
     this.#host = {
       calls,
       clock,
@@ -76,7 +78,7 @@ export class ClusterBackend implements Backend {
       reader: new ClusterReader(calls),
       readLimits: readLimitsOf(env.host.memory ?? AMPLE_MEMORY),
       snapshots: new SharedSnapshots(calls),
-      cursors: new ScanCursors(random.u32() / 2 ** 32),
+      cursors: this.cursors,
       onAnswered: ({ hits, misses, changes }: ClusterView) => {
         if (changes.cleared !== 0) this.clears++;
         this.lookups.hits += hits;

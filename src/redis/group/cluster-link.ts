@@ -1,0 +1,33 @@
+/** The services of a cluster that its gateways use to act as one server. backend/relay/gateway-link.ts implements them. */
+
+export interface ListedRow {
+  /** The rest of the name after the prefix. */
+  readonly name: string;
+  readonly value: Uint8Array;
+  /** The remaining time to live. */
+  readonly leftMs: number;
+}
+
+/**
+ * Named rows that all gateways of a cluster can read and write. Redis clients cannot see them, and backups do not contain them.
+ * Every method is linearizable, and rejects with a NokvError as a read or write of the cluster does.
+ */
+export interface SharedRows {
+  get(names: readonly string[]): Promise<(Uint8Array | undefined)[]>;
+  put(name: string, value: Uint8Array, ttlMs: number): Promise<void>;
+  /** Writes a row without a TTL, if its value is `before`. An undefined `before` requires an absent row. Returns false otherwise. */
+  replace(name: string, before: Uint8Array | undefined, after: Uint8Array): Promise<boolean>;
+  /** Returns the first 1,000 rows whose names begin with the prefix. */
+  list(prefix: string): Promise<ListedRow[]>;
+  /** Deletes the rows whose names begin with the prefix, in several steps if there are many. */
+  clear(prefix: string): Promise<void>;
+}
+
+export interface ClusterLink {
+  /** The calls of these rows queue with the commands of clients, and have the same timeout. */
+  readonly rows: SharedRows;
+  /** The same rows for background work. These calls do not queue behind commands, and time out after two seconds. */
+  readonly urgentRows: SharedRows;
+  /** Resolves to true if any region answers a read. It never rejects. */
+  canServe(): Promise<boolean>;
+}
