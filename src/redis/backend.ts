@@ -49,6 +49,10 @@ export interface View {
   onCommand?(flags: readonly string[]): void;
   /** The maximum number of rows that one closure may write, if the backend has such a limit. */
   readonly writeRowsMax?: number;
+  /** True while the workdir's format or the cluster version allows only the layouts that release 880dfc0 knows. */
+  readonly hasOldFormat?: boolean;
+  /** True if closures run strictly one after another, so that none can commit with an earlier time than this one has seen. */
+  readonly isExclusive?: boolean;
   get(key: Uint8Array): StoredValue | undefined;
   /** Like `get`, but returns only the value and avoids a copy. For commands that just reply with the value. */
   borrow?(key: Uint8Array): Uint8Array | BorrowedBytes | undefined;

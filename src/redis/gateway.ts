@@ -19,6 +19,7 @@ import { commandTable, missingCommands } from './commands/all-commands.js';
 import type { CommandTable } from './command-table.js';
 import type { GatewayConfig } from './config.js';
 import { GatewayGroup, type GroupOptions } from './group/gateway-group.js';
+import { FieldExpirer } from './field-expirer.js';
 import { GatewayCounters, gatewayStats } from './stats/counters.js';
 import { shown, storeError, unsupportedCommand } from './protocol/error-text.js';
 import { FailureLog } from './stats/failure-log.js';
@@ -102,6 +103,7 @@ export class Gateway implements SessionHost, QuickGetHost {
   readonly #log: Log;
   readonly #failures: FailureLog;
   readonly #reaper: Reaper;
+  readonly #fieldExpirer: FieldExpirer;
   readonly #onShutdown: () => void;
   readonly #sessions: Map<number, Session>;
   /** The sessions that have replies to send. */
@@ -161,6 +163,7 @@ export class Gateway implements SessionHost, QuickGetHost {
     this.#log = options.log;
     this.#failures = new FailureLog(options.clock, options.log);
     this.#reaper = new Reaper(options.backend, options.clock, options.log);
+    this.#fieldExpirer = new FieldExpirer(this, options.log, () => this.#mayExpire());
     this.#onShutdown = options.onShutdown;
     this.#sessions = new Map();
     this.#drained = [];
@@ -412,9 +415,14 @@ export class Gateway implements SessionHost, QuickGetHost {
     });
   }
 
+  /** CLIENT PAUSE promises that the data does not change, so expiry and cleanup pause too. */
+  #mayExpire(): boolean {
+    return this.config.isExpiryActive && this.pause.mode === 'none' && !this.#isClosing;
+  }
+
   #tick(): void {
-    // CLIENT PAUSE promises that the data does not change, so expiry and cleanup pause too.
-    if (this.config.isExpiryActive && !this.#isExpiring && this.pause.mode === 'none') {
+    this.#fieldExpirer.wake();
+    if (this.#mayExpire() && !this.#isExpiring) {
       this.#isExpiring = true;
       void this.#expire().finally(() => {
         this.#isExpiring = false;

@@ -14,7 +14,12 @@ import { ClusterBackend } from '../../src/redis/backend/cluster/cluster-backend.
 import { elementKey } from '../../src/redis/keyspace/element-keys.js';
 import { encodeHead } from '../../src/redis/keyspace/head.js';
 import { Reaper } from '../../src/redis/keyspace/reaper.js';
-import { ELEMENT_ROWS, OWNER_ROWS, STAGING_ROWS } from '../../src/redis/keyspace/row-keys.js';
+import {
+  ELEMENT_ROWS,
+  FIELD_DUE_ROWS,
+  OWNER_ROWS,
+  STAGING_ROWS,
+} from '../../src/redis/keyspace/row-keys.js';
 import { WRITE_BYTES_MAX } from '../../src/rpc/messages/kv.js';
 import { SeedHooks } from '../../src/sim/hooks.js';
 import { intercept, text } from '../client/intercept.js';
@@ -306,4 +311,18 @@ it('changes nothing if a value or an element does not fit into a write, unless i
     tooLarge: 2,
   });
   expect([left(), await rows()]).toEqual([['0:u:large', '0:u:list'], ['u:small=1']]);
+});
+
+it('restores the expiry of hash fields, and the row that schedules it', async () => {
+  const { redis, undo, mark, count } = await stage([]);
+  await redis(0, 'HSET', 'u:h', 'a', '1', 'b', '2');
+  await redis(0, 'HPEXPIREAT', 'u:h', String(2 ** 42), 'FIELDS', '1', 'a');
+  const asOf = await mark();
+  await redis(0, 'HPERSIST', 'u:h', 'FIELDS', '1', 'a');
+  expect(await count(FIELD_DUE_ROWS)).toBe(0);
+  expect(await undo('u:', { asOf })).toMatchObject({ restored: 1 });
+  expect(await redis(0, 'HPEXPIRETIME', 'u:h', 'FIELDS', '2', 'a', 'b')).toBe(
+    `array ${2 ** 42} -1`,
+  );
+  expect(await count(FIELD_DUE_ROWS)).toBe(1);
 });

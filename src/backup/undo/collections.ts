@@ -19,6 +19,7 @@ import {
 import { encodeHead, HEAD_BYTES_MIN, typeOfValue } from '../../redis/keyspace/head.js';
 import { dueKey, ownerKey, ownerValue } from '../../redis/keyspace/ownership.js';
 import { SECTION_BYTES, STAGING_ROWS } from '../../redis/keyspace/row-keys.js';
+import { fieldDueKeyOf } from '../../redis/types/table/table-body.js';
 import {
   type Condition,
   type FoundValue,
@@ -140,8 +141,11 @@ export class CollectionCopy {
   /** Returns the operations that make the copy the value of a key. `owner` is the key as an owner row names it. */
   publication(family: number, key: Uint8Array, owner: Uint8Array): RowOperation[] {
     const { value, expiresAt } = this.#head;
+    const head = withId(value, HEAD_BYTES_MIN, this.#id);
+    const fieldDue = fieldDueKeyOf(head, this.#calls.nowMs);
     return [
-      putOf(family, key, withId(value, HEAD_BYTES_MIN, this.#id), expiresAt),
+      putOf(family, key, head, expiresAt),
+      ...(fieldDue === undefined ? [] : [putOf(FAMILY_DEFAULT, fieldDue, NOTHING)]),
       putOf(FAMILY_DEFAULT, ownerKey(this.#id), ownerValue(owner)),
       ...(expiresAt === 0 ? [] : [checkAt(expiresAt, this.#id)]),
       ...(this.isStaged ? [this.#unstaging] : []),

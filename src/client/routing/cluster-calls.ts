@@ -143,6 +143,11 @@ export class ClusterCalls {
     return this.#nodes.record.bannedStores.length;
   }
 
+  /** The cluster version, as the nodes have last reported it. */
+  get clusterVersion(): number {
+    return this.#nodes.record.version;
+  }
+
   /** True if the cluster has several regions. A snapshot that is valid in all of them must then come from PD. */
   get isSplit(): boolean {
     return this.#nodes.routes.isSplit;

@@ -18,6 +18,8 @@ export const FORMAT_OPEN_RANGES = 4;
 export const FORMAT_REDIS_TYPES = 4;
 /** The first format with compressed value-log records. No write raises a workdir to it: only its owner or the cluster version does. */
 export const FORMAT_COMPRESSED_VALUES = 5;
+/** The first format with the Redis layouts for features after Redis 7.0, such as hash field expiry. No write raises a workdir to it. */
+export const FORMAT_REDIS_7_4 = 5;
 
 /** The `admit` methods throw IoError or ReadOnlyError when the format cannot be raised; the write has had no effect then. */
 export class FormatGate {

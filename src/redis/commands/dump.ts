@@ -2,16 +2,18 @@
 import { MIB } from '../../base/limits.js';
 import { COUNT_VALUES, NO_EXPIRY } from '../backend.js';
 import type { KeyCommand } from '../command.js';
+import { Collection } from '../keyspace/collection.js';
 import { EVENT_GENERIC } from '../keyspace/events.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { check, isKnownVersion, RdbError } from '../rdb/format.js';
-import { type Item, itemBytes } from '../rdb/items.js';
+import { isExpiringField, type Item, itemBytes } from '../rdb/items.js';
 import { itemsOf, openPayload, type Payload, sealPayload } from '../rdb/payload.js';
 import { RdbOutput } from '../rdb/rdb-output.js';
 import { storeItems } from '../rdb/store-items.js';
 import { writeValue } from '../rdb/write-value.js';
 import { OK, RedisError, type Reply } from '../protocol/reply.js';
 import { NameSet } from '../types/table/member-ref.js';
+import { MemberTable, requireFieldExpiry } from '../types/table/member-table.js';
 import { GROW, keyCommand, ONE_KEY, READ } from './command-specs.js';
 import { arg, isWord, positionArg, STRING_BYTES_MAX, SYNTAX_ERROR } from './data-arguments.js';
 import { goneAfter } from './expiry-time.js';
@@ -38,6 +40,9 @@ class DumpOutput extends RdbOutput {
 function dump(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const value = valueOf(keyspace, arg(args, 1));
   if (value === undefined) return null;
+  // RESTORE refuses a hash without fields.
+  if (value instanceof Collection && value.type === 'hash' && new MemberTable(value).size === 0)
+    return null;
   const output = new DumpOutput();
   writeValue(output, value);
   return sealPayload(output);
@@ -75,7 +80,7 @@ function restore(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const ttl = positionArg(args, 2);
   if (ttl < 0) throw new RedisError('ERR Invalid TTL value, must be >= 0');
   const lastMs = isAbsolute ? ttl : keyspace.nowMs + ttl;
-  const payload = checkedPayload(arg(args, 3));
+  const payload = checkedPayload(keyspace, arg(args, 3));
   const existed = keyspace.delete(key);
   if (ttl > 0 && lastMs <= keyspace.nowMs) {
     if (existed) keyspace.notify(EVENT_GENERIC, 'del', key);
@@ -87,25 +92,27 @@ function restore(keyspace: Keyspace, args: readonly Buffer[]): Reply {
     portion.push(item as Item);
   }
   storeItems(keyspace, key, portion, ttl === 0 ? NO_EXPIRY : goneAfter(lastMs));
-  keyspace.notify(EVENT_GENERIC, 'restore', key);
+  // All fields of a hash may have expired.
+  if (keyspace.has(key)) keyspace.notify(EVENT_GENERIC, 'restore', key);
+  else if (existed) keyspace.notify(EVENT_GENERIC, 'del', key);
   return OK;
 }
 
 /** Validates the whole payload before anything is written. @throws RedisError */
-function checkedPayload(bytes: Buffer): Payload {
+function checkedPayload(keyspace: Keyspace, bytes: Buffer): Payload {
   const payload = openPayload(bytes);
   if (payload === undefined || !isKnownVersion(payload.version)) {
     throw new RedisError('ERR DUMP payload version or checksum are wrong');
   }
   try {
-    checkItems(payload);
+    checkItems(keyspace, payload);
   } catch (error) {
     throw error instanceof RdbError ? new RedisError('ERR Bad data format') : error;
   }
   return payload;
 }
 
-function checkItems(payload: Payload): void {
+function checkItems(keyspace: Keyspace, payload: Payload): void {
   const names = new NameSet();
   let count = 0;
   let bytes = 0;
@@ -113,6 +120,7 @@ function checkItems(payload: Payload): void {
     if (item.type === 'unsupported') {
       throw new RedisError(`ERR Bad data format: ${item.what} is not supported by nokv`);
     }
+    if (isExpiringField(item)) requireFieldExpiry(keyspace.view);
     bytes += itemBytes(item);
     if (++count > RESTORE_ELEMENTS_MAX || bytes > STRING_BYTES_MAX) throw TOO_LARGE;
     if (item.type !== 'stream' && 'name' in item)

@@ -18,15 +18,20 @@ const NX_AND_OTHERS = new RedisError(
 );
 const GT_AND_LT = new RedisError('ERR GT and LT options at the same time are not compatible');
 
+/** Returns the bit of the option NX, XX, GT or LT, and 0 for any other word. */
+export function conditionOf(word: Buffer): number {
+  if (isWord(word, 'nx')) return NX;
+  if (isWord(word, 'xx')) return XX;
+  if (isWord(word, 'gt')) return GT;
+  return isWord(word, 'lt') ? LT : 0;
+}
+
 function conditionsOf(args: readonly Buffer[]): number {
   let bits = 0;
   for (let i = 3; i < args.length; i++) {
-    const word = arg(args, i);
-    if (isWord(word, 'nx')) bits |= NX;
-    else if (isWord(word, 'xx')) bits |= XX;
-    else if (isWord(word, 'gt')) bits |= GT;
-    else if (isWord(word, 'lt')) bits |= LT;
-    else throw new RedisError(`ERR Unsupported option ${oneLine(word)}`);
+    const bit = conditionOf(arg(args, i));
+    if (bit === 0) throw new RedisError(`ERR Unsupported option ${oneLine(arg(args, i))}`);
+    bits |= bit;
   }
   if ((bits & NX) !== 0 && (bits & (XX | GT | LT)) !== 0) throw NX_AND_OTHERS;
   if ((bits & GT) !== 0 && (bits & LT) !== 0) throw GT_AND_LT;
@@ -39,7 +44,7 @@ function oneLine(word: Buffer): string {
 }
 
 /** True if the options (NX, XX, GT, LT) allow replacing the expiry `nowAt` with `at`. No expiry counts as infinitely late. */
-function isAllowed(bits: number, at: number, nowAt: number): boolean {
+export function isAllowed(bits: number, at: number, nowAt: number): boolean {
   const isSet = nowAt !== NO_EXPIRY;
   if ((bits & NX) !== 0 && isSet) return false;
   if ((bits & XX) !== 0 && !isSet) return false;

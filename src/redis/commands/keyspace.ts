@@ -89,7 +89,7 @@ function keyReply(row: Uint8Array | undefined): Reply {
  */
 function scan(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const before = cursorNumber(arg(args, 1));
-  const { pattern, count, type } = scanOptionsOf(args, 2);
+  const { pattern, count, type } = scanOptionsOf(args, 'keys');
   const { cursors } = keyspace.view;
   const place = cursors?.find(before);
   const after = place !== undefined && databaseOf(place) === keyspace.db ? place : undefined;

@@ -20,8 +20,8 @@ const NAMES: Readonly<Record<string, string>> = {
     'slowlog swapdb sync time',
   scripting: 'eval eval_ro evalsha evalsha_ro fcall fcall_ro function script',
   hash:
-    'hdel hexists hget hgetall hincrby hincrbyfloat hkeys hlen hmget hmset hrandfield hscan hset hsetnx ' +
-    'hstrlen hvals',
+    'hdel hexists hexpire hexpireat hexpiretime hget hgetall hincrby hincrbyfloat hkeys hlen hmget hmset ' +
+    'hpersist hpexpire hpexpireat hpexpiretime hpttl hrandfield hscan hset hsetnx hstrlen httl hvals',
   list:
     'blmove blmpop blpop brpop brpoplpush lindex linsert llen lmove lmpop lpop lpos lpush lpushx lrange ' +
     'lrem lset ltrim rpop rpoplpush rpush rpushx',

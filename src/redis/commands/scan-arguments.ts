@@ -21,24 +21,35 @@ export interface ScanOptions {
   readonly count: number;
   /** The argument of the TYPE option, which only SCAN takes. */
   readonly type: Uint8Array | undefined;
+  /** True for a hash, unless the option NOVALUES is given. */
+  readonly hasValues: boolean;
 }
 
-/** The options from argument `first` on: 2 for SCAN, 3 for the commands with a key. */
-export function scanOptionsOf(args: readonly Buffer[], first: 2 | 3): ScanOptions {
+/** Parses the options of a scan over `subject`. @throws RedisError */
+export function scanOptionsOf(
+  args: readonly Buffer[],
+  subject: 'keys' | 'hash' | 'set' | 'zset',
+): ScanOptions {
+  let hasValues = subject === 'hash';
   let pattern: Uint8Array | undefined;
   let count = COUNT_DEFAULT;
   let type: Uint8Array | undefined;
-  for (let i = first; i < args.length; i += 2) {
+  for (let i = subject === 'keys' ? 2 : 3; i < args.length; i++) {
     const word = arg(args, i);
+    if (isWord(word, 'novalues')) {
+      if (subject !== 'hash') throw new RedisError('ERR NOVALUES option can only be used in HSCAN');
+      hasValues = false;
+      continue;
+    }
     if (i + 1 === args.length) throw SYNTAX_ERROR;
     if (isWord(word, 'count')) {
-      count = positionArg(args, i + 1);
+      count = positionArg(args, ++i);
       if (count < 1) throw SYNTAX_ERROR;
-    } else if (isWord(word, 'match')) pattern = patternOf(arg(args, i + 1));
-    else if (isWord(word, 'type') && first === 2) type = arg(args, i + 1);
+    } else if (isWord(word, 'match')) pattern = patternOf(arg(args, ++i));
+    else if (isWord(word, 'type') && subject === 'keys') type = arg(args, ++i);
     else throw SYNTAX_ERROR;
   }
-  return { pattern, count, type };
+  return { pattern, count, type, hasValues };
 }
 
 /**

@@ -25,7 +25,7 @@ import {
   idOfHead,
 } from './head.js';
 import { ROW_BYTES } from './memory-guard.js';
-import { giveUpRows, moveDue, setOwner } from './ownership.js';
+import { fieldDueKey, giveUpRows, moveDue, setOwner } from './ownership.js';
 import { canWrite, expectWrites } from './write-limit.js';
 
 /** Bytes of any length, or a safe integer from 0 on. The rows of one tag use one of the two. */
@@ -78,6 +78,11 @@ export class Collection {
   /** True if the collection has not been saved yet. */
   get isNew(): boolean {
     return this.#head === undefined;
+  }
+
+  /** See Keyspace.nowMs. */
+  get nowMs(): number {
+    return this.#host.view.nowMs;
   }
 
   /** Rows are fetched from a cluster, so it pays to `prefetch` them. */
@@ -154,6 +159,14 @@ export class Collection {
     this.#host.writes++;
     this.#host.onRow(0);
     this.#host.view.deleteRow(elementKey(this.#id, tag, name));
+  }
+
+  /** Moves the field due row (ownership.ts) when the earliest expiry of a hash's fields changes. Either time may be NO_EXPIRY. */
+  moveFieldDue(before: number, after: number): void {
+    const id = this.#id;
+    if (id === undefined || before === after) return;
+    if (before !== NO_EXPIRY) this.#host.view.deleteRow(fieldDueKey(before, id));
+    if (after !== NO_EXPIRY) this.#host.view.putRow(fieldDueKey(after, id), NO_BODY);
   }
 
   /** Deletes all rows in constant time. The reaper removes them later. */

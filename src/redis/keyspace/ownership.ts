@@ -2,13 +2,14 @@
  * Records which key owns the rows of a collection. Deleting a key never touches these rows: the reaper (reaper.ts) deletes them
  * once their owner no longer refers to them. See docs/internals/redis-storage.md.
  *
- *   owner row   id -> 'k', row key of the owner; an empty value means that the rows were released
- *   due row     u64 time, id -> empty. It is only a hint that tells the reaper when to check the collection
+ *   owner row       id -> 'k', row key of the owner; an empty value means that the rows were released
+ *   due row         u64 time, id -> empty. It is only a hint that tells the reaper when to check the collection
+ *   field due row   u64 time, id -> empty. It tells field-expirer.ts when the first field of a hash expires
  */
 import { pooledBytes } from '../../base/pooled-bytes.js';
 import { NO_EXPIRY, type View } from '../backend.js';
 import { ID_BYTES } from './element-keys.js';
-import { DUE_ROWS, OWNER_ROWS, SECTION_BYTES } from './row-keys.js';
+import { DUE_ROWS, FIELD_DUE_ROWS, OWNER_ROWS, SECTION_BYTES } from './row-keys.js';
 
 const NOTHING = new Uint8Array(0);
 const OWNED = Uint8Array.of(0x6b);
@@ -19,14 +20,23 @@ export function ownerKey(id: Uint8Array): Uint8Array {
 
 /** Builds the key of a due row. Without an id, it is the lower bound of all due rows of that time. */
 export function dueKey(atMs: number, id: Uint8Array = NOTHING): Uint8Array {
+  return timedKey(DUE_ROWS.start, atMs, id);
+}
+
+/** Like `dueKey`, for a field due row. */
+export function fieldDueKey(atMs: number, id: Uint8Array = NOTHING): Uint8Array {
+  return timedKey(FIELD_DUE_ROWS.start, atMs, id);
+}
+
+function timedKey(section: Uint8Array, atMs: number, id: Uint8Array): Uint8Array {
   const key = pooledBytes(SECTION_BYTES + 8 + id.length);
-  key.set(DUE_ROWS.start);
+  key.set(section);
   key.writeBigUInt64BE(BigInt(Math.min(atMs, Number.MAX_SAFE_INTEGER)), SECTION_BYTES);
   key.set(id, SECTION_BYTES + 8);
   return key;
 }
 
-/** The id in the key of an owner row or a due row. */
+/** The id in the key of an owner row, a due row or a field due row. */
 export function idOfRow(key: Uint8Array): Uint8Array {
   return key.subarray(-ID_BYTES);
 }

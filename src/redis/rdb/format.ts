@@ -2,6 +2,8 @@
 
 /** The RDB version of Redis 7.0. */
 export const VERSION_WRITTEN = 10;
+/** The RDB version of Redis 7.4, which only a hash with expiring fields needs. */
+export const FIELD_EXPIRY_VERSION = 12;
 /** The RDB version of Redis 8.8. */
 const REDIS_VERSION_MAX = 14;
 /** The RDB version of Valkey 9.0. From type 22 on, Valkey and Redis give the same numbers different meanings. */

@@ -51,11 +51,19 @@ export interface StreamPendingItem {
 export type StreamItem =
   StreamEntryItem | StreamStateItem | StreamGroupItem | StreamConsumerItem | StreamPendingItem;
 
+export interface FieldItem {
+  readonly type: 'hash';
+  readonly name: Uint8Array;
+  readonly value: Uint8Array;
+  /** The last Unix millisecond in which the field exists, if it expires. */
+  readonly lastMs?: number;
+}
+
 export type Item =
   | { readonly type: 'string'; readonly value: Uint8Array }
   | { readonly type: 'list'; readonly value: Uint8Array }
   | { readonly type: 'set'; readonly name: Uint8Array }
-  | { readonly type: 'hash'; readonly name: Uint8Array; readonly value: Uint8Array }
+  | FieldItem
   | { readonly type: 'zset'; readonly name: Uint8Array; readonly score: number }
   | StreamItem;
 
@@ -69,6 +77,10 @@ export interface Unsupported {
 export function itemBytes(item: Item): number {
   if ('strings' in item) return item.strings.reduce((sum, { length }) => sum + length + 1, 0);
   return ('name' in item ? item.name.length : 0) + ('value' in item ? item.value.length : 0);
+}
+
+export function isExpiringField(item: Item): item is Required<FieldItem> {
+  return item.type === 'hash' && item.lastMs !== undefined;
 }
 
 /** Both parts wrap around at 64 bits. */

@@ -4,7 +4,7 @@
  *   type u8 | value | RDB version u16 | checksum of all before it
  */
 import { Crc64, CRC64_BYTES } from './crc64.js';
-import { check, VERSION_WRITTEN } from './format.js';
+import { check, FIELD_EXPIRY_VERSION, TYPE, VERSION_WRITTEN } from './format.js';
 import type { Item, Unsupported } from './items.js';
 import { CUT_SHORT, MORE, RdbInput } from './rdb-input.js';
 import type { RdbOutput } from './rdb-output.js';
@@ -18,9 +18,10 @@ export interface Payload {
   readonly version: number;
 }
 
-/** Ends a payload whose type and value are written. */
+/** Ends a payload whose type and value are written. It gets the oldest version that has the type, so that older servers accept it. */
 export function sealPayload(output: RdbOutput): Buffer {
-  output.fixed(VERSION_WRITTEN, VERSION_BYTES);
+  const hasExpiries = output.written[0] === TYPE.hashWithExpiry;
+  output.fixed(hasExpiries ? FIELD_EXPIRY_VERSION : VERSION_WRITTEN, VERSION_BYTES);
   output.raw(new Crc64().update(output.written).digest());
   return output.written;
 }

@@ -1,7 +1,9 @@
 /** Parses one value of RDB, of any type and encoding, into items (items.ts). Every parser throws RdbError. */
+import { parseInteger } from '../commands/data-arguments.js';
+import { FIELD_LAST_MS_MAX } from '../types/table/field-expiries.js';
 import { readIntset, readZiplist, readZipmap } from './containers.js';
 import { check, RdbError, TYPE, VALKEY_VERSION } from './format.js';
-import type { Item, Unsupported } from './items.js';
+import type { FieldItem, Item, Unsupported } from './items.js';
 import { type Element, Elements, readListpack } from './listpack.js';
 import { counted, type Parser, type RdbInput, repeated } from './rdb-input.js';
 import { skipModule } from './read-module.js';
@@ -21,13 +23,16 @@ const SPECIAL_SCORES: Readonly<Record<number, number>> = {
   255: -Infinity,
 };
 const SCORE_BYTES_MAX = 255;
-const EXPIRING_FIELD: Unsupported = { type: 'unsupported', what: 'a hash whose fields expire' };
 
 const listItem: ItemOf = (next) => ({ type: 'list', value: next() });
 const setItem: ItemOf = (next) => ({ type: 'set', name: next() });
-const hashItem: ItemOf = (next) => ({ type: 'hash', name: next(), value: next() });
+const hashItem = (next: () => Uint8Array): FieldItem => ({
+  type: 'hash',
+  name: next(),
+  value: next(),
+});
 const zsetItem: ItemOf = (next) => scored(next(), parseScore(next()));
-const expiringHashItem: ItemOf = (next) => unlessExpiring(hashItem(next), String(next()) !== '0');
+const expiringHashItem: ItemOf = (next) => withExpiry(hashItem(next), parseInteger(next()), 0);
 
 const listZiplist = packed(readZiplist, listItem);
 const listListpack = packed(readListpack, listItem);
@@ -62,10 +67,10 @@ const COMMON_PARSERS: Readonly<Record<number, ValueParser>> = {
 const REDIS_PARSERS: Readonly<Record<number, ValueParser>> = {
   // Both hashes begin with the earliest expiry of their fields.
   *[TYPE.hashWithExpiry](input) {
-    yield* input.whole(() => input.raw(8));
+    const earliest = Number(yield* input.whole(() => input.signed(8)));
     yield* counted(input, () => {
-      const expires = input.number() !== 0;
-      return unlessExpiring(readField(input), expires);
+      const offset = Number(input.number());
+      return offset === 0 ? readField(input) : withExpiry(readField(input), earliest + offset - 1);
     });
   },
   *[TYPE.hashListpackWithExpiry](input) {
@@ -78,7 +83,7 @@ const REDIS_PARSERS: Readonly<Record<number, ValueParser>> = {
 
 const VALKEY_PARSERS: Readonly<Record<number, ValueParser>> = {
   [TYPE.valkeyHashWithExpiry]: (input) =>
-    counted(input, () => unlessExpiring(readField(input), input.signed(8) !== -1)),
+    counted(input, () => withExpiry(readField(input), input.signed(8), -1)),
 };
 
 /** The parser for the first byte of a value. An empty collection gives no item. Repeated members are not noticed. */
@@ -108,12 +113,23 @@ function* readListNode(input: RdbInput): Parser<Found> {
   else yield yield* input.whole(() => listItem(() => input.string()));
 }
 
-function readField(input: RdbInput): Found {
+function readField(input: RdbInput): FieldItem {
   return hashItem(() => input.string());
 }
 
-function unlessExpiring(field: Found, expires: boolean): Found {
-  return expires ? EXPIRING_FIELD : field;
+/** `none` is the number with which the encoding marks a field that does not expire. Valkey allows later times than Redis. */
+function withExpiry(
+  field: FieldItem,
+  lastMs: number | bigint | undefined,
+  none?: number,
+): FieldItem {
+  check(
+    lastMs !== undefined && (lastMs >= 0 || lastMs === none),
+    'the expiry of a field is damaged',
+  );
+  return lastMs === none
+    ? field
+    : { ...field, lastMs: Math.min(Number(lastMs), FIELD_LAST_MS_MAX) };
 }
 
 function scored(name: Uint8Array, score: number): Item {

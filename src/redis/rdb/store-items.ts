@@ -1,5 +1,6 @@
 /** Stores the items of a value (items.ts) under a key: all at once, or in portions. */
 import { NO_EXPIRY } from '../backend.js';
+import { goneAfter } from '../commands/expiry-time.js';
 import type { Collection } from '../keyspace/collection.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { List } from '../types/list/list.js';
@@ -8,10 +9,11 @@ import type { Group } from '../types/stream/group.js';
 import { addedUpTo } from '../types/stream/progress.js';
 import { Stream } from '../types/stream/stream.js';
 import { type StreamId, streamId } from '../types/stream/stream-id.js';
-import { MemberTable } from '../types/table/member-table.js';
+import { MemberTable, requireFieldExpiry } from '../types/table/member-table.js';
 import { NO_VALUE } from '../types/table/members.js';
 import { SortedSet } from '../types/zset/sorted-set.js';
 import {
+  isExpiringField,
   type Item,
   partsOfId,
   type RawId,
@@ -22,7 +24,11 @@ import {
 
 type ItemsOf<Type> = readonly Extract<Item, { type: Type }>[];
 
-/** Requires one or more items. The key is absent, or holds the items before these. */
+/**
+ * Requires one or more items. The key is absent, or holds the items before these. Fields that have expired are left out, so the key may
+ * still be absent afterwards.
+ * @throws FORMAT_TOO_OLD if a field expires, and the store's format does not allow that
+ */
 export function storeItems(
   keyspace: Keyspace,
   key: Uint8Array,
@@ -34,6 +40,7 @@ export function storeItems(
     keyspace.set(key, first.value, expiresAt);
     return;
   }
+  if (items.some(isExpiringField)) requireFieldExpiry(keyspace.view);
   const collection = keyspace.openOrCreate(key, first.type);
   if (first.type === 'list') storeList(collection, items as ItemsOf<'list'>);
   else if (first.type === 'zset') storeSortedSet(collection, items as ItemsOf<'zset'>);
@@ -51,8 +58,11 @@ function storeList(collection: Collection, items: ItemsOf<'list'>): void {
 
 function storeTable(collection: Collection, items: ItemsOf<'hash' | 'set'>): void {
   const table = new MemberTable(collection);
-  table.rows?.prefetch(() => items.map(({ name }) => name));
-  for (const item of items) table.set(item.name, item.type === 'hash' ? item.value : NO_VALUE);
+  const live = items.filter((item) => !isExpiringField(item) || item.lastMs >= collection.nowMs);
+  table.prefetchChanges(() => live.map(({ name }) => name));
+  for (const item of live) table.set(item.name, item.type === 'hash' ? item.value : NO_VALUE);
+  for (const item of live)
+    if (isExpiringField(item)) table.setExpiry(item.name, goneAfter(item.lastMs));
   table.save();
 }
 

@@ -1,4 +1,6 @@
 /** Writes the type and the value of a key as RDB. It uses the plain encodings: Redis packs small values when it loads them. */
+import { NO_EXPIRY } from '../backend.js';
+import { lastMsOf } from '../commands/expiry-time.js';
 import type { Collection } from '../keyspace/collection.js';
 import type { CollectionType } from '../keyspace/head.js';
 import { List } from '../types/list/list.js';
@@ -6,6 +8,7 @@ import type { GroupData } from '../types/stream/group.js';
 import { Stream } from '../types/stream/stream.js';
 import { msOf, seqOf, type StreamId } from '../types/stream/stream-id.js';
 import { MemberTable } from '../types/table/member-table.js';
+import { earliestExpiryOf } from '../types/table/table-body.js';
 import { SortedSet } from '../types/zset/sorted-set.js';
 import { PREFIX, TYPE } from './format.js';
 import { type RawId, rawId } from './items.js';
@@ -30,6 +33,9 @@ export function writeValue(output: RdbOutput, value: Uint8Array | Collection): v
   if (value instanceof Uint8Array) {
     output.u8(TYPE.string);
     output.string(value);
+  } else if (value.head !== undefined && earliestExpiryOf(value.head) !== NO_EXPIRY) {
+    output.u8(TYPE.hashWithExpiry);
+    writeExpiringHash(output, value);
   } else {
     output.u8(value.type === 'stream' ? TYPE.stream2 : TYPE[value.type]);
     WRITERS[value.type](output, value);
@@ -48,6 +54,21 @@ function writeTable(output: RdbOutput, collection: Collection): void {
   for (const [name, value] of table.entries()) {
     output.string(name);
     if (table.type === 'hash') output.string(value);
+  }
+}
+
+/** Each time is written as its distance from the earliest one, plus 1. Zero means that the field does not expire. */
+function writeExpiringHash(output: RdbOutput, collection: Collection): void {
+  const hash = new MemberTable(collection);
+  const earliest = earliestExpiryOf(collection.head as Uint8Array);
+  output.int64(lastMsOf(earliest));
+  output.number(hash.size);
+  hash.prefetchExpiries(() => hash.names());
+  for (const [name, value] of hash.entries()) {
+    const expiresAt = hash.expiryOf(name);
+    output.number(expiresAt === NO_EXPIRY ? 0 : expiresAt - earliest + 1);
+    output.string(name);
+    output.string(value);
   }
 }
 

@@ -110,6 +110,14 @@ export class RecordingView implements WholeView {
     return this.#view.writeRowsMax ?? Infinity;
   }
 
+  get hasOldFormat(): boolean {
+    return this.#view.hasOldFormat === true;
+  }
+
+  get isExclusive(): boolean {
+    return this.#view.isExclusive === true;
+  }
+
   get counting(): Counting {
     return this.#view.counting ?? COUNT_NONE;
   }

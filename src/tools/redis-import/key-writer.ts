@@ -7,14 +7,16 @@
 import { compareArrays } from '../../base/bytes.js';
 import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
-import { type Backend, NO_EXPIRY, type StoredValue, type View } from '../../redis/backend.js';
+import { type Backend, NO_EXPIRY, type View } from '../../redis/backend.js';
 import { goneAfter } from '../../redis/commands/expiry-time.js';
 import { Keyspace } from '../../redis/keyspace/keyspace.js';
 import { rowKeyOf } from '../../redis/keyspace/row-keys.js';
 import { Crc64 } from '../../redis/rdb/crc64.js';
-import { type Item, itemBytes } from '../../redis/rdb/items.js';
+import { isExpiringField, type Item, itemBytes } from '../../redis/rdb/items.js';
 import type { KeyStart } from '../../redis/rdb/read-file.js';
 import { storeItems } from '../../redis/rdb/store-items.js';
+import { FORMAT_TOO_OLD } from '../../redis/types/table/member-table.js';
+import { fieldDueKeyOf } from '../../redis/types/table/table-body.js';
 
 /** These weights limit a batch to 4,096 items, whose rows fit into one cluster write. */
 const BATCH_WEIGHT = 2 * MIB;
@@ -82,7 +84,11 @@ export class KeyWriter {
   async write(): Promise<void> {
     for (const batch of this.#full.splice(0)) {
       const first = batch[0] as Portion;
-      await (isWhole(first) ? this.#writeKeys(batch) : this.#writePortion(first));
+      try {
+        await (isWhole(first) ? this.#writeKeys(batch) : this.#writePortion(first));
+      } catch (error) {
+        throw error === FORMAT_TOO_OLD ? formatTooOld() : error;
+      }
     }
   }
 
@@ -120,8 +126,9 @@ export class KeyWriter {
         const keyspace = keyspaceOf(view, start);
         const outcome = this.#outcomeOf(keyspace, start);
         if (outcome === 'replaced') keyspace.delete(start.key);
-        if (isWritten(outcome)) storeItems(keyspace, start.key, items, expiryOf(start));
-        return outcome;
+        if (!isWritten(outcome)) return outcome;
+        storeItems(keyspace, start.key, items, expiryOf(start));
+        return items.every(isExpiringField) && !keyspace.has(start.key) ? 'expired' : outcome;
       });
     });
     for (const outcome of outcomes) this.counts[outcome]++;
@@ -154,9 +161,15 @@ export class KeyWriter {
       throw disturbed(name);
     if (!isWritten(outcome)) return outcome;
     storeItems(keyspace, name, items, keyspace.nowMs + TEMPORARY_MS);
+    // A gateway would delete expired fields of the temporary key, so the hash gets its field due row only with its real name.
+    const due = fieldDueKeyOf(head(), isLast ? keyspace.nowMs : 0);
+    if (due !== undefined && isLast) keyspace.view.putRow(due, new Uint8Array(0));
+    else if (due !== undefined) keyspace.view.deleteRow(due);
     if (!isLast) return head();
     keyspace.delete(start.key);
-    keyspace.attach(start.key, keyspace.detach(name) as StoredValue);
+    const value = keyspace.detach(name);
+    if (value === undefined) return 'expired';
+    keyspace.attach(start.key, value);
     keyspace.expire(start.key, expiryOf(start));
     return outcome;
   }
@@ -186,6 +199,16 @@ function expiryOf({ expiresAt }: KeyStart): number {
 
 function temporaryName({ key }: KeyStart): Buffer {
   return Buffer.from(TEMPORARY_PREFIX + new Crc64().update(key).digest().toString('hex'));
+}
+
+function formatTooOld(): NokvError {
+  return new NokvError(
+    'NOKV_REFUSED',
+    'Cannot import a hash whose fields expire: the target has an older storage format',
+    {
+      hint: 'Run "nokv upgrade" on a workdir, or "nokv cluster upgrade" on a cluster, and import again',
+    },
+  );
 }
 
 function disturbed(name: Buffer): NokvError {

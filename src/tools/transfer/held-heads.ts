@@ -11,7 +11,12 @@ import { isInRange } from '../../engine/key-range.js';
 import { COLLECTION_PREFIX_BYTES, collectionIdOf } from '../../redis/keyspace/element-keys.js';
 import { typeOfValue } from '../../redis/keyspace/head.js';
 import { ownerKey, ownerValue } from '../../redis/keyspace/ownership.js';
-import { ELEMENT_ROWS, OWNER_ROWS, SECTION_BYTES } from '../../redis/keyspace/row-keys.js';
+import {
+  ELEMENT_ROWS,
+  FIELD_DUE_ROWS,
+  OWNER_ROWS,
+  SECTION_BYTES,
+} from '../../redis/keyspace/row-keys.js';
 import type { ParsedRow } from './row-line.js';
 
 /** Bytes are kept as Latin-1 strings, which are compact and keep no input buffer alive. */
@@ -90,6 +95,8 @@ export class HeldHeads {
         this.#last.isTorn ||= isAfterBadLine;
         return false;
       }
+      // A gateway would delete this row while its hash has no owner. The publication derives a new one from the head.
+      if (isInRange(FIELD_DUE_ROWS, key)) return true;
       // An empty owner row releases the elements of a deleted collection.
       if (
         key.length === COLLECTION_PREFIX_BYTES &&

@@ -16,6 +16,7 @@ import { encodeKey, FAMILY_DEFAULT } from '../../engine/key.js';
 import { shownKey } from '../../engine/shown-key.js';
 import type { WriteOptions } from '../../engine/requests.js';
 import type { Durability, FamilyName } from '../../engine/options.js';
+import { fieldDueKeyOf } from '../../redis/types/table/table-body.js';
 import { HeldHeads, type Publication } from './held-heads.js';
 import {
   ImportPositionStore,
@@ -239,6 +240,9 @@ class ImportRun {
     const rows: ParsedRow[] = [];
     for (const [i, { head, owner }] of some.entries()) {
       if (states[i] === 'ready') rows.push(...(head === undefined ? [owner] : [head, owner]));
+      const due = head && fieldDueKeyOf(Buffer.from(head.value), this.#options.nowMs());
+      if (states[i] === 'ready' && due !== undefined)
+        rows.push({ key: due, value: new Uint8Array(0), expiresAt: 0 });
       if (states[i] !== 'gone' || head === undefined) continue;
       const problem = `${collectionName(head.key)} was deleted or renamed during the import`;
       // An interrupted run may have published the collection, and a client may have deleted it since.

@@ -28,6 +28,7 @@ async function expectCopied(from: Ask, to: Ask): Promise<void> {
 const ZIPLIST = "17 17000000 14000000 0400 00 01'a' 03 c0 00f0 04 01'b' 03 f3 ff";
 const ID = '0000000000000001 0000000000000001';
 const TIME = 'e803000000000000';
+const FUTURE = '0000000000040000';
 /** One entry, 1-1 a b; then the length and the last id. */
 const ENTRIES = `01 10 ${ID} 1d 1d000000 0a00 0101 0001 0101 81'a'02 0001 0201 0001 0001 81'b'02 0401 ff 01 0101`;
 const GROUP = `0101 0000 01 01 01'g' 0101 01 01 ${ID} ${TIME} 02`;
@@ -53,6 +54,25 @@ const ENCODINGS = [
   ['listpack of a set', 11, "14 0c 0c000000 0200 81'a'02 0701 ff", 'set -1 ["7"],["a"]'],
   ['hash of Redis 7.4', 12, `18 ${TIME} 01 00 01'a' 01'b'`, 'hash -1 ["a","b"]'],
   ['hash of Valkey 9', 80, "16 01 01'a' 01'b' ffffffffffffffff", 'hash -1 ["a","b"]'],
+  [
+    'hash of Redis 7.4 with an expired field',
+    12,
+    `18 ${TIME} 02 01 01'x' 01'y' 00 01'a' 01'b'`,
+    'hash -1 ["a","b"]',
+  ],
+  [
+    'hash of Redis 7.4 with an expiry',
+    12,
+    `18 ${FUTURE} 01 03 01'a' 01'b'`,
+    '["a","b",4398046511106]',
+  ],
+  [
+    'listpack of a hash with an expiry',
+    12,
+    `19 ${FUTURE} 17 17000000 0300 81'a'02 81'b'02 f4 ${FUTURE} 09 ff`,
+    '["a","b",4398046511104]',
+  ],
+  ['hash of Valkey 9 with an expiry', 80, `16 01 01'a' 01'b' ${FUTURE}`, '["a","b",4398046511104]'],
   [
     'stream of Redis 5',
     9,
@@ -102,7 +122,11 @@ describe('RESTORE', () => {
     ['a huge length', sealed(bytesOf('00 81 fffffffffffffff7')), 'Bad data format'],
     ['a huge count', sealed(bytesOf("01 80 ffffffff 01'a'")), 'Bad data format'],
     ['a pending entry of nobody', sealed(bytesOf(`13 ${ENTRIES} ${GROUP} 00`)), 'Bad data format'],
-    ['a field that expires', sealed(bytesOf(`18 ${TIME} 01 01 01'a' 01'b'`), 12), 'fields expire'],
+    [
+      'a negative expiry of a field',
+      sealed(bytesOf("16 01 01'a' 01'b' feffffffffffffff"), 80),
+      'Bad data format',
+    ],
     ['the value of a module', sealed(bytesOf("07 81 45e25238df912c03 05 02'{}' 00")), 'ReJSON-RL'],
   ])('refuses %s, and keeps the key', async (_name, payload, words) => {
     const ask = await open();
@@ -123,6 +147,7 @@ describe('RESTORE', () => {
       const before = await ask('DUMP', 'k');
       const answer = await ask('RESTORE', 'k', 0, sealed(body, version), 'REPLACE');
       if ('status' in (answer as object)) {
+        await other('FLUSHALL');
         await expectCopied(ask, other);
       } else {
         expect(answer).toEqual({ error: expect.stringMatching(/^ERR Bad data format/) });

@@ -87,12 +87,24 @@ function unordered(answer: Answer, width: number): string[] {
   return all.flatMap((_, i) => (i % width === 0 ? [textOf(all.slice(i, i + width))] : [])).sort();
 }
 
+/** A field that expires has its time as a third element. */
+async function hashText(ask: Ask, key: Buffer): Promise<string> {
+  const all = (await ask('HGETALL', key)) as Buffer[];
+  const names = all.filter((_, i) => i % 2 === 0);
+  const times = await ask('HPEXPIRETIME', key, 'FIELDS', names.length, ...names);
+  const lines = names.map((name, i) => {
+    const time = Array.isArray(times) ? (times[i] as number) : -1;
+    return textOf([name, all[2 * i + 1]!, ...(time === -1 ? [] : [time])]);
+  });
+  return lines.sort().join();
+}
+
 async function valueText(ask: Ask, key: Buffer, type: string): Promise<string> {
   if (type === 'string') return textOf(await ask('GET', key));
   if (type === 'list') return textOf(await ask('LRANGE', key, 0, -1));
   if (type === 'zset') return textOf(await ask('ZRANGE', key, 0, -1, 'WITHSCORES'));
   if (type === 'set') return unordered(await ask('SMEMBERS', key), 1).join();
-  if (type === 'hash') return unordered(await ask('HGETALL', key), 2).join();
+  if (type === 'hash') return hashText(ask, key);
   const fields = unordered(await ask('XINFO', 'STREAM', key, 'FULL', 'COUNT', 0), 2);
   return fields.filter((field) => !field.startsWith('["radix-tree')).join();
 }

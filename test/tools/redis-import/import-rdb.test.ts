@@ -1,6 +1,7 @@
 /** Imports of RDB files, into a database and into a cluster. */
 import { beforeAll, describe, expect, it } from 'vitest';
 import type { Backend } from '../../../src/redis/backend.js';
+import { FIELD_DUE_ROWS } from '../../../src/redis/keyspace/row-keys.js';
 import { Crc64 } from '../../../src/redis/rdb/crc64.js';
 import { surveyRdb, writeRdb } from '../../../src/tools/redis-import/import-rdb.js';
 import {
@@ -12,6 +13,7 @@ import {
 } from '../../redis/rdb/sample-data.js';
 import { OneNodeCluster } from '../../redis/backend/cluster/cluster-fixture.js';
 import { killAndServe, serve } from '../../redis/backend/embedded/backend-fixture.js';
+import { countRows } from '../../redis/keyspace/keyspace-fixture.js';
 
 function fileOf(...records: Buffer[]): Buffer {
   const bytes = Buffer.concat([Buffer.from('REDIS0012'), ...records, Buffer.of(0xff)]);
@@ -80,16 +82,18 @@ describe('an import', () => {
   it('takes databases and expiry, and names what it leaves out', async () => {
     const { backend } = await serve();
     expect(await importFile(backend, SMALL, { chunkBytes: 1 })).toEqual({
-      ...{ added: 2, replaced: 0, kept: 0, expired: 1 },
+      ...{ added: 3, replaced: 0, kept: 0, expired: 1 },
       leftOut: [
         'the function library jobs',
         'the state of the module type ReJSON-RL',
         'json: a value of the module type ReJSON-RL',
-        'ttl: a hash whose fields expire',
         'c: a database above 15',
       ],
     });
-    expect(await contentsOf(askBackend(backend))).toEqual({ a: 'string -1 "new"' });
+    expect(await contentsOf(askBackend(backend))).toEqual({
+      a: 'string -1 "new"',
+      ttl: 'hash -1 ["a","b"]',
+    });
     expect(await contentsOf(askBackend(backend, 15))).toEqual({ b: 'list 2147483647000 ["x"]' });
   });
 
@@ -98,12 +102,12 @@ describe('an import', () => {
     const ask = askBackend(backend);
     await ask('SADD', 'a', 'old');
     expect(await importFile(backend, SMALL, { keepsExisting: true, onlyDb: 0 })).toMatchObject({
-      added: 0,
+      added: 1,
       kept: 1,
     });
-    expect(await contentsOf(ask)).toEqual({ a: 'set -1 ["old"]' });
-    expect(await importFile(backend, SMALL)).toMatchObject({ added: 1, replaced: 1 });
-    expect(await contentsOf(ask)).toEqual({ a: 'string -1 "new"' });
+    expect(await contentsOf(ask)).toEqual({ a: 'set -1 ["old"]', ttl: 'hash -1 ["a","b"]' });
+    expect(await importFile(backend, SMALL)).toMatchObject({ added: 1, replaced: 2 });
+    expect(await contentsOf(ask)).toEqual({ a: 'string -1 "new"', ttl: 'hash -1 ["a","b"]' });
   });
 
   it('writes nothing of a file that is cut, altered or followed by more', async () => {
@@ -142,6 +146,20 @@ describe('collections larger than a batch', () => {
     const backend = await open();
     await importFile(backend, all);
     expect(await contentsOf(askBackend(backend))).toEqual(expected);
+  });
+
+  it('get the row that schedules the expiry of their fields only with their name', async () => {
+    const [source, { backend }] = [askBackend((await serve()).backend), await serve()];
+    const names = Array.from({ length: 4500 }, (_, i) => `f${i}`);
+    await source('HSET', 'h', ...names.flatMap((name) => [name, 1]));
+    await source('HPEXPIREAT', 'h', 2 ** 42, 'FIELDS', 2, 'f0', 'f4499');
+    const dueRows: number[] = [];
+    const count = async (): Promise<unknown> =>
+      dueRows.push(await countRows(backend, FIELD_DUE_ROWS));
+    await importFile(backend, fileOf(await recordOf(source, Buffer.from('h'))), { nearEnd: count });
+    await count();
+    expect(dueRows).toEqual([0, 1]);
+    expect(await contentsOf(askBackend(backend))).toEqual(await contentsOf(source));
   });
 
   it('leave the old value after a kill, and a second run finishes', async () => {

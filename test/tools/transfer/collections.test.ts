@@ -181,3 +181,16 @@ it('does not import a collection whose elements lay in a corrupt block', async (
   await importInto(target.db, salvaged, { isSkippingBad: true });
   expect((await exportOf(target.db, {})).length).toBe(1 + 61);
 });
+
+it.each([{}, { prefix: 'h' }])(
+  'gives a hash with expiring fields one field due row, from the export of %j',
+  async (range) => {
+    const [source, target] = [await serve(), await serve()];
+    await run(source.backend, 0, 'HSET', 'h', 'a', '1');
+    await run(source.backend, 0, 'HPEXPIREAT', 'h', String(2 ** 42), 'FIELDS', '1', 'a');
+    await importInto(target.db, await exportOf(source.db, range));
+    expect(await exportOf(target.db, {})).toEqual(await exportOf(source.db, {}));
+    const { backend } = await serveAgain(target);
+    expect(await run(backend, 0, 'HPEXPIRETIME', 'h', 'FIELDS', '1', 'a')).toBe(`array ${2 ** 42}`);
+  },
+);

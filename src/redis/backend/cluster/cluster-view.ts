@@ -58,11 +58,13 @@ export interface ViewParts {
    * instead of a thousand times.
    */
   readonly guesses: number;
+  readonly hasOldFormat?: boolean;
 }
 
 export class ClusterView implements KeyspaceView {
   counting: Counting;
   readonly writeRowsMax = WRITE_ROWS_MAX;
+  readonly hasOldFormat: boolean;
   readonly cursors: CursorStore;
   readonly #reads: SnapshotReads;
   readonly #wants: Wants;
@@ -80,7 +82,8 @@ export class ClusterView implements KeyspaceView {
   #guesses: number;
 
   /** Each run of a closure gets a new view. */
-  constructor({ reads, wants, before, cursors, random, guesses }: ViewParts) {
+  constructor({ reads, wants, before, cursors, random, guesses, hasOldFormat }: ViewParts) {
+    this.hasOldFormat = hasOldFormat === true;
     this.counting = COUNT_NONE;
     this.cursors = cursors;
     this.#reads = reads;

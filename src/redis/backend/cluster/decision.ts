@@ -7,6 +7,7 @@
  */
 import type { Random } from '../../../base/env.js';
 import type { ClusterCalls } from '../../../client/routing/cluster-calls.js';
+import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../../rpc/messages/cluster-record.js';
 import { CHANGED, type CursorStore, type Stamp } from '../../backend.js';
 import { databaseOf, hasDatabase } from '../../keyspace/row-keys.js';
 import { Postponed } from '../../postponed.js';
@@ -160,7 +161,8 @@ export class Decision {
     let draws = 0;
     const random = (): number => (job.drawn[draws++] ??= this.#host.random.u32() / 2 ** 32);
     const { cursors } = this.#host;
-    const view = new ClusterView({ reads, wants, before, cursors, random, guesses });
+    const hasOldFormat = this.#host.calls.clusterVersion < CLUSTER_VERSION_OF_PROTOCOL_4;
+    const view = new ClusterView({ reads, wants, before, cursors, random, guesses, hasOldFormat });
     try {
       const result = job.closure(view);
       checkWrite(view.changes, view.dependencies.rows);

@@ -10,6 +10,7 @@ import type { Db } from '../../../engine/db.js';
 import { KIND_DELETE, KIND_PUT } from '../../../engine/entry.js';
 import type { EntryReader } from '../../../engine/read/entry-reader.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
+import { FORMAT_REDIS_7_4 } from '../../../engine/write/format-gate.js';
 import {
   COUNT_ALL,
   COUNT_NONE,
@@ -67,6 +68,7 @@ class LiveValue implements StoredValue {
 export class EmbeddedView implements KeyspaceView {
   nowMs: number;
   counting: Counting;
+  readonly isExclusive = true;
   /** The counter behind `Backend.clears`. */
   clears: number;
   readonly lookups: Lookups;
@@ -107,6 +109,10 @@ export class EmbeddedView implements KeyspaceView {
     this.#seenExpiresAt = ABSENT;
     this.#hashedKey = undefined;
     this.#hash = 0;
+  }
+
+  get hasOldFormat(): boolean {
+    return this.#db.parts.tree.formatVersion < FORMAT_REDIS_7_4;
   }
 
   /** Must be called before each closure. */

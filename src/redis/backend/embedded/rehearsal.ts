@@ -19,6 +19,7 @@ const STOP = Symbol('end of the rehearsal');
 export class Rehearsal implements View {
   readonly nowMs: number;
   counting: Counting = COUNT_NONE;
+  readonly isExclusive = true;
   readonly #view: View;
   readonly #pending: PendingWrites;
   #calls = 0;

@@ -1,8 +1,9 @@
 /** The commands on hashes. */
+import { NO_EXPIRY } from '../../backend.js';
 import type { KeyCommand } from '../../command.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { OK, RedisError, type Reply, ReplyMap } from '../../protocol/reply.js';
-import { MemberTable } from '../../types/table/member-table.js';
+import type { MemberTable } from '../../types/table/member-table.js';
 import { GROW_FAST, keyCommand, ONE_KEY, READ, READ_FAST, WRITE_FAST } from '../command-specs.js';
 import { floatSumOf, NOT_A_FLOAT, sumOf } from '../counters.js';
 import {
@@ -17,17 +18,21 @@ import { randomCountArg, randomMembers, randomNames } from '../table/random-memb
 import { allEntries, allNames, allValues } from '../table/reply-size.js';
 import { deleteMembers, saveTable } from '../table/table-changes.js';
 import { scanTable } from '../table/table-scan.js';
+import { FIELD_EXPIRY_COMMANDS } from './field-expiry.js';
+import { hashToChange, hashToRead } from './open-hash.js';
 
 function hashOf(keyspace: Keyspace, args: readonly Buffer[]): MemberTable {
-  return MemberTable.open(keyspace, arg(args, 1), 'hash');
+  return hashToRead(keyspace, arg(args, 1));
 }
 
 function hset(keyspace: Keyspace, args: readonly Buffer[]): number {
   if (args.length % 2 === 1) throw wrongNumberOfArguments(String(args[0]).toLowerCase());
-  const hash = hashOf(keyspace, args);
+  const hash = hashToChange(keyspace, arg(args, 1));
   const before = hash.size;
-  hash.rows?.prefetch(() => args.filter((_, i) => i >= 2 && i % 2 === 0));
+  hash.prefetchChanges(() => args.filter((_, i) => i >= 2 && i % 2 === 0));
   for (let i = 2; i < args.length; i += 2) hash.set(arg(args, i), arg(args, i + 1));
+  if (hash.hasExpiries)
+    for (let i = 2; i < args.length; i += 2) hash.setExpiry(arg(args, i), NO_EXPIRY);
   saveTable(keyspace, arg(args, 1), hash, 'hset');
   return hash.size - before;
 }
@@ -38,7 +43,7 @@ function hmset(keyspace: Keyspace, args: readonly Buffer[]): Reply {
 }
 
 function hsetnx(keyspace: Keyspace, args: readonly Buffer[]): Reply {
-  const hash = hashOf(keyspace, args);
+  const hash = hashToChange(keyspace, arg(args, 1));
   if (!hash.add(arg(args, 2), arg(args, 3))) return 0;
   saveTable(keyspace, arg(args, 1), hash, 'hset');
   return 1;
@@ -46,7 +51,7 @@ function hsetnx(keyspace: Keyspace, args: readonly Buffer[]): Reply {
 
 function hincrby(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const increment = integerArg(args, 3);
-  const hash = hashOf(keyspace, args);
+  const hash = hashToChange(keyspace, arg(args, 1));
   const old = hash.get(arg(args, 2));
   const before = old === undefined ? 0 : parseInteger(old);
   if (before === undefined) throw new RedisError('ERR hash value is not an integer');
@@ -60,7 +65,7 @@ function hincrbyfloat(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const increment = parseLongDouble(arg(args, 3));
   if (increment === undefined) throw NOT_A_FLOAT;
   if (increment.infinite !== 0) throw new RedisError('ERR value is NaN or Infinity');
-  const hash = hashOf(keyspace, args);
+  const hash = hashToChange(keyspace, arg(args, 1));
   const old = hash.get(arg(args, 2));
   const before = old === undefined ? ZERO : parseLongDouble(old);
   if (before === undefined) throw new RedisError('ERR hash value is not a float');
@@ -74,6 +79,7 @@ function hmget(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const hash = hashOf(keyspace, args);
   const fields = args.slice(2);
   hash.rows?.prefetchValues(() => fields);
+  if (hash.expiredCount > 0) hash.prefetchExpiries(() => fields);
   return fields.map((field) => hash.get(field) ?? null);
 }
 
@@ -115,7 +121,7 @@ export const HASH_COMMANDS: readonly KeyCommand[] = [
     hincrbyfloat,
   ),
   keyCommand('hash', 'hdel', -3, WRITE_FAST, ONE_KEY, '2.0.0', 'Delete fields', (keyspace, args) =>
-    deleteMembers(keyspace, args, 'hash'),
+    deleteMembers(keyspace, args, hashToChange(keyspace, arg(args, 1))),
   ),
   keyCommand(
     'hash',
@@ -176,6 +182,7 @@ export const HASH_COMMANDS: readonly KeyCommand[] = [
   ),
   keyCommand('hash', 'hrandfield', -2, READ, ONE_KEY, '6.2.0', 'Get random fields', hrandfield),
   keyCommand('hash', 'hscan', -3, READ, ONE_KEY, '2.8.0', 'Iterate over a hash', (keyspace, args) =>
-    scanTable(keyspace, args, 'hash'),
+    scanTable(args, () => hashOf(keyspace, args)),
   ),
+  ...FIELD_EXPIRY_COMMANDS,
 ];

@@ -90,7 +90,7 @@ function srandmember(keyspace: Keyspace, args: readonly Buffer[]): Reply {
 export const SET_MEMBER_COMMANDS: readonly KeyCommand[] = [
   keyCommand('set', 'sadd', -3, GROW_FAST, ONE_KEY, '1.0.0', 'Add members to a set', sadd),
   keyCommand('set', 'srem', -3, WRITE_FAST, ONE_KEY, '1.0.0', 'Remove members', (keyspace, args) =>
-    deleteMembers(keyspace, args, 'set'),
+    deleteMembers(keyspace, args, setOf(keyspace, args)),
   ),
   keyCommand(
     'set',
@@ -145,6 +145,6 @@ export const SET_MEMBER_COMMANDS: readonly KeyCommand[] = [
   ),
   keyCommand('set', 'srandmember', -2, READ, ONE_KEY, '1.0.0', 'Get random members', srandmember),
   keyCommand('set', 'sscan', -3, READ, ONE_KEY, '2.8.0', 'Iterate over a set', (keyspace, args) =>
-    scanTable(keyspace, args, 'set'),
+    scanTable(args, () => setOf(keyspace, args)),
   ),
 ];

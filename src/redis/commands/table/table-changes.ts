@@ -1,13 +1,13 @@
 /** What the commands that change hashes and sets share. */
 import { EVENT_GENERIC, EVENT_HASH, EVENT_SET } from '../../keyspace/events.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
-import { MemberTable, type TableType } from '../../types/table/member-table.js';
+import type { MemberTable } from '../../types/table/member-table.js';
 import { arg } from '../data-arguments.js';
 
 /** Saves a table that has changed, and sends the keyspace events. */
 export function saveTable(
   keyspace: Keyspace,
-  key: Buffer,
+  key: Uint8Array,
   table: MemberTable,
   event: string,
 ): void {
@@ -20,10 +20,9 @@ export function saveTable(
 export function deleteMembers(
   keyspace: Keyspace,
   args: readonly Buffer[],
-  type: TableType,
+  table: MemberTable,
 ): number {
-  const table = MemberTable.open(keyspace, arg(args, 1), type);
   const deleted = table.delete(args.slice(2));
-  if (deleted > 0) saveTable(keyspace, arg(args, 1), table, type === 'set' ? 'srem' : 'hdel');
+  if (deleted > 0) saveTable(keyspace, arg(args, 1), table, table.type === 'set' ? 'srem' : 'hdel');
   return deleted;
 }

@@ -3,10 +3,8 @@
  * slots only, so one that stays is never missed, and the server remembers nothing.
  */
 import { matchesGlob } from '../../protocol/glob-pattern.js';
-import type { Keyspace } from '../../keyspace/keyspace.js';
 import type { Reply } from '../../protocol/reply.js';
-import { MemberTable, type TableType } from '../../types/table/member-table.js';
-import { slotRange } from '../../types/table/members.js';
+import type { MemberTable } from '../../types/table/member-table.js';
 import { arg } from '../data-arguments.js';
 import { cursorNumber, scanOptionsOf } from '../scan-arguments.js';
 
@@ -23,17 +21,18 @@ export function scanStep(
   return [Math.max(0, end - Math.min(count, STEP_MAX)), end];
 }
 
-export function scanTable(keyspace: Keyspace, args: readonly Buffer[], type: TableType): Reply {
+/** `open` is called after the cursor is parsed, because Redis reports a bad cursor before a wrong type. */
+export function scanTable(args: readonly Buffer[], open: () => MemberTable): Reply {
   const cursor = cursorNumber(arg(args, 2));
-  const table = MemberTable.open(keyspace, arg(args, 1), type);
+  const table = open();
   if (table.size === 0) return ['0', []];
-  const { pattern, count } = scanOptionsOf(args, 3);
-  const [start, end] = scanStep(table.size, cursor, count);
+  const { pattern, count, hasValues } = scanOptionsOf(args, table.type);
+  const [start, end] = scanStep(table.size + table.expiredCount, cursor, count);
   // As in Redis, a compact table comes in one step.
-  const seen = table.isCompact ? table.names() : table.namesAt(() => slotRange(start, end));
+  const seen = table.isCompact ? table.names() : table.namesInSlots(start, end);
   const names: Uint8Array[] = [];
   for (const name of seen)
     if (pattern === undefined || matchesGlob(pattern, name)) names.push(name);
-  const found = type === 'set' ? names : Array.from(table.entriesOf(() => names)).flat();
+  const found = hasValues ? Array.from(table.entriesOf(() => names)).flat() : names;
   return [table.isCompact ? '0' : String(start), found];
 }

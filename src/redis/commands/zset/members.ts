@@ -65,7 +65,7 @@ export function zscan(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const cursor = cursorNumber(arg(args, 2));
   const set = SortedSet.open(keyspace, arg(args, 1));
   if (set.size === 0) return ['0', []];
-  const { pattern, count } = scanOptionsOf(args, 3);
+  const { pattern, count } = scanOptionsOf(args, 'zset');
   const isWanted = (member: Uint8Array): boolean =>
     pattern === undefined || matchesGlob(pattern, member);
   const isWhole = set.isCompact || !set.hasSlots;

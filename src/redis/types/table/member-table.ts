@@ -3,28 +3,43 @@
  * body (packed-members.ts), and moves to rows (member-rows.ts) when it outgrows that. It never moves back.
  * See docs/internals/formats/redis-hash-set.md.
  *
- *   body with rows:   flags u8 | size varint | bytes varint | added varint
+ * A hash also moves to rows when a field first gets an expiry (field-expiries.ts). An expired field stays stored until
+ * `deleteExpired` removes it, but the table behaves as if it were gone.
  *
  * Call `save` after changes.
  */
-import { putVarint, varintLength } from '../../../base/codec.js';
-import { pooledBytes } from '../../../base/pooled-bytes.js';
+import { NO_EXPIRY, type View } from '../../backend.js';
 import { parseInteger } from '../../commands/data-arguments.js';
 import type { Collection } from '../../keyspace/collection.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
+import { RedisError } from '../../protocol/reply.js';
 import type { CollectionKind } from '../collection-kind.js';
+import { FieldExpiries } from './field-expiries.js';
 import { MemberRows, ROWS_PER_MEMBER } from './member-rows.js';
 import { NO_VALUE, slotRange } from './members.js';
 import { PackedMembers } from './packed-members.js';
-import { varintAt, varintEnd } from './varint-at.js';
-
-// Flags; on disk, frozen.
-const HAS_ROWS = 1;
-const COMPACT = 2;
+import {
+  COMPACT,
+  decodeRows,
+  earliestExpiryOf,
+  encodeRows,
+  expiriesIn,
+  HAS_EXPIRIES,
+  HAS_ROWS,
+} from './table-body.js';
 
 /** The defaults of Redis for hash-max-listpack-entries and set-max-intset-entries, and for hash-max-listpack-value. */
 const COMPACT_MEMBERS_MAX = 512;
 const COMPACT_BYTES_MAX = 64;
+
+export const FORMAT_TOO_OLD = new RedisError(
+  'ERR hash field expiry needs a newer storage format: run "nokv upgrade" on a workdir, or "nokv cluster upgrade" on a cluster',
+);
+
+/** @throws FORMAT_TOO_OLD unless the store may hold fields with an expiry */
+export function requireFieldExpiry(view: View): void {
+  if (view.hasOldFormat === true) throw FORMAT_TOO_OLD;
+}
 
 export type TableType = 'hash' | 'set';
 export type Entry = readonly [name: Uint8Array, value: Uint8Array];
@@ -34,6 +49,7 @@ export class MemberTable {
   isCompact: boolean;
   readonly #collection: Collection;
   #members: PackedMembers | MemberRows;
+  #expiries: FieldExpiries | undefined;
 
   constructor(collection: Collection) {
     const { body } = collection;
@@ -41,6 +57,8 @@ export class MemberTable {
     this.isCompact = (flags & COMPACT) !== 0;
     this.#collection = collection;
     this.#members = flags & HAS_ROWS ? decodeRows(collection, body) : new PackedMembers(body);
+    this.#expiries =
+      flags & HAS_EXPIRIES ? new FieldExpiries(collection, expiriesIn(body)) : undefined;
   }
 
   /** A key that does not exist gives an empty table. @throws WRONG_TYPE */
@@ -53,7 +71,17 @@ export class MemberTable {
   }
 
   get size(): number {
-    return this.#members.size;
+    return this.#members.size - this.expiredCount;
+  }
+
+  /** The number of expired fields that are still stored. Each of them occupies a slot. */
+  get expiredCount(): number {
+    return this.#expiries?.dueCount ?? 0;
+  }
+
+  /** True if a stored field has an expiry. */
+  get hasExpiries(): boolean {
+    return this.#expiries !== undefined;
   }
 
   /** The approximate number of stored bytes. */
@@ -76,11 +104,36 @@ export class MemberTable {
   }
 
   get(name: Uint8Array): Uint8Array | undefined {
-    return this.#members.get(name);
+    return this.#isExpired(name) ? undefined : this.#members.get(name);
   }
 
   valueLength(name: Uint8Array): number | undefined {
-    return this.#members.valueLength(name);
+    return this.#isExpired(name) ? undefined : this.#members.valueLength(name);
+  }
+
+  /** Returns the first millisecond in which a field is gone, or NO_EXPIRY. */
+  expiryOf(name: Uint8Array): number {
+    return this.#expiries?.get(name) ?? NO_EXPIRY;
+  }
+
+  /** Sets the expiry of an existing field to a time in the future, or removes it with NO_EXPIRY. See `requireFieldExpiry`. */
+  setExpiry(name: Uint8Array, expiresAt: number): void {
+    if (expiresAt !== NO_EXPIRY) {
+      this.#moveToRows();
+      this.#expiries ??= new FieldExpiries(this.#collection);
+    }
+    this.#expiries?.set(name, expiresAt);
+  }
+
+  /** Call this before `expiryOf` of many fields. See Collection.prefetch. */
+  prefetchExpiries(names: () => Iterable<Uint8Array>): void {
+    this.#expiries?.prefetch(names);
+  }
+
+  /** Call this before `set` or `setExpiry` of many members. */
+  prefetchChanges(names: () => readonly Uint8Array[]): void {
+    this.rows?.prefetch(names);
+    this.#expiries?.prefetchChanges(names());
   }
 
   /** Checks the write limit before at least `members` members are added or deleted. @throws as Collection.expectWrites */
@@ -88,8 +141,9 @@ export class MemberTable {
     this.#collection.expectWrites(ROWS_PER_MEMBER * members);
   }
 
-  /** Sets a member. Returns true if it is new. */
+  /** Sets a member, which keeps its expiry. Returns true if it is new. */
   set(name: Uint8Array, value: Uint8Array): boolean {
+    if (this.#isExpired(name)) this.#remove([name]);
     this.#makeRoom(name, value);
     const isNew = this.#members.set(name, value);
     this.isCompact &&= this.#staysCompact(name, value);
@@ -99,32 +153,38 @@ export class MemberTable {
   /** Like `set`, but an existing member is left unchanged and nothing is written. */
   add(name: Uint8Array, value: Uint8Array = NO_VALUE): boolean {
     const { rows } = this;
-    if (rows === undefined) return !this.has(name) && this.set(name, value);
+    if (rows === undefined || this.expiredCount > 0)
+      return !this.has(name) && this.set(name, value);
     if (!rows.add(name, value)) return false;
     this.isCompact &&= this.#staysCompact(name, value);
     return true;
   }
 
-  /** Deletes members, and returns how many of them existed. */
+  /** Deletes members, and returns how many of them existed. If none did, nothing has changed. */
   delete(names: readonly Uint8Array[]): number {
     const before = this.size;
-    this.rows?.prefetchDeletes(names);
-    for (const name of names) this.#members.delete(name);
+    this.#remove(this.#withoutExpired(names));
     return before - this.size;
+  }
+
+  /** Deletes up to `max` expired fields, the earliest first. */
+  deleteExpired(max: number): void {
+    this.#remove(this.#expiries?.dueNames(max) ?? []);
   }
 
   /** Deletes all members in constant time. */
   clear(): void {
     this.#collection.dropRows();
     this.#members = new PackedMembers(NO_VALUE);
+    this.#expiries = undefined;
   }
 
   /** All names. Those of a compact table come in the order of Redis. The table must not change meanwhile. */
   names(): Iterable<Uint8Array> {
     const { rows, size } = this;
     if (rows !== undefined && !this.isCompact) return this.namesAt(() => slotRange(0, size));
-    rows?.prefetchSlots(() => slotRange(0, size));
-    const names = this.#members.namesByAge();
+    rows?.prefetchSlots(() => slotRange(0, rows.size));
+    const names = this.#withoutExpired(this.#members.namesByAge());
     return this.isCompact && this.type === 'set' ? inIntsetOrder(names) : names;
   }
 
@@ -135,14 +195,28 @@ export class MemberTable {
     return isAtHand ? members.entries() : this.entriesOf(() => this.names());
   }
 
-  nameAt(slot: number): Uint8Array {
-    return this.#members.nameAt(slot);
+  /** Returns one member for each position below `size`. The position is the slot unless fields have expired. */
+  nameAt(position: number): Uint8Array {
+    return this.#members.nameAt(this.#substitutes()?.get(position) ?? position);
   }
 
-  /** `slots` may be called more than once. */
-  *namesAt(slots: () => Iterable<number>): Generator<Uint8Array> {
+  /** Like `nameAt`. `positions` may be called more than once. */
+  *namesAt(positions: () => Iterable<number>): Generator<Uint8Array> {
+    const substitutes = this.#substitutes();
+    const slots =
+      substitutes === undefined
+        ? positions
+        : (): number[] => Array.from(positions(), (at) => substitutes.get(at) ?? at);
     this.rows?.prefetchSlots(slots);
-    for (const slot of slots()) yield this.nameAt(slot);
+    for (const slot of slots()) yield this.#members.nameAt(slot);
+  }
+
+  /** Returns the members in the slots [start, end), for a scan. */
+  namesInSlots(start: number, end: number): Uint8Array[] {
+    this.rows?.prefetchSlots(() => slotRange(start, end));
+    return this.#withoutExpired(
+      Array.from(slotRange(start, end), (slot) => this.#members.nameAt(slot)),
+    );
   }
 
   /** Requires names of members. `names` may be called more than once. */
@@ -154,11 +228,54 @@ export class MemberTable {
 
   /** Writes the key, or deletes it when the table is empty. */
   save(): void {
+    const collection = this.#collection;
     const members = this.#members;
     const flags = this.isCompact ? COMPACT : 0;
-    if (members.size === 0) this.#collection.remove();
-    else if (members instanceof MemberRows) this.#collection.save(encodeRows(flags, members));
-    else this.#collection.save(members.encode(flags), members.bytes);
+    const expiries = this.#expiries;
+    const isEmpty = this.size === 0;
+    if (expiries !== undefined) {
+      const before = collection.head === undefined ? NO_EXPIRY : earliestExpiryOf(collection.head);
+      collection.moveFieldDue(before, isEmpty ? NO_EXPIRY : expiries.earliest);
+    }
+    if (isEmpty) collection.remove();
+    else if (members instanceof PackedMembers)
+      collection.save(members.encode(flags), members.bytes);
+    else collection.save(encodeRows(flags, members, expiries?.encode() ?? NO_VALUE));
+  }
+
+  #remove(names: readonly Uint8Array[]): void {
+    this.rows?.prefetchDeletes(names);
+    this.#expiries?.prefetchChanges(names);
+    for (const name of names) this.#members.delete(name);
+    if (this.#expiries !== undefined) for (const name of names) this.#expiries.set(name, NO_EXPIRY);
+  }
+
+  #isExpired(name: Uint8Array): boolean {
+    return this.#expiries !== undefined && this.#expiries.isDue(name);
+  }
+
+  #withoutExpired<Names extends readonly Uint8Array[]>(names: Names): Names | Uint8Array[] {
+    if (this.expiredCount === 0) return names;
+    this.prefetchExpiries(() => names);
+    return names.filter((name) => !this.#isExpired(name));
+  }
+
+  /** Maps each slot below `size` that holds an expired field to a higher slot with a live one. Undefined if no field has expired. */
+  #substitutes(): Map<number, number> | undefined {
+    const { rows, size } = this;
+    if (this.#expiries === undefined || rows === undefined || this.expiredCount === 0)
+      return undefined;
+    const names = this.#expiries.dueNames();
+    rows.prefetch(() => names);
+    const expired = new Set(names.map((name) => rows.slotOf(name)));
+    const substitutes = new Map<number, number>();
+    let spare = size;
+    for (const slot of expired) {
+      if (slot >= size) continue;
+      while (expired.has(spare)) spare++;
+      substitutes.set(slot, spare++);
+    }
+    return substitutes;
   }
 
   #valueOf(name: Uint8Array): Uint8Array {
@@ -167,7 +284,12 @@ export class MemberTable {
 
   #makeRoom(name: Uint8Array, value: Uint8Array): void {
     const members = this.#members;
-    if (members instanceof MemberRows || members.hasRoomFor(name, value)) return;
+    if (members instanceof PackedMembers && !members.hasRoomFor(name, value)) this.#moveToRows();
+  }
+
+  #moveToRows(): void {
+    const members = this.#members;
+    if (members instanceof MemberRows) return;
     this.#members = new MemberRows(this.#collection);
     for (const entry of members.entries()) this.#members.add(...entry);
   }
@@ -177,19 +299,6 @@ export class MemberTable {
     if (this.type === 'set') return parseInteger(name) !== undefined;
     return name.length <= COMPACT_BYTES_MAX && value.length <= COMPACT_BYTES_MAX;
   }
-}
-
-function decodeRows(collection: Collection, body: Uint8Array): MemberRows {
-  const bytesAt = varintEnd(body, 1);
-  const added = varintAt(body, varintEnd(body, bytesAt));
-  return new MemberRows(collection, varintAt(body, 1), varintAt(body, bytesAt), added);
-}
-
-function encodeRows(flags: number, { size, bytes, added }: MemberRows): Uint8Array {
-  const body = pooledBytes(1 + varintLength(size) + varintLength(bytes) + varintLength(added));
-  body[0] = flags | HAS_ROWS;
-  putVarint(body, putVarint(body, putVarint(body, 1, size), bytes), added);
-  return body;
 }
 
 /** In ascending order if Redis would hold these distinct names as an intset; otherwise as they are. */
@@ -206,7 +315,9 @@ export function inIntsetOrder(names: Uint8Array[]): Uint8Array[] {
 
 export const TABLE_KIND: CollectionKind = {
   encoding(collection) {
-    if (!new MemberTable(collection).isCompact) return 'hashtable';
+    const table = new MemberTable(collection);
+    if (!table.isCompact) return 'hashtable';
+    if (table.hasExpiries) return 'listpackex';
     return collection.type === 'set' ? 'intset' : 'listpack';
   },
   bytes: (collection) => new MemberTable(collection).bytes,
@@ -215,6 +326,10 @@ export const TABLE_KIND: CollectionKind = {
     const target = new MemberTable(to);
     target.expectChanges(source.size);
     for (const [name, value] of source.entries()) target.set(name, value);
+    if (source.hasExpiries) {
+      source.prefetchExpiries(() => source.names());
+      for (const name of source.names()) target.setExpiry(name, source.expiryOf(name));
+    }
     target.isCompact = source.isCompact;
     target.save();
   },
