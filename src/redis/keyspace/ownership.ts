@@ -6,6 +6,7 @@
  *   due row         u64 time, id -> empty. It is only a hint that tells the reaper when to check the collection
  *   field due row   u64 time, id -> empty. It tells field-expirer.ts when the first field of a hash expires
  */
+import { compareArrays } from '../../base/bytes.js';
 import { pooledBytes } from '../../base/pooled-bytes.js';
 import { NO_EXPIRY, type View } from '../backend.js';
 import { ID_BYTES } from './element-keys.js';
@@ -34,6 +35,13 @@ function timedKey(section: Uint8Array, atMs: number, id: Uint8Array): Uint8Array
   key.writeBigUInt64BE(BigInt(Math.min(atMs, Number.MAX_SAFE_INTEGER)), SECTION_BYTES);
   key.set(id, SECTION_BYTES + 8);
   return key;
+}
+
+/** True for an owner row or a due row. Deleting a collection writes both. */
+export function isOwnershipRow(row: Uint8Array): boolean {
+  return [OWNER_ROWS, DUE_ROWS].some(
+    ({ start, end }) => compareArrays(start, row) <= 0 && compareArrays(row, end) < 0,
+  );
 }
 
 /** The id in the key of an owner row, a due row or a field due row. */

@@ -12,6 +12,7 @@ import type { Clock } from '../../../base/env.js';
 import { NokvError } from '../../../base/errors.js';
 import { resultOf } from '../../../client/routing/cluster-calls.js';
 import { CHANGED } from '../../backend.js';
+import { isOwnershipRow } from '../../keyspace/ownership.js';
 import { isTooMuchToClear } from './clear-steps.js';
 import { type SharedSnapshots, needsNewSnapshot, PdUnavailable } from './shared-snapshots.js';
 import type { ClusterView } from './cluster-view.js';
@@ -185,7 +186,13 @@ export class Batch {
       reads,
       watches.map(({ job }) => job),
     );
-    const unmet = await this.#write(write, changes.cleared);
+    let unmet: number;
+    try {
+      unmet = await this.#write(write, changes.cleared);
+    } catch (error) {
+      this.#rejectStoring(waiting, error);
+      return;
+    }
     if (unmet < 0) {
       this.#reply(waiting);
       this.#jobs = [];
@@ -195,6 +202,18 @@ export class Batch {
     if (watcher === undefined) return;
     watcher.resolve(CHANGED);
     this.#jobs = this.#jobs.filter((job) => job !== watcher);
+  }
+
+  /**
+   * Handles a failed write. A full store still takes deletes, so only the jobs that store data fail then, and the others run again.
+   * @throws `error` if it applies to all jobs
+   */
+  #rejectStoring(outcomes: readonly Outcome[], error: unknown): void {
+    const isFull = error instanceof NokvError && error.code === 'NOKV_NO_SPACE' && error.outcome === 'none';
+    const storing = new Set(isFull ? outcomes.filter(storesData).map(({ job }) => job) : []);
+    if (storing.size === 0) throw error;
+    for (const job of storing) job.reject(error);
+    this.#jobs = this.#jobs.filter((job) => !storing.has(job));
   }
 
   /**
@@ -236,6 +255,11 @@ export class Batch {
 function areInOneRegion([first, ...others]: readonly Job[]): boolean {
   const regionId = first?.regionId ?? SEVERAL_REGIONS;
   return regionId !== SEVERAL_REGIONS && others.every((job) => job.regionId === regionId);
+}
+
+function storesData({ view }: Outcome): boolean {
+  const changes = [...(view?.changes.byName.values() ?? [])];
+  return changes.some(({ key, value }) => value !== undefined && !isOwnershipRow(key));
 }
 
 function tooManyConflicts(): NokvError {

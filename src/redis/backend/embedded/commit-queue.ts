@@ -17,10 +17,20 @@ import type { Durability } from '../../../engine/options.js';
 import { rejectedWith } from '../../../engine/requests.js';
 import { isHead } from '../../keyspace/head.js';
 import { databasesIn, hasReservedPrefix, spansOf } from '../../keyspace/row-keys.js';
+import type { FullDisk } from './full-disk.js';
 import { COUNT_KEY, EMPTY_KEY, encodeCount, expiryBound, type Counts } from './layout.js';
 import { deleteOf, putOf, rangeDeleteOf } from './operations.js';
 import type { PendingBatch, PendingWrites } from './pending.js';
 import type { PendingWrite } from './pending-write.js';
+
+interface CommitParts {
+  readonly db: Db;
+  readonly clock: Clock;
+  readonly pending: PendingWrites;
+  readonly disk: FullDisk;
+  readonly counts: Counts;
+  readonly nowMs: () => number;
+}
 
 export class CommitQueue {
   /** The durability of the batches that are sent from now on. */
@@ -30,6 +40,7 @@ export class CommitQueue {
   readonly #db: Db;
   readonly #clock: Clock;
   readonly #pending: PendingWrites;
+  readonly #disk: FullDisk;
   readonly #nowMs: () => number;
   /** Called when a failure has discarded all pending writes. */
   readonly #onFailure: () => void;
@@ -40,7 +51,7 @@ export class CommitQueue {
   #isSending: boolean;
 
   constructor(
-    parts: { db: Db; clock: Clock; pending: PendingWrites; counts: Counts; nowMs: () => number },
+    parts: CommitParts,
     onFailure: () => void,
     onLargeCommitted: (write: PendingWrite) => void,
   ) {
@@ -49,6 +60,7 @@ export class CommitQueue {
     this.#db = parts.db;
     this.#clock = parts.clock;
     this.#pending = parts.pending;
+    this.#disk = parts.disk;
     this.#nowMs = parts.nowMs;
     this.#onFailure = onFailure;
     this.#onLargeCommitted = onLargeCommitted;
@@ -78,9 +90,16 @@ export class CommitQueue {
     this.#isSending = true;
     batch.isSent = true;
     const counts = this.#committed.map((count, at) => count + (batch.added[at] as number));
-    this.#commit(this.#operationsOf(batch, counts)).then(
-      () => this.#onCommitted(batch, counts),
-      (error: unknown) => this.#failed(error),
+    const operations = this.#operationsOf(batch, counts);
+    const { durability } = this;
+    const onCommitted = (): void => {
+      this.#disk.onCommitted(operations);
+      this.#onCommitted(batch, counts);
+    };
+    this.#commit(operations, durability).then(onCommitted, (error: unknown) =>
+      this.#disk
+        .recover(error, operations, () => this.#commit(operations, durability))
+        .then(onCommitted, (last: unknown) => this.#failed(last)),
     );
   }
 
@@ -88,7 +107,7 @@ export class CommitQueue {
    * Commits a batch. A workdir of an older format is upgraded only by its first collection or numbered database, so it stays
    * usable by the older build while it holds only strings of database 0.
    */
-  #commit(operations: readonly BatchOperation[]): Promise<void> {
+  #commit(operations: readonly BatchOperation[], durability: Durability): Promise<void> {
     const { tree } = this.#db.parts;
     try {
       if (tree.formatVersion < FORMAT_REDIS_TYPES && operations.some(isBeyondStrings)) {
@@ -98,7 +117,7 @@ export class CommitQueue {
     } catch (error) {
       return rejectedWith(nothingWritten(error));
     }
-    return this.#db.commit(operations, this.durability);
+    return this.#db.commit(operations, durability);
   }
 
   #onCommitted(batch: PendingBatch, counts: Counts): void {
@@ -118,6 +137,7 @@ export class CommitQueue {
     this.#isSending = false;
     this.hasFailed = true;
     this.#pending.fail(error, this.#committed);
+    this.#disk.onFailed();
     this.#onFailure();
   }
 

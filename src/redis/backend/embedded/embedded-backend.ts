@@ -35,6 +35,7 @@ import { ScanCursors } from '../../scan-cursors.js';
 import { CommitQueue } from './commit-queue.js';
 import { EmbeddedView } from './embedded-view.js';
 import { ExpiryIndex } from './expiry-index.js';
+import { FullDisk } from './full-disk.js';
 import { type Counts, keyOfIndexKey } from './layout.js';
 import { type KeySource, visitStoredKeys } from './live-keys.js';
 import { type PendingBatch, PendingWrites } from './pending.js';
@@ -68,6 +69,7 @@ export class EmbeddedBackend implements Backend {
   readonly #reads: DiskReads;
   readonly #pending: PendingWrites;
   readonly #commits: CommitQueue;
+  readonly #disk: FullDisk;
   /** The expiry index of each database. */
   readonly #expiry: readonly ExpiryIndex[];
   /** The index entries that the current closure has removed as expired. */
@@ -103,8 +105,9 @@ export class EmbeddedBackend implements Backend {
       watched.forget();
       this.#view.forget();
     };
+    this.#disk = new FullDisk(env, db, reader);
     this.#commits = new CommitQueue(
-      { db, clock: env.clock, pending, counts, nowMs },
+      { db, clock: env.clock, pending, disk: this.#disk, counts, nowMs },
       onFailure,
       (write) => this.#view.keepLarge(write, nowMs()),
     );
@@ -198,6 +201,7 @@ export class EmbeddedBackend implements Backend {
     let result: T;
     try {
       result = closure(this.#view);
+      if (this.#disk.isChecking) this.#disk.admit(pending);
     } catch (error) {
       this.#rollBack();
       throw error;
@@ -294,6 +298,7 @@ export class EmbeddedBackend implements Backend {
   }
 
   close(): Promise<void> {
+    this.#disk.close();
     return this.#commits.settled();
   }
 

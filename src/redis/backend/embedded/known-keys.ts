@@ -21,10 +21,13 @@ const PAIRS = 1 << 17;
 /** An allocation of this size starts 16 bytes after a page boundary, so this offset aligns the pairs with cache lines. */
 const ALIGNED = 48;
 const NONE = -1;
+/** Up to this many keys are cleared one by one. On a full disk, every refused command adds a key and clears the table. */
+const LISTED_MAX = 1024;
 
 export class KnownKeys {
   readonly #slots: Uint8Array;
-  #isEmpty: boolean;
+  /** The offsets of the first slots that were filled since the last `clear`. */
+  readonly #listed: number[];
   /** The offset within a full pair of the slot that was evicted last. It alternates between the two slots. */
   #hand: number;
 
@@ -32,7 +35,7 @@ export class KnownKeys {
     // The operating system commits the pages only when they are first touched.
     const memory = new ArrayBuffer(ALIGNED + 2 * PAIRS * SLOT_BYTES);
     this.#slots = new Uint8Array(memory, ALIGNED);
-    this.#isEmpty = true;
+    this.#listed = [];
     this.#hand = 0;
   }
 
@@ -52,7 +55,7 @@ export class KnownKeys {
     }
     slots[at] = length;
     for (let i = 0; i < length; i++) slots[at + 1 + i] = key[i] as number;
-    this.#isEmpty = false;
+    if (this.#listed.length < LISTED_MAX) this.#listed.push(at);
   }
 
   /** Records that the key has been deleted or has got an expiry. */
@@ -62,8 +65,8 @@ export class KnownKeys {
   }
 
   clear(): void {
-    if (!this.#isEmpty) this.#slots.fill(0);
-    this.#isEmpty = true;
+    if (this.#listed.length === LISTED_MAX) this.#slots.fill(0);
+    for (const at of this.#listed.splice(0)) this.#slots[at] = 0;
   }
 
   /** Returns the offset of the key's slot, or NONE. */

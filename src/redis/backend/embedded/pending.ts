@@ -169,6 +169,11 @@ export class PendingWrites {
     return this.batches.length === 0;
   }
 
+  /** The writes of the current closure so far. */
+  get closureWrites(): readonly PendingWrite[] {
+    return this.#cleared === undefined ? this.#undo : [...this.#cleared.undo, ...this.#undo];
+  }
+
   /** True if the database has a pending flush, which hides all its stored keys. */
   isCleared(db: number): boolean {
     return this.batches.some(({ clearing }) => hasDatabase(clearing, db));

@@ -13,6 +13,7 @@ import { NO_EXPIRY } from '../../../engine/entry.js';
 import type { EntryReader } from '../../../engine/read/entry-reader.js';
 import { FAMILY_SYSTEM } from '../../../engine/key.js';
 import { DATABASES, databaseOf, spansOf } from '../../keyspace/row-keys.js';
+import { fromReserve } from './full-disk.js';
 import {
   addCount,
   COUNT_KEY,
@@ -40,7 +41,8 @@ export async function openCount(db: Db, reader: EntryReader, clock: Clock): Prom
   const found = stored === undefined ? undefined : decodeCount(stored);
   if (found !== undefined && reader.seq === reader.visibleSeq && found.atMs <= nowMs)
     return found.counts;
-  return recount(db, reader, clock);
+  // The gateway has to start on a full disk too, or no client could delete anything.
+  return fromReserve(db, () => recount(db, reader, clock));
 }
 
 async function recount(db: Db, reader: EntryReader, clock: Clock): Promise<Counts> {

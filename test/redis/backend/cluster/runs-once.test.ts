@@ -41,6 +41,15 @@ describe.each([
     return { client: new Peers(env, backend, step).connect(), other };
   }
 
+  it('runs the deletes of a batch again if a full store has refused the batch for its other writes', async () => {
+    const { client, other } = await clients(({ operations }, send) => {
+      if (operations.every(({ type }) => type === 'del')) return send();
+      throw new NokvError('NOKV_NO_SPACE', 'Cannot write', { outcome: 'none' });
+    });
+    expect(await client.ask('SET b 1', 'DEL a', 'SET c 1', 'GET b')).toMatch(/^MISCONF .*, 1, MISCONF .*, nil$/);
+    expect(await other.ask('EXISTS a b c')).toBe('0');
+  });
+
   /** Refuses the first flush as a large database does. `beforeCommit` runs between the sweep and the last write. */
   function largeDatabase(beforeCommit?: () => Promise<unknown>): OnWrite {
     let flushes = 0;
