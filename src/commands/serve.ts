@@ -1,6 +1,7 @@
 import { boolean, integer, option, string } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
 import { BaseCommand } from '../cli/command/base-command.js';
+import { cacheFlags } from '../cli/flags/cache-flags.js';
 import { optionalWorkdirFlag, keyspaceEventsFlag, optionsFlag } from '../cli/flags/common-flags.js';
 import { regionSizeFlag, snapshotRateFlag } from '../cli/flags/cluster-flags.js';
 import { accessFlags, logFlags, tickFlag, withPeers } from '../cli/flags/serve-flags.js';
@@ -102,6 +103,7 @@ export default class Serve extends BaseCommand<typeof Serve> {
       noCacheDefault: true,
     }),
     'notify-keyspace-events': keyspaceEventsFlag,
+    ...cacheFlags,
     pd: string({
       description:
         'addresses of one or more PD members, which name the others; required with several regions (default none)',
@@ -197,6 +199,12 @@ export default class Serve extends BaseCommand<typeof Serve> {
     const address = flags['redis-addr'] ?? inFile;
     if (address === undefined) return undefined;
     const keyspaceEvents = flags['notify-keyspace-events'];
-    return { address, password: flags.requirepass, keyspaceEvents, nokvVersion: config.version };
+    return {
+      address,
+      password: flags.requirepass,
+      keyspaceEvents,
+      cache: flags,
+      nokvVersion: config.version,
+    };
   }
 }

@@ -218,6 +218,21 @@ const REDIS: readonly Metric[] = [
   counter('redis_received_bytes', 'Bytes received from clients.', at('redis.bytes_in')),
   counter('redis_sent_bytes', 'Bytes sent to clients.', at('redis.bytes_out')),
   counter('redis_expired_keys', 'Keys that expired.', at('redis.expired_keys')),
+  counter(
+    'redis_evicted_keys',
+    'Keys that this gateway evicted.',
+    at('redis.maxmemory.evicted_keys'),
+  ),
+  gauge(
+    'redis_data_bytes',
+    'Size of the data to which maxmemory applies.',
+    at('redis.maxmemory.used_bytes'),
+  ),
+  gauge(
+    'redis_maxmemory_bytes',
+    'Limit on the size of the data.',
+    at('redis.maxmemory.limit_bytes'),
+  ),
   counter('redis_auth_failures', 'Wrong passwords.', at('redis.auth_failures')),
 ];
 

@@ -10,8 +10,8 @@
  * compared bytewise. A value is a byte string with an optional expiry time in wall-clock milliseconds. From that millisecond on,
  * all readers see the key as absent.
  */
-import type { BoundedSpan } from './keyspace/row-keys.js';
-import type { Relay } from './relay.js';
+import type { BoundedSpan, RowSpan } from './keyspace/row-keys.js';
+import type { KeyListener, Relay, StopListening } from './relay.js';
 import type { BorrowedBytes } from './protocol/reply.js';
 
 export interface StoredValue {
@@ -58,6 +58,8 @@ export interface View {
   borrow?(key: Uint8Array): Uint8Array | BorrowedBytes | undefined;
   /** Like `get`, for callers that need only the type and the expiry. It may omit the bytes of a value longer than HEAD_BYTES_MAX. */
   peek(key: Uint8Array): StoredValue | undefined;
+  /** Returns the length of a value whose bytes `peek` has omitted. A view that never omits them lacks this method. */
+  valueBytes?(key: Uint8Array): number;
   /** Checks that the key exists, without reading the value if the backend can avoid it. */
   has(key: Uint8Array): boolean;
   /**
@@ -111,6 +113,8 @@ export interface KeyCounts {
 
 export interface RowPage {
   readonly keys: readonly Uint8Array[];
+  /** The expiry time of each row, or NO_EXPIRY. */
+  readonly expiries: readonly number[];
   /** Where the next page starts; undefined: there is none. */
   readonly next: Uint8Array | undefined;
 }
@@ -244,6 +248,12 @@ export interface Backend {
   /** The channel to other gateways. Present only if several gateways can serve the same keys. */
   readonly relay?: Relay;
 
+  /**
+   * Reports each committed write of a key, before its reply. A flush is reported first, as a bit set of databases. The arguments are valid
+   * only during the call, which must not use the backend. There can be one listener. A backend with a relay has `watchKeys` instead.
+   */
+  watchCommits?(onWrite: KeyListener, onCleared: (databases: number) => void): StopListening;
+
   /** True if the store's time never goes back, not even after a restart, so that an expired key cannot reappear. */
   readonly hasMonotonicTime?: boolean;
 
@@ -276,7 +286,7 @@ export interface Backend {
   aboutCounts?(): Promise<readonly KeyCounts[]>;
 
   /** Lists the keys of at most `max` committed rows in a span. */
-  listRows(span: BoundedSpan, max: number): Promise<RowPage>;
+  listRows(span: RowSpan, max: number): Promise<RowPage>;
 
   /** Deletes spans of rows that are no longer read or written. The deletion is not atomic. */
   dropRows(spans: readonly BoundedSpan[]): Promise<void>;

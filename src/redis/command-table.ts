@@ -15,6 +15,8 @@ export class TableEntry<C extends CommandSpec = CommandSpec> {
   /** Infinity for commands of any length. */
   readonly argsMax: number;
   readonly isWrite: boolean;
+  /** The command is refused while the data exceeds maxmemory. */
+  readonly addsData: boolean;
   readonly isForScripts: boolean;
   /** It writes or publishes, or is a script that may: CLIENT PAUSE WRITE holds it. */
   readonly isPausedAsWrite: boolean;
@@ -42,6 +44,7 @@ export class TableEntry<C extends CommandSpec = CommandSpec> {
     this.argsMin = Math.abs(command.arity);
     this.argsMax = command.arity < 0 ? Infinity : command.arity;
     this.isWrite = command.flags.includes('write');
+    this.addsData = command.flags.includes('denyoom');
     this.isPausedAsWrite = this.isWrite || command.flags.includes('may_replicate');
     this.mayWrite = (this.isPausedAsWrite && command.group !== 'pubsub') || command.name === 'exec';
     this.mayBlock = command.flags.includes('blocking');

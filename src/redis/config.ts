@@ -4,10 +4,12 @@
  */
 import { AMPLE_MEMORY, type MemorySize } from '../base/memory-size.js';
 import { GIB, MIB } from '../base/limits.js';
+import { type CacheOptions, CacheSettings } from './cache/settings.js';
+import { number, parseSize, type Setting } from './setting.js';
 import { OUTPUT_BYTES_MAX, UNREAD_BYTES_MAX, UNREAD_MS_MAX } from './session/client-output.js';
 import { matchesGlob } from './protocol/glob-pattern.js';
 import { DATABASES } from './keyspace/row-keys.js';
-import { DEFAULT_SETTINGS } from './keyspace/settings.js';
+import { DEFAULT_SETTINGS, type KeyAccess } from './keyspace/settings.js';
 import { EVENT_FLAGS_PROBLEM, eventFlagsText, parseEventFlags } from './push/event-flags.js';
 import { PUSH_LIMIT_DEFAULT, type PushLimit } from './push/push-limit.js';
 import { BULK_BYTES_MAX } from './protocol/resp-reader.js';
@@ -46,14 +48,10 @@ export interface GatewayConfigInput {
   readonly eventFlags?: number;
   /** Longest run of a script, milliseconds. */
   readonly scriptMsMax?: number | undefined;
+  /** Without it there is no size limit, and CONFIG SET cannot set one. */
+  readonly cache?: CacheOptions | undefined;
   /** Settings that cannot change, by name. */
   readonly fixed?: Readonly<Record<string, string>>;
-}
-
-interface Setting {
-  readonly get: () => string;
-  /** Sets the value and returns undefined, or returns an error text. Absent if the setting is immutable. */
-  readonly set?: (text: string) => string | undefined;
 }
 
 export class GatewayConfig {
@@ -80,6 +78,9 @@ export class GatewayConfig {
   isProtected: boolean;
   /** DEBUG SET-ACTIVE-EXPIRE: expired keys are removed in the background. */
   isExpiryActive: boolean;
+  readonly cache: CacheSettings;
+  /** See KeyspaceSettings. The gateway sets it. */
+  accessOf: (row: Uint8Array) => KeyAccess;
   /** Called after something was set. */
   onChange: () => void;
   readonly #settings: ReadonlyMap<string, Setting>;
@@ -106,11 +107,14 @@ export class GatewayConfig {
     this.eventFlags = input.eventFlags ?? 0;
     this.isExpiryActive = true;
     this.isProtected = input.isProtected ?? true;
+    this.cache = new CacheSettings(input.cache);
+    this.accessOf = DEFAULT_SETTINGS.accessOf;
     this.onChange = () => undefined;
     this.#settings = new Map([
       ...this.#changing(),
       number('stream-node-max-entries', 0, Number.MAX_SAFE_INTEGER, this, 'streamNodeEntries'),
       number('tracking-table-max-keys', 0, Number.MAX_SAFE_INTEGER, this, 'trackedKeysMax'),
+      ...this.cache.entries(),
       ...tuningSettings(),
       ...fixedSettings(input.fixed ?? {}),
     ]);
@@ -204,7 +208,8 @@ export class GatewayConfig {
     names.add(name);
     // An immutable setting may be set to its current value.
     if (setting.set === undefined && setting.get() !== value) {
-      return failed(name, "can't set immutable config");
+      const hint = setting.hint === undefined ? '' : `: ${setting.hint}`;
+      return failed(name, `can't set immutable config${hint}`);
     }
     return undefined;
   }
@@ -279,48 +284,6 @@ export class GatewayConfig {
   }
 }
 
-function number<Field extends string>(
-  name: string,
-  min: number,
-  max: number,
-  config: Record<NoInfer<Field>, number>,
-  field: Field,
-): [string, Setting] {
-  return [
-    name,
-    {
-      get: () => config[field].toString(),
-      set: (text) => {
-        const value = parseSize(text);
-        if (value === undefined) return "argument couldn't be parsed into an integer";
-        if (value < min || value > max) {
-          return `argument must be between ${min} and ${max} inclusive`;
-        }
-        config[field] = value;
-        return undefined;
-      },
-    },
-  ];
-}
-
-/** An integer, maybe with a unit as in redis.conf. */
-function parseSize(text: string): number | undefined {
-  const match = /^(-?\d{1,16})(b|k|kb|m|mb|g|gb)?$/i.exec(text);
-  if (match === null) return undefined;
-  const unit = UNITS[(match[2] ?? 'b').toLowerCase()] ?? 1;
-  return Number(match[1]) * unit;
-}
-
-const UNITS: Readonly<Record<string, number>> = {
-  b: 1,
-  k: 1000,
-  kb: 1024,
-  m: 1_000_000,
-  mb: MIB,
-  g: 1_000_000_000,
-  gb: GIB,
-};
-
 function failed(name: string, why: string): string {
   return `CONFIG SET failed (possibly related to argument '${name}') - ${why}`;
 }
@@ -330,8 +293,6 @@ const FIXED: Readonly<Record<string, string>> = {
   save: '',
   appendonly: 'yes',
   'aof-use-rdb-preamble': 'no',
-  maxmemory: '0',
-  'maxmemory-policy': 'noeviction',
   databases: String(DATABASES),
   'tcp-keepalive': '60',
   'tcp-backlog': '511',

@@ -9,6 +9,7 @@ import { DENIED, isOfThisMachine } from './session/admission.js';
 import type { Backend } from './backend.js';
 import { BlockedClients } from './blocking/blocked-clients.js';
 import { WaitQueues } from './blocking/wait-queues.js';
+import { SizeLimit } from './cache/size-limit.js';
 import { ClientMemory } from './client-memory.js';
 import { ClosureRunner } from './closure-runner.js';
 import type { Client, Command, Entry, ServerFacts } from './session/client.js';
@@ -24,6 +25,7 @@ import { GatewayCounters, gatewayStats } from './stats/counters.js';
 import { shown, storeError, unsupportedCommand } from './protocol/error-text.js';
 import { FailureLog } from './stats/failure-log.js';
 import { Reaper } from './keyspace/reaper.js';
+import { DEFAULT_SETTINGS } from './keyspace/settings.js';
 import { NameCache } from './protocol/name-cache.js';
 import { Broker } from './push/broker.js';
 import { Monitors } from './push/monitors.js';
@@ -93,6 +95,7 @@ export class Gateway implements SessionHost, QuickGetHost {
   readonly clientMemory: ClientMemory;
   readonly writer: RespWriter;
   readonly quickGet: QuickGet | undefined;
+  sizeLimit: SizeLimit | undefined;
   readonly runId: string;
   readonly startedMs: number;
   wallMs: number;
@@ -188,6 +191,8 @@ export class Gateway implements SessionHost, QuickGetHost {
     this.#commandsAtSecond = 0;
     this.#onEmpty = undefined;
     this.#isClosing = false;
+    this.sizeLimit = undefined;
+    this.config.accessOf = (row) => this.sizeLimit?.accessOf(row) ?? DEFAULT_SETTINGS.accessOf(row);
     this.config.onChange = () => this.#applyConfig();
     this.#applyConfig();
   }
@@ -207,6 +212,7 @@ export class Gateway implements SessionHost, QuickGetHost {
       this.table,
       this.#sessions.size,
       this.backend.expiredKeys ?? 0,
+      this.sizeLimit,
     );
   }
 
@@ -399,6 +405,12 @@ export class Gateway implements SessionHost, QuickGetHost {
     this.broker.setEventFlags(this.config.eventFlags);
     this.tracking.keys.trim(this.config.trackedKeysMax);
     this.slowlog.trim(this.config.slowlogLength);
+    const { cache } = this.config;
+    if (cache.bytesMax === 0) {
+      this.sizeLimit?.stop();
+      this.sizeLimit = undefined;
+    } else if (this.sizeLimit !== undefined) this.sizeLimit.reconfigure();
+    else if (!this.#isClosing) this.sizeLimit = new SizeLimit(this, cache, this.#log);
   }
 
   // Periodic work.
@@ -429,6 +441,7 @@ export class Gateway implements SessionHost, QuickGetHost {
       });
     }
     if (this.pause.mode === 'none') this.#reaper.wake();
+    this.sizeLimit?.tick();
     if (++this.#ticks % TICKS_PER_SECOND === 0) this.#everySecond();
   }
 
@@ -481,6 +494,7 @@ export class Gateway implements SessionHost, QuickGetHost {
     this.scripts?.engine.slow.close();
     this.#timer?.cancel();
     this.#reaper.stop();
+    this.sizeLimit?.stop();
     this.group?.stop();
     // What clients have sent is answered before they go.
     this.pause.end();

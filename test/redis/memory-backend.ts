@@ -103,7 +103,9 @@ export class MemoryBackend implements Backend {
 
   listRows(span: BoundedSpan, max: number): Promise<RowPage> {
     const keys = this.#namesIn(span).map((name) => Buffer.from(name, 'latin1'));
-    return Promise.resolve({ keys: keys.slice(0, max), next: keys[max] });
+    const page = keys.slice(0, max);
+    const expiries = page.map((key) => this.#rows.get(watchName(key))!.expiresAt);
+    return Promise.resolve({ keys: page, expiries, next: keys[max] });
   }
 
   dropRows(spans: readonly BoundedSpan[]): Promise<void> {

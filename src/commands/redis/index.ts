@@ -2,6 +2,7 @@ import { boolean, integer, option, string } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
 import { backupTargetFlags, targetOptionsOf } from '../../cli/flags/backup-target-flags.js';
+import { cacheFlags } from '../../cli/flags/cache-flags.js';
 import {
   amongFilesFlag,
   clusterFlags,
@@ -145,6 +146,7 @@ export default class Redis extends BaseCommand<typeof Redis> {
       min: -1,
     }),
     'notify-keyspace-events': keyspaceEventsFlag,
+    ...cacheFlags,
     'backup-to': string({
       description:
         'write every change of the workdir to this directory or s3://bucket/prefix, for a restore to any time (default none)',
@@ -233,6 +235,7 @@ export default class Redis extends BaseCommand<typeof Redis> {
       flags.cluster === undefined
         ? `  durable   appendfsync ${flags.appendfsync}`
         : '  durable   on the disks of most nodes',
+      ...cacheLines(flags),
       ...(flags['backup-to'] === undefined ? [] : [`  backup    ${flags['backup-to']}`]),
       ...(this.#isForThisMachine(node)
         ? [
@@ -284,9 +287,21 @@ function nodeOptions(flags: Flags, nokvVersion: string): RedisNodeOptions {
     timeoutSeconds: flags.timeout,
     slowlogMicroseconds: flags['slowlog-log-slower-than'],
     keyspaceEvents: flags['notify-keyspace-events'],
+    cache: flags,
     logLevel: flags['log-level'],
     nokvVersion,
   };
+}
+
+function cacheLines({
+  maxmemory = '0',
+  'maxmemory-policy': policy = 'noeviction',
+}: Flags): string[] {
+  if (maxmemory === '0') return [];
+  const evicts = policy.toLowerCase() !== 'noeviction';
+  return [
+    `  limit     ${maxmemory}, ${policy}${evicts ? ': it also deletes rows that other programs have written' : ''}`,
+  ];
 }
 
 /** Returns the field of the JSON "ready" line that names what is served. */

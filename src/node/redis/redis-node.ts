@@ -37,6 +37,7 @@ import type { ClusterFlags } from '../../client/connect-to.js';
 import type { HeldCredentials } from '../../metrics/http-access.js';
 import type { MetricsServer } from '../../metrics/metrics-server.js';
 import { mustHaveRoom } from '../../api/open-workdir.js';
+import { type CacheFlags, cacheOptionsOf } from './cache-options.js';
 import {
   type BackupSettings,
   openClusterStore,
@@ -76,6 +77,7 @@ export interface RedisNodeOptions {
   readonly slowlogMicroseconds: number;
   /** The value of Redis' notify-keyspace-events setting. */
   readonly keyspaceEvents?: string | undefined;
+  readonly cache?: CacheFlags | undefined;
   /** The time limit of a script, in milliseconds. */
   readonly scriptMsMax?: number;
   readonly nokvVersion: string;
@@ -102,6 +104,7 @@ const GRACE_MS = 3000;
 export async function startRedisNode(options: RedisNodeOptions): Promise<RedisNode> {
   // Validate the flags before a workdir is created.
   eventFlagsOf(options);
+  cacheOptionsOf(options.cache ?? {});
   const env = createNodeEnv({ logLevel: options.logLevel ?? 'warn' });
   const tls = options.tls === undefined ? undefined : readTls(env.fs, options.tls);
   const store = await openStoreOf(env, options, tls);
@@ -269,6 +272,7 @@ export class RedisNode {
         timeoutSeconds: options.timeoutSeconds,
         slowlogMicroseconds: options.slowlogMicroseconds,
         eventFlags: eventFlagsOf(options),
+        cache: cacheOptionsOf(options.cache ?? {}),
         memory: this.#env.host.memory,
         usedMemoryShare,
         fixed: {

@@ -11,6 +11,7 @@ import type { HeldCredentials } from '../../metrics/http-access.js';
 import type { MetricsServer } from '../../metrics/metrics-server.js';
 import type { IntegrityOptions } from './integrity-checks.js';
 import { DEFAULT_TIMES, startNode } from './node.js';
+import type { CacheFlags } from '../redis/cache-options.js';
 import type { RedisNode } from '../redis/redis-node.js';
 import { loadOptions } from '../../api/open-workdir.js';
 import { healthOf, startEndpoint, warningsOf } from './node-endpoint.js';
@@ -49,6 +50,7 @@ export interface ServedRedis {
   readonly password: string | undefined;
   /** The value of Redis' notify-keyspace-events setting. */
   readonly keyspaceEvents?: string | undefined;
+  readonly cache?: CacheFlags | undefined;
   readonly nokvVersion: string;
 }
 
@@ -138,6 +140,7 @@ async function startRedis(
     address,
     password: redis.password,
     keyspaceEvents: redis.keyspaceEvents,
+    cache: redis.cache,
     appendFsync: 'always',
     clientsMax: 10_000,
     clientsRoom: roomOf(options),

@@ -261,7 +261,7 @@ const SUBCOMMANDS: Subcommands<Run> = {
         'KILL <ip:port> -- Kill connection made from <ip:port>.',
         'KILL <option> <value> [<option> <value> [...]] -- Kill connections: ADDR, LADDR, ID, TYPE, USER, SKIPME.',
         'LIST [TYPE <type> | ID <id> ...] -- Return information about client connections.',
-        'NO-EVICT (ON|OFF) -- Accepted; nothing is evicted.',
+        'NO-EVICT (ON|OFF) -- Accepted; clients are never evicted.',
         'NO-TOUCH (ON|OFF) -- Accepted; reads leave no traces.',
         'PAUSE <timeout> [WRITE|ALL] -- Hold the commands of all clients, or those that write, for <timeout> milliseconds.',
         'REPLY (ON|OFF|SKIP) -- Control the replies sent to the current connection.',

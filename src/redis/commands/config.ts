@@ -20,6 +20,8 @@ function set({ server }: Client, args: readonly Buffer[]): Reply | Promise<Reply
     pairs.push([name, (args[i + 1] as Buffer).toString()]);
   }
   const problem = (server.group?.settings ?? server.config).setAll(pairs);
+  // A lowered limit is enforced by this gateway, even if no client writes.
+  if (pairs.some(([name]) => name.startsWith('maxmemory'))) server.sizeLimit?.activate();
   if (problem instanceof Promise) return problem.then(() => OK);
   return problem === undefined ? OK : new RedisError(`ERR ${problem}`);
 }

@@ -48,7 +48,7 @@ function dump(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   return sealPayload(output);
 }
 
-/** IDLETIME and FREQ are checked, and not kept: nothing is evicted. */
+/** IDLETIME and FREQ are checked, and not kept: a restored key counts as just used. */
 function restoreOptions(args: readonly Buffer[]): { replaces: boolean; isAbsolute: boolean } {
   const options = { replaces: false, isAbsolute: false };
   let hint: 'idletime' | 'freq' | undefined;

@@ -53,22 +53,30 @@ function clients({ clients: all, config, tracking }: Server): Fields {
   ];
 }
 
-function memory({ facts, scripts }: Server): Fields {
+function memory({ facts, scripts, config, sizeLimit }: Server): Fields {
   const { rss, heapUsed, heapTotal } = facts.process();
+  const { bytesMax, policy } = config.cache;
+  // Monitoring tools divide used_memory by maxmemory, so with a limit it has to be what the limit applies to.
+  const used = sizeLimit?.usedBytes ?? rss;
+  const dataset: Fields = [
+    ['used_memory_dataset', used],
+    ['nokv_dataset_measuring', Number(sizeLimit?.isMeasuring)],
+  ];
   return [
-    ['used_memory', rss],
-    ['used_memory_human', human(rss)],
+    ['used_memory', used],
+    ['used_memory_human', human(used)],
     ['used_memory_rss', rss],
     ['used_memory_rss_human', human(rss)],
     ['used_memory_peak', rss],
+    ...(sizeLimit === undefined ? [] : dataset),
     ['used_memory_lua', scripts?.luaBytes ?? 0],
     ['used_memory_scripts', scripts?.sourceBytes ?? 0],
     ['number_of_cached_scripts', scripts?.count ?? 0],
     ['nokv_heap_used', heapUsed],
     ['nokv_heap_total', heapTotal],
-    ['maxmemory', 0],
-    ['maxmemory_human', '0B'],
-    ['maxmemory_policy', 'noeviction'],
+    ['maxmemory', bytesMax],
+    ['maxmemory_human', bytesMax === 0 ? '0B' : human(bytesMax)],
+    ['maxmemory_policy', policy],
     ['mem_allocator', 'v8'],
   ];
 }
@@ -105,7 +113,7 @@ function stats({ backend, broker, counters, slowlog, tracking }: Server): Fields
     ['total_net_output_bytes', counters.bytesOut],
     ['rejected_connections', counters.connectionsRefused],
     ['expired_keys', backend.expiredKeys ?? 0],
-    ['evicted_keys', 0],
+    ['evicted_keys', counters.evictedKeys],
     ['keyspace_hits', backend.lookups?.hits ?? 0],
     ['keyspace_misses', backend.lookups?.misses ?? 0],
     ['pubsub_channels', broker.channels.topics('channel').size],

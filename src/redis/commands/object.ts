@@ -3,8 +3,10 @@ import { COUNT_NONE, COUNT_VALUES } from '../backend.js';
 import type { KeyCommand } from '../command.js';
 import { Collection } from '../keyspace/collection.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
+import { rowKeyOf } from '../keyspace/row-keys.js';
+import type { KeyAccess } from '../keyspace/settings.js';
 import { OK, RedisError, type Reply, VerbatimText } from '../protocol/reply.js';
-import { kindOf } from '../types/kinds.js';
+import { KEY_OVERHEAD_BYTES, kindOf } from '../types/kinds.js';
 import { helpReply, integer, type Subcommands, subcommand, word } from './arguments.js';
 import { type MemoryMetrics, memoryStats } from './memory-stats.js';
 
@@ -13,8 +15,6 @@ type Run = (keyspace: Keyspace, args: readonly Buffer[]) => Reply;
 
 /** Strings up to this length are `embstr` in Redis. */
 const EMBSTR_BYTES_MAX = 44;
-/** The approximate overhead of a key: its entries in the memtable and the index. */
-const KEY_OVERHEAD_BYTES = 64;
 const INT64_MIN = -(2n ** 63n);
 const INT64_MAX = 2n ** 63n - 1n;
 
@@ -58,17 +58,26 @@ function ofKey(tell: (value: Value, key: Buffer) => Reply): Run {
   };
 }
 
+function ofAccess(tell: (access: KeyAccess) => Reply): Run {
+  return (keyspace, args) => {
+    const access = (key: Buffer): KeyAccess =>
+      keyspace.settings.accessOf(rowKeyOf(keyspace.db, key));
+    return ofKey((_value, key) => tell(access(key)))(keyspace, args);
+  };
+}
+
 const OBJECT: Subcommands<Run> = {
   ENCODING: [3, ofKey(encodingOf)],
   REFCOUNT: [3, ofKey(() => 1)],
-  IDLETIME: [3, ofKey(() => 0)],
-  FREQ: [3, ofKey(() => NO_LFU)],
+  IDLETIME: [3, ofAccess(({ idleSeconds }) => idleSeconds)],
+  FREQ: [3, ofAccess(({ frequency }) => frequency ?? NO_LFU)],
   HELP: [
     2,
     () =>
       helpReply('OBJECT', [
         'ENCODING <key> -- Return how Redis would hold the value.',
-        'IDLETIME <key> -- Return 0: reads leave no traces.',
+        'FREQ <key> -- Return the access counter of the key. It needs maxmemory and an LFU policy.',
+        'IDLETIME <key> -- Return the seconds since the last use of the key, or 0 without maxmemory.',
         'REFCOUNT <key> -- Return 1.',
       ]),
   ],

@@ -12,6 +12,7 @@ export const EVENT_STREAM = 64;
 export const EVENT_EXPIRED = 128;
 export const EVENT_KEY_MISS = 256;
 export const EVENT_NEW = 512;
+export const EVENT_EVICTED = 1024;
 
 export interface NamedCommand {
   readonly name: string;

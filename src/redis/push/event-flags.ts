@@ -1,5 +1,6 @@
 /** The setting notify-keyspace-events: its letters as bits, and the messages that an event becomes. */
 import {
+  EVENT_EVICTED,
   EVENT_EXPIRED,
   EVENT_GENERIC,
   EVENT_HASH,
@@ -14,8 +15,7 @@ import {
 import { databaseOf, keyOfRow } from '../keyspace/row-keys.js';
 import type { Message } from '../relay.js';
 
-/** These classes are accepted, but such events never occur. */
-const EVENT_EVICTED = 1 << 12;
+/** This class is accepted, but such events never occur. */
 const EVENT_MODULE = 1 << 13;
 /** Which channels get events. */
 const BY_KEY = 1 << 14;

@@ -1,6 +1,7 @@
 /** Compiles and runs scripts within their limits of time and memory. It loads the interpreter at the first script. */
 import type { Log } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
+import { OUT_OF_MEMORY } from '../cache/admission.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { AbortedError, RedisError, type Reply } from '../protocol/reply.js';
 import { MicrosecondCounter } from '../protocol/time-replies.js';
@@ -84,7 +85,14 @@ export class ScriptEngine implements RunHost {
       throw stopped('it needs too many rounds of reads for a cluster');
     }
     const { script } = invocation;
-    const { clock } = this.server;
+    const { clock, sizeLimit } = this.server;
+    if (
+      sizeLimit?.isFull === true &&
+      !isReadOnly &&
+      script.flags?.includes('allow-oom') === false
+    ) {
+      return OUT_OF_MEMORY;
+    }
     const { db, protocol } = keyspace;
     const run = new ScriptRun(this, keyspace, invocation, keys, isReadOnly);
     let startMs = clock.monotonicMs();

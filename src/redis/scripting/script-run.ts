@@ -1,6 +1,7 @@
 /** One run of a script, outside the interpreter: the commands that it calls, and their statistics. */
 import type { Log, LogLevel } from '../../base/env.js';
 import { COUNT_NONE } from '../backend.js';
+import { OUT_OF_MEMORY, touchKeys } from '../cache/admission.js';
 import type { Entry, Server, SessionCommand } from '../session/client.js';
 import { type CommandSpec, runData } from '../command.js';
 import { subcommandFault } from '../commands/arguments.js';
@@ -46,6 +47,8 @@ export class ScriptRun implements ScriptCalls {
   /** Writes stay in memory until the script ends. */
   readonly #written: CopyBudget;
   #untrackedKeys: readonly Buffer[];
+  /** True while the size limit applies. As in Redis, a script that has begun to write may finish. */
+  #isLimited: boolean;
   #reports = 0;
   #logLines = 0;
   /** The last command error, which is not counted yet. If it becomes the script's reply, the session counts it. */
@@ -64,6 +67,8 @@ export class ScriptRun implements ScriptCalls {
     this.#invocation = invocation;
     this.#untrackedKeys = keys;
     this.#isReadOnly = isReadOnly;
+    // A script with a shebang was checked before it started.
+    this.#isLimited = invocation.script.flags === undefined;
   }
 
   call(args: readonly Buffer[]): Reply {
@@ -102,11 +107,18 @@ export class ScriptRun implements ScriptCalls {
     const fault = subcommandFault(entry.command.subcommands, args);
     if (fault !== undefined) return fault === 'unknown' ? UNKNOWN : WRONG_ARITY;
     if (!entry.isForScripts) return NOT_ALLOWED;
-    return this.#isReadOnly && entry.isPausedAsWrite ? READ_ONLY : undefined;
+    if (this.#isReadOnly && entry.isPausedAsWrite) return READ_ONLY;
+    const isDenied =
+      this.#isLimited && entry.addsData && this.#host.server.sizeLimit?.isFull === true;
+    return isDenied ? OUT_OF_MEMORY : undefined;
   }
 
-  #execute({ command, isWrite }: Entry, args: readonly Buffer[]): Reply {
+  #execute(entry: Entry, args: readonly Buffer[]): Reply {
+    const { command, isWrite } = entry;
     const keyspace = this.#keyspace;
+    const { sizeLimit } = this.#host.server;
+    if (sizeLimit !== undefined) touchKeys(sizeLimit, entry, args, keyspace.db);
+    if (isWrite) this.#isLimited = false;
     keyspace.protocol = this.protocol;
     keyspace.listener?.onCommand(command, keyspace.db, 'lua', args);
     if (isWrite) this.#written.take(args.reduce(addLength, 0), WRITE_BYTES);

@@ -6,6 +6,7 @@ import type { Clock, Random } from '../../base/env.js';
 import type { Backend } from '../backend.js';
 import type { BlockedClients } from '../blocking/blocked-clients.js';
 import type { WaitingClient } from '../blocking/waiter.js';
+import type { SizeLimit } from '../cache/size-limit.js';
 import type { ClientPause } from './client-pause.js';
 import type { CommandSpec, DataCommand } from '../command.js';
 import type { CommandTable, TableEntry } from '../command-table.js';
@@ -147,6 +148,8 @@ export interface Server {
   readonly monitors: Monitors;
   readonly tracking: Tracking;
   readonly blocked: BlockedClients;
+  /** Undefined while maxmemory is 0. */
+  readonly sizeLimit: SizeLimit | undefined;
   /** What this gateway shares with the other gateways of its cluster. Undefined on a workdir. */
   readonly group: GatewayGroup | undefined;
   /** Makes everything acknowledged so far durable. */

@@ -4,6 +4,7 @@
  */
 import { isHttp } from './admission.js';
 import type { CommitSignal } from '../backend.js';
+import { touchKeys } from '../cache/admission.js';
 import { Waiter } from '../blocking/waiter.js';
 import type { Client, Entry, SessionCommand } from './client.js';
 import { type DataCommand, type KeyspaceCommand, runData } from '../command.js';
@@ -86,6 +87,10 @@ export class Dispatcher {
     }
     this.entry = entry;
     const { command } = entry;
+    const { sizeLimit } = this.#server;
+    if (sizeLimit !== undefined && (!this.#client.isNoTouch || entry.name === 'touch')) {
+      touchKeys(sizeLimit, entry, args, this.#client.db);
+    }
     if (this.#client.transaction.isOpen && !entry.isAboutTransaction) this.#enqueue(entry, args);
     else if (command.kind === 'session') this.#runSession(entry, command, args);
     else this.#runData(entry, command, args);

@@ -3,6 +3,7 @@
  * itself takes less time than those allocations. The path is used only if the command can run and be answered immediately.
  */
 import { type Backend, UNSETTLED } from '../backend.js';
+import type { SizeLimit } from '../cache/size-limit.js';
 import type { Client, Entry } from './client.js';
 import type { ClientPause } from './client-pause.js';
 import type { GatewayCounters } from '../stats/counters.js';
@@ -20,6 +21,7 @@ export interface QuickGetHost {
   readonly pause: ClientPause;
   readonly monitors: Monitors;
   readonly counters: GatewayCounters;
+  readonly sizeLimit: SizeLimit | undefined;
   /** The current wall time in milliseconds. */
   readonly wallMs: number;
   /** Records a finished command. Returns its duration in milliseconds if it belongs in the slow log, and -1 otherwise. */
@@ -43,7 +45,7 @@ export class QuickGet {
    * the fast path. The client's reply queue must be empty.
    */
   answer(reader: RespReader, client: Client): boolean {
-    const { writer, pause, monitors } = this.#host;
+    const { writer, pause, monitors, sizeLimit } = this.#host;
     if (client.replyMode !== 'on' || client.transaction.isOpen || client.isAstray) return false;
     if (pause.mode !== 'none' || monitors.isUsed || client.isOnlyListening || client.db !== 0)
       return false;
@@ -52,6 +54,8 @@ export class QuickGet {
     let isSome = false;
     while (writer.pendingBytes < TURN_BYTES_MAX && reader.findGet()) {
       if (!this.#answerOne(reader, client)) break;
+      if (sizeLimit !== undefined && !client.isNoTouch)
+        sizeLimit.touch(reader.bytes, reader.keyStart, reader.keyLength);
       reader.takeGet();
       isSome = true;
     }

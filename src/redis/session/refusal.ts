@@ -1,4 +1,5 @@
 /** Decides whether a client may run or queue a command now. The checks are in the same order as in Redis. */
+import { isDeniedWhenFull, OUT_OF_MEMORY } from '../cache/admission.js';
 import type { Client, Entry } from './client.js';
 import { subcommandError, subcommandFault } from '../commands/arguments.js';
 import { ASTRAY, NOAUTH, shown, wrongArity } from '../protocol/error-text.js';
@@ -25,6 +26,8 @@ export function refusalOf(
   if (entry.isForbiddenInMulti && isQueued && !entry.isAboutTransaction) {
     return new RedisError('ERR Command not allowed inside a transaction');
   }
+  if (client.server.sizeLimit?.isFull === true && isDeniedWhenFull(client, entry))
+    return OUT_OF_MEMORY;
   if (client.isOnlyListening && !FOR_SUBSCRIBERS.test(entry.name))
     return notForSubscribers(entry, args);
   if (command.kind === 'session') return isQueued ? command.refuse?.(client, args) : undefined;

@@ -12,13 +12,23 @@
 import type { Connection, ConnectionHandler } from '../../base/env.js';
 import { isSameSecret } from './admission.js';
 import type { CommitSignal, Prefetch } from '../backend.js';
+import { mayAddData } from '../cache/admission.js';
+import type { SizeLimit } from '../cache/size-limit.js';
 import { MemoryAccount } from '../client-memory.js';
 import type { Command } from './client.js';
 import { ClientOutput, UNREAD_BYTES_MAX, UNREAD_MS_MAX } from './client-output.js';
 import { ClientState } from './client-state.js';
 import { type DispatchedClient, Dispatcher } from './dispatcher.js';
 import { runTransaction } from './execute-transaction.js';
-import { HOLD_BLOCKED, HOLD_DISK, HOLD_END, HOLD_OUTPUT, HOLD_PAUSE, HOLD_QUEUE } from './holds.js';
+import {
+  HOLD_BLOCKED,
+  HOLD_DISK,
+  HOLD_END,
+  HOLD_OUTPUT,
+  HOLD_PAUSE,
+  HOLD_QUEUE,
+  HOLD_ROOM,
+} from './holds.js';
 import { ownArguments } from '../protocol/own-arguments.js';
 import { closuresToRehearse } from './prefetch.js';
 import { Backlog } from '../push/push-limit.js';
@@ -66,7 +76,7 @@ export class Session
   isFinishing: boolean;
   #isEnded: boolean;
   isClosed: boolean;
-  /** A copy of the command that waits for the end of CLIENT PAUSE, or for the disk. */
+  /** A copy of the command that waits for the end of CLIENT PAUSE, for eviction, or for the disk. */
   #postponed: Buffer[] | undefined;
   /** The postponed command, if the shared state that it needs has been requested. */
   #prepared: Buffer[] | undefined;
@@ -207,6 +217,8 @@ export class Session
       const args = this.#postponed ?? reader.next();
       if (args === undefined) break;
       if (this.#maybePostpone(args)) break;
+      const { sizeLimit } = this.server;
+      if (sizeLimit !== undefined && this.#maybeAwaitRoom(sizeLimit, args)) break;
       if (group !== undefined && this.#maybePrepare(args)) break;
       const prefetched = this.#prefetched;
       if (prefetched === undefined && backend.isDiskSlow === true && this.#maybePrefetch(args))
@@ -246,6 +258,18 @@ export class Session
     }
     this.#postponed = undefined;
     return false;
+  }
+
+  /** Postpones a command that adds data while eviction is behind. */
+  #maybeAwaitRoom(limit: SizeLimit, args: Buffer[]): boolean {
+    const entry = this.server.table.find(args[0] as Buffer);
+    if (entry === undefined || !this.isAuthenticated || !mayAddData(this, entry)) return false;
+    limit.activate();
+    if (!limit.isBehind) return false;
+    this.#postponed = ownArguments(args);
+    this.#holds |= HOLD_ROOM;
+    limit.onRoom(() => this.releaseSoon(HOLD_ROOM));
+    return true;
   }
 
   /**
@@ -362,7 +386,7 @@ export class Session
     const isWaiting =
       isListening ||
       this.#queue.length > 0 ||
-      (this.#holds & (HOLD_BLOCKED | HOLD_PAUSE | HOLD_DISK)) !== 0;
+      (this.#holds & (HOLD_BLOCKED | HOLD_PAUSE | HOLD_DISK | HOLD_ROOM)) !== 0;
     if (isListening && this.#isBehind(nowMs)) this.#cutOff();
     else if (isHeld && this.#output.bufferedBytes > 0) {
       if (idleMs > UNREAD_MS_MAX) this.#cutOff();

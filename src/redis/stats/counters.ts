@@ -14,6 +14,7 @@ export class GatewayCounters {
   bytesOut = 0;
   slowCommands = 0;
   authFailures = 0;
+  evictedKeys = 0;
   /** Commands in the last second that was measured. */
   commandsPerSecond = 0;
   /** Error counts by the first word of the error: ERR, WRONGTYPE ... */
@@ -38,6 +39,7 @@ export class GatewayCounters {
     this.bytesOut = 0;
     this.slowCommands = 0;
     this.authFailures = 0;
+    this.evictedKeys = 0;
     this.errorsByCode.clear();
   }
 }
@@ -48,6 +50,7 @@ export function gatewayStats(
   table: CommandTable,
   connectionsActive: number,
   expiredKeys: number,
+  limit: { readonly usedBytes: number; readonly bytesMax: number } | undefined,
 ): Readonly<Record<string, unknown>> {
   const perOperation: Record<string, number> = {};
   const latency: Record<string, DurationMetrics> = {};
@@ -70,5 +73,12 @@ export function gatewayStats(
     expired_keys: expiredKeys,
     auth_failures: counters.authFailures,
     latency,
+    ...(limit && {
+      maxmemory: {
+        limit_bytes: limit.bytesMax,
+        used_bytes: limit.usedBytes,
+        evicted_keys: counters.evictedKeys,
+      },
+    }),
   };
 }

@@ -18,7 +18,8 @@ export interface Read {
 }
 
 /** This type forces each new optional member of a view to be forwarded too. `borrow` is omitted, so commands fall back to `get`. */
-type WholeView = KeyspaceView & Required<Omit<KeyspaceView, 'borrow' | 'cursors' | 'prefetch'>>;
+type WholeView = KeyspaceView &
+  Required<Omit<KeyspaceView, 'borrow' | 'valueBytes' | 'cursors' | 'prefetch'>>;
 
 export class RecordingView implements WholeView {
   /** The written rows by name. The value is true if the closure had read the row before it wrote it. */

@@ -209,7 +209,8 @@ export class Batch {
    * @throws `error` if it applies to all jobs
    */
   #rejectStoring(outcomes: readonly Outcome[], error: unknown): void {
-    const isFull = error instanceof NokvError && error.code === 'NOKV_NO_SPACE' && error.outcome === 'none';
+    const isFull =
+      error instanceof NokvError && error.code === 'NOKV_NO_SPACE' && error.outcome === 'none';
     const storing = new Set(isFull ? outcomes.filter(storesData).map(({ job }) => job) : []);
     if (storing.size === 0) throw error;
     for (const job of storing) job.reject(error);

@@ -29,7 +29,7 @@ import {
   type View,
   watchName,
 } from '../../backend.js';
-import { type BoundedSpan, spansOf } from '../../keyspace/row-keys.js';
+import { type BoundedSpan, type RowSpan, spansOf } from '../../keyspace/row-keys.js';
 import { ScanCursors } from '../../scan-cursors.js';
 import { ApproximateCounts } from './approximate-counts.js';
 import { Batch, type BatchHost } from './batch.js';
@@ -229,11 +229,15 @@ export class ClusterBackend implements Backend {
     return this.update(ALL_KEYS, (view) => view.randomKey(db, random), caller);
   }
 
-  async listRows(span: BoundedSpan, rowsMax: number): Promise<RowPage> {
+  async listRows(span: RowSpan, rowsMax: number): Promise<RowPage> {
     const { reader } = this.#host;
     const { rows, isEnd } = await reader.scan({ ...span, rowsMax }, reader.begin());
     const last = isEnd ? undefined : rows.at(-1);
-    return { keys: rows.map(({ key }) => key), next: last && keyAfter(last.key) };
+    return {
+      keys: rows.map(({ key }) => key),
+      expiries: rows.map(({ expiresAt }) => expiresAt),
+      next: last && keyAfter(last.key),
+    };
   }
 
   dropRows(spans: readonly BoundedSpan[]): Promise<void> {

@@ -37,6 +37,8 @@ export class CommitQueue {
   durability: Durability;
   /** True if the last batch has failed. */
   hasFailed: boolean;
+  /** Receives each batch when it has been committed, before the commands that wait for it. */
+  listener: ((batch: PendingBatch) => void) | undefined;
   readonly #db: Db;
   readonly #clock: Clock;
   readonly #pending: PendingWrites;
@@ -57,6 +59,7 @@ export class CommitQueue {
   ) {
     this.durability = parts.db.options.durability;
     this.hasFailed = false;
+    this.listener = undefined;
     this.#db = parts.db;
     this.#clock = parts.clock;
     this.#pending = parts.pending;
@@ -128,6 +131,7 @@ export class CommitQueue {
     for (const write of batch.large) {
       if (batch.writes.has(write)) this.#onLargeCommitted(write);
     }
+    this.listener?.(batch);
     batch.resolve();
     this.#sendNext();
   }

@@ -30,7 +30,13 @@ import {
   type View,
   watchName,
 } from '../../backend.js';
-import { type BoundedSpan, DATABASES, hasReservedPrefix } from '../../keyspace/row-keys.js';
+import {
+  type BoundedSpan,
+  DATABASES,
+  hasReservedPrefix,
+  type RowSpan,
+} from '../../keyspace/row-keys.js';
+import type { KeyListener, StopListening } from '../../relay.js';
 import { ScanCursors } from '../../scan-cursors.js';
 import { CommitQueue } from './commit-queue.js';
 import { EmbeddedView } from './embedded-view.js';
@@ -39,6 +45,7 @@ import { FullDisk } from './full-disk.js';
 import { type Counts, keyOfIndexKey } from './layout.js';
 import { type KeySource, visitStoredKeys } from './live-keys.js';
 import { type PendingBatch, PendingWrites } from './pending.js';
+import { reportKeyWrites } from './pending-write.js';
 import { dropStoredRows, listStoredRows } from './plain-rows.js';
 import { Rehearsal } from './rehearsal.js';
 import { openCount } from './stored-count.js';
@@ -245,7 +252,7 @@ export class EmbeddedBackend implements Backend {
     await inFlight;
   }
 
-  listRows(span: BoundedSpan, max: number): Promise<RowPage> {
+  listRows(span: RowSpan, max: number): Promise<RowPage> {
     return Promise.resolve(listStoredRows(this.#source.reader, span, max));
   }
 
@@ -254,6 +261,14 @@ export class EmbeddedBackend implements Backend {
     const drop = (): void => spans.forEach((span) => dropStoredRows(this.#source, span));
     this.#run(drop, this.#time.nowMs(), true);
     await this.waitsFor?.promise;
+  }
+
+  watchCommits(onWrite: KeyListener, onCleared: (databases: number) => void): StopListening {
+    this.#commits.listener = ({ clearing, writes }) => {
+      if (clearing !== 0) onCleared(clearing);
+      reportKeyWrites(writes.all, onWrite);
+    };
+    return () => (this.#commits.listener = undefined);
   }
 
   get clears(): number {

@@ -244,6 +244,12 @@ export class EmbeddedView implements KeyspaceView {
     return value;
   }
 
+  valueBytes(key: Uint8Array): number {
+    if (this.#pendingWrite(key) !== undefined) return this.#get(key)?.bytes.length ?? 0;
+    const reader = this.#reader;
+    return reader.has(familyOfKey(key), storedKey(key), this.nowMs) ? reader.valueBytes : 0;
+  }
+
   has(key: Uint8Array): boolean {
     checkRowKey(key);
     const isThere = this.#expiryOf(key) !== ABSENT;

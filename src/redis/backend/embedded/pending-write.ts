@@ -1,6 +1,11 @@
 /** A write that waits in a pending batch (pending.ts) until it is committed. */
 import type { BatchOperation } from '../../../engine/batch.js';
-import { nameOfStored } from './layout.js';
+import { KIND_PUT } from '../../../engine/entry.js';
+import { FAMILY_DEFAULT } from '../../../engine/key.js';
+import { databaseOf, NO_DATABASE } from '../../keyspace/row-keys.js';
+import type { KeyListener } from '../../relay.js';
+import { EMPTY_KEY, nameOfStored } from './layout.js';
+import { NOTHING } from './operations.js';
 
 /** A put or delete. It implements BatchOperation, so it is passed to the engine without a copy. */
 export class PendingWrite implements BatchOperation {
@@ -42,5 +47,17 @@ export class PendingWrite implements BatchOperation {
   /** The name of the key, for use as a map key. */
   get name(): string {
     return nameOfStored(this.family, this.key);
+  }
+}
+
+/** Calls `onWrite` for the writes of Redis keys, and skips those of internal rows. */
+export function reportKeyWrites(writes: readonly PendingWrite[], onWrite: KeyListener): void {
+  for (const { kind, family, key, value, expiresAt } of writes) {
+    const isKey = family === FAMILY_DEFAULT ? databaseOf(key) !== NO_DATABASE : key === EMPTY_KEY;
+    if (!isKey) continue;
+    onWrite(
+      key === EMPTY_KEY ? NOTHING : key,
+      kind === KIND_PUT ? { bytes: value, expiresAt } : undefined,
+    );
   }
 }

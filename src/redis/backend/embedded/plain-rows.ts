@@ -4,7 +4,7 @@ import type { EntryReader } from '../../../engine/read/entry-reader.js';
 import { encodeKey, FAMILY_DEFAULT } from '../../../engine/key.js';
 import { AT_END, AT_KEY } from '../../../engine/read/key-walk.js';
 import type { RowPage } from '../../backend.js';
-import type { BoundedSpan } from '../../keyspace/row-keys.js';
+import type { BoundedSpan, RowSpan } from '../../keyspace/row-keys.js';
 import { rangeOfSpan } from './layout.js';
 import { type KeySource, PASSED_MAX } from './live-keys.js';
 import { NOTHING } from './operations.js';
@@ -12,13 +12,17 @@ import { NOTHING } from './operations.js';
 /** Up to this many rows are deleted individually, because a range tombstone for each small collection would slow down all reads. */
 const ONE_BY_ONE_MAX = 256;
 
-export function listStoredRows(reader: EntryReader, span: BoundedSpan, max: number): RowPage {
+export function listStoredRows(reader: EntryReader, span: RowSpan, max: number): RowPage {
   const keys: Uint8Array[] = [];
+  const expiries: number[] = [];
   const walk = reader.walk(rangeOfSpan(span));
   try {
     let step = walk.step(PASSED_MAX);
-    for (; step === AT_KEY && keys.length < max; step = walk.step(PASSED_MAX)) keys.push(walk.key);
-    return { keys, next: step === AT_END ? undefined : walk.key };
+    for (; step === AT_KEY && keys.length < max; step = walk.step(PASSED_MAX)) {
+      keys.push(walk.key);
+      expiries.push(walk.expiresAt);
+    }
+    return { keys, expiries, next: step === AT_END ? undefined : walk.key };
   } finally {
     walk.close();
   }

@@ -129,6 +129,11 @@ export function storedBytes(runs: readonly Run[]): number {
   return referencesIn(runs).reduce((sum, { length }) => sum + length, inRuns);
 }
 
+/** The length of the longest element that has a row of its own, or 0. Reads no row. */
+export function longestRow(runs: readonly Run[]): number {
+  return referencesIn(runs).reduce((longest, { length }) => Math.max(longest, length), 0);
+}
+
 /** The rows of these chunks and of their long elements. Reads no row. */
 export function storedRows(runs: readonly Run[]): number {
   return runs.length + referencesIn(runs).length;

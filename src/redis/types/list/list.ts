@@ -19,11 +19,13 @@ import {
   ElementSearch,
   type ListRows,
   packedElements,
+  longestRow,
   readElements,
   storedBytes,
   storedRows,
   storeElements,
 } from './element-rows.js';
+import { sampledSize } from '../sampled-size.js';
 import { EMPTY_RUN, joinRuns, Run } from './run.js';
 
 export type Side = 'left' | 'right';
@@ -63,7 +65,8 @@ export class List {
   /** Stored bytes, estimated from the first elements. */
   estimateBytes(): number {
     const count = Math.min(this.length, SAMPLE_COUNT);
-    return Math.ceil((storedBytes(this.#read(0, count)) * this.length) / count);
+    const sample = this.#read(0, count);
+    return sampledSize(storedBytes(sample), longestRow(sample), count, this.length);
   }
 
   /** The elements [from, to). */

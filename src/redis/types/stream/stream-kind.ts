@@ -1,5 +1,6 @@
 /** Streams for the commands on keys of any type. */
 import type { CollectionKind } from '../collection-kind.js';
+import { sampledSize } from '../sampled-size.js';
 import { fieldsBytes } from './entry-fields.js';
 import { Stream } from './stream.js';
 
@@ -11,11 +12,11 @@ export const STREAM_KIND: CollectionKind = {
   encoding: () => 'stream',
   bytes(collection) {
     const stream = new Stream(collection);
-    const sample = stream.slice(0, SAMPLE_COUNT);
-    const average =
-      fieldsBytes(sample.flatMap(({ fields }) => fields)) / Math.max(sample.length, 1);
+    const sizes = stream.slice(0, SAMPLE_COUNT).map(({ fields }) => fieldsBytes(fields));
+    const sum = sizes.reduce((total, bytes) => total + bytes, 0);
+    const entries = sampledSize(sum, Math.max(0, ...sizes), sizes.length, stream.length);
     const overhead = ROW_OVERHEAD_BYTES * (stream.length + stream.groups.size);
-    return collection.body.length + overhead + Math.ceil(average * stream.length);
+    return collection.body.length + overhead + entries;
   },
   copy(from, to) {
     const source = new Stream(from);

@@ -46,7 +46,9 @@ describe.each([
       if (operations.every(({ type }) => type === 'del')) return send();
       throw new NokvError('NOKV_NO_SPACE', 'Cannot write', { outcome: 'none' });
     });
-    expect(await client.ask('SET b 1', 'DEL a', 'SET c 1', 'GET b')).toMatch(/^MISCONF .*, 1, MISCONF .*, nil$/);
+    expect(await client.ask('SET b 1', 'DEL a', 'SET c 1', 'GET b')).toMatch(
+      /^MISCONF .*, 1, MISCONF .*, nil$/,
+    );
     expect(await other.ask('EXISTS a b c')).toBe('0');
   });
 

@@ -306,7 +306,8 @@ it('expired keys are counted out in portions, again after one that failed', asyn
   await set(backend, 'stays', 'v');
   env.clock.advance(101);
   expect(await backend.expireSome()).toBe(true);
-  env.fs.injectFault({ op: 'write', errno: 'ENOSPC' });
+  // A batch of deletes is tried twice.
+  env.fs.injectFault({ op: 'write', errno: 'ENOSPC', times: 2 });
   await expect(backend.expireSome()).rejects.toThrow('no space');
   // What was counted out before stays so; what failed is there again.
   for (let portion = 0; portion < 3; portion++) expect(await backend.expireSome()).toBe(true);

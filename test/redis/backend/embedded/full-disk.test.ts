@@ -68,9 +68,9 @@ describe('a gateway on a full disk', () => {
     const { client, count, reclaim } = await full(value);
     const deleted = Math.floor(share * count);
     for (let from = 0; from < deleted; from += 100) {
- const part = names(Math.min(100, deleted - from), from);
- expect(await client.ask(`DEL ${part.join(' ')}`)).toBe(String(part.length));
-}
+      const part = names(Math.min(100, deleted - from), from);
+      expect(await client.ask(`DEL ${part.join(' ')}`)).toBe(String(part.length));
+    }
     await reclaim();
     expect(await fill(client, value, 2e6)).toBeGreaterThan(0.6 * deleted);
     expect(await client.ask(`GET k${deleted}`)).toBe(value);
