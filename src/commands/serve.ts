@@ -5,6 +5,7 @@ import { cacheFlags } from '../cli/flags/cache-flags.js';
 import { optionalWorkdirFlag, keyspaceEventsFlag, optionsFlag } from '../cli/flags/common-flags.js';
 import { regionSizeFlag, snapshotRateFlag } from '../cli/flags/cluster-flags.js';
 import { accessFlags, logFlags, tickFlag, withPeers } from '../cli/flags/serve-flags.js';
+import { announceFlag, sentinelNameFlag } from '../cli/flags/sentinel-flags.js';
 import { integrityFlags, integrityOptionsOf } from '../cli/flags/integrity-flags.js';
 import type { ServeOptions } from '../node/store/serve.js';
 import { nodeSecretOf } from '../config/secret-file.js';
@@ -104,6 +105,8 @@ export default class Serve extends BaseCommand<typeof Serve> {
     }),
     'notify-keyspace-events': keyspaceEventsFlag,
     ...cacheFlags,
+    'sentinel-name': sentinelNameFlag,
+    'redis-announce-addr': announceFlag('NOKV_SERVE_REDIS_ANNOUNCE_ADDR'),
     pd: string({
       description:
         'addresses of one or more PD members, which name the others; required with several regions (default none)',
@@ -198,11 +201,12 @@ export default class Serve extends BaseCommand<typeof Serve> {
     const { flags, config } = this;
     const address = flags['redis-addr'] ?? inFile;
     if (address === undefined) return undefined;
-    const keyspaceEvents = flags['notify-keyspace-events'];
     return {
       address,
       password: flags.requirepass,
-      keyspaceEvents,
+      keyspaceEvents: flags['notify-keyspace-events'],
+      sentinelName: flags['sentinel-name'],
+      announcedAddress: flags['redis-announce-addr'],
       cache: flags,
       nokvVersion: config.version,
     };

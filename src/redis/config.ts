@@ -12,6 +12,7 @@ import { DATABASES } from './keyspace/row-keys.js';
 import { DEFAULT_SETTINGS, type KeyAccess } from './keyspace/settings.js';
 import { EVENT_FLAGS_PROBLEM, eventFlagsText, parseEventFlags } from './push/event-flags.js';
 import { PUSH_LIMIT_DEFAULT, type PushLimit } from './push/push-limit.js';
+import { SENTINEL_NAME, SENTINEL_NAME_RULE } from './sentinel-name.js';
 import { BULK_BYTES_MAX } from './protocol/resp-reader.js';
 
 /**
@@ -26,6 +27,10 @@ const CLIENTS_MAX_LIMIT = 1_000_000;
 const SLOWLOG_LENGTH_LIMIT = 100_000;
 
 export interface GatewayConfigInput {
+  /** The name under which Sentinel clients ask for the master. Default: mymaster. */
+  readonly sentinelName?: string | undefined;
+  /** The HOST:PORT that Sentinel clients are given for this gateway. Default: the address of its listener. */
+  readonly announcedAddress?: string | undefined;
   readonly appendFsync?: AppendFsync;
   /** If empty, clients need not authenticate. */
   readonly password?: string;
@@ -57,6 +62,8 @@ export interface GatewayConfigInput {
 export class GatewayConfig {
   appendFsync: AppendFsync;
   password: Buffer;
+  sentinelName: string;
+  readonly announcedAddress: string | undefined;
   clientsMax: number;
   readonly clientsRoom: number;
   timeoutSeconds: number;
@@ -88,6 +95,8 @@ export class GatewayConfig {
   constructor(input: GatewayConfigInput = {}) {
     this.appendFsync = input.appendFsync ?? 'everysec';
     this.password = Buffer.from(input.password ?? '');
+    this.sentinelName = input.sentinelName ?? 'mymaster';
+    this.announcedAddress = input.announcedAddress;
     this.clientsRoom = input.clientsRoom ?? Infinity;
     this.clientsMax = Math.min(input.clientsMax ?? CLIENTS_MAX_DEFAULT, this.clientsRoom);
     this.timeoutSeconds = input.timeoutSeconds ?? 0;
@@ -115,6 +124,10 @@ export class GatewayConfig {
       number('stream-node-max-entries', 0, Number.MAX_SAFE_INTEGER, this, 'streamNodeEntries'),
       number('tracking-table-max-keys', 0, Number.MAX_SAFE_INTEGER, this, 'trackedKeysMax'),
       ...this.cache.entries(),
+      [
+        'nokv-sentinel-name',
+        { get: () => this.sentinelName, set: (text) => this.#setSentinelName(text) },
+      ],
       ...tuningSettings(),
       ...fixedSettings(input.fixed ?? {}),
     ]);
@@ -148,6 +161,12 @@ export class GatewayConfig {
       if (name === 'normal' && !isSame) return "can't set the limits of the class normal";
     }
     this.pushLimit = limit;
+    return undefined;
+  }
+
+  #setSentinelName(text: string): string | undefined {
+    if (!SENTINEL_NAME.test(text)) return `argument must be ${SENTINEL_NAME_RULE}`;
+    this.sentinelName = text;
     return undefined;
   }
 

@@ -17,12 +17,13 @@ import { OutputBudget } from './session/client-output.js';
 import { ClientPause } from './session/client-pause.js';
 import type { DataCommand } from './command.js';
 import { commandTable, missingCommands } from './commands/all-commands.js';
+import { isClusterCommand } from './commands/redis-commands.js';
 import type { CommandTable } from './command-table.js';
 import type { GatewayConfig } from './config.js';
 import { GatewayGroup, type GroupOptions } from './group/gateway-group.js';
 import { FieldExpirer } from './field-expirer.js';
 import { GatewayCounters, gatewayStats } from './stats/counters.js';
-import { shown, storeError, unsupportedCommand } from './protocol/error-text.js';
+import { CLUSTER_DISABLED, shown, storeError, unsupportedCommand } from './protocol/error-text.js';
 import { FailureLog } from './stats/failure-log.js';
 import { Reaper } from './keyspace/reaper.js';
 import { DEFAULT_SETTINGS } from './keyspace/settings.js';
@@ -277,7 +278,8 @@ export class Gateway implements SessionHost, QuickGetHost {
   unsupported(name: Buffer): RedisError | undefined {
     const lower = shown(name, 32).toLowerCase();
     const reason = this.#missing.get(lower);
-    return reason === undefined ? undefined : unsupportedCommand(lower, reason);
+    if (reason === undefined) return undefined;
+    return isClusterCommand(lower) ? CLUSTER_DISABLED : unsupportedCommand(lower, reason);
   }
 
   /** A command ran; its reply may still wait for the disk. */
@@ -490,12 +492,15 @@ export class Gateway implements SessionHost, QuickGetHost {
    * they have their replies, all of them after `graceMs`.
    */
   async close(graceMs: number): Promise<void> {
+    await Promise.all([this.group?.stop(), this.#endClients(graceMs)]);
+  }
+
+  async #endClients(graceMs: number): Promise<void> {
     this.#isClosing = true;
     this.scripts?.engine.slow.close();
     this.#timer?.cancel();
     this.#reaper.stop();
     this.sizeLimit?.stop();
-    this.group?.stop();
     // What clients have sent is answered before they go.
     this.pause.end();
     for (const session of this.#sessions.values()) session.finish();

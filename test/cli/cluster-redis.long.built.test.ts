@@ -1,10 +1,12 @@
 /** Redis clients on a cluster, in their default settings, while its leaders are killed. */
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Redis as IoRedis } from 'ioredis';
 import { createClient } from 'redis';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import type { Topology } from '../../src/config/topology.js';
+import { freePorts } from '../ports.js';
 import { RedisProcess } from './redis-process.js';
 import { nokv } from './spawn.js';
 import { writeClusterFile } from './cluster-at-own-ports.js';
@@ -74,6 +76,52 @@ it('every node serves the same keys, and says where', async () => {
   expect(await first?.set('hello', 'world')).toBe('OK');
   expect(await second?.get('hello')).toBe('world');
   expect(nokv(['get', 'hello', '--cluster', nodes()[0]?.address ?? '']).stdout).toBe('world');
+});
+
+/** Writes a changed copy of the cluster's topology file, and returns its path. */
+function changedFile(change: (topology: Topology) => Topology): string {
+  const text = readFileSync(join(home[1]!, 'raft_config.json'), 'utf8');
+  const file = join(base, 'changed.json');
+  writeFileSync(file, JSON.stringify(change(JSON.parse(text) as Topology)));
+  return file;
+}
+
+it('--raft-config finds the cluster by the addresses of a scope, or by --pd-addr', async () => {
+  const unused = (await freePorts(4)).map((port) => `127.0.0.1:${port}`);
+  let pd = '';
+  const file = changedFile((topology) => {
+    pd = topology.pd!.addr!;
+    const stores = topology.stores.map((store, i) => ({
+      ...store,
+      addr: unused[i]!,
+      docker_addr: store.addr,
+    }));
+    return { ...topology, stores, pd: { ...topology.pd, addr: unused[3]! } };
+  });
+  for (const flags of [
+    ['--addr-scope', 'docker'],
+    ['--pd-addr', pd],
+  ]) {
+    const gateway = await RedisProcess.start({ 'raft-config': file }, flags);
+    await ioredis(gateway.port).set('flag', flags[0]!);
+    expect(nokv(['get', 'flag', '--cluster', pd]).stdout).toBe(flags[0]);
+  }
+});
+
+it('refuses the file of another cluster, and flags that contradict each other', () => {
+  const file = changedFile((topology) => ({ ...topology, cluster_id: 'another' }));
+  const refusals: [string[], RegExp][] = [
+    [['--raft-config', file], /another/],
+    [['--raft-config', file, '--cluster', nodes()[0]!.address], /both name a cluster/],
+    [['--pd-addr', nodes()[0]!.address], /without a topology file/],
+    [['--raft-config', file, '--announce-addr', '0.0.0.0:6380'], /Cannot announce/],
+    [['--raft-config', file, '--sentinel-name', 'my master'], /name of a master/],
+  ];
+  for (const [flags, message] of refusals) {
+    const { status, stderr } = nokv(['redis', '--addr', '127.0.0.1:0', ...flags]);
+    expect(stderr).toMatch(message);
+    expect(status).not.toBe(0);
+  }
 });
 
 it('counts and locks are exact for ioredis and node-redis while leaders are killed', async () => {

@@ -66,7 +66,7 @@ export class RedisProcess {
 
   /** On a workdir, or on a cluster. Returns when it is ready. Killed with the test, if it still runs. `descriptors`: as many as it may have open. */
   static async start(
-    place: string | { readonly cluster: string },
+    place: string | { readonly cluster: string } | { readonly 'raft-config': string },
     args: readonly string[] = [],
     env: Record<string, string> = {},
     descriptors?: number,
@@ -75,7 +75,9 @@ export class RedisProcess {
       'redis',
       '--json',
       '--quiet',
-      ...(typeof place === 'string' ? ['--workdir', place] : ['--cluster', place.cluster]),
+      ...(typeof place === 'string'
+        ? ['--workdir', place]
+        : Object.entries(place).flatMap(([flag, value]) => [`--${flag}`, value])),
       '--addr',
       '127.0.0.1:0',
       ...args,

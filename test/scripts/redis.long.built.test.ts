@@ -15,6 +15,12 @@ describe('gateways on a cluster whose leaders are killed', DRIVER_TIMEOUT, () =>
     expect(output).toMatch(/^nothing lost or repeated, [1-9]\d* kills$/m);
   });
 
+  it('send Sentinel clients to a survivor of the primary', async () => {
+    const flags = '--clients ioredis,node-redis --regions 1 --kills 1 --rest 0 --limit 120';
+    const output = await runDriver(`redis-sentinel ${flags}`);
+    expect(output).toMatch(/the primary: .*\n1 kills; all [1-9]\d* acknowledged writes are there/);
+  });
+
   it('lose and repeat no job of a queue', async () => {
     const output = await runDriver('redis-queues --seconds 5 --kill-every 3');
     expect(output).toMatch(/^[1-9]\d* kills; no job was lost or doubled$/m);

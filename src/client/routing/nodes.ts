@@ -103,6 +103,44 @@ export class Nodes {
     return isCutOff && hasCode(this.lastFailure, 'NOKV_REFUSED') ? this.lastFailure : undefined;
   }
 
+  /** The addresses of all known nodes. */
+  get addresses(): string[] {
+    return this.#pool.endpoints.map(({ address }) => address);
+  }
+
+  /** The local addresses of the open connections. */
+  get localAddresses(): string[] {
+    return this.#pool.endpoints.flatMap(
+      ({ connection }) => connection?.caller.channel.connection.localAddress ?? [],
+    );
+  }
+
+  /** Returns the complete statuses of the responsive nodes that answer within `timeoutMs`. */
+  async statuses(timeoutMs: number): Promise<NodeStatus[]> {
+    const { clock } = this.#env;
+    const nowMs = clock.monotonicMs();
+    const statuses: NodeStatus[] = [];
+    const request = async (endpoint: Endpoint): Promise<void> => {
+      if (endpoint.connection === undefined) this.#pool.connectInBackground(endpoint, nowMs);
+      const connection = endpoint.connection ?? (await endpoint.dial?.done.catch(() => undefined));
+      if (connection === undefined || isUnresponsive(connection, nowMs)) return;
+      const status = await new Promise<NodeStatus | undefined>((resolve) => {
+        connection.send(new StatusRequest(undefined, resolve));
+      });
+      if (status !== undefined) statuses.push(status);
+    };
+    await new Promise<void>((resolve) => {
+      const timer = clock.setTimer(timeoutMs, resolve);
+      void Promise.allSettled((this.#isClosed ? [] : this.#pool.endpoints).map(request)).then(
+        () => {
+          timer.cancel();
+          resolve();
+        },
+      );
+    });
+    return [...statuses];
+  }
+
   /** Dials all initial addresses, and resolves when one node has sent its status. @throws the last failure if every dial fails */
   async connect(): Promise<void> {
     const attempts = this.#pool.endpoints.map(async (endpoint) => {
@@ -304,10 +342,10 @@ function isUnresponsive(connection: ClientConnection, nowMs: number): boolean {
 
 /** A best-effort status request. `onEnd` gets undefined if the node sends no status. */
 class StatusRequest implements PendingRequest {
-  readonly #near: NearKeys;
+  readonly #near: NearKeys | undefined;
   readonly #onEnd: (status: NodeStatus | undefined) => void;
 
-  constructor(near: NearKeys, onEnd: (status: NodeStatus | undefined) => void) {
+  constructor(near: NearKeys | undefined, onEnd: (status: NodeStatus | undefined) => void) {
     this.#near = near;
     this.#onEnd = onEnd;
   }

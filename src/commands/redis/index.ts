@@ -12,6 +12,7 @@ import {
 } from '../../cli/flags/common-flags.js';
 import { parseListenAddress } from '../../cli/flags/listen-address.js';
 import { rateFlag } from '../../cli/flags/rate-flag.js';
+import { announceFlag, sentinelNameFlag } from '../../cli/flags/sentinel-flags.js';
 import { logLevelFlag } from '../../cli/flags/serve-flags.js';
 import { formatCountOf, formatDuration } from '../../cli/format/units.js';
 import { inlineMore } from '../../cli/command/inlining.js';
@@ -32,6 +33,7 @@ export default class Redis extends BaseCommand<typeof Redis> {
     '<%= config.bin %> redis --workdir ./work_redis',
     '<%= config.bin %> redis --workdir ./work_redis --appendfsync always --metrics-addr 127.0.0.1:9100',
     '<%= config.bin %> redis --cluster 127.0.0.1:20170',
+    '<%= config.bin %> redis --raft-config raft_config.json',
     'NOKV_REDIS_PASSWORD=secret <%= config.bin %> redis --workdir ./work_redis --unix-socket /tmp/nokv.sock',
   ];
   static override flags = {
@@ -47,6 +49,25 @@ export default class Redis extends BaseCommand<typeof Redis> {
     cluster: string({
       description: 'serve the cluster at these node addresses instead of a workdir (default none)',
       env: 'NOKV_REDIS_CLUSTER',
+      helpValue: 'HOST:PORT[,...]',
+      helpGroup: CLUSTER,
+    }),
+    'raft-config': string({
+      description: 'serve the cluster of this topology file instead of a workdir (default none)',
+      env: 'NOKV_REDIS_RAFT_CONFIG',
+      helpValue: 'FILE',
+      helpGroup: CLUSTER,
+    }),
+    'addr-scope': option({
+      description: 'with --raft-config, which addresses of the file to use',
+      env: 'NOKV_REDIS_ADDR_SCOPE',
+      helpGroup: CLUSTER,
+      options: ['host', 'docker'] as const,
+      default: 'host' as const,
+    })(),
+    'pd-addr': string({
+      description: 'with --raft-config, the addresses of PD members (default: those in the file)',
+      env: 'NOKV_REDIS_PD_ADDR',
       helpValue: 'HOST:PORT[,...]',
       helpGroup: CLUSTER,
     }),
@@ -95,6 +116,7 @@ export default class Redis extends BaseCommand<typeof Redis> {
       helpValue: 'FILE',
       helpGroup: LISTENING,
     }),
+    'announce-addr': announceFlag('NOKV_REDIS_ANNOUNCE_ADDR', LISTENING),
     'metrics-addr': string({
       description: 'serve /metrics and /debug/vars on this address (default none)',
       env: 'NOKV_METRICS_ADDR',
@@ -147,6 +169,7 @@ export default class Redis extends BaseCommand<typeof Redis> {
     }),
     'notify-keyspace-events': keyspaceEventsFlag,
     ...cacheFlags,
+    'sentinel-name': sentinelNameFlag,
     'backup-to': string({
       description:
         'write every change of the workdir to this directory or s3://bucket/prefix, for a restore to any time (default none)',
@@ -172,8 +195,8 @@ export default class Redis extends BaseCommand<typeof Redis> {
   };
 
   override async run(): Promise<void> {
-    const { flags } = this;
     const startMs = performance.now();
+    const flags = await withClusterOfFile(this.flags);
     const { signal } = this;
     this.ignoreHangup();
     const { startRedisNode } = await import('../../node/redis/redis-node.js');
@@ -181,7 +204,7 @@ export default class Redis extends BaseCommand<typeof Redis> {
     // Do this after the start, because a changed V8 flag invalidates the code cache of Node's built-in modules.
     inlineMore();
     try {
-      await this.#printReady(node, performance.now() - startMs);
+      await this.#printReady(flags, node, performance.now() - startMs);
       await untilStopped(node, signal);
       this.logEvent('stopping: clients get their replies, data becomes durable');
     } finally {
@@ -191,8 +214,7 @@ export default class Redis extends BaseCommand<typeof Redis> {
     else await this.output.line(`stopped after ${formatCountOf(node.commands, 'command')}`);
   }
 
-  async #printReady(node: RedisNode, elapsedMs: number): Promise<void> {
-    const { flags } = this;
+  async #printReady(flags: Flags, node: RedisNode, elapsedMs: number): Promise<void> {
     const keys = await node.keyCount();
     if (this.jsonEnabled()) {
       await this.jsonLine({
@@ -207,7 +229,7 @@ export default class Redis extends BaseCommand<typeof Redis> {
         nokv_version: this.config.version,
       });
     } else {
-      for (const line of this.#banner(node, keys, elapsedMs)) await this.output.line(line);
+      for (const line of this.#banner(flags, node, keys, elapsedMs)) await this.output.line(line);
     }
     await this.output.flush();
   }
@@ -219,8 +241,7 @@ export default class Redis extends BaseCommand<typeof Redis> {
     return addresses.some((address) => !/^(127\.|localhost:|\[::1\]|\/|\.|[^:]*$)/.test(address));
   }
 
-  #banner(node: RedisNode, keys: number, elapsedMs: number): string[] {
-    const { flags } = this;
+  #banner(flags: Flags, node: RedisNode, keys: number, elapsedMs: number): string[] {
     const socket = flags['unix-socket'];
     const where =
       node.port > 0 ? `-p ${node.port}` : socket === undefined ? undefined : `-s ${socket}`;
@@ -258,7 +279,29 @@ function untilStopped(node: RedisNode, signal: AbortSignal): Promise<void> {
   return Promise.race([aborted, node.shutdownRequested]);
 }
 
-type Flags = Redis['flags'];
+type Flags = Redis['flags'] & { readonly clusterId?: string };
+
+/** Replaces --raft-config by the addresses of --cluster and the id of the cluster. */
+async function withClusterOfFile(flags: Flags): Promise<Flags> {
+  const { 'raft-config': file, 'pd-addr': pd } = flags;
+  if (file === undefined) {
+    if (pd === undefined) return flags;
+    throw new NokvError('NOKV_INVALID', 'Cannot use --pd-addr without a topology file', {
+      hint: 'Give --raft-config too, or give the address of PD to --cluster',
+    });
+  }
+  if (flags.cluster !== undefined) {
+    throw new NokvError(
+      'NOKV_INVALID',
+      'Cannot serve: --raft-config and --cluster both name a cluster',
+      {
+        hint: 'Give only one of them, as a flag or as a variable',
+      },
+    );
+  }
+  const { clusterOfFile } = await import('../../node/redis/cluster-of-file.js');
+  return { ...flags, ...clusterOfFile(file, flags['addr-scope'], pd) };
+}
 
 function nodeOptions(flags: Flags, nokvVersion: string): RedisNodeOptions {
   const address = flags.addr === 'none' ? undefined : parseListenAddress(flags.addr);
@@ -288,6 +331,8 @@ function nodeOptions(flags: Flags, nokvVersion: string): RedisNodeOptions {
     slowlogMicroseconds: flags['slowlog-log-slower-than'],
     keyspaceEvents: flags['notify-keyspace-events'],
     cache: flags,
+    sentinelName: flags['sentinel-name'],
+    announcedAddress: flags['announce-addr'],
     logLevel: flags['log-level'],
     nokvVersion,
   };
@@ -334,6 +379,7 @@ function clusterOf(flags: Flags): RedisNodeOptions['cluster'] {
   }
   return {
     cluster: flags.cluster,
+    clusterId: flags.clusterId ?? '',
     secret: flags.secret,
     'secret-file': flags['secret-file'],
     'tls-ca': flags['cluster-tls-ca'],

@@ -33,13 +33,15 @@ import { DATA_COMMANDS } from '../../redis/commands/data-commands.js';
 import { type AppendFsync, GatewayConfig } from '../../redis/config.js';
 import { Gateway } from '../../redis/gateway.js';
 import { parseEventFlags } from '../../redis/push/event-flags.js';
-import type { ClusterFlags } from '../../client/connect-to.js';
+import { SENTINEL_NAME, SENTINEL_NAME_RULE } from '../../redis/sentinel-name.js';
+import { addressOf, isWildcard } from '../../rpc/address.js';
 import type { HeldCredentials } from '../../metrics/http-access.js';
 import type { MetricsServer } from '../../metrics/metrics-server.js';
 import { mustHaveRoom } from '../../api/open-workdir.js';
 import { type CacheFlags, cacheOptionsOf } from './cache-options.js';
 import {
   type BackupSettings,
+  type ClusterPlace,
   openClusterStore,
   openDatabaseStore,
   optionsOf,
@@ -54,7 +56,7 @@ export interface HostPort {
 export interface RedisNodeOptions {
   /** The directory of an embedded database. Set either this or `cluster`. */
   readonly workdir: string | undefined;
-  readonly cluster?: ClusterFlags | undefined;
+  readonly cluster?: ClusterPlace | undefined;
   /** A TOML file with the options of the embedded database. */
   readonly optionsFile?: string | undefined;
   /** If set, the embedded database writes a change log to this backup target. */
@@ -78,6 +80,9 @@ export interface RedisNodeOptions {
   /** The value of Redis' notify-keyspace-events setting. */
   readonly keyspaceEvents?: string | undefined;
   readonly cache?: CacheFlags | undefined;
+  /** See GatewayConfigInput. */
+  readonly sentinelName?: string | undefined;
+  readonly announcedAddress?: string | undefined;
   /** The time limit of a script, in milliseconds. */
   readonly scriptMsMax?: number;
   readonly nokvVersion: string;
@@ -105,6 +110,7 @@ export async function startRedisNode(options: RedisNodeOptions): Promise<RedisNo
   // Validate the flags before a workdir is created.
   eventFlagsOf(options);
   cacheOptionsOf(options.cache ?? {});
+  checkSentinelOptions(options);
   const env = createNodeEnv({ logLevel: options.logLevel ?? 'warn' });
   const tls = options.tls === undefined ? undefined : readTls(env.fs, options.tls);
   const store = await openStoreOf(env, options, tls);
@@ -129,6 +135,22 @@ function eventFlagsOf({ keyspaceEvents = '' }: RedisNodeOptions): number {
       hint: 'Give --notify-keyspace-events letters of Ag$lshzxeKEtmdn, such as Ex or KEA',
     },
   );
+}
+
+/** @throws NokvError NOKV_INVALID */
+function checkSentinelOptions({ sentinelName: name, announcedAddress }: RedisNodeOptions): void {
+  if (name !== undefined && !SENTINEL_NAME.test(name)) {
+    throw new NokvError('NOKV_INVALID', `Cannot use "${name}" as the name of a master`, {
+      hint: `Give --sentinel-name ${SENTINEL_NAME_RULE}`,
+    });
+  }
+  if (announcedAddress === undefined) return;
+  addressOf(announcedAddress);
+  if (!isWildcard(announcedAddress)) return;
+  const message = `Cannot announce ${announcedAddress}: clients cannot connect to it`;
+  throw new NokvError('NOKV_INVALID', message, {
+    hint: 'Give the name or an address of this machine',
+  });
 }
 
 async function openStoreOf(
@@ -254,9 +276,10 @@ export class RedisNode {
 
   #createGateway(): Gateway {
     const options = this.#options;
+    const { group } = this.#store;
     return new Gateway({
       backend: this.#store.backend,
-      group: this.#store.group,
+      group: group && { ...group, listener: () => (this.#plain ?? this.#secure)?.address },
       commands: DATA_COMMANDS,
       scriptTools: SCRIPT_TOOLS,
       clock: this.#env.clock,
@@ -269,6 +292,8 @@ export class RedisNode {
         clientsRoom: options.clientsRoom ?? clientsRoom(),
         isProtected: options.isProtected,
         scriptMsMax: options.scriptMsMax,
+        sentinelName: options.sentinelName,
+        announcedAddress: options.announcedAddress?.trim(),
         timeoutSeconds: options.timeoutSeconds,
         slowlogMicroseconds: options.slowlogMicroseconds,
         eventFlags: eventFlagsOf(options),

@@ -17,7 +17,7 @@ import { loadOptions } from '../../api/open-workdir.js';
 export interface RedisStore {
   readonly backend: Backend;
   /** Present on a cluster. */
-  readonly group?: GroupOptions;
+  readonly group?: Omit<GroupOptions, 'listener'>;
   /** The main storage metrics, for the INFO command. */
   figures(): ReadonlyMap<string, string | number>;
   /** All storage metrics, for /debug/vars. */
@@ -84,12 +84,17 @@ export async function openDatabaseStore(
   }
 }
 
+export interface ClusterPlace extends ClusterFlags {
+  /** If set, the nodes of any other cluster are refused. */
+  readonly clusterId?: string;
+}
+
 /** @throws what `connect` throws */
-export async function openClusterStore(env: NodeEnv, place: ClusterFlags): Promise<RedisStore> {
+export async function openClusterStore(env: NodeEnv, place: ClusterPlace): Promise<RedisStore> {
   const cluster = await reachCluster(
     env,
     seedAddressesOf(place),
-    credentialsOf(place),
+    { ...credentialsOf(place), clusterId: place.clusterId ?? '' },
     place.recordHolder,
   );
   const backend = new ClusterBackend(env, cluster);

@@ -51,6 +51,9 @@ export interface ServedRedis {
   /** The value of Redis' notify-keyspace-events setting. */
   readonly keyspaceEvents?: string | undefined;
   readonly cache?: CacheFlags | undefined;
+  /** See GatewayConfigInput. */
+  readonly sentinelName?: string | undefined;
+  readonly announcedAddress?: string | undefined;
   readonly nokvVersion: string;
 }
 
@@ -141,6 +144,8 @@ async function startRedis(
     password: redis.password,
     keyspaceEvents: redis.keyspaceEvents,
     cache: redis.cache,
+    sentinelName: redis.sentinelName,
+    announcedAddress: redis.announcedAddress,
     appendFsync: 'always',
     clientsMax: 10_000,
     clientsRoom: roomOf(options),

@@ -13,6 +13,7 @@ import type { MemoryMetrics } from './memory-stats.js';
 import { objectCommands } from './object.js';
 import { PUBSUB_COMMANDS } from './pubsub.js';
 import { PARTLY, reasonOf, redisCommands } from './redis-commands.js';
+import { SENTINEL_COMMANDS } from './sentinel.js';
 import { SERVER_COMMANDS } from './server.js';
 import { TRANSACTION_COMMANDS } from './transactions.js';
 
@@ -33,6 +34,7 @@ export function commandTable(
     ...CONFIG_COMMANDS,
     ...INFO_COMMANDS,
     ...PUBSUB_COMMANDS,
+    ...SENTINEL_COMMANDS,
     ...SERVER_COMMANDS,
   ]);
 }

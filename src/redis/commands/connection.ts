@@ -1,6 +1,6 @@
 /** HELLO, AUTH, PING and what else concerns one connection; CLIENT is in client.ts. */
-import type { Client, SessionCommand } from '../session/client.js';
-import { shown, SYNTAX_ERROR, WRONGPASS } from '../protocol/error-text.js';
+import type { Client, CommandCaller, SessionCommand } from '../session/client.js';
+import { GATEWAY_DOWN, shown, SYNTAX_ERROR, WRONGPASS } from '../protocol/error-text.js';
 import { DATABASES } from '../keyspace/row-keys.js';
 import { OK, PONG, RedisError, type Reply, ReplyMap, SimpleString } from '../protocol/reply.js';
 import { integer, word } from './arguments.js';
@@ -104,6 +104,12 @@ function refuseSelect(client: Client, args: readonly Buffer[]): RedisError | und
   return NO_SUCH_DATABASE;
 }
 
+function ping(client: CommandCaller, args: readonly Buffer[]): Reply {
+  if (args.length > 2) return new RedisError("ERR wrong number of arguments for 'ping' command");
+  if (client.isOnlyListening) return ['pong', args[1] ?? ''];
+  return args[1] ?? PONG;
+}
+
 function quit(client: Client): Reply {
   client.closeAfterReplies();
   return OK;
@@ -138,13 +144,12 @@ export const CONNECTION_COMMANDS: readonly SessionCommand[] = [
     'Chooses the version of the protocol, and may say who the client is.',
     hello,
   ),
-  scriptableCommand('ping', -1, ['fast'], 'connection', '1.0.0', 'Answers.', (client, args) => {
-    if (args.length > 2) {
-      return new RedisError("ERR wrong number of arguments for 'ping' command");
-    }
-    if (client.isOnlyListening) return ['pong', args[1] ?? ''];
-    return args[1] ?? PONG;
-  }),
+  {
+    ...scriptableCommand('ping', -1, ['fast'], 'connection', '1.0.0', 'Answers.', ping),
+    // Load balancers and probes judge a server by PING.
+    run: (client, args) =>
+      client.server.group?.isDown === true ? GATEWAY_DOWN : ping(client, args),
+  },
   scriptableCommand(
     'echo',
     2,

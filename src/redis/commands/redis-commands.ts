@@ -45,21 +45,21 @@ const NAMES: Readonly<Record<string, string>> = {
   cluster: 'asking cluster readonly readwrite',
 };
 
-const ALONE = 'it is one server of its own';
+const OWN_REPLICATION = 'a cluster replicates with Raft, and not to or from Redis servers';
 
 /** Why a whole group is missing, as the end of a sentence. */
 const GROUP_REASONS: Readonly<Record<string, string>> = {
   scripting: 'there are no functions; use EVAL',
-  cluster: ALONE,
+  cluster: 'there are no hash slots; clients find the gateways of a cluster with SENTINEL',
 };
 
 const REASONS: Readonly<Record<string, string>> = {
-  failover: `there are no replicas: ${ALONE}`,
-  psync: `there are no replicas: ${ALONE}`,
-  replconf: `there are no replicas: ${ALONE}`,
-  replicaof: `there are no replicas: ${ALONE}`,
-  slaveof: `there are no replicas: ${ALONE}`,
-  sync: `there are no replicas: ${ALONE}`,
+  failover: OWN_REPLICATION,
+  psync: OWN_REPLICATION,
+  replconf: OWN_REPLICATION,
+  replicaof: OWN_REPLICATION,
+  slaveof: OWN_REPLICATION,
+  sync: OWN_REPLICATION,
   'restore-asking': 'there are no hash slots to move: use RESTORE',
   pfselftest: 'it tests the internals of Redis',
   migrate: 'it calls no other server: use DUMP and RESTORE',
@@ -77,6 +77,11 @@ export function redisCommands(): RedisCommand[] {
   return Object.entries(NAMES).flatMap(([group, names]) =>
     names.split(' ').map((name) => ({ name, group })),
   );
+}
+
+/** True for the commands of Redis Cluster. `name` is in lower case. */
+export function isClusterCommand(name: string): boolean {
+  return NAMES['cluster']?.split(' ').includes(name) === true;
 }
 
 /** Why a command of Redis would be missing. */
@@ -100,5 +105,5 @@ export const PARTLY: Readonly<Record<string, string>> = {
   pfdebug: 'ENCODING, GETREG and TODENSE only',
   script: 'no DEBUG; KILL also ends a script that has written, and undoes its writes',
   shutdown: 'data is always kept; no ABORT',
-  wait: 'there are no replicas: answers 0 at once',
+  wait: 'on a workdir it answers 0 at once; on a cluster it does not wait for more replicas than exist',
 };

@@ -1,6 +1,7 @@
 /** Commands about the server as a whole: saving, the time, the slow log, and commands that Redis tooling and tests expect. */
 import type { Client, SessionCommand } from '../session/client.js';
 import type { CommandFlag } from '../command.js';
+import { waitForReplicas } from '../group/wait-for-replicas.js';
 import { shown, SYNTAX_ERROR } from '../protocol/error-text.js';
 import {
   OK,
@@ -54,14 +55,14 @@ function shutdown(client: Client, args: readonly Buffer[]): Reply {
   return OK;
 }
 
-/** There are no replicas. */
-function wait(args: readonly Buffer[]): Reply {
-  integer(args[1]);
+function wait(client: Client, args: readonly Buffer[]): Reply | Promise<Reply> {
+  const wanted = integer(args[1]);
   const timeoutMs = integer(
     args[2],
     new RedisError('ERR timeout is not an integer or out of range'),
   );
-  return timeoutMs < 0 ? new RedisError('ERR timeout is negative') : 0;
+  if (timeoutMs < 0) return new RedisError('ERR timeout is negative');
+  return waitForReplicas(client, wanted, timeoutMs);
 }
 
 const DEBUG: Subcommands<Run> = {
@@ -248,8 +249,8 @@ export const SERVER_COMMANDS: readonly SessionCommand[] = [
     ['noscript'],
     'generic',
     '3.0.0',
-    'Waits for replicas: there are none.',
-    (_client, args) => wait(args),
+    'Waits until replicas have the earlier writes.',
+    wait,
   ),
   server(
     'role',

@@ -23,11 +23,32 @@ export interface SharedRows {
   clear(prefix: string): Promise<void>;
 }
 
+export interface Replication {
+  /** The replicas that hold the tracked writes, beside the leader. */
+  readonly replicas: number;
+  /** The number that `replicas` has when all replicas have caught up. */
+  readonly replicasMax: number;
+}
+
+/** Counts for WAIT. No method rejects. */
+export interface ReplicaCounts {
+  /** The number of replicas that hold every write by the time it is acknowledged, beside the leader. */
+  guaranteed(): number | Promise<number>;
+  /** Returns a function that measures the replication of the writes that were acknowledged before its first call. */
+  track(): () => Promise<Replication>;
+}
+
 export interface ClusterLink {
+  readonly replicas: ReplicaCounts;
   /** The calls of these rows queue with the commands of clients, and have the same timeout. */
   readonly rows: SharedRows;
   /** The same rows for background work. These calls do not queue behind commands, and time out after two seconds. */
   readonly urgentRows: SharedRows;
   /** Resolves to true if any region answers a read. It never rejects. */
   canServe(): Promise<boolean>;
+  /**
+   * Returns the address at which the clients of other gateways can reach a listener. Returns undefined if it is on loopback although
+   * the cluster has other machines, or if the machine's address is not known yet.
+   */
+  publicAddressOf(listener: string): string | undefined;
 }

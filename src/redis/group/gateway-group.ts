@@ -1,6 +1,7 @@
 /**
  * Makes the gateways of one cluster look like one server to a client whose connections reach several of them. It polls the shared
- * state, judges this gateway's health by those polls, and fetches and stores what commands share. See docs/internals/redis-gateway.md.
+ * state, drives this gateway's health and its Sentinel by those polls, and fetches and stores what commands share. See
+ * docs/internals/redis-gateway.md.
  *
  * Scripts and cursors are caches, so a command never fails because they cannot be shared: SCAN and SCRIPT LOAD must work on a full disk.
  */
@@ -8,11 +9,12 @@ import type { Clock, Log, Timer } from '../../base/env.js';
 import { word } from '../commands/arguments.js';
 import type { GatewayConfig } from '../config.js';
 import { RedisError, type Reply } from '../protocol/reply.js';
+import type { Broker } from '../push/broker.js';
 import type { ScanCursors } from '../scan-cursors.js';
-import type { Scripts } from '../scripting/scripts.js';
-import type { ClusterLink } from './cluster-link.js';
+import type { ClusterLink, ReplicaCounts } from './cluster-link.js';
+import { Sentinel } from './sentinel.js';
 import { SharedCursors } from './shared-cursors.js';
-import { SharedScripts } from './shared-scripts.js';
+import { type LocalScripts, SharedScripts } from './shared-scripts.js';
 import { SharedSettings } from './shared-settings.js';
 import { SharedState } from './shared-state.js';
 
@@ -22,19 +24,26 @@ export interface GroupOptions {
   readonly link: ClusterLink;
   /** The cursor table of the backend. */
   readonly cursors: ScanCursors;
+  /** Returns the TCP address on which the gateway listens, if there is one. It is first called after `start`. */
+  readonly listener: () => string | undefined;
 }
 
 export interface GroupHost {
   readonly clock: Clock;
   readonly config: GatewayConfig;
-  readonly scripts: Scripts | undefined;
+  readonly scripts: LocalScripts | undefined;
   readonly runId: string;
+  readonly broker: Broker;
+  readonly clients: ReadonlyMap<number, { finish(): void }>;
   reportDefect(error: unknown): void;
 }
 
 export class GatewayGroup {
   readonly state: SharedState;
   readonly settings: SharedSettings;
+  readonly replicas: ReplicaCounts;
+  /** Undefined while this gateway has no address that the clients of other gateways can reach. */
+  sentinel: Sentinel | undefined;
   /** True while no region answers this gateway. */
   isDown = false;
   readonly #host: GroupHost;
@@ -42,15 +51,22 @@ export class GatewayGroup {
   readonly #link: ClusterLink;
   readonly #scripts: SharedScripts | undefined;
   readonly #cursors: SharedCursors;
+  readonly #listener: GroupOptions['listener'];
   #timer: Timer | undefined;
+  /** The running or last poll. It never rejects. */
+  #polled: Promise<void> = Promise.resolve();
+  /** The Sentinel queries that wait for the end of the next poll. */
+  readonly #queries: (() => void)[] = [];
   #isStopped = false;
   #hasSharingFailed = false;
 
-  constructor(host: GroupHost, log: Log, { link, cursors }: GroupOptions) {
+  constructor(host: GroupHost, log: Log, { link, cursors, listener }: GroupOptions) {
     this.#host = host;
     this.#log = log;
     this.#link = link;
-    this.state = new SharedState(link);
+    this.#listener = listener;
+    this.replicas = link.replicas;
+    this.state = new SharedState(link, host.clock);
     this.settings = new SharedSettings(this.state, host.config, log);
     this.#scripts =
       host.scripts && new SharedScripts(link.rows, this.state, host.scripts, host.runId);
@@ -58,25 +74,66 @@ export class GatewayGroup {
   }
 
   start(): void {
-    void this.#poll()
+    this.#polled = this.#poll()
       .catch((error: unknown) => this.#host.reportDefect(error))
       .then(() => {
+        for (const resume of this.#queries.splice(0)) resume();
         if (!this.#isStopped) this.#timer = this.#host.clock.setTimer(POLL_MS, () => this.start());
       });
   }
 
-  stop(): void {
+  /** Stops polling. If this gateway is the primary, it resigns. The result never rejects, and takes a few seconds at most. */
+  async stop(): Promise<void> {
     this.#isStopped = true;
     this.#timer?.cancel();
+    for (const resume of this.#queries.splice(0)) resume();
+    const { sentinel } = this;
+    if (sentinel === undefined || sentinel.election.primary !== sentinel.address || this.isDown)
+      return;
+    await this.#polled;
+    await sentinel.election.resign();
   }
 
   async #poll(): Promise<void> {
+    this.sentinel ??= this.#createSentinel();
     const hasRead = await this.state.refresh();
     if (this.#isStopped) return;
     const isDown = !hasRead && !(await this.#link.canServe());
-    if (isDown === this.isDown) return;
+    if (isDown !== this.isDown) this.#setDown(isDown);
+    if (!isDown) await this.sentinel?.step(hasRead);
+  }
+
+  #createSentinel(): Sentinel | undefined {
+    const { clock, config, broker, runId } = this.#host;
+    const listener = this.#listener();
+    const address = config.announcedAddress ?? (listener && this.#link.publicAddressOf(listener));
+    if (address === undefined) return undefined;
+    const { state } = this;
+    const rows = this.#link.urgentRows;
+    return new Sentinel(address, { rows, state, clock, log: this.#log, config, broker, runId });
+  }
+
+  #setDown(isDown: boolean): void {
     this.isDown = isDown;
     this.#log.write(isDown ? 'warn' : 'info', isDown ? 'redis_down' : 'redis_up', {});
+    // Many Sentinel clients look for another gateway only when their connection ends.
+    if (!isDown || this.sentinel?.isUsed !== true) return;
+    for (const client of this.#host.clients.values()) client.finish();
+  }
+
+  /**
+   * Returns the Sentinel once it can name a primary that is alive, or this gateway is down. A query thus waits during a failover,
+   * instead of sending its client to a dead address and into a longer backoff. `isWhole` also waits for the list of gateways.
+   */
+  async settledSentinel(isWhole: boolean): Promise<Sentinel | undefined> {
+    const { sentinel } = this;
+    if (sentinel === undefined || this.isDown) return sentinel;
+    const { election, roster } = sentinel;
+    if (!sentinel.isUsed) await election.begin();
+    const isSettled = (): boolean =>
+      this.isDown || this.#isStopped || (election.isCertain && (!isWhole || roster.isComplete));
+    while (!isSettled()) await new Promise<void>((resolve) => this.#queries.push(resolve));
+    return sentinel;
   }
 
   /**

@@ -7,10 +7,17 @@
  *   script-flush     the run id of the gateway that flushed last, and its count of flushes
  */
 import { watchName } from '../backend.js';
-import { type Scripts, SHA_DIGITS } from '../scripting/scripts.js';
 import type { SharedRows } from './cluster-link.js';
 import type { SharedState } from './shared-state.js';
 
+/** The script cache of this gateway (scripting/scripts.ts). */
+export interface LocalScripts {
+  find(sha: Buffer): object | undefined;
+  adopt(text: Buffer): void;
+  flush(): void;
+}
+
+const SHA_DIGITS = 40;
 const ROWS = 'scripts/';
 const FLUSH = 'script-flush';
 /** The rows expire, because some applications generate scripts without end and never flush them. */
@@ -20,7 +27,7 @@ const FETCH_SCRIPTS_MAX = 1000;
 export class SharedScripts {
   readonly #rows: SharedRows;
   readonly #state: SharedState;
-  readonly #scripts: Scripts;
+  readonly #scripts: LocalScripts;
   readonly #runId: string;
   #flushes = 0;
   /** The loads and fetches in progress, which the next flush waits for. */
@@ -28,7 +35,7 @@ export class SharedScripts {
   /** The last flush, which later loads and fetches wait for. It never rejects. */
   #flushed: Promise<void> = Promise.resolve();
 
-  constructor(rows: SharedRows, state: SharedState, scripts: Scripts, runId: string) {
+  constructor(rows: SharedRows, state: SharedState, scripts: LocalScripts, runId: string) {
     this.#rows = rows;
     this.#state = state;
     this.#scripts = scripts;

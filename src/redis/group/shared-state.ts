@@ -5,12 +5,15 @@
  * A listener may miss intermediate values, so a value must describe a whole state and not a change. Large state belongs in other
  * rows, with only its version here.
  */
+import type { Clock } from '../../base/env.js';
 import type { ClusterLink } from './cluster-link.js';
 
-type Listener = (value: Uint8Array) => void;
+/** `readMs` is the monotonic time at which the read of the value began. */
+type Listener = (value: Uint8Array, readMs: number) => void;
 
 export class SharedState {
   readonly #link: ClusterLink;
+  readonly #clock: Clock;
   readonly #listeners = new Map<string, Listener>();
   readonly #values = new Map<string, Uint8Array>();
   /** Settles when the last read that was started or queued has ended. It never rejects. */
@@ -18,12 +21,13 @@ export class SharedState {
   /** The read that starts when the running one has ended. */
   #queued: Promise<boolean> | undefined;
 
-  constructor(link: ClusterLink) {
+  constructor(link: ClusterLink, clock: Clock) {
+    this.#clock = clock;
     this.#link = link;
   }
 
   /** Keeps a copy of a value. `onChange` gets the first value that this gateway reads, and each different one after it. */
-  follow(name: string, onChange: Listener = () => undefined): void {
+  follow(name: string, onChange: Listener): void {
     this.#listeners.set(name, onChange);
   }
 
@@ -61,6 +65,7 @@ export class SharedState {
 
   async #read(): Promise<boolean> {
     this.#queued = undefined;
+    const readMs = this.#clock.monotonicMs();
     const names = [...this.#listeners.keys()];
     const values = await this.#link.urgentRows.get(names).catch(() => undefined);
     if (values === undefined) return false;
@@ -69,7 +74,7 @@ export class SharedState {
       if (value === undefined) this.#values.delete(name);
       else if (before === undefined || Buffer.compare(before, value) !== 0) {
         this.#values.set(name, value);
-        this.#listeners.get(name)?.(value);
+        this.#listeners.get(name)?.(value, readMs);
       }
     });
     return true;

@@ -9,6 +9,11 @@ export const WRONGPASS = new RedisError(
 export const ASTRAY = new RedisError(
   'ERR DB index is out of range: this connection has selected a database that is not there; SELECT one of 0 to 15 first',
 );
+/** Tools recognize this text, and then go on without the commands of Redis Cluster. */
+export const CLUSTER_DISABLED = new RedisError('ERR This instance has cluster support disabled');
+export const GATEWAY_DOWN = new RedisError(
+  'CLUSTERDOWN No region of the cluster answers this gateway',
+);
 export const SYNTAX_ERROR = new RedisError('ERR syntax error');
 export const NOT_AN_INTEGER = new RedisError('ERR value is not an integer or out of range');
 

@@ -25,7 +25,11 @@ export class GroupWorld extends SplitWorld {
     return clients;
   }
 
-  async startGateway(n: number, config: GatewayConfigInput = {}): Promise<Peer> {
+  async startGateway(
+    n: number,
+    config: GatewayConfigInput = {},
+    listener = '0.0.0.0:6379',
+  ): Promise<Peer> {
     const { env } = this.machineAt(gatewayHost(n)).start();
     const cluster = await this.settled(reachCluster(env, this.addresses));
     const backend = new ClusterBackend(env, cluster);
@@ -33,7 +37,7 @@ export class GroupWorld extends SplitWorld {
     const gateway = new Gateway({
       ...env,
       backend,
-      group: { link, cursors: backend.cursors },
+      group: { link, cursors: backend.cursors, listener: () => listener },
       commands: DATA_COMMANDS,
       scriptTools: SCRIPT_TOOLS,
       config: new GatewayConfig(config),
@@ -50,7 +54,7 @@ export class GroupWorld extends SplitWorld {
 
   client(n: number): Peer {
     const gateway = this.gateways.get(n)!;
-    const socket = new MemClient('127.0.0.1:1', 'server', (one) => gateway.accept(one));
+    const socket = new MemClient('127.0.0.1:1', '127.0.0.1:6379', (one) => gateway.accept(one));
     return new Peer(socket, () => this.world.run(2));
   }
 

@@ -4,8 +4,10 @@ import { CallQueue } from '../../../client/routing/call-queue.js';
 import { ClusterCalls } from '../../../client/routing/cluster-calls.js';
 import type { ReachedCluster } from '../../../client/routing/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
-import type { ClusterLink, SharedRows } from '../../group/cluster-link.js';
+import { hostOf, isWildcard } from '../../../rpc/address.js';
+import type { ClusterLink, ReplicaCounts, SharedRows } from '../../group/cluster-link.js';
 import { InternalRows } from './internal-rows.js';
+import { ClusterReplicaCounts } from './replica-counts.js';
 
 /** This outlasts an election. */
 const URGENT_TIMEOUT_MS = 2000;
@@ -23,6 +25,7 @@ const PROBE = {
 export class GatewayLink implements ClusterLink {
   readonly rows: SharedRows;
   readonly urgentRows: SharedRows;
+  readonly replicas: ReplicaCounts;
   readonly #cluster: ReachedCluster;
   /** A queue of its own keeps an overloaded gateway from being taken for a dead one. */
   readonly #queue: CallQueue;
@@ -32,6 +35,7 @@ export class GatewayLink implements ClusterLink {
     this.#cluster = cluster;
     this.#queue = new CallQueue(env, URGENT_TIMEOUT_MS);
     this.#queue.attach(cluster.nodes);
+    this.replicas = new ClusterReplicaCounts(cluster.nodes, env.clock);
     this.rows = new InternalRows(cluster.calls);
     this.urgentRows = new InternalRows(new ClusterCalls(env, this.#queue, cluster.nodes));
   }
@@ -47,4 +51,19 @@ export class GatewayLink implements ClusterLink {
       () => false,
     );
   }
+
+  /** A listener on all interfaces is reached at the address from which this process connects to the nodes. */
+  publicAddressOf(listener: string): string | undefined {
+    const { addresses, localAddresses } = this.#cluster.nodes;
+    const port = listener.slice(listener.lastIndexOf(':'));
+    const candidates = isWildcard(listener)
+      ? localAddresses.map((local) => local.slice(0, local.lastIndexOf(':')) + port)
+      : [listener];
+    const remote = candidates.find((address) => !isLoopback(address));
+    return remote ?? (addresses.every(isLoopback) ? candidates[0] : undefined);
+  }
+}
+
+function isLoopback(address: string): boolean {
+  return /^(localhost|::1|(::ffff:)?127\.[\d.]+)$/.test(hostOf(address));
 }

@@ -1,0 +1,88 @@
+/**
+ * The list of a cluster's gateways, which Sentinel clients see as Sentinels and as replicas. Each gateway keeps rewriting one row. The
+ * remaining TTL of a row shows its age by the cluster's clock, so a gateway that has died is listed as down until its row expires.
+ *
+ *   gateways/HOST:PORT    the run id of the gateway
+ */
+import type { Clock } from '../../base/env.js';
+import { watchName } from '../backend.js';
+import type { SharedRows } from './cluster-link.js';
+
+export interface Member {
+  readonly address: string;
+  readonly runId: string;
+  readonly isDown: boolean;
+}
+
+const ROWS = 'gateways/';
+const TTL_MS = 600_000;
+const ROUND_MS = 900;
+const DOWN_MS = 3500;
+
+export class Roster {
+  /** The gateways by address, including this one. */
+  members: ReadonlyMap<string, Member> = new Map();
+  readonly #own: Omit<Member, 'isDown'>;
+  readonly #rows: SharedRows;
+  readonly #clock: Clock;
+  readonly #onChange: (member: Member, isNew: boolean) => void;
+  #rounds = 0;
+  /** The monotonic time at which the next round is due, or Infinity during a round. */
+  #dueMs = 0;
+  /** The last primary that was replaced, and the monotonic time of that. */
+  #doubted = { address: '', sinceMs: 0 };
+
+  /** `onChange` is called for a gateway that has joined, gone down or come back. */
+  constructor(
+    own: Omit<Member, 'isDown'>,
+    parts: { readonly rows: SharedRows; readonly clock: Clock },
+    onChange: (member: Member, isNew: boolean) => void,
+  ) {
+    this.#own = own;
+    this.#rows = parts.rows;
+    this.#clock = parts.clock;
+    this.#onChange = onChange;
+  }
+
+  /** True once the gateways that began to register at the same time as this one have had the time to do so. */
+  get isComplete(): boolean {
+    return this.#rounds >= 2;
+  }
+
+  /** Counts another gateway as down until it rewrites its row. */
+  doubt(address: string): void {
+    const member = this.members.get(address);
+    if (address === this.#own.address) return;
+    this.#doubted = { address, sinceMs: this.#clock.monotonicMs() };
+    if (member !== undefined) {
+      this.members = new Map([...this.members, [address, { ...member, isDown: true }]]);
+    }
+  }
+
+  /** Rewrites this gateway's row and reads the others, if that is due. It never rejects: the next round repairs a failure. */
+  async step(): Promise<void> {
+    const startMs = this.#clock.monotonicMs();
+    if (startMs < this.#dueMs) return;
+    this.#dueMs = Infinity;
+    const { address, runId } = this.#own;
+    await this.#rows.put(ROWS + address, Buffer.from(runId), TTL_MS).catch(() => undefined);
+    const listedMs = this.#clock.monotonicMs();
+    const rows = await this.#rows.list(ROWS).catch(() => undefined);
+    this.#rounds++;
+    this.#dueMs = startMs + ROUND_MS;
+    if (rows === undefined) return;
+    const members = rows.map(({ name, value, leftMs }): Member => {
+      const ageMs = TTL_MS - leftMs;
+      const isDoubted = name === this.#doubted.address && listedMs - ageMs < this.#doubted.sinceMs;
+      const isDown = name !== address && (ageMs > DOWN_MS || isDoubted);
+      return { address: name, runId: watchName(value), isDown };
+    });
+    const before = this.members;
+    this.members = new Map(members.map((member) => [member.address, member]));
+    for (const member of members) {
+      const known = before.get(member.address);
+      if (member.address === address || known?.isDown === member.isDown) continue;
+      if (known !== undefined || !member.isDown) this.#onChange(member, known === undefined);
+    }
+  }
+}
