@@ -1,5 +1,5 @@
 /**
- * Random commands of all types to `nokv redis` and to redis-server 7.0, 400 for each seed. The answers must be equal. Needs a build.
+ * Random commands of all types to `nokv redis` and to redis-server 7.4, 400 for each seed. The answers must be equal. Needs a build.
  *
  *   npm run test:redis-fuzz -- [--seeds 10000] [--seed 1] [--regions N]
  *

@@ -1,4 +1,4 @@
-/** Floating-point numbers as C prints them. */
+/** Floating-point numbers as C and Redis print them. */
 
 /** `%.{precision}g`; `precision` from 1 to 99. */
 export function formatG(value: number, precision: number): string {
@@ -15,6 +15,25 @@ export function formatG(value: number, precision: number): string {
   if (exponent < -4 || exponent >= precision) {
     return `${withPoint(digits, 1)}e${power.slice(0, 1)}${power.slice(1).padStart(2, '0')}`;
   }
+  if (exponent < 0) return `0.${'0'.repeat(-exponent - 1)}${digits}`;
+  return withPoint(digits.padEnd(exponent + 1, '0'), exponent + 1);
+}
+
+/**
+ * A double as Redis 7.2 and later print it: whole numbers up to 2^62 with all digits, and others with the fewest digits that read back
+ * as the same double. The exponent form is used for many trailing zeros, and for a long fraction of a number far from 1.
+ */
+export function formatShortest(value: number): string {
+  if (!Number.isFinite(value) || value === 0) return formatG(value, 1);
+  if (Number.isSafeInteger(value)) return String(value);
+  if (value < 0) return `-${formatShortest(-value)}`;
+  if (Number.isInteger(value) && value <= 2 ** 62) return String(BigInt(value));
+  const [mantissa = '', power = ''] = value.toExponential().split('e');
+  const digits = mantissa.replace('.', '');
+  const exponent = Number(power);
+  const decimals = digits.length - 1 - exponent;
+  const isPlain = decimals <= 0 ? decimals > -8 : decimals < 7 || Math.abs(exponent) < 4;
+  if (!isPlain) return `${mantissa}e${power}`;
   if (exponent < 0) return `0.${'0'.repeat(-exponent - 1)}${digits}`;
   return withPoint(digits.padEnd(exponent + 1, '0'), exponent + 1);
 }

@@ -342,6 +342,8 @@ const TUNING: Readonly<Record<string, number>> = {
   'list-max-listpack-size': -2,
   'set-max-intset-entries': 512,
   'stream-node-max-bytes': 4096,
+  'set-max-listpack-entries': 128,
+  'set-max-listpack-value': 64,
   'zset-max-listpack-entries': 128,
   'zset-max-listpack-value': 64,
 };
@@ -350,7 +352,7 @@ function tuningSettings(): [string, Setting][] {
   return Object.entries(TUNING).flatMap(([name, value]) => {
     const min = value < 0 ? Number.MIN_SAFE_INTEGER : 0;
     const [, setting] = number(name, min, Number.MAX_SAFE_INTEGER, { value }, 'value');
-    const names = new Set([name, name.replace('listpack', 'ziplist')]);
+    const names = new Set([name, name.replace(/^(hash|list|zset)-max-listpack/, '$1-max-ziplist')]);
     return Array.from(names, (one): [string, Setting] => [one, setting]);
   });
 }

@@ -79,7 +79,7 @@ describe('nokv redis import', () => {
         '--json',
       ]);
       expect(JSON.parse(stdout)).toMatchObject({
-        data: { method: 'snapshot', rdb_version: 10, keys: await redis('DBSIZE') },
+        data: { method: 'snapshot', rdb_version: 12, keys: await redis('DBSIZE') },
       });
       expect(await contentsIn(workdir, 2)).toEqual(await contentsOf(redis));
     },

@@ -1,11 +1,14 @@
 /** `nokv redis` with real clients, connecting as their users do. */
+import { execFile } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { Redis as IoRedis } from 'ioredis';
 import { createClient } from 'redis';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { PACKAGE_VERSION } from '../../src/base/version.js';
+import { hasProgram } from '../requires.js';
 import { exchange, RedisProcess, temporaryDirectory, TLS_CERT, TLS_KEY } from './redis-process.js';
 import { nokv, ROOT } from './spawn.js';
 
@@ -41,6 +44,17 @@ async function nodeRedis(options: Parameters<typeof createClient>[0]) {
 }
 
 describe('clients with their default settings', () => {
+  it.runIf(hasProgram('redis-cli'))('redis-cli finds the biggest keys', async () => {
+    const server = await RedisProcess.start(temporaryDirectory());
+    await ioredis({ port: server.port }).rpush('jobs', 'a', 'b');
+    const { stdout } = await promisify(execFile)('redis-cli', [
+      '-p',
+      String(server.port),
+      '--bigkeys',
+    ]);
+    expect(stdout).toMatch(/Biggest +list found .*jobs.* has 2 items/);
+  });
+
   it('ioredis: strings, pipelines, transactions, expiry, bytes', async () => {
     const server = await RedisProcess.start(temporaryDirectory());
     const client = ioredis({ port: server.port });
@@ -296,7 +310,7 @@ describe('nokv redis', () => {
     const { data } = JSON.parse(run.stdout) as {
       data: { commands: { name: string; support: string; note: string }[] };
     };
-    expect(data.commands.length).toBe(240);
+    expect(data.commands.length).toBe(250);
     expect(data.commands.find(({ name }) => name === 'get')?.support).toBe('yes');
     for (const { support, note } of data.commands) expect(note === '').toBe(support === 'yes');
   });

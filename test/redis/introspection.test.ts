@@ -6,7 +6,7 @@ it.each([
   ['COMMAND LIST FILTERBY PATTERN config|*et', '[config|get config|set]'],
   ['COMMAND LIST', ' xinfo xinfo|'],
   ['COMMAND LIST FILTERBY ACLCAT scripting', 'script|kill'],
-  ['LOLWUT', 'Redis ver. 7.0.15'],
+  ['LOLWUT', 'Redis ver. 7.4.7'],
 ])('%s has %s', async (command, part) => {
   const { client } = await embedded();
   expect(await client.ask(command)).toContain(part);

@@ -20,10 +20,10 @@ describe('CLIENT', () => {
       /^id=1 addr=127\.0\.0\.1:1 .* name=one .* multi=-1 .* cmd=client .* resp=2/,
     );
     expect(lines[1]).toMatch(/^id=2 addr=127\.0\.0\.1:2 .* flags=x .* multi=1 .* lib-name=lib/);
-    // Those of Redis 7.0.15, and the two of a later one that clients set.
+    // Those of Redis 7.4.
     const names = lines[0]?.split(' ').map((field) => field.split('=', 1).join());
     expect(names?.join(' ')).toBe(
-      'id addr laddr fd name age idle flags db sub psub ssub multi qbuf qbuf-free argv-mem multi-mem rbs rbp obl oll ' +
+      'id addr laddr fd name age idle flags db sub psub ssub multi watch qbuf qbuf-free argv-mem multi-mem rbs rbp obl oll ' +
         'omem tot-mem events cmd user redir resp lib-name lib-ver',
     );
   });
@@ -178,7 +178,7 @@ describe('INFO', () => {
     await fixture.ask(client, 'SET a 1');
     const text = bulkText(await fixture.ask(client, 'INFO'));
     for (const line of [
-      'redis_version:7.0.15',
+      'redis_version:7.4.7',
       'redis_mode:standalone',
       'loading:0',
       'role:master',

@@ -60,7 +60,7 @@ export class Waiter {
 
   /** True if the waiter must be answered when its key is deleted. */
   get needsKey(): boolean {
-    return this.blocked.goneReply !== undefined;
+    return this.blocked.needsKey === true;
   }
 
   /** If `key` has an element to pop, returns the first of the waiter's keys that has one. Otherwise returns `key`. */
@@ -81,7 +81,7 @@ export class Waiter {
     const facts = keyspace.facts(key);
     const nothing = new NotServed(facts?.type, facts?.expiresAt ?? NO_EXPIRY);
     if (isBehind || this.ending !== undefined) return nothing;
-    if (facts?.type !== this.blocked.type) return this.blocked.goneReply ?? nothing;
+    if (facts?.type !== this.blocked.type && !this.needsKey) return nothing;
     keyspace.readyKey = key;
     const reply = kept(runData(this.command, keyspace, this.args));
     if (keyspace.blocked === undefined) return reply;

@@ -16,6 +16,7 @@ import { PARTLY, reasonOf, redisCommands } from './redis-commands.js';
 import { SENTINEL_COMMANDS } from './sentinel.js';
 import { SERVER_COMMANDS } from './server.js';
 import { TRANSACTION_COMMANDS } from './transactions.js';
+import { WAIT_AOF_COMMAND } from './wait-aof.js';
 
 /** Builds the table from the built-in commands and `dataCommands`. The other parameters are needed only to run commands. */
 export function commandTable(
@@ -36,6 +37,7 @@ export function commandTable(
     ...PUBSUB_COMMANDS,
     ...SENTINEL_COMMANDS,
     ...SERVER_COMMANDS,
+    WAIT_AOF_COMMAND,
   ]);
 }
 
@@ -53,7 +55,7 @@ export interface Compatibility {
   readonly note: string;
 }
 
-/** Every command of Redis 7.0. */
+/** Every command of Redis 7.4. */
 export function compatibility(table: CommandTable): Compatibility[] {
   const missing = missingCommands(table);
   return redisCommands().map(({ name, group }) => {

@@ -81,14 +81,13 @@ function bitRange(start: number, end: number, length: number, inBits: boolean): 
 }
 
 function bitcount(keyspace: Keyspace, args: readonly Buffer[]): Reply {
+  if (args.length === 3 || args.length > 5) throw SYNTAX_ERROR;
+  const start = args.length > 2 ? positionArg(args, 2) : 0;
+  const end = args.length > 2 ? positionArg(args, 3) : -1;
+  const inBits = isInBits(args, 4);
   const bytes = keyspace.get(arg(args, 1))?.bytes;
-  if (bytes === undefined) return 0;
-  if (args.length === 2) return countBits(bytes, 0, 8 * bytes.length - 1);
-  if (args.length !== 4 && args.length !== 5) throw SYNTAX_ERROR;
-  const start = positionArg(args, 2);
-  const end = positionArg(args, 3);
-  if (start < 0 && end < 0 && start > end) return 0;
-  return countBits(bytes, ...bitRange(start, end, bytes.length, isInBits(args, 4)));
+  if (bytes === undefined || (start < 0 && end < 0 && start > end)) return 0;
+  return countBits(bytes, ...bitRange(start, end, bytes.length, inBits));
 }
 
 /** Counts the set bits from bit `first` to bit `last`. */
@@ -111,13 +110,13 @@ function countBits(bytes: Uint8Array, first: number, last: number): number {
 function bitpos(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const bit = positionArg(args, 2);
   if (bit !== 0 && bit !== 1) throw new RedisError('ERR The bit argument must be 1 or 0.');
-  const bytes = keyspace.get(arg(args, 1))?.bytes;
-  if (bytes === undefined) return bit === 1 ? -1 : 0;
   if (args.length > 6) throw SYNTAX_ERROR;
   const start = args.length > 3 ? positionArg(args, 3) : 0;
   const inBits = isInBits(args, 5);
   const hasEnd = args.length > 4;
-  const end = hasEnd ? positionArg(args, 4) : bytes.length - 1;
+  const end = hasEnd ? positionArg(args, 4) : -1;
+  const bytes = keyspace.get(arg(args, 1))?.bytes;
+  if (bytes === undefined) return bit === 1 ? -1 : 0;
   const [first, last] = bitRange(start, end, bytes.length, inBits);
   if (first > last) return -1;
   const found = findBit(bytes, bit, first, last);

@@ -11,11 +11,8 @@ type Run = (client: Client, args: readonly Buffer[]) => Reply;
 const NAME_BYTES_MAX = 1024;
 
 /** @throws RedisError unless it is printable and without spaces */
-export function setClientName(client: Client, name: Buffer): void {
-  client.name = plainName(
-    name,
-    'ERR Client names cannot contain spaces, newlines or special characters.',
-  );
+export function clientNameOf(name: Buffer): string {
+  return plainName(name, 'ERR Client names cannot contain spaces, newlines or special characters.');
 }
 
 function plainName(name: Buffer, error: string): string {
@@ -24,7 +21,7 @@ function plainName(name: Buffer, error: string): string {
   return name.toString('latin1');
 }
 
-/** A line of CLIENT LIST: all fields of Redis 7.0, those of its buffers as 0. */
+/** A line of CLIENT LIST: all fields of Redis 7.4, those of its buffers as 0. */
 function describe(client: Client): string {
   const { server, transaction, subscriptions } = client;
   const nowMs = server.clock.nowMs();
@@ -43,6 +40,7 @@ function describe(client: Client): string {
     ['psub', subscriptions?.pattern.size ?? 0],
     ['ssub', subscriptions?.shard.size ?? 0],
     ['multi', transaction.isOpen ? transaction.queued.length : -1],
+    ['watch', transaction.watched.size],
     ['qbuf', client.inputBytes],
     ['qbuf-free', 0],
     ['argv-mem', 0],
@@ -73,6 +71,8 @@ function flagsOf(client: Client): string {
   if (client.tracker !== undefined) flags += 't';
   if (client.tracker?.isRedirectBroken === true) flags += 'R';
   if (client.tracker?.mode === 'bcast') flags += 'B';
+  if (client.isNoEvict) flags += 'e';
+  if (client.isNoTouch) flags += 'T';
   return flags === '' ? 'N' : flags;
 }
 
@@ -135,6 +135,14 @@ function filterOf(name: string, value: Buffer): Filter {
       const id = integer(value, error);
       if (id < 1) throw error;
       return (one) => one.id === id;
+    }
+    case 'MAXAGE': {
+      const seconds = integer(
+        value,
+        new RedisError('ERR maxage is not an integer or out of range'),
+      );
+      if (seconds < 1) throw new RedisError('ERR maxage should be greater than 0');
+      return (one) => one.server.clock.nowMs() - one.connectedMs >= 1000 * seconds;
     }
     case 'ADDR':
       return (one) => one.remoteAddress === text;
@@ -213,7 +221,7 @@ const SUBCOMMANDS: Subcommands<Run> = {
   SETNAME: [
     3,
     (client, args) => {
-      setClientName(client, args[2] as Buffer);
+      client.name = clientNameOf(args[2] as Buffer);
       return OK;
     },
   ],
@@ -259,7 +267,7 @@ const SUBCOMMANDS: Subcommands<Run> = {
         'ID -- Return the ID of the current connection.',
         'INFO -- Return information about the current client connection.',
         'KILL <ip:port> -- Kill connection made from <ip:port>.',
-        'KILL <option> <value> [<option> <value> [...]] -- Kill connections: ADDR, LADDR, ID, TYPE, USER, SKIPME.',
+        'KILL <option> <value> [<option> <value> [...]] -- Kill connections: ADDR, LADDR, ID, TYPE, USER, MAXAGE, SKIPME.',
         'LIST [TYPE <type> | ID <id> ...] -- Return information about client connections.',
         'NO-EVICT (ON|OFF) -- Accepted; clients are never evicted.',
         'NO-TOUCH (ON|OFF) -- Accepted; reads leave no traces.',

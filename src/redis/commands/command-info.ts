@@ -158,8 +158,8 @@ const SUBCOMMANDS: Subcommands<Run> = {
   INFO: [-2, info],
   DOCS: [-2, docs],
   LIST: [-2, list],
-  GETKEYS: [-4, getKeys],
-  GETKEYSANDFLAGS: [-4, getKeysAndFlags],
+  GETKEYS: [-3, getKeys],
+  GETKEYSANDFLAGS: [-3, getKeysAndFlags],
   HELP: [
     2,
     () =>

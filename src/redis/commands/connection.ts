@@ -6,10 +6,10 @@ import { OK, PONG, RedisError, type Reply, ReplyMap, SimpleString } from '../pro
 import { integer, word } from './arguments.js';
 import { int32Arg, isDatabase, NO_SUCH_DATABASE } from './database-argument.js';
 import { scriptableCommand, sessionCommand } from './session-command.js';
-import { setClientName } from './client.js';
+import { clientNameOf } from './client.js';
 
 /** The Redis version that the server reports. Clients use it to decide which features they may use. */
-export const REDIS_VERSION = '7.0.15';
+export const REDIS_VERSION = '7.4.7';
 
 const NO_PASSWORD = new RedisError(
   'ERR AUTH <password> called without any password configured for the default user. ' +
@@ -46,22 +46,26 @@ function hello(client: Client, args: readonly Buffer[]): Reply {
     if (asked !== 2 && asked !== 3) return new RedisError('NOPROTO unsupported protocol version');
     protocol = asked;
   }
-  let name: Buffer | undefined;
+  let name: string | undefined;
+  let logInAt: number | undefined;
   for (let i = 2; i < args.length; i++) {
     const option = word(args[i]);
     const left = args.length - 1 - i;
     if (option === 'AUTH' && left >= 2) {
-      if (!logIn(client, args[i + 1] as Buffer, args[i + 2] as Buffer)) return WRONGPASS;
+      logInAt = i + 1;
       i += 2;
     } else if (option === 'SETNAME' && left >= 1) {
-      name = args[i + 1];
+      name = clientNameOf(args[i + 1] as Buffer);
       i++;
     } else {
       return new RedisError(`ERR Syntax error in HELLO option '${shown(args[i], 64)}'`);
     }
   }
+  // The client changes only after all options are known to be valid.
+  if (logInAt !== undefined && !logIn(client, args[logInAt] as Buffer, args[logInAt + 1] as Buffer))
+    return WRONGPASS;
   if (!client.isAuthenticated) return HELLO_NOAUTH;
-  if (name !== undefined) setClientName(client, name);
+  if (name !== undefined) client.name = name;
   client.protocol = protocol;
   return new ReplyMap([
     ['server', 'redis'],

@@ -100,6 +100,15 @@ export function countArg(
   return count;
 }
 
+/** Like `positionArg`, for an integer whose negation also fits into 64 bits. @throws RedisError */
+export function negatableArg(args: readonly Buffer[], i: number): number {
+  const value = integerArg(args, i);
+  if (value !== INT64_MIN) return clamp(value);
+  throw new RedisError(
+    `ERR value is out of range, value must between ${-INT64_MAX} and ${INT64_MAX}`,
+  );
+}
+
 export function clamp(value: number | bigint): number {
   if (typeof value === 'number') return value;
   return value > 0n ? Number.MAX_SAFE_INTEGER : Number.MIN_SAFE_INTEGER;

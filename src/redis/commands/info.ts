@@ -36,9 +36,11 @@ function server({ facts, runId, startedMs, clock }: Server): Fields {
 function clients({ clients: all, config, tracking }: Server): Fields {
   let input = 0;
   let output = 0;
-  let blocked = 0;
-  for (const { inputBytes, outputBytes, isBlocked } of all.values()) {
+  let [blocked, subscribers, watching] = [0, 0, 0];
+  for (const { inputBytes, outputBytes, isBlocked, subscriptions, transaction } of all.values()) {
     if (isBlocked) blocked++;
+    if (subscriptions !== undefined) subscribers++;
+    if (transaction.watched.size > 0) watching++;
     input = Math.max(input, inputBytes);
     output = Math.max(output, outputBytes);
   }
@@ -50,6 +52,8 @@ function clients({ clients: all, config, tracking }: Server): Fields {
     ['client_recent_max_output_buffer', output],
     ['blocked_clients', blocked],
     ['tracking_clients', tracking.trackers.size],
+    ['pubsub_clients', subscribers],
+    ['watching_clients', watching],
   ];
 }
 

@@ -26,7 +26,8 @@ const NAMES_BY_FLAGS: Readonly<Record<string, string>> = {
     'getdel lpop rpop lmpop blpop brpop blmpop spop zpopmin zpopmax zmpop bzpopmin bzpopmax bzmpop',
   'RW insert': 'append lpush rpush lpushx rpushx linsert hsetnx sadd pfadd',
   'RW update':
-    'setrange expire pexpire expireat pexpireat persist lset hset hmset zadd geoadd xadd xack xclaim xsetid xgroup',
+    'setrange expire pexpire expireat pexpireat persist lset hset hmset zadd geoadd xadd xack xclaim xsetid xgroup ' +
+    'hexpire hpexpire hexpireat hpexpireat hpersist',
   'RW access update': 'eval evalsha getset getex incr decr incrby decrby incrbyfloat setbit move',
   'RW access update variable_flags': 'set bitfield sort georadius georadiusbymember',
   'RW delete':
@@ -82,7 +83,7 @@ const SEVERAL: Readonly<Record<string, readonly (readonly [string, number, numbe
     ['RW insert', 2, 2],
   ],
   sinterstore: [
-    ['RW update', 1, 1],
+    ['OW update', 1, 1],
     ['RO access', 2, -1],
   ],
   sunionstore: [

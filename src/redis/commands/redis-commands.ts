@@ -1,5 +1,5 @@
 /**
- * All commands of Redis 7.0 by group, and the reasons why some are unsupported. They are used for the error reply to such a
+ * All commands of Redis 7.4 by group, and the reasons why some are unsupported. They are used for the error reply to such a
  * command, and by `nokv redis compat`.
  */
 
@@ -11,7 +11,7 @@ const NAMES: Readonly<Record<string, string>> = {
   bitmap: 'bitcount bitfield bitfield_ro bitop bitpos getbit setbit',
   generic:
     'copy del dump exists expire expireat expiretime keys migrate move object persist pexpire pexpireat ' +
-    'pexpiretime pttl randomkey rename renamenx restore scan sort sort_ro touch ttl type unlink wait',
+    'pexpiretime pttl randomkey rename renamenx restore scan sort sort_ro touch ttl type unlink wait waitaof',
   connection: 'auth client echo hello ping quit reset select',
   transactions: 'discard exec multi unwatch watch',
   server:

@@ -1,15 +1,12 @@
 /** The arguments of SCAN, HSCAN, SSCAN and ZSCAN. */
 import { RedisError } from '../protocol/reply.js';
-import { arg, isWord, positionArg, SYNTAX_ERROR } from './data-arguments.js';
+import { arg, isWord, parseInteger, positionArg, SYNTAX_ERROR } from './data-arguments.js';
 
 const STAR = 0x2a;
-const PLUS = 0x2b;
-const MINUS = 0x2d;
-const ZERO = 0x30;
 const COUNT_DEFAULT = 10;
 /** 2^64 - 1. */
 const CURSOR_MAX = 18_446_744_073_709_551_615n;
-const CURSOR_DIGITS_MAX = 20;
+const CURSOR_BYTES_MAX = 64;
 
 /** Returns the MATCH pattern, or undefined if it matches everything. */
 export function patternOf(bytes: Uint8Array): Uint8Array | undefined {
@@ -53,21 +50,15 @@ export function scanOptionsOf(
 }
 
 /**
- * Parses a cursor as strtoul does: an empty string is 0, and a sign is allowed. A negative number matches no cursor that the
- * server has issued.
+ * Parses a cursor as Redis does: it refuses a negative 64-bit integer, and gives everything else to strtoull, which allows leading
+ * blanks and a sign. Such a negative number matches no cursor that the server has issued.
  * @throws RedisError unless it is a 64-bit number
  */
 export function cursorNumber(cursor: Uint8Array): number {
-  const hasSign = cursor[0] === PLUS || cursor[0] === MINUS;
-  const digits = hasSign ? cursor.subarray(1) : cursor;
+  const text = Buffer.from(cursor.subarray(0, CURSOR_BYTES_MAX + 1)).toString('latin1');
+  const [, sign, digits] = /^[ \t-\r]*([+-]?)(\d+)$/.exec(text) ?? [];
   const isNumber =
-    digits.length <= CURSOR_DIGITS_MAX && isDigits(digits) && !(hasSign && digits.length === 0);
-  const value = isNumber ? BigInt(Buffer.from(digits).toString('latin1')) : CURSOR_MAX + 1n;
-  if (value > CURSOR_MAX) throw new RedisError('ERR invalid cursor');
-  return cursor[0] === MINUS ? 0 : Number(value);
-}
-
-function isDigits(bytes: Uint8Array): boolean {
-  for (const byte of bytes) if (byte < ZERO || byte > ZERO + 9) return false;
-  return true;
+    digits !== undefined && cursor.length <= CURSOR_BYTES_MAX && BigInt(digits) <= CURSOR_MAX;
+  if (!isNumber || (parseInteger(cursor) ?? 0) < 0) throw new RedisError('ERR invalid cursor');
+  return sign === '-' ? 0 : Number(digits);
 }

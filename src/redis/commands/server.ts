@@ -246,7 +246,7 @@ export const SERVER_COMMANDS: readonly SessionCommand[] = [
   sessionCommand(
     'wait',
     3,
-    ['noscript'],
+    [],
     'generic',
     '3.0.0',
     'Waits until replicas have the earlier writes.',

@@ -14,6 +14,6 @@ export interface Blocked {
   readonly args?: readonly Buffer[];
   /** For a stream: the consumer group, whose members compete for the same entries. */
   readonly group?: Buffer;
-  /** The reply when one of the keys is deleted or gets another type. If absent, the client keeps waiting. */
-  readonly goneReply?: Reply;
+  /** True if the command also runs again, and then fails, when one of the keys is deleted or gets another type. */
+  readonly needsKey?: boolean;
 }

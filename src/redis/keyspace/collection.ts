@@ -85,6 +85,11 @@ export class Collection {
     return this.#host.view.nowMs;
   }
 
+  /** See View.hasOldFormat. */
+  get hasOldFormat(): boolean {
+    return this.#host.view.hasOldFormat === true;
+  }
+
   /** Rows are fetched from a cluster, so it pays to `prefetch` them. */
   get isRemote(): boolean {
     return this.#host.view.prefetch !== undefined;

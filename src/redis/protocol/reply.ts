@@ -21,7 +21,7 @@
  * A reply belongs to the writer from the moment it is returned: bytes in it must not change any more.
  */
 import { detach } from '../../base/bytes.js';
-import { formatG } from '../../base/float-text.js';
+import { formatShortest } from '../../base/float-text.js';
 
 export type Reply =
   | Uint8Array
@@ -133,7 +133,7 @@ export class Pushes {
 export class Double {
   readonly #text: string | undefined;
 
-  /** `text` overrides the default format `%.17g`. */
+  /** `text` overrides the default, which is the shortest exact form. */
   constructor(
     readonly value: number,
     text?: string,
@@ -142,7 +142,7 @@ export class Double {
   }
 
   get text(): string {
-    return this.#text ?? formatG(this.value, 17);
+    return this.#text ?? formatShortest(this.value);
   }
 }
 

@@ -37,6 +37,8 @@ export interface StreamConsumerItem {
   readonly group: Uint8Array;
   readonly name: Uint8Array;
   readonly seenAtMs: number;
+  /** When the consumer last got an entry, or -1 for never. */
+  readonly activeAtMs: number;
 }
 
 export interface StreamPendingItem {

@@ -2,12 +2,13 @@
  * Parses a stream of RDB: nodes, state, groups. Each revision adds fields:
  *
  *   2  Redis 7.0  first id, greatest deleted id, counts of added and of read entries
- *   3  Redis 7.2  when a consumer last got an entry; not kept here
+ *   3  Redis 7.2  when a consumer last got an entry
  *   4  Redis 8.6  recent ids of idempotent producers; not kept here
  *   5  Redis 8.8  pending entries without a consumer
  */
 import { compareArrays, compareBytes } from '../../base/bytes.js';
 import { clamp } from '../commands/data-arguments.js';
+import { NEVER_ACTIVE } from '../types/stream/consumers.js';
 import { check, STREAM_ID_BYTES } from './format.js';
 import {
   type RawId,
@@ -51,8 +52,8 @@ function readId(input: RdbInput): RawId {
   return rawId(input.number(), input.number());
 }
 
-function readTime(input: RdbInput): number {
-  return Math.max(0, clamp(input.signed(8)));
+function readTime(input: RdbInput, min = 0): number {
+  return Math.max(min, Math.min(clamp(input.signed(8)), Number.MAX_SAFE_INTEGER - 1));
 }
 
 function readCounter(input: RdbInput, min: bigint): bigint {
@@ -83,13 +84,15 @@ function* readGroup(input: RdbInput, revision: number, groups: Ascending): Parse
   yield* repeated<Found>(input, function* () {
     const name = names.add(yield* input.whole(() => input.string()));
     const seenAtMs = yield* input.whole(() => readTime(input));
-    if (revision >= 3) yield* input.whole(() => readTime(input));
+    const activeAtMs =
+      revision < 3 ? seenAtMs : yield* input.whole(() => readTime(input, NEVER_ACTIVE));
     const consumer: StreamConsumerItem = {
       type: 'stream',
       part: 'consumer',
       group,
       name,
       seenAtMs,
+      activeAtMs,
     };
     yield consumer;
     yield* counted<Found>(input, () => ({

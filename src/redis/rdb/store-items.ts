@@ -94,7 +94,11 @@ function storeStream(collection: Collection, items: readonly StreamItem[]): void
         entriesRead === -1n ? undefined : entriesRead,
       );
     } else if (item.part === 'consumer') {
-      (stream.groups.get(item.group) as Group).consumers.create(item.name, item.seenAtMs);
+      (stream.groups.get(item.group) as Group).consumers.create(
+        item.name,
+        item.seenAtMs,
+        item.activeAtMs,
+      );
     } else {
       if (!pending.has(item.consumer)) pending.set(item.consumer, []);
       pending.get(item.consumer)?.push(item);

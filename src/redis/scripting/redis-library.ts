@@ -1,6 +1,6 @@
-/** The `redis` table of scripts. */
+/** The `redis` table of scripts, and `os`, which has only `clock`. */
 import type { LogLevel } from '../../base/env.js';
-import { formatG } from '../../base/float-text.js';
+import { formatShortest } from '../../base/float-text.js';
 import { REDIS_VERSION } from '../commands/connection.js';
 import { RedisError, type Reply } from '../protocol/reply.js';
 import type { Protocol } from '../protocol/resp-writer.js';
@@ -18,6 +18,8 @@ export interface ScriptCalls {
   log(level: LogLevel, message: string): void;
   /** Returns a random number in [0, 1). */
   random(): number;
+  /** Returns the monotonic time in seconds, for os.clock. It is absent where Lua code may not read the time. */
+  seconds?(): number;
 }
 
 export interface LibraryHost {
@@ -39,7 +41,7 @@ const CONSTANTS = {
   REPL_REPLICA: 2,
   REPL_ALL: 3,
   REDIS_VERSION,
-  REDIS_VERSION_NUM: 0x07_00_0f,
+  REDIS_VERSION_NUM: 0x07_04_07,
 };
 const LOG_LEVELS: readonly LogLevel[] = ['debug', 'debug', 'info', 'warn'];
 const LOG_BYTES_MAX = 4096;
@@ -75,6 +77,12 @@ export function openRedis(lua: Lua, host: LibraryHost): void {
     breakpoint: () => returnBoolean(lua, false),
     debug: () => 0,
   });
+  lua.define('os', {
+    clock: () => {
+      lua.pushNumber(host.calls.seconds?.() ?? 0);
+      return 1;
+    },
+  });
 }
 
 /** Runs the command on the stack, pushes its reply, and also returns it. */
@@ -95,7 +103,7 @@ function commandOf(lua: Lua): Buffer[] | RedisError {
     const type = lua.type(i);
     if (type !== STRING && type !== NUMBER) return BAD_ARGUMENT;
     const bytes =
-      type === STRING ? lua.bytes(i) : Buffer.from(formatG(lua.number(i), 17), 'latin1');
+      type === STRING ? lua.bytes(i) : Buffer.from(formatShortest(lua.number(i)), 'latin1');
     budget.take(bytes.length);
     args.push(bytes);
   }
@@ -127,7 +135,7 @@ function setProtocol(lua: Lua, calls: ScriptCalls): number {
 function log(lua: Lua, calls: ScriptCalls): number {
   if (lua.top < 2) fail(lua, 'ERR redis.log() requires two arguments or more.');
   if (!lua.isNumber(1)) fail(lua, 'ERR First argument must be a number (log level).');
-  const level = LOG_LEVELS[lua.integer(1)] ?? fail(lua, 'ERR Invalid debug level.');
+  const level = LOG_LEVELS[lua.integer(1)] ?? fail(lua, 'ERR Invalid log level.');
   let text = '';
   for (let i = 2; i <= lua.top && text.length < LOG_BYTES_MAX; i++) {
     if (lua.isString(i)) text += ` ${lua.text(i)}`;
@@ -147,7 +155,7 @@ function checkCommand(lua: Lua, calls: ScriptCalls): number {
 
 /** Every write is stored and replicated, whatever the script asks for. */
 function checkReplication(lua: Lua): number {
-  if (lua.top !== 1) fail(lua, 'ERR redis.set_repl() requires two arguments.');
+  if (lua.top !== 1) fail(lua, 'ERR redis.set_repl() requires one argument.');
   if (lua.isNumber(1) && (lua.integer(1) & ~CONSTANTS.REPL_ALL) !== 0) {
     fail(lua, 'ERR Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.');
   }

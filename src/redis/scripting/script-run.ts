@@ -94,6 +94,10 @@ export class ScriptRun implements ScriptCalls {
     return this.#keyspace.random();
   }
 
+  seconds(): number {
+    return this.#host.server.clock.monotonicMs() / 1000;
+  }
+
   /** The script has ended with this reply. */
   finish(reply: Reply): void {
     const text = this.#lastError?.text;
@@ -144,6 +148,8 @@ export class ScriptRun implements ScriptCalls {
 
   #runSession(command: SessionCommand, args: readonly Buffer[]): Reply {
     if (command.name === 'time') return this.#time();
+    // No replica has the writes of a script before it ends.
+    if (command.name === 'wait') return 0;
     if (command.name === 'select') {
       this.#keyspace.db = databaseArg(args, 1);
       return OK;

@@ -26,6 +26,7 @@ export class Replies implements ReplyOwner {
   readonly queue: ReplyQueue;
   readonly #client: RepliedClient;
   readonly #server: SessionHost;
+  #deferred: Parameters<Replies['push']>[] | undefined;
 
   constructor(client: RepliedClient, server: SessionHost) {
     this.queue = new ReplyQueue();
@@ -75,8 +76,23 @@ export class Replies implements ReplyOwner {
     reply.then(slot.onValue, slot.onError);
   }
 
+  /** Runs `work`, and queues the pushes that arrive meanwhile behind the replies that it has added. */
+  deferPushes(work: () => void): void {
+    const deferred: Parameters<Replies['push']>[] = (this.#deferred = []);
+    try {
+      work();
+    } finally {
+      this.#deferred = undefined;
+      for (const push of deferred) this.push(...push);
+    }
+  }
+
   /** Implements Receiver.push. */
   push(frame: Reply, bytes: number, signal: CommitSignal | undefined): void {
+    if (this.#deferred !== undefined) {
+      this.#deferred.push([frame, bytes, signal]);
+      return;
+    }
     if (this.queue.joinPush(frame, bytes, signal, this.#client.protocol)) return;
     this.#add(new Pushes([frame]), bytes, undefined, false).waitFor(signal);
   }

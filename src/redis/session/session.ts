@@ -224,7 +224,7 @@ export class Session
       if (prefetched === undefined && backend.isDiskSlow === true && this.#maybePrefetch(args))
         break;
       this.tracker?.beforeCommand(this.lastCommand, this.transaction.isOpen);
-      if (prefetched === undefined) this.#dispatcher.execute(args);
+      if (prefetched === undefined) this.#execute(args);
       else this.#executeWith(prefetched, args);
       this.stepReplyMode();
       if (writer.pendingBytes >= TURN_BYTES_MAX) this.#send();
@@ -309,7 +309,13 @@ export class Session
 
   #executeWith(prefetched: Prefetch, args: Buffer[]): void {
     this.#prefetched = undefined;
-    prefetched.use(() => this.#dispatcher.execute(args));
+    prefetched.use(() => this.#execute(args));
+  }
+
+  /** As in Redis, a subscriber gets the messages that its own command causes after the reply. */
+  #execute(args: Buffer[]): void {
+    if (this.subscriptions === undefined) this.#dispatcher.execute(args);
+    else this.#replies.deferPushes(() => this.#dispatcher.execute(args));
   }
 
   onPauseOver(): void {

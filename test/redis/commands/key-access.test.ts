@@ -1,4 +1,4 @@
-/** Against what COMMAND GETKEYSANDFLAGS and COMMAND INFO of Redis 7.0.15 answer. */
+/** Against what COMMAND GETKEYSANDFLAGS and COMMAND INFO of Redis 7.4 answer. */
 import { describe, expect, it } from 'vitest';
 import { commandTable } from '../../../src/redis/commands/all-commands.js';
 import { DATA_COMMANDS } from '../../../src/redis/commands/data-commands.js';

@@ -112,7 +112,16 @@ export const STREAM_DRAWS: readonly Draw[] = [
   (r) => (r.chance(1, 2) ? ['XDEL', stream(r), ...ids(r)] : ['COPY', 'stream', key(r), 'REPLACE']),
   (r) => ['XRANGE', stream(r), bound(r, '-'), bound(r, '+'), ...count(r), ...stray(r)],
   (r) => ['XREVRANGE', stream(r), bound(r, '+'), bound(r, '-'), ...count(r)],
-  (r) => ['XREAD', ...count(r), ...stray(r), 'STREAMS', stream(r), stream(r), id(r), id(r)],
+  (r) => [
+    'XREAD',
+    ...count(r),
+    ...stray(r),
+    'STREAMS',
+    stream(r),
+    stream(r),
+    id(r),
+    mostly(r, id(r), ['+']),
+  ],
   (r) => [
     'XSETID',
     stream(r),
@@ -144,7 +153,14 @@ export const STREAM_DRAWS: readonly Draw[] = [
   (r) => (r.chance(2, 3) ? ['XINFO', 'GROUPS', stream(r)] : ['XINFO', 'CONSUMERS', ...groupAt(r)]),
 ];
 
-const VARYING = new Set(['radix-tree-keys', 'radix-tree-nodes', 'idle', 'seen-time']);
+const VARYING = new Set([
+  'radix-tree-keys',
+  'radix-tree-nodes',
+  'idle',
+  'seen-time',
+  'inactive',
+  'active-time',
+]);
 
 /** An answer of XINFO or XPENDING with nil for times, and for sizes of Redis' own structures. */
 export function withoutStreamTimes(answer: Answer): Answer {
@@ -156,7 +172,7 @@ export function withoutStreamTimes(answer: Answer): Answer {
   };
   const isPendingEntry = items.length > 2 && /^\d+-\d+$/.test(textAt(0));
   return items.map((item, i) =>
-    VARYING.has(textAt(i - 1)) || (isPendingEntry && i === items.length - 2)
+    (VARYING.has(textAt(i - 1)) && item !== -1) || (isPendingEntry && i === items.length - 2)
       ? null
       : withoutStreamTimes(item),
   );

@@ -4,7 +4,7 @@ import { type Draw, integer, key, keys, pick, several, small, value } from './dr
 
 const LONG = [64, 65, 255, 256, 257, 999, 1000].map((length) => 'x'.repeat(length));
 const COUNTS = ['0', '5000', 'x', '-9223372036854775808', '9223372036854775807'];
-const SCAN_OPTIONS = ['MATCH 1*', 'match *', 'MATCH ?', 'COUNT 0', 'TYPE set', 'MATCH'];
+const SCAN_OPTIONS = ['MATCH 1*', 'match *', 'MATCH ?', 'COUNT 0', 'TYPE set', 'MATCH', 'NOVALUES'];
 
 const text = (r: Prng): string => (r.chance(1, 8) ? pick(r, LONG) : value(r));
 const name = (r: Prng): string => (r.chance(2, 3) ? small(r) : text(r));
@@ -18,7 +18,37 @@ const scan: Draw = (r) => [
   ...several(r, 1, () => pick(r, SCAN_OPTIONS).split(' ')),
 ];
 
+/** Times are in the past or decades away, so that no answer depends on the clock. */
+const SECONDS = ['0', '1', '4000000000', '4000000001', '70368744177', '70368744178', '-1', 'x'];
+const MILLISECONDS = ['1', '4000000000000', '4000000000001', '70368744177663', '70368744177664'];
+const CONDITIONS = ['NX', 'XX', 'gt', 'LT', 'x'];
+
+const fields: Draw = (r) => {
+  const named = r.chance(1, 6) ? many(r) : names(r);
+  const count = r.chance(1, 20) ? small(r) : String(named.length);
+  return [r.chance(1, 30) ? 'x' : 'FIELDS', count, ...named];
+};
+const expireFields: Draw = (r) => {
+  const [command, times] = r.chance(1, 2) ? ['HEXPIREAT', SECONDS] : ['HPEXPIREAT', MILLISECONDS];
+  return [
+    command,
+    key(r),
+    pick(r, times),
+    ...several(r, 1, () => [pick(r, CONDITIONS)]),
+    ...fields(r),
+  ];
+};
+
 export const TABLE_DRAWS: readonly Draw[] = [
+  ...[expireFields, expireFields, expireFields],
+  (r) => [
+    pick(r, ['HEXPIRE', 'HPEXPIRE']),
+    key(r),
+    pick(r, ['0', '-1', '9223372036854775807']),
+    ...fields(r),
+  ],
+  (r) => [pick(r, ['HEXPIRETIME', 'HPEXPIRETIME', 'HPERSIST']), key(r), ...fields(r)],
+  (r) => ['HPEXPIRETIME', key(r), ...fields(r)],
   (r) => ['HSET', key(r), ...pairs(r)],
   (r) => ['HSET', key(r), ...many(r).flatMap((field) => [field, value(r)])],
   (r) => [pick(r, ['HSET', 'HMSET']), key(r), ...names(r)],

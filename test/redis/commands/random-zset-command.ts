@@ -89,6 +89,12 @@ export const ZSET_DRAWS: readonly Draw[] = [
   (r) => ['ZINCRBY', zkey(r), score(r), member(r)],
   (r) => [pick(r, ['ZREM', 'ZMSCORE']), zkey(r), ...members(r)],
   (r) => [pick(r, ['ZSCORE', 'ZRANK', 'ZREVRANK']), zkey(r), member(r)],
+  (r) => [
+    pick(r, ['ZRANK', 'ZREVRANK']),
+    zkey(r),
+    member(r),
+    pick(r, ['WITHSCORE', 'withscore', 'x']),
+  ],
   (r) => ['ZCARD', zkey(r)],
   (r) => ['ZRANGE', zkey(r), '0', '-1', 'WITHSCORES'],
   (r) => ['ZRANGE', ...range(r), ...maybe(r, 'REV'), ...withScores(r)],

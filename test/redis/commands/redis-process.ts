@@ -13,10 +13,10 @@ import { RespClient } from './resp-client.js';
 
 export const REDIS_SERVER = process.env['REDIS_SERVER'] ?? 'redis-server';
 
-/** The condition of tests that compare with a real Redis. Replies differ between releases, so only 7.0 counts. */
+/** The condition of tests that compare with a real Redis. Replies differ between releases, so only 7.4 counts. */
 export function hasRedis(): boolean {
   const { stdout, status } = spawnSync(REDIS_SERVER, ['--version'], { encoding: 'utf8' });
-  return has('redis-server 7.0', status === 0 && stdout.includes('v=7.0.'));
+  return has('redis-server 7.4', status === 0 && stdout.includes('v=7.4.'));
 }
 
 export class RedisProcess {
@@ -36,7 +36,7 @@ export class RedisProcess {
     const settings = ['--port', '0', '--unixsocket', path, '--save', '', '--dir', directory];
     const child = spawn(REDIS_SERVER, settings, { stdio: ['ignore', 'pipe', 'inherit'] });
     for await (const line of child.stdout as AsyncIterable<Buffer>) {
-      if (line.toString().includes('ready to accept connections at')) break;
+      if (line.toString().includes('Ready to accept connections')) break;
     }
     return new RedisProcess(child, directory, await RespClient.connect({ path }));
   }

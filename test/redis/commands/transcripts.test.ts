@@ -1,5 +1,5 @@
 /**
- * Transcripts of commands and what Redis 7.0.15 answered: transcripts/*.txt, `> command` and below it the answer. Every
+ * Transcripts of commands and what Redis 7.4.7 answered: transcripts/*.txt, `> command` and below it the answer. Every
  * transcript begins with an empty keyspace. REWRITE=1 asks the real server (redis-process.ts) and writes them anew.
  */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';

@@ -106,7 +106,9 @@ describe('blocked clients', () => {
       const member = await peers.blocked('XREADGROUP GROUP g c BLOCK 0 STREAMS s >');
       expect(await client.ask(command)).toMatch(/^(OK|1)$/);
       await env.clock.run(200);
-      expect(await member.read()).toBe('UNBLOCKED the stream key no longer exists');
+      expect(await member.read()).toMatch(
+        command === 'SET s v' ? /^WRONGTYPE/ : /^NOGROUP No such key/,
+      );
       await client.ask('DEL s', 'XADD s 1-1 f v');
       expect(await plain.read()).toBe('[[s [[1-1 [f v]]]]]');
     },

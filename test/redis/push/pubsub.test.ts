@@ -30,7 +30,7 @@ describe('publish and subscribe', () => {
     );
     const three = await peers.after('HELLO 3', 'SUBSCRIBE a');
     three.send('SET k v', 'PUBLISH a m', 'CLIENT REPLY OFF', 'PUBLISH a n', 'UNSUBSCRIBE');
-    expect(await three.read(5)).toBe('OK, >[message a m], 1, >[message a n], >[unsubscribe a 0]');
+    expect(await three.read(5)).toBe('OK, 1, >[message a m], >[message a n], >[unsubscribe a 0]');
   });
 
   it('sends a message with its commit, in the order of the commands', async () => {

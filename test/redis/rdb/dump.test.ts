@@ -3,6 +3,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { Crc64 } from '../../../src/redis/rdb/crc64.js';
 import { serve } from '../backend/embedded/backend-fixture.js';
+import { answerLines } from '../commands/command-runner.js';
 import { hasRedis, RedisProcess } from '../commands/redis-process.js';
 import { type Ask, askBackend, askRedis, bytesOf, contentsOf, fillSample } from './sample-data.js';
 
@@ -101,6 +102,10 @@ describe('DUMP and RESTORE', () => {
     const [redis, nokv] = [askRedis(server), await open()];
     await redis('CONFIG', 'SET', 'sanitize-dump-payload', 'yes');
     await fillSample(redis, 600);
+    for (const key of ['hash:small', 'hash:large']) {
+      await redis('HPEXPIREAT', key, 4_000_000_000_001, 'FIELDS', 2, '007', 'm1');
+      await redis('HPEXPIREAT', key, 5_000_000_000_000, 'FIELDS', 2, '', 'm599');
+    }
     await expectCopied(redis, nokv);
     await expectCopied(nokv, redis);
   });
@@ -111,6 +116,17 @@ describe('RESTORE', () => {
     const ask = await open();
     expect(await ask('RESTORE', 'k', 0, sealed(bytesOf(body), version))).toEqual(OK);
     expect((await contentsOf(ask))['k']).toContain(expected);
+  });
+
+  it('keeps the active time of a consumer', async () => {
+    const ask = await open();
+    const body = bytesOf(`15 ${ENTRIES} ${GROUP} 01 01'c' ${TIME} 0700000000000000 01 ${ID}`);
+    await ask('RESTORE', 'k', 0, sealed(body, 11));
+    expect(
+      answerLines(await ask('XINFO', 'STREAM', 'k', 'FULL'))
+        .map((line) => line.trim())
+        .join(),
+    ).toContain('"seen-time",1000,"active-time",7,');
   });
 
   it.each([

@@ -93,7 +93,7 @@ async function hashText(ask: Ask, key: Buffer): Promise<string> {
   const names = all.filter((_, i) => i % 2 === 0);
   const times = await ask('HPEXPIRETIME', key, 'FIELDS', names.length, ...names);
   const lines = names.map((name, i) => {
-    const time = Array.isArray(times) ? (times[i] as number) : -1;
+    const time = (times as number[])[i]!;
     return textOf([name, all[2 * i + 1]!, ...(time === -1 ? [] : [time])]);
   });
   return lines.sort().join();
@@ -106,7 +106,11 @@ async function valueText(ask: Ask, key: Buffer, type: string): Promise<string> {
   if (type === 'set') return unordered(await ask('SMEMBERS', key), 1).join();
   if (type === 'hash') return hashText(ask, key);
   const fields = unordered(await ask('XINFO', 'STREAM', key, 'FULL', 'COUNT', 0), 2);
-  return fields.filter((field) => !field.startsWith('["radix-tree')).join();
+  // DUMP writes the stream format of Redis 7.0, which has no active time.
+  return fields
+    .filter((field) => !field.startsWith('["radix-tree'))
+    .join()
+    .replaceAll(/"active-time",-?\d+,/g, '');
 }
 
 /** Type, expiry and value of each key of a database. */

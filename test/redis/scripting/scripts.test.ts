@@ -164,7 +164,6 @@ describe('limits of scripts', () => {
   it.each([
     ['EVAL_RO', "redis.call('del', 'a')", 'Write commands are not allowed'],
     ['EVAL', "#!lua flags=no-writes\nredis.call('publish', 'a', 'b')", '@user_script:2.'],
-    ['EVAL', "redis.call('XREAD', 'BLOCK', 0, 'STREAMS', 's', 0)", 'XREAD command is not allowed'],
     ['EVAL_RO', '#!lua\nreturn 1', 'with write flag using *_ro'],
     ['EVAL', '#!lua flags=fast\n', 'Unexpected flag in script shebang: fast'],
   ])('refuses %s %j', async (command, script, words) => {

@@ -136,11 +136,16 @@ describe('a stream', () => {
 });
 
 describe('a read that waits', () => {
-  it('writes nothing', () => {
+  it('writes only to record its consumer, and nothing when it is woken in vain', () => {
     storeOf(0).inKeyspace((keyspace) => {
       expect(runOn(keyspace, readNew('ann', 1))).toBe(NIL_ARRAY);
       expect(keyspace.blocked?.type).toBe('stream');
-      expect(keyspace.writes).toBe(0);
+      const { writes } = keyspace;
+      expect(writes).toBeGreaterThan(0);
+      runOn(keyspace, readNew('ann', 1));
+      keyspace.readyKey = Buffer.from('s');
+      runOn(keyspace, readNew('bob', 1));
+      expect(keyspace.writes).toBe(writes);
     });
   });
 

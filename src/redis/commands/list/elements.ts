@@ -2,7 +2,14 @@
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { OK, RedisError, type Reply } from '../../protocol/reply.js';
 import type { List } from '../../types/list/list.js';
-import { arg, countArg, isWord, positionArg, SYNTAX_ERROR } from '../data-arguments.js';
+import {
+  arg,
+  countArg,
+  isWord,
+  negatableArg,
+  positionArg,
+  SYNTAX_ERROR,
+} from '../data-arguments.js';
 import { openList, saveList } from './list-key.js';
 
 const NO_SUCH_KEY = new RedisError('ERR no such key');
@@ -78,7 +85,7 @@ export function linsert(keyspace: Keyspace, args: readonly Buffer[]): Reply {
 }
 
 export function lrem(keyspace: Keyspace, args: readonly Buffer[]): Reply {
-  const count = positionArg(args, 2);
+  const count = negatableArg(args, 2);
   const list = openList(keyspace, arg(args, 1));
   if (list === undefined) return 0;
   const positions = list.find(
@@ -103,7 +110,7 @@ export function lpos(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   for (let i = 3; i < args.length; i += 2) {
     const option = arg(args, i);
     if (i + 1 === args.length) throw SYNTAX_ERROR;
-    if (isWord(option, 'rank')) rank = positionArg(args, i + 1);
+    if (isWord(option, 'rank')) rank = negatableArg(args, i + 1);
     else if (isWord(option, 'count')) count = zeroIsAll(countArg(args, i + 1, 0, NEGATIVE_COUNT));
     else if (isWord(option, 'maxlen')) depth = zeroIsAll(countArg(args, i + 1, 0, NEGATIVE_MAXLEN));
     else throw SYNTAX_ERROR;

@@ -26,8 +26,8 @@ import {
   rpoplpush,
 } from './ends.js';
 
-const BLOCKING_POP: readonly CommandFlag[] = [...WRITE, 'noscript', 'blocking'];
-const BLOCKING_MOVE: readonly CommandFlag[] = [...GROW, 'noscript', 'blocking'];
+const BLOCKING_POP: readonly CommandFlag[] = [...WRITE, 'blocking'];
+const BLOCKING_MOVE: readonly CommandFlag[] = [...GROW, 'blocking'];
 const ALL_BUT_LAST = [1, -2, 1] as const;
 
 const command = keyCommand.bind(undefined, 'list');

@@ -7,7 +7,7 @@ import { arg, clamp, INT64_MAX, integerArg, isWord, SYNTAX_ERROR } from '../data
 import { firstIdOf, idOf, parseId } from './id-arguments.js';
 import { idleMs } from './pending.js';
 import { entryReply, quotedName } from './replies.js';
-import { activeConsumer, groupOfCommand, type OpenGroup } from './stream-key.js';
+import { activeConsumer, groupOfCommand, noteAttempt, type OpenGroup } from './stream-key.js';
 
 const BAD_COUNT = new RedisError('ERR COUNT must be > 0');
 const AUTO_COUNT_DEFAULT = 100;
@@ -49,7 +49,7 @@ function rulesOf(keyspace: Keyspace, args: readonly Buffer[], command: string): 
   return { consumer: arg(args, 3), idleMsMin, deliveredAt: keyspace.nowMs };
 }
 
-/** Goes through the ids until `countMax` are claimed or dropped. Saves the stream when any was. */
+/** Goes through the ids until `countMax` are claimed or dropped. Saves the stream if it has changed. */
 function claim(
   keyspace: Keyspace,
   opened: OpenGroup,
@@ -83,7 +83,8 @@ function claim(
     group.assign(consumer, { id, deliveredAt: rules.deliveredAt, deliveries });
     claimed.push(id);
   }
-  if (claimed.length + dropped.length > 0) stream.save();
+  const isNoted = consumer === undefined && noteAttempt(keyspace, opened, rules.consumer);
+  if (isNoted || claimed.length + dropped.length > 0) stream.save();
   return claims;
 }
 

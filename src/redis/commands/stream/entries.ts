@@ -139,6 +139,11 @@ export function xsetid(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   }
   const stream = openStream(keyspace, arg(args, 1));
   if (stream === undefined) throw NO_SUCH_KEY;
+  if (lastId < stream.maxDeletedId) {
+    throw new RedisError(
+      'ERR The ID specified in XSETID is smaller than current max_deleted_entry_id',
+    );
+  }
   if (stream.countBelow(lastId + 1n) < stream.length) throw BELOW_TOP;
   if (entriesAdded !== undefined && entriesAdded < stream.length) throw BELOW_LENGTH;
   stream.lastId = lastId;

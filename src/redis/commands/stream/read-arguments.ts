@@ -5,11 +5,6 @@ import { word } from '../arguments.js';
 import { arg, isWord, positionArg, SYNTAX_ERROR } from '../data-arguments.js';
 import { timeoutArg } from '../timeout-argument.js';
 
-const UNBALANCED = new RedisError(
-  "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.",
-);
-/** Without COUNT, a client that has waited gets at most this many entries. */
-const COUNT_AFTER_WAIT = 1000;
 /** How many arguments each option takes, with its name. */
 const OPTION_LENGTHS: ReadonlyMap<string, number> = new Map([
   ['BLOCK', 2],
@@ -52,11 +47,6 @@ export function readRequestOf(
     if (option === 'COUNT') {
       request.count = positionArg(args, i + 1);
     } else if (option === 'BLOCK') {
-      if (keyspace.isInScript) {
-        throw new RedisError(
-          `ERR ${String(args[0])} command is not allowed with BLOCK option from scripts`,
-        );
-      }
       request.timeoutMs = timeoutArg(args, i + 1, 'milliseconds', keyspace.nowMs);
     } else if (command === 'xread') {
       throw new RedisError(
@@ -71,11 +61,15 @@ export function readRequestOf(
   }
   const keyCount = (args.length - i - 1) / 2;
   if (keyCount <= 0) throw SYNTAX_ERROR;
-  if (!Number.isInteger(keyCount)) throw UNBALANCED;
+  if (!Number.isInteger(keyCount)) {
+    const special = command === 'xread' ? '$' : '>';
+    throw new RedisError(
+      `ERR Unbalanced '${command}' list of streams: for each stream key an ID or '${special}' must be specified.`,
+    );
+  }
   request.keys = args.slice(i + 1, -keyCount);
   request.ids = args.slice(-keyCount);
-  if (request.count <= 0)
-    request.count = keyspace.readyKey === undefined ? Infinity : COUNT_AFTER_WAIT;
+  if (request.count <= 0) request.count = Infinity;
   return request;
 }
 

@@ -1,4 +1,4 @@
-/** XREAD and XREADGROUP. A read that finds nothing writes nothing, so it wakes no other client that waits. */
+/** XREAD and XREADGROUP. A client that is woken and finds nothing writes nothing, so it wakes no other client that waits. */
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { NIL_ARRAY, RedisError, type Reply, ReplyMap } from '../../protocol/reply.js';
 import { advance } from '../../types/stream/progress.js';
@@ -8,24 +8,36 @@ import { arg, isWord } from '../data-arguments.js';
 import { idOf } from './id-arguments.js';
 import { type ReadRequest, readRequestOf } from './read-arguments.js';
 import { entryReply, noKeyOrGroup } from './replies.js';
-import { activeConsumer, type OpenGroup, openGroup, openStream } from './stream-key.js';
+import {
+  activeConsumer,
+  noteAttempt,
+  type OpenGroup,
+  openGroup,
+  openStream,
+  seenConsumer,
+} from './stream-key.js';
 
 const MISSING_GROUP = new RedisError('ERR Missing GROUP option for XREADGROUP');
 const NEW_WITHOUT_GROUP = new RedisError(
   'ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.',
 );
-const LAST_WITH_GROUP = new RedisError(
-  'ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by ' +
-    'specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set.',
-);
-const GROUP_GONE = new RedisError(
-  'NOGROUP the consumer group this client was blocked on no longer exists',
-);
-const STREAM_GONE = new RedisError('UNBLOCKED the stream key no longer exists');
 /** Stands for `>`, as in Redis. */
 const NEW_ENTRIES = ID_MAX;
 
 type Found = [key: Buffer, entries: Reply][];
+
+function meaninglessInGroup(id: Buffer): RedisError {
+  return new RedisError(
+    `ERR The ${String(id)} ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by ` +
+      `specifying a proper ID, or use the > ID to get new messages. The ${String(id)} ID would just return an empty result set.`,
+  );
+}
+
+/** Resolves the id `+`, which asks for the last entry, or for any entry if the stream has none. */
+function beforeLastEntry(stream: Stream | undefined): StreamId {
+  if (stream === undefined || stream.length === 0) return 0n;
+  return (stream.slice(stream.length - 1, stream.length)[0] as StreamEntry).id - 1n;
+}
 
 /** All keys with their ids; after a wait only the key that has changed. */
 function sourcesOf(
@@ -61,7 +73,7 @@ export function xread(keyspace: Keyspace, args: readonly Buffer[]): Reply {
       continue;
     }
     resolvedIds.push(id);
-    const after = idOf(id);
+    const after = isWord(id, '+') ? beforeLastEntry(stream) : idOf(id);
     const entries = stream === undefined ? [] : entriesAfter(stream, after, count);
     if (entries.length > 0) found.push([key, entries.map(entryReply)]);
   }
@@ -80,25 +92,26 @@ export function xreadgroup(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const open = (key: Buffer): OpenGroup => {
     const opened = openGroup(keyspace, key, reader.group);
     if (opened !== undefined) return opened;
-    if (keyspace.readyKey !== undefined) throw GROUP_GONE;
     throw noKeyOrGroup(key, reader.group, ' in XREADGROUP with GROUP option');
   };
   const sources = sourcesOf(keyspace, request).map(([key, id]) => {
     const checked = open(key);
-    if (isWord(id, '$')) throw LAST_WITH_GROUP;
+    if (isWord(id, '$') || isWord(id, '+')) throw meaninglessInGroup(id);
     return { checked, after: isWord(id, '>') ? NEW_ENTRIES : idOf(id) };
   });
   const found: Found = [];
+  const { writes } = keyspace;
   for (const { checked, after } of sources) {
     // A key may be named twice, and must then see what was saved.
-    const opened = found.length === 0 ? checked : open(checked.key);
+    const opened = keyspace.writes === writes ? checked : open(checked.key);
     const entries =
       after === NEW_ENTRIES
         ? deliverNew(keyspace, opened, reader.consumer, request)
         : deliverAgain(keyspace, opened, reader.consumer, after, count);
-    if (entries === undefined) continue;
+    if (entries !== undefined) found.push([opened.key, entries]);
+    else if (keyspace.readyKey !== undefined || !noteAttempt(keyspace, opened, reader.consumer))
+      continue;
     opened.stream.save();
-    found.push([opened.key, entries]);
   }
   if (found.length === 0 && timeoutMs !== undefined) {
     keyspace.blocked = {
@@ -107,7 +120,7 @@ export function xreadgroup(keyspace: Keyspace, args: readonly Buffer[]): Reply {
       timeoutMs,
       timeoutReply: NIL_ARRAY,
       group: reader.group,
-      goneReply: STREAM_GONE,
+      needsKey: true,
     };
   }
   return foundReply(keyspace, found);
@@ -123,7 +136,7 @@ function deliverNew(
   const { stream, group } = opened;
   const entries = entriesAfter(stream, group.lastId, count);
   if (entries.length === 0) return undefined;
-  const consumer = activeConsumer(keyspace, opened, name);
+  const consumer = (needsAck ? activeConsumer : seenConsumer)(keyspace, opened, name);
   const ids = entries.map(({ id }) => id);
   if (needsAck) group.prefetch(ids, consumer);
   for (const id of ids) {
@@ -142,7 +155,7 @@ function deliverAgain(
   count: number,
 ): Reply[] {
   const { stream, group } = opened;
-  const consumer = activeConsumer(keyspace, opened, name);
+  const consumer = seenConsumer(keyspace, opened, name);
   const pending = group.pendingRange(after + 1n, ID_MAX, count, consumer);
   const entries = stream.entriesOf([...stream.existing(pending.map(({ id }) => id))]);
   const fieldsById = new Map(entries.map(({ id, fields }) => [id, fields]));

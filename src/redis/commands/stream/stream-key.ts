@@ -8,6 +8,9 @@ import { Stream } from '../../types/stream/stream.js';
 import { arg } from '../data-arguments.js';
 import { noKeyOrGroup, quotedName } from './replies.js';
 
+/** A consumer that gets nothing is marked as seen only this often, so that a tight polling loop does not write in every round. */
+const SEEN_STEP_MS = 50;
+
 export interface OpenGroup {
   readonly key: Buffer;
   readonly stream: Stream;
@@ -49,7 +52,7 @@ export function groupOfSubcommand(stream: Stream, args: readonly Buffer[]): Grou
 }
 
 /** The consumer of this name, created if need be, and marked as seen now. */
-export function activeConsumer(
+export function seenConsumer(
   keyspace: Keyspace,
   { key, group }: OpenGroup,
   name: Buffer,
@@ -61,4 +64,19 @@ export function activeConsumer(
   }
   consumer.seenAt = keyspace.nowMs;
   return consumer;
+}
+
+/** Like `seenConsumer`, for a consumer that gets entries now. */
+export function activeConsumer(keyspace: Keyspace, opened: OpenGroup, name: Buffer): Consumer {
+  const consumer = seenConsumer(keyspace, opened, name);
+  consumer.activeAt = keyspace.nowMs;
+  return consumer;
+}
+
+/** Records a read or a claim that has got nothing. Returns true if the stream must be saved. */
+export function noteAttempt(keyspace: Keyspace, opened: OpenGroup, name: Buffer): boolean {
+  const seenAt = opened.group.consumers.get(name)?.seenAt ?? -Infinity;
+  if (keyspace.nowMs - seenAt < SEEN_STEP_MS) return false;
+  seenConsumer(keyspace, opened, name);
+  return true;
 }

@@ -2,6 +2,7 @@
 import type { KeyCommand } from '../../command.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { type Reply, ReplyMap } from '../../protocol/reply.js';
+import { NEVER_ACTIVE } from '../../types/stream/consumers.js';
 import type { Group } from '../../types/stream/group.js';
 import { lagOf } from '../../types/stream/progress.js';
 import { ID_MAX, idText } from '../../types/stream/stream-id.js';
@@ -46,8 +47,13 @@ function describeGroups(keyspace: Keyspace, args: readonly Buffer[]): Reply {
 
 function describeConsumers(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const consumers = groupOfSubcommand(streamOf(keyspace, args), args).consumers.all();
-  return consumers.map(([name, { pendingIds, seenAt }]) =>
-    mapOf({ name, pending: pendingIds.size, idle: idleMs(keyspace, seenAt) }),
+  return consumers.map(([name, { pendingIds, seenAt, activeAt }]) =>
+    mapOf({
+      name,
+      pending: pendingIds.size,
+      idle: idleMs(keyspace, seenAt),
+      inactive: activeAt === NEVER_ACTIVE ? -1 : idleMs(keyspace, activeAt),
+    }),
   );
 }
 
@@ -104,6 +110,7 @@ function fullConsumers(group: Group, count: number): Reply {
     mapOf({
       name,
       'seen-time': consumer.seenAt,
+      'active-time': consumer.activeAt,
       'pel-count': consumer.pendingIds.size,
       pending: group
         .pendingRange(0n, ID_MAX, count, consumer)

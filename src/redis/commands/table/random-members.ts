@@ -4,11 +4,10 @@ import { RedisError, type Reply } from '../../protocol/reply.js';
 import type { MemberTable } from '../../types/table/member-table.js';
 import {
   arg,
-  clamp,
   INT64_MAX,
-  INT64_MIN,
   integerArg,
   isWord,
+  negatableArg,
   STRING_BYTES_MAX,
   SYNTAX_ERROR,
 } from '../data-arguments.js';
@@ -21,18 +20,14 @@ const TOO_MANY = new RedisError(
 
 /** The count in `key count [word]`. @throws RedisError */
 export function randomCountArg(args: readonly Buffer[], word?: string): number {
-  const count = integerArg(args, 2);
-  if (count === INT64_MIN) {
-    throw new RedisError(
-      `ERR value is out of range, value must between ${-INT64_MAX} and ${INT64_MAX}`,
-    );
-  }
-  if (args.length === 3) return clamp(count);
+  const count = negatableArg(args, 2);
+  if (args.length === 3) return count;
   if (args.length > 4 || word === undefined || !isWord(arg(args, 3), word)) throw SYNTAX_ERROR;
-  if (count > INT64_MAX / 2n || count < -INT64_MAX / 2n) {
+  const exact = integerArg(args, 2);
+  if (exact > INT64_MAX / 2n || exact < -INT64_MAX / 2n) {
     throw new RedisError('ERR value is out of range');
   }
-  return clamp(count);
+  return count;
 }
 
 export function randomSlot(keyspace: Keyspace, size: number): number {

@@ -27,7 +27,9 @@ export function scanTable(args: readonly Buffer[], open: () => MemberTable): Rep
   const table = open();
   if (table.size === 0) return ['0', []];
   const { pattern, count, hasValues } = scanOptionsOf(args, table.type);
-  const [start, end] = scanStep(table.size + table.expiredCount, cursor, count);
+  // As in Redis, the first step returns all of a small set.
+  const step = cursor === 0 && table.isSmallSet ? table.size : count;
+  const [start, end] = scanStep(table.size + table.expiredCount, cursor, step);
   // As in Redis, a compact table comes in one step.
   const seen = table.isCompact ? table.names() : table.namesInSlots(start, end);
   const names: Uint8Array[] = [];

@@ -31,6 +31,7 @@ function addWith(implied: number): KeyCommand['run'] {
     const updates = updatesOf(args, first);
     const set = SortedSet.open(keyspace, arg(args, 1));
     if (updates.length > 1) set.prefetchUpdates(updates);
+    set.expectMembers(updates.length);
     const { size } = set;
     let changed = 0;
     let score: number | undefined;

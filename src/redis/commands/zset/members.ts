@@ -1,18 +1,15 @@
 /** Commands that look up, sample or scan the members of a sorted set. */
-import { formatG } from '../../../base/float-text.js';
+import { formatG, formatShortest } from '../../../base/float-text.js';
 import type { KeyCommand } from '../../command.js';
 import { matchesGlob } from '../../protocol/glob-pattern.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
-import type { Reply } from '../../protocol/reply.js';
+import { NIL_ARRAY, type Reply } from '../../protocol/reply.js';
 import { SortedSet } from '../../types/zset/sorted-set.js';
-import { arg } from '../data-arguments.js';
+import { arg, isWord, SYNTAX_ERROR, wrongNumberOfArguments } from '../data-arguments.js';
 import { cursorNumber, scanOptionsOf } from '../scan-arguments.js';
 import { randomCountArg, randomMembers, randomSlot } from '../table/random-members.js';
 import { scanStep } from '../table/table-scan.js';
 import { membersReply, pairReply, saveSet, scoreReply } from './results.js';
-
-/** A listpack of Redis holds whole scores up to this as integers, and ZSCAN shows all their digits. */
-const COMPACT_INTEGER_MAX = 2 ** 62;
 
 export function zcard(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   return SortedSet.open(keyspace, arg(args, 1)).size;
@@ -32,10 +29,14 @@ export function zmscore(keyspace: Keyspace, args: readonly Buffer[]): Reply {
 /** ZRANK and ZREVRANK. */
 export function rankFrom(end: 'min' | 'max'): KeyCommand['run'] {
   return (keyspace, args) => {
+    if (args.length > 4) throw wrongNumberOfArguments(end === 'min' ? 'zrank' : 'zrevrank');
+    const withScore = args.length === 4;
+    if (withScore && !isWord(arg(args, 3), 'withscore')) throw SYNTAX_ERROR;
     const set = SortedSet.open(keyspace, arg(args, 1));
-    const rank = set.rank(arg(args, 2));
-    if (rank === undefined) return null;
-    return end === 'min' ? rank : set.size - 1 - rank;
+    const fromMin = set.rank(arg(args, 2));
+    if (fromMin === undefined) return withScore ? NIL_ARRAY : null;
+    const rank = end === 'min' ? fromMin : set.size - 1 - fromMin;
+    return withScore ? [rank, scoreReply(set.score(arg(args, 2)))] : rank;
   };
 }
 
@@ -79,7 +80,7 @@ export function zscan(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   ];
 }
 
+/** Redis returns the stored text of a listpack, but formats the scores of a skip list with `%.17g`. */
 function scanText(score: number, isCompact: boolean): string {
-  const isInteger = isCompact && Number.isInteger(score) && Math.abs(score) <= COMPACT_INTEGER_MAX;
-  return isInteger ? String(BigInt(score)) : formatG(score, 17);
+  return isCompact ? formatShortest(score) : formatG(score, 17);
 }

@@ -21,7 +21,7 @@ import { blockingPop, bzmpop, pop, zmpop } from './pops.js';
 import { countRange, readRange, removeRange, zrangestore } from './ranges.js';
 
 const BLOCKING: readonly CommandFlag[] = ['write', 'blocking'];
-const BLOCKING_FAST: readonly CommandFlag[] = ['write', 'noscript', 'blocking', 'fast'];
+const BLOCKING_FAST: readonly CommandFlag[] = ['write', 'blocking', 'fast'];
 const ALL_BUT_LAST = [1, -2, 1] as const;
 
 function command(
@@ -57,8 +57,8 @@ export const ZSET_COMMANDS: readonly KeyCommand[] = [
   command('zcard', 2, READ_FAST, '1.2.0', 'Returns the number of members.', zcard),
   command('zscore', 3, READ_FAST, '1.2.0', 'Returns the score of a member.', zscore),
   command('zmscore', -3, READ_FAST, '6.2.0', 'Returns the scores of members.', zmscore),
-  command('zrank', 3, READ_FAST, '2.0.0', 'Returns the rank of a member.', rankFrom('min')),
-  command('zrevrank', 3, READ_FAST, '2.0.0', 'Returns the rank from the top.', rankFrom('max')),
+  command('zrank', -3, READ_FAST, '2.0.0', 'Returns the rank of a member.', rankFrom('min')),
+  command('zrevrank', -3, READ_FAST, '2.0.0', 'Returns the rank from the top.', rankFrom('max')),
   command('zrandmember', -2, READ, '6.2.0', 'Returns random members.', zrandmember),
   command('zscan', -3, READ, '2.8.0', 'Iterates over members and scores.', zscan),
   command('zrange', -4, READ, '1.2.0', 'Returns a range of members.', readRange({})),

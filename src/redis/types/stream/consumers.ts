@@ -1,22 +1,29 @@
 /**
  * The consumers of one group. A tree maps their names to numbers. Under its number a consumer has a row with its name,
- * and a record: time last seen | root of the tree of its pending ids.
+ * and a record: time last seen | root of the tree of its pending ids. If the consumer last got an entry at another time, a third
+ * row has that time plus 1, or 0 for never. A busy consumer thus needs no third row, and a store of an old format never gets one.
  */
 import { compareArrays } from '../../../base/bytes.js';
 import { Tree } from '../tree/tree.js';
 import { encodeRecord, numberIn, RecordReader } from './record.js';
 import {
   CONSUMER,
+  CONSUMER_ACTIVITY,
   CONSUMER_NAME,
   CONSUMERS_ROOT,
   StoredTree,
   type StreamRows,
 } from './stream-rows.js';
 
+/** The `activeAt` of a consumer that has never got an entry. */
+export const NEVER_ACTIVE = -1;
+
 export interface Consumer {
   readonly number: number;
   /** When the consumer was last seen, in wall-clock milliseconds. Never negative. */
   seenAt: number;
+  /** When the consumer last read a new entry or claimed one, or NEVER_ACTIVE. */
+  activeAt: number;
   /** Only the group changes it. */
   readonly pendingIds: Tree;
 }
@@ -24,6 +31,8 @@ export interface Consumer {
 interface OpenConsumer extends Consumer {
   /** The record in its row. */
   stored: Uint8Array;
+  /** The time in its activity row, if it has one. */
+  storedActiveAt: number | undefined;
 }
 
 export class Consumers {
@@ -46,15 +55,19 @@ export class Consumers {
   }
 
   byNumber(number: number): Consumer {
-    return (
-      this.#opened.get(number) ??
-      this.#open(number, this.#rows.collection.require(CONSUMER, number))
-    );
+    const known = this.#opened.get(number);
+    if (known !== undefined) return known;
+    const { collection } = this.#rows;
+    this.prefetch(() => [number]);
+    const stored = collection.require(CONSUMER, number);
+    const activity = collection.get(CONSUMER_ACTIVITY, number);
+    return this.#open(number, stored, activity && numberIn(activity) - 1);
   }
 
   /** Announces that these consumers will be opened next. */
   prefetch(numbers: () => Iterable<number>): void {
     this.#rows.collection.prefetch(CONSUMER, numbers);
+    this.#rows.collection.prefetch(CONSUMER_ACTIVITY, numbers);
   }
 
   /** Returns all consumers, sorted by name. */
@@ -76,12 +89,13 @@ export class Consumers {
   }
 
   /** Requires that no consumer has the name. */
-  create(name: Uint8Array, seenAt: number): Consumer {
+  create(name: Uint8Array, seenAt: number, activeAt = NEVER_ACTIVE): Consumer {
     const number = this.#rows.trees.next++;
     this.#names.tree.put(name, encodeRecord([number]));
     this.#rows.collection.put(CONSUMER_NAME, number, name);
-    const consumer = this.#open(number, new Uint8Array(0));
+    const consumer = this.#open(number, new Uint8Array(0), undefined);
     consumer.seenAt = seenAt;
+    consumer.activeAt = activeAt;
     return consumer;
   }
 
@@ -91,12 +105,15 @@ export class Consumers {
     this.#names.tree.delete(name);
     this.#rows.collection.delete(CONSUMER, number);
     this.#rows.collection.delete(CONSUMER_NAME, number);
+    if (this.#opened.get(number)?.storedActiveAt !== undefined)
+      this.#rows.collection.delete(CONSUMER_ACTIVITY, number);
     this.#opened.delete(number);
   }
 
   save(): void {
     this.#names.save();
     for (const consumer of this.#opened.values()) {
+      this.#saveActivity(consumer);
       const record = encodeRecord([consumer.seenAt], consumer.pendingIds.root);
       if (compareArrays(record, consumer.stored) === 0) continue;
       this.#rows.collection.put(CONSUMER, consumer.number, record);
@@ -104,12 +121,25 @@ export class Consumers {
     }
   }
 
-  #open(number: number, stored: Uint8Array): Consumer {
+  #saveActivity(consumer: OpenConsumer): void {
+    const { collection } = this.#rows;
+    const { number, seenAt, activeAt } = consumer;
+    const wanted = activeAt === seenAt || collection.hasOldFormat ? undefined : activeAt;
+    if (wanted === consumer.storedActiveAt) return;
+    if (wanted === undefined) collection.delete(CONSUMER_ACTIVITY, number);
+    else collection.put(CONSUMER_ACTIVITY, number, encodeRecord([wanted + 1]));
+    consumer.storedActiveAt = wanted;
+  }
+
+  #open(number: number, stored: Uint8Array, storedActiveAt: number | undefined): Consumer {
     const reader = new RecordReader(stored);
+    const seenAt = reader.read();
     const consumer = {
       number,
       stored,
-      seenAt: reader.read(),
+      storedActiveAt,
+      seenAt,
+      activeAt: storedActiveAt ?? seenAt,
       pendingIds: new Tree(this.#rows.trees, reader.rest()),
     };
     this.#opened.set(number, consumer);

@@ -33,6 +33,7 @@ export interface GroupData {
   readonly consumers: readonly {
     readonly name: Uint8Array;
     readonly seenAt: number;
+    readonly activeAt: number;
     readonly pending: readonly Delivery[];
   }[];
 }
@@ -167,7 +168,10 @@ export class Group {
     const consumers = new Map(
       this.consumers
         .all()
-        .map(([name, { number, seenAt }]) => [number, { name, seenAt, pending: [] as Delivery[] }]),
+        .map(([name, { number, seenAt, activeAt }]) => [
+          number,
+          { name, seenAt, activeAt, pending: [] as Delivery[] },
+        ]),
     );
     for (const { owner, ...delivery } of this.pendingRange(0n, ID_MAX, Infinity))
       consumers.get(owner)?.pending.push(delivery);

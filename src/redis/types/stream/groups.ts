@@ -45,8 +45,8 @@ export class Groups {
   /** The reverse of Group.toData. Requires a new name, and consumers of different names. */
   restore({ name, lastId, entriesRead, consumers }: GroupData): void {
     const group = this.create(name, lastId, entriesRead);
-    for (const { name, seenAt, pending } of consumers) {
-      const consumer = group.consumers.create(name, seenAt);
+    for (const { name, seenAt, activeAt, pending } of consumers) {
+      const consumer = group.consumers.create(name, seenAt, activeAt);
       for (const delivery of pending) group.assign(consumer, delivery);
     }
   }

@@ -1,5 +1,5 @@
 /**
- * How far a group has read: its "entries-read" and "lag". They are unknown in the cases in which Redis 7.0 does not know
+ * How far a group has read: its "entries-read" and "lag". They are unknown in the cases in which Redis 7.4 does not know
  * them, mostly when XDEL has left a gap ahead of the group.
  */
 import type { Group } from './group.js';
@@ -8,14 +8,17 @@ import type { Stream } from './stream.js';
 
 /** Moves the group to the next entry. */
 export function advance(stream: Stream, group: Group, id: StreamId): void {
-  if (group.entriesRead !== undefined && !hasGapFrom(stream, id)) group.entriesRead++;
+  const isNext = group.lastId >= stream.firstId && !hasGapFrom(stream, group.lastId);
+  if (group.entriesRead !== undefined && isNext) group.entriesRead++;
   else group.entriesRead = addedUpTo(stream, id);
   group.lastId = id;
 }
 
 /** Entries that the group has yet to get. */
 export function lagOf(stream: Stream, { entriesRead, lastId }: Group): bigint | undefined {
-  if (stream.entriesAdded === 0n) return 0n;
+  const { length, firstId, maxDeletedId } = stream;
+  if (stream.entriesAdded === 0n || length === 0) return 0n;
+  if (lastId < firstId && maxDeletedId < firstId) return BigInt(length);
   const read =
     entriesRead !== undefined && !hasGapFrom(stream, lastId)
       ? entriesRead
@@ -23,15 +26,17 @@ export function lagOf(stream: Stream, { entriesRead, lastId }: Group): bigint | 
   return read === undefined ? undefined : stream.entriesAdded - read;
 }
 
-function hasGapFrom({ length, firstId, maxDeletedId }: Stream, id: StreamId): boolean {
-  return length > 0 && maxDeletedId >= firstId && maxDeletedId >= id;
+function hasGapFrom({ length, maxDeletedId }: Stream, id: StreamId): boolean {
+  return length > 0 && maxDeletedId > 0n && maxDeletedId >= id;
 }
 
 /** How many entries were ever added up to this id. It is known at the two ends of the stream only. */
 export function addedUpTo(stream: Stream, id: StreamId): bigint | undefined {
   const { length, firstId, lastId, entriesAdded } = stream;
   if (id > lastId) return undefined;
-  if (id === lastId || length === 0) return entriesAdded;
+  if (length === 0) return entriesAdded;
+  if (id > 0n && id < stream.maxDeletedId) return undefined;
+  if (id === lastId) return entriesAdded;
   if (id > firstId || hasGapFrom(stream, firstId)) return undefined;
   return entriesAdded - BigInt(id === firstId ? length - 1 : length);
 }

@@ -7,6 +7,7 @@ import { Tree } from '../tree/tree.js';
 export const ENTRY = 0x65; // 'e'
 export const GROUP = 0x67; // 'g'
 export const CONSUMER = 0x63; // 'c'
+export const CONSUMER_ACTIVITY = 0x61; // 'a'
 export const CONSUMER_NAME = 0x6e; // 'n'
 export const ENTRIES_ROOT = 0x45; // 'E'
 export const GROUPS_ROOT = 0x47; // 'G'

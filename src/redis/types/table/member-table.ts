@@ -31,6 +31,8 @@ import {
 /** The defaults of Redis for hash-max-listpack-entries and set-max-intset-entries, and for hash-max-listpack-value. */
 const COMPACT_MEMBERS_MAX = 512;
 const COMPACT_BYTES_MAX = 64;
+/** The default of Redis for set-max-listpack-entries. */
+const SMALL_SET_MEMBERS_MAX = 128;
 
 export const FORMAT_TOO_OLD = new RedisError(
   'ERR hash field expiry needs a newer storage format: run "nokv upgrade" on a workdir, or "nokv cluster upgrade" on a cluster',
@@ -72,6 +74,11 @@ export class MemberTable {
 
   get size(): number {
     return this.#members.size - this.expiredCount;
+  }
+
+  /** True for a set with so few members that Redis may hold it as a listpack. */
+  get isSmallSet(): boolean {
+    return this.type === 'set' && this.size <= SMALL_SET_MEMBERS_MAX;
   }
 
   /** The number of expired fields that are still stored. Each of them occupies a slot. */
@@ -313,10 +320,17 @@ export function inIntsetOrder(names: Uint8Array[]): Uint8Array[] {
   return numbered.sort((a, b) => (a[0] < b[0] ? -1 : 1)).map((pair) => pair[1]);
 }
 
+/** True for a small set of short strings, which Redis holds as a listpack. */
+function fitsListpack(table: MemberTable): boolean {
+  return (
+    table.isSmallSet && Array.from(table.names()).every(({ length }) => length <= COMPACT_BYTES_MAX)
+  );
+}
+
 export const TABLE_KIND: CollectionKind = {
   encoding(collection) {
     const table = new MemberTable(collection);
-    if (!table.isCompact) return 'hashtable';
+    if (!table.isCompact) return fitsListpack(table) ? 'listpack' : 'hashtable';
     if (table.hasExpiries) return 'listpackex';
     return collection.type === 'set' ? 'intset' : 'listpack';
   },

@@ -178,6 +178,11 @@ export class SortedSet {
     this.#tree.prefetchKeys(() => updates.map(({ member, score }) => scoreKey(score, member)));
   }
 
+  /** Redis gives up the listpack as soon as one command names more members than a listpack holds. */
+  expectMembers(count: number): void {
+    this.isCompact &&= count <= COMPACT_MEMBERS_MAX;
+  }
+
   /** Sets the score of a member. Returns true if the member is new. */
   set(member: Uint8Array, score: number): boolean {
     const before = this.score(member);

@@ -189,7 +189,9 @@ describe.each([
       await client.ask('XADD s 1-1 f v');
       expect(await first.read()).toBe('[[s [[1-1 [f v]]]]]');
       await client.ask(command);
-      expect(await second.read()).toBe('UNBLOCKED the stream key no longer exists');
+      expect(await second.read()).toMatch(
+        command === 'SET s v' ? /^WRONGTYPE/ : /^NOGROUP No such key/,
+      );
     },
   );
 
