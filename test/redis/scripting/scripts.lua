@@ -68,3 +68,7 @@ struct.pack('i')
 struct.unpack('>', '', 3)
 local all = {} for i, name in ipairs{'xgroup', 'xinfo', 'object', 'memory', 'pubsub', 'command', 'config', 'client', 'script', 'slowlog', 'latency'} do all[i] = redis.pcall(name, 'BUILD', 's', 'g') end return all
 return {redis.pcall('xgroup', 'create', 's'), redis.pcall('object', 'encoding'), redis.pcall('pubsub', 'numpat', 'x'), redis.pcall('config', 'get'), redis.pcall('config', 'get', 'x')}
+local r = {} for _, n in ipairs{2^31, -2^31 - 1, 2^32 + 2, '4294967298', -2^32 + 2, 2^53, 2^63, 0/0} do r[#r + 1] = {('abc'):sub(n), ('abc'):sub(1, n), {('abc'):byte(n)}, {('abc'):byte(1, n)}, {('abc'):find('b', n)}, {('abc'):find('', n, true)}, {('abc'):match('.', n)}} end return r
+local r = {} for _, n in ipairs{2^32 + 2, '4294967298', -2^32 + 2} do local t = {'a', 'b', 'c'} table.insert(t, n, 'x') table.insert(t, 2^32) r[#r + 1] = {('ab'):rep(n), string.char(65, n):byte(2), {('aaa'):gsub('a', 'b', n)}, table.concat(t, '', n), table.concat(t, '', 1, n), table.remove(t, n), {select(n, 1, 2, 3)}, {unpack(t, n)}, math.ldexp(1, n), tonumber('11', n)} end return r
+return {('a'):rep(2^31), ('a'):rep(2^63 + 2^11), {('aaa'):gsub('a', 'b', 2^53)}, {pcall(string.char, 2^31)}, {pcall(error, 'x', 2^32 + 2)}, {pcall(select, 2^32)}, {unpack({[0] = 7}, 2^63 + 2^11, 0)}}
+local r = {} for _, s in ipairs{'0x', ' -0X ', '0x0', '0x.', '0', '0xg', '0x\0'} do r[#r + 1] = tostring(tonumber(s)) .. ' ' .. tostring(tonumber(s, 16)) .. ' ' .. tostring(tonumber(s, 36)) end return r

@@ -1,5 +1,6 @@
 /** `math.random` and `math.randomseed`. After a seed the numbers are those of Redis: POSIX's lrand48. */
 import type { Lua } from './lua.js';
+import { toInt } from './wide-integers.js';
 
 const RANGE = 2 ** 31 - 1;
 
@@ -18,7 +19,7 @@ export function openRandom(lua: Lua, random: () => number): () => void {
       return 1;
     },
     randomseed: () => {
-      state = (BigInt(lua.integer(1) >>> 0) << 16n) + 0x330en;
+      state = (BigInt(toInt(lua.integer(1)) >>> 0) << 16n) + 0x330en;
       return 0;
     },
   });
@@ -31,8 +32,8 @@ function scaled(lua: Lua, fraction: number): number {
   const { top } = lua;
   if (top === 0) return fraction;
   if (top > 2) lua.raise('wrong number of arguments');
-  const low = top === 1 ? 1 : lua.integer(1) | 0;
-  const high = lua.integer(top) | 0;
+  const low = top === 1 ? 1 : toInt(lua.integer(1));
+  const high = toInt(lua.integer(top));
   if (low > high) lua.badArgument(top, 'interval is empty');
   return Math.floor(fraction * (high - low + 1)) + low;
 }

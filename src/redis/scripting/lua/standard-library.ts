@@ -2,7 +2,7 @@
 import { FUNCTION, GLOBALS, TABLE } from './c-api.js';
 import { beforeZero, type HostFunction, type Lua } from './lua.js';
 import { StringBuilder } from './string-builder.js';
-import { widenIntegers } from './wide-integers.js';
+import { toInt, widenIntegers } from './wide-integers.js';
 
 const REMOVED = ['dofile', 'loadfile', 'print', 'getfenv', 'setfenv', 'newproxy'];
 /** The first byte of Lua byte code. Lua does not verify byte code well enough to run it safely. */
@@ -98,8 +98,8 @@ function protectedCall(lua: Lua, original: HostFunction): number {
 /** Lua's own check of the range can overflow (CVE-2025-46817). */
 function unpack(lua: Lua, original: HostFunction): number {
   if (lua.top < 2 || lua.type(1) !== TABLE) return original();
-  const first = lua.integer(2, 1) | 0;
-  const last = lua.integer(3, lua.c.lua_objlen(lua.state, 1)) | 0;
+  const first = toInt(lua.integer(2, 1));
+  const last = toInt(lua.integer(3, lua.c.lua_objlen(lua.state, 1)));
   if (last - first >= RESULTS_MAX) lua.raise('too many results to unpack');
   lua.setTop(1);
   lua.pushNumber(first);
