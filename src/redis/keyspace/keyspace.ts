@@ -61,6 +61,8 @@ export class Keyspace implements CollectionHost {
   isInScript: boolean;
   /** The monotonic time in milliseconds at which the scripts of this closure are stopped. The first script sets it. */
   scriptDeadlineMs: number | undefined;
+  /** The number of slots that HSCAN, SSCAN and ZSCAN have visited in the scripts of this closure. */
+  scannedSlots: number;
   /** The exception with which an earlier run of this closure asked for more time. */
   resumed: Postponed | undefined;
   readonly listener: KeyspaceListener | undefined;
@@ -86,6 +88,7 @@ export class Keyspace implements CollectionHost {
     this.readyKey = undefined;
     this.isInScript = false;
     this.scriptDeadlineMs = undefined;
+    this.scannedSlots = 0;
     this.resumed = undefined;
     this.listener = listener;
     this.settings = settings;

@@ -1,6 +1,7 @@
 /** The uncommitted changes of one or more command closures, indexed by key name (`watchName`). */
 import type { StoredValue } from '../../backend.js';
 import { databaseOf, databasesIn } from '../../keyspace/row-keys.js';
+import { SortedNames } from '../sorted-names.js';
 
 export interface Change {
   readonly key: Uint8Array;
@@ -14,11 +15,14 @@ export class Changes {
   cleared: number;
   /** The total size of the changed keys and values. */
   bytes: number;
+  /** The results of `namesIn`, by database. They are kept up to date once a scan has asked for them. */
+  #sorted: Map<number, SortedNames> | undefined;
 
   constructor() {
     this.byName = new Map();
     this.cleared = 0;
     this.bytes = 0;
+    this.#sorted = undefined;
   }
 
   get isEmpty(): boolean {
@@ -31,6 +35,19 @@ export class Changes {
     const change = { key, value };
     this.byName.set(name, change);
     this.bytes += sizeOf(change);
+    if (value !== undefined) this.#sorted?.get(databaseOf(key))?.add(name);
+  }
+
+  /** Returns the names of the keys that were written in a database. Some of them may have been deleted since. */
+  namesIn(db: number): SortedNames {
+    let names = this.#sorted?.get(db);
+    if (names !== undefined) return names;
+    names = new SortedNames();
+    for (const [name, { key, value }] of this.byName) {
+      if (value !== undefined && databaseOf(key) === db) names.add(name);
+    }
+    (this.#sorted ??= new Map()).set(db, names);
+    return names;
   }
 
   /** Deletes all keys of a database. */
@@ -41,11 +58,13 @@ export class Changes {
       this.bytes -= sizeOf(change);
     }
     this.cleared |= 1 << db;
+    this.#sorted?.delete(db);
   }
 
   /** Drops all changes. */
   discard(): void {
     this.byName.clear();
+    this.#sorted = undefined;
     this.cleared = 0;
     this.bytes = 0;
   }

@@ -15,7 +15,7 @@ import type { FoundRow, FoundValue, ScanCall } from '../../../rpc/messages/kv.js
 import { EMPTY_KEY } from '../embedded/layout.js';
 import { READ_BYTES_MAX } from './command-limits.js';
 import { drawKey } from './draw-key.js';
-import { SnapshotReads, type RunStart, type Wants } from './snapshot-reads.js';
+import { type KeyRun, SnapshotReads, type Wants } from './snapshot-reads.js';
 
 /** The limit on the values in one response, in bytes. */
 const PAGE_BYTES = 4 * MIB;
@@ -85,7 +85,7 @@ export class ClusterReader {
     if (keys.length > 0) await this.#get(keys, reads, needed);
     if (wants.keys.has('')) await this.#get([['', EMPTY_KEY]], reads, 1);
     if (wants.hasTime && !reads.hasAnswer) await this.#get([], reads, 0);
-    for (const [name, start] of wants.runs) await this.#extend(name, start, reads);
+    for (const run of wants.runs) await this.#extend(run, reads);
     for (const db of wants.counts) await this.#count(db, reads);
     for (const [db, random] of wants.draws) {
       const [span] = spansOf(db);
@@ -153,9 +153,8 @@ export class ClusterReader {
   }
 
   /** Extends a run of keys to at least four times its length, so that a long listing needs few rounds. */
-  async #extend(name: string, { db, after }: RunStart, reads: SnapshotReads): Promise<void> {
-    const run = reads.runs.get(name) ?? { keys: [], isEnd: false };
-    reads.runs.set(name, run);
+  async #extend(run: KeyRun, reads: SnapshotReads): Promise<void> {
+    const { db, after } = run;
     const length = Math.max(RUN_KEYS_FIRST, 4 * run.keys.length);
     const visit = ({ key }: FoundRow): boolean => run.keys.push(key) < length;
     run.isEnd = await this.visit(spansOf(db), run.keys.at(-1) ?? after, length, reads, visit);

@@ -20,6 +20,7 @@ import {
 } from '../../backend.js';
 import { COLLECTION_PREFIX_BYTES } from '../../keyspace/element-keys.js';
 import { type BoundedSpan, checkRowKey, databaseOf, hasDatabase } from '../../keyspace/row-keys.js';
+import { countLeading, nameAfter } from '../sorted-names.js';
 import { checkChanges, WRITE_ROWS_MAX } from './command-limits.js';
 import { type Change, Changes } from './changes.js';
 import { MISSING, type SnapshotReads, type Wants } from './snapshot-reads.js';
@@ -243,43 +244,52 @@ export class ClusterView implements KeyspaceView {
   }
 
   *keysAfter(db: number, after: Uint8Array | undefined): Iterable<Uint8Array> {
-    const { isCleared, byName } = this.#allChanges(db);
-    const isBehind = ({ key, value }: Change): boolean =>
-      value !== undefined && (after === undefined || compareArrays(key, after) > 0);
-    const added = Array.from(byName.values())
-      .filter(isBehind)
-      .map(({ key }) => key)
-      .sort(compareArrays);
-    let next = 0;
-    if (!isCleared) {
-      for (const key of this.#storedAfter(db, after)) {
-        while (next < added.length && compareArrays(added[next] as Uint8Array, key) < 0) {
-          yield added[next++] as Uint8Array;
-        }
-        // A changed key is either deleted or already in `added`.
-        if (!byName.has(watchName(key))) yield key;
+    const layers = hasDatabase(this.changes.cleared, db)
+      ? [this.changes]
+      : [this.changes, this.#before];
+    const names = layers.map((changes) => changes.namesIn(db));
+    const changeOf = (name: string): Change | undefined =>
+      this.changes.byName.get(name) ?? layers[1]?.byName.get(name);
+    let next = nameAfter(names, after && watchName(after));
+    /** Yields the remaining written keys that sort before `end`, or all of them if it is undefined. */
+    function* writtenBefore(end: string | undefined): Iterable<Uint8Array> {
+      for (
+        ;
+        next !== undefined && (end === undefined || next < end);
+        next = nameAfter(names, next)
+      ) {
+        const change = changeOf(next);
+        if (change?.value !== undefined) yield change.key;
       }
     }
-    while (next < added.length) yield added[next++] as Uint8Array;
+    if (!layers.some(({ cleared }) => hasDatabase(cleared, db))) {
+      for (const key of this.#storedAfter(db, after)) {
+        const name = watchName(key);
+        if (next !== undefined && next < name) yield* writtenBefore(name);
+        if (changeOf(name) === undefined) yield key;
+      }
+    }
+    yield* writtenBefore(undefined);
   }
 
   *#storedAfter(db: number, after: Uint8Array | undefined): Iterable<Uint8Array> {
     this.dependencies.databases |= 1 << db;
     if (db === 0 && after === undefined && this.#stored('', EMPTY_KEY) !== undefined)
       yield EMPTY_KEY;
-    const name = `${db} ${after === undefined ? '' : watchName(after)}`;
-    const run = this.#reads.runs.get(name);
-    if (run !== undefined) {
-      yield* run.keys;
-      if (run.isEnd) return;
-    }
-    this.#wants.runs.set(name, { db, after });
+    const run = this.#reads.runAfter(db, after);
+    const { keys } = run;
+    const first = countLeading(
+      keys,
+      (key) => after !== undefined && compareArrays(key, after) <= 0,
+    );
+    for (let i = first; i < keys.length; i++) yield keys[i] as Uint8Array;
+    if (run.isEnd) return;
+    this.#wants.runs.add(run);
     throw MISSING;
   }
 
   randomKey(db: number, random: () => number): Uint8Array | undefined {
-    const { isCleared } = this.#allChanges(db);
-    if (!isCleared) {
+    if (!hasDatabase(this.changes.cleared | this.#before.cleared, db)) {
       const { drawn } = this.#reads;
       if (!drawn.has(db)) {
         this.#wants.draws.set(db, random);

@@ -2,22 +2,21 @@
  * The data that a batch has fetched at one snapshot (SnapshotReads), and the data that its command closures still need (Wants). A
  * closure that needs something else is aborted with MISSING, and runs again after the fetch.
  */
+import { compareArrays } from '../../../base/bytes.js';
 import type { KeyCounts, StoredValue } from '../../backend.js';
 import type { ReadSnapshot } from '../../../rpc/messages/kv.js';
 
 /** A view throws this to abort a closure. One shared instance avoids the cost of capturing a stack trace. */
 export const MISSING = new Error('not read yet');
 
-/** Consecutive live keys of a database, without the empty key. `isEnd` is true if the database has no further keys. */
+/** Consecutive live keys of a database, without the empty key. */
 export interface KeyRun {
-  readonly keys: Uint8Array[];
-  isEnd: boolean;
-}
-
-export interface RunStart {
   readonly db: number;
   /** The run starts after this key, or at the first key if it is undefined. */
   readonly after: Uint8Array | undefined;
+  readonly keys: Uint8Array[];
+  /** True if the database has no further keys. */
+  isEnd: boolean;
 }
 
 /** The fetched data. Rows are indexed by key name (`watchName`), and an undefined value means that the row is absent. */
@@ -25,8 +24,7 @@ export class SnapshotReads {
   /** The leader's wall time in milliseconds, or 0 if it is not known yet. */
   nowMs: number;
   readonly rows: Map<string, StoredValue | undefined>;
-  /** The key runs, by their database and the key after which they start. */
-  readonly runs: Map<string, KeyRun>;
+  readonly #runs: KeyRun[];
   /** The key counts, by database. */
   readonly counts: Map<number, KeyCounts>;
   /** A random key for each database, or undefined for an empty database. */
@@ -46,7 +44,7 @@ export class SnapshotReads {
     this.#at = undefined;
     this.nowMs = nowMs;
     this.rows = new Map();
-    this.runs = new Map();
+    this.#runs = [];
     this.counts = new Map();
     this.drawn = new Map();
     this.unused = new Set();
@@ -59,6 +57,18 @@ export class SnapshotReads {
     return this.#at;
   }
 
+  /**
+   * Returns the run in which a scan continues after a key, which is a new and empty run if none reaches that key. The steps of one
+   * scan thus share a run, and its growth saves them a fetch each.
+   */
+  runAfter(db: number, after: Uint8Array | undefined): KeyRun {
+    const known = this.#runs.find((run) => run.db === db && reaches(run, after));
+    if (known !== undefined) return known;
+    const run = { db, after, keys: [], isEnd: false };
+    this.#runs.push(run);
+    return run;
+  }
+
   /** Fixes the snapshot and the current time of these reads. */
   begin(at: ReadSnapshot, nowMs: number): void {
     this.#at = at;
@@ -67,12 +77,19 @@ export class SnapshotReads {
   }
 }
 
+function reaches({ after, keys, isEnd }: KeyRun, key: Uint8Array | undefined): boolean {
+  if (key === undefined) return after === undefined;
+  if (after !== undefined && compareArrays(key, after) < 0) return false;
+  const last = keys.at(-1) ?? after;
+  return isEnd || (last !== undefined && compareArrays(key, last) <= 0);
+}
+
 /** The data to fetch before the closures run again. */
 export class Wants {
   /** The rows, by key name. */
   readonly keys: Map<string, Uint8Array>;
-  /** The key runs that must be extended, by run name. */
-  readonly runs: Map<string, RunStart>;
+  /** The key runs that must be extended. */
+  readonly runs: Set<KeyRun>;
   hasTime: boolean;
   /** The databases whose keys must be counted. */
   readonly counts: Set<number>;
@@ -81,7 +98,7 @@ export class Wants {
 
   constructor() {
     this.keys = new Map();
-    this.runs = new Map();
+    this.runs = new Set();
     this.hasTime = false;
     this.counts = new Set();
     this.draws = new Map();

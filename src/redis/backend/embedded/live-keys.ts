@@ -10,9 +10,9 @@ import { AT_END, AT_KEY, type KeyWalk } from '../../../engine/read/key-walk.js';
 import { FAMILY_SYSTEM } from '../../../engine/key.js';
 import { NO_EXPIRY, PassedKeys, watchName } from '../../backend.js';
 import { spansOf } from '../../keyspace/row-keys.js';
-import { EMPTY_KEY, isSystemName, rangeOfSpan } from './layout.js';
+import { nameAfter } from '../sorted-names.js';
+import { EMPTY_KEY, familyOfKey, rangeOfSpan, storedKey } from './layout.js';
 import type { PendingWrites } from './pending.js';
-import type { PendingWrite } from './pending-write.js';
 
 /** The number of deleted keys that one step may skip, which takes a few milliseconds. */
 export const PASSED_MAX = 4096;
@@ -25,8 +25,8 @@ export interface KeySource {
 }
 
 /**
- * Yields the keys greater than `after` (all keys if it is undefined) that are live at `nowMs`, as of the first call of `next`. It
- * yields PassedKeys after skipping `passedMax` deleted keys.
+ * Yields the keys greater than `after` (all keys if it is undefined) that are live at `nowMs`. It yields PassedKeys after skipping
+ * `passedMax` deleted keys. The caller must not write until it has finished with the iterator.
  */
 export function* liveKeysAfter(
   { reader, pending }: KeySource,
@@ -35,29 +35,24 @@ export function* liveKeysAfter(
   nowMs: number,
   passedMax: number,
 ): Generator<Uint8Array | PassedKeys, void, void> {
-  const writes = pending.newest(db);
-  const changed = changedNames(writes, after);
-  const isPut = (name: string): boolean => {
-    const write = writes.get(name);
-    return write?.kind === KIND_PUT && (write.expiresAt === NO_EXPIRY || write.expiresAt > nowMs);
-  };
-  let at = 0;
-  /** Yields the remaining pending keys that sort before `name`, or all of them if it is undefined. */
-  function* pendingBefore(name: string | undefined): Generator<Uint8Array, void, void> {
-    for (; at < changed.length; at++) {
-      const own = changed[at] as string;
-      if (name !== undefined && own >= name) return;
-      if (isPut(own)) yield Buffer.from(own, 'latin1');
+  const names = pending.batches.map(({ writes }) => writes.namesIn(db));
+  let next = nameAfter(names, after && watchName(after));
+  /** Yields the remaining pending keys that sort before `end`, or all of them if it is undefined. */
+  function* pendingBefore(end: string | undefined): Generator<Uint8Array, void, void> {
+    for (; next !== undefined && (end === undefined || next < end); next = nameAfter(names, next)) {
+      const key = Buffer.from(next, 'latin1');
+      const write = pending.peek(familyOfKey(key), storedKey(key));
+      if (write?.kind === KIND_PUT && isLive(write, nowMs)) yield key;
     }
   }
   if (!pending.isCleared(db)) {
     for (const one of storedKeysAfter(reader, db, after, nowMs, passedMax)) {
-      if (changed.length > 0) {
+      if (next !== undefined) {
         const isKey = !(one instanceof PassedKeys);
         const name = watchName(isKey ? one : one.key);
         // A skipped key may have a pending put. The caller resumes after that key, so the put must be yielded before PassedKeys.
         yield* pendingBefore(isKey ? name : `${name}\0`);
-        if (isKey && writes.has(name)) continue;
+        if (isKey && next === name) continue;
       }
       yield one;
     }
@@ -92,7 +87,7 @@ function* storedKeysAfter(
 }
 
 /** Checks the expiry again, because the database's clock may be behind the gateway's. It is never ahead. */
-function isLive({ expiresAt }: KeyWalk, nowMs: number): boolean {
+function isLive({ expiresAt }: Pick<KeyWalk, 'expiresAt'>, nowMs: number): boolean {
   return expiresAt === NO_EXPIRY || expiresAt > nowMs;
 }
 
@@ -110,22 +105,4 @@ export async function visitStoredKeys(
     if (isKey && !visit(one)) return;
     if (!isKey || ++visited % VISITED_MAX === 0) await clock.nextTurn();
   }
-}
-
-/** Returns the sorted names of the user keys greater than `after` that have a pending put or delete. */
-function changedNames(
-  writes: ReadonlyMap<string, PendingWrite>,
-  after: Uint8Array | undefined,
-): string[] {
-  const names: string[] = [];
-  const bound = after === undefined ? undefined : watchName(after);
-  for (const name of writes.keys()) {
-    if (!isSystemName(name) && (bound === undefined || name > bound)) names.push(name);
-  }
-  return names.sort(compareNames);
-}
-
-/** A name has one character per byte, so string order equals byte order. */
-function compareNames(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0;
 }

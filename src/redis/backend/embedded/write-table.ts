@@ -5,6 +5,8 @@
  * `#slots` uses open addressing with linear probing. A slot holds 1 + the index of a write in `all`, or 0 if it is empty. Only
  * the newest write is ever removed, so a removal cannot break a probe sequence.
  */
+import { SortedNames } from '../sorted-names.js';
+import { databaseOfStored, isSystemName } from './layout.js';
 import type { PendingWrite } from './pending-write.js';
 
 const SLOTS_MIN = 64;
@@ -15,12 +17,28 @@ export class WriteTable {
   readonly all: PendingWrite[];
   #slots: Int32Array;
   #mask: number;
+  /** The results of `namesIn`, by database, each with the number of writes in `all` that it has seen. */
+  #sorted: Map<number, { readonly names: SortedNames; seen: number }> | undefined;
 
   /** `writes` is the expected number of writes. */
   constructor(writes: number) {
     this.all = [];
     this.#slots = new Int32Array(slotsFor(writes));
     this.#mask = this.#slots.length - 1;
+    this.#sorted = undefined;
+  }
+
+  /** Returns the names of the keys that were written or deleted in a database. The cost depends on the writes since the last call. */
+  namesIn(db: number): SortedNames {
+    const sorted = this.#sorted?.get(db) ?? { names: new SortedNames(), seen: 0 };
+    (this.#sorted ??= new Map()).set(db, sorted);
+    for (; sorted.seen < this.all.length; sorted.seen++) {
+      const write = this.all[sorted.seen] as PendingWrite;
+      if (databaseOfStored(write.family, write.key) !== db) continue;
+      const { name } = write;
+      if (!isSystemName(name)) sorted.names.add(name);
+    }
+    return sorted.names;
   }
 
   /** Returns the write of a key. `hash` is the key's `keyHash`. */
@@ -67,6 +85,7 @@ export class WriteTable {
     }
     this.#slots[this.#slotOf(write.family, write.key, write.hash)] = 0;
     this.all.pop();
+    this.#sorted = undefined;
   }
 
   /** Returns the slot of the key, or the empty slot where it would be inserted. */

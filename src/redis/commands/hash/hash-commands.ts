@@ -182,7 +182,7 @@ export const HASH_COMMANDS: readonly KeyCommand[] = [
   ),
   keyCommand('hash', 'hrandfield', -2, READ, ONE_KEY, '6.2.0', 'Get random fields', hrandfield),
   keyCommand('hash', 'hscan', -3, READ, ONE_KEY, '2.8.0', 'Iterate over a hash', (keyspace, args) =>
-    scanTable(args, () => hashOf(keyspace, args)),
+    scanTable(keyspace, args, () => hashOf(keyspace, args)),
   ),
   ...FIELD_EXPIRY_COMMANDS,
 ];

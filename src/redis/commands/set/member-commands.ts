@@ -145,6 +145,6 @@ export const SET_MEMBER_COMMANDS: readonly KeyCommand[] = [
   ),
   keyCommand('set', 'srandmember', -2, READ, ONE_KEY, '1.0.0', 'Get random members', srandmember),
   keyCommand('set', 'sscan', -3, READ, ONE_KEY, '2.8.0', 'Iterate over a set', (keyspace, args) =>
-    scanTable(args, () => setOf(keyspace, args)),
+    scanTable(keyspace, args, () => setOf(keyspace, args)),
   ),
 ];

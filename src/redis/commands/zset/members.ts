@@ -8,7 +8,7 @@ import { SortedSet } from '../../types/zset/sorted-set.js';
 import { arg, isWord, SYNTAX_ERROR, wrongNumberOfArguments } from '../data-arguments.js';
 import { cursorNumber, scanOptionsOf } from '../scan-arguments.js';
 import { randomCountArg, randomMembers, randomSlot } from '../table/random-members.js';
-import { scanStep } from '../table/table-scan.js';
+import { readAheadStart, scanStep } from '../table/table-scan.js';
 import { membersReply, pairReply, saveSet, scoreReply } from './results.js';
 
 export function zcard(keyspace: Keyspace, args: readonly Buffer[]): Reply {
@@ -71,6 +71,11 @@ export function zscan(keyspace: Keyspace, args: readonly Buffer[]): Reply {
     pattern === undefined || matchesGlob(pattern, member);
   const isWhole = set.isCompact || !set.hasSlots;
   const [start, end] = isWhole ? [0, set.size] : scanStep(set.size, cursor, count);
+  const ahead = isWhole ? undefined : readAheadStart(keyspace, start, end);
+  if (ahead !== undefined) {
+    const coming = set.inSlots(ahead, end, () => true);
+    set.prefetchUpdates(coming.filter(({ member }) => isWanted(member)));
+  }
   const found = isWhole
     ? set.slice(start, end).filter(({ member }) => isWanted(member))
     : set.inSlots(start, end, isWanted);
