@@ -118,8 +118,8 @@ describe('failures', () => {
     expect(await fixture.ask(client, 'nope a b')).toBe(
       "-ERR unknown command 'nope', with args beginning with: 'a' 'b' \r\n",
     );
-    expect(await fixture.ask(client, 'FCALL f 0')).toMatch(
-      /^-ERR 'fcall' is not supported by nokv: there are no functions/,
+    expect(await fixture.ask(client, 'SYNC')).toMatch(
+      /^-ERR 'sync' is not supported by nokv: a cluster replicates with Raft/,
     );
     expect(await fixture.ask(client, 'GET')).toBe(
       "-ERR wrong number of arguments for 'get' command\r\n",

@@ -4,8 +4,6 @@ import { join } from 'node:path';
 
 /** The unit, what to find, and its replacement. A string is replaced once. */
 const EDITS = [
-  // Most tests run twice under one name, with FCALL and with EVAL. There are no functions.
-  ['unit/scripting', 'foreach is_eval {0 1}', 'foreach is_eval {1}'],
   // These lines let scripts call DEBUG. They are outside of any test, so their error would end the group.
   ['unit/scripting', /^ {4}r debug set-disable-deny-scripts [01]$/gm, ''],
   // The first group needs no server of its own. The second needs a replica and keeps its tag.

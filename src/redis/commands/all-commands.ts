@@ -2,6 +2,7 @@
 import type { DataCommand } from '../command.js';
 import type { Command } from '../session/client.js';
 import { CommandTable } from '../command-table.js';
+import { functionCommands } from '../scripting/functions/function-commands.js';
 import { scriptCommands } from '../scripting/script-commands.js';
 import type { Scripts } from '../scripting/scripts.js';
 import { CLIENT_COMMANDS } from './client.js';
@@ -27,6 +28,7 @@ export function commandTable(
   return new CommandTable<Command>([
     ...dataCommands,
     ...scriptCommands(scripts),
+    ...functionCommands(scripts),
     ...objectCommands(memory),
     ...CONNECTION_COMMANDS,
     ...TRANSACTION_COMMANDS,

@@ -74,6 +74,7 @@ function memory({ facts, scripts, config, sizeLimit }: Server): Fields {
     ['used_memory_peak', rss],
     ...(sizeLimit === undefined ? [] : dataset),
     ['used_memory_lua', scripts?.luaBytes ?? 0],
+    ['used_memory_vm_functions', scripts?.functionBytes ?? 0],
     ['used_memory_scripts', scripts?.sourceBytes ?? 0],
     ['number_of_cached_scripts', scripts?.count ?? 0],
     ['nokv_heap_used', heapUsed],

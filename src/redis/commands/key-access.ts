@@ -28,7 +28,8 @@ const NAMES_BY_FLAGS: Readonly<Record<string, string>> = {
   'RW update':
     'setrange expire pexpire expireat pexpireat persist lset hset hmset zadd geoadd xadd xack xclaim xsetid xgroup ' +
     'hexpire hpexpire hexpireat hpexpireat hpersist',
-  'RW access update': 'eval evalsha getset getex incr decr incrby decrby incrbyfloat setbit move',
+  'RW access update':
+    'eval evalsha fcall getset getex incr decr incrby decrby incrbyfloat setbit move',
   'RW access update variable_flags': 'set bitfield sort georadius georadiusbymember',
   'RW delete':
     'lrem ltrim hdel srem zrem zremrangebyrank zremrangebyscore zremrangebylex xdel xtrim xautoclaim',

@@ -49,7 +49,6 @@ const OWN_REPLICATION = 'a cluster replicates with Raft, and not to or from Redi
 
 /** Why a whole group is missing, as the end of a sentence. */
 const GROUP_REASONS: Readonly<Record<string, string>> = {
-  scripting: 'there are no functions; use EVAL',
   cluster: 'there are no hash slots; clients find the gateways of a cluster with SENTINEL',
 };
 
@@ -97,7 +96,7 @@ export const PARTLY: Readonly<Record<string, string>> = {
   command: 'no arguments in DOCS',
   config: 'few settings can change; REWRITE is refused',
   debug: 'SLEEP, RELOAD, LOADAOF, SET-ACTIVE-EXPIRE only',
-  function: 'FLUSH and LIST only',
+  function: 'KILL also ends a function that has written, and undoes its writes',
   latency: 'HISTOGRAM only: no events are recorded',
   memory: 'USAGE estimates bytes on disk; STATS tells of the process, not of the data',
   module: 'LIST only: there are no modules',

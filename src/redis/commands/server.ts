@@ -176,13 +176,6 @@ const LATENCY: Subcommands<Run> = {
   ],
 };
 
-function functionCommand(_client: Client, args: readonly Buffer[]): Reply {
-  const sub = word(args[1]);
-  if (sub === 'FLUSH') return OK;
-  if (sub === 'LIST') return [];
-  return new RedisError('ERR FUNCTION is not supported by nokv: there are no functions; use EVAL');
-}
-
 const ONE_USER = 'there is one user, "default", with the password of requirepass';
 const ADMIN: readonly CommandFlag[] = ['admin', 'noscript'];
 
@@ -285,14 +278,6 @@ export const SERVER_COMMANDS: readonly SessionCommand[] = [
     ),
     subcommands: LATENCY,
   },
-  server(
-    'function',
-    -2,
-    ['noscript'],
-    '7.0.0',
-    'FLUSH and LIST only: there are no functions.',
-    functionCommand,
-  ),
   server(
     'acl',
     -2,

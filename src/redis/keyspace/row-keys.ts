@@ -5,6 +5,7 @@
  *   PREFIX 'A' + db, key        a key of database 1 to 15
  *   PREFIX 'e', id, tag, name   a row of a collection
  *   PREFIX 'f', u64 time, id    when the first field of a hash expires
+ *   PREFIX 'l', ...             function libraries (scripting/functions/library-rows.ts)
  *   PREFIX 'o', id              which key owns the rows of a collection
  *   PREFIX 's', id              the temporary owner of a collection that `nokv undo` is still writing
  *   PREFIX 't', u64 time, id    when to check whether these rows are still needed
@@ -45,6 +46,7 @@ function sectionOf(byte: number): BoundedSpan {
 export const ELEMENT_ROWS = sectionOf(0x65);
 export const FIELD_DUE_ROWS = sectionOf(0x66);
 export const OWNER_ROWS = sectionOf(0x6f);
+export const LIBRARY_ROWS = sectionOf(0x6c);
 export const STAGING_ROWS = sectionOf(0x73);
 export const DUE_ROWS = sectionOf(0x74);
 /** All rows that are not keys of database 0. */

@@ -1,5 +1,5 @@
 /**
- * A Lua state with the libraries of Redis, and the scripts that it has compiled.
+ * A Lua state with the libraries of Redis, and the scripts or function libraries that it has compiled.
  *
  * A JavaScript exception unwinds through Lua without Lua's cleanup. The resulting state depends on where it was thrown:
  *   - In a command: only the script's Lua thread is broken, and the next script gets a new one. This is routine on a cluster.
@@ -8,6 +8,8 @@
  */
 import { KIB, MIB } from '../../base/limits.js';
 import { RedisError, type Reply } from '../protocol/reply.js';
+import { CompiledLibraries } from './functions/compiled-libraries.js';
+import type { FunctionCall, FunctionInfo, LibraryCode } from './functions/library.js';
 import { openBit } from './lua/bit.js';
 import {
   DEBUG_BYTES,
@@ -25,7 +27,7 @@ import { openCmsgpack } from './lua/cmsgpack.js';
 import { Lua } from './lua/lua.js';
 import type { LuaCode } from './lua/machine.js';
 import { openRandom } from './lua/random.js';
-import { protectGlobals } from './lua/read-only.js';
+import { protectGlobals, Proxies } from './lua/read-only.js';
 import { compileSource, openStandardLibrary } from './lua/standard-library.js';
 import { openStruct } from './lua/struct.js';
 import { lineOf, popReply } from './lua-to-reply.js';
@@ -38,6 +40,9 @@ const HEAP_BYTES_KEPT = 64 * MIB;
 /** Lua's default for the pause and the step of its collector. */
 const GC_PERCENT = 200;
 
+/** As in Redis, scripts and functions have separate interpreters, so SCRIPT FLUSH and FUNCTION FLUSH leave each other alone. */
+export type InterpreterKind = 'scripts' | 'functions';
+
 export class Interpreter implements LibraryHost {
   readonly sha1: (bytes: Uint8Array) => string;
   readonly #lua: Lua;
@@ -47,6 +52,7 @@ export class Interpreter implements LibraryHost {
   readonly #errorHandler: number;
   readonly #toString: number;
   readonly #functions = new Map<Script, number>();
+  readonly #libraries: CompiledLibraries | undefined;
   /** Functions that undo the settings that a script may have changed. */
   readonly #resets: readonly (() => void)[];
   readonly #debugRecord: number;
@@ -56,7 +62,12 @@ export class Interpreter implements LibraryHost {
   #errorPlace = '';
 
   /** `checkTime` is called every millisecond or so while Lua runs, and may throw. */
-  constructor(code: LuaCode, sha1: (bytes: Uint8Array) => string, checkTime: () => void) {
+  constructor(
+    code: LuaCode,
+    sha1: (bytes: Uint8Array) => string,
+    checkTime: () => void,
+    kind: InterpreterKind,
+  ) {
     const lua = new Lua(code, checkTime);
     this.sha1 = sha1;
     this.#lua = lua;
@@ -77,7 +88,10 @@ export class Interpreter implements LibraryHost {
     lua.pushCopy(GLOBALS);
     lua.getField('tostring');
     this.#toString = lua.keep();
-    this.#globals = protectGlobals(lua);
+    const proxies = new Proxies(lua);
+    this.#globals = protectGlobals(lua, proxies);
+    this.#libraries =
+      kind === 'functions' ? new CompiledLibraries(lua, proxies, this.#globals) : undefined;
     this.#renewThread();
   }
 
@@ -137,10 +151,7 @@ export class Interpreter implements LibraryHost {
     calls: ScriptCalls,
   ): Reply {
     const reference = this.compile(script);
-    const lua = this.#enter();
-    this.#calls = calls;
-    this.#errorPlace = '';
-    for (const reset of this.#resets) reset();
+    const lua = this.#begin(calls);
     lua.pushKept(this.#globals);
     pushReply(lua, keys, 2);
     lua.setField('KEYS');
@@ -148,8 +159,74 @@ export class Interpreter implements LibraryHost {
     lua.setField('ARGV');
     lua.pushKept(this.#errorHandler);
     lua.pushKept(reference);
-    const status = lua.c.lua_pcall(lua.state, 0, 1, -2);
-    const reply = status === 0 ? popReply(lua, calls.protocol) : this.#failure(script);
+    return this.#finish(0, script.sha);
+  }
+
+  /** Compiles a library in place of any other version of it. @throws RedisError for an error of syntax */
+  compileLibrary(code: LibraryCode): void {
+    this.#withLibraries((libraries) => libraries.compile(code));
+  }
+
+  /** Runs the top level of a compiled library. @throws RedisError if that fails or registers nothing; else as `run` */
+  registerFunctions(library: string, log: ScriptCalls['log']): FunctionInfo[] {
+    return this.#withLibraries((libraries) => {
+      // The top level cannot reach any other of the calls.
+      this.#calls = { log } as ScriptCalls;
+      const functions = libraries.register(library);
+      this.#calls = undefined;
+      return functions;
+    });
+  }
+
+  forgetLibrary(name: string): void {
+    this.#withLibraries((libraries) => libraries.forget(name));
+  }
+
+  /** Like `run`, for a function. With `isReset`, the local variables of its library get their initial values first. */
+  runFunction(
+    call: FunctionCall,
+    keys: readonly Buffer[],
+    values: readonly Buffer[],
+    calls: ScriptCalls,
+    isReset: boolean,
+  ): Reply {
+    const { library, name } = call;
+    const libraries = this.#libraries as CompiledLibraries;
+    if (!libraries.has(library, call.sha)) this.compileLibrary(call.readCode());
+    if (isReset || libraries.callbackOf(library, name) === undefined)
+      this.registerFunctions(library, () => undefined);
+    const callback = libraries.callbackOf(library, name);
+    if (callback === undefined) return new RedisError('ERR Function not found');
+    const lua = this.#begin(calls);
+    lua.pushKept(this.#errorHandler);
+    lua.pushKept(callback);
+    pushReply(lua, keys, 2);
+    pushReply(lua, values, 2);
+    return this.#finish(2, name);
+  }
+
+  /** `work` returns a RedisError instead of throwing it, because an exception would mark the interpreter as failed. */
+  #withLibraries<T>(work: (libraries: CompiledLibraries) => T | RedisError): T {
+    this.#enter();
+    const result = work(this.#libraries as CompiledLibraries);
+    this.#isInLua = false;
+    if (result instanceof RedisError) throw result;
+    return result;
+  }
+
+  #begin(calls: ScriptCalls): Lua {
+    const lua = this.#enter();
+    this.#calls = calls;
+    this.#errorPlace = '';
+    for (const reset of this.#resets) reset();
+    return lua;
+  }
+
+  /** Calls the function on the stack, which lies between the error handler and its arguments. `name` is for error messages. */
+  #finish(argumentCount: number, name: string): Reply {
+    const lua = this.#lua;
+    const status = lua.c.lua_pcall(lua.state, argumentCount, 1, -2 - argumentCount);
+    const reply = status === 0 ? popReply(lua, this.calls.protocol) : this.#failure(name);
     this.#calls = undefined;
     this.#isInLua = false;
     return reply;
@@ -204,10 +281,10 @@ export class Interpreter implements LibraryHost {
     return place;
   }
 
-  #failure({ sha }: Script): RedisError {
+  #failure(name: string): RedisError {
     const text = lineOf(this.#lua);
-    if (this.#errorPlace === '') return new RedisError(`ERR Error running script ${sha}, ${text}`);
-    return new RedisError(`${text} script: ${sha}, on ${this.#errorPlace}.`);
+    if (this.#errorPlace === '') return new RedisError(`ERR Error running script ${name}, ${text}`);
+    return new RedisError(`${text} script: ${name}, on ${this.#errorPlace}.`);
   }
 }
 

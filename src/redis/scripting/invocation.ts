@@ -1,4 +1,5 @@
-/** One call of a script by a client. On a cluster it takes many runs: each ends at a row that is not fetched yet. */
+/** One call of a script or a function by a client. On a cluster it takes many runs: each ends at a row that is not fetched yet. */
+import type { FunctionCall } from './functions/library.js';
 import type { Script } from './script.js';
 
 export class Invocation {
@@ -10,5 +11,5 @@ export class Invocation {
   /** The microseconds within the millisecond that TIME returns. They are the same in every run. */
   microseconds: number | undefined;
 
-  constructor(readonly script: Script) {}
+  constructor(public script: Script | FunctionCall) {}
 }

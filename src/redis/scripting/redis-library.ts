@@ -167,7 +167,8 @@ function returnBoolean(lua: Lua, value: boolean): number {
   return 1;
 }
 
-function fail(lua: Lua, text: string): never {
+/** Raises an error reply. */
+export function fail(lua: Lua, text: string): never {
   pushTagged(lua, 'err', text);
   return lua.raiseTop();
 }

@@ -12,9 +12,12 @@ import { type Scripts, SHA_DIGITS } from './scripts.js';
 type Run = (scripts: Scripts, keyspace: Keyspace, args: readonly Buffer[]) => Reply;
 
 const NO_SCRIPT = new RedisError('NOSCRIPT No matching script. Please use EVAL.');
-const NO_INTERPRETER = new RedisError('ERR this gateway was started without Lua');
-const FIRST_KEY = 3;
-const EVAL_FLAGS: readonly CommandFlag[] = [
+export const NO_INTERPRETER = new RedisError('ERR this gateway was started without Lua');
+export const WRITING_SCRIPT = new RedisError(
+  'ERR Can not execute a script with write flag using *_ro command.',
+);
+export const FIRST_KEY = 3;
+export const EVAL_FLAGS: readonly CommandFlag[] = [
   'noscript',
   'stale',
   'skip_monitor',
@@ -33,9 +36,7 @@ function evaluate(isBySha: boolean, isReadOnly: boolean): Run {
       return new Invocation(script);
     });
     const hasNoWrites = invocation.script.flags?.includes('no-writes');
-    if (isReadOnly && hasNoWrites === false) {
-      throw new RedisError('ERR Can not execute a script with write flag using *_ro command.');
-    }
+    if (isReadOnly && hasNoWrites === false) throw WRITING_SCRIPT;
     const keys = args.slice(FIRST_KEY, end);
     return scripts.engine.run(
       keyspace,
@@ -47,7 +48,7 @@ function evaluate(isBySha: boolean, isReadOnly: boolean): Run {
   };
 }
 
-function endOfKeys(args: readonly Buffer[]): number {
+export function endOfKeys(args: readonly Buffer[]): number {
   const end = FIRST_KEY + positionArg(args, 2);
   if (end > args.length)
     throw new RedisError("ERR Number of keys can't be greater than number of args");

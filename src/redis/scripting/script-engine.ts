@@ -3,9 +3,11 @@ import type { Log } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
 import { OUT_OF_MEMORY } from '../cache/admission.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
+import { ownArguments } from '../protocol/own-arguments.js';
 import { AbortedError, RedisError, type Reply } from '../protocol/reply.js';
 import { MicrosecondCounter } from '../protocol/time-replies.js';
-import { Interpreter } from './interpreter.js';
+import type { FunctionCall, LibraryCode, LoadedLibrary } from './functions/library.js';
+import { Interpreter, type InterpreterKind } from './interpreter.js';
 import type { Invocation } from './invocation.js';
 import {
   compileLua,
@@ -16,13 +18,19 @@ import {
   scriptLimitsOf,
 } from './lua/machine.js';
 import type { Script } from './script.js';
-import { type RunHost, ScriptRun, type ScriptServer } from './script-run.js';
+import type { ScriptCalls } from './redis-library.js';
+import { LOG_LINES_MAX, type RunHost, ScriptRun, type ScriptServer } from './script-run.js';
 import { SlowRun, SlowScripts } from './slow-scripts.js';
 
 /** Limits for one invocation on a cluster. Without them, a script that reads different keys in each run would never end. */
 const RUNS_MAX = 10_000;
 const SPENT_MS_MAX = 30_000;
 const TIME_IS_UP = Symbol('time is up');
+/** The time for the top level of a library, as in Redis. */
+const LOAD_MS_MAX = 500;
+export const LOAD_TIMEOUT = new RedisError(
+  'ERR Error registering functions: ERR FUNCTION LOAD timeout',
+);
 
 /** What scripts need from outside the gateway. */
 export interface ScriptTools {
@@ -37,7 +45,7 @@ export class ScriptEngine implements RunHost {
   readonly limits: ScriptLimits;
   readonly #tools: ScriptTools;
   #code: LuaCode | undefined;
-  #interpreter: Interpreter | undefined;
+  readonly #interpreters = new Map<InterpreterKind, Interpreter>();
   /** Monotonic milliseconds; Infinity while no script runs. */
   #deadlineMs = Infinity;
   readonly #microseconds: MicrosecondCounter;
@@ -53,21 +61,47 @@ export class ScriptEngine implements RunHost {
     this.#microseconds = new MicrosecondCounter(server.random);
   }
 
-  get usedBytes(): number {
-    return this.#interpreter?.usedBytes ?? 0;
+  usedBytes(kind: InterpreterKind): number {
+    return this.#interpreters.get(kind)?.usedBytes ?? 0;
   }
 
   /** @throws RedisError for an error of syntax; else as `run` */
   compile(keyspace: Keyspace, script: Script): void {
-    this.#withLimits(keyspace, script, (interpreter) => interpreter.compile(script));
+    this.#withLimits(keyspace, 'scripts', script, (interpreter) => interpreter.compile(script));
   }
 
   forget(script: Script): void {
-    this.#interpreter?.forget(script);
+    this.#interpreters.get('scripts')?.forget(script);
   }
 
   forgetAll(): void {
-    this.#interpreter = undefined;
+    this.#interpreters.delete('scripts');
+  }
+
+  /** Compiles a library and runs its top level. @throws RedisError if it does not load; else as `run` */
+  loadLibrary(keyspace: Keyspace, code: LibraryCode): LoadedLibrary {
+    let lines = 0;
+    const log: ScriptCalls['log'] = (level, message) => {
+      if (++lines <= LOG_LINES_MAX)
+        this.log.write(level, 'redis_script_log', { sha: code.sha, message });
+    };
+    return this.#withLimits(keyspace, 'functions', code, (interpreter) => {
+      interpreter.compileLibrary(code);
+      const endMs = this.server.clock.monotonicMs() + LOAD_MS_MAX;
+      const isLimiting = endMs < this.#deadlineMs;
+      if (isLimiting) this.#deadlineMs = endMs;
+      try {
+        return { ...code, functions: interpreter.registerFunctions(code.name, log) };
+      } catch (error) {
+        throw error === TIME_IS_UP && isLimiting ? LOAD_TIMEOUT : error;
+      }
+    });
+  }
+
+  /** Frees the compiled form of a library, or of all libraries if `name` is undefined. */
+  forgetLibrary(name: string | undefined): void {
+    if (name === undefined) this.#interpreters.delete('functions');
+    else this.#interpreters.get('functions')?.forgetLibrary(name);
   }
 
   /**
@@ -95,12 +129,19 @@ export class ScriptEngine implements RunHost {
     }
     const { db, protocol } = keyspace;
     const run = new ScriptRun(this, keyspace, invocation, keys, isReadOnly);
+    // A run on a cluster may see wrong rows and be discarded, so it must leave nothing in the variables of a library.
+    const isSpeculative = this.server.backend.updateAtOnce === undefined;
     let startMs = clock.monotonicMs();
     keyspace.isInScript = true;
     try {
-      const reply = this.#withLimits(keyspace, script, (interpreter) =>
-        interpreter.run(script, keys, values, run),
-      );
+      const reply =
+        'library' in script
+          ? this.#withLimits(keyspace, 'functions', script, (interpreter) =>
+              interpreter.runFunction(script, keys, values, run, isSpeculative),
+            )
+          : this.#withLimits(keyspace, 'scripts', script, (interpreter) =>
+              interpreter.run(script, keys, values, run),
+            );
       run.finish(reply);
       return reply;
     } catch (error) {
@@ -125,16 +166,21 @@ export class ScriptEngine implements RunHost {
     return this.#microseconds.next(nowMs);
   }
 
-  #withLimits<T>(keyspace: Keyspace, { sha }: Script, work: (interpreter: Interpreter) => T): T {
+  #withLimits<T>(
+    keyspace: Keyspace,
+    kind: InterpreterKind,
+    code: Script | LibraryCode | FunctionCall,
+    work: (interpreter: Interpreter) => T,
+  ): T {
     const resumed = keyspace.resumed instanceof SlowRun ? keyspace.resumed : undefined;
     if (resumed?.verdict !== undefined) throw new AbortedError(resumed.verdict);
-    const interpreter = (this.#interpreter ??= this.#load());
+    const interpreter = this.#interpreters.get(kind) ?? this.#load(kind);
     const budgetMs = resumed?.budgetMs ?? this.slow.firstBudgetMs;
     this.#deadlineMs = keyspace.scriptDeadlineMs ??= this.server.clock.monotonicMs() + budgetMs;
     try {
       return work(interpreter);
     } catch (error) {
-      if (error === TIME_IS_UP) throw resumed ?? new SlowRun(this.slow, sha, budgetMs);
+      if (error === TIME_IS_UP) throw resumed ?? this.#slowRunOf(code, budgetMs);
       if (error instanceof OutOfMemory)
         throw stopped(
           `it needs more than ${Math.floor(Math.min(this.limits.bytes, this.limits.heapBytes) / MIB)} MiB of memory`,
@@ -142,13 +188,23 @@ export class ScriptEngine implements RunHost {
       throw interpreter.hasFailed && isCrash(error) ? stopped(error.message) : error;
     } finally {
       this.#deadlineMs = Infinity;
-      if (!interpreter.isReusable) this.#interpreter = undefined;
+      if (!interpreter.isReusable) this.#interpreters.delete(kind);
     }
   }
 
-  #load(): Interpreter {
+  #slowRunOf(code: Script | LibraryCode | FunctionCall, budgetMs: number): SlowRun {
+    const call =
+      'library' in code
+        ? { name: code.name, args: ownArguments(code.args), counts: code.readCounts() }
+        : undefined;
+    return new SlowRun(this.slow, code.sha, budgetMs, call);
+  }
+
+  #load(kind: InterpreterKind): Interpreter {
     this.#code ??= compileLua(this.#tools.luaBinary(), this.limits);
-    return new Interpreter(this.#code, this.#tools.sha1, () => this.checkTime());
+    const interpreter = new Interpreter(this.#code, this.#tools.sha1, () => this.checkTime(), kind);
+    this.#interpreters.set(kind, interpreter);
+    return interpreter;
   }
 }
 

@@ -21,7 +21,7 @@ const NOT_ALLOWED = new RedisError('ERR This Redis command is not allowed from s
 const READ_ONLY = new RedisError('ERR Write commands are not allowed from read-only scripts.');
 /** The approximate memory overhead of a write that the backend holds until the commit. */
 const WRITE_BYTES = 512;
-const LOG_LINES_MAX = 1000;
+export const LOG_LINES_MAX = 1000;
 
 export interface ScriptServer extends Server {
   /** Returns the error for a Redis command that is unsupported here, or undefined if Redis does not have the command either. */

@@ -7,7 +7,13 @@ import { RedisError } from '../protocol/reply.js';
 const SCRIPT_BYTES_MAX = 16 * MIB;
 const SHEBANG_BYTES_MAX = 4096;
 /** Only `no-writes` and `allow-oom` have an effect: there is no replica and no slot. */
-const FLAGS = ['no-writes', 'allow-oom', 'allow-stale', 'no-cluster', 'allow-cross-slot-keys'];
+export const FLAGS = [
+  'no-writes',
+  'allow-oom',
+  'allow-stale',
+  'no-cluster',
+  'allow-cross-slot-keys',
+];
 
 export interface Script {
   /** The SHA-1 of the whole text, in lower case. */

@@ -2,6 +2,8 @@
 import type { Log } from '../../base/env.js';
 import type { ScriptMetrics } from '../session/client.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
+import type { LibraryLoader } from './functions/function-subcommands.js';
+import type { LibraryCode, LoadedLibrary } from './functions/library.js';
 import { parseScript, type Script } from './script.js';
 import { ScriptCache } from './script-cache.js';
 import { ScriptEngine, type ScriptTools } from './script-engine.js';
@@ -9,8 +11,9 @@ import type { ScriptServer } from './script-run.js';
 
 export const SHA_DIGITS = 40;
 
-export class Scripts implements ScriptMetrics {
+export class Scripts implements ScriptMetrics, LibraryLoader {
   readonly engine: ScriptEngine;
+  readonly sha1: (bytes: Uint8Array) => string;
   readonly #tools: ScriptTools;
   /** Two caches, so that a flood of EVALs does not evict what SCRIPT LOAD has loaded. */
   readonly #loaded: ScriptCache;
@@ -21,6 +24,7 @@ export class Scripts implements ScriptMetrics {
   constructor(server: ScriptServer, log: Log, tools: ScriptTools) {
     this.engine = new ScriptEngine(server, log, tools);
     this.#tools = tools;
+    this.sha1 = (bytes) => tools.sha1(bytes);
     const forget = (script: Script): void => this.engine.forget(script);
     this.#loaded = new ScriptCache(forget);
     this.#evaluated = new ScriptCache(forget);
@@ -36,7 +40,11 @@ export class Scripts implements ScriptMetrics {
   }
 
   get luaBytes(): number {
-    return this.engine.usedBytes;
+    return this.engine.usedBytes('scripts');
+  }
+
+  get functionBytes(): number {
+    return this.engine.usedBytes('functions');
   }
 
   /** Runs `work` once per call. Changes to the cache are not rolled back with a closure, so a rerun gets the first result again. */
@@ -81,6 +89,18 @@ export class Scripts implements ScriptMetrics {
     this.#loaded.clear();
     this.#evaluated.clear();
     this.engine.forgetAll();
+  }
+
+  loadLibraries(
+    keyspace: Keyspace,
+    args: readonly Buffer[],
+    libraries: readonly LibraryCode[],
+  ): LoadedLibrary[] {
+    return this.once(args, () => libraries.map((code) => this.engine.loadLibrary(keyspace, code)));
+  }
+
+  forgetLibrary(name: string | undefined): void {
+    this.engine.forgetLibrary(name);
   }
 
   #use(sha: string): Script | undefined {

@@ -7,6 +7,7 @@ import type { Clock, Log } from '../../base/env.js';
 import type { GatewayConfig } from '../config.js';
 import { Postponed } from '../postponed.js';
 import { RedisError } from '../protocol/reply.js';
+import type { LibraryCounts } from './functions/library.js';
 
 /** The length of a pause as a fraction of the preceding run, clamped to the bounds below. */
 const PAUSE_SHARE = 0.1;
@@ -25,6 +26,13 @@ export interface SlowScriptsHost {
   readonly config: GatewayConfig;
 }
 
+/** What FUNCTION STATS reports while a function is paused. It cannot read the store, because the function holds up its queue. */
+export interface SlowCall {
+  readonly name: string;
+  readonly args: readonly Buffer[];
+  readonly counts: LibraryCounts;
+}
+
 /** The state of a command closure whose scripts were stopped at least once. */
 export class SlowRun extends Postponed {
   runs = 0;
@@ -33,11 +41,12 @@ export class SlowRun extends Postponed {
   verdict: RedisError | undefined;
   readonly #all: SlowScripts;
 
-  /** `budgetMs` is the time slice of the run that was stopped and, after `wait`, that of the next run. */
+  /** `budgetMs` is the time slice of the run that was stopped and, after `wait`, that of the next run. Only a function has a `call`. */
   constructor(
     all: SlowScripts,
     readonly sha: string,
     public budgetMs: number,
+    readonly call: SlowCall | undefined,
   ) {
     super();
     this.#all = all;
@@ -73,6 +82,10 @@ export class SlowScripts {
     return busyMs > 0 && [...this.#paused.keys()].some(({ spentMs }) => spentMs >= busyMs);
   }
 
+  get pausedRuns(): SlowRun[] {
+    return [...this.#paused.keys()];
+  }
+
   isPausedFor(client: object): boolean {
     return this.isPaused && [...this.#paused.keys()].some(({ caller }) => caller === client);
   }
@@ -106,19 +119,19 @@ export class SlowScripts {
     run.budgetMs = Math.min(2 * run.budgetMs, scriptMsMax);
   }
 
-  /** Ends the scripts that are in a pause. */
-  kill(verdict = KILLED): void {
-    for (const [run, endPause] of this.#paused) {
+  /** Ends runs that are in a pause. */
+  kill(runs: readonly SlowRun[], verdict = KILLED): void {
+    for (const run of runs) {
       run.verdict = verdict;
-      endPause();
+      this.#paused.get(run)?.();
+      this.#paused.delete(run);
     }
-    this.#paused.clear();
-    this.isPaused = false;
+    this.isPaused = this.#paused.size > 0;
   }
 
   /** No script starts again from now on. */
   close(): void {
     this.#isClosed = true;
-    this.kill(SHUTTING_DOWN);
+    this.kill(this.pausedRuns, SHUTTING_DOWN);
   }
 }

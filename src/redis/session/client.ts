@@ -122,6 +122,8 @@ export interface ScriptMetrics {
   readonly count: number;
   readonly sourceBytes: number;
   readonly luaBytes: number;
+  /** The memory of the interpreter that runs functions. */
+  readonly functionBytes: number;
 }
 
 export interface Server {

@@ -1,10 +1,15 @@
-/** Prevents `nokv import` from mixing the exported rows of a Redis collection with the rows that the same collection has now. */
+/** Prevents `nokv import` from mixing the exported rows of a Redis collection, or of the function libraries, with those in the store. */
+import { compareArrays } from '../../../base/bytes.js';
 import { NokvError } from '../../../base/errors.js';
 import { idOfValue } from '../../keyspace/head.js';
 import { ownerKey } from '../../keyspace/ownership.js';
+import { LIBRARY_ROWS } from '../../keyspace/row-keys.js';
 import type { RowStore, RowWrite } from '../../../api/row-store.js';
 
-/** @throws (rejects) NokvError NOKV_CONFLICT if one of the writes is the head of a collection that already has rows in the store */
+/**
+ * @throws (rejects) NokvError NOKV_CONFLICT if one of the writes is the head of a collection that already has rows in the store, or
+ * would replace the store's catalog of function libraries
+ */
 export async function refuseKnownCollections(
   store: Pick<RowStore, 'get'>,
   operations: readonly RowWrite[],
@@ -15,6 +20,13 @@ export async function refuseKnownCollections(
     const id =
       one.type === 'put' && typeof one.value !== 'string' ? idOfValue(one.value) : undefined;
     if (id !== undefined) owners.push(store.get(ownerKey(id)));
+    // The key of the catalog is not valid UTF-8 either.
+    if (
+      one.type === 'put' &&
+      typeof one.key !== 'string' &&
+      compareArrays(one.key, LIBRARY_ROWS.start) === 0
+    )
+      await refuseOtherLibraries(store, one.value);
   }
   if ((await Promise.all(owners)).every((owner) => owner === undefined)) return;
   throw new NokvError(
@@ -24,6 +36,21 @@ export async function refuseKnownCollections(
       hint:
         'Import into an empty database. To replace keys here, serve that one and run "nokv redis import". ' +
         'To return keys of a cluster to an earlier state, run "nokv undo"',
+    },
+  );
+}
+
+async function refuseOtherLibraries(
+  store: Pick<RowStore, 'get'>,
+  catalog: Uint8Array | string,
+): Promise<void> {
+  const stored = await store.get(LIBRARY_ROWS.start);
+  if (stored === undefined || Buffer.from(catalog).equals(stored.value)) return;
+  throw new NokvError(
+    'NOKV_CONFLICT',
+    'Cannot import Redis function libraries: the database has other libraries, which would be lost',
+    {
+      hint: 'Save them with FUNCTION DUMP and run FUNCTION FLUSH. After the import, add them again with FUNCTION RESTORE',
     },
   );
 }

@@ -8,19 +8,11 @@ import type { HostFunction, Lua } from './lua.js';
 const READ_ONLY = 'Attempt to modify a readonly table';
 
 /** Must be called on the main thread, after all libraries are opened. Returns the reference of the real table of globals. */
-export function protectGlobals(lua: Lua): number {
-  const proxies = new Proxies(lua);
+export function protectGlobals(lua: Lua, proxies: Proxies): number {
   lua.pushCopy(GLOBALS);
   const globals = lua.keep();
   lua.pushCopy(GLOBALS);
-  lua.pushTable();
-  lua.pushFunction(() => {
-    if (!lua.isString(2))
-      lua.raise('Second argument to luaProtectedTableError must be a string or number');
-    return lua.raise(`Script attempted to access nonexistent global variable '${lua.text(2)}'`);
-  });
-  lua.setField('__index');
-  lua.c.lua_setmetatable(lua.state, -2);
+  refuseMissingFields(lua);
   // `_G` is one of these tables.
   for (lua.pushNil(); lua.next(); lua.pop()) {
     if (lua.type(-1) !== TABLE) continue;
@@ -36,6 +28,18 @@ export function protectGlobals(lua: Lua): number {
   return globals;
 }
 
+/** Makes the table on top raise an error when a field that it lacks is read. */
+export function refuseMissingFields(lua: Lua): void {
+  lua.pushTable();
+  lua.pushFunction(() => {
+    if (!lua.isString(2))
+      lua.raise('Second argument to luaProtectedTableError must be a string or number');
+    return lua.raise(`Script attempted to access nonexistent global variable '${lua.text(2)}'`);
+  });
+  lua.setField('__index');
+  lua.c.lua_setmetatable(lua.state, -2);
+}
+
 function protectStringMetatable(lua: Lua, proxies: Proxies): void {
   lua.pushText('');
   lua.c.lua_getmetatable(lua.state, -1);
@@ -48,7 +52,8 @@ function protectStringMetatable(lua: Lua, proxies: Proxies): void {
   lua.pop(2);
 }
 
-class Proxies {
+/** Must be created after all libraries are opened, because it wraps some of their functions. */
+export class Proxies {
   readonly #lua: Lua;
   /** References of the real tables, by the address of their proxy. */
   readonly #tables = new Map<number, number>();
