@@ -1,5 +1,5 @@
 /** `nokv redis import` from files, from a real redis-server, and from `nokv redis`, which gives no snapshot. */
-import { existsSync, writeFileSync } from 'node:fs';
+import { copyFileSync, existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { createNodeEnv } from '../../src/env/node-env.js';
@@ -9,6 +9,8 @@ import { askBackend, askRedis, bytesOf, contentsOf, fillSample } from '../redis/
 import { exchange, RedisProcess, temporaryDirectory, TLS_CERT, TLS_KEY } from './redis-process.js';
 import { nokv } from './spawn.js';
 import { freePort } from '../ports.js';
+
+const LIBRARY = "#!lua name=jobs\nredis.register_function('answer', function() return 42 end)";
 
 async function contentsIn(workdir: string, db: number): Promise<Record<string, string>> {
   const store = await openDatabaseStore(createNodeEnv(), workdir, {});
@@ -42,6 +44,7 @@ describe('nokv redis import', () => {
       server.port,
       'AUTH sesame\r\nSELECT 3\r\nHSET h a b\r\nPEXPIREAT h 4000000500000\r\n',
     );
+    await exchange(server.port, `AUTH sesame\r\nFUNCTION LOAD ${JSON.stringify(LIBRARY)}\r\n`);
     const workdir = temporaryDirectory();
     const address = `localhost:${server.ready.tls_port}`;
     const run = (url: string, ...more: string[]) =>
@@ -50,9 +53,9 @@ describe('nokv redis import', () => {
     const wrong = run(`rediss://:barley@${address}`, '--source-tls-ca', TLS_CERT);
     expect(wrong.stderr).toContain('WRONGPASS');
     expect(wrong.stderr).not.toContain('barley');
-    expect(run(`rediss://${address}`, '--source-tls-ca', TLS_CERT).stderr).toContain(
-      'gives no snapshot',
-    );
+    const scanned = run(`valkeys://${address}`, '--source-tls-ca', TLS_CERT);
+    expect(scanned.stderr).toContain('gives no snapshot');
+    expect(scanned.stdout).toContain('1 function library');
     expect(await contentsIn(workdir, 3)).toEqual({
       h: expect.stringMatching(/^hash 4000000\d{6} \["a","b"\]$/),
     });
@@ -73,7 +76,7 @@ describe('nokv redis import', () => {
       const { stdout } = nokv([
         'redis',
         'import',
-        `redis://127.0.0.1:${port}`,
+        `valkey://127.0.0.1:${port}`,
         '-w',
         workdir,
         '--json',
@@ -82,6 +85,42 @@ describe('nokv redis import', () => {
         data: { method: 'snapshot', rdb_version: 12, keys: await redis('DBSIZE') },
       });
       expect(await contentsIn(workdir, 2)).toEqual(await contentsOf(redis));
+    },
+  );
+
+  it.runIf(hasRedis()).each(['yes', 'no'])(
+    'replays the AOF directory of Redis with aof-use-rdb-preamble %s, and warns of a lone base file',
+    async (preamble) => {
+      const server = await RealRedis.start();
+      onTestFinished(() => server.stop());
+      const redis = askRedis(server);
+      await redis('FUNCTION', 'LOAD', LIBRARY);
+      await redis('MSET', 'early', 1, 'counter', 1);
+      await redis('CONFIG', 'SET', 'aof-use-rdb-preamble', preamble, 'appendfsync', 'always');
+      await redis('CONFIG', 'SET', 'appendonly', 'yes');
+      while (!String(await redis('INFO', 'persistence')).includes('aof_rewrite_in_progress:0'));
+      await fillSample(redis, 40);
+      await redis('EVAL', "redis.call('incr', 'counter') redis.call('spop', 'set:large')", 0);
+      const [, home] = (await redis('CONFIG', 'GET', 'dir')) as Buffer[];
+      const directory = join(String(home), 'appendonlydir');
+      const workdir = temporaryDirectory();
+      const whole = nokv(['redis', 'import', directory, '-w', workdir, '--json']);
+      expect(JSON.parse(whole.stdout)).toMatchObject({ data: { method: 'aof', libraries: 1 } });
+      expect(whole.stderr).not.toContain('warning');
+      // The log does not say when a consumer was last seen.
+      const timeless = (contents: object) =>
+        JSON.stringify(contents).replaceAll(/(seen|active)-time\\",-?\d+/g, '');
+      expect(timeless(await contentsIn(workdir, 0))).toBe(timeless(await contentsOf(redis)));
+      const imported = await RedisProcess.start(workdir);
+      expect(await exchange(imported.port, 'FCALL answer 0\r\n')).toContain(':42');
+
+      // A snapshot has a mark, so it is recognized under any name.
+      const base = readdirSync(directory).find((name) => name.includes('.base.'))!;
+      const copy = join(temporaryDirectory(), preamble === 'yes' ? 'dump.rdb' : base);
+      copyFileSync(join(directory, base), copy);
+      const lone = nokv(['redis', 'import', copy, '-w', temporaryDirectory()]);
+      expect([lone.status, lone.stdout]).toEqual([0, expect.stringMatching(/^2 keys/)]);
+      expect(lone.stderr).toContain('all later writes are missing');
     },
   );
 });

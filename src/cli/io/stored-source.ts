@@ -51,9 +51,9 @@ export class StoredSource {
     }
   }
 
-  /** Reads the data from the start. */
-  async *chunks(): AsyncGenerator<Uint8Array> {
-    for (let at = 0; ;) {
+  /** Reads the data from the offset `start` on. */
+  async *chunks(start = 0): AsyncGenerator<Uint8Array> {
+    for (let at = start; ;) {
       const { buffer, bytesRead } = await this.#handle.read(
         Buffer.allocUnsafe(CHUNK_BYTES),
         0,

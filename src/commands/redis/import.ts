@@ -1,3 +1,6 @@
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { string as stringArgument } from '@oclif/core/args';
 import { boolean, string } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
@@ -8,8 +11,19 @@ import { formatBytes, formatCount, formatCountOf, formatDuration } from '../../c
 import { startProgress } from '../../cli/io/progress.js';
 import { openSource } from '../../cli/io/source.js';
 import { StoredSource } from '../../cli/io/stored-source.js';
-import { surveyRdb, writeRdb } from '../../tools/redis-import/import-rdb.js';
-import { downloadFrom, openTarget } from '../../tools/redis-import/open-import.js';
+import { type AofFiles, isBaseName } from '../../tools/redis-import/aof-files.js';
+import {
+  type Survey,
+  type SurveyOptions,
+  surveyRdb,
+  writeRdb,
+} from '../../tools/redis-import/import-rdb.js';
+import {
+  aofFilesOf,
+  downloadFrom,
+  openTarget,
+  replayFiles,
+} from '../../tools/redis-import/open-import.js';
 import { parseRedisUrl, type RedisUrl } from '../../tools/redis-import/redis-url.js';
 import type { RedisStore } from '../../node/redis/redis-store.js';
 
@@ -18,11 +32,12 @@ const SOURCE = 'SOURCE';
 const NAMED_MAX = 10;
 const KEY_BYTES_SHOWN = 100;
 
-type Method = 'file' | 'snapshot' | 'scan';
+type Method = 'file' | 'aof' | 'snapshot' | 'scan';
 
 /** The result, as --json prints it. */
 interface ImportSummary {
   method: Method;
+  /** 0 for an append-only file without a snapshot. */
   rdb_version: number;
   bytes: number;
   /** The keys written, including those that replaced an existing key. */
@@ -31,24 +46,28 @@ interface ImportSummary {
   kept_keys: number;
   expired_keys: number;
   unsupported_keys: number;
-  /** Skipped function libraries and module data. */
+  /** The function libraries written. */
+  libraries: number;
+  /** Skipped libraries, module data, and commands of an append-only file. */
   other_left_out: number;
   elapsed_ms: number;
 }
 
 export default class RedisImport extends BaseCommand<typeof RedisImport> {
-  static override summary = 'Import the keys of an RDB file or a running Redis server.';
+  static override summary =
+    'Import the data of an RDB file, an AOF directory or a running Redis server.';
   static override description =
-    'The command copies all types, databases and expiry times, and replaces existing keys. It checks the whole source before the ' +
-    'first write. Each key is written atomically, so you can rerun an interrupted import. A missing database is created. See ' +
-    'docs/guides/redis-import.md.';
+    'The command copies all types, databases, expiry times and function libraries, and replaces existing keys. It checks the whole ' +
+    'source before the first write. Each key is written atomically, so you can rerun an interrupted import. A missing ' +
+    'database is created. See docs/guides/redis-import.md.';
   static override examples = [
     '<%= config.bin %> redis import dump.rdb --workdir ./work_redis',
     'NOKV_SOURCE_PASSWORD=secret <%= config.bin %> redis import redis://127.0.0.1:6379 --cluster 127.0.0.1:20170',
   ];
   static override args = {
     source: stringArgument({
-      description: 'an RDB file, - for standard input, or redis[s]://[USER@]HOST[:PORT][/DATABASE]',
+      description:
+        'an RDB file, - for standard input, an AOF directory or file, or {redis,valkey}[s]://[USER@]HOST[:PORT][/DATABASE]',
       required: true,
     }),
   };
@@ -57,12 +76,13 @@ export default class RedisImport extends BaseCommand<typeof RedisImport> {
     options: optionsFlag,
     'among-files': amongFilesFlag,
     'keep-existing': boolean({
-      description: 'do not replace existing keys',
+      description: 'do not replace existing keys and function libraries',
       env: 'NOKV_KEEP_EXISTING',
       default: false,
     }),
     'skip-unsupported': boolean({
-      description: 'skip and count keys that NoKV cannot store, such as module types',
+      description:
+        'skip and count keys and AOF commands that NoKV cannot store, such as module types',
       env: 'NOKV_SKIP_UNSUPPORTED',
       default: false,
     }),
@@ -103,14 +123,17 @@ export default class RedisImport extends BaseCommand<typeof RedisImport> {
 
   #method: Method = 'file';
   #leftOut = 0;
-  #source: StoredSource | undefined;
+  #unsupportedKeys = 0;
+  /** Set if the source is an append-only file. `base` describes the snapshot with which it begins. */
+  #aof: (AofFiles & { readonly bytes: number; readonly base: Survey | undefined }) | undefined;
+  readonly #opened: StoredSource[] = [];
   #target: RedisStore | undefined;
 
   override async run(): Promise<ImportSummary> {
     const startMs = performance.now();
     const url = parseRedisUrl(this.args.source);
     const counts = await this.#import(url).finally(async () => {
-      await this.#source?.close();
+      for (const source of this.#opened) await source.close();
       await this.#target?.close();
     });
     const summary = { ...counts, elapsed_ms: Math.round(performance.now() - startMs) };
@@ -123,19 +146,18 @@ export default class RedisImport extends BaseCommand<typeof RedisImport> {
     // For a server, open the target first, so that the server creates no snapshot for a locked target. For a file, open the
     // target last, so that an invalid file creates no workdir.
     if (url !== undefined) this.#target = await openTarget(flags);
-    const source = (this.#source = await (url === undefined
-      ? this.#openFile()
-      : this.#download(url)));
+    const source = await (url === undefined ? this.#openPath() : this.#download(url));
     const pass = { onlyDb: url?.db, signal };
     const survey = await this.#withProgress('Checking', source.bytes, (onProgress) =>
       surveyRdb(source, {
         ...pass,
         onProgress,
         isForCluster: flags.cluster !== undefined,
-        onUnsupported: ({ db, key }, what) => this.#onUnsupported(db, key, what),
-        onExtra: (what) => this.#noteLeftOut(`${what}: functions and modules are not supported`),
+        ...this.#listeners(),
       }),
     );
+    const base = this.#aof === undefined ? survey : this.#aof.base;
+    if (url === undefined) this.#warnOfLoneBase(base);
     const { backend } = (this.#target ??= await openTarget(flags));
     const counts = await this.#withProgress('Importing', source.bytes, (onProgress) =>
       writeRdb(backend, source, survey, {
@@ -146,15 +168,76 @@ export default class RedisImport extends BaseCommand<typeof RedisImport> {
     );
     return {
       method: this.#method,
-      rdb_version: survey.version,
-      bytes: source.bytes,
+      rdb_version: base?.version ?? 0,
+      bytes: this.#aof?.bytes ?? source.bytes,
       keys: counts.added + counts.replaced,
       replaced_keys: counts.replaced,
       kept_keys: counts.kept,
       expired_keys: counts.expired,
-      unsupported_keys: survey.unsupported.length,
-      other_left_out: this.#leftOut - survey.unsupported.length,
+      unsupported_keys: this.#unsupportedKeys,
+      libraries: counts.libraries,
+      other_left_out: this.#leftOut - this.#unsupportedKeys,
     };
+  }
+
+  #listeners(): Pick<SurveyOptions, 'onUnsupported' | 'onExtra'> {
+    return {
+      onUnsupported: ({ db, key }, what) => {
+        const name = readableKey(key.subarray(0, KEY_BYTES_SHOWN));
+        this.#onUnsupported(`the key ${name} of database ${db}: ${what} is not supported`);
+        this.#unsupportedKeys++;
+      },
+      onExtra: (what) => this.#noteLeftOut(what),
+    };
+  }
+
+  #warnOfLoneBase(base: Survey | undefined): void {
+    if (this.#aof?.hasManifest === true) return;
+    if (base?.isAofBase !== true && !isBaseName(this.args.source)) return;
+    this.caution(
+      'this is only the base file of an AOF, so all later writes are missing. Import its directory to include them',
+    );
+  }
+
+  async #openPath(): Promise<StoredSource> {
+    const aof = aofFilesOf(this.args.source);
+    if (aof === undefined) return this.#openFile();
+    this.#method = 'aof';
+    // All files are opened first, because a running server deletes them after a rewrite.
+    const files: StoredSource[] = [];
+    for (const path of aof.paths) files.push(await this.#keep(StoredSource.ofFile(path)));
+    const scratch = await mkdtemp(join(tmpdir(), 'nokv-aof-'));
+    try {
+      return await this.#replay(aof, files, scratch);
+    } finally {
+      await rm(scratch, { recursive: true, force: true });
+    }
+  }
+
+  /** Returns the result of the replay as an RDB file. */
+  #replay(aof: AofFiles, files: readonly StoredSource[], scratch: string): Promise<StoredSource> {
+    const bytes = files.reduce((sum, file) => sum + file.bytes, 0);
+    return this.#withProgress('Replaying', bytes, (onProgress) => {
+      const options = {
+        ...this.#listeners(),
+        scratch,
+        signal: this.signal,
+        onProgress,
+        onBadCommand: (problem: string) => this.#onUnsupported(problem),
+        onWarning: (text: string) => this.caution(text),
+      };
+      return replayFiles(files, options, ({ base, chunks }) => {
+        this.#aof = { ...aof, bytes, base };
+        return this.#keep(StoredSource.copyOf(this.args.source, chunks, () => undefined));
+      });
+    });
+  }
+
+  /** Closes the source when the command ends. */
+  async #keep(opening: Promise<StoredSource>): Promise<StoredSource> {
+    const source = await opening;
+    this.#opened.push(source);
+    return source;
   }
 
   async #openFile(): Promise<StoredSource> {
@@ -164,7 +247,7 @@ export default class RedisImport extends BaseCommand<typeof RedisImport> {
       this.signal,
     );
     const stored =
-      bytes === undefined ? this.#copy(name, chunks, bytes) : StoredSource.ofFile(name);
+      bytes === undefined ? this.#copy(name, chunks, bytes) : this.#keep(StoredSource.ofFile(name));
     return stored.finally(close);
   }
 
@@ -189,7 +272,7 @@ export default class RedisImport extends BaseCommand<typeof RedisImport> {
     bytes: number | undefined,
   ): Promise<StoredSource> {
     return this.#withProgress('Receiving', bytes, (onProgress) =>
-      StoredSource.copyOf(name, chunks, onProgress),
+      this.#keep(StoredSource.copyOf(name, chunks, onProgress)),
     );
   }
 
@@ -214,11 +297,10 @@ export default class RedisImport extends BaseCommand<typeof RedisImport> {
     return work(onProgress).finally(() => progress.stop());
   }
 
-  #onUnsupported(db: number, key: Uint8Array, what: string): void {
-    const problem = `the key ${readableKey(key.subarray(0, KEY_BYTES_SHOWN))} of database ${db}: ${what} is not supported`;
+  #onUnsupported(problem: string): void {
     if (!this.flags['skip-unsupported']) {
       throw new NokvError('NOKV_FORMAT', `Cannot import ${problem}`, {
-        hint: 'Nothing was written. Give --skip-unsupported to import the other keys',
+        hint: 'Nothing was written. Give --skip-unsupported to import the rest',
       });
     }
     this.#noteLeftOut(problem);
@@ -242,10 +324,16 @@ function summaryText(summary: ImportSummary): string {
   const add = (count: number, noun: string, fate: string): void => {
     if (count > 0) parts.push(`${formatCountOf(count, noun)} ${fate}`);
   };
+  const otherFate =
+    summary.method === 'aof' ? 'of the AOF left out' : 'of functions or modules left out';
   add(summary.replaced_keys, 'existing key', 'replaced');
   add(summary.kept_keys, 'existing key', 'kept');
   add(summary.expired_keys, 'expired key', 'left out');
   add(summary.unsupported_keys, 'unsupported key', 'left out');
-  add(summary.other_left_out, 'record', 'of functions or modules left out');
+  add(summary.other_left_out, 'record', otherFate);
+  if (summary.libraries > 0)
+    parts.push(
+      `${formatCount(summary.libraries)} function ${summary.libraries === 1 ? 'library' : 'libraries'}`,
+    );
   return parts.join(', ');
 }

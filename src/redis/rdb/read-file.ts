@@ -26,27 +26,36 @@ export interface Extra {
   readonly what: string;
 }
 
+/** The code of a function library. */
+export interface LibraryRecord {
+  readonly type: 'library';
+  readonly text: Buffer;
+}
+
 const KEY_END = { type: 'end' } as const;
 
-export type RdbRecord = KeyStart | Item | Unsupported | typeof KEY_END | Extra;
+export type RdbRecord = KeyStart | Item | Unsupported | typeof KEY_END | Extra | LibraryRecord;
 
 const HEADER_BYTES = 9;
 /** A server ends a snapshot that it sends with such a mark, and `redis-cli --rdb -` passes it on. */
 const TRAILER = /^([0-9a-f]{40})?$/;
 const TRAILER_BYTES = 40;
+const PROPERTY_BYTES_READ = 64;
 
 /** Hints that only Redis needs. */
 const HINT_READERS: Readonly<Record<number, (input: RdbInput) => unknown>> = {
   [OPCODE.slotInfo]: (input) => [input.number(), input.number(), input.number()],
   [OPCODE.idleTime]: (input) => input.number(),
   [OPCODE.frequency]: (input) => input.u8(),
-  [OPCODE.property]: (input) => [input.string(), input.string()],
   [OPCODE.sizes]: (input) => [input.number(), input.number()],
 };
 
 export class RdbFileReader {
   /** The RDB version of the file. It is known after the first record. */
   version = 0;
+  /** True if Redis has marked the file as the base of an append-only file. */
+  isAofBase = false;
+  readonly #mayHaveTail: boolean;
   readonly #input = new RdbInput(Buffer.alloc(0));
   readonly #checksum = new Crc64();
   readonly #parser = this.#parse();
@@ -54,6 +63,15 @@ export class RdbFileReader {
   #waitingBytes = 0;
   #passedBytes = 0;
   #isDone = false;
+
+  /** With `mayHaveTail`, anything may follow the snapshot. The caller must stop reading once `isDone` is true. */
+  constructor(mayHaveTail = false) {
+    this.#mayHaveTail = mayHaveTail;
+  }
+
+  get isDone(): boolean {
+    return this.#isDone;
+  }
 
   /** Bytes that are parsed. */
   get offset(): number {
@@ -80,7 +98,7 @@ export class RdbFileReader {
     if (this.version === 0) throw notRdb();
     if (!this.#isDone) throw CUT_SHORT;
     const { bytes, at } = this.#input;
-    if (!TRAILER.test(bytes.toString('latin1', at, at + TRAILER_BYTES + 1))) {
+    if (!this.#mayHaveTail && !TRAILER.test(bytes.toString('latin1', at, at + TRAILER_BYTES + 1))) {
       throw new RdbError('more follows after the snapshot, as in an append-only file', true);
     }
   }
@@ -100,7 +118,9 @@ export class RdbFileReader {
   *#parse(): Parser<RdbRecord> {
     const input = this.#input;
     this.version = versionOf(yield* input.whole(() => input.raw(HEADER_BYTES)));
-    yield* readRecords(input, this.version);
+    yield* readRecords(input, this.version, (name, value) => {
+      if (name === 'aof-base') this.isAofBase = value === '1';
+    });
     if (this.version < CHECKSUM_VERSION) return;
     this.#refill();
     const stored = yield* input.whole(() => input.raw(CRC64_BYTES));
@@ -120,7 +140,11 @@ function versionOf(header: Buffer): number {
   return version;
 }
 
-function* readRecords(input: RdbInput, version: number): Parser<RdbRecord> {
+function* readRecords(
+  input: RdbInput,
+  version: number,
+  onProperty: (name: string, value: string) => void,
+): Parser<RdbRecord> {
   let db = 0;
   let expiresAt: number | undefined;
   for (;;) {
@@ -129,6 +153,9 @@ function* readRecords(input: RdbInput, version: number): Parser<RdbRecord> {
     const readHint = HINT_READERS[code];
     if (readHint !== undefined) {
       yield* input.whole(() => readHint(input));
+    } else if (code === OPCODE.property) {
+      const text = (): string => input.string().toString('latin1', 0, PROPERTY_BYTES_READ);
+      onProperty(...(yield* input.whole(() => [text(), text()] as const)));
     } else if (code === OPCODE.select) {
       db = yield* input.whole(() => input.length());
     } else if (code === OPCODE.expiryMs) {
@@ -136,9 +163,7 @@ function* readRecords(input: RdbInput, version: number): Parser<RdbRecord> {
     } else if (code === OPCODE.expirySeconds) {
       expiresAt = 1000 * clamp(yield* input.whole(() => input.signed(4)));
     } else if (code === OPCODE.functions) {
-      const source = yield* input.whole(() => input.string());
-      const name = /name=["']?(\w+)/i.exec(source.toString('latin1', 0, 200))?.[1];
-      yield { type: 'extra', what: `the function library ${name ?? 'without a name'}` };
+      yield { type: 'library', text: yield* input.whole(() => input.string()) };
     } else if (code === OPCODE.moduleData) {
       yield { type: 'extra', what: `the state of the module type ${yield* skipModule(input)}` };
     } else {

@@ -1,15 +1,18 @@
 /**
  * Imports an RDB file in two passes. The first, the survey, reads the whole file and writes nothing, so a corrupt file changes
- * nothing. The second pass writes the keys. See docs/guides/redis-import.md.
+ * nothing. The second pass writes the function libraries and the keys. See docs/guides/redis-import.md.
  */
 import { NokvError } from '../../base/errors.js';
 import { KEY_BYTES_MAX, KIB, MIB } from '../../base/limits.js';
 import type { Backend } from '../../redis/backend.js';
 import { STRING_BYTES_MAX } from '../../redis/commands/data-arguments.js';
 import { DATABASES, rowKeyOf } from '../../redis/keyspace/row-keys.js';
+import { RedisError } from '../../redis/protocol/reply.js';
 import { RdbError } from '../../redis/rdb/format.js';
 import { itemBytes } from '../../redis/rdb/items.js';
 import { type KeyStart, RdbFileReader, type RdbRecord } from '../../redis/rdb/read-file.js';
+import { type LoadedLibrary, parseLibrary } from '../../redis/scripting/functions/library.js';
+import { ImportLoader, reasonOf, storeLibraries } from './import-libraries.js';
 import { KeyWriter, type OutcomeCounts } from './key-writer.js';
 
 /** The limit of one cluster write, minus room for the keys and index pages that are written with an element. */
@@ -25,6 +28,8 @@ export interface RdbSource {
 export interface PassOptions {
   /** The only database to import, or undefined for all. */
   readonly onlyDb: number | undefined;
+  /** True if commands may follow the snapshot, as in an append-only file. */
+  readonly mayHaveTail?: boolean;
   readonly signal: AbortSignal;
   /** Called with the numbers of bytes and keys that have been read. */
   readonly onProgress: (bytes: number, keys: number) => void;
@@ -34,12 +39,17 @@ export interface SurveyOptions extends PassOptions {
   readonly isForCluster: boolean;
   /** Called once for each key that cannot be stored. It may throw. */
   readonly onUnsupported: (key: KeyStart, what: string) => void;
-  /** Called for content other than keys: functions and module state. */
+  /** Called for other content that is left out: module state, and libraries that do not load. */
   readonly onExtra: (what: string) => void;
 }
 
 export interface Survey {
   readonly version: number;
+  /** The size of the snapshot. */
+  readonly bytes: number;
+  /** True if the snapshot is the base of an append-only file. */
+  readonly isAofBase: boolean;
+  readonly libraries: readonly LoadedLibrary[];
   /** The ordinals of the keys that cannot be stored, in ascending order and counted from 1. */
   readonly unsupported: readonly number[];
 }
@@ -47,14 +57,37 @@ export interface Survey {
 /** @throws NokvError NOKV_CORRUPTION, NOKV_FORMAT */
 export async function surveyRdb(source: RdbSource, options: SurveyOptions): Promise<Survey> {
   const unsupported: number[] = [];
-  const version = await readPass(source, options, (record, start, position) => {
-    if (record.type === 'extra') options.onExtra(record.what);
-    const problem = problemOf(record, options.isForCluster);
-    if (problem === undefined || start === undefined || unsupported.at(-1) === position) return;
-    unsupported.push(position);
-    options.onUnsupported(start, problem);
-  });
-  return { version, unsupported };
+  const libraries: LoadedLibrary[] = [];
+  const loader = new ImportLoader();
+  const { version, offset, isAofBase } = await readPass(
+    source,
+    options,
+    (record, start, position) => {
+      if (record.type === 'extra') options.onExtra(`${record.what}: modules are not supported`);
+      if (record.type === 'library') libraries.push(...loadLibrary(loader, record.text, options));
+      const problem = problemOf(record, options.isForCluster);
+      if (problem === undefined || start === undefined || unsupported.at(-1) === position) return;
+      unsupported.push(position);
+      options.onUnsupported(start, problem);
+    },
+  );
+  return { version, bytes: offset, isAofBase, libraries, unsupported };
+}
+
+/** Returns the library, or nothing if it does not load. */
+function loadLibrary(
+  loader: ImportLoader,
+  text: Buffer,
+  { onExtra }: SurveyOptions,
+): LoadedLibrary[] {
+  try {
+    return [loader.load(parseLibrary(Buffer.from(text), loader.sha1))];
+  } catch (error) {
+    if (!(error instanceof RedisError)) throw error;
+    const name = /name=["']?(\w+)/i.exec(text.toString('latin1', 0, 200))?.[1];
+    onExtra(`the function library ${name ?? 'without a name'}: ${reasonOf(error)}`);
+    return [];
+  }
 }
 
 function problemOf(record: RdbRecord, isForCluster: boolean): string | undefined {
@@ -67,6 +100,7 @@ function problemOf(record: RdbRecord, isForCluster: boolean): string | undefined
         ? `a name of ${record.key.length} bytes`
         : undefined;
     case 'extra':
+    case 'library':
     case 'end':
       return undefined;
     default: {
@@ -77,13 +111,14 @@ function problemOf(record: RdbRecord, isForCluster: boolean): string | undefined
   }
 }
 
-/** Writes all keys except those that the survey has found unsupported. @throws the errors of the backend */
+/** Writes the libraries, and all keys except those that the survey has found unsupported. @throws the errors of the backend */
 export async function writeRdb(
   backend: Backend,
   source: RdbSource,
-  { unsupported }: Survey,
+  { unsupported, libraries }: Survey,
   options: PassOptions & { readonly keepsExisting: boolean },
-): Promise<OutcomeCounts> {
+): Promise<OutcomeCounts & { readonly libraries: number }> {
+  const stored = await storeLibraries(backend, libraries, options.keepsExisting);
   const writer = new KeyWriter(backend, options.keepsExisting);
   let skipped = 0;
   try {
@@ -93,7 +128,7 @@ export async function writeRdb(
       else if (record.type === 'end') writer.end();
       else if (record.type === 'unsupported')
         throw new RdbError('the file changed during the import');
-      else if (record.type !== 'extra') writer.add(record);
+      else if (record.type !== 'extra' && record.type !== 'library') writer.add(record);
       return writer.isFull ? writer.write() : undefined;
     });
     await writer.finish();
@@ -102,16 +137,16 @@ export async function writeRdb(
     await writer.abandon().catch(() => undefined);
     throw error;
   }
-  return writer.counts;
+  return { ...writer.counts, libraries: stored };
 }
 
-/** Calls `visit` with each record, the key to which it belongs, and that key's ordinal. Returns the RDB version of the file. */
+/** Calls `visit` with each record, the key to which it belongs, and that key's ordinal. Returns the finished reader. */
 async function readPass(
   source: RdbSource,
-  { onlyDb, signal, onProgress }: PassOptions,
+  { onlyDb, mayHaveTail = false, signal, onProgress }: PassOptions,
   visit: (record: RdbRecord, start: KeyStart | undefined, position: number) => Promise<void> | void,
-): Promise<number> {
-  const reader = new RdbFileReader();
+): Promise<RdbFileReader> {
+  const reader = new RdbFileReader(mayHaveTail);
   let start: KeyStart | undefined;
   let position = 0;
   try {
@@ -119,7 +154,8 @@ async function readPass(
       signal.throwIfAborted();
       for (const record of reader.read(chunk)) {
         if (record.type === 'key') start = record;
-        if (onlyDb !== undefined && start?.db !== onlyDb && record.type !== 'extra') continue;
+        const isOfKey = record.type !== 'extra' && record.type !== 'library';
+        if (onlyDb !== undefined && start?.db !== onlyDb && isOfKey) continue;
         if (record.type === 'key') position++;
         const writing = visit(record, start, position);
         if (writing === undefined) continue;
@@ -128,12 +164,13 @@ async function readPass(
         signal.throwIfAborted();
       }
       onProgress(reader.offset, position);
+      if (mayHaveTail && reader.isDone) break;
     }
     reader.end();
   } catch (error) {
     throw error instanceof RdbError ? unreadable(source.name, reader.offset, error) : error;
   }
-  return reader.version;
+  return reader;
 }
 
 function unreadable(name: string, offset: number, { message, isUnknown }: RdbError): NokvError {
@@ -142,7 +179,7 @@ function unreadable(name: string, offset: number, { message, isUnknown }: RdbErr
     `Cannot import ${name}: ${message}`,
     {
       hint: isUnknown
-        ? 'Give an uncompressed RDB file of Redis up to 8.8 or Valkey up to 9.1, with the types that Redis 7.0 has'
+        ? 'Give an uncompressed RDB file of Redis up to 8.8 or Valkey up to 9.1, with the types that Redis 7.0 has; or an AOF directory, or a file named *.aof'
         : 'Copy the file again, or make a new one with "redis-cli --rdb FILE"',
       details: { offset },
     },

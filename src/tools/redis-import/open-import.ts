@@ -9,8 +9,10 @@ import {
   optionsOf,
   type RedisStore,
 } from '../../node/redis/redis-store.js';
+import { type AofFiles, findAofFiles } from './aof-files.js';
 import { type Download, download, type DownloadOptions } from './download.js';
 import type { RedisUrl } from './redis-url.js';
+import { type AofSource, type Replayed, replayAof, type ReplayOptions } from './replay-aof.js';
 
 export interface TargetFlags extends RowPlace {
   readonly options: string | undefined;
@@ -40,6 +42,20 @@ export async function openTarget(flags: TargetFlags): Promise<RedisStore> {
   });
 }
 
+/** Returns the files of an append-only file, or undefined if `path` is something else. @throws as `findAofFiles` */
+export function aofFilesOf(path: string): AofFiles | undefined {
+  return findAofFiles(createNodeEnv().fs, path);
+}
+
+/** Calls `replayAof` on this machine. */
+export function replayFiles<T>(
+  files: readonly AofSource[],
+  options: ReplayOptions,
+  use: (replayed: Replayed) => Promise<T>,
+): Promise<T> {
+  return replayAof(createNodeEnv({ logLevel: 'error' }), files, options, use);
+}
+
 /** Calls `download` with the TLS files and the password from the flags. A password in the URL takes precedence. */
 export function downloadFrom<T>(
   url: RedisUrl,
@@ -54,7 +70,7 @@ export function downloadFrom<T>(
   );
   if ((cert === undefined) !== (key === undefined) || (!url.hasTls && (ca ?? cert) !== undefined)) {
     throw new NokvError('NOKV_INVALID', 'Cannot connect to the source with these TLS flags', {
-      hint: 'Use a rediss:// URL, and give --source-tls-cert and --source-tls-key together',
+      hint: 'Use a rediss:// or valkeys:// URL, and give --source-tls-cert and --source-tls-key together',
     });
   }
   const password = url.password ?? flags['source-password'];

@@ -1,4 +1,4 @@
-/** The address of a Redis server: redis://[[user]:password@]host[:port][/database], or rediss:// for TLS. */
+/** The address of a Redis server: redis://[[user]:password@]host[:port][/database], or rediss:// for TLS. Valkey's schemes mean the same. */
 import { NokvError } from '../../base/errors.js';
 
 const DEFAULT_PORT = 6379;
@@ -22,13 +22,14 @@ export interface RedisUrl {
 export function parseRedisUrl(text: string): RedisUrl | undefined {
   if (!/^[a-z][a-z+]+:\/\//i.test(text)) return undefined;
   const url = URL.canParse(text) ? new URL(text) : undefined;
-  if (url === undefined || url.hostname === '' || !/^rediss?:$/.test(url.protocol)) throw badUrl();
+  if (url === undefined || url.hostname === '' || !/^(redis|valkey)s?:$/.test(url.protocol))
+    throw badUrl();
   if (!/^(\/\d{0,9})?$/.test(url.pathname + url.search + url.hash)) throw badUrl();
   return {
     name: `${url.protocol}//${url.host}`,
     host: url.hostname.replace(/^\[(.*)\]$/, '$1'),
     port: url.port === '' ? DEFAULT_PORT : Number(url.port),
-    hasTls: url.protocol === 'rediss:',
+    hasTls: /^(redis|valkey)s:$/.test(url.protocol),
     user: decoded(url.username),
     password: decoded(url.password),
     db: url.pathname.length > 1 ? Number(url.pathname.slice(1)) : undefined,
@@ -45,6 +46,6 @@ function decoded(part: string): string | undefined {
 
 function badUrl(): NokvError {
   return new NokvError('NOKV_INVALID', 'Cannot read the URL of the source', {
-    hint: 'Write redis://[USER@]HOST[:PORT][/DATABASE], or rediss:// for TLS. Give the password by NOKV_SOURCE_PASSWORD',
+    hint: 'Write redis://[USER@]HOST[:PORT][/DATABASE], or rediss:// for TLS; valkey:// and valkeys:// work too. Give the password by NOKV_SOURCE_PASSWORD',
   });
 }

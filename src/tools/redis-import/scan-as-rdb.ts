@@ -1,6 +1,6 @@
 /**
- * Reads a server with SCAN, DUMP and PTTL, and produces its keys as an RDB stream. A key may appear twice, as SCAN allows. The
- * checksum of each DUMP payload is verified here, and the stream itself has no checksum.
+ * Reads a server with SCAN, DUMP and PTTL, and produces its keys and function libraries as an RDB stream. A key may appear twice,
+ * as SCAN allows. The checksum of each DUMP payload is verified here, and the stream itself has no checksum.
  */
 import type { Clock } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
@@ -53,12 +53,36 @@ export async function* scanAsRdb(
     }
   }
   output ??= beginFile(VERSION_WRITTEN);
-  output.u8(OPCODE.end);
-  output.int64(0);
-  yield output.written;
+  output.raw(await dumpLibraries(redis, onNote));
+  yield endFile(output);
 }
 
-function beginFile(version: number): RdbOutput {
+/** Returns the records of all function libraries. */
+async function dumpLibraries(
+  redis: RedisConnection,
+  onNote: (text: string) => void,
+): Promise<Uint8Array> {
+  const dump = await redis.call(['FUNCTION', 'DUMP']);
+  if (dump instanceof RedisError) {
+    // A server before Redis 7 has no functions, and neither has an older NoKV.
+    if (!/^ERR (unknown command|FUNCTION is not supported)/.test(dump.text))
+      onNote(`function libraries are not read (${dump.text})`);
+    return new Uint8Array(0);
+  }
+  const payload = isBulk(dump) ? openPayload(dump) : undefined;
+  if (payload === undefined)
+    throw redis.refusal('FUNCTION DUMP gives a wrong checksum', 'Import an RDB file');
+  return payload.body;
+}
+
+/** Ends a stream without a checksum, and returns its last bytes. */
+export function endFile(output: RdbOutput): Buffer {
+  output.u8(OPCODE.end);
+  output.int64(0);
+  return output.written;
+}
+
+export function beginFile(version: number): RdbOutput {
   const output = new RdbOutput();
   output.raw(Buffer.from(`REDIS${String(Math.max(version, CHECKSUM_VERSION)).padStart(4, '0')}`));
   return output;

@@ -83,9 +83,10 @@ describe('an import', () => {
     const { backend } = await serve();
     expect(await importFile(backend, SMALL, { chunkBytes: 1 })).toEqual({
       ...{ added: 3, replaced: 0, kept: 0, expired: 1 },
+      libraries: 0,
       leftOut: [
-        'the function library jobs',
-        'the state of the module type ReJSON-RL',
+        'the function library jobs: Invalid library metadata',
+        'the state of the module type ReJSON-RL: modules are not supported',
         'json: a value of the module type ReJSON-RL',
         'c: a database above 15',
       ],
@@ -108,6 +109,22 @@ describe('an import', () => {
     expect(await contentsOf(ask)).toEqual({ a: 'set -1 ["old"]', ttl: 'hash -1 ["a","b"]' });
     expect(await importFile(backend, SMALL)).toMatchObject({ added: 1, replaced: 2 });
     expect(await contentsOf(ask)).toEqual({ a: 'string -1 "new"', ttl: 'hash -1 ["a","b"]' });
+  });
+
+  it('keeps or replaces libraries that exist, and writes nothing if a function name is taken', async () => {
+    const { backend } = await serve();
+    const fileWith = (name: string, ...more: Buffer[]): Buffer => {
+      const code = `#!lua name=${name}\nredis.register_function('f',function()end)`;
+      return fileOf(Buffer.of(0xf5, code.length), Buffer.from(code), ...more);
+    };
+    for (const keepsExisting of [false, false, true]) {
+      const { libraries } = await importFile(backend, fileWith('a'), { keepsExisting, onlyDb: 1 });
+      expect(libraries).toBe(keepsExisting ? 0 : 1);
+    }
+    await expect(importFile(backend, fileWith('b', bytesOf("00 01'k' 01'v'")))).rejects.toThrow(
+      'Function f already exists',
+    );
+    expect(await askBackend(backend)('DBSIZE')).toBe(0);
   });
 
   it('writes nothing of a file that is cut, altered or followed by more', async () => {

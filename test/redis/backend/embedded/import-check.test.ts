@@ -6,6 +6,7 @@ import { DbRows } from '../../../../src/tools/transfer/db-rows.js';
 import { importLines } from '../../../../src/tools/transfer/import.js';
 import { encodeRow } from '../../../../src/tools/transfer/row-line.js';
 import { run } from '../../keyspace/keyspace-fixture.js';
+import { ScriptFixture } from '../../scripting/script-fixture.js';
 import { serve, serveAgain } from './backend-fixture.js';
 
 function importInto(db: Db, lines: readonly string[]): Promise<unknown> {
@@ -31,4 +32,17 @@ it('an export goes into another database, and not over the collections that it c
   await importInto(second.db, lines);
   const { backend } = await serveAgain(second);
   expect(await run(backend, 0, 'SMISMEMBER', 's', 'm199', 'later')).toBe('array 1 0');
+});
+
+it('an export keeps function libraries, and does not replace other ones', async () => {
+  const [first, second, third] = [await serve(), await serve(), await serve()];
+  for (const [i, { env, backend }] of [first, second].entries()) {
+    const code = `#!lua name=l${i}\nredis.register_function('f', function() return ${i} end)`;
+    await new ScriptFixture(env, backend).ask('FUNCTION', 'LOAD', code);
+  }
+  const lines = Array.from(second.db.scan(), encodeRow);
+  await expect(importInto(first.db, lines)).rejects.toThrow('other libraries');
+  for (let i = 0; i < 2; i++) await importInto(third.db, lines);
+  const { env, backend } = await serveAgain(third);
+  expect(await new ScriptFixture(env, backend).ask('FCALL', 'f', '0')).toBe('1');
 });

@@ -1,0 +1,81 @@
+/**
+ * Finds the files of an append-only file (AOF). Since Redis 7 it is a directory, whose manifest has one line for each file:
+ *
+ *   file appendonly.aof.2.base.rdb seq 2 type b       the base: a snapshot, or commands
+ *   file appendonly.aof.2.incr.aof seq 2 type i       the commands after it, in one or more files
+ *
+ * Type `h` marks a file that a rewrite has replaced. Older servers write a single file.
+ */
+import { dirname } from 'node:path';
+import type { Fs } from '../../base/env.js';
+import { NokvError } from '../../base/errors.js';
+import { readInputFile } from '../../env/input-file.js';
+import { splitInline } from '../../redis/protocol/inline-split.js';
+
+export interface AofFiles {
+  /** In the order in which they were written. */
+  readonly paths: readonly string[];
+  /** True if a manifest has listed them, so that none is missing. */
+  readonly hasManifest: boolean;
+}
+
+/** True if Redis gives such a name to the base file of a directory. */
+export function isBaseName(path: string): boolean {
+  return /\.\d+\.base\.(rdb|aof)$/.test(path);
+}
+
+/** Returns undefined if `path` is not a directory, a manifest or a `.aof` file. @throws NokvError; IoError */
+export function findAofFiles(fs: Fs, path: string): AofFiles | undefined {
+  const found = fs.stat(path);
+  if (found?.isDirectory === true) return readManifest(fs, manifestIn(fs, path));
+  if (found?.isFile !== true) return undefined;
+  if (path.endsWith('.manifest')) return readManifest(fs, path);
+  if (/\.\d+\.incr\.aof$/.test(path)) {
+    throw new NokvError('NOKV_INVALID', `Cannot import ${path}: it has only the latest writes`, {
+      hint: 'Give the directory that holds this file',
+    });
+  }
+  return path.endsWith('.aof') ? { paths: [path], hasManifest: false } : undefined;
+}
+
+function manifestIn(fs: Fs, directory: string): string {
+  const names = fs.list(directory).filter((name) => /^(?!temp-).*\.manifest$/.test(name));
+  if (names.length === 1) return fs.join(directory, names[0] as string);
+  const isEmpty = names.length === 0;
+  throw new NokvError(
+    'NOKV_INVALID',
+    `Cannot import ${directory}: it is a directory with ${isEmpty ? 'no AOF manifest' : 'several AOF manifests'}`,
+    {
+      hint: isEmpty
+        ? 'Give an RDB file, or the directory that the Redis setting appenddirname names (appendonlydir by default)'
+        : 'Give the path of one .manifest file',
+    },
+  );
+}
+
+function readManifest(fs: Fs, path: string): AofFiles {
+  const names: Record<string, string[]> = { b: [], i: [], h: [] };
+  for (const line of Buffer.from(readInputFile(fs, path)).toString().split('\n')) {
+    if (line.trim() === '' || line.startsWith('#')) continue;
+    const words = splitInline(Buffer.from(line))?.map(String) ?? [];
+    const field = (name: string): string =>
+      words.find((_, i) => i % 2 === 1 && words[i - 1] === name) ?? '';
+    const [name, type] = [field('file'), field('type')];
+    if (!/^[^/\\]+$/.test(name) || !/^[bih]$/.test(type))
+      throw badManifest(path, 'a line is invalid');
+    names[type]?.push(name);
+  }
+  const { b: bases = [], i: increments = [] } = names;
+  if (bases.length > 1) throw badManifest(path, 'it names several base files');
+  if (bases.length + increments.length === 0) throw badManifest(path, 'it names no file');
+  const paths = [...bases, ...increments].map((name) => fs.join(dirname(path), name));
+  const missing = paths.find((one) => fs.stat(one)?.isFile !== true);
+  if (missing !== undefined) throw badManifest(path, `the file ${missing} is missing`);
+  return { paths, hasManifest: true };
+}
+
+function badManifest(path: string, problem: string): NokvError {
+  return new NokvError('NOKV_CORRUPTION', `Cannot import ${path}: ${problem}`, {
+    hint: 'Copy the whole directory again, while Redis is not rewriting it',
+  });
+}
