@@ -6,7 +6,8 @@ import { exchange, RedisProcess } from './redis-process.js';
 
 const { home, run } = shellHome();
 const FLAGS = ['--backup-to', join(home, 'backups'), '--metrics-addr', '127.0.0.1:0'];
-const READ = 'DBSIZE\r\nGET ""\r\nHGET h f\r\nPEXPIRETIME a\r\n';
+const READ = 'DBSIZE\r\nGET ""\r\nHGET h f\r\nPEXPIRETIME a\r\nFCALL f 0\r\n';
+const LOAD = `FUNCTION LOAD "#!lua name=l\\nredis.register_function('f', function() return 7 end)"`;
 
 async function checkpointOf({ ready }: RedisProcess): Promise<number> {
   const response = await fetch(`${ready.metrics}/debug/vars`);
@@ -27,7 +28,7 @@ it('restores the time before a FLUSHALL, and the end of the log after a kill and
   const many = Array.from({ length: 1100 }, (_, i) => `k${i} v`).join(' ');
   await exchange(
     first.port,
-    `SET "" e\r\nHSET h f 1\r\nSET a 1 PXAT 9000000000000\r\nMSET ${many}\r\n`,
+    `SET "" e\r\nHSET h f 1\r\nSET a 1 PXAT 9000000000000\r\nMSET ${many}\r\n${LOAD}\r\n`,
   );
   const beforeMs = Date.now();
   await expect.poll(() => checkpointOf(first), { timeout: 30_000 }).toBeGreaterThan(beforeMs);
@@ -42,9 +43,9 @@ it('restores the time before a FLUSHALL, and the end of the log after a kill and
   second.signal('SIGTERM');
   expect((await second.ended()).status).toBe(0);
   expect(await servedAt(beforeMs, 'before')).toBe(
-    ':1103\r\n$1\r\ne\r\n$1\r\n1\r\n:9000000000000\r\n',
+    ':1103\r\n$1\r\ne\r\n$1\r\n1\r\n:9000000000000\r\n:7\r\n',
   );
-  expect(await servedAt('latest', 'latest')).toBe(':1\r\n$-1\r\n$1\r\n2\r\n:-2\r\n');
+  expect(await servedAt('latest', 'latest')).toBe(':1\r\n$-1\r\n$1\r\n2\r\n:-2\r\n:7\r\n');
   expect((await run('ls backups/*.backup')).stdout).toBe('backups/000001.backup\n');
 });
 

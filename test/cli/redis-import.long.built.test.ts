@@ -91,7 +91,7 @@ describe('nokv redis import', () => {
   it.runIf(hasRedis()).each(['yes', 'no'])(
     'replays the AOF directory of Redis with aof-use-rdb-preamble %s, and warns of a lone base file',
     async (preamble) => {
-      const server = await RealRedis.start();
+      const server = await RealRedis.start('--enable-debug-command', 'yes');
       onTestFinished(() => server.stop());
       const redis = askRedis(server);
       await redis('FUNCTION', 'LOAD', LIBRARY);
@@ -107,10 +107,13 @@ describe('nokv redis import', () => {
       const whole = nokv(['redis', 'import', directory, '-w', workdir, '--json']);
       expect(JSON.parse(whole.stdout)).toMatchObject({ data: { method: 'aof', libraries: 1 } });
       expect(whole.stderr).not.toContain('warning');
-      // The log does not say when a consumer was last seen.
-      const timeless = (contents: object) =>
-        JSON.stringify(contents).replaceAll(/(seen|active)-time\\",-?\d+/g, '');
-      expect(timeless(await contentsIn(workdir, 0))).toBe(timeless(await contentsOf(redis)));
+      // The log has neither the read counter of a group nor the times of its consumers, so Redis' own replay is the reference.
+      await redis('DEBUG', 'LOADAOF');
+      const timeless = (contents: Record<string, string>) =>
+        Object.entries(contents)
+          .map(([key, text]) => `${key} ${text.replaceAll(/(seen|active)-time",-?\d+/g, '')}`)
+          .sort();
+      expect(timeless(await contentsIn(workdir, 0))).toEqual(timeless(await contentsOf(redis)));
       const imported = await RedisProcess.start(workdir);
       expect(await exchange(imported.port, 'FCALL answer 0\r\n')).toContain(':42');
 

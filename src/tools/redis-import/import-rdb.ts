@@ -179,7 +179,8 @@ function unreadable(name: string, offset: number, { message, isUnknown }: RdbErr
     `Cannot import ${name}: ${message}`,
     {
       hint: isUnknown
-        ? 'Give an uncompressed RDB file of Redis up to 8.8 or Valkey up to 9.1, with the types that Redis 7.0 has; or an AOF directory, or a file named *.aof'
+        ? 'Give an uncompressed RDB file of Redis up to 8.8 or Valkey up to 9.1, with the types that Redis 7.4 has. ' +
+          'For an append-only file, give its directory, or a file named *.aof'
         : 'Copy the file again, or make a new one with "redis-cli --rdb FILE"',
       details: { offset },
     },

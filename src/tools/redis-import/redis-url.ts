@@ -1,4 +1,4 @@
-/** The address of a Redis server: redis://[[user]:password@]host[:port][/database], or rediss:// for TLS. Valkey's schemes mean the same. */
+/** The address of a Redis server: redis://[[user]:password@]host[:port][/database], or rediss:// for TLS. Valkey's schemes work too. */
 import { NokvError } from '../../base/errors.js';
 
 const DEFAULT_PORT = 6379;
@@ -46,6 +46,8 @@ function decoded(part: string): string | undefined {
 
 function badUrl(): NokvError {
   return new NokvError('NOKV_INVALID', 'Cannot read the URL of the source', {
-    hint: 'Write redis://[USER@]HOST[:PORT][/DATABASE], or rediss:// for TLS; valkey:// and valkeys:// work too. Give the password by NOKV_SOURCE_PASSWORD',
+    hint:
+      'Write redis://[USER@]HOST[:PORT][/DATABASE], or rediss:// for TLS; valkey:// and valkeys:// work too. ' +
+      'Give the password by NOKV_SOURCE_PASSWORD',
   });
 }

@@ -30,11 +30,13 @@ export class RedisProcess {
     this.#client = client;
   }
 
-  static async start(): Promise<RedisProcess> {
+  static async start(...more: string[]): Promise<RedisProcess> {
     const directory = mkdtempSync(join(tmpdir(), 'nokv-redis-'));
     const path = join(directory, 'redis.sock');
     const settings = ['--port', '0', '--unixsocket', path, '--save', '', '--dir', directory];
-    const child = spawn(REDIS_SERVER, settings, { stdio: ['ignore', 'pipe', 'inherit'] });
+    const child = spawn(REDIS_SERVER, [...settings, ...more], {
+      stdio: ['ignore', 'pipe', 'inherit'],
+    });
     for await (const line of child.stdout as AsyncIterable<Buffer>) {
       if (line.toString().includes('Ready to accept connections')) break;
     }

@@ -36,7 +36,11 @@ export function readAheadStart(keyspace: Keyspace, start: number, end: number): 
 }
 
 /** `open` is called after the cursor is parsed, because Redis reports a bad cursor before a wrong type. */
-export function scanTable(keyspace: Keyspace, args: readonly Buffer[], open: () => MemberTable): Reply {
+export function scanTable(
+  keyspace: Keyspace,
+  args: readonly Buffer[],
+  open: () => MemberTable,
+): Reply {
   const cursor = cursorNumber(arg(args, 2));
   const table = open();
   if (table.size === 0) return ['0', []];

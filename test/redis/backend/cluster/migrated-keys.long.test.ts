@@ -7,6 +7,12 @@ import { ALL_KEYS, type Backend } from '../../../../src/redis/backend.js';
 import { openEmbeddedBackend } from '../../../../src/redis/backend/embedded/embedded-backend.js';
 import { initWorkdir } from '../../../../src/migrate/migrate-workdir.js';
 import { answerLines, runCommand } from '../../commands/command-runner.js';
+import { parseLibrary } from '../../../../src/redis/scripting/functions/library.js';
+import {
+  ImportLoader,
+  storeLibraries,
+} from '../../../../src/tools/redis-import/import-libraries.js';
+import { ScriptFixture } from '../../scripting/script-fixture.js';
 import { OneNodeCluster } from './cluster-fixture.js';
 
 const newEnv = () => createNodeEnv({ log: SILENT_LOG });
@@ -29,6 +35,9 @@ const cluster = OneNodeCluster.forTests(async (workdir) => {
   ]) {
     await run(backend, line);
   }
+  const loader = new ImportLoader();
+  const code = Buffer.from("#!lua name=l\nredis.register_function('f', function() return 7 end)");
+  await storeLibraries(backend, [loader.load(parseLibrary(code, loader.sha1))], false);
   await backend.close();
   await db.close();
   await initWorkdir(newEnv, workdir, { clusterId: 'test', storeId: 1, regionId: 1, peerId: 101 });
@@ -46,4 +55,9 @@ it('keys, values and times are those of before, and can be written on', async ()
   expect(await run(backend, 'APPEND "" !')).toBe('6');
   expect(await run(backend, 'SETNX c 4')).toBe('1');
   expect(await run(backend, 'MGET a "" c')).toBe('array   "2"   "empty!"   "4"');
+});
+
+it('function libraries are those of before', async () => {
+  const { backend } = await cluster.reach();
+  expect(await new ScriptFixture(newEnv(), backend).ask('FCALL', 'f', '0')).toBe('7');
 });
