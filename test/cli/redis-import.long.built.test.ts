@@ -98,7 +98,9 @@ describe('nokv redis import', () => {
       await redis('MSET', 'early', 1, 'counter', 1);
       await redis('CONFIG', 'SET', 'aof-use-rdb-preamble', preamble, 'appendfsync', 'always');
       await redis('CONFIG', 'SET', 'appendonly', 'yes');
-      while (!String(await redis('INFO', 'persistence')).includes('aof_rewrite_in_progress:0'));
+      while (
+        !((await redis('INFO', 'persistence')) as Buffer).includes('aof_rewrite_in_progress:0')
+      );
       await fillSample(redis, 40);
       await redis('EVAL', "redis.call('incr', 'counter') redis.call('spop', 'set:large')", 0);
       const [, home] = (await redis('CONFIG', 'GET', 'dir')) as Buffer[];

@@ -6,7 +6,6 @@
  *
  * Type `h` marks a file that a rewrite has replaced. Older servers write a single file.
  */
-import { dirname } from 'node:path';
 import type { Fs } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { readInputFile } from '../../env/input-file.js';
@@ -68,7 +67,7 @@ function readManifest(fs: Fs, path: string): AofFiles {
   const { b: bases = [], i: increments = [] } = names;
   if (bases.length > 1) throw badManifest(path, 'it names several base files');
   if (bases.length + increments.length === 0) throw badManifest(path, 'it names no file');
-  const paths = [...bases, ...increments].map((name) => fs.join(dirname(path), name));
+  const paths = [...bases, ...increments].map((name) => fs.join(path, '..', name));
   const missing = paths.find((one) => fs.stat(one)?.isFile !== true);
   if (missing !== undefined) throw badManifest(path, `the file ${missing} is missing`);
   return { paths, hasManifest: true };

@@ -96,6 +96,20 @@ describe('a library in a database', () => {
     expect(await f.client.ask('FCALL count 0')).toBe('1');
   });
 
+  it('is refused above maxmemory, like a call that may write', async () => {
+    const f = await ScriptFixture.embedded();
+    await f.ask('FUNCTION', 'LOAD', BUMP);
+    f.peers.gateway.config.cache.bytesMax = 2 ** 30;
+    f.peers.gateway.config.onChange();
+    // The fixture's clock never ends a sleep, so the gateway cannot measure its data.
+    Object.defineProperties(f.peers.gateway.sizeLimit, {
+      isFull: { value: true },
+      isBehind: { value: false },
+    });
+    expect(await f.ask('FUNCTION', 'LOAD', COUNTER)).toMatch(/^OOM /);
+    expect(await f.client.ask('FCALL bump 1 a 1', 'FUNCTION FLUSH')).toMatch(/^OOM .*, OK$/);
+  });
+
   it('may use the name that Valkey gives the API', async () => {
     const f = await ScriptFixture.embedded();
     await f.ask('FUNCTION', 'LOAD', BUMP.replaceAll('redis.', 'server.'));

@@ -1,6 +1,7 @@
 /** FCALL, FCALL_RO and FUNCTION. See docs/guides/redis-scripts.md. */
+import { OUT_OF_MEMORY } from '../../cache/admission.js';
 import type { DataCommand, KeyCommand } from '../../command.js';
-import { subcommand } from '../../commands/arguments.js';
+import { subcommand, word } from '../../commands/arguments.js';
 import { keyCommand, NO_KEYS } from '../../commands/command-specs.js';
 import { arg, parseInteger } from '../../commands/data-arguments.js';
 import { numKeysAt } from '../../key-positions.js';
@@ -55,8 +56,12 @@ function findCall(keyspace: Keyspace, args: readonly Buffer[]): FunctionCall {
   };
 }
 
-const manage: Run = (scripts, keyspace, args) =>
-  subcommand('function', FUNCTION_SUBCOMMANDS, args)(scripts, keyspace, args);
+const manage: Run = (scripts, keyspace, args) => {
+  const run = subcommand('function', FUNCTION_SUBCOMMANDS, args);
+  const addsData = ['LOAD', 'RESTORE'].includes(word(args[1]));
+  if (addsData && scripts.engine.server.sizeLimit?.isFull === true) return OUT_OF_MEMORY;
+  return run(scripts, keyspace, args);
+};
 
 /** Without `scripts` the commands are listed, and refuse to run. */
 export function functionCommands(scripts: Scripts | undefined): DataCommand[] {
