@@ -29,6 +29,9 @@ export function hasLoss(part: FilePart, start: number, end: number): boolean {
     if (isZero(bytes, from, blockEnd)) return true;
     from = blockEnd;
   }
+  // The disk may have kept the block as it was after a short write. No other record begins behind the range then.
+  const lastEnd = Math.min(end + BLOCK_BYTES - 1 - ((origin + end - 1) % BLOCK_BYTES), limit);
+  if (lastEnd - end >= TAIL_BYTES && isZero(bytes, end - 1, lastEnd)) return true;
   // The last block may have been written in part.
   return isEnd && isZero(bytes, Math.max(start, Math.min(end - 1, limit - TAIL_BYTES)), limit);
 }
