@@ -21,7 +21,11 @@ describe('a membership drill', { timeout: 120_000 }, () => {
       return Promise.resolve(undefined);
     });
     try {
-      await expect(drill(1)).rejects.toMatchObject({ promise: 'safe-changes' });
+      // Every sixth seed has the mistaken removal, and some of them make it before the leader has replaced the lost replica.
+      const search = async (): Promise<void> => {
+        for (let seed = 1; seed < 120; seed += 6) await drill(seed);
+      };
+      await expect(search()).rejects.toMatchObject({ promise: 'safe-changes' });
     } finally {
       undo();
     }

@@ -204,6 +204,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "a waiter is answered with another entry's result",
     faults: ['cut', 'freeze'],
+    seed: 80,
     plant: () =>
       patch(
         Proposals.prototype,
