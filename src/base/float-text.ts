@@ -27,7 +27,7 @@ export function formatShortest(value: number): string {
   if (!Number.isFinite(value) || value === 0) return formatG(value, 1);
   if (Number.isSafeInteger(value)) return String(value);
   if (value < 0) return `-${formatShortest(-value)}`;
-  if (Number.isInteger(value) && value <= 2 ** 62) return String(BigInt(value));
+  if (Number.isInteger(value) && value <= 2 ** 62) return value.toFixed(0);
   const [mantissa = '', power = ''] = value.toExponential().split('e');
   const digits = mantissa.replace('.', '');
   const exponent = Number(power);
