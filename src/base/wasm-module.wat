@@ -148,8 +148,7 @@
   ;; does not fit into $room bytes. It may give up a few bytes early.
   ;;
   ;; $table is the address of 8,192 u16 slots. A slot holds the low 16 bits of the last position with its hash, so a candidate is never
-  ;; more than 65,535 bytes away. The table is cleared first, so that the output depends only on the input. One byte after the
-  ;; source may be loaded, so the source must not end where the memory does.
+  ;; more than 65,535 bytes away. The table is cleared first, so that the output depends only on the input.
   (func (export "compress") (param $source i32) (param $length i32) (param $target i32) (param $room i32) (param $table i32) (result i32)
     (local $at i32)        ;; The next input byte.
     (local $anchor i32)    ;; The first input byte that is not encoded yet.
@@ -162,6 +161,7 @@
     (local $offset i32)    ;; The distance from a match to its earlier occurrence.
     (local $stop i32)      ;; The end of the match.
     (local $difference i64)
+    (local $bytes i64)
     (local $literals i32)
     (local $extra i32)     ;; The length of the match, minus 4.
     (local $token i32)     ;; The address of the sequence's token.
@@ -249,9 +249,11 @@
             (local.set $extra (i32.const 15))))
         (i32.store8 (local.get $token) (i32.or (local.get $word) (local.get $extra)))
 
-        ;; The positions inside the match were skipped. Entering one near its end finds more matches at little cost.
+        ;; The positions inside the match were skipped. Entering one near its end finds more matches at little cost. Only seven
+        ;; bytes may be left from there, so the load begins one byte earlier.
         (local.set $i (i32.sub (local.get $stop) (i32.const 2)))
-        (local.set $slot (i32.wrap_i64 (i64.shr_u (i64.mul (i64.load (local.get $i)) (global.get $HASH_FACTOR)) (i64.const 51))))
+        (local.set $bytes (i64.shr_u (i64.load (i32.sub (local.get $i) (i32.const 1))) (i64.const 8)))
+        (local.set $slot (i32.wrap_i64 (i64.shr_u (i64.mul (local.get $bytes) (global.get $HASH_FACTOR)) (i64.const 51))))
         (i32.store16 (i32.add (local.get $table) (i32.shl (local.get $slot) (i32.const 1))) (i32.sub (local.get $i) (local.get $source)))
         (local.set $at (local.get $stop))
         (local.set $anchor (local.get $stop))

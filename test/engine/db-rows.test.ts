@@ -57,16 +57,17 @@ describe('Db.get with rows cached', () => {
   it('fills memory that is prepared meanwhile, and loses no row to it', async () => {
     const { db, env } = await openSim({ cacheBytes: 40 * 1024 * 1024 });
     const rowOf = (i: number): Uint8Array => new Uint8Array(100_000).fill(i);
-    for (let i = 0; i < 200; i++) await db.put(`k${i}`, rowOf(i));
+    // The rows take less than 16 MiB, so the cache admits each at its first read.
+    for (let i = 0; i < 160; i++) await db.put(`k${i}`, rowOf(i));
     await db.flush();
     for (let round = 0; round < 2; round++) {
-      for (let i = 0; i < 200; i++) {
+      for (let i = 0; i < 160; i++) {
         expect(Buffer.compare(db.get(`k${i}`) as Uint8Array, rowOf(i))).toBe(0);
         if (i % 7 === 0) await env.clock.nextTurn();
       }
     }
     expect(env.memory.prepared).toBeGreaterThan(5);
-    expect(db.stats().cache.rows.hits).toBe(200);
+    expect(db.stats().cache.rows.hits).toBe(160);
     await db.close();
   });
 
