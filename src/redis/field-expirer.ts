@@ -155,7 +155,9 @@ function check(keyspace: Keyspace, row: Uint8Array, max: number): Outcome {
   }
   if (earliestExpiryOf(head) > keyspace.nowMs) {
     if (compareArrays(needed, row) === 0) return 'finished';
+    // This may be the only row of the hash, because an import or an undo dates it by its own clock, which may be ahead.
     view.deleteRow(row);
+    view.putRow(needed, NO_VALUE);
     return 'stale';
   }
   keyspace.db = databaseOf(owner);

@@ -8,6 +8,7 @@ import { ClusterBackend } from '../../src/redis/backend/cluster/cluster-backend.
 import { DATA_COMMANDS } from '../../src/redis/commands/data-commands.js';
 import { GatewayConfig } from '../../src/redis/config.js';
 import { Gateway } from '../../src/redis/gateway.js';
+import { fieldDueKey, idOfRow } from '../../src/redis/keyspace/ownership.js';
 import { FIELD_DUE_ROWS } from '../../src/redis/keyspace/row-keys.js';
 import { MemNet } from '../../src/sim/env/mem-net.js';
 import { SplitWorld } from '../client/split-world.js';
@@ -168,6 +169,22 @@ it('writes the key when a read on a cluster finds an expired field, so that an e
   await ask('HEXPIRE h 1 FIELDS 1 a');
   await stage.pass(1100);
   expect([await ask('HGET h a'), await ask('EXISTS h')]).toEqual(['nil', '0']);
+});
+
+it('deletes a hash whose due row an importer with a fast clock has dated too late', async () => {
+  const stage = await workdir();
+  const { backend, env } = stage;
+  const ask = commandsOf(stage);
+  await ask('HSET h a 1');
+  await ask('HEXPIRE h 3 FIELDS 1 a');
+  const row = (await backend.listRows(FIELD_DUE_ROWS, 1)).keys[0]!;
+  await backend.update([], (view) => {
+    view.deleteRow(row);
+    view.putRow(fieldDueKey(env.clock.nowMs() + 4000, idOfRow(row)), new Uint8Array(0));
+  });
+  await startGateway(stage);
+  await stage.pass(5000);
+  expect(await ask('EXISTS h')).toBe('0');
 });
 
 it('hides an expired field on a full disk', async () => {
