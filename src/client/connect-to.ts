@@ -30,10 +30,17 @@ export type Credentials = Pick<ConnectOptions, 'secret' | 'tls'>;
 
 /** @throws what `connect` throws; IoError for a file that cannot be read */
 export async function connectTo(place: ClusterFlags): Promise<ClusterClient> {
+  return (await connectWithVersion(place)).client;
+}
+
+/** Like `connectTo`. `version` returns the cluster version, as the nodes have last reported it. */
+export async function connectWithVersion(
+  place: ClusterFlags,
+): Promise<{ client: ClusterClient; version: () => number }> {
   // This avoids `connect`, whose module loads the encodings and would slow the start of a command.
   const env = createNodeEnv();
   const { calls, nodes } = await reachCluster(env, place.cluster ?? '', credentialsOf(place));
-  return new ClusterClient(env, calls, nodes);
+  return { client: new ClusterClient(env, calls, nodes), version: () => calls.clusterVersion };
 }
 
 /** Connects, passes the connection to `work`, and closes it. @throws as `connectTo`; the errors of `work` */

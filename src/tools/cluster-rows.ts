@@ -8,6 +8,10 @@ import {
   type PutOptions,
   type ReadOptions,
 } from '../engine/requests.js';
+import {
+  CLUSTER_VERSION_MIN,
+  CLUSTER_VERSION_OF_PROTOCOL_4,
+} from '../rpc/messages/cluster-record.js';
 import { WRITE_BYTES_MAX } from '../rpc/messages/kv.js';
 import type { ImportNotes, RowRange, RowStore, RowWrite, StoredRow } from '../api/row-store.js';
 
@@ -22,16 +26,23 @@ export class ClusterRows implements RowStore {
   readonly notes: ImportNotes;
   readonly #client: ClusterClient;
   readonly #past: AsOf;
+  readonly #version: () => number;
   /** The completion of the last batch. */
   #last: Promise<void>;
 
   /**
    * Takes ownership of `client`. `run` is a random positive number that distinguishes this import from others. `past` selects the
-   * state that reads see.
+   * state that reads see. `version` returns the cluster version.
    */
-  constructor(client: ClusterClient, run: number, past: AsOf = {}) {
+  constructor(
+    client: ClusterClient,
+    run: number,
+    past: AsOf = {},
+    version = (): number => CLUSTER_VERSION_MIN,
+  ) {
     this.#client = client;
     this.#past = past;
+    this.#version = version;
     this.notes = {
       columnFamily: NOTES_FAMILY,
       run,
@@ -43,6 +54,10 @@ export class ClusterRows implements RowStore {
       flush: () => Promise.resolve(),
     };
     this.#last = Promise.resolve();
+  }
+
+  get hasOldFormat(): boolean {
+    return this.#version() < CLUSTER_VERSION_OF_PROTOCOL_4;
   }
 
   get(

@@ -51,13 +51,14 @@ export async function openRowsToWrite(
 
 /** Imports the client lazily, so that commands on a workdir do not load it. */
 async function openCluster(place: RowPlace): Promise<RowStore> {
-  const [{ connectTo }, { ClusterRows }] = await Promise.all([
+  const [{ connectWithVersion }, { ClusterRows }] = await Promise.all([
     import('../client/connect-to.js'),
     import('./cluster-rows.js'),
   ]);
   const run = createNodeEnv().random.u32() + 1;
   const asOf = place['as-of'];
-  return new ClusterRows(await connectTo(place), run, asOf === undefined ? {} : { asOf });
+  const { client, version } = await connectWithVersion(place);
+  return new ClusterRows(client, run, asOf === undefined ? {} : { asOf }, version);
 }
 
 /** Returns the limiter for `--rate-limit`. */

@@ -9,6 +9,7 @@ import {
   SYSTEM_FAMILY,
   type WriteOptions,
 } from '../../engine/requests.js';
+import { FORMAT_REDIS_7_4 } from '../../engine/write/format-gate.js';
 import type { ImportNotes, RowRange, RowStore, RowWrite, StoredRow } from '../../api/row-store.js';
 
 /** A page ends with the row that reaches either limit. */
@@ -34,6 +35,10 @@ export class DbRows implements RowStore {
       },
       flush: () => db.flush(),
     };
+  }
+
+  get hasOldFormat(): boolean {
+    return this.#db.parts.tree.formatVersion < FORMAT_REDIS_7_4;
   }
 
   get(

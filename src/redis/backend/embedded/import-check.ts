@@ -1,19 +1,25 @@
-/** Prevents `nokv import` from mixing the exported rows of a Redis collection, or of the function libraries, with those in the store. */
+/**
+ * Prevents `nokv import` from mixing the exported rows of a Redis collection, or of the function libraries, with those in the store,
+ * and from writing a layout that the store's format does not allow.
+ */
 import { compareArrays } from '../../../base/bytes.js';
 import { NokvError } from '../../../base/errors.js';
+import { NO_EXPIRY } from '../../backend.js';
 import { idOfValue } from '../../keyspace/head.js';
 import { ownerKey } from '../../keyspace/ownership.js';
 import { LIBRARY_ROWS } from '../../keyspace/row-keys.js';
+import { earliestExpiryOf } from '../../types/table/table-body.js';
 import type { RowStore, RowWrite } from '../../../api/row-store.js';
 
 /**
  * @throws (rejects) NokvError NOKV_CONFLICT if one of the writes is the head of a collection that already has rows in the store, or
- * would replace the store's catalog of function libraries
+ * would replace the store's catalog of function libraries; NOKV_REFUSED for a hash with expiring fields if the store has an old format
  */
 export async function refuseKnownCollections(
-  store: Pick<RowStore, 'get'>,
+  store: Pick<RowStore, 'get' | 'hasOldFormat'>,
   operations: readonly RowWrite[],
 ): Promise<void> {
+  if (store.hasOldFormat === true && operations.some(hasExpiringFields)) throw formatTooOld();
   const owners: Promise<unknown>[] = [];
   for (const one of operations) {
     // A head is not valid UTF-8, so it never arrives as a string.
@@ -36,6 +42,23 @@ export async function refuseKnownCollections(
       hint:
         'Import into an empty database. To replace keys here, serve that one and run "nokv redis import". ' +
         'To return keys of a cluster to an earlier state, run "nokv undo"',
+    },
+  );
+}
+
+function hasExpiringFields(one: RowWrite): boolean {
+  return (
+    one.type === 'put' && typeof one.value !== 'string' && earliestExpiryOf(one.value) !== NO_EXPIRY
+  );
+}
+
+/** An older gateway would serve the expired fields of such a hash, and its first write would drop all expiry times. */
+function formatTooOld(): NokvError {
+  return new NokvError(
+    'NOKV_REFUSED',
+    'Cannot import a hash whose fields expire: the target has an older storage format',
+    {
+      hint: 'Run "nokv upgrade" on a workdir, or "nokv cluster upgrade" on a cluster, and import again',
     },
   );
 }

@@ -1,5 +1,5 @@
 import { Readable } from 'node:stream';
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import type { Db } from '../../../../src/engine/db.js';
 import { refuseKnownCollections } from '../../../../src/redis/backend/embedded/import-check.js';
 import { DbRows } from '../../../../src/tools/transfer/db-rows.js';
@@ -45,4 +45,17 @@ it('an export keeps function libraries, and does not replace other ones', async 
   for (let i = 0; i < 2; i++) await importInto(third.db, lines);
   const { env, backend } = await serveAgain(third);
   expect(await new ScriptFixture(env, backend).ask('FCALL', 'f', '0')).toBe('1');
+});
+
+it('a hash with expiring fields is refused until the target has a format that allows it', async () => {
+  const [source, target] = [await serve(), await serve()];
+  await run(source.backend, 0, 'HSET', 'h', 'a', '1');
+  await run(source.backend, 0, 'HEXPIRE', 'h', '100', 'FIELDS', '1', 'a');
+  const lines = Array.from(source.db.scan(), encodeRow);
+  const format = vi.spyOn(target.db.parts.tree, 'formatVersion', 'get').mockReturnValue(4);
+  await expect(importInto(target.db, lines)).rejects.toThrow('older storage format');
+  expect(Array.from(target.db.scan())).toEqual([]);
+  format.mockRestore();
+  await importInto(target.db, lines);
+  expect(await run((await serveAgain(target)).backend, 0, 'HLEN', 'h')).toBe('1');
 });
