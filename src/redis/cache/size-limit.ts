@@ -27,7 +27,7 @@ const STEP_KEYS = 1024;
 const FIRST_WAIT_MS = 1000;
 /** The pause after a failed eviction. */
 const RETRY_MS = 1000;
-/** A gateway of a cluster starts to evict only within this many ticks after a write of its own clients. */
+/** A gateway of a cluster starts to evict only within this many ticks after a write of its own clients, or while one waits. */
 const ACTIVE_TICKS = 50;
 /** After this many rounds without a victim, the size is measured again. */
 const EMPTY_ROUNDS_MAX = 3;
@@ -39,6 +39,8 @@ export interface SizeLimitHost {
   readonly bodies: ClosureRunner;
   readonly counters: GatewayCounters;
   readonly pause: ClientPause;
+  /** Undefined on a workdir. */
+  readonly group: { readonly state: { readonly isCurrent: boolean } } | undefined;
   /** The cached wall time in milliseconds. */
   readonly wallMs: number;
 }
@@ -103,6 +105,7 @@ export class SizeLimit implements MeterListener {
   get isBehind(): boolean {
     if (this.#isStopped || this.#isFailing) return false;
     if (this.isMeasuring) return this.#isStarting;
+    if (!this.#hasCurrentSettings) return false;
     return (
       this.#excessBytes > SLACK_SHARE * this.#bytesMax + this.#backlogBytes && this.#hasEvictable
     );
@@ -198,6 +201,11 @@ export class SizeLimit implements MeterListener {
     return !this.#settings.isVolatile || this.#meter.sample.expiring > 0;
   }
 
+  /** False while this gateway cannot read the cluster's settings. CONFIG SET may have raised the limit that it knows, or ended eviction. */
+  get #hasCurrentSettings(): boolean {
+    return this.#host.group?.state.isCurrent ?? true;
+  }
+
   get #mustEvict(): boolean {
     if (this.#excessBytes <= 0 || this.isMeasuring || this.#isStopped || this.#isFailing)
       return false;
@@ -205,8 +213,9 @@ export class SizeLimit implements MeterListener {
     // CLIENT PAUSE promises that the data does not change.
     return (
       this.#hasEvictable &&
+      this.#hasCurrentSettings &&
       pause.mode === 'none' &&
-      (backend.relay === undefined || this.#activeTicks > 0)
+      (backend.relay === undefined || this.#activeTicks > 0 || this.#waiters.length > 0)
     );
   }
 

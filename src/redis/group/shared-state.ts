@@ -12,6 +12,8 @@ import type { ClusterLink } from './cluster-link.js';
 type Listener = (value: Uint8Array, readMs: number) => void;
 
 export class SharedState {
+  /** True if the last read has succeeded. Otherwise the copies may be missing or arbitrarily old. */
+  isCurrent = false;
   readonly #link: ClusterLink;
   readonly #clock: Clock;
   readonly #listeners = new Map<string, Listener>();
@@ -68,6 +70,7 @@ export class SharedState {
     const readMs = this.#clock.monotonicMs();
     const names = [...this.#listeners.keys()];
     const values = await this.#link.urgentRows.get(names).catch(() => undefined);
+    this.isCurrent = values !== undefined;
     if (values === undefined) return false;
     names.forEach((name, i) => {
       const [before, value] = [this.#values.get(name), values[i]];

@@ -1,0 +1,44 @@
+/** Eviction at the gateways of a simulated cluster. */
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { NokvError } from '../../../src/base/errors.js';
+import { InternalRows } from '../../../src/redis/backend/relay/internal-rows.js';
+import { existing, keys, setAll } from '../cache/cache-fixture.js';
+import { GroupWorld } from './group-world.js';
+
+const FLAGS = { cache: { bytesMax: 10_000, policy: 'allkeys-lru' } } as const;
+
+describe('eviction on a cluster', () => {
+  it('does not follow the flags of a gateway that has not read the shared settings', async () => {
+    const world = new GroupWorld(1, []);
+    await world.start();
+    const first = await world.startGateway(1, FLAGS);
+    expect(await first.ask('CONFIG SET maxmemory 1mb')).toBe('OK');
+    await setAll(first, keys('k', 30));
+    const get = vi
+      .spyOn(InternalRows.prototype, 'get')
+      .mockRejectedValue(new NokvError('NOKV_TIMEOUT', 'Cannot read'));
+    onTestFinished(() => get.mockRestore());
+    const late = await world.startGateway(2, FLAGS);
+    expect(await late.ask('SET a 1')).toBe('OK');
+    await world.world.run(400);
+    get.mockRestore();
+    await world.world.run(1000);
+    expect(await existing(late, keys('k', 30))).toBe(30);
+    expect(await late.ask('CONFIG SET maxmemory 10000')).toBe('OK');
+    await world.world.run(1000);
+    expect(await existing(late, keys('k', 30))).toBeLessThanOrEqual(10);
+  });
+
+  it('resumes for a waiting writer after a long CLIENT PAUSE', async () => {
+    const world = new GroupWorld(1, []);
+    const [unlimited] = await world.startAll(1);
+    const writer = await world.startGateway(2, FLAGS);
+    await world.world.run(500);
+    await setAll(unlimited!, keys('k', 30));
+    await world.world.run(500);
+    writer.send('SET a 1');
+    expect(await world.client(2).ask('CLIENT PAUSE 6000 WRITE')).toBe('OK');
+    await world.world.run(7000);
+    expect(writer.take()).toBe('OK');
+  });
+});
