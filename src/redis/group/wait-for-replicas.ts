@@ -37,7 +37,7 @@ async function poll(
   for (let pauseMs = PAUSE_MS_FIRST; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
     const { replicas, replicasMax } = await count();
     const leftMs = endMs - clock.monotonicMs();
-    const isOver = leftMs <= 0 || client.isEnding;
+    const isOver = leftMs <= 0 || client.isEnding || client.isFinishing;
     if (isOver || replicas >= Math.min(wanted, replicasMax)) return replicas;
     await clock.sleep(Math.min(pauseMs, leftMs));
   }

@@ -77,6 +77,8 @@ export interface Client extends Subscriber, WaitingClient {
   readonly isAuthenticated: boolean;
   /** Its connection is closing: nothing more is pushed to it. */
   readonly isEnding: boolean;
+  /** The client has closed its side or the server is stopping, so the client must not block any more. */
+  readonly isFinishing: boolean;
   /** It waits in a blocking command, or for the end of a pause. */
   readonly isBlocked: boolean;
   /** It is subscribed in RESP2, where messages look like replies: few commands are allowed. */

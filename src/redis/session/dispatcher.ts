@@ -28,8 +28,6 @@ const NO_ARGUMENTS: readonly Buffer[] = [];
 export interface DispatchedClient extends Client {
   readonly server: SessionHost;
   readonly isClosed: boolean;
-  /** The client has closed its side or the server is stopping, so the client must not block any more. */
-  readonly isFinishing: boolean;
   /** Stops taking commands for one of the reasons in holds.ts. */
   hold(reason: number): void;
   releaseSoon(reason: number): void;

@@ -21,6 +21,7 @@ import { ClientState } from './client-state.js';
 import { type DispatchedClient, Dispatcher } from './dispatcher.js';
 import { runTransaction } from './execute-transaction.js';
 import {
+  HOLD_BARRIER,
   HOLD_BLOCKED,
   HOLD_DISK,
   HOLD_END,
@@ -351,8 +352,9 @@ export class Session
 
   #steerReading(): void {
     // Only by reading do we notice that a blocked client has gone.
-    const isBlocked =
-      (this.#holds & HOLD_BLOCKED) !== 0 && this.inputBytes < BLOCKED_INPUT_BYTES_MAX;
+    const isInWait = (this.#holds & HOLD_BARRIER) !== 0 && this.lastCommand === 'wait';
+    const isWaiting = isInWait || (this.#holds & HOLD_BLOCKED) !== 0;
+    const isBlocked = isWaiting && this.inputBytes < BLOCKED_INPUT_BYTES_MAX;
     const shouldRead = (this.#holds & ~HOLD_END) === 0 || isBlocked || this.#isEnded;
     if (shouldRead === this.#isReading) return;
     this.#isReading = shouldRead;

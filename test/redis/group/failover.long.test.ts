@@ -163,6 +163,19 @@ describe('WAIT on a cluster', () => {
     expect(await client.read()).toBe('2');
   });
 
+  it('ends when the client has closed its connection', async () => {
+    const world = new GroupWorld(1, []);
+    const [client] = (await world.startAll(1)) as [Peer];
+    world.kill((leaderOf(world) % 3) + 1);
+    client.send('SET k 1', 'WAIT 2 0');
+    expect(await client.read()).toBe('OK');
+    // A real socket reports its end only while it is being read.
+    expect(client.socket.isReading).toBe(true);
+    client.socket.sendEnd();
+    await world.world.run(2000);
+    expect(world.gateways.get(1)!.clients.size).toBe(0);
+  });
+
   it('counts no replica of a region that has only a leader', async () => {
     const world = new GroupWorld(1, [], {}, [1]);
     const [client] = (await world.startAll(1)) as [Peer];
