@@ -15,6 +15,7 @@ import { type AofFiles, isBaseName } from '../../tools/redis-import/aof-files.js
 import {
   type Survey,
   type SurveyOptions,
+  surveyForTarget,
   surveyRdb,
   writeRdb,
 } from '../../tools/redis-import/import-rdb.js';
@@ -159,8 +160,13 @@ export default class RedisImport extends BaseCommand<typeof RedisImport> {
     const base = this.#aof === undefined ? survey : this.#aof.base;
     if (url === undefined) this.#warnOfLoneBase(base);
     const { backend } = (this.#target ??= await openTarget(flags));
+    const checked = await surveyForTarget(backend, source, survey, {
+      ...pass,
+      onProgress: () => undefined,
+      ...this.#listeners(),
+    });
     const counts = await this.#withProgress('Importing', source.bytes, (onProgress) =>
-      writeRdb(backend, source, survey, {
+      writeRdb(backend, source, checked, {
         ...pass,
         onProgress,
         keepsExisting: flags['keep-existing'],

@@ -9,7 +9,7 @@ import { STRING_BYTES_MAX } from '../../redis/commands/data-arguments.js';
 import { DATABASES, rowKeyOf } from '../../redis/keyspace/row-keys.js';
 import { RedisError } from '../../redis/protocol/reply.js';
 import { RdbError } from '../../redis/rdb/format.js';
-import { itemBytes } from '../../redis/rdb/items.js';
+import { isExpiringField, itemBytes } from '../../redis/rdb/items.js';
 import { type KeyStart, RdbFileReader, type RdbRecord } from '../../redis/rdb/read-file.js';
 import { type LoadedLibrary, parseLibrary } from '../../redis/scripting/functions/library.js';
 import { ImportLoader, reasonOf, storeLibraries } from './import-libraries.js';
@@ -17,6 +17,7 @@ import { KeyWriter, type OutcomeCounts } from './key-writer.js';
 
 /** The limit of one cluster write, minus room for the keys and index pages that are written with an element. */
 const CLUSTER_ITEM_BYTES_MAX = 16 * MIB - 512 * KIB;
+const NEEDS_UPGRADE = 'before "nokv upgrade" or "nokv cluster upgrade", a hash whose fields expire';
 
 export interface RdbSource {
   /** The name of the source in messages. */
@@ -50,6 +51,7 @@ export interface Survey {
   /** True if the snapshot is the base of an append-only file. */
   readonly isAofBase: boolean;
   readonly libraries: readonly LoadedLibrary[];
+  readonly hasExpiringFields: boolean;
   /** The ordinals of the keys that cannot be stored, in ascending order and counted from 1. */
   readonly unsupported: readonly number[];
 }
@@ -59,19 +61,46 @@ export async function surveyRdb(source: RdbSource, options: SurveyOptions): Prom
   const unsupported: number[] = [];
   const libraries: LoadedLibrary[] = [];
   const loader = new ImportLoader();
+  let hasExpiringFields = false;
   const { version, offset, isAofBase } = await readPass(
     source,
     options,
     (record, start, position) => {
       if (record.type === 'extra') options.onExtra(`${record.what}: modules are not supported`);
       if (record.type === 'library') libraries.push(...loadLibrary(loader, record.text, options));
+      hasExpiringFields ||= isExpiring(record);
       const problem = problemOf(record, options.isForCluster);
       if (problem === undefined || start === undefined || unsupported.at(-1) === position) return;
       unsupported.push(position);
       options.onUnsupported(start, problem);
     },
   );
-  return { version, bytes: offset, isAofBase, libraries, unsupported };
+  return { version, bytes: offset, isAofBase, libraries, hasExpiringFields, unsupported };
+}
+
+/**
+ * Adds the hashes with expiring fields to the unsupported keys, if the format of the target does not allow them. This is a pass of
+ * its own, because the target of a file is opened only after the survey. @throws as `surveyRdb`; the errors of the backend
+ */
+export async function surveyForTarget(
+  backend: Backend,
+  source: RdbSource,
+  survey: Survey,
+  options: PassOptions & Pick<SurveyOptions, 'onUnsupported'>,
+): Promise<Survey> {
+  if (!survey.hasExpiringFields) return survey;
+  if (!(await backend.update([], (view) => view.hasOldFormat === true))) return survey;
+  const unsupported = new Set(survey.unsupported);
+  await readPass(source, options, (record, start, position) => {
+    if (start === undefined || !isExpiring(record) || unsupported.has(position)) return;
+    unsupported.add(position);
+    options.onUnsupported(start, NEEDS_UPGRADE);
+  });
+  return { ...survey, unsupported: [...unsupported].sort((a, b) => a - b) };
+}
+
+function isExpiring(record: RdbRecord): boolean {
+  return record.type === 'hash' && isExpiringField(record);
 }
 
 /** Returns the library, or nothing if it does not load. */

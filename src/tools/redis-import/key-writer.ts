@@ -15,7 +15,6 @@ import { Crc64 } from '../../redis/rdb/crc64.js';
 import { isExpiringField, type Item, itemBytes } from '../../redis/rdb/items.js';
 import type { KeyStart } from '../../redis/rdb/read-file.js';
 import { storeItems } from '../../redis/rdb/store-items.js';
-import { FORMAT_TOO_OLD } from '../../redis/types/table/member-table.js';
 import { fieldDueKeyOf } from '../../redis/types/table/table-body.js';
 
 /** These weights limit a batch to 4,096 items, whose rows fit into one cluster write. */
@@ -84,11 +83,7 @@ export class KeyWriter {
   async write(): Promise<void> {
     for (const batch of this.#full.splice(0)) {
       const first = batch[0] as Portion;
-      try {
-        await (isWhole(first) ? this.#writeKeys(batch) : this.#writePortion(first));
-      } catch (error) {
-        throw error === FORMAT_TOO_OLD ? formatTooOld() : error;
-      }
+      await (isWhole(first) ? this.#writeKeys(batch) : this.#writePortion(first));
     }
   }
 
@@ -199,16 +194,6 @@ function expiryOf({ expiresAt }: KeyStart): number {
 
 function temporaryName({ key }: KeyStart): Buffer {
   return Buffer.from(TEMPORARY_PREFIX + new Crc64().update(key).digest().toString('hex'));
-}
-
-function formatTooOld(): NokvError {
-  return new NokvError(
-    'NOKV_REFUSED',
-    'Cannot import a hash whose fields expire: the target has an older storage format',
-    {
-      hint: 'Run "nokv upgrade" on a workdir, or "nokv cluster upgrade" on a cluster, and import again',
-    },
-  );
 }
 
 function disturbed(name: Buffer): NokvError {

@@ -3,7 +3,12 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import type { Backend } from '../../../src/redis/backend.js';
 import { FIELD_DUE_ROWS } from '../../../src/redis/keyspace/row-keys.js';
 import { Crc64 } from '../../../src/redis/rdb/crc64.js';
-import { surveyRdb, writeRdb } from '../../../src/tools/redis-import/import-rdb.js';
+import {
+  type SurveyOptions,
+  surveyForTarget,
+  surveyRdb,
+  writeRdb,
+} from '../../../src/tools/redis-import/import-rdb.js';
 import {
   type Ask,
   askBackend,
@@ -50,12 +55,18 @@ async function importFile(backend: Backend, file: Buffer, settings: Settings = {
   });
   const leftOut: string[] = [];
   const pass = { onlyDb, signal: new AbortController().signal, onProgress: () => undefined };
-  const survey = await surveyRdb(sourceWith(), {
+  const options: SurveyOptions = {
     ...pass,
     isForCluster: false,
     onUnsupported: ({ key }, what) => leftOut.push(`${String(key)}: ${what}`),
     onExtra: (what) => leftOut.push(what),
-  });
+  };
+  const survey = await surveyForTarget(
+    backend,
+    sourceWith(),
+    await surveyRdb(sourceWith(), options),
+    options,
+  );
   const counts = await writeRdb(backend, sourceWith(settings.nearEnd), survey, {
     ...pass,
     keepsExisting,
@@ -125,6 +136,15 @@ describe('an import', () => {
       'Function f already exists',
     );
     expect(await askBackend(backend)('DBSIZE')).toBe(0);
+  });
+
+  it('leaves out a hash with expiring fields if the format of the target is too old', async () => {
+    const { backend, db } = await serve();
+    Object.defineProperty(db.parts.tree, 'formatVersion', { value: 4 });
+    const { leftOut } = await importFile(backend, SMALL);
+    expect(leftOut.at(-1)).toMatch(/^ttl: before "nokv upgrade".* a hash whose fields expire$/);
+    expect(await contentsOf(askBackend(backend))).toEqual({ a: 'string -1 "new"' });
+    expect(await askBackend(backend, 15)('DBSIZE')).toBe(1);
   });
 
   it('writes nothing of a file that is cut, altered or followed by more', async () => {
