@@ -114,5 +114,8 @@ function needsPresent({ name, group }: DataCommand, args: readonly Buffer[]): bo
   if (name === 'set') return hasOption(3, 'EX', 'PX');
   if (name === 'getex') return hasOption(2, 'EX', 'PX');
   if (name === 'restore') return word(args[2]) !== '0' && !hasOption(4, 'ABSTTL');
-  return group === 'stream' || ['expire', 'pexpire', 'setex', 'psetex'].includes(name);
+  return (
+    group === 'stream' ||
+    ['expire', 'pexpire', 'hexpire', 'hpexpire', 'setex', 'psetex'].includes(name)
+  );
 }

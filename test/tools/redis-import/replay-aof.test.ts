@@ -69,6 +69,13 @@ it('replays commands after a snapshot, in several databases, with libraries and 
   expect(await askBackend(backend, 3)('TTL', 'later')).toBeGreaterThan(900);
 });
 
+it('counts the relative expiry of a field from the present', async () => {
+  const { backend } = await importAof(
+    logOf('HSET h a 1 b 2', 'HEXPIRE h 1000 FIELDS 1 a', 'HPEXPIRE h 1000000 FIELDS 1 b'),
+  );
+  expect(await askBackend(backend)('HTTL', 'h', 'FIELDS', 2, 'a', 'b')).toEqual([1000, 1000]);
+});
+
 it('leaves out a cut end of the last file, and refuses one elsewhere', async () => {
   const log = logOf('SET a 1', 'MULTI', 'SET a 2', 'EXEC');
   for (const cut of [log.subarray(0, -3), log.subarray(0, -logOf('EXEC').length)]) {
