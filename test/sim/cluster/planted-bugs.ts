@@ -76,6 +76,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a region that has written on its own refuses no moments',
+    seed: 9,
     faults: ['pd'],
     plant: () => switchOff(/^an old moment is refused/),
   },
@@ -98,7 +99,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a region that was to be taken in is free while the other one still may',
-    seed: 56,
+    seed: 69,
     faults: ['pd', 'cut'],
     plant: giveUpAlone,
   },
@@ -114,7 +115,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'an entry is applied before the local log is synced',
-    seed: 11,
+    seed: 32,
     faults: ['power', 'slow'],
     plant: () =>
       all(
