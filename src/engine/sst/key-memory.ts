@@ -12,7 +12,7 @@ export const KEY_MEMORY_BYTES = 64;
 const SLAB_BYTES = 8 * KIB;
 const WORD_BYTES = 4;
 
-// eslint-disable-next-line no-restricted-syntax -- allocator state of this thread, which no result depends on
+/** The allocator state of this thread. No result depends on it. */
 const slab = {
   buffer: new ArrayBuffer(0),
   view: new DataView(new ArrayBuffer(0)),

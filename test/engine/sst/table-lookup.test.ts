@@ -10,7 +10,7 @@ import { LookupResult } from '../../../src/engine/sst/lookup-result.js';
 import type { TableBuilderOptions } from '../../../src/engine/sst/table-builder.js';
 import type { TableReader } from '../../../src/engine/sst/table-reader.js';
 import { build, type ModelEntry, openBuilt, put, randomEntries, randomKey } from './table-model.js';
-import type { TinyFile } from './tiny-fs.js';
+import { TinyFile } from './tiny-fs.js';
 
 const codec = findCodec(CODEC_LZ4);
 const key = new KeyBuffer();
@@ -103,7 +103,9 @@ describe.each([
   it('is read in extents, then served by its hash index, and leaves nothing behind', () => {
     const cache = new BlockCache(2 * MIB);
     const reader = openBuilt(built, cache);
-    const { reads } = reader.file as TinyFile;
+    const { file } = reader;
+    if (!(file instanceof TinyFile)) throw new Error('the table is not in a TinyFile');
+    const { reads } = file;
     for (let i = 0; i < 30; i++) lookUp(reader, (entries[0] as ModelEntry).key);
     expect(reader.isResident).toBe(true);
     reads.length = 0;
