@@ -104,7 +104,13 @@ export const BYTES: Coder = {
 
 const CODERS: Readonly<Record<EncodingName, Coder>> = {
   bytes: BYTES,
-  utf8: { label: 'utf8', encode: textOf, decode: decodeUtf8, decodePart: decodeUtf8, prefixOf: textOf },
+  utf8: {
+    label: 'utf8',
+    encode: textOf,
+    decode: decodeUtf8,
+    decodePart: decodeUtf8,
+    prefixOf: textOf,
+  },
   json: { label: 'json', encode: jsonOf, decode: decodeJson, decodePart: decodeJson },
   msgpack: { label: 'msgpack', encode: encodeMsgpack, decode: decodeMsgpack },
   ordered: {
