@@ -13,7 +13,7 @@ import type { Level, OpenTable } from '../tree-version.js';
 import type { EntryCursor } from './entry-cursor.js';
 
 export class FlatSource extends BlockCursor {
-  /** Of two sources that hold the identical entry, the one with the lower rank comes first. */
+  /** The rank breaks ties: if two sources hold the identical entry, the merge takes the lower rank first. */
   readonly rank: number;
   readonly #memtable: EntryCursor | undefined;
   readonly #run: Level | undefined;

@@ -9,7 +9,7 @@ export const OUT_OF_MEMORY = new RedisError(
   "OOM command not allowed when used memory > 'maxmemory'.",
 );
 
-/** As in Redis, these commands look at a key without using it. */
+/** These commands do not count as an access for eviction, as in Redis. */
 const NO_TOUCH: ReadonlySet<string> = new Set([
   'exists',
   'type',

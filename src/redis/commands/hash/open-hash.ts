@@ -3,7 +3,7 @@ import type { Keyspace } from '../../keyspace/keyspace.js';
 import { MemberTable } from '../../types/table/member-table.js';
 import { saveTable } from '../table/table-changes.js';
 
-/** The number of expired fields that a command deletes on its way. It hides the others. */
+/** The most expired fields that one command deletes. The command hides any further ones. */
 const LAZY_FIELDS_MAX = 16;
 
 /** Opens a hash for a command that may change it. A key that does not exist gives an empty hash. @throws WRONG_TYPE */
