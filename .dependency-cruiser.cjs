@@ -110,8 +110,9 @@ const isolationRules = [
         'config/',
       ],
       'engine/(requests|options|key|key-range|shown-key|txn/attempts|txn/wait-lines)\\.ts$',
+      'api/database\\.ts$',
     ],
-    'The client shares only the checks of input with the engine.',
+    'The client shares only the checks of input and the common interface with the embedded database.',
   ),
   only(
     'client/admin/',

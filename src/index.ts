@@ -138,6 +138,17 @@ export type { RestoreOptions } from './api/restore-workdir.js';
 export type { RestoredBackup } from './engine/backup/restore/restore-result.js';
 export type { StoredEntry } from './engine/read/entry-scan.js';
 export type { Db } from './api/open.js';
+export type {
+  Awaitable,
+  Database,
+  DatabaseCollection,
+  DatabaseOperation,
+  DatabaseRow,
+  DatabaseRows,
+  DatabaseScan,
+  DatabaseSnapshot,
+  DatabaseTransaction,
+} from './api/database.js';
 export type { ClearOptions } from './api/clear.js';
 export type { CountOptions } from './api/count.js';
 export type { CountRange, KeyRange } from './api/range-calls.js';

@@ -35,7 +35,7 @@ import type { Election, Lock, LockOptions } from '../locks/types.js';
 import type { ClearOptions } from './clear.js';
 import type { CountOptions } from './count.js';
 import { type CollectionView, DbView } from './db-view.js';
-import { BYTE_ROWS, isEncoded } from '../encoding/call-options.js';
+import { BYTE_ROWS, isEncoded, isEncodedBatch } from '../encoding/call-options.js';
 import { lockHostOf } from './lock-host.js';
 import { ByteTransaction } from './transaction.js';
 
@@ -110,9 +110,8 @@ export class EncodedDb extends EngineDb {
   }
 
   override batch(operations: readonly BatchInput[], options?: WriteOptions): Promise<void> {
-    const isPlain =
-      !isEncoded(options) && !(Array.isArray(operations) && operations.some(isPlaced));
-    return isPlain ? super.batch(operations, options) : this.#view.batch(operations, options);
+    if (!isEncodedBatch(operations, options)) return super.batch(operations, options);
+    return this.#view.batch(operations, options);
   }
 
   override scan(options?: ScanOptions): Scan {
@@ -170,10 +169,4 @@ export class EncodedDb extends EngineDb {
   collections(): string[] {
     return this.#view.collections();
   }
-}
-
-/** True if the operation names its own collection or encoding. A non-object is left for the engine to reject. */
-function isPlaced(operation: unknown): boolean {
-  if (typeof operation !== 'object' || operation === null) return false;
-  return 'in' in operation || isEncoded(operation);
 }

@@ -1,6 +1,6 @@
 /** The public row types, generic in the key type `K` and the value type `V`. Both default to bytes. */
 import type { Given } from '../encoding/encoding.js';
-import type { Range } from '../encoding/types.js';
+import type { Place, Range } from '../encoding/types.js';
 import type { DbIterator as ByteIterator } from '../engine/read/db-iterator.js';
 import type {
   DeleteOptions as ByteDeleteOptions,
@@ -58,10 +58,4 @@ export type KeyVersion<V = Uint8Array> = Omit<ByteVersion, 'value'> & {
   readonly value: V | undefined;
 };
 
-export type { DeleteRangeOptions, TxnPutOptions };
-
-/** A key space of a database: a collection, or the database itself if it was opened with encodings. */
-export interface Place<K, V> {
-  /** Exists only for type inference, and is never set at run time. */
-  readonly rowTypes?: readonly [K, V];
-}
+export type { DeleteRangeOptions, Place, TxnPutOptions };

@@ -8,6 +8,8 @@
  *   routing/call-queue.ts     sends a call to one region's leader, and retries after failovers
  *   txn/                      transactions and the two-phase commit
  *   watch/                    change feeds
+ *
+ * typed/ adds encodings and collections on top of it.
  */
 import { detach } from '../base/bytes.js';
 import type { Env } from '../base/env.js';
@@ -16,7 +18,6 @@ import { encodeKey, KeyBuffer } from '../engine/key.js';
 import {
   type BatchInput,
   checkKeys,
-  checkNames,
   checkOperations,
   conditionOf,
   durabilityOf,
@@ -40,6 +41,7 @@ import {
   type RangeEstimate,
   type ReadSnapshot,
   type RowOperation,
+  type RowRange,
   type ScanCall,
   WRITE_BYTES_MAX,
   WRITE_OPERATIONS_MAX,
@@ -48,18 +50,24 @@ import type { NodeStatus } from '../rpc/messages/status.js';
 import { checkBody, retriesOf, runAttempts } from '../engine/txn/attempts.js';
 import { WaitLines } from '../engine/txn/wait-lines.js';
 import { type ClusterCalls, resultOf } from './routing/cluster-calls.js';
-import type {
-  AsOf,
-  ClusterBatchInput,
-  ClusterCountOptions,
-  ClusterCountRange,
-  ClusterDeleteOptions,
-  ClusterPutOptions,
-  ClusterRange,
-  ClusterReadOptions,
-  ClusterScanOptions,
+import {
+  type AsOf,
+  checkOptions,
+  type ClusterCountOptions,
+  type ClusterCountRange,
+  type ClusterDeleteOptions,
+  type ClusterDeleteRangeOptions,
+  type ClusterGetOptions,
+  type ClusterPutOptions,
+  type ClusterRange,
+  type ClusterReadOptions,
+  type ClusterScanOptions,
+  noVersions,
 } from './options.js';
 import { ClusterScan, ownValue } from './cluster-scan.js';
+import { ClusterSnapshot } from './cluster-snapshot.js';
+import { holdHistory } from './history-hold.js';
+import { deletedRange, hasRangeDeletes, runChecked, separateRanges } from './range-deletes.js';
 import { ClusterWatch, type ClusterWatchOptions } from './watch/cluster-watch.js';
 import { keyRangeOf } from '../engine/key-range.js';
 import type { Nodes } from './routing/nodes.js';
@@ -73,20 +81,23 @@ import {
 } from './txn/transaction.js';
 import { WatchCalls } from './watch/watch-calls.js';
 
-export interface ClusterTransactionOptions extends Omit<ClusterBeginOptions, 'readOnly'> {
+export interface ClusterTransactionOptions
+  extends Omit<ClusterBeginOptions, 'readOnly'>, WriteOptions {
   /** How often the function is run again after a ConflictError, from 0 to 1000. Default: 10. */
   readonly retries?: number;
 }
 
 const names = (text: string): ReadonlySet<string> => new Set(text.split(' '));
-const READ_NAMES = names('columnFamily asOf staleMs');
+const READ_NAMES = names('columnFamily snapshot asOf staleMs');
+const GET_NAMES = names('columnFamily snapshot asOf staleMs reuse');
 const SCAN_NAMES = names(
-  'columnFamily gte gt lte lt prefix reverse limit keysOnly reuse asOf staleMs',
+  'columnFamily gte gt lte lt prefix reverse limit keysOnly reuse snapshot asOf staleMs',
 );
-const COUNT_RANGE_NAMES = names('columnFamily gte gt lte lt prefix asOf staleMs');
+const COUNT_RANGE_NAMES = names('columnFamily gte gt lte lt prefix snapshot asOf staleMs');
 const COUNT_NAMES = names('signal');
 const PUT_NAMES = names('durability ttlMs expiresAt columnFamily ifAbsent ifValue');
 const DELETE_NAMES = names('durability columnFamily ifAbsent ifValue');
+const DELETE_RANGE_NAMES = names('durability columnFamily');
 const WRITE_NAMES = names('durability');
 const BEGIN_NAMES = names('readOnly isolation timeoutMs detectConflicts');
 
@@ -123,7 +134,7 @@ export class ClusterClient {
     this.#lines = new WaitLines(env.clock);
     this.#host = {
       env,
-      run: (name, call, bytes) => calls.run(name, call, bytes),
+      run: (name, call, bytes) => runChecked(calls, name, call, bytes),
       keyBytes: (family, key) => this.#keyBytes(family, key),
       read: (name, family, keys, at) => this.#readAt(name, family, keys, at),
       readFirst: (name, family, keys) => this.#readFirst(name, family, keys),
@@ -140,7 +151,7 @@ export class ClusterClient {
    * Returns the value of a key, or undefined if the key is absent. The caller owns the returned array.
    * @throws (rejects) TimeoutError, BusyError, ClosedError; TypeError or RangeError for an invalid key or option
    */
-  async get(key: Key, options: ClusterReadOptions = {}): Promise<Uint8Array | undefined> {
+  async get(key: Key, options: ClusterGetOptions = {}): Promise<Uint8Array | undefined> {
     const [found] = await this.#read('get', [key], options);
     return found === undefined ? undefined : ownValue(found.value);
   }
@@ -162,9 +173,14 @@ export class ClusterClient {
     given: readonly Key[],
     options: ClusterReadOptions,
   ): Promise<readonly (FoundValue | undefined)[]> {
-    const family = familyOf(options, READ_NAMES);
+    checkOptions(options, name === 'get' ? GET_NAMES : READ_NAMES);
+    const family = familyOf(options);
     const keys = given.map((key) => this.#keyBytes(family, key));
+    const held = this.#heldBy(options);
     if (keys.length === 0) return [];
+    if (held !== undefined) {
+      return (await held.awaitRead(this.#readAt(name, family, keys, held.at))).values;
+    }
     const at = this.#snapshotOf(options);
     const isPaged = keysWithin(keys, 0).length < keys.length;
     try {
@@ -181,6 +197,26 @@ export class ClusterClient {
       ? this.#readFirst(name, family, keys)
       : this.#readAt(name, family, keys, undefined);
     return (await reading).values;
+  }
+
+  /**
+   * Takes a snapshot of all keys, which contains every write that was acknowledged before the call and none that begins after the
+   * promise has resolved. It stays readable beyond the history window, until it is closed.
+   * @throws (rejects) TimeoutError, also if the cluster has several regions and PD does not respond; ClosedError
+   */
+  async snapshot(): Promise<ClusterSnapshot> {
+    if (this.#calls.isClosed) throw new ClosedError('take a snapshot', 'client');
+    const hold = await holdHistory(this.#env, this.#calls, { isChecked: false });
+    return new ClusterSnapshot(this.#calls, hold);
+  }
+
+  /** Returns the snapshot that the options name, if any. @throws TypeError, RangeError, ClosedError */
+  #heldBy({ snapshot, asOf, staleMs }: AsOf): ClusterSnapshot | undefined {
+    if (snapshot === undefined) return undefined;
+    if (asOf === undefined && staleMs === undefined) {
+      return ClusterSnapshot.check(snapshot, this.#calls);
+    }
+    throw new TypeError('Cannot read: give only one of snapshot, asOf and staleMs');
   }
 
   /**
@@ -267,7 +303,7 @@ export class ClusterClient {
    * @throws (rejects) the errors of `get`
    */
   async has(key: Key, options: ClusterReadOptions = {}): Promise<boolean> {
-    checkNames(options, READ_NAMES);
+    checkOptions(options, READ_NAMES);
     this.#keyBytes(familyOf(options), key);
     const scan = this.scan({ ...options, gte: key, lte: key, keysOnly: true, limit: 1 });
     return (await scan.next()) !== undefined;
@@ -279,12 +315,19 @@ export class ClusterClient {
    * @throws TypeError or RangeError for invalid options; ClosedError
    */
   scan(options: ClusterScanOptions = {}): ClusterScan {
-    const family = familyOf(options, SCAN_NAMES);
+    checkOptions(options, SCAN_NAMES);
+    const family = familyOf(options);
     const limit = options.limit ?? Number.POSITIVE_INFINITY;
     if (!isLimit(limit)) throw new RangeError('Cannot scan: limit must be an integer from 0');
     if (this.#calls.isClosed) throw new ClosedError('scan', 'client');
     const { reverse: isReverse = false, keysOnly: isKeysOnly = false } = options;
     const plan = { ...keyRangeOf(options), family, isReverse, isKeysOnly, limit };
+    const held = this.#heldBy(options);
+    if (held !== undefined) {
+      const read = (call: ScanCall): Promise<Result> =>
+        held.awaitRead(this.#calls.run('scan', call, 0));
+      return new ClusterScan(read, plan, held.at, this.#env.simulation);
+    }
     let pages = 0;
     const run = (call: ScanCall): Promise<Result> => this.#scanPage(call, options, pages++ === 0);
     return new ClusterScan(run, plan, this.#snapshotOf(options), this.#env.simulation);
@@ -314,8 +357,8 @@ export class ClusterClient {
    * @throws (rejects) the errors of `get`; the reason of `options.signal`
    */
   async count(range: ClusterCountRange = {}, options: ClusterCountOptions = {}): Promise<number> {
-    checkNames(range, COUNT_RANGE_NAMES);
-    checkNames(options, COUNT_NAMES);
+    checkOptions(range, COUNT_RANGE_NAMES);
+    checkOptions(options, COUNT_NAMES);
     return countRows(this.scan({ ...range, keysOnly: true }), options.signal);
   }
 
@@ -334,7 +377,7 @@ export class ClusterClient {
    * part of the range has been deleted
    */
   clear(range: ClusterRange = {}, options: WriteOptions = {}): Promise<void> {
-    return clearRange(this.#calls, range, options);
+    return clearRange(this.#calls, range, options, hasRangeDeletes(this.#calls));
   }
 
   /**
@@ -354,7 +397,7 @@ export class ClusterClient {
    * error's `outcome` is `unknown`, the write may have been applied or may still be applied later.
    */
   async put(key: Key, value: Value, options: ClusterPutOptions = {}): Promise<void> {
-    checkNames(options, PUT_NAMES);
+    checkOptions(options, PUT_NAMES);
     durabilityOf(options, 'disk');
     const { durability: _, ...rest } = options;
     await this.#write('put', [{ ...rest, type: 'put', key, value }]);
@@ -365,28 +408,41 @@ export class ClusterClient {
    * @throws (rejects) the errors of `put`
    */
   async del(key: Key, options: ClusterDeleteOptions = {}): Promise<void> {
-    checkNames(options, DELETE_NAMES);
+    checkOptions(options, DELETE_NAMES);
     durabilityOf(options, 'disk');
     const { durability: _, ...rest } = options;
     await this.#write('del', [{ ...rest, type: 'del', key }]);
   }
 
   /**
-   * Applies all operations atomically, also across regions. If several operations write the same key, the last one wins.
-   * @throws (rejects) the errors of `put`; NokvError NOKV_INVALID if the batch exceeds 16 MiB or 100,000 operations
+   * Deletes every key in [start, end) atomically, also across regions. `clear` has no limit, but is atomic only for small ranges.
+   * @throws (rejects) RangeError unless start < end; NokvError NOKV_INVALID if a region has more than 50,000 rows or 4 MiB of keys in
+   * the range; NOKV_REFUSED before cluster version 2; the errors of `put`
    */
-  async batch(operations: readonly ClusterBatchInput[], options: WriteOptions = {}): Promise<void> {
-    checkNames(options, WRITE_NAMES);
+  async deleteRange(start: Key, end: Key, options: ClusterDeleteRangeOptions = {}): Promise<void> {
+    checkOptions(options, DELETE_RANGE_NAMES);
+    durabilityOf(options, 'disk');
+    const { durability: _, ...rest } = options;
+    await this.#write('deleteRange', [{ ...rest, type: 'deleteRange', start, end }]);
+  }
+
+  /**
+   * Applies all operations atomically, also across regions. If several operations write the same key, the last one wins.
+   * @throws (rejects) the errors of `put` and `deleteRange`; NokvError NOKV_INVALID if the batch exceeds 16 MiB or 100,000 operations
+   */
+  async batch(operations: readonly BatchInput[], options: WriteOptions = {}): Promise<void> {
+    checkOptions(options, WRITE_NAMES);
     durabilityOf(options, 'disk');
     await this.#write('batch', operations);
   }
 
-  async #write(name: string, given: readonly ClusterBatchInput[]): Promise<void> {
+  async #write(name: string, given: readonly BatchInput[]): Promise<void> {
     checkOperations(given, this.#env.clock.nowMs());
     const conditions: Condition[] = [];
-    const operations = given.map((operation) => this.#operation(operation, conditions));
-    if (operations.length === 0) return;
-    const bytes = sizeOf(operations, conditions);
+    const steps = given.map((operation) => this.#operation(operation, conditions));
+    if (steps.length === 0) return;
+    const { operations, deleted } = separateRanges(steps);
+    const bytes = sizeOf(operations, conditions) + deleted.bytes;
     if (bytes > WRITE_BYTES_MAX) {
       const [large] = operations.filter((one) => sizeOf([one], []) > WRITE_BYTES_MAX);
       const whose = large === undefined ? '' : `${shownKey(encodeKey(large.family, large.key))}: `;
@@ -395,24 +451,20 @@ export class ClusterClient {
     if (operations.length + conditions.length > WRITE_OPERATIONS_MAX) {
       throw tooLarge(`more than ${WRITE_OPERATIONS_MAX} operations`);
     }
-    const call = { kind: 'write', conditions, operations } as const;
-    const { unmet } = resultOf('write', await this.#calls.run(name, call, bytes));
+    const call = { kind: 'write', conditions, clears: deleted.list, operations } as const;
+    const { unmet } = resultOf('write', await runChecked(this.#calls, name, call, bytes));
     const condition = conditions[unmet];
     if (condition !== undefined) throw unmetCondition(condition.key);
   }
 
   /** Converts an operation to its wire form. If it has a condition, the condition is appended to `conditions`. */
-  #operation(given: ClusterBatchInput, conditions: Condition[]): RowOperation {
-    if (given.version !== undefined) {
-      throw new TypeError('Cannot use version: a cluster orders writes by itself');
-    }
-    if ((given as BatchInput).type === 'deleteRange') {
-      throw new TypeError('Cannot write batch: a cluster has no range deletes');
-    }
+  #operation(given: BatchInput, conditions: Condition[]): RowOperation | RowRange {
     if (isAtomic(given) || 'keepExpiry' in given || 'ifVersion' in given) {
       throw new TypeError('Cannot write batch: a cluster has no atomic operations');
     }
+    if (given.version !== undefined) throw noVersions('version');
     const family = familyOf(given);
+    if (given.type === 'deleteRange') return deletedRange(family, given.start, given.end);
     const key = this.#keyBytes(family, given.key);
     const condition = conditionOf(given);
     if (condition !== undefined) {
@@ -438,10 +490,16 @@ export class ClusterClient {
    */
   begin(options: ClusterBeginOptions = {}): ClusterTransaction {
     if (this.#calls.isClosed) throw new ClosedError('begin', 'client');
-    return new ClusterTransaction(
-      this.#host,
-      beginOptionsOf(options, this.#nodes.record.isolation),
-    );
+    const { isolation } = this.#nodes.record;
+    return this.createTransaction(this.#host, beginOptionsOf(options, isolation));
+  }
+
+  /** A subclass overrides this method to add methods to its transactions. */
+  protected createTransaction(
+    host: TransactionHost,
+    options: Required<ClusterBeginOptions>,
+  ): ClusterTransaction {
+    return new ClusterTransaction(host, options);
   }
 
   /**
@@ -455,7 +513,8 @@ export class ClusterClient {
     options: ClusterTransactionOptions = {},
   ): Promise<T> {
     checkBody(fn);
-    const { retries, ...begin } = options;
+    durabilityOf(options, 'disk');
+    const { retries, durability: _, ...begin } = options;
     const plan = { retries: retriesOf(retries), commit: {} };
     const source = {
       lines: this.#lines,
@@ -474,9 +533,12 @@ export class ClusterClient {
   }
 
   /** Runs `fn` in a read-only transaction and resolves to its result. The transaction ends when `fn` has finished. */
-  async view<T>(fn: (transaction: ClusterTransaction) => T | Promise<T>): Promise<T> {
+  async view<T>(
+    fn: (transaction: ClusterTransaction) => T | Promise<T>,
+    options: Omit<ClusterBeginOptions, 'readOnly' | 'isolation'> = {},
+  ): Promise<T> {
     checkBody(fn);
-    const transaction = this.begin({ readOnly: true });
+    const transaction = this.begin({ ...options, readOnly: true });
     try {
       return await fn(transaction);
     } finally {
@@ -520,6 +582,12 @@ export class ClusterClient {
     };
   }
 
+  /** Resolves when the writes in flight have settled. A majority has synced each one that succeeded. @throws (rejects) ClosedError */
+  async sync(): Promise<void> {
+    if (this.#calls.isClosed) throw new ClosedError('sync', 'client');
+    await this.#calls.untilSettled();
+  }
+
   /** Returns one node's view of itself, its regions and the other nodes. */
   async status(): Promise<NodeStatus> {
     return resultOf('status', await this.#calls.run('status', { kind: 'status' }, 0)).status;
@@ -548,7 +616,7 @@ function beginOptionsOf(
   given: ClusterBeginOptions,
   clusterDefault: Required<ClusterBeginOptions>['isolation'],
 ): Required<ClusterBeginOptions> {
-  checkNames(given, BEGIN_NAMES);
+  checkOptions(given, BEGIN_NAMES);
   const {
     readOnly = false,
     isolation = clusterDefault,

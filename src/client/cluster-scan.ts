@@ -8,12 +8,19 @@
  * A scan does not hold back the safe point. If it runs for longer than the stores keep old versions, it fails; it never skips
  * rows.
  */
-import { detach } from '../base/bytes.js';
+import { compareArrays, detach } from '../base/bytes.js';
 import { MIB } from '../base/limits.js';
 import type { SimulationHooks } from '../base/simulation.js';
 import type { Result } from '../rpc/messages/calls.js';
 import type { FoundRow, ReadSnapshot, ScanCall } from '../rpc/messages/kv.js';
-import { keyAfter } from '../engine/key-range.js';
+import {
+  intersectRanges,
+  isEmptyRange,
+  keyAfter,
+  type KeyRange,
+  keyRangeOf,
+} from '../engine/key-range.js';
+import { boundOf, type Key } from '../engine/requests.js';
 
 /** A row of a scan. The caller owns both arrays. */
 export interface Row {
@@ -49,14 +56,17 @@ type ScanResult = Extract<Result, { readonly kind: 'scan' }>;
 export class ClusterScan implements AsyncIterable<Row> {
   readonly #run: (call: ScanCall) => Promise<Result>;
   readonly #plan: ScanPlan;
-  #start: Uint8Array | undefined;
-  #end: Uint8Array | undefined;
+  /** The keys after the current page, or undefined if that page is the last one. */
+  #rest: KeyRange | undefined;
   #rows: readonly FoundRow[];
   #at: number;
   #snapshot: ReadSnapshot | undefined;
-  /** The number of rows that the limit still allows to request. */
+  /** True once a response has confirmed `#snapshot` for the whole range of the plan. */
+  #hasSnapshot: boolean;
+  /** The number of rows that the limit still allows to return. */
   #left: number;
-  #pageRows: number;
+  /** True before the first page, and after a seek that has left the current page. */
+  #isFirstPage: boolean;
   readonly #pageRowsMax: number;
   /** The wait for the next page, which concurrent reads share. */
   #turning: Promise<void> | undefined;
@@ -72,17 +82,17 @@ export class ClusterScan implements AsyncIterable<Row> {
   ) {
     this.#run = run;
     this.#plan = plan;
-    this.#start = plan.start;
-    this.#end = plan.end;
+    this.#rest = plan;
     this.#rows = [];
     this.#at = 0;
     this.#snapshot = at;
+    this.#hasSnapshot = at !== undefined && at.version !== 0;
     this.#left = plan.limit;
     this.#pageRowsMax = simulation?.knob('scanPageRows', PAGE_ROWS_MAX) ?? PAGE_ROWS_MAX;
-    this.#pageRows = Math.min(PAGE_ROWS_FIRST, this.#pageRowsMax);
+    this.#isFirstPage = true;
     this.#turning = undefined;
     this.#next = undefined;
-    this.#isClosed = plan.limit === 0;
+    this.#isClosed = false;
   }
 
   /** Returns the next row, or undefined at the end. @throws (rejects) the errors of `ClusterClient.get` */
@@ -103,6 +113,7 @@ export class ClusterScan implements AsyncIterable<Row> {
     } catch (error) {
       // The caller has not received these rows, and must get them if it reads on after the error.
       if (!this.#isClosed) [this.#rows, this.#at] = [[...rows, ...this.#rows.slice(this.#at)], 0];
+      this.#left += rows.length;
       throw error;
     }
     return rows;
@@ -118,13 +129,39 @@ export class ClusterScan implements AsyncIterable<Row> {
     while (this.#at === this.#rows.length && !this.#isClosed) await this.#turnPage();
     const start = this.#at;
     this.#at = Math.min(this.#rows.length, start + Math.floor(countMax));
+    this.#left -= this.#at - start;
     return this.#rows.slice(start, this.#at).map(ownRow);
+  }
+
+  /**
+   * Continues at the first row at or after `key` in scan direction, within the scan's range and at the same snapshot. The target may
+   * lie before the current position, and rows already returned still count towards the limit. A scan that is exhausted, has reached
+   * its limit or is closed stays finished. @throws TypeError, RangeError
+   */
+  seek(key: Key): void {
+    const range = rangeFrom(this.#plan, key);
+    if (this.#isClosed) return;
+    const isPassed = (row: FoundRow | undefined): boolean =>
+      row !== undefined && precedes(row.key, range, this.#plan.isReverse);
+    // A short move forward stays within the current page. Rows that were returned are not used again, because the caller owns them.
+    if (isPassed(this.#rows[this.#at - 1])) {
+      while (isPassed(this.#rows[this.#at])) this.#at++;
+      if (this.#at < this.#rows.length) return;
+    }
+    this.#rows = [];
+    this.#at = 0;
+    this.#next = undefined;
+    this.#rest = isEmptyRange(range) ? undefined : range;
+    this.#isFirstPage = true;
   }
 
   async *[Symbol.asyncIterator](): AsyncIterator<Row, void, void> {
     try {
       for (;;) {
-        while (this.#at < this.#rows.length) yield ownRow(this.#rows[this.#at++] as FoundRow);
+        while (this.#at < this.#rows.length) {
+          this.#left--;
+          yield ownRow(this.#rows[this.#at++] as FoundRow);
+        }
         if (this.#isClosed) return;
         await this.#turnPage();
       }
@@ -151,48 +188,81 @@ export class ClusterScan implements AsyncIterable<Row> {
     return this.#turning;
   }
 
+  /** Replaces the current page, which has been read to its end, with the next one. It closes the scan if there is none. */
   async #receivePage(): Promise<void> {
-    const isFirst = this.#snapshot === undefined;
-    const page = await (this.#next ?? this.#fetchPage());
-    this.#next = undefined;
-    if (this.#isClosed) return;
+    const rest = this.#rest;
+    if (rest === undefined || this.#left === 0) return this.close();
+    // A snapshot that a region names may be valid only for the range of that request. A later seek can move to any key of the plan, so
+    // the request that takes the snapshot names the whole range, even after a seek.
+    const isProbe = !this.#hasSnapshot && rest !== this.#plan;
+    const page = await (isProbe
+      ? this.#fetch(this.#plan, 1)
+      : (this.#next ?? this.#fetchPage(rest)));
     // A snapshot given as a wall time has no version yet. The first response resolves it, and later pages use that version.
     if (this.#snapshot === undefined || this.#snapshot.version === 0) this.#snapshot = page.at;
+    this.#hasSnapshot = true;
+    // A seek has moved the scan meanwhile if `#rest` is another object.
+    if (this.#isClosed || isProbe || rest !== this.#rest) return;
     this.#rows = page.rows;
     this.#at = 0;
-    this.#left -= page.rows.length;
-    const last = page.rows.at(-1);
-    const bound =
-      last === undefined ? undefined : this.#plan.isReverse ? last.key : keyAfter(last.key);
-    if (page.isEnd || this.#left <= 0 || bound === undefined) {
-      this.#isClosed = true;
-      return;
-    }
-    if (this.#plan.isReverse) this.#end = bound;
-    else this.#start = bound;
-    this.#pageRows = this.#pageRowsMax;
+    this.#rest = restAfter(page, rest, this.#plan.isReverse);
+    this.#next = undefined;
     // A caller that reads beyond the first page will probably continue, so prefetching starts with the second page.
-    if (isFirst) return;
-    this.#next = this.#fetchPage();
-    // A failed prefetch is dropped, so that the next read requests the page again. Only a read that is waiting gets the error.
-    this.#next.catch(() => (this.#next = undefined));
+    if (this.#isFirstPage) this.#isFirstPage = false;
+    else if (this.#rest !== undefined && this.#left > page.rows.length) this.#prefetch(this.#rest);
   }
 
-  async #fetchPage(): Promise<ScanResult> {
+  #prefetch(range: KeyRange): void {
+    const next = this.#fetchPage(range);
+    this.#next = next;
+    // A failed prefetch is dropped, so that the next read requests the page again. Only a read that is waiting gets the error.
+    next.catch(() => {
+      if (this.#next === next) this.#next = undefined;
+    });
+  }
+
+  #fetchPage(range: KeyRange): Promise<ScanResult> {
+    const wanted = this.#left - (this.#rows.length - this.#at);
+    const pageRows = this.#isFirstPage ? PAGE_ROWS_FIRST : PAGE_ROWS_MAX;
+    return this.#fetch(range, Math.min(wanted, pageRows, this.#pageRowsMax));
+  }
+
+  async #fetch({ start, end }: KeyRange, rowsMax: number): Promise<ScanResult> {
     const { family, isReverse, isKeysOnly } = this.#plan;
     const result = await this.#run({
       kind: 'scan',
       family,
-      start: this.#start,
-      end: this.#end,
+      start,
+      end,
       isReverse,
-      rowsMax: Math.min(this.#left, this.#pageRows),
+      rowsMax,
       bytesMax: PAGE_BYTES,
       isKeysOnly,
       at: this.#snapshot,
     });
     return result as ScanResult;
   }
+}
+
+/** Returns the part of a plan's range that a scan covers after a seek to `key`. @throws TypeError, RangeError for an invalid key */
+export function rangeFrom(plan: ScanPlan, key: Key): KeyRange {
+  boundOf(plan.family, key);
+  return intersectRanges(plan, keyRangeOf(plan.isReverse ? { lte: key } : { gte: key }));
+}
+
+/** True if a scan in the given direction meets `key` before it reaches the range. */
+function precedes(key: Uint8Array, { start, end }: KeyRange, isReverse: boolean): boolean {
+  if (isReverse) return end !== undefined && compareArrays(key, end) >= 0;
+  return start !== undefined && compareArrays(key, start) < 0;
+}
+
+/** Returns the part of a range that follows its first page, or undefined if there is none. */
+function restAfter(page: ScanResult, range: KeyRange, isReverse: boolean): KeyRange | undefined {
+  const last = page.rows.at(-1);
+  if (page.isEnd || last === undefined) return undefined;
+  if (isReverse) return { start: range.start, end: last.key };
+  const start = keyAfter(last.key);
+  return start && { start, end: range.end };
 }
 
 function ownRow({ key, value, expiresAt }: FoundRow): Row {

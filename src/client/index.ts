@@ -11,20 +11,18 @@
 import type { Env } from '../base/env.js';
 import { BYTE_ROWS, callFormat, isEncoded, plainOptions } from '../encoding/call-options.js';
 import type { EncodingOptions } from '../encoding/row-format.js';
-import type { As, Asked, CallEncodings, TypedEncodings } from '../encoding/types.js';
+import type { As, Asked, TypedEncodings } from '../encoding/types.js';
 import { createNodeEnv } from '../env/node-env.js';
-import { ClusterClient } from './cluster-client.js';
 import { type ConnectOptions, reachCluster } from './routing/reach-cluster.js';
-import { TypedClient } from './typed/typed-client.js';
+import type { SomeEncodings } from './typed/encoded-calls.js';
+import { type ByteClient as ClusterClient, EncodedClient } from './typed/encoded-client.js';
+import { type TypedClient, TypedClientView } from './typed/typed-client.js';
 
 type Addresses = string | readonly string[];
-/** Options that set `keyEncoding`, `valueEncoding` or both. */
-type SomeEncodings<KE, VE> = CallEncodings<KE, VE> &
-  ({ readonly keyEncoding: unknown } | { readonly valueEncoding: unknown });
 
 /**
- * Connects to a cluster and resolves to a client. With `keyEncoding` or `valueEncoding`, the client has typed rows and
- * collections (see docs/guides/encodings.md).
+ * Connects to a cluster and resolves to a client. Keys and values are bytes unless `keyEncoding` or `valueEncoding` is given
+ * (see docs/guides/encodings.md).
  *
  * @param addresses The address of any node, such as "10.0.0.7:20170", or several addresses as an array or a comma-separated list.
  * The client discovers the other nodes.
@@ -67,20 +65,40 @@ export async function connectWithEnv(
 ): Promise<unknown> {
   const format = callFormat(BYTE_ROWS, options);
   const { calls, nodes } = await reachCluster(env, addresses, plainOptions(options));
-  const client = new ClusterClient(env, calls, nodes);
-  return isEncoded(options) ? new TypedClient(client, client, format) : client;
+  const client = new EncodedClient(env, calls, nodes);
+  return isEncoded(options) ? new TypedClientView(client, client, format) : client;
 }
 
-export type { ClusterCollection, TypedBatchInput, TypedClient } from './typed/typed-client.js';
+export type {
+  Awaitable,
+  Database,
+  DatabaseCollection,
+  DatabaseOperation,
+  DatabaseRow,
+  DatabaseRows,
+  DatabaseScan,
+  DatabaseSnapshot,
+  DatabaseTransaction,
+} from '../api/database.js';
+export type {
+  ClusterCollection,
+  NamedCollection,
+  TypedBatchInput,
+  TypedClient,
+} from './typed/typed-client.js';
 export type { TypedRow, TypedScan } from './typed/typed-scan.js';
 export type { TypedTransaction } from './typed/typed-transaction.js';
-export type { ConnectOptions };
-export type { ClusterClient, ClusterTransactionOptions } from './cluster-client.js';
+export type { ByteTransaction as ClusterTransaction } from './typed/encoded-transaction.js';
+export type { ClusterClient, ConnectOptions };
+export type { ClusterTransactionOptions } from './cluster-client.js';
+export type { ClusterSnapshot } from './cluster-snapshot.js';
 export type {
   ClusterBatchInput,
   ClusterCountOptions,
   ClusterCountRange,
   ClusterDeleteOptions,
+  ClusterDeleteRangeOptions,
+  ClusterGetOptions,
   ClusterPutOptions,
   ClusterRange,
   ClusterReadOptions,
@@ -91,7 +109,6 @@ export type { ClusterSavepoint } from './txn/write-buffer.js';
 export type {
   ClusterBeginOptions,
   ClusterIsolation,
-  ClusterTransaction,
   TransactionPutOptions,
 } from './txn/transaction.js';
 export type { TransactionScan } from './txn/transaction-scan.js';

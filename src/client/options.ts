@@ -1,15 +1,21 @@
 /** The options of the cluster client. They are those of the embedded database, without the features that a cluster lacks. */
+import type { DatabaseSnapshot } from '../api/database.js';
 import type { RangeOptions } from '../engine/key-range.js';
-import type {
-  BatchInput,
-  DeleteOptions,
-  PutOptions,
-  ReadOptions,
-  ScanOptions,
+import {
+  type BatchInput,
+  checkNames,
+  type DeleteOptions,
+  type DeleteRangeOptions,
+  type GetOptions,
+  type PutOptions,
+  type ReadOptions,
+  type ScanOptions,
 } from '../engine/requests.js';
 
 /** Options for reading a past state. At most one of them may be set. */
 export interface AsOf {
+  /** Reads the state of a snapshot that `snapshot()` of the same client has taken. */
+  readonly snapshot?: DatabaseSnapshot;
   /** Reads the state at this wall time, in milliseconds since 1970. It must lie in the cluster's history window. Default: the present. */
   readonly asOf?: number;
   /**
@@ -20,6 +26,8 @@ export interface AsOf {
 }
 
 export type ClusterReadOptions = Omit<ReadOptions, 'snapshot' | 'version'> & AsOf;
+/** `reuse` is accepted and has no effect, because a value always stays valid. */
+export type ClusterGetOptions = ClusterReadOptions & Pick<GetOptions, 'reuse'>;
 export type ClusterScanOptions = Omit<ScanOptions, 'snapshot' | 'version'> & AsOf;
 export type ClusterRange = RangeOptions;
 export type ClusterCountRange = RangeOptions & AsOf;
@@ -29,5 +37,17 @@ export interface ClusterCountOptions {
 }
 export type ClusterPutOptions = Omit<PutOptions, 'version'>;
 export type ClusterDeleteOptions = Omit<DeleteOptions, 'version'>;
-/** A put or a delete in a batch. A cluster does not support range deletes. */
+export type ClusterDeleteRangeOptions = Omit<DeleteRangeOptions, 'version'>;
+/** A put or a delete in a batch. `DatabaseOperation` also includes range deletes. */
 export type ClusterBatchInput = Extract<BatchInput, { readonly type: 'put' | 'del' }>;
+
+/** Like `checkNames`, but gives the reason why a cluster has no options for custom versions. @throws TypeError */
+export function checkOptions(options: object, names: ReadonlySet<string>): void {
+  const given = options as { readonly version?: unknown; readonly readVersion?: unknown } | null;
+  if (given?.version !== undefined) throw noVersions('version');
+  if (given?.readVersion !== undefined) throw noVersions('readVersion');
+  checkNames(options, names);
+}
+
+export const noVersions = (option: string): TypeError =>
+  new TypeError(`Cannot use ${option}: a cluster orders writes by itself`);

@@ -12,16 +12,12 @@ import {
   type RangeOptions,
   rangeToClear,
 } from '../engine/key-range.js';
-import {
-  checkNames,
-  durabilityOf,
-  familyOf,
-  NAMES,
-  type WriteOptions,
-} from '../engine/requests.js';
+import { durabilityOf, familyOf, NAMES, type WriteOptions } from '../engine/requests.js';
 import type { RangeEstimate, RowRange } from '../rpc/messages/kv.js';
 import { type ClusterCalls, resultOf } from './routing/cluster-calls.js';
 import type { ClusterScan } from './cluster-scan.js';
+import { checkOptions } from './options.js';
+import { isTooMuchToClear } from './range-deletes.js';
 
 type Calls = Pick<ClusterCalls, 'run'>;
 
@@ -36,18 +32,22 @@ const STEP = {
   at: undefined,
 } as const;
 
-/** Repeatedly reads a page of keys and deletes them in one batch, until the range ends. Implements `ClusterClient.clear`. */
+/**
+ * Repeatedly reads a page of keys and deletes them in one batch, until the range ends. With `hasRangeDeletes`, a range that fits one
+ * page is deleted with a range delete, which also covers the rows that are inserted meanwhile. Implements `ClusterClient.clear`.
+ */
 export async function clearRange(
   calls: Calls,
   range: RangeOptions,
   options: WriteOptions,
+  hasRangeDeletes = false,
 ): Promise<void> {
-  checkNames(options, CLEAR_NAMES);
+  checkOptions(options, CLEAR_NAMES);
   durabilityOf(options, 'disk');
   // This call only validates the range, so that the client rejects the same ranges as the embedded database.
   rangeToClear(range);
   const whole = { family: familyOf(range), ...keyRangeOf(range) };
-  let start = await clearStep(calls, whole);
+  let start = await clearStep(calls, whole, hasRangeDeletes);
   if (start === undefined) return;
   try {
     // The loop stops at the key that is last now. Otherwise a writer that keeps appending could keep it running forever.
@@ -62,14 +62,31 @@ export async function clearRange(
 }
 
 /** Deletes one page of keys. Returns the key at which to continue, or undefined at the end of the range. */
-async function clearStep(calls: Calls, range: RowRange): Promise<Uint8Array | undefined> {
+async function clearStep(
+  calls: Calls,
+  range: RowRange,
+  mayDeleteRange = false,
+): Promise<Uint8Array | undefined> {
   const { rows, isEnd } = resultOf('scan', await calls.run('clear', { ...STEP, ...range }, 0));
   const last = rows.at(-1);
   if (last === undefined) return undefined;
+  if (isEnd && mayDeleteRange && (await tryRangeDelete(calls, range, last.key))) return undefined;
   const operations = rows.map(({ key }) => ({ type: 'del', family: range.family, key }) as const);
   const bytes = rows.reduce((sum, { key }) => sum + key.length, 0);
   await calls.run('clear', { kind: 'write', conditions: [], operations }, bytes);
   return isEnd ? undefined : keyAfter(last.key);
+}
+
+/** Returns false if the range has too many rows. `key` is one of them, and serves as the primary key (see `deleteOfFirstRow`). */
+async function tryRangeDelete(calls: Calls, range: RowRange, key: Uint8Array): Promise<boolean> {
+  const operations = [{ type: 'del', family: range.family, key }] as const;
+  try {
+    await calls.run('clear', { kind: 'write', conditions: [], clears: [range], operations }, 0);
+    return true;
+  } catch (error) {
+    if (isTooMuchToClear(error)) return false;
+    throw error;
+  }
 }
 
 /** Gives the error of a later step the outcome `unknown`, because `none` would claim that nothing was deleted. */

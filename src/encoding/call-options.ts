@@ -20,6 +20,16 @@ export function isEncoded(options: unknown): boolean {
   return 'keyEncoding' in options || 'valueEncoding' in options;
 }
 
+/** Returns true if a batch or one of its operations names an encoding or a collection. */
+export function isEncodedBatch(operations: readonly unknown[], options: unknown): boolean {
+  return isEncoded(options) || (Array.isArray(operations) && operations.some(isPlaced));
+}
+
+function isPlaced(operation: unknown): boolean {
+  if (typeof operation !== 'object' || operation === null) return false;
+  return 'in' in operation || isEncoded(operation);
+}
+
 /** Returns the options without the encodings. A non-object is passed on for the byte-level API to reject. */
 export function plainOptions(options: CallOptions | undefined): object | undefined {
   if (!isEncoded(options)) return options;

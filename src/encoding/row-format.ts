@@ -46,7 +46,12 @@ export class RowFormat {
 
   /** True if keys and values are stored unchanged. */
   get isPlain(): boolean {
-    return this.prefix.length === 0 && this.#key === BYTES && this.#value === BYTES;
+    return this.prefix.length === 0 && this.isBytes;
+  }
+
+  /** True if neither keys nor values have an encoding. The keys may have a prefix. */
+  get isBytes(): boolean {
+    return this.#key === BYTES && this.#value === BYTES;
   }
 
   /** True if `valueFromPart` needs no copy of the stored value. */

@@ -29,3 +29,9 @@ export interface TypedEncodings<K, V> {
   readonly keyEncoding: EncodingOf<K>;
   readonly valueEncoding: EncodingOf<V>;
 }
+
+/** A key space of a database: a collection, or the database itself if it was opened with encodings. */
+export interface Place<K, V> {
+  /** Exists only for type inference, and is never set at run time. */
+  readonly rowTypes?: readonly [K, V];
+}

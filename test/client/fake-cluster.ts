@@ -6,8 +6,7 @@ import { compareArrays } from '../../src/base/bytes.js';
 import { crc32Of } from '../../src/base/crc32.js';
 import type { Env } from '../../src/base/env.js';
 import type { Prng } from '../../src/base/prng.js';
-import type { ClusterClient } from '../../src/client/cluster-client.js';
-import { connectWithEnv, type ConnectOptions } from '../../src/client/index.js';
+import { type ClusterClient, connectWithEnv, type ConnectOptions } from '../../src/client/index.js';
 import type { Call, Request, Result, RpcResponse } from '../../src/rpc/messages/calls.js';
 import type {
   FoundRow,

@@ -58,13 +58,11 @@ it('runs a typed program of the embedded database, and stores the same bytes', a
   await embedded.close();
 });
 
-it('refuses a collection of another client, and encodings of one call', async () => {
+it('refuses a collection of another client', async () => {
   const world = await new SplitWorld(1, []).start();
   const [db, other] = [await connectTo(world), await connectTo(world)];
   await expect(db.batch([{ type: 'del', in: other.collection('a'), key: 'k' }])).rejects.toThrow(
     'another client',
   );
-  await expect(db.put('k', 1, TEXTS)).rejects.toThrow('pass them to connect');
-  expect(() => db.scan(TEXTS)).toThrow('pass them to connect');
   await world.settled(Promise.all([db.close(), other.close()]));
 });

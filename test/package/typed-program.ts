@@ -2,7 +2,7 @@
 export const TYPED_PROGRAM = `
 import type { BatchInput, Collection, Codec, Db, DbIterator, OrderedKey, Row, Scan, ScanOptions, Transaction } from 'nokv';
 import { attach, open, startMetricsServer } from 'nokv';
-import { type ClusterClient, connect } from 'nokv/client';
+import { type ClusterClient, connect, type Database } from 'nokv/client';
 
 type Same<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false;
 const same = <A, B>(_: Same<A, B>): void => undefined;
@@ -96,6 +96,10 @@ export async function typed(): Promise<void> {
   same<typeof far, string | undefined>(true);
   const plain = await connect('node:1', { timeoutMs: 5 });
   same<typeof plain, ClusterClient>(true);
+  const text = await plain.get('a', { valueEncoding: 'utf8' });
+  same<typeof text, string | undefined>(true);
+  const shapes: [Database<string, Session>[], Database[]] = [[db, cluster], [await open('bytes'), plain]];
+  void shapes;
   // @ts-expect-error the key is a string
   db.get(new Uint8Array(1));
   // @ts-expect-error half a session

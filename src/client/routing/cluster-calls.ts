@@ -683,10 +683,15 @@ export class ClusterCalls {
     return this.#locks.resolveAll(lock, () => this.#nextEndMs());
   }
 
+  /** Resolves when the calls that are running now have settled. */
+  async untilSettled(): Promise<void> {
+    await Promise.allSettled([...this.#running]);
+  }
+
   /** Rejects new calls, and resolves when the running ones have settled. It may be called repeatedly. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    await Promise.allSettled([...this.#running]);
+    await this.untilSettled();
     await this.#queue.close();
   }
 }

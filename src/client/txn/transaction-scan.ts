@@ -1,11 +1,14 @@
 /**
  * A scan within a transaction. It merges the transaction's buffered writes, as they were when the scan was opened, with the
- * stored rows at the transaction's snapshot. When it ends, it reports the range that it has covered for the read set.
+ * stored rows at the transaction's snapshot. Before each seek and when it ends, it reports the range that it has covered
+ * for the read set.
  */
 import { compareArrays, detach } from '../../base/bytes.js';
 import type { RowOperation } from '../../rpc/messages/kv.js';
-import type { ClusterScan, Row, ScanPlan } from '../cluster-scan.js';
-import { keyAfter, type KeyRange } from '../../engine/key-range.js';
+import { type ClusterScan, rangeFrom, type Row, type ScanPlan } from '../cluster-scan.js';
+import { isEmptyRange, isInRange, keyAfter, type KeyRange } from '../../engine/key-range.js';
+import type { Key } from '../../engine/requests.js';
+import type { RangeSet } from './range-set.js';
 
 const NOTHING = new Uint8Array(0);
 
@@ -13,10 +16,14 @@ export interface TransactionScanParts {
   readonly plan: ScanPlan;
   /** The buffered writes within the range, in ascending key order. */
   readonly own: readonly RowOperation[];
-  /** Opens the scan of the stored rows. It is called when the first row is requested. */
-  open(limit: number): Promise<ClusterScan>;
-  /** Called once when the scan ends, with the key range that the scan has covered. */
-  onEnd(scan: TransactionScan, range: KeyRange): void;
+  /** The stored rows in these ranges are hidden. */
+  readonly deleted: RangeSet;
+  /** Opens a scan of the stored rows. It is called when the first row is requested, and again after each seek. */
+  open(plan: ScanPlan): Promise<ClusterScan>;
+  /** Called with each key range that the scan has covered. */
+  onRead(range: KeyRange): void;
+  /** Called once when the scan ends. */
+  onEnd(scan: TransactionScan): void;
 }
 
 /**
@@ -26,7 +33,9 @@ export interface TransactionScanParts {
 export class TransactionScan implements AsyncIterable<Row> {
   readonly #parts: TransactionScanParts;
   /** The remaining buffered writes, ordered so that the next one in the scan's direction is last. */
-  readonly #own: RowOperation[];
+  #own: RowOperation[];
+  /** The part of the plan's range from the last seek on. Each seek replaces the object. */
+  #range: KeyRange;
   #stored: ClusterScan | undefined;
   /** The stored row that has been read but not returned yet. */
   #next: Row | undefined;
@@ -34,7 +43,7 @@ export class TransactionScan implements AsyncIterable<Row> {
   /** The rows that a failed `take` had collected, in reverse order. The caller must get them if it reads on after the error. */
   readonly #undelivered: Row[];
   #left: number;
-  /** A copy of the last returned key. The caller owns the row and may change it. */
+  /** A copy of the last key that was returned since the last seek. The caller owns the row and may change it. */
   #last: Uint8Array | undefined;
   #isClosed: boolean;
   /** Throws if the scan was ended by the end of its transaction. */
@@ -45,7 +54,8 @@ export class TransactionScan implements AsyncIterable<Row> {
   /** Called by `ClusterTransaction.scan`. */
   constructor(parts: TransactionScanParts) {
     this.#parts = parts;
-    this.#own = parts.plan.isReverse ? [...parts.own] : [...parts.own].reverse();
+    this.#range = parts.plan;
+    this.#own = this.#ownInRange();
     this.#stored = undefined;
     this.#next = undefined;
     this.#isStoredOver = false;
@@ -82,13 +92,40 @@ export class TransactionScan implements AsyncIterable<Row> {
     return undefined;
   }
 
+  /** Continues at the first row at or after `key` in scan direction. See `ClusterScan.seek`. @throws TypeError, RangeError */
+  seek(key: Key): void {
+    const range = rangeFrom(this.#parts.plan, key);
+    if (this.#isClosed || this.#left === 0) return;
+    this.#reportRead(false);
+    this.#stored?.close();
+    this.#stored = undefined;
+    this.#next = undefined;
+    this.#last = undefined;
+    this.#left += this.#undelivered.splice(0).length;
+    this.#range = range;
+    this.#isStoredOver = isEmptyRange(range);
+    this.#own = this.#ownInRange();
+  }
+
+  #ownInRange(): RowOperation[] {
+    const own = this.#parts.own.filter(({ key }) => isInRange(this.#range, key));
+    return this.#parts.plan.isReverse ? own : own.reverse();
+  }
+
   async #read(): Promise<void> {
-    const { plan, own, open } = this.#parts;
+    const { plan, own, deleted, open } = this.#parts;
+    const range = this.#range;
+    // Each buffered write may hide one stored row, and a deleted range any number of them.
+    const limit = deleted.list.length === 0 ? plan.limit + own.length : Infinity;
     try {
-      // Each buffered write may hide one stored row, so the limit is raised by their number.
-      this.#stored ??= await open(plan.limit + own.length);
-      this.#next = await this.#stored.next();
-      this.#isStoredOver = this.#next === undefined;
+      const stored = await (this.#stored ?? open({ ...plan, ...range, limit }));
+      // A seek has moved the scan meanwhile if the range is another object. The caller then reads again.
+      if (range !== this.#range) return;
+      this.#stored = stored;
+      const row = await stored.next();
+      if (range !== this.#range) return;
+      this.#isStoredOver = row === undefined;
+      this.#next = row !== undefined && deleted.covers(plan.family, row.key) ? undefined : row;
     } finally {
       this.#reading = undefined;
     }
@@ -142,13 +179,18 @@ export class TransactionScan implements AsyncIterable<Row> {
   #end(isWhole: boolean): void {
     this.#isClosed = true;
     this.#stored?.close();
-    const { plan, onEnd } = this.#parts;
-    const { start, end, isReverse } = plan;
+    this.#reportRead(isWhole);
+    this.#parts.onEnd(this);
+  }
+
+  /** Reports the range that the scan has covered since the last seek. `isWhole` is true if the scan has reached its end. */
+  #reportRead(isWhole: boolean): void {
+    const { plan, onRead } = this.#parts;
+    const { start, end } = this.#range;
     const last = this.#last;
-    if (isWhole) onEnd(this, { start, end });
-    else if (last === undefined) onEnd(this, { start: NOTHING, end: NOTHING });
-    else if (isReverse) onEnd(this, { start: last, end });
-    else onEnd(this, { start, end: keyAfter(last) });
+    if (isWhole) onRead({ start, end });
+    else if (last === undefined) return;
+    else onRead(plan.isReverse ? { start: last, end } : { start, end: keyAfter(last) });
   }
 }
 

@@ -18,25 +18,34 @@ import {
   type TransactionEnd,
   TransactionDoneError,
 } from '../../base/errors.js';
+import { FAMILY_DEFAULT } from '../../engine/key.js';
 import {
-  checkNames,
+  checkKeys,
+  durabilityOf,
   expiryOf,
   familyOf,
   isLimit,
   type Key,
   type Value,
   valueBytes,
+  type WriteOptions,
 } from '../../engine/requests.js';
 import { conflictOn } from '../../engine/shown-key.js';
 import { type Attempted, refusedCommit } from '../../engine/txn/attempts.js';
 import type { Call, Result } from '../../rpc/messages/calls.js';
-import type { FoundValue, ReadSnapshot, RowOperation } from '../../rpc/messages/kv.js';
+import type { FoundValue, ReadSnapshot, RowOperation, RowRange } from '../../rpc/messages/kv.js';
 import { ClusterScan, ownValue, type ScanPlan } from '../cluster-scan.js';
-import { isEmptyRange, type KeyRange, keyRangeOf } from '../../engine/key-range.js';
+import { isEmptyRange, type KeyRange, keyRangeOf, rangeToClear } from '../../engine/key-range.js';
 import { type ClusterSavepoint, WriteBuffer } from './write-buffer.js';
 import { ReadSet } from './read-set.js';
 import { TransactionScan } from './transaction-scan.js';
-import type { ClusterReadOptions, ClusterScanOptions } from '../options.js';
+import {
+  checkOptions,
+  type ClusterRange,
+  type ClusterReadOptions,
+  type ClusterScanOptions,
+} from '../options.js';
+import { deletedRange, deleteOfFirstRow } from '../range-deletes.js';
 
 /**
  * The isolation level of a transaction.
@@ -107,6 +116,7 @@ const SCAN_NAMES = new Set([
   'reuse',
 ]);
 const PUT_NAMES = new Set(['columnFamily', 'ttlMs', 'expiresAt']);
+const NO_NAMES = new Set<string>();
 
 /**
  * A transaction on a cluster. It reads one snapshot, taken at its first read, and sees its own writes. The writes are buffered
@@ -117,7 +127,7 @@ export class ClusterTransaction implements Attempted<object> {
   readonly #host: TransactionHost;
   readonly #options: Required<ClusterBeginOptions>;
   readonly #writes: WriteBuffer;
-  /** Empty unless the commit validates reads. */
+  /** The reads that the commit validates. The commit adds the deleted ranges. */
   readonly #reads: ReadSet;
   readonly #scans: Set<TransactionScan>;
   readonly #onCommit: (() => void)[];
@@ -176,7 +186,7 @@ export class ClusterTransaction implements Attempted<object> {
     keys: readonly Key[],
     options: ClusterReadOptions = {},
   ): Promise<(Uint8Array | undefined)[]> {
-    const found = await this.#read('get', keys, options);
+    const found = await this.#read('get', checkKeys(keys), options);
     return found.map((one) => (one === undefined ? undefined : ownValue(one.value)));
   }
 
@@ -192,7 +202,7 @@ export class ClusterTransaction implements Attempted<object> {
     options: ClusterReadOptions,
   ): Promise<(FoundValue | undefined)[]> {
     this.#mustBeOpen(call);
-    checkNames(options, READ_NAMES);
+    checkOptions(options, READ_NAMES);
     const family = familyOf(options);
     const keys = given.map((key) => this.#host.keyBytes(family, key));
     const own = keys.map((key) => this.#writes.find(family, key));
@@ -281,7 +291,7 @@ export class ClusterTransaction implements Attempted<object> {
    */
   put(key: Key, value: Value, options: TransactionPutOptions = {}): void {
     this.#mustWrite('put');
-    checkNames(options, PUT_NAMES);
+    checkOptions(options, PUT_NAMES);
     const family = familyOf(options);
     const bytes = valueBytes(value);
     const { ttlMs = 0, expiresAt = 0 } = options;
@@ -296,9 +306,28 @@ export class ClusterTransaction implements Attempted<object> {
   /** Buffers a write that deletes a key at the commit. Deleting an absent key is not an error. @throws the errors of `put` */
   del(key: Key, options: ClusterReadOptions = {}): void {
     this.#mustWrite('del');
-    checkNames(options, READ_NAMES);
+    checkOptions(options, READ_NAMES);
     const family = familyOf(options);
     this.#writes.add({ type: 'del', family, key: this.#host.keyBytes(family, key) });
+  }
+
+  /**
+   * Buffers a delete of [start, end) until the commit. It counts as a write of every key in the range, existing or not. The commit has
+   * the limits of `ClusterClient.deleteRange`.
+   * @throws the errors of `put`; RangeError unless start < end
+   */
+  deleteRange(start: Key, end: Key, options: ClusterReadOptions = {}): void {
+    this.#mustWrite('deleteRange');
+    checkOptions(options, READ_NAMES);
+    this.#writes.deleteRange(deletedRange(familyOf(options), start, end));
+  }
+
+  /** Like `deleteRange`, but takes the bounds of a scan. Without a range, deletes all keys. @throws the errors of `deleteRange` */
+  clear(range: ClusterRange = {}, options: object = {}): void {
+    this.#mustWrite('clear');
+    checkOptions(options, NO_NAMES);
+    rangeToClear(range);
+    this.#writes.deleteRange({ family: familyOf(range), ...keyRangeOf(range) });
   }
 
   /**
@@ -308,7 +337,8 @@ export class ClusterTransaction implements Attempted<object> {
    */
   scan(options: ClusterScanOptions = {}): TransactionScan {
     this.#mustBeOpen('scan');
-    const family = familyOf(options, SCAN_NAMES);
+    checkOptions(options, SCAN_NAMES);
+    const family = familyOf(options);
     const { limit = Number.POSITIVE_INFINITY, reverse = false, keysOnly = false } = options;
     if (!isLimit(limit)) throw new RangeError('Cannot scan: limit must be an integer from 0');
     const range = keyRangeOf(options);
@@ -316,11 +346,10 @@ export class ClusterTransaction implements Attempted<object> {
     const scan = new TransactionScan({
       plan,
       own: this.#writes.within(family, range),
-      open: (rows) => this.#openScan({ ...plan, limit: rows }),
-      onEnd: (ended, covered) => {
-        this.#scans.delete(ended);
-        this.#recordRange(family, covered);
-      },
+      deleted: this.#writes.deleted,
+      open: (rest) => this.#openScan(rest),
+      onRead: (covered) => this.#recordRange(family, covered),
+      onEnd: (ended) => this.#scans.delete(ended),
     });
     this.#scans.add(scan);
     return scan;
@@ -374,10 +403,11 @@ export class ClusterTransaction implements Attempted<object> {
    * @throws (rejects) ConflictError if nothing was written and the transaction can be run again; the errors of
    * `ClusterClient.batch`, whose `outcome` says whether the writes may have been applied
    */
-  commit(options: object = {}): Promise<void> {
+  commit(options: WriteOptions = {}): Promise<void> {
     try {
       this.#mustBeOpen('commit');
-      checkNames(options, new Set(['durability']));
+      checkOptions(options, new Set(['durability']));
+      durabilityOf(options, 'disk');
     } catch (error) {
       return refusedCommit(error, this.#state, this.#isRun);
     }
@@ -392,8 +422,9 @@ export class ClusterTransaction implements Attempted<object> {
 
   async #commit(): Promise<void> {
     try {
-      const operations = this.#writes.operations;
-      if (operations.length > 0) await this.#write(operations);
+      const { operations, deleted } = this.#writes;
+      if (operations.length > 0) await this.#write(operations, deleted.list);
+      else if (deleted.list.length > 0) await this.#writeRanges(deleted.list);
     } catch (error) {
       this.#fail(error);
       throw error;
@@ -401,19 +432,40 @@ export class ClusterTransaction implements Attempted<object> {
     this.#finish('committed', undefined);
   }
 
-  async #write(operations: readonly RowOperation[]): Promise<void> {
+  /** Commits a transaction whose only writes are range deletes. If the ranges are empty by now, the commit only checks for conflicts. */
+  async #writeRanges(ranges: readonly RowRange[]): Promise<void> {
+    const host = this.#host;
+    const { at } = await this.#awaitRead(host.readFirst('commit', FAMILY_DEFAULT, []));
+    const run = (call: Call): Promise<Result> => this.#awaitRead(host.run('commit', call, 0));
+    const first = await deleteOfFirstRow(run, ranges, at);
+    await (first === undefined ? this.#write([], []) : this.#write([first], ranges));
+  }
+
+  async #write(operations: readonly RowOperation[], clears: readonly RowRange[]): Promise<void> {
     const bytes = this.#writes.bytes;
     const at = this.#at;
     // A transaction that has read nothing depends on no row, so no concurrent write can conflict with it.
     const isChecked = this.#options.detectConflicts && at !== undefined;
+    const deleted: readonly object[] = this.#writes.deleted.list;
+    // A range delete is a write of every key in the range, so it is validated at both isolation levels.
+    for (const range of this.#writes.deleted.list) this.#reads.addRange(range.family, range);
     const unchanged = isChecked ? this.#reads.dependencies(operations, at.version) : [];
+    if (operations.length + unchanged.length === 0) return;
     const start = at?.regionId === 0 ? { startTs: at.version } : {};
-    const call = { kind: 'write', conditions: [], unchanged, operations, ...start } as const;
+    const call = {
+      kind: 'write',
+      conditions: [],
+      unchanged,
+      clears,
+      operations,
+      ...start,
+    } as const;
     const result = await this.#host.run('commit', call, bytes);
     const changed = result.kind === 'write' ? unchanged[result.unmet] : undefined;
     if (changed === undefined) return;
     const { family, rows } = changed;
-    const isWrite = 'key' in rows && this.#writes.find(family, rows.key) !== undefined;
+    const isWrite =
+      'key' in rows ? this.#writes.find(family, rows.key) !== undefined : deleted.includes(rows);
     throw conflictOn('key' in rows ? rows.key : undefined, {
       reason: isWrite ? 'write' : 'key' in rows ? 'read' : 'range',
       startTs: changed.since,

@@ -1,8 +1,15 @@
-/** The write buffer of a transaction: the last write of each key, and an undo log for savepoints. */
+/** The write buffer of a transaction: the last write of each key, the deleted ranges, and an undo log for savepoints. */
 import { compareArrays } from '../../base/bytes.js';
 import { NokvError, TransactionTooLargeError } from '../../base/errors.js';
-import { type RowOperation, WRITE_BYTES_MAX, WRITE_OPERATIONS_MAX } from '../../rpc/messages/kv.js';
+import {
+  CLEAR_RANGES_MAX,
+  type RowOperation,
+  type RowRange,
+  WRITE_BYTES_MAX,
+  WRITE_OPERATIONS_MAX,
+} from '../../rpc/messages/kv.js';
 import type { KeyRange } from '../../engine/key-range.js';
+import { RangeSet } from './range-set.js';
 
 interface Undo {
   readonly name: string;
@@ -14,11 +21,18 @@ export interface ClusterSavepoint {
   readonly id: number;
 }
 
+interface Saved {
+  readonly savepoint: ClusterSavepoint;
+  readonly undoLength: number;
+  readonly deleted: RangeSet;
+}
+
 export class WriteBuffer {
   readonly #writes: Map<string, RowOperation>;
   /** The undo log, which is kept from the first savepoint on. */
   readonly #undo: Undo[];
-  readonly #savepoints: { readonly savepoint: ClusterSavepoint; readonly undoLength: number }[];
+  readonly #savepoints: Saved[];
+  #deleted: RangeSet;
   #lastSavepoint: number;
   #bytes: number;
 
@@ -26,20 +40,28 @@ export class WriteBuffer {
     this.#writes = new Map();
     this.#undo = [];
     this.#savepoints = [];
+    this.#deleted = RangeSet.EMPTY;
     this.#lastSavepoint = 0;
     this.#bytes = 0;
   }
 
   get bytes(): number {
-    return this.#bytes;
+    return this.#bytes + this.#deleted.bytes;
+  }
+
+  /** The ranges that the commit deletes before it applies the operations. */
+  get deleted(): RangeSet {
+    return this.#deleted;
   }
 
   get operations(): RowOperation[] {
     return [...this.#writes.values()];
   }
 
+  /** Returns the last write of a key. For a key in a deleted range without a later write, that is a delete. */
   find(family: number, key: Uint8Array): RowOperation | undefined {
-    return this.#writes.size === 0 ? undefined : this.#writes.get(rowName(family, key));
+    const write = this.#writes.size === 0 ? undefined : this.#writes.get(rowName(family, key));
+    return write ?? (this.#deleted.covers(family, key) ? { type: 'del', family, key } : undefined);
   }
 
   /** Buffers a write. @throws TransactionTooLargeError, in which case the buffer is unchanged */
@@ -48,12 +70,25 @@ export class WriteBuffer {
     const before = this.#writes.get(name);
     const bytes = this.#bytes + sizeOf(operation) - (before === undefined ? 0 : sizeOf(before));
     const operations = this.#writes.size + (before === undefined ? 1 : 0);
-    if (bytes > WRITE_BYTES_MAX || operations > WRITE_OPERATIONS_MAX) {
+    if (bytes + this.#deleted.bytes > WRITE_BYTES_MAX || operations > WRITE_OPERATIONS_MAX) {
       throw new TransactionTooLargeError({ bytes, operations });
     }
     if (this.#savepoints.length > 0) this.#undo.push({ name, before });
     this.#writes.set(name, operation);
     this.#bytes = bytes;
+  }
+
+  /** Buffers a range delete, which replaces the earlier writes in the range. @throws TransactionTooLargeError, as `add` does */
+  deleteRange(range: RowRange): void {
+    const deleted = this.#deleted.with(range);
+    const [bytes, ranges] = [this.#bytes + deleted.bytes, deleted.list.length];
+    if (bytes > WRITE_BYTES_MAX || ranges > CLEAR_RANGES_MAX) {
+      throw new TransactionTooLargeError({ bytes, ranges });
+    }
+    for (const { family, key } of this.within(range.family, range)) {
+      this.add({ type: 'del', family, key });
+    }
+    this.#deleted = deleted;
   }
 
   /** Returns the writes within a range of one family, in key order. */
@@ -67,7 +102,7 @@ export class WriteBuffer {
 
   savepoint(): ClusterSavepoint {
     const savepoint = { id: ++this.#lastSavepoint };
-    this.#savepoints.push({ savepoint, undoLength: this.#undo.length });
+    this.#savepoints.push({ savepoint, undoLength: this.#undo.length, deleted: this.#deleted });
     return savepoint;
   }
 
@@ -79,6 +114,7 @@ export class WriteBuffer {
       throw new NokvError('NOKV_INVALID', 'Cannot roll back: there is no such savepoint');
     }
     this.#savepoints.length = at + 1;
+    this.#deleted = found.deleted;
     for (const { name, before } of this.#undo.splice(found.undoLength).reverse()) {
       const now = this.#writes.get(name);
       this.#bytes -= now === undefined ? 0 : sizeOf(now);

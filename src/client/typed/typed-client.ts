@@ -2,21 +2,25 @@
  * The cluster client with key and value encodings, and its collections. Each method encodes its arguments and delegates to
  * ClusterClient. Rows are encoded exactly as in the embedded database, so a program can read its data after a migration.
  */
-import type { DeleteChange, PutChange, Watch } from '../../base/change.js';
+import type { DatabaseOperation } from '../../api/database.js';
+import type { Watch } from '../../base/change.js';
 import {
   collectionFormat,
   ENCODING_NAMES,
+  plainOptions,
   rangeOptions,
   storedOperations,
+  storedRange,
   writeOptions,
 } from '../../encoding/call-options.js';
+import { behindName, innerPrefix, nameAt } from '../../encoding/collection-prefix.js';
 import { UsedFormats } from '../../encoding/conflict-key.js';
 import { DecodedWatch } from '../../encoding/decoded-watch.js';
 import type { Given } from '../../encoding/encoding.js';
-import type { EncodingOptions } from '../../encoding/row-format.js';
-import type { As, Asked, CallEncodings, Range, TypedEncodings } from '../../encoding/types.js';
+import type { EncodingOptions, RowFormat } from '../../encoding/row-format.js';
+import type { As, Asked, CallEncodings, TypedEncodings } from '../../encoding/types.js';
 import { mustBeMeant } from '../../engine/key-range.js';
-import { checkNames, type WriteOptions } from '../../engine/requests.js';
+import { type BatchInput, checkNames, type WriteOptions } from '../../engine/requests.js';
 import { checkBody } from '../../engine/txn/attempts.js';
 import { LockElection } from '../../locks/election.js';
 import type { LockHost } from '../../locks/host.js';
@@ -25,61 +29,78 @@ import type { Election, Lock, LockOptions } from '../../locks/types.js';
 import type { RangeEstimate } from '../../rpc/messages/kv.js';
 import type { NodeStatus } from '../../rpc/messages/status.js';
 import type { ClusterClient, ClusterTransactionOptions } from '../cluster-client.js';
+import type { ClusterSnapshot } from '../cluster-snapshot.js';
 import type { ClusterWatchOptions } from '../watch/cluster-watch.js';
 import type {
-  ClusterBatchInput,
   ClusterCountOptions,
   ClusterCountRange,
   ClusterDeleteOptions,
+  ClusterDeleteRangeOptions,
   ClusterPutOptions,
   ClusterRange,
 } from '../options.js';
 import type { ClusterBeginOptions, ClusterTransaction } from '../txn/transaction.js';
-import { TypedReads, withoutEncodings } from './typed-reads.js';
-import { TypedTransaction } from './typed-transaction.js';
+import { refuseEmbeddedCalls } from './embedded-only.js';
+import type { EncodedRowCalls, RowChange, WithKeys, WithValue } from './encoded-calls.js';
+import { TypedReads } from './typed-reads.js';
+import { TransactionView, type TypedTransaction } from './typed-transaction.js';
 
-type WithKeys<O, K> = Omit<O, keyof Range> & Range<K>;
-type WithValue<O, V> = Omit<O, 'ifValue'> & { readonly ifValue?: Given<V> | undefined };
-type Operation<K, V> = { readonly key: Given<K> } & (
-  | ({ readonly type: 'put'; readonly value: Given<V> } & Omit<
-      WithValue<ClusterPutOptions, V>,
-      'durability'
-    >)
-  | ({ readonly type: 'del' } & Omit<WithValue<ClusterDeleteOptions, V>, 'durability'>)
-);
 /** An operation of a batch. With `in`, it applies to that collection, and the types of its key and value are not checked. */
-export type TypedBatchInput<K, V> =
-  | (Operation<K, V> & { readonly in?: undefined })
-  | (Operation<unknown, unknown> & { readonly in: object });
+export type TypedBatchInput<K, V> = DatabaseOperation<K, V>;
 
 type Body<K, V, T> = (transaction: TypedTransaction<K, V>) => T | Promise<T>;
-type RowChange<K, V> = PutChange<K, V> | DeleteChange<K>;
 
-/** A set of rows with typed keys and values. Its methods behave like those of `ClusterClient` with the same names. */
-export class ClusterCollection<K, V> extends TypedReads<K, V, ClusterClient> {
+/** A set of rows with typed keys and values: a typed client or one of its collections. */
+export type ClusterCollection<K, V> = EncodedRowCalls<K, V> & ClientView<K, V>;
+/** The result of `collection`. */
+export type NamedCollection<K, V> = EncodedRowCalls<K, V> & CollectionView<K, V>;
+/** The client that `connect` returns when `keyEncoding` or `valueEncoding` is set. */
+export type TypedClient<K, V> = EncodedRowCalls<K, V> & TypedClientView<K, V>;
+
+/** Applies a key prefix and encodings to a client. Its methods behave like those of `ClusterClient` with the same names. */
+export class ClientView<K, V> extends TypedReads<K, V, ClusterClient> {
+  /** Exists only for type inference, and is never set at run time. */
+  declare readonly rowTypes?: readonly [K, V];
+
+  /** See `EncodedClient.hasByteRows`. @internal */
+  get hasByteRows(): boolean {
+    return this.format.isBytes;
+  }
+
   /** Sets the value of a key. See `ClusterClient.put`. */
   async put(
     key: Given<K>,
     value: Given<V>,
     options: WithValue<ClusterPutOptions, V> = {},
   ): Promise<void> {
-    const { format } = this;
-    const plain = writeOptions(format, key, withoutEncodings(options));
+    const format = this.formatOf(options);
+    const plain = writeOptions(format, key, options);
     const write = this.rows.put(format.keyOf(key), format.valueOf(value, key), plain);
     await new UsedFormats().add(format).naming(write);
   }
 
   /** Deletes a key. See `ClusterClient.del`. */
   async del(key: Given<K>, options: WithValue<ClusterDeleteOptions, V> = {}): Promise<void> {
-    const plain = writeOptions(this.format, key, withoutEncodings(options));
-    await new UsedFormats().add(this.format).naming(this.rows.del(this.format.keyOf(key), plain));
+    const format = this.formatOf(options);
+    const write = this.rows.del(format.keyOf(key), writeOptions(format, key, options));
+    await new UsedFormats().add(format).naming(write);
+  }
+
+  /** Deletes every key in [start, end) atomically. See `ClusterClient.deleteRange`. */
+  async deleteRange(
+    start: Given<K>,
+    end: Given<K>,
+    options?: ClusterDeleteRangeOptions,
+  ): Promise<void> {
+    const format = this.formatOf(options);
+    await this.rows.deleteRange(format.keyOf(start), format.keyOf(end), plainOptions(options));
   }
 
   /** Applies all operations atomically. They may belong to different collections. See `ClusterClient.batch`. */
   async batch(operations: readonly TypedBatchInput<K, V>[], options?: WriteOptions): Promise<void> {
-    const used = new UsedFormats();
-    const stored = storedOperations(operations, this.format, (one) => this.formatIn(one), used);
-    await used.naming(this.rows.batch(stored as ClusterBatchInput[], options));
+    const [format, used] = [this.formatOf(options), new UsedFormats()];
+    const stored = storedOperations(operations, format, (place) => this.formatIn(place), used);
+    await used.naming(this.rows.batch(stored as BatchInput[], plainOptions(options)));
   }
 
   /** Returns the exact number of rows in a range. See `ClusterClient.count`. */
@@ -87,33 +108,40 @@ export class ClusterCollection<K, V> extends TypedReads<K, V, ClusterClient> {
     range: WithKeys<ClusterCountRange, K> = {},
     options?: ClusterCountOptions,
   ): Promise<number> {
-    return this.rows.count(this.#stored(range), options);
+    return this.rows.count(storedRange(this.format, range), options);
   }
 
   /** Estimates the number of rows and bytes in a range. See `ClusterClient.estimate`. */
   async estimate(range: WithKeys<ClusterRange, K> = {}): Promise<RangeEstimate> {
-    return this.rows.estimate(this.#stored(range));
+    return this.rows.estimate(storedRange(this.format, range));
   }
 
   /** Deletes the rows of a range, or all rows if no range is given. See `ClusterClient.clear`. */
   async clear(range: WithKeys<ClusterRange, K> = {}, options?: WriteOptions): Promise<void> {
     mustBeMeant(range);
-    await this.rows.clear(this.#stored(range), options);
+    await this.rows.clear(storedRange(this.format, range), options);
   }
 
-  #stored(range: object): object {
-    return rangeOptions(this.format, withoutEncodings(range));
+  /** Takes a snapshot of the whole cluster. See `ClusterClient.snapshot`. */
+  snapshot(): Promise<ClusterSnapshot> {
+    return this.rows.snapshot();
   }
 
   /** Watches a range for changes, and decodes their keys and values. See `ClusterClient.watch`. */
   watch(options: WithKeys<ClusterWatchOptions, K> = {}): Watch<RowChange<K, V>> {
-    const watch = this.rows.watch(this.#stored(options));
-    return new DecodedWatch(watch, this.format) as Watch<RowChange<K, V>>;
+    const format = this.formatOf(options);
+    const watch = this.rows.watch(rangeOptions(format, options));
+    return new DecodedWatch(watch, format) as Watch<RowChange<K, V>>;
   }
 
   /** Begins a transaction, which the caller must end with `commit` or `rollback`. See `ClusterClient.begin`. */
   begin(options?: ClusterBeginOptions): TypedTransaction<K, V> {
-    return new TypedTransaction(this.client, this.rows.begin(options), this.format);
+    return this.#viewOf(this.rows.begin(options));
+  }
+
+  #viewOf(transaction: ClusterTransaction): TypedTransaction<K, V> {
+    const view: unknown = new TransactionView(this.client, transaction, this.format);
+    return view as TypedTransaction<K, V>;
   }
 
   /** Runs `fn` in a transaction and commits it. After a conflict, `fn` runs again. See `ClusterClient.transaction`. */
@@ -130,13 +158,16 @@ export class ClusterCollection<K, V> extends TypedReads<K, V, ClusterClient> {
   }
 
   /** Runs `fn` in a read-only transaction and resolves to its result. */
-  async view<T>(fn: Body<K, V, T>): Promise<T> {
-    return this.rows.view(this.#bodyOf(fn));
+  async view<T>(
+    fn: Body<K, V, T>,
+    options?: Omit<ClusterBeginOptions, 'readOnly' | 'isolation'>,
+  ): Promise<T> {
+    return this.rows.view(this.#bodyOf(fn), options);
   }
 
   #bodyOf<T>(fn: Body<K, V, T>): (transaction: ClusterTransaction) => T | Promise<T> {
     checkBody(fn);
-    return (transaction) => fn(new TypedTransaction(this.client, transaction, this.format));
+    return (transaction) => fn(this.#viewOf(transaction));
   }
 
   /** Acquires a lock, and waits for it in the order of arrival. See docs/guides/locks.md. */
@@ -155,11 +186,7 @@ export class ClusterCollection<K, V> extends TypedReads<K, V, ClusterClient> {
   }
 
   get #locks(): LockHost<TypedTransaction<K, V>> {
-    const { client, format } = this;
-    return client.lockHost(
-      format.prefix,
-      (rows) => new TypedTransaction<K, V>(client, rows, format),
-    );
+    return this.client.lockHost(this.format.prefix, (rows) => this.#viewOf(rows));
   }
 
   /**
@@ -169,20 +196,38 @@ export class ClusterCollection<K, V> extends TypedReads<K, V, ClusterClient> {
   collection<KE extends Asked = undefined, VE extends Asked = undefined>(
     name: string,
     options?: CallEncodings<KE, VE>,
-  ): ClusterCollection<As<K, KE>, As<V, VE>>;
-  collection<CK, CV>(name: string, options: TypedEncodings<CK, CV>): ClusterCollection<CK, CV>;
+  ): NamedCollection<As<K, KE>, As<V, VE>>;
+  collection<CK, CV>(name: string, options: TypedEncodings<CK, CV>): NamedCollection<CK, CV>;
   collection(name: string, options: EncodingOptions = {}): unknown {
     checkNames(options, ENCODING_NAMES);
-    return new ClusterCollection(
-      this.client,
-      this.rows,
-      collectionFormat(this.format, name, options),
-    );
+    return new CollectionView(this.client, collectionFormat(this.format, name, options), name);
+  }
+
+  /** Returns the sorted names of the non-empty collections at this level. It sends at most one request for each of them. */
+  async collections(): Promise<string[]> {
+    const base = innerPrefix(this.format.prefix);
+    const names: string[] = [];
+    const scan = this.rows.scan({ prefix: base, keysOnly: true });
+    for await (const { key } of scan) {
+      const name = nameAt(key, base.length);
+      if (name === undefined) continue;
+      names.push(name);
+      scan.seek(behindName(base, name));
+    }
+    return names.sort();
   }
 }
 
-/** The client that `connect` returns when `keyEncoding` or `valueEncoding` is set. */
-export class TypedClient<K, V> extends ClusterCollection<K, V> {
+export class CollectionView<K, V> extends ClientView<K, V> {
+  readonly name: string;
+
+  constructor(client: ClusterClient, format: RowFormat, name: string) {
+    super(client, client, format);
+    this.name = name;
+  }
+}
+
+export class TypedClientView<K, V> extends ClientView<K, V> {
   /** True once `close` has been called. */
   get isClosed(): boolean {
     return this.client.isClosed;
@@ -191,6 +236,11 @@ export class TypedClient<K, V> extends ClusterCollection<K, V> {
   /** Returns one node's view of itself, its regions and the other nodes. */
   status(): Promise<NodeStatus> {
     return this.client.status();
+  }
+
+  /** Resolves when the writes in flight have settled. See `ClusterClient.sync`. */
+  sync(): Promise<void> {
+    return this.client.sync();
   }
 
   /** Waits for the pending calls and closes the connections. See `ClusterClient.close`. */
@@ -202,3 +252,6 @@ export class TypedClient<K, V> extends ClusterCollection<K, V> {
     return this.close();
   }
 }
+
+refuseEmbeddedCalls(CollectionView.prototype, 'collection');
+refuseEmbeddedCalls(TypedClientView.prototype, 'client');

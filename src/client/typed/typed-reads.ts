@@ -1,11 +1,11 @@
 /** The read methods that typed clients and typed transactions share. Each encodes its keys and delegates to the byte-level method. */
-import { isEncoded, rangeOptions } from '../../encoding/call-options.js';
+import { callFormat, plainOptions, rangeOptions } from '../../encoding/call-options.js';
 import type { Given } from '../../encoding/encoding.js';
 import type { RowFormat } from '../../encoding/row-format.js';
 import type { Range } from '../../encoding/types.js';
 import { checkKeys, type Key } from '../../engine/requests.js';
 import type { ClusterClient } from '../cluster-client.js';
-import type { ClusterReadOptions, ClusterScanOptions } from '../options.js';
+import type { ClusterGetOptions, ClusterReadOptions, ClusterScanOptions } from '../options.js';
 import type { ClusterTransaction } from '../txn/transaction.js';
 import { TypedScan } from './typed-scan.js';
 
@@ -21,8 +21,10 @@ export class TypedReads<K, V, R extends ClusterClient | ClusterTransaction> {
   }
 
   /** Returns the decoded value of a key, or undefined if the key is absent. */
-  async get(key: Given<K>, options?: ClusterReadOptions): Promise<V | undefined> {
-    return this.#decode(await this.rows.get(this.format.keyOf(key), options), key);
+  async get(key: Given<K>, options?: ClusterGetOptions): Promise<V | undefined> {
+    const format = this.formatOf(options);
+    const found = await this.rows.get(format.keyOf(key), plainOptions(options));
+    return found && (format.valueFrom(found, key) as V);
   }
 
   /** Returns the decoded values of several keys from one snapshot, in the order of the keys. */
@@ -30,25 +32,41 @@ export class TypedReads<K, V, R extends ClusterClient | ClusterTransaction> {
     keys: readonly Given<K>[],
     options?: ClusterReadOptions,
   ): Promise<(V | undefined)[]> {
-    const stored = checkKeys(keys as readonly Key[]).map((key) => this.format.keyOf(key));
-    return (await this.rows.getMany(stored, options)).map((found, i) =>
-      this.#decode(found, keys[i]),
-    );
+    const format = this.formatOf(options);
+    const given = checkKeys(keys as readonly Key[]);
+    const stored = given.map((key) => format.keyOf(key));
+    const values = await this.rows.getMany(stored, plainOptions(options));
+    return values.map((found, i) => found && (format.valueFrom(found, given[i]) as V));
+  }
+
+  /** The same as `get`. */
+  getAsync(key: Given<K>, options?: ClusterReadOptions): Promise<V | undefined> {
+    return this.get(key, options);
+  }
+
+  /** The same as `getMany`. */
+  getManyAsync(
+    keys: readonly Given<K>[],
+    options?: ClusterReadOptions,
+  ): Promise<(V | undefined)[]> {
+    return this.getMany(keys, options);
   }
 
   /** Returns true if the key exists. */
   async has(key: Given<K>, options?: ClusterReadOptions): Promise<boolean> {
-    return this.rows.has(this.format.keyOf(key), options);
+    return this.rows.has(this.formatOf(options).keyOf(key), plainOptions(options));
   }
 
   /** Opens a scan over a range of keys, whose rows are decoded. See `ClusterClient.scan`. */
   scan(options: Omit<ClusterScanOptions, keyof Range> & Range<K> = {}): TypedScan<K, V> {
-    const scan = this.rows.scan(rangeOptions(this.format, withoutEncodings(options)));
-    return new TypedScan(scan, this.format, options.keysOnly === true);
+    const format = this.formatOf(options);
+    const scan = this.rows.scan(rangeOptions(format, options));
+    return new TypedScan(scan, format, options.keysOnly === true);
   }
 
-  #decode(found: Uint8Array | undefined, key: unknown): V | undefined {
-    return found === undefined ? undefined : (this.format.valueFrom(found, key) as V);
+  /** Returns the format of these rows, overridden by any encodings in the options of a call. @throws TypeError */
+  protected formatOf(options: object | undefined): RowFormat {
+    return callFormat(this.format, options);
   }
 
   /**
@@ -61,12 +79,4 @@ export class TypedReads<K, V, R extends ClusterClient | ClusterTransaction> {
     if (place.client === this.client) return place.format;
     throw new RangeError('Cannot use collection: it belongs to another client');
   }
-}
-
-/** Returns the options unchanged. @throws TypeError if they set an encoding, which a cluster does not support per call */
-export function withoutEncodings(options: object): object {
-  if (!isEncoded(options)) return options;
-  throw new TypeError(
-    'Cannot use encodings in a single call on a cluster: pass them to connect() or collection()',
-  );
 }

@@ -1,8 +1,9 @@
 /** A scan that decodes the rows of a cluster scan or a transaction scan. */
+import type { Given } from '../../encoding/encoding.js';
 import type { RowFormat } from '../../encoding/row-format.js';
 import type { ClusterScan, Row } from '../cluster-scan.js';
 
-export type ByteScan = Pick<ClusterScan, 'next' | 'take' | 'close'> & AsyncIterable<Row>;
+export type ByteScan = Pick<ClusterScan, 'next' | 'take' | 'seek' | 'close'> & AsyncIterable<Row>;
 
 export interface TypedRow<K, V> extends Pick<Row, 'expiresAt'> {
   readonly key: K;
@@ -13,10 +14,12 @@ export interface TypedRow<K, V> extends Pick<Row, 'expiresAt'> {
 /** An open scan with decoded rows. Iterate over it with `for await`, or call `next` or `take` and then `close`. */
 export class TypedScan<K, V> implements AsyncIterable<TypedRow<K, V>> {
   readonly #scan: ByteScan;
+  readonly #format: RowFormat;
   readonly #decode: (row: Row) => TypedRow<K, V>;
 
   constructor(scan: ByteScan, format: RowFormat, isKeysOnly: boolean) {
     this.#scan = scan;
+    this.#format = format;
     this.#decode = (row) => {
       const key = format.keyFrom(row.key) as K;
       return {
@@ -36,6 +39,11 @@ export class TypedScan<K, V> implements AsyncIterable<TypedRow<K, V>> {
   /** Returns the next `count` rows, or fewer if the scan ends. */
   async take(count: number): Promise<TypedRow<K, V>[]> {
     return (await this.#scan.take(count)).map(this.#decode);
+  }
+
+  /** Continues at the first row at or after `key` in scan direction. See `ClusterScan.seek`. */
+  seek(key: Given<K>): void {
+    this.#scan.seek(this.#format.keyOf(key));
   }
 
   async *[Symbol.asyncIterator](): AsyncIterator<TypedRow<K, V>, void, void> {

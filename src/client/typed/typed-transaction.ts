@@ -1,18 +1,32 @@
 /** A cluster transaction with key and value encodings. Each method delegates to ClusterTransaction. */
+import { plainOptions, storedRange } from '../../encoding/call-options.js';
 import { noteFormat } from '../../encoding/conflict-key.js';
 import type { Given } from '../../encoding/encoding.js';
 import type { RowFormat } from '../../encoding/row-format.js';
+import type { Place } from '../../encoding/types.js';
+import { mustBeMeant } from '../../engine/key-range.js';
+import type { WriteOptions } from '../../engine/requests.js';
 import type { ClusterClient } from '../cluster-client.js';
-import type { ClusterReadOptions } from '../options.js';
+import type { ClusterRange, ClusterReadOptions } from '../options.js';
 import type { ClusterSavepoint } from '../txn/write-buffer.js';
 import type { ClusterTransaction, TransactionPutOptions } from '../txn/transaction.js';
+import { refuseEmbeddedCalls } from './embedded-only.js';
+import type { EncodedTransactionCalls, WithKeys } from './encoded-calls.js';
 import { TypedReads } from './typed-reads.js';
 
 /** A transaction with typed keys and values. Its methods behave like those of `ClusterTransaction` with the same names. */
-export class TypedTransaction<K, V> extends TypedReads<K, V, ClusterTransaction> {
+export type TypedTransaction<K, V> = EncodedTransactionCalls<K, V> & TransactionView<K, V>;
+
+export class TransactionView<K, V> extends TypedReads<K, V, ClusterTransaction> {
   constructor(client: ClusterClient, rows: ClusterTransaction, format: RowFormat) {
     super(client, rows, format);
     noteFormat(rows, format);
+  }
+
+  protected override formatOf(options: object | undefined): RowFormat {
+    const format = super.formatOf(options);
+    if (format !== this.format) noteFormat(this.rows, format);
+    return format;
   }
 
   /** True until the transaction starts to commit, is rolled back, expires or fails. */
@@ -21,18 +35,32 @@ export class TypedTransaction<K, V> extends TypedReads<K, V, ClusterTransaction>
   }
 
   /** Returns a view of this transaction that reads and writes the rows of a collection. */
-  in<CK, CV>(place: TypedReads<CK, CV, ClusterClient>): TypedTransaction<CK, CV> {
-    return new TypedTransaction(this.client, this.rows, this.formatIn(place));
+  in<CK, CV>(place: Place<CK, CV>): TypedTransaction<CK, CV> {
+    const view: unknown = new TransactionView(this.client, this.rows, this.formatIn(place));
+    return view as TypedTransaction<CK, CV>;
   }
 
   /** Buffers a write that sets the value of a key at the commit. */
   put(key: Given<K>, value: Given<V>, options?: TransactionPutOptions): void {
-    this.rows.put(this.format.keyOf(key), this.format.valueOf(value, key), options);
+    const format = this.formatOf(options);
+    this.rows.put(format.keyOf(key), format.valueOf(value, key), plainOptions(options));
   }
 
   /** Buffers a write that deletes a key at the commit. */
   del(key: Given<K>, options?: ClusterReadOptions): void {
-    this.rows.del(this.format.keyOf(key), options);
+    this.rows.del(this.formatOf(options).keyOf(key), plainOptions(options));
+  }
+
+  /** Buffers a delete of [start, end) until the commit. See `ClusterTransaction.deleteRange`. */
+  deleteRange(start: Given<K>, end: Given<K>, options?: ClusterReadOptions): void {
+    const format = this.formatOf(options);
+    this.rows.deleteRange(format.keyOf(start), format.keyOf(end), plainOptions(options));
+  }
+
+  /** Like `deleteRange`, but takes the bounds of a scan. Without a range, deletes all keys. */
+  clear(range: WithKeys<ClusterRange, K> = {}, options?: object): void {
+    mustBeMeant(range);
+    this.rows.clear(storedRange(this.format, range), options);
   }
 
   /** Returns a savepoint, to which `rollbackTo` can later reset the buffered writes. */
@@ -56,7 +84,7 @@ export class TypedTransaction<K, V> extends TypedReads<K, V, ClusterTransaction>
   }
 
   /** Applies all buffered writes atomically. See `ClusterTransaction.commit`. */
-  commit(options?: object): Promise<void> {
+  commit(options?: WriteOptions): Promise<void> {
     return this.rows.commit(options);
   }
 
@@ -69,3 +97,5 @@ export class TypedTransaction<K, V> extends TypedReads<K, V, ClusterTransaction>
     this.rows[Symbol.dispose]();
   }
 }
+
+refuseEmbeddedCalls(TransactionView.prototype, 'transaction');

@@ -11,6 +11,7 @@ import type { BatchOperation } from '../../engine/batch.js';
 import { KIND_DELETE, KIND_PUT } from '../../engine/entry.js';
 import {
   CLEAR_BYTES_MAX,
+  CLEAR_RANGES_MAX,
   CLEAR_REFUSED,
   CLEAR_ROWS_MAX,
   type Condition,
@@ -37,8 +38,6 @@ import { rangesIn, RowIndex } from '../row-index.js';
 import { completeNames, rowName } from '../row-name.js';
 
 const NOTHING = new Uint8Array(0);
-/** Ranges that one write may clear. The leader scans each of them. */
-const CLEARS_MAX = 1_000;
 /** An entry must fit one frame to the followers, together with the smaller writes that share it. */
 const ENTRY_BYTES_MAX = FRAME_BYTES_MAX_CALL - 2 * MIB;
 /** An upper bound on the bytes that a lock takes in an entry, apart from its keys and its value. */
@@ -54,7 +53,9 @@ export function checkWrite(call: Write): number {
     throw invalid(`more than ${WRITE_OPERATIONS_MAX} operations`);
   }
   if (unchanged.length > UNCHANGED_MAX) throw invalid(`more than ${UNCHANGED_MAX} reads`);
-  if (clears.length > CLEARS_MAX) throw invalid(`more than ${CLEARS_MAX} ranges to clear`);
+  if (clears.length > CLEAR_RANGES_MAX) {
+    throw invalid(`more than ${CLEAR_RANGES_MAX} ranges to clear`);
+  }
   let bytes = 0;
   for (const { family, key, value } of conditions) {
     checkKey(family, key);

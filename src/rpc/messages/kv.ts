@@ -9,6 +9,8 @@ export const WRITE_OPERATIONS_MAX = 100_000;
 export const UNCHANGED_MAX = 2 * WRITE_OPERATIONS_MAX;
 /** The limit on the keys of a read set, in bytes. */
 export const UNCHANGED_BYTES_MAX = 16 * MIB;
+/** The most ranges that one write may clear. The leader scans each of them. */
+export const CLEAR_RANGES_MAX = 1_000;
 /** The most rows that one write may clear. */
 export const CLEAR_ROWS_MAX = 50_000;
 /** The limit on the keys that one write may clear, in bytes. */

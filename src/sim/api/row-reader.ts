@@ -1,6 +1,11 @@
 /** Every kind of read that the client has, on the shared rows. Each result is checked against their history. */
 import { hasCode } from '../../base/errors.js';
-import type { ClusterClient, ClusterTransaction, Row } from '../../client/index.js';
+import type {
+  ClusterClient,
+  ClusterReadOptions,
+  ClusterTransaction,
+  Row,
+} from '../../client/index.js';
 import type { Value } from '../check/register.js';
 import { type Observed, PRESENT, type Span } from '../check/row-history.js';
 import { ROWS } from '../workloads/keys.js';
@@ -11,7 +16,7 @@ import { WORLD_START_MS } from '../world/world.js';
 import type { Actor, Stage } from './stage.js';
 
 type Source = ClusterClient | ClusterTransaction;
-type Past = { readonly asOf: number } | { readonly staleMs: number } | Record<string, never>;
+type Past = Pick<ClusterReadOptions, 'asOf' | 'staleMs' | 'snapshot'>;
 export type Seen = Map<string, Value | typeof PRESENT>;
 
 const READS = ['get', 'has', 'getMany', 'scan', 'scan', 'count', 'view', 'view'] as const;
@@ -39,6 +44,7 @@ export class RowReader {
       if (choice === 0) return this.#outliveTransaction();
       if (choice === 1) return this.#describeCluster();
       if (choice < 5) return this.#readPast();
+      if (choice === 5) return this.#readSnapshot();
       return this.read(pick(random, ...READS), pick(random, ...ROWS));
     });
   }
@@ -146,6 +152,12 @@ export class RowReader {
     const scan = source.scan({ ...boundsOf(keys), reverse, keysOnly, limit, ...past });
     const rows: Row[] = [];
     try {
+      if (limit === Infinity && random.chance(1, 4)) {
+        // After a seek forward and back, the rows must still come from one snapshot. An exhausted scan cannot seek.
+        scan.seek(pick(random, ...keys));
+        if ((await scan.next()) === undefined) return new Map();
+        scan.seek(keys.at(reverse ? -1 : 0) ?? '');
+      }
       const first = random.chance(1, 3) ? await scan.next() : undefined;
       if (first !== undefined) rows.push(first);
       if ('page' in scan && random.chance(1, 3)) rows.push(...(await scan.page()));
@@ -191,6 +203,26 @@ export class RowReader {
     } catch (error) {
       // The client learned the time from a region whose clock is ahead of this region's clock.
       if (clockErrorMs < agoMs || !hasCode(error, 'NOKV_INVALID')) throw error;
+    }
+  }
+
+  /** Takes a snapshot, and reads it while other clients write. Each read must show an instant of the call that took it. */
+  async #readSnapshot(): Promise<void> {
+    const { env, random } = this.#actor;
+    const from = this.#stage.rows.now();
+    let snapshot: Past['snapshot'];
+    try {
+      snapshot = await this.#db.snapshot();
+      const span = { from, to: this.#stage.rows.now() };
+      for (const kind of [pick(random, 'get', 'getMany'), pick(random, 'scan', 'count')] as const) {
+        await env.clock.sleep(random.below(300));
+        await this.read(kind, pick(random, ...ROWS), { snapshot }, span);
+      }
+    } catch (error) {
+      // A region refuses the snapshots of a time at which it could not reach PD.
+      if (!hasCode(error, 'NOKV_HISTORY_GONE')) throw error;
+    } finally {
+      snapshot?.close();
     }
   }
 

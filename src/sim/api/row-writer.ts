@@ -1,6 +1,7 @@
 /** Every kind of write that the client has, on the shared rows. Each is recorded in their history, and often read back at once. */
 import { ConflictError, NokvError } from '../../base/errors.js';
 import type { ClusterBatchInput, ClusterClient, ClusterTransaction } from '../../client/index.js';
+import { isTooMuchToClear } from '../../client/range-deletes.js';
 import type { Value } from '../check/register.js';
 import type { Observed, RowWrite } from '../check/row-history.js';
 import { ROWS } from '../workloads/keys.js';
@@ -37,7 +38,8 @@ export class RowWriter {
   async any(): Promise<void> {
     const { random } = this.#actor;
     const choice = random.below(40);
-    if (choice < 16) await this.#writeAndRead(2 + random.below(3));
+    if (choice < 2) await this.#deleteRange();
+    else if (choice < 16) await this.#writeAndRead(2 + random.below(3));
     else if (choice < 20) await this.#writeAndRead(1);
     else if (choice < 26) await this.#writeIfKnown();
     else if (choice < 35) await this.#transact();
@@ -153,6 +155,39 @@ export class RowWriter {
     const outcome = await this.#stage.attempt(() => this.#db.clear(boundsOf(keys)));
     for (const write of writes) history.end(write, outcome);
     await this.#reader.inSteps(pick(random, ...keys));
+  }
+
+  /** A range delete is atomic, so the history gets one write of all its rows. */
+  async #deleteRange(): Promise<void> {
+    const { random, name } = this.#actor;
+    const history = this.#stage.rows;
+    const first = random.below(ROWS.length);
+    const keys = ROWS.slice(first, first + 2 + random.below(4));
+    const rows = new Map(keys.map((key) => [key, undefined]));
+    const write = history.begin(`${name} range delete`, rows);
+    let refusal: Outcome | undefined;
+    const outcome = await this.#stage.attempt(() =>
+      this.#sendRangeDelete(keys).catch((error: unknown) => {
+        if (!isTooMuchToClear(error)) throw error;
+        refusal = 'none';
+      }),
+    );
+    history.end(write, refusal ?? outcome);
+    await this.#reader.inSteps(pick(random, ...keys));
+  }
+
+  async #sendRangeDelete(keys: readonly string[]): Promise<void> {
+    const bounds = boundsOf(keys);
+    const [start, end] = [bounds.gte, `${bounds.lte}\0`];
+    const form = pick(this.#actor.random, 'call', 'deleteRange', 'clear');
+    if (form === 'call') {
+      await Promise.all([this.#db.deleteRange(start, end), this.#db.sync()]);
+      return;
+    }
+    await this.#db.update((txn) => {
+      if (form === 'clear') txn.clear(bounds);
+      else txn.deleteRange(start, end);
+    });
   }
 
   async #transact(): Promise<void> {

@@ -11,6 +11,7 @@ import { runSeed } from '../../../src/sim/run-seed.js';
 const CLASSES = [ClusterClient, ClusterTransaction, ClusterScan, TransactionScan, ClusterWatch];
 /** Only other modules of the client call these methods. */
 const INTERNAL = [
+  'ClusterClient.createTransaction',
   'ClusterClient.lockHost',
   'ClusterTransaction.run',
   'ClusterTransaction.conclude',
@@ -29,7 +30,9 @@ function spyOn(prototype: object, key: string | symbol, name: string, unused: Se
   const original = Object.getOwnPropertyDescriptor(prototype, key) as Record<string, unknown>;
   const slot = 'get' in original ? 'get' : 'value';
   function spy(this: unknown, ...args: unknown[]): unknown {
-    const caller = unused.has(name) ? new Error('where').stack?.split('\n')[2] : undefined;
+    const frames = unused.has(name) ? new Error('where').stack?.split('\n').slice(2) : undefined;
+    // The subclasses that add encodings pass each call on.
+    const caller = frames?.find((frame) => !/typed[/\\]encoded-/.test(frame));
     if (caller !== undefined && /src[/\\]sim[/\\]/.test(caller)) unused.delete(name);
     return (original[slot] as Method).apply(this, args);
   }

@@ -1,21 +1,16 @@
 /** Deletes more rows than one write can, in key order and with one write per step. */
-import { NokvError } from '../../../base/errors.js';
+import { isTooMuchToClear } from '../../../client/range-deletes.js';
 import type { ClusterCalls } from '../../../client/routing/cluster-calls.js';
 import { keyAfter } from '../../../engine/key-range.js';
 import { watchName } from '../../backend.js';
 import type { RowSpan } from '../../keyspace/row-keys.js';
-import { CLEAR_REFUSED } from '../../../rpc/messages/kv.js';
 import type { ClusterReader } from './cluster-reader.js';
 import { storedSpanOf } from '../local-rows.js';
 
 const STEP_ROWS = 10_000;
 const STEP_BYTES = 1024 * 1024;
 
-/** True if a region has refused a write because it clears too many rows, and no part of the write had an effect. */
-export function isTooMuchToClear(error: unknown): boolean {
-  if (!(error instanceof NokvError)) return false;
-  return error.details['reason'] === CLEAR_REFUSED && error.outcome === 'none';
-}
+export { isTooMuchToClear };
 
 export interface ClearHost {
   readonly calls: ClusterCalls;

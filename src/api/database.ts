@@ -1,0 +1,285 @@
+/**
+ * The interface that the results of `open` and `connect` both satisfy. An application that is written against it runs on an embedded
+ * database and on a cluster. docs/reference/open-and-connect.md lists the calls that it leaves out.
+ *
+ * This file has only types. A method with two overloads takes its types from the call's own encodings in the first one, and from the
+ * database or collection in the second.
+ */
+import type { Change, Watch, WatchOptions } from '../base/change.js';
+import type { Encoding, Given } from '../encoding/encoding.js';
+import type { As, Asked, CallEncodings, Place, Range, TypedEncodings } from '../encoding/types.js';
+import type { FamilyName } from '../engine/options.js';
+import type { DeleteOptions, PutOptions, ScanOptions, WriteOptions } from '../engine/requests.js';
+import type { LockCalls } from '../locks/types.js';
+
+/** A result that the embedded database returns directly, and a cluster as a promise. Always `await` it. */
+export type Awaitable<T> = T | Promise<T>;
+
+/** A consistent state of all keys. Close it, because an open snapshot keeps old versions on disk. */
+export interface DatabaseSnapshot {
+  /** The wall time in milliseconds at which reads with this snapshot evaluate expiry. */
+  readonly createdMs: number;
+  readonly isOpen: boolean;
+  close(): void;
+  [Symbol.dispose](): void;
+}
+
+interface InFamily {
+  readonly columnFamily?: FamilyName;
+}
+interface AtSnapshot extends InFamily {
+  /** Reads from this snapshot. Default: the current state. */
+  readonly snapshot?: DatabaseSnapshot;
+}
+type ScanRange<K> = Range<K> & Pick<ScanOptions, 'reverse' | 'limit' | 'keysOnly'>;
+type WatchRange<K> = Range<K> & InFamily & Pick<WatchOptions, 'after' | 'signal'>;
+type WithValue<O, V> = Omit<O, 'version' | 'ifValue'> & { readonly ifValue?: Given<V> | undefined };
+type BufferedPutOptions = Pick<PutOptions, 'ttlMs' | 'expiresAt' | 'columnFamily'>;
+
+type Operation<K, V> =
+  | ({ readonly type: 'put'; readonly key: Given<K>; readonly value: Given<V> } & Omit<
+      WithValue<PutOptions, V>,
+      'durability'
+    >)
+  | ({ readonly type: 'del'; readonly key: Given<K> } & Omit<
+      WithValue<DeleteOptions, V>,
+      'durability'
+    >)
+  | ({ readonly type: 'deleteRange'; readonly start: Given<K>; readonly end: Given<K> } & InFamily);
+
+/** An operation of a batch. If it names a collection with `in`, or its own encodings, the types of its key and value are not checked. */
+export type DatabaseOperation<K = Uint8Array, V = Uint8Array> =
+  | (Operation<K, V> & CallEncodings & { readonly in?: undefined })
+  | (Operation<unknown, unknown> & { readonly in: Place<unknown, unknown> })
+  | (Operation<unknown, unknown> & { readonly in?: Place<unknown, unknown> } & (
+        | { readonly keyEncoding: Encoding; readonly valueEncoding?: Encoding }
+        | { readonly keyEncoding?: Encoding; readonly valueEncoding: Encoding }
+      ));
+
+export interface DatabaseRow<K = Uint8Array, V = Uint8Array> {
+  readonly key: K;
+  /** In a keys-only scan, this is empty, or undefined if the rows have an encoding. */
+  readonly value: V;
+}
+
+/** The rows of a range, read from one snapshot. Iterate with `for await`, or call `next` or `take` and then `close`. */
+export interface DatabaseScan<K = Uint8Array, V = Uint8Array> extends AsyncIterable<
+  DatabaseRow<K, V>
+> {
+  /** Returns the next row. At the end, closes the scan and returns undefined. */
+  next(): Awaitable<DatabaseRow<K, V> | undefined>;
+  /** Returns the next `count` rows, or fewer if the scan ends. */
+  take(count: number): Awaitable<DatabaseRow<K, V>[]>;
+  /** Continues at the first row at or after `key` in scan direction, within the scan's range. A finished scan stays finished. */
+  seek(key: Given<K>): void;
+  close(): void;
+  [Symbol.dispose](): void;
+}
+
+/** The read methods. `R` is the type of the read options. */
+interface Reads<K, V, R> {
+  /** Returns the value of a key, or undefined if the key does not exist. */
+  get<KE extends Asked = undefined, VE extends Asked = undefined>(
+    key: Given<As<K, KE>>,
+    options: R & CallEncodings<KE, VE>,
+  ): Awaitable<As<V, VE> | undefined>;
+  get(key: Given<K>, options?: R): Awaitable<V | undefined>;
+
+  /** Returns the values of several keys from one snapshot, in the order of `keys`. */
+  getMany<KE extends Asked = undefined, VE extends Asked = undefined>(
+    keys: readonly Given<As<K, KE>>[],
+    options: R & CallEncodings<KE, VE>,
+  ): Awaitable<(As<V, VE> | undefined)[]>;
+  getMany(keys: readonly Given<K>[], options?: R): Awaitable<(V | undefined)[]>;
+
+  /** Like `get`, but never blocks this thread. */
+  getAsync<KE extends Asked = undefined, VE extends Asked = undefined>(
+    key: Given<As<K, KE>>,
+    options: R & CallEncodings<KE, VE>,
+  ): Promise<As<V, VE> | undefined>;
+  getAsync(key: Given<K>, options?: R): Promise<V | undefined>;
+
+  /** Like `getMany`, but never blocks this thread. */
+  getManyAsync<KE extends Asked = undefined, VE extends Asked = undefined>(
+    keys: readonly Given<As<K, KE>>[],
+    options: R & CallEncodings<KE, VE>,
+  ): Promise<(As<V, VE> | undefined)[]>;
+  getManyAsync(keys: readonly Given<K>[], options?: R): Promise<(V | undefined)[]>;
+
+  /** Returns true if the key exists. */
+  has<KE extends Asked = undefined>(
+    key: Given<As<K, KE>>,
+    options: R & CallEncodings<KE, Asked>,
+  ): Awaitable<boolean>;
+  has(key: Given<K>, options?: R): Awaitable<boolean>;
+
+  /** Opens a scan over a range of keys. Close the scan if you do not read it to the end. */
+  scan<KE extends Asked = undefined, VE extends Asked = undefined>(
+    options: R & ScanRange<As<K, KE>> & CallEncodings<KE, VE>,
+  ): DatabaseScan<As<K, KE>, As<V, VE>>;
+  scan(options?: R & ScanRange<K>): DatabaseScan<K, V>;
+}
+
+interface BeginOptions {
+  /** A read-only transaction rejects writes and never conflicts. Default: false. */
+  readonly readOnly?: boolean;
+  /** The isolation level. Default: `serializable`, unless the cluster has another setting. */
+  readonly isolation?: 'snapshot' | 'serializable';
+  /** The transaction expires if it stays open for longer than this many milliseconds. 0 means no limit. */
+  readonly timeoutMs?: number;
+  /** If false, the commit ignores concurrent writes, so the last writer wins. Default: true. */
+  readonly detectConflicts?: boolean;
+}
+type UpdateOptions = Omit<BeginOptions, 'readOnly'> & WriteOptions;
+type Body<K, V, T> = (transaction: DatabaseTransaction<K, V>) => T | Promise<T>;
+
+/** A group of reads and writes that commits atomically. See docs/guides/transactions.md. */
+export interface DatabaseTransaction<K = Uint8Array, V = Uint8Array> extends Reads<K, V, InFamily> {
+  readonly isOpen: boolean;
+  /** Returns a view of this transaction on a collection. */
+  in<CK, CV>(place: Place<CK, CV>): DatabaseTransaction<CK, CV>;
+
+  /** Buffers a write of a key until the commit. */
+  put<KE extends Asked = undefined, VE extends Asked = undefined>(
+    key: Given<As<K, KE>>,
+    value: Given<As<V, VE>>,
+    options: BufferedPutOptions & CallEncodings<KE, VE>,
+  ): void;
+  put(key: Given<K>, value: Given<V>, options?: BufferedPutOptions): void;
+
+  /** Buffers a delete of a key until the commit. */
+  del<KE extends Asked = undefined>(
+    key: Given<As<K, KE>>,
+    options: InFamily & CallEncodings<KE, Asked>,
+  ): void;
+  del(key: Given<K>, options?: InFamily): void;
+
+  /** Buffers a delete of [start, end) until the commit. It counts as a write of every key in the range, existing or not. */
+  deleteRange<KE extends Asked = undefined>(
+    start: Given<As<K, KE>>,
+    end: Given<As<K, KE>>,
+    options: InFamily & CallEncodings<KE, Asked>,
+  ): void;
+  deleteRange(start: Given<K>, end: Given<K>, options?: InFamily): void;
+
+  /** Like `deleteRange`, but takes the bounds of a scan. Without a range, deletes all keys. */
+  clear<KE extends Asked = undefined>(
+    range: Range<As<K, KE>> & InFamily & CallEncodings<KE, Asked>,
+  ): void;
+  clear(range?: Range<K> & InFamily): void;
+
+  /** Returns an opaque savepoint, to which `rollbackTo` can reset the buffered writes. */
+  savepoint(): object;
+  rollbackTo(savepoint: object): void;
+  /** Registers a callback that is called once if the transaction commits. */
+  onCommit(callback: () => void): void;
+  /** Registers a callback that is called once if the transaction ends without a successful commit. */
+  onRollback(callback: (reason: { readonly end: string; readonly error: unknown }) => void): void;
+  /** Applies all buffered writes atomically. @throws (rejects) ConflictError if the transaction can be run again */
+  commit(options?: WriteOptions): Promise<void>;
+  rollback(): void;
+  [Symbol.dispose](): void;
+}
+
+/** The methods that a database and its collections share. */
+export interface DatabaseRows<K = Uint8Array, V = Uint8Array>
+  extends Reads<K, V, AtSnapshot>, LockCalls<DatabaseTransaction<K, V>>, Place<K, V> {
+  /** Sets the value of a key. @throws (rejects) ConflictError if a condition does not hold */
+  put<KE extends Asked = undefined, VE extends Asked = undefined>(
+    key: Given<As<K, KE>>,
+    value: Given<As<V, VE>>,
+    options: WithValue<PutOptions, As<V, VE>> & CallEncodings<KE, VE>,
+  ): Promise<void>;
+  put(key: Given<K>, value: Given<V>, options?: WithValue<PutOptions, V>): Promise<void>;
+
+  /** Deletes a key. Deleting a key that does not exist is not an error. */
+  del<KE extends Asked = undefined, VE extends Asked = undefined>(
+    key: Given<As<K, KE>>,
+    options: WithValue<DeleteOptions, As<V, VE>> & CallEncodings<KE, VE>,
+  ): Promise<void>;
+  del(key: Given<K>, options?: WithValue<DeleteOptions, V>): Promise<void>;
+
+  /** Deletes every key in [start, end) atomically. @throws (rejects) RangeError unless start < end */
+  deleteRange<KE extends Asked = undefined>(
+    start: Given<As<K, KE>>,
+    end: Given<As<K, KE>>,
+    options: WriteOptions & InFamily & CallEncodings<KE, Asked>,
+  ): Promise<void>;
+  deleteRange(start: Given<K>, end: Given<K>, options?: WriteOptions & InFamily): Promise<void>;
+
+  /** Applies all operations atomically and in order. */
+  batch<KE extends Asked = undefined, VE extends Asked = undefined>(
+    operations: readonly DatabaseOperation<As<K, KE>, As<V, VE>>[],
+    options: WriteOptions & CallEncodings<KE, VE>,
+  ): Promise<void>;
+  batch(operations: readonly DatabaseOperation<K, V>[], options?: WriteOptions): Promise<void>;
+
+  /** Deletes all keys of a range, or all keys if no range is given. A cluster deletes a large range in several steps. */
+  clear<KE extends Asked = undefined>(
+    range: Range<As<K, KE>> & InFamily & CallEncodings<KE, Asked>,
+    options?: WriteOptions,
+  ): Promise<void>;
+  clear(range?: Range<K> & InFamily, options?: WriteOptions): Promise<void>;
+
+  /** Counts the rows of a range exactly. */
+  count<KE extends Asked = undefined>(
+    range: Range<As<K, KE>> & AtSnapshot & CallEncodings<KE, Asked>,
+    options?: { readonly signal?: AbortSignal },
+  ): Promise<number>;
+  count(
+    range?: Range<K> & AtSnapshot,
+    options?: { readonly signal?: AbortSignal },
+  ): Promise<number>;
+
+  /** Estimates the number of rows in a range and the bytes of their keys and values, without reading rows. */
+  estimate<KE extends Asked = undefined>(
+    range: Range<As<K, KE>> & InFamily & CallEncodings<KE, Asked>,
+  ): Awaitable<{ readonly rows: number; readonly bytes: number }>;
+  estimate(
+    range?: Range<K> & InFamily,
+  ): Awaitable<{ readonly rows: number; readonly bytes: number }>;
+
+  /** Streams the changes to a range, starting now or after the token `after`. See docs/guides/watch.md. */
+  watch<KE extends Asked = undefined, VE extends Asked = undefined>(
+    options: WatchRange<As<K, KE>> & CallEncodings<KE, VE>,
+  ): Watch<Change<As<K, KE>, As<V, VE>>>;
+  watch(options?: WatchRange<K>): Watch<Change<K, V>>;
+
+  /** Takes a snapshot of the whole database. Reads that name it see the same rows until it is closed. */
+  snapshot(): Awaitable<DatabaseSnapshot>;
+
+  /** Begins a transaction, which the caller must end with `commit` or `rollback`. */
+  begin(options?: BeginOptions): DatabaseTransaction<K, V>;
+  /** Runs `fn` in a transaction and commits it. After a conflict, `fn` runs again, so it must have no other side effects. */
+  transaction<T>(
+    fn: Body<K, V, T>,
+    options?: UpdateOptions & { readonly retries?: number },
+  ): Promise<T>;
+  /** Like `transaction`, but makes only one attempt. */
+  update<T>(fn: Body<K, V, T>, options?: UpdateOptions): Promise<T>;
+  /** Runs `fn` in a read-only transaction and returns its result. */
+  view<T>(fn: Body<K, V, T>, options?: Pick<BeginOptions, 'timeoutMs'>): Awaitable<T>;
+
+  /** Returns a named key space, which inherits the encodings that `options` does not set. See docs/guides/encodings.md. */
+  collection<KE extends Asked = undefined, VE extends Asked = undefined>(
+    name: string,
+    options?: CallEncodings<KE, VE>,
+  ): DatabaseCollection<As<K, KE>, As<V, VE>>;
+  collection<CK, CV>(name: string, options: TypedEncodings<CK, CV>): DatabaseCollection<CK, CV>;
+  /** Returns the sorted names of the non-empty collections at this level. */
+  collections(): Awaitable<string[]>;
+}
+
+/** A named key space of an embedded database or a cluster. */
+export interface DatabaseCollection<K = Uint8Array, V = Uint8Array> extends DatabaseRows<K, V> {
+  readonly name: string;
+}
+
+/** An embedded database or a cluster client, with keys of type `K` and values of type `V`. Both default to bytes. */
+export interface Database<K = Uint8Array, V = Uint8Array> extends DatabaseRows<K, V> {
+  readonly isClosed: boolean;
+  /** Resolves when every earlier write that succeeds is on disk. */
+  sync(): Promise<void>;
+  close(): Promise<void>;
+  [Symbol.asyncDispose](): Promise<void>;
+}

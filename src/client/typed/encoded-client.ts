@@ -1,0 +1,182 @@
+/**
+ * Adds collections and per-call encodings to the byte-level client, as api/encoded-db.ts does for the engine. A call without encodings
+ * goes straight to the base class. The command line uses the base class alone, which saves it from loading the encodings.
+ */
+import type { DatabaseOperation } from '../../api/database.js';
+import { BYTE_ROWS, isEncoded, isEncodedBatch } from '../../encoding/call-options.js';
+import type { EncodingOptions } from '../../encoding/row-format.js';
+import type { As, Asked, CallEncodings, TypedEncodings } from '../../encoding/types.js';
+import type { BatchInput, Key, Value, WriteOptions } from '../../engine/requests.js';
+import type { Election, Lock, LockOptions } from '../../locks/types.js';
+import type { RangeEstimate } from '../../rpc/messages/kv.js';
+import { ClusterClient } from '../cluster-client.js';
+import type { ClusterScan } from '../cluster-scan.js';
+import type {
+  ClusterCountOptions,
+  ClusterCountRange,
+  ClusterDeleteOptions,
+  ClusterDeleteRangeOptions,
+  ClusterGetOptions,
+  ClusterPutOptions,
+  ClusterRange,
+  ClusterReadOptions,
+  ClusterScanOptions,
+} from '../options.js';
+import type {
+  ClusterBeginOptions,
+  ClusterTransaction,
+  TransactionHost,
+} from '../txn/transaction.js';
+import type { ClusterWatch, ClusterWatchOptions } from '../watch/cluster-watch.js';
+import { refuseEmbeddedCalls } from './embedded-only.js';
+import type { EncodedRowCalls } from './encoded-calls.js';
+import { type ByteTransaction, EncodedTransaction } from './encoded-transaction.js';
+import { ClientView, type NamedCollection } from './typed-client.js';
+
+type Body<T> = (transaction: ByteTransaction) => T | Promise<T>;
+type BaseBody<T> = (transaction: ClusterTransaction) => T | Promise<T>;
+type OptionsOf<M extends 'transaction' | 'update' | 'view'> = Parameters<ClusterClient[M]>[1];
+
+/** The client that `connect` returns without encodings. */
+export type ByteClient = EncodedRowCalls<Uint8Array, Uint8Array> & EncodedClient;
+
+export class EncodedClient extends ClusterClient {
+  readonly #view: ClientView<Uint8Array, Uint8Array> = new ClientView(this, this, BYTE_ROWS);
+
+  /** True if keys and values have no encoding. The Level and keyv adapters accept only such a client or collection. @internal */
+  get hasByteRows(): boolean {
+    return true;
+  }
+
+  protected override createTransaction(
+    host: TransactionHost,
+    options: Required<ClusterBeginOptions>,
+  ): ClusterTransaction {
+    return new EncodedTransaction(this, host, options);
+  }
+
+  // These seven methods only give the transactions their real type.
+  override begin(options?: ClusterBeginOptions): ByteTransaction {
+    return super.begin(options) as ByteTransaction;
+  }
+
+  override transaction<T>(fn: Body<T>, options?: OptionsOf<'transaction'>): Promise<T> {
+    return super.transaction(fn as BaseBody<T>, options);
+  }
+
+  override update<T>(fn: Body<T>, options?: OptionsOf<'update'>): Promise<T> {
+    return super.update(fn as BaseBody<T>, options);
+  }
+
+  override view<T>(fn: Body<T>, options?: OptionsOf<'view'>): Promise<T> {
+    return super.view(fn as BaseBody<T>, options);
+  }
+
+  override lock(name: string, options?: LockOptions): Promise<Lock<ByteTransaction>> {
+    return super.lock(name, options) as Promise<Lock<ByteTransaction>>;
+  }
+
+  override tryLock(
+    name: string,
+    options?: LockOptions,
+  ): Promise<Lock<ByteTransaction> | undefined> {
+    return super.tryLock(name, options) as Promise<Lock<ByteTransaction> | undefined>;
+  }
+
+  override election(name: string): Election<ByteTransaction> {
+    return super.election(name) as Election<ByteTransaction>;
+  }
+
+  override get(key: Key, options?: ClusterGetOptions): Promise<Uint8Array | undefined> {
+    return isEncoded(options) ? this.#view.get(key, options) : super.get(key, options);
+  }
+
+  override getMany(
+    keys: readonly Key[],
+    options?: ClusterReadOptions,
+  ): Promise<(Uint8Array | undefined)[]> {
+    return isEncoded(options) ? this.#view.getMany(keys, options) : super.getMany(keys, options);
+  }
+
+  /** The same as `get`. */
+  getAsync(key: Key, options?: ClusterReadOptions): Promise<Uint8Array | undefined> {
+    return this.get(key, options);
+  }
+
+  /** The same as `getMany`. */
+  getManyAsync(
+    keys: readonly Key[],
+    options?: ClusterReadOptions,
+  ): Promise<(Uint8Array | undefined)[]> {
+    return this.getMany(keys, options);
+  }
+
+  override has(key: Key, options?: ClusterReadOptions): Promise<boolean> {
+    return isEncoded(options) ? this.#view.has(key, options) : super.has(key, options);
+  }
+
+  override scan(options?: ClusterScanOptions): ClusterScan {
+    if (!isEncoded(options)) return super.scan(options);
+    return this.#view.scan(options) as unknown as ClusterScan;
+  }
+
+  override count(range?: ClusterCountRange, options?: ClusterCountOptions): Promise<number> {
+    return isEncoded(range) ? this.#view.count(range, options) : super.count(range, options);
+  }
+
+  override estimate(range?: ClusterRange): Promise<RangeEstimate> {
+    return isEncoded(range) ? this.#view.estimate(range) : super.estimate(range);
+  }
+
+  override clear(range?: ClusterRange, options?: WriteOptions): Promise<void> {
+    return isEncoded(range) ? this.#view.clear(range, options) : super.clear(range, options);
+  }
+
+  override watch(options?: ClusterWatchOptions): ClusterWatch {
+    if (!isEncoded(options)) return super.watch(options);
+    return this.#view.watch(options) as unknown as ClusterWatch;
+  }
+
+  override put(key: Key, value: Value, options?: ClusterPutOptions): Promise<void> {
+    if (!isEncoded(options)) return super.put(key, value, options);
+    return this.#view.put(key, value, options);
+  }
+
+  override del(key: Key, options?: ClusterDeleteOptions): Promise<void> {
+    return isEncoded(options) ? this.#view.del(key, options) : super.del(key, options);
+  }
+
+  override deleteRange(start: Key, end: Key, options?: ClusterDeleteRangeOptions): Promise<void> {
+    if (!isEncoded(options)) return super.deleteRange(start, end, options);
+    return this.#view.deleteRange(start, end, options);
+  }
+
+  override batch(
+    operations: readonly (BatchInput | DatabaseOperation)[],
+    options?: WriteOptions,
+  ): Promise<void> {
+    return isEncodedBatch(operations, options)
+      ? this.#view.batch(operations as readonly DatabaseOperation[], options)
+      : super.batch(operations as readonly BatchInput[], options);
+  }
+
+  /**
+   * Returns a named collection: a separate key space that may have its own encodings (see docs/guides/encodings.md).
+   * @throws TypeError or RangeError for an invalid name or encoding
+   */
+  collection<KE extends Asked = undefined, VE extends Asked = undefined>(
+    name: string,
+    options?: CallEncodings<KE, VE>,
+  ): NamedCollection<As<Uint8Array, KE>, As<Uint8Array, VE>>;
+  collection<CK, CV>(name: string, options: TypedEncodings<CK, CV>): NamedCollection<CK, CV>;
+  collection(name: string, options?: EncodingOptions): unknown {
+    return this.#view.collection(name, options);
+  }
+
+  /** Returns the sorted names of the non-empty collections, without their nested collections. */
+  collections(): Promise<string[]> {
+    return this.#view.collections();
+  }
+}
+
+refuseEmbeddedCalls(EncodedClient.prototype, 'client');
