@@ -2,6 +2,7 @@
 0 &&
   (module.exports = {
     ClassicLevel,
+    ClusterLevel,
     Level,
   });
 

@@ -2,12 +2,16 @@
  * A storage adapter of keyv, versions 4 to 6. Rows expire by themselves. Adapters of one program with the same directory share one
  * database: keyv wants one adapter for each namespace. docs/guides/level.md
  */
-import { type Db, openShared, type SharedDb } from '../api/open.js';
+import type { DatabaseOperation, DatabaseRows } from '../api/database.js';
+import { type Db, openShared } from '../api/open.js';
 import { ClosedError } from '../base/errors.js';
-import type { BatchInput, Key } from '../engine/requests.js';
+import type { ConnectOptions } from '../client/routing/reach-cluster.js';
+import type { Key } from '../engine/requests.js';
 import type { OpenOptions } from '../engine/options.js';
 import { createNodeEnv } from '../env/node-env.js';
+import { isClusterRows, reachPlace } from '../level/cluster-place.js';
 import { refuseLevelDb } from '../level/location.js';
+import { clusterStore, embeddedStore, type KeyStore } from './key-store.js';
 import { givenKey, Namespace, prefixOf } from './namespace.js';
 import { fromBytes, toBytes } from './stored-value.js';
 
@@ -28,6 +32,12 @@ export interface KeyvNokvOptions {
 
 type Listener = (error: unknown) => void;
 
+interface Opened {
+  readonly store: KeyStore;
+  readonly close: () => Promise<void>;
+}
+
+const CLUSTER_SCHEME = 'nokv://';
 /** More than 100,000 years: programs mean "never" by it. */
 const TTL_MS_MAX = 2 ** 52;
 
@@ -35,27 +45,32 @@ export class KeyvNokv {
   readonly opts: KeyvNokvOptions;
   readonly #namespace: Namespace;
   readonly #listeners: Set<Listener>;
-  readonly #open: () => Promise<SharedDb>;
-  #opened: Promise<SharedDb> | undefined;
+  readonly #open: () => Promise<Opened>;
+  #opened: Promise<Opened> | undefined;
   #isOver: boolean;
   /** True once keyv 6 has taken this adapter. */
   #isKeyv6: boolean;
   #hasServedKeys: boolean;
   #hasSeveralNamespaces: boolean;
 
-  /** `place` is a directory, which is created if missing, or an open database, which the adapter never closes. */
-  constructor(place: string | Db, options: OpenOptions = {}) {
-    if (!isByteDb(place) && (typeof place !== 'string' || place === '')) {
+  /**
+   * `place` is one of these:
+   * - a directory, which is created if missing, with the options of `open`;
+   * - a cluster as `nokv://HOST:PORT[,HOST:PORT]`, with the options of `connect`;
+   * - an open database, or a cluster client or a collection of one. It must have no encodings, and the adapter never closes it.
+   */
+  constructor(place: string | Db | DatabaseRows, options: OpenOptions | ConnectOptions = {}) {
+    const isOpen = isByteDb(place) || isClusterRows(place);
+    if (!isOpen && (typeof place !== 'string' || place === '')) {
       throw new TypeError(
-        'Cannot store: give the path of a directory, or a database that is open without encodings',
+        'Cannot store: give the path of a directory, a nokv:// address, or a database or client without encodings',
       );
     }
-    const directory = typeof place === 'string' ? place : place.workdir;
     // keyv enables iteration only for dialects that it knows, and does not otherwise use the dialect.
-    this.opts = { url: `nokv:${directory}`, dialect: 'sqlite' };
+    this.opts = { url: urlOf(place), dialect: 'sqlite' };
     this.#namespace = new Namespace();
     this.#listeners = new Set();
-    this.#open = typeof place === 'string' ? () => openAt(place, options) : () => opened(place);
+    this.#open = () => openPlace(place, options);
     this.#opened = undefined;
     this.#isOver = false;
     this.#isKeyv6 = false;
@@ -107,14 +122,15 @@ export class KeyvNokv {
   async get(key: string): Promise<unknown> {
     return this.#read((db) => {
       const stored = this.#keyOf(key);
-      return isSlow(db) ? db.getAsync(stored).then(decoded) : decoded(db.get(stored));
+      const found = db.get(stored);
+      return found instanceof Promise ? found.then(decoded) : decoded(found);
     });
   }
 
   async getMany(keys: readonly string[]): Promise<unknown[]> {
     return this.#read(async (db) => {
       const stored = keys.map((key) => this.#keyOf(key));
-      return (isSlow(db) ? await db.getManyAsync(stored) : db.getMany(stored)).map(decoded);
+      return (await db.getMany(stored)).map(decoded);
     });
   }
 
@@ -123,12 +139,7 @@ export class KeyvNokv {
   }
 
   async hasMany(keys: readonly string[]): Promise<boolean[]> {
-    return this.#read((db) =>
-      existsEach(
-        db,
-        keys.map((key) => this.#keyOf(key)),
-      ),
-    );
+    return this.#read((db) => db.hasMany(keys.map((key) => this.#keyOf(key))));
   }
 
   /** `ttl` in milliseconds. */
@@ -163,7 +174,7 @@ export class KeyvNokv {
     const stored = keys.map((key) => this.#keyOf(key));
     // The delete does not wait for the lookup, or a later write could overtake it. The lookup sees the keys as of its call.
     // Absent keys are deleted too, because a write to them may be in flight.
-    const lookup = existsEach(db, stored);
+    const lookup = db.hasMany(stored, true);
     const [existed] = await Promise.all([
       // An asynchronous lookup fails too late to stop the delete, so the call must not reject. The keys then count as present.
       lookup instanceof Promise ? lookup.catch(() => stored.map(() => true)) : lookup,
@@ -181,20 +192,20 @@ export class KeyvNokv {
   async clear(): Promise<void> {
     if (this.#hasSeveralNamespaces) throw sharedAdapter('clear');
     const db = await this.#database();
-    await db.clear({ prefix: prefixOf(this.namespace) });
+    await db.clear(prefixOf(this.namespace));
   }
 
   /** Iterates over a snapshot of the rows in key order. */
   async *iterator(namespace?: string): AsyncGenerator<[string, unknown], void> {
     const db = await this.#database();
-    const rows = db.scan({ prefix: prefixOf(namespace) });
+    const rows = db.scan(prefixOf(namespace));
     for await (const { key, value } of rows) {
       const given = givenKey(key, namespace);
       if (given !== undefined) yield [given, fromBytes(value)];
     }
   }
 
-  /** Closes the database, when no other adapter uses it and it was opened by one. */
+  /** Closes the client that this adapter has connected, or the database if an adapter has opened it and no other one uses it. */
   async disconnect(): Promise<void> {
     this.#isOver = true;
     const shared = await this.#opened?.catch(() => undefined);
@@ -207,7 +218,7 @@ export class KeyvNokv {
   }
 
   /** Runs a read and also emits its error as an event, because keyv swallows read errors. */
-  async #read<T>(read: (db: Db) => T | Promise<T>): Promise<T> {
+  async #read<T>(read: (db: KeyStore) => T | Promise<T>): Promise<T> {
     try {
       return await read(await this.#database());
     } catch (error) {
@@ -216,14 +227,14 @@ export class KeyvNokv {
     }
   }
 
-  async #database(): Promise<Db> {
+  async #database(): Promise<KeyStore> {
     if (this.#opened === undefined) {
       if (this.#isOver) throw new ClosedError('use this adapter', 'adapter');
       const opening = this.#open();
       this.#opened = opening;
       opening.catch(() => (this.#opened = undefined));
     }
-    return (await this.#opened).db;
+    return (await this.#opened).store;
   }
 
   #tell(error: unknown): void {
@@ -247,27 +258,34 @@ function sharedAdapter(action: string): TypeError {
 }
 
 /** True for a database without encodings. It may be a shared handle, or come from another copy of the library. */
-function isByteDb(place: unknown): boolean {
+function isByteDb(place: unknown): place is Db {
   return (place as Partial<Db> | null | undefined)?.parts !== undefined;
 }
 
-async function openAt(directory: string, options: OpenOptions): Promise<SharedDb> {
+function urlOf(place: string | DatabaseRows): string {
+  if (typeof place === 'string') return place.startsWith(CLUSTER_SCHEME) ? place : `nokv:${place}`;
+  return isByteDb(place) ? `nokv:${place.workdir}` : CLUSTER_SCHEME;
+}
+
+async function openPlace(
+  place: string | DatabaseRows,
+  options: OpenOptions | ConnectOptions,
+): Promise<Opened> {
+  if (typeof place !== 'string') {
+    const store = isByteDb(place) ? embeddedStore(place) : clusterStore(place);
+    return { store, close: () => Promise.resolve() };
+  }
+  if (place.startsWith(CLUSTER_SCHEME)) {
+    const addresses = place.slice(CLUSTER_SCHEME.length);
+    const { rows, close } = await reachPlace(addresses, options as ConnectOptions);
+    const store = clusterStore(rows);
+    // The empty batch passes the gate after the writes that wait there, and the client then waits for those.
+    return { store, close: () => store.batch([]).then(close) };
+  }
   const env = createNodeEnv();
-  refuseLevelDb(env.fs, directory);
-  return openShared(env, directory, options);
-}
-
-function opened(db: Db): Promise<SharedDb> {
-  return Promise.resolve({ db, close: () => Promise.resolve() });
-}
-
-/** Reads are asynchronous only while the disk is slow, because a blocking read from the page cache is several times cheaper. */
-function isSlow(db: Db): boolean {
-  return db.parts.asyncReader.isDiskSlow;
-}
-
-function existsEach(db: Db, keys: readonly Key[]): boolean[] | Promise<boolean[]> {
-  return isSlow(db) ? db.parts.asyncReader.hasMany(keys) : keys.map((key) => db.has(key));
+  refuseLevelDb(env.fs, place);
+  const { db, close } = await openShared(env, place, options as OpenOptions);
+  return { store: embeddedStore(db), close };
 }
 
 function decoded(bytes: Uint8Array | undefined): unknown {
@@ -275,7 +293,7 @@ function decoded(bytes: Uint8Array | undefined): unknown {
 }
 
 /** Builds the write for an entry. An already expired value is not stored, and a missing or infinite TTL means no expiry. */
-function operationOf(key: Key, value: unknown, ttl: number | undefined): BatchInput {
+function operationOf(key: Key, value: unknown, ttl: number | undefined): DatabaseOperation {
   if (ttl === undefined || !Number.isFinite(ttl) || ttl > TTL_MS_MAX)
     return { type: 'put', key, value: toBytes(value) };
   if (ttl <= 0) return { type: 'del', key };

@@ -33,7 +33,7 @@ export function batchOperation(operation: Operation, nowMs: number): BatchOperat
   };
 }
 
-const copyOf = (data: Data): Data => (typeof data === 'string' ? data : Buffer.from(data));
+export const copyOf = (data: Data): Data => (typeof data === 'string' ? data : Buffer.from(data));
 
 interface BatchWriter {
   _batch(operations: readonly Operation[], options: WriteOptions): Promise<void>;

@@ -1,17 +1,16 @@
-/** `clear()` of a `Level`. */
-import type { Db } from '../api/open.js';
+/** `clear()` of a `Level` or a `ClusterLevel`. */
+import type { DatabaseRows, DatabaseSnapshot } from '../api/database.js';
 import { isEmptyRange, keyRangeOf } from '../engine/key-range.js';
-import type { Snapshot } from '../engine/read/snapshot.js';
 import type { Range } from './rows.js';
 
 /** The maximum batch size when keys are deleted individually. */
 const KEYS_MAX = 10_000;
 
-/** Deletes the rows of a range atomically. With a limit or a snapshot only some rows qualify, so they are deleted key by key. */
+/** Deletes the rows of a range with `db.clear`. With a limit or a snapshot only some rows qualify, so they are deleted key by key. */
 export async function clearRange(
-  db: Db,
+  db: DatabaseRows,
   range: Range,
-  snapshot: Snapshot | undefined,
+  snapshot: DatabaseSnapshot | undefined,
 ): Promise<void> {
   const { limit, reverse, ...bounds } = range;
   // `db.clear` refuses such a range; abstract-level does not.
@@ -26,7 +25,9 @@ export async function clearRange(
   });
   try {
     for (;;) {
-      const keys = rows.take(KEYS_MAX);
+      // An embedded database starts the first batch within this call, so that no later write precedes it.
+      const taken = rows.take(KEYS_MAX);
+      const keys = Array.isArray(taken) ? taken : await taken;
       if (keys.length === 0) return;
       await db.batch(keys.map(({ key }) => ({ type: 'del', key }) as const));
     }

@@ -1,11 +1,9 @@
-/** `iterator()`, `keys()` and `values()` of a `Level`: abstract-level's classes over Rows. */
+/** `iterator()`, `keys()` and `values()` of a `Level` or a `ClusterLevel`: abstract-level's classes over a source of items. */
 import type { AbstractLevel as AbstractLevelClass } from 'abstract-level';
-import type { Db } from '../api/open.js';
-import type { Row } from '../engine/read/row.js';
-import type { Snapshot } from '../engine/read/snapshot.js';
+import type { DatabaseRow } from '../api/database.js';
 import { AbstractIterator, AbstractKeyIterator, AbstractValueIterator } from './abstract.js';
 import { type Data, decodeTo } from './format.js';
-import { type Range, Rows } from './rows.js';
+import type { ItemOptions, Items, Range } from './rows.js';
 
 type Level = AbstractLevelClass<Data, unknown, unknown>;
 
@@ -19,26 +17,23 @@ export interface IterateOptions extends Range {
   readonly highWaterMarkBytes?: number;
 }
 
-interface Source {
-  readonly db: Db;
-  readonly range: Range;
-  readonly snapshot: Snapshot | undefined;
-}
+/** Opens the items of one iterator. */
+export type Source = <T>(options: ItemOptions<T>) => Items<T>;
 
 type Entry = [Data | undefined, Data | undefined];
 
 function rowsOf<T>(
-  { db, range, snapshot }: Source,
+  source: Source,
   options: IterateOptions,
   keysOnly: boolean,
-  itemOf: (row: Row) => T,
-): Rows<T> {
+  itemOf: (row: DatabaseRow) => T,
+): Items<T> {
   const isCopied = !keysOnly && options.valueEncoding === 'utf8';
   const { signal, highWaterMarkBytes: bytesMax } = options;
-  return new Rows(db, { range, keysOnly, snapshot, signal, bytesMax, itemOf, isCopied });
+  return source({ keysOnly, signal, bytesMax, itemOf, isCopied });
 }
 
-function entriesOf(source: Source, options: IterateOptions): Rows<Entry> {
+function entriesOf(source: Source, options: IterateOptions): Items<Entry> {
   const { keys, values } = options;
   const keyOf = decodeTo(options.keyEncoding);
   const valueOf = decodeTo(options.valueEncoding);
@@ -50,7 +45,7 @@ function entriesOf(source: Source, options: IterateOptions): Rows<Entry> {
 }
 
 export class EntryIterator extends AbstractIterator<Level, unknown, unknown> {
-  readonly #rows: Rows<Entry>;
+  readonly #rows: Items<Entry>;
 
   constructor(level: Level, source: Source, options: IterateOptions) {
     super(level, options);
@@ -69,13 +64,13 @@ export class EntryIterator extends AbstractIterator<Level, unknown, unknown> {
     this.#rows.seek(target);
   }
 
-  _close(): void {
-    this.#rows.close();
+  _close(): unknown {
+    return this.#rows.close();
   }
 }
 
 export class KeyIterator extends AbstractKeyIterator<Level, unknown> {
-  readonly #rows: Rows<Data>;
+  readonly #rows: Items<Data>;
 
   constructor(level: Level, source: Source, options: IterateOptions) {
     super(level, options);
@@ -95,13 +90,13 @@ export class KeyIterator extends AbstractKeyIterator<Level, unknown> {
     this.#rows.seek(target);
   }
 
-  _close(): void {
-    this.#rows.close();
+  _close(): unknown {
+    return this.#rows.close();
   }
 }
 
 export class ValueIterator extends AbstractValueIterator<Level, unknown, unknown> {
-  readonly #rows: Rows<Data>;
+  readonly #rows: Items<Data>;
 
   constructor(level: Level, source: Source, options: IterateOptions) {
     super(level, options);
@@ -121,7 +116,7 @@ export class ValueIterator extends AbstractValueIterator<Level, unknown, unknown
     this.#rows.seek(target);
   }
 
-  _close(): void {
-    this.#rows.close();
+  _close(): unknown {
+    return this.#rows.close();
   }
 }

@@ -14,11 +14,17 @@ import { batchOperation, ChainedBatch, type Operation, type WriteOptions } from 
 import { clearRange } from './clear.js';
 import { LevelError, levelError, rethrow } from './errors.js';
 import { type Data, decodeTo, valueOf } from './format.js';
-import { EntryIterator, type IterateOptions, KeyIterator, ValueIterator } from './iterators.js';
+import {
+  EntryIterator,
+  type IterateOptions,
+  KeyIterator,
+  type Source,
+  ValueIterator,
+} from './iterators.js';
 import type { LevelOpenOptions, LevelOptions } from './options.js';
 import { destroyAt, type OpenLocation, openAt, repairAt } from './location.js';
 import { propertyOf } from './properties.js';
-import type { Range } from './rows.js';
+import { type Range, rangeOf, Rows } from './rows.js';
 
 interface ReadOptions {
   readonly keyEncoding: string;
@@ -248,24 +254,11 @@ export class Level<K = string, V = string> extends AbstractLevel<Data, K, V> {
     return new LevelSnapshot(options, this.nokv.snapshot());
   }
 
-  #sourceOf(options: IterateOptions & { snapshot?: AbstractSnapshotClass }): {
-    readonly db: Db;
-    readonly range: Range;
-    readonly snapshot: Snapshot | undefined;
-  } {
+  #sourceOf(options: IterateOptions & { snapshot?: AbstractSnapshotClass }): Source {
     const { snapshot } = pinnedBy(options.snapshot) ?? {};
-    return { db: this.nokv, range: rangeOf(options), snapshot };
+    const [db, range] = [this.nokv, rangeOf(options)];
+    return (items) => new Rows(db, { range, snapshot, ...items });
   }
-}
-
-/** Normalizes a range. If one end has both kinds of bound, abstract-level uses the inclusive one. */
-function rangeOf({ gte, gt, lte, lt, reverse, limit }: Range): Range {
-  return {
-    ...(gte !== undefined ? { gte } : gt !== undefined ? { gt } : {}),
-    ...(lte !== undefined ? { lte } : lt !== undefined ? { lt } : {}),
-    reverse,
-    limit,
-  };
 }
 
 /** @throws TypeError when it is of another kind of database */

@@ -2,6 +2,7 @@
  * The row source of a `Level`'s three iterators. It reads ahead from a snapshot taken at its creation, and yields to the event
  * loop between batches, so that a long loop over `next()` does not starve other work. While the disk is slow, it does not block on it.
  */
+import type { Awaitable, DatabaseRow } from '../api/database.js';
 import type { Db } from '../api/open.js';
 import { compareArrays } from '../base/bytes.js';
 import { KIB, MIB } from '../base/limits.js';
@@ -22,17 +23,29 @@ export interface Range {
   readonly limit: number;
 }
 
-export interface RowsOptions<T> {
-  readonly range: Range;
+/** The items of an iterator: its keys, values or entries. */
+export interface Items<T> {
+  next(): Awaitable<T | undefined>;
+  take(count: number): Awaitable<T[]>;
+  seek(target: Data): void;
+  close(): Awaitable<void>;
+}
+
+/** How an iterator reads rows and turns them into items. */
+export interface ItemOptions<T> {
   readonly keysOnly: boolean;
-  /** The caller's snapshot, which stays open while it is being read. */
-  readonly snapshot: Snapshot | undefined;
   readonly signal: AbortSignal | undefined;
   /** The maximum number of bytes in one batch. */
   readonly bytesMax: number | undefined;
-  readonly itemOf: (row: Row) => T;
+  readonly itemOf: (row: DatabaseRow) => T;
   /** True if `itemOf` copies what it needs and keeps no reference to the row's memory. */
   readonly isCopied: boolean;
+}
+
+interface RowsOptions<T> extends ItemOptions<T> {
+  readonly range: Range;
+  /** The caller's snapshot, which stays open while it is being read. */
+  readonly snapshot: Snapshot | undefined;
 }
 
 /** The items of one read, and the limits at which it ends. */
@@ -49,7 +62,7 @@ const AHEAD_MAX = 256;
 const AHEAD_BYTES = 64 * KIB;
 const MANY_BYTES = MIB;
 
-export class Rows<T> {
+export class Rows<T> implements Items<T> {
   readonly #db: Db;
   readonly #options: RowsOptions<T>;
   readonly #snapshot: Snapshot;
@@ -103,9 +116,7 @@ export class Rows<T> {
     const { range, signal } = this.#options;
     this.#ahead = firstAhead(range);
     this.#isFresh = signal === undefined;
-    if (!isWithin(range, target)) return;
-    if (range.reverse) this.#range = without(range, 'lt', { lte: target });
-    else this.#range = without(range, 'gt', { gte: target });
+    this.#range = rangeFrom(range, target);
   }
 
   close(): void {
@@ -189,10 +200,28 @@ function firstAhead({ limit }: Range): number {
   return limit > 0 && limit <= AHEAD_MAX ? limit : 1;
 }
 
-function aborted(): Error {
+export function aborted(): Error {
   const error = new LevelError('Iterator has been aborted', 'LEVEL_ABORTED');
   error.name = 'AbortError';
   return error;
+}
+
+/** Normalizes a range. If one end has both kinds of bound, abstract-level uses the inclusive one. */
+export function rangeOf({ gte, gt, lte, lt, reverse, limit }: Range): Range {
+  return {
+    ...(gte !== undefined ? { gte } : gt !== undefined ? { gt } : {}),
+    ...(lte !== undefined ? { lte } : lt !== undefined ? { lt } : {}),
+    reverse,
+    limit,
+  };
+}
+
+/** Returns what remains of a range after a seek, or undefined if the target lies outside it. */
+export function rangeFrom(range: Range, target: Data): Range | undefined {
+  if (!isWithin(range, target)) return undefined;
+  return range.reverse
+    ? without(range, 'lt', { lte: target })
+    : without(range, 'gt', { gte: target });
 }
 
 /** Returns the range with one bound replaced. */

@@ -2,7 +2,8 @@
 import suite from 'abstract-level/test/index.js';
 import tape from 'tape';
 import { describe, expect, it } from 'vitest';
-import type { LevelOptions } from '../../src/level/index.js';
+import { ClusterLevel, type LevelOptions } from '../../src/level/index.js';
+import { SplitWorld } from '../client/split-world.js';
 import { SimLevel } from './sim-level.js';
 
 /** Runs one test with its subtests in a tape harness of its own, and returns the TAP report. */
@@ -18,17 +19,40 @@ function runWithTape(name: string, body: tape.TestCase): Promise<string> {
   });
 }
 
+function expectPassed(report: string): void {
+  expect(report, report).toMatch(/^# ok$/m);
+  expect(report, report).not.toMatch(/^not ok /m);
+}
+
 let count = 0;
 
 describe('abstract-level', () => {
   suite({
     test: (name, body) => {
-      it(name, async () => {
-        const report = await runWithTape(name, body);
-        expect(report, report).toMatch(/^# ok$/m);
-        expect(report, report).not.toMatch(/^not ok /m);
-      });
+      it(name, async () => expectPassed(await runWithTape(name, body)));
     },
     factory: (options?: LevelOptions<string, string>) => new SimLevel(`/db${count++}`, options),
+  });
+});
+
+describe('abstract-level on a cluster', async () => {
+  const times = { tickMs: 500, electionTicks: 6, heartbeatTicks: 2 };
+  const world = await new SplitWorld(1, ['n'], { times }, [1]).start();
+  const client = await world.connect();
+  const names: string[] = [];
+  suite({
+    test: (name, body) => {
+      // The suite ends by repeating itself on a sublevel, which would only test abstract-level's own code again.
+      if (names.push(name) > 1 && names.includes(names[0] as string, 1)) return;
+      it(name, async () => {
+        let report: string | undefined;
+        void runWithTape(name, body).then((text) => (report = text));
+        // tape needs turns of the real event loop, which it gets only between two runs of the world.
+        while (report === undefined) await world.world.run(20);
+        expectPassed(report);
+      });
+    },
+    factory: (options?: LevelOptions<string, string>) =>
+      new ClusterLevel(client.collection(`db${count++}`), options),
   });
 });

@@ -1,0 +1,48 @@
+/** The calls that the keyv adapter makes, on an embedded database and on a cluster. */
+import type { Awaitable, DatabaseOperation, DatabaseRows, DatabaseScan } from '../api/database.js';
+import type { Db } from '../api/open.js';
+import type { Key } from '../engine/requests.js';
+import { WriteGate } from '../level/write-gate.js';
+
+export interface KeyStore {
+  get(key: Key): Awaitable<Uint8Array | undefined>;
+  getMany(keys: readonly Key[]): Awaitable<(Uint8Array | undefined)[]>;
+  /** With `isBeforeWrite`, the result does not include the writes that this store makes after the call. */
+  hasMany(keys: readonly Key[], isBeforeWrite?: boolean): Awaitable<boolean[]>;
+  batch(operations: readonly DatabaseOperation[]): Promise<void>;
+  clear(prefix: string): Promise<void>;
+  scan(prefix: string): DatabaseScan;
+}
+
+/** Reads are asynchronous only while the disk is slow, because a blocking read from the page cache is several times cheaper. */
+export function embeddedStore(db: Db): KeyStore {
+  const rows: DatabaseRows = db;
+  const isSlow = (): boolean => db.parts.asyncReader.isDiskSlow;
+  return {
+    get: (key) => (isSlow() ? db.getAsync(key) : db.get(key)),
+    getMany: (keys) => (isSlow() ? db.getManyAsync(keys) : db.getMany(keys)),
+    hasMany: (keys) =>
+      isSlow() ? db.parts.asyncReader.hasMany(keys) : keys.map((key) => db.has(key)),
+    batch: (operations) => rows.batch(operations),
+    clear: (prefix) => db.clear({ prefix }),
+    scan: (prefix) => db.scan({ prefix }),
+  };
+}
+
+export function clusterStore(rows: DatabaseRows): KeyStore {
+  const gate = new WriteGate();
+  const hasMany = async (keys: readonly Key[]): Promise<boolean[]> => {
+    if (keys.length === 1) return [await rows.has(keys[0] as Key)];
+    // One request with the values is cheaper than a request for each key.
+    return (await rows.getMany(keys)).map((value) => value !== undefined);
+  };
+  return {
+    get: (key) => rows.get(key),
+    getMany: (keys) => rows.getMany(keys),
+    hasMany: (keys, isBeforeWrite = false) =>
+      isBeforeWrite ? gate.hold(hasMany(keys)) : hasMany(keys),
+    batch: (operations) => gate.pass(() => rows.batch(operations)),
+    clear: (prefix) => gate.hold(gate.pass(() => rows.clear({ prefix }))),
+    scan: (prefix) => rows.scan({ prefix }),
+  };
+}
