@@ -110,7 +110,7 @@ const isolationRules = [
         'config/',
       ],
       'engine/(requests|options|key|key-range|shown-key|txn/attempts|txn/wait-lines)\\.ts$',
-      'api/database\\.ts$',
+      'api/(database|atomic-calls)\\.ts$',
     ],
     'The client shares only the checks of input and the common interface with the embedded database.',
   ),

@@ -8,10 +8,16 @@
  *   transfer-0       a transaction that reads two rows of one region and writes them
  *   transfer-100     the same with rows of two regions. etcd has no regions: its transaction is the same one again
  *
+ * These work on one hot key, and run only if --operations names them. etcd has no atomic add: it compares and swaps until that succeeds.
+ *
+ *   counter          `add` on one counter. A run fails unless the counter is exact afterwards
+ *   counter-txn      the same with a transaction that reads the counter and writes it
+ *   burst            1,000 such transactions at once, over --clients connections. One that is not done after 60 s counts as refused
+ *
  * Needs `go`, and `etcd` on the PATH or where --etcd says. It comes as package etcd-server of Debian, as etcd of conda-forge, and from
  * https://github.com/etcd-io/etcd/releases; --without-etcd measures nokv alone. CPU is that of all servers, the control plane included.
  *
- *   --operations LIST   of those above, default all
+ *   --operations LIST   of those above; default: the first four
  *   --regions N         3; 1: no control plane, and no transfer-100
  *   --spread            each node leads as many regions; otherwise one leads all, as one member of etcd does
  *   --connections N     that all clients share, as in a program that connects once; otherwise each has its own
@@ -32,6 +38,7 @@ import { nokv } from '../lib/nokv.mjs';
 import { orUsage } from '../lib/usage.mjs';
 
 const OPERATIONS = ['put', 'get', 'transfer-0', 'transfer-100'];
+const HOT_OPERATIONS = ['counter', 'counter-txn', 'burst'];
 
 const flags = orUsage(import.meta.url, () => {
   const { values } = parseArgs({
@@ -50,7 +57,9 @@ const flags = orUsage(import.meta.url, () => {
       json: { type: 'boolean', default: false },
     },
   });
-  const unknown = values.operations.split(',').find((one) => !OPERATIONS.includes(one));
+  const unknown = values.operations
+    .split(',')
+    .find((one) => ![...OPERATIONS, ...HOT_OPERATIONS].includes(one));
   if (unknown !== undefined) throw new RangeError(`there is no operation "${unknown}"`);
   return values.overload === undefined
     ? values
@@ -107,8 +116,9 @@ async function startNokv() {
   const addresses = cluster.addresses.join(',');
   const load = (operation, clients, seconds) => {
     const connections = connectionsOf(clients);
+    const script = HOT_OPERATIONS.includes(operation) ? 'nokv-hot-key' : 'nokv-load';
     const args = [addresses, operation, clients, seconds, connections, regions].map(String);
-    return run(process.execPath, [join(HERE, 'cluster/nokv-load.mjs'), ...args]);
+    return run(process.execPath, [join(HERE, `cluster/${script}.mjs`), ...args]);
   };
   await untilReady(load);
   for (let region = 1; region <= regions; region++) {
@@ -155,7 +165,8 @@ const connectionsOf = (clients) => Math.min(clients, Number(flags.connections) |
 async function untilReady(load) {
   for (let attempt = 1; ; attempt++) {
     try {
-      for (const operation of operations) load(operation, 4, 1);
+      for (const operation of operations)
+        load(operation === 'burst' ? 'counter-txn' : operation, 4, 1);
       return;
     } catch (error) {
       if (attempt === 20) throw error;
@@ -171,7 +182,7 @@ function measure(servers, operation, clients) {
     for (const { name, pids, load } of servers) {
       const before = cpuOf(pids);
       const result = JSON.parse(load(operation, clients, seconds));
-      const cpu = ((cpuOf(pids) - before) * 1000) / (result.per_second * seconds);
+      const cpu = ((cpuOf(pids) - before) * 1000) / (result.done ?? result.per_second * seconds);
       found.get(name).push({ ...result, cpu_us: Math.round(cpu) });
     }
   }
@@ -202,6 +213,7 @@ const COLUMNS = [
   'p99 ms',
   'cpu us',
   'conflicts',
+  'refused',
 ];
 
 function print(cells) {
@@ -220,8 +232,18 @@ function show(row) {
   }
   for (const name of ['nokv', 'etcd']) {
     if (row[name] === undefined) continue;
-    const { per_second, p50_ms, p99_ms, cpu_us, conflicts } = row[name];
-    print([row.operation, row.clients, name, per_second, p50_ms, p99_ms, cpu_us, conflicts]);
+    const { per_second, p50_ms, p99_ms, cpu_us, conflicts, refused } = row[name];
+    print([
+      row.operation,
+      row.clients,
+      name,
+      per_second,
+      p50_ms,
+      p99_ms,
+      cpu_us,
+      conflicts,
+      refused,
+    ]);
   }
 }
 

@@ -9,8 +9,18 @@ import type { Change, Watch, WatchOptions } from '../base/change.js';
 import type { Encoding, Given } from '../encoding/encoding.js';
 import type { As, Asked, CallEncodings, Place, Range, TypedEncodings } from '../encoding/types.js';
 import type { FamilyName } from '../engine/options.js';
-import type { DeleteOptions, PutOptions, ScanOptions, WriteOptions } from '../engine/requests.js';
+import type {
+  AtomicInput,
+  AtomicOptions,
+  DeleteOptions,
+  PutOptions,
+  RowEntry,
+  ScanOptions,
+  TxnAtomicOptions,
+  WriteOptions,
+} from '../engine/requests.js';
 import type { LockCalls } from '../locks/types.js';
+import type { AtomicCalls } from './atomic-calls.js';
 
 /** A result that the embedded database returns directly, and a cluster as a promise. Always `await` it. */
 export type Awaitable<T> = T | Promise<T>;
@@ -34,7 +44,7 @@ interface AtSnapshot extends InFamily {
 type ScanRange<K> = Range<K> & Pick<ScanOptions, 'reverse' | 'limit' | 'keysOnly'>;
 type WatchRange<K> = Range<K> & InFamily & Pick<WatchOptions, 'after' | 'signal'>;
 type WithValue<O, V> = Omit<O, 'version' | 'ifValue'> & { readonly ifValue?: Given<V> | undefined };
-type BufferedPutOptions = Pick<PutOptions, 'ttlMs' | 'expiresAt' | 'columnFamily'>;
+type BufferedPutOptions = Pick<PutOptions, 'ttlMs' | 'expiresAt' | 'keepExpiry' | 'columnFamily'>;
 
 type Operation<K, V> =
   | ({ readonly type: 'put'; readonly key: Given<K>; readonly value: Given<V> } & Omit<
@@ -45,7 +55,8 @@ type Operation<K, V> =
       WithValue<DeleteOptions, V>,
       'durability'
     >)
-  | ({ readonly type: 'deleteRange'; readonly start: Given<K>; readonly end: Given<K> } & InFamily);
+  | ({ readonly type: 'deleteRange'; readonly start: Given<K>; readonly end: Given<K> } & InFamily)
+  | AtomicInput<Given<K>>;
 
 /** An operation of a batch. If it names a collection with `in`, or its own encodings, the types of its key and value are not checked. */
 export type DatabaseOperation<K = Uint8Array, V = Uint8Array> =
@@ -84,6 +95,13 @@ interface Reads<K, V, R> {
     options: R & CallEncodings<KE, VE>,
   ): Awaitable<As<V, VE> | undefined>;
   get(key: Given<K>, options?: R): Awaitable<V | undefined>;
+
+  /** Like `get`, but also returns the version and the expiry time of the row. */
+  getEntry<KE extends Asked = undefined, VE extends Asked = undefined>(
+    key: Given<As<K, KE>>,
+    options: R & CallEncodings<KE, VE>,
+  ): Awaitable<RowEntry<As<V, VE>> | undefined>;
+  getEntry(key: Given<K>, options?: R): Awaitable<RowEntry<V> | undefined>;
 
   /** Returns the values of several keys from one snapshot, in the order of `keys`. */
   getMany<KE extends Asked = undefined, VE extends Asked = undefined>(
@@ -134,7 +152,8 @@ type UpdateOptions = Omit<BeginOptions, 'readOnly'> & WriteOptions;
 type Body<K, V, T> = (transaction: DatabaseTransaction<K, V>) => T | Promise<T>;
 
 /** A group of reads and writes that commits atomically. See docs/guides/transactions.md. */
-export interface DatabaseTransaction<K = Uint8Array, V = Uint8Array> extends Reads<K, V, InFamily> {
+export interface DatabaseTransaction<K = Uint8Array, V = Uint8Array>
+  extends Reads<K, V, InFamily>, AtomicCalls<K, TxnAtomicOptions, void> {
   readonly isOpen: boolean;
   /** Returns a view of this transaction on a collection. */
   in<CK, CV>(place: Place<CK, CV>): DatabaseTransaction<CK, CV>;
@@ -183,7 +202,11 @@ export interface DatabaseTransaction<K = Uint8Array, V = Uint8Array> extends Rea
 
 /** The methods that a database and its collections share. */
 export interface DatabaseRows<K = Uint8Array, V = Uint8Array>
-  extends Reads<K, V, AtSnapshot>, LockCalls<DatabaseTransaction<K, V>>, Place<K, V> {
+  extends
+    Reads<K, V, AtSnapshot>,
+    AtomicCalls<K, AtomicOptions, Promise<number>>,
+    LockCalls<DatabaseTransaction<K, V>>,
+    Place<K, V> {
   /** Sets the value of a key. @throws (rejects) ConflictError if a condition does not hold */
   put<KE extends Asked = undefined, VE extends Asked = undefined>(
     key: Given<As<K, KE>>,

@@ -6,6 +6,7 @@
  * An update travels as a field of a put. If the key is absent, that put is stored as it is. Otherwise the row keeps its expiry time, and
  * `updatedValue` gives its new value.
  */
+import { splitCollectionKey } from './collection-key.js';
 import { NokvError } from './errors.js';
 import { readableKey } from './escaped-text.js';
 import { decodeNumber, encodeNumber, type NumberFormat } from './stored-number.js';
@@ -125,5 +126,7 @@ function outOfRange(key: Key): NokvError {
 
 function shown(key: Key): string {
   const bytes = typeof key === 'string' ? Buffer.from(key) : key;
-  return `key ${readableKey(bytes.subarray(0, SHOWN_KEY_BYTES))}`;
+  const split = splitCollectionKey(bytes);
+  const own = `key ${readableKey((split?.key ?? bytes).subarray(0, SHOWN_KEY_BYTES))}`;
+  return split === undefined ? own : `${own} of the collection ${split.names.join('/')}`;
 }

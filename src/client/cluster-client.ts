@@ -14,8 +14,10 @@
 import { detach } from '../base/bytes.js';
 import type { Env } from '../base/env.js';
 import { ClosedError, NokvError } from '../base/errors.js';
+import { type AtomicOperator, KEEP_EXPIRY } from '../base/row-update.js';
 import { encodeKey, KeyBuffer } from '../engine/key.js';
 import {
+  type AtomicOptions,
   type BatchInput,
   checkKeys,
   checkOperations,
@@ -24,7 +26,10 @@ import {
   familyOf,
   isAtomic,
   isLimit,
+  keepsExpiry,
   type Key,
+  NAMES,
+  type RowEntry,
   type Value,
   valueBytes,
   type WriteOptions,
@@ -79,6 +84,9 @@ import {
   type ReadValues,
   type TransactionHost,
 } from './txn/transaction.js';
+import { Contention } from './txn/contention.js';
+import { ManagedAttempt } from './txn/managed-attempt.js';
+import { atomicPutOf, entryOf, GET_ENTRY, resultNumber } from './updates.js';
 import { WatchCalls } from './watch/watch-calls.js';
 
 export interface ClusterTransactionOptions
@@ -95,8 +103,10 @@ const SCAN_NAMES = names(
 );
 const COUNT_RANGE_NAMES = names('columnFamily gte gt lte lt prefix snapshot asOf staleMs');
 const COUNT_NAMES = names('signal');
-const PUT_NAMES = names('durability ttlMs expiresAt columnFamily ifAbsent ifValue');
-const DELETE_NAMES = names('durability columnFamily ifAbsent ifValue');
+const PUT_NAMES = names(
+  'durability ttlMs expiresAt keepExpiry columnFamily ifAbsent ifValue ifVersion',
+);
+const DELETE_NAMES = names('durability columnFamily ifAbsent ifValue ifVersion');
 const DELETE_RANGE_NAMES = names('durability columnFamily');
 const WRITE_NAMES = names('durability');
 const BEGIN_NAMES = names('readOnly isolation timeoutMs detectConflicts');
@@ -134,7 +144,7 @@ export class ClusterClient {
     this.#lines = new WaitLines(env.clock);
     this.#host = {
       env,
-      run: (name, call, bytes) => runChecked(calls, name, call, bytes),
+      run: (name, call, bytes, afterWait) => runChecked(calls, name, call, bytes, afterWait),
       keyBytes: (family, key) => this.#keyBytes(family, key),
       read: (name, family, keys, at) => this.#readAt(name, family, keys, at),
       readFirst: (name, family, keys) => this.#readFirst(name, family, keys),
@@ -154,6 +164,11 @@ export class ClusterClient {
   async get(key: Key, options: ClusterGetOptions = {}): Promise<Uint8Array | undefined> {
     const [found] = await this.#read('get', [key], options);
     return found === undefined ? undefined : ownValue(found.value);
+  }
+
+  /** Like `get`, but also returns the version and the expiry time of the row. */
+  async getEntry(key: Key, options: ClusterReadOptions = {}): Promise<RowEntry | undefined> {
+    return entryOf((await this.#read(GET_ENTRY, [key], options))[0]);
   }
 
   /**
@@ -290,7 +305,8 @@ export class ClusterClient {
     while (at === undefined || values.length < keys.length) {
       const page = keysWithin(keys, values.length);
       const bytes = page.reduce((sum, key) => sum + key.length, 0);
-      const call = { kind: 'get', family, keys: page, bytesMax: PAGE_BYTES, at } as const;
+      const get = { kind: 'get', family, keys: page, bytesMax: PAGE_BYTES, at } as const;
+      const call = name === GET_ENTRY ? { withVersions: true, ...get } : get;
       const result = resultOf('get', await this.#calls.run(name, call, bytes));
       for (const value of result.values) values.push(value);
       at ??= result.at;
@@ -404,6 +420,41 @@ export class ClusterClient {
   }
 
   /**
+   * Adds to the number that a key holds, and resolves to the new number. The region's leader evaluates it exactly once. See
+   * docs/guides/counters.md.
+   * @throws (rejects) NokvError NOKV_ENCODING if the key holds no number, NOKV_INVALID on overflow, or NOKV_REFUSED before cluster
+   * version 2; the errors of `put`
+   */
+  add(key: Key, operand: number, options?: AtomicOptions): Promise<number> {
+    return this.#atomic('add', key, operand, options);
+  }
+
+  /** Like `add`, but stores the smaller of the number and the operand. */
+  min(key: Key, operand: number, options?: AtomicOptions): Promise<number> {
+    return this.#atomic('min', key, operand, options);
+  }
+
+  /** Like `add`, but stores the larger of the number and the operand. */
+  max(key: Key, operand: number, options?: AtomicOptions): Promise<number> {
+    return this.#atomic('max', key, operand, options);
+  }
+
+  async #atomic(
+    type: AtomicOperator,
+    key: Key,
+    value: number,
+    options: AtomicOptions = {},
+  ): Promise<number> {
+    checkOptions(options, NAMES.atomic);
+    durabilityOf(options, 'disk');
+    const own = this.#keyBytes(familyOf(options), key);
+    const put = atomicPutOf({ type, key, value, ...options }, own, this.#env.clock.nowMs());
+    const call = { kind: 'write', conditions: [], operations: [put] } as const;
+    const result = resultOf('write', await this.#calls.run(type, call, sizeOf([put], [])));
+    return resultNumber(type, put, result.value);
+  }
+
+  /**
    * Deletes a key. Deleting an absent key is not an error.
    * @throws (rejects) the errors of `put`
    */
@@ -459,23 +510,24 @@ export class ClusterClient {
 
   /** Converts an operation to its wire form. If it has a condition, the condition is appended to `conditions`. */
   #operation(given: BatchInput, conditions: Condition[]): RowOperation | RowRange {
-    if (isAtomic(given) || 'keepExpiry' in given || 'ifVersion' in given) {
-      throw new TypeError('Cannot write batch: a cluster has no atomic operations');
-    }
-    if (given.version !== undefined) throw noVersions('version');
     const family = familyOf(given);
+    if (isAtomic(given))
+      return atomicPutOf(given, this.#keyBytes(family, given.key), this.#env.clock.nowMs());
+    if (given.version !== undefined) throw noVersions('version');
     if (given.type === 'deleteRange') return deletedRange(family, given.start, given.end);
     const key = this.#keyBytes(family, given.key);
     const condition = conditionOf(given);
     if (condition !== undefined) {
-      const { value } = condition;
+      const { value, version } = condition;
       const copy = value === undefined ? undefined : detach(value, 0, value.length);
-      conditions.push({ family, key, value: copy });
+      conditions.push({ family, key, value: copy, version });
     }
     if (given.type === 'del') return { type: 'del', family, key };
     const value = valueBytes(given.value);
     const { ttlMs = 0, expiresAt = 0 } = given;
-    return { type: 'put', family, key, value: detach(value, 0, value.length), ttlMs, expiresAt };
+    const update = keepsExpiry(given) ? KEEP_EXPIRY : undefined;
+    const own = detach(value, 0, value.length);
+    return { type: 'put', family, key, value: own, ttlMs, expiresAt, update };
   }
 
   /** Validates a key and returns a copy of its bytes. @throws the embedded database's errors for an invalid key */
@@ -516,10 +568,17 @@ export class ClusterClient {
     durabilityOf(options, 'disk');
     const { retries, durability: _, ...begin } = options;
     const plan = { retries: retriesOf(retries), commit: {} };
+    const [calls, { clock, random }] = [this.#calls, this.#env];
+    const contention = new Contention({ calls, clock, random });
     const source = {
       lines: this.#lines,
-      begin: () => this.begin(begin),
-      beforeRetry: () => undefined,
+      begin: () => {
+        const transaction = this.begin(begin);
+        if (plan.retries > 0) transaction.attempt = new ManagedAttempt(contention, clock);
+        return transaction;
+      },
+      beforeRetry: () =>
+        contention.shouldReserve ? contention.reserve(calls.nowMs() + calls.timeoutMs) : undefined,
     };
     return runAttempts(this.#env, source, fn, plan);
   }

@@ -125,7 +125,14 @@ export type {
 } from '../locks/types.js';
 export type { ClientTls } from '../base/env.js';
 export type { Member, NodeStatus, RegionStatus, StoreAddress } from '../rpc/messages/status.js';
-export type { Key, Value, WriteConditions } from '../engine/requests.js';
+export type {
+  AtomicOptions,
+  Key,
+  RowEntry,
+  TxnAtomicOptions,
+  Value,
+  WriteConditions,
+} from '../engine/requests.js';
 export {
   BusyError,
   ClosedError,

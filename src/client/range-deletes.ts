@@ -60,9 +60,12 @@ export function runChecked(
   name: string,
   call: Call,
   bytes: number,
+  afterWait?: () => void,
 ): Promise<Result> {
   const isAllowed = call.kind !== 'write' || !call.clears?.length || hasRangeDeletes(calls);
-  return isAllowed ? calls.run(name, call, bytes) : runIfUpgraded(calls, name, call, bytes);
+  return isAllowed
+    ? calls.run(name, call, bytes, afterWait)
+    : runIfUpgraded(calls, name, call, bytes);
 }
 
 async function runIfUpgraded(

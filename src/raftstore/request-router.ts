@@ -7,8 +7,9 @@ import { lacksDescriptors } from '../base/errors.js';
 import { unreadableFileOf } from '../engine/inspect/bad-sectors.js';
 import type { ClusterDb } from '../engine/region/cluster-db.js';
 import type { Call, Request, Result, RpcResponse } from '../rpc/messages/calls.js';
-import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../rpc/messages/cluster-record.js';
+import { BLANK_RECORD, CLUSTER_VERSION_OF_PROTOCOL_4 } from '../rpc/messages/cluster-record.js';
 import { type BulkCall, isBulkCall, keysOfBulkCall } from '../rpc/messages/ingest.js';
+import { usesUpdates } from '../rpc/messages/kv.js';
 import type { Transport } from '../rpc/services.js';
 import type { AdminCommands } from './admin/admin-commands.js';
 import { olderMemberRefusal } from './admin/upgrade-guard.js';
@@ -145,8 +146,7 @@ function newHandlers(host: RequestRouterHost): Handlers {
     scan: throughRaft,
     backup: throughRaft,
     changes: throughRaft,
-    write: throughRaft,
-    lock: throughRaft,
+    ...writeHandlers(host, throughRaft),
     settle: throughRaft,
     validate: throughRaft,
     ...executionHandlers(host, throughRaft),
@@ -155,6 +155,32 @@ function newHandlers(host: RequestRouterHost): Handlers {
     record: throughRaft,
     report: throughRaft,
   };
+}
+
+const UPDATES_NEED_UPGRADE = refused(
+  'NOKV_REFUSED',
+  'Cannot use add, min, max, keepExpiry or ifVersion: the cluster is not upgraded',
+  { hint: 'Update all nodes, and run "nokv cluster upgrade"' },
+);
+
+const VERSION_UNKNOWN = refused(
+  'NOKV_NOT_LEADER',
+  'Cannot answer: the store has not learned the cluster version yet',
+  { isRetryable: true },
+);
+
+/** An older replica could not apply an entry that stores the result of an atomic operation, and an older leader could not take a retry. */
+function writeHandlers(
+  { regions }: RequestRouterHost,
+  throughRaft: Handler<Call>,
+): Pick<Handlers, 'write' | 'lock'> {
+  const handler: Handler<Extract<Call, { kind: 'write' | 'lock' }>> = (call, request, peer) => {
+    if (regions.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4) || !usesUpdates(call))
+      return throughRaft(call, request, peer);
+    const isStarting = regions.cluster.record.revision === BLANK_RECORD.revision;
+    return isStarting ? VERSION_UNKNOWN : UPDATES_NEED_UPGRADE;
+  };
+  return { write: handler, lock: handler };
 }
 
 /** The requests whose entries an older replica could not apply. */

@@ -29,6 +29,8 @@ export const VERSION_OF_NEARBY_REGIONS = 4;
 export const VERSION_OF_FOLLOWERS = 4;
 /** From this version on, a store ingests tables. */
 export const VERSION_OF_INGEST = 4;
+/** Atomic operations, `keepExpiry`, and the versions of rows in reads and conditions. */
+export const VERSION_OF_UPDATES = 4;
 /** From this version on, a client can log in as a user. */
 export const VERSION_OF_USERS = 4;
 export const NONCE_BYTES = 16;

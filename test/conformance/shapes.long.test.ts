@@ -2,6 +2,7 @@
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { DatabaseRows, DatabaseScan, DatabaseTransaction } from '../../src/api/database.js';
 import { Prng } from '../../src/base/prng.js';
+import { testAtomicOperations } from './atomic-operations.js';
 import { type AwaitedStore, describeAwaitedStore } from './awaited-store.js';
 import { type Shape, SHAPES } from './shapes.js';
 
@@ -40,6 +41,7 @@ describe.each(SHAPES)('%s', (name, start) => {
   describe('seek', () => testSeek(test));
   describe('range deletes', () => testRangeDeletes(test));
   describe('range deletes in transactions', () => testBufferedRangeDeletes(test));
+  describe('atomic operations and versions', () => testAtomicOperations(test));
   describe('snapshots', () => testSnapshots(test));
   describe('locks', () => testLocks(test));
   describe('options', () => testOptions(test));

@@ -1,4 +1,5 @@
 /** Valid calls of every kind. They write the key "d" and the range from "c" to "e", and read these and the key "f". */
+import { KEEP_EXPIRY } from '../../src/base/row-update.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { ValueWriter } from '../../src/redis/backend/leader/value-codec.js';
 import type { Call } from '../../src/rpc/messages/calls.js';
@@ -30,6 +31,8 @@ export function samplesAt(ts: number, nowMs: number): Record<Call['kind'], reado
     { type: 'del', family, key },
   ] as const;
   const conditions = [{ family, key: Buffer.from('f'), value: undefined }];
+  const atVersion = { family, key: Buffer.from('f'), value: undefined, version: ts };
+  const update = { format: 'text', delta: 1, floor: 0, ceiling: 9 } as const;
   const write = { conditions, unchanged, clears: [range], operations, startTs: ts };
   const transaction = { startTs: ts, primary: { family, key } };
   const settle = { kind: 'settle', transaction, key, commitTs: 0, isExpired: true } as const;
@@ -63,7 +66,15 @@ export function samplesAt(ts: number, nowMs: number): Record<Call['kind'], reado
     regions: [region],
   };
   return {
-    write: [{ kind: 'write', ...write, holder: 1 }],
+    write: [
+      { kind: 'write', ...write, holder: 1 },
+      { kind: 'write', conditions: [], operations: [{ ...operations[0], update }] },
+      {
+        kind: 'write',
+        conditions: [atVersion],
+        operations: [{ ...operations[0], update: KEEP_EXPIRY }],
+      },
+    ],
     execute: [false, true].map((isReadOnly) => {
       return { kind: 'execute', evaluator: EVALUATOR_REDIS, key, isReadOnly, input: INCREMENT };
     }),

@@ -61,6 +61,31 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     edits: [edit('locks/held-lock.ts', "isolation: 'serializable'", "isolation: 'snapshot'")],
   },
   {
+    name: 'an atomic operation runs again when its request is repeated',
+    scenario: 'atomic',
+    breaks: ['outcomes'],
+    edits: [
+      edit(
+        'raftstore/write/write-queue.ts',
+        'const first = deduplication.find(client, number);',
+        "const first = write.request.call.kind === 'write' && hasAtomicOperation(write.request.call) " +
+          '? undefined : deduplication.find(client, number);',
+      ),
+    ],
+  },
+  {
+    name: 'an atomic operation does not see the entries in flight',
+    scenario: 'atomic',
+    breaks: ['outcomes', 'transactions'],
+    edits: [
+      edit(
+        'raftstore/write/write-evaluator.ts',
+        'const pending = this.#proposals.row(family, key);',
+        'const pending = undefined;',
+      ),
+    ],
+  },
+  {
     name: 'a commit forgets its doubt after a split, and rolls back its secondaries',
     breaks: ['transactions', 'outcomes', 'fresh-reads'],
     edits: [

@@ -123,7 +123,7 @@ export const LEADER_RULES: readonly KnownBug[] = [
     '7: the general path never reserves a busy key',
     ['progress'],
     [
-      'redis/backend/cluster/contention.ts',
+      'client/txn/contention.ts',
       'const CONFLICTS_BEFORE_RESERVING = 2;',
       'const CONFLICTS_BEFORE_RESERVING = Infinity;',
     ],

@@ -27,8 +27,14 @@ import {
 import { MIB } from '../../base/limits.js';
 import type { Call, Failure, Result, RpcResponse } from '../../rpc/messages/calls.js';
 import { isBulkCall } from '../../rpc/messages/ingest.js';
+import { usesUpdates } from '../../rpc/messages/kv.js';
 import type { ClientConnection } from '../../rpc/net/client-connection.js';
-import { VERSION_OF_CHANGES, VERSION_OF_ESTIMATES, VERSION_OF_INGEST } from '../../rpc/format.js';
+import {
+  VERSION_OF_CHANGES,
+  VERSION_OF_ESTIMATES,
+  VERSION_OF_INGEST,
+  VERSION_OF_UPDATES,
+} from '../../rpc/format.js';
 import { isNewWork, isOverload } from '../../rpc/request-cost.js';
 import type { IsStuck, Nodes } from './nodes.js';
 import { type CallOwner, type CallPlan, PendingCall, WriteAttempts } from './pending-call.js';
@@ -452,17 +458,31 @@ const LATER_CALLS = {
   changes: { since: VERSION_OF_CHANGES, name: 'watch', ability: 'report changes' },
   estimate: { since: VERSION_OF_ESTIMATES, name: 'estimate', ability: 'estimate ranges' },
   ingest: { since: VERSION_OF_INGEST, name: 'ingest', ability: 'ingest tables' },
+  update: {
+    since: VERSION_OF_UPDATES,
+    name: 'write',
+    ability: 'serve add, min, max, keepExpiry or ifVersion',
+  },
+  versions: { since: VERSION_OF_UPDATES, name: 'get', ability: 'report the versions of rows' },
 };
+
+function laterCallOf(call: Call): keyof typeof LATER_CALLS | undefined {
+  if (isBulkCall(call)) return 'ingest';
+  if (call.kind === 'write' || call.kind === 'lock')
+    return usesUpdates(call) ? 'update' : undefined;
+  if (call.kind === 'get') return call.withVersions === true ? 'versions' : undefined;
+  return call.kind === 'changes' || call.kind === 'estimate' ? call.kind : undefined;
+}
 
 /** Returns an error if the node's protocol version lacks this call, and undefined otherwise. */
 function tooOld({ caller }: ClientConnection, call: Call): NokvError | undefined {
-  const kind = isBulkCall(call) ? 'ingest' : call.kind;
-  if (kind !== 'changes' && kind !== 'estimate' && kind !== 'ingest') return undefined;
+  const kind = laterCallOf(call);
+  if (kind === undefined) return undefined;
   const { since, name, ability } = LATER_CALLS[kind];
   const { storeId, version } = caller.node;
   if (version >= since) return undefined;
   const message = `Cannot ${name}: store ${storeId} runs a version of nokv that cannot ${ability}`;
-  const upgrade = kind === 'ingest' ? ', and run "nokv cluster upgrade"' : '';
+  const upgrade = kind === 'ingest' || kind === 'update' ? ', and run "nokv cluster upgrade"' : '';
   return new NokvError('NOKV_REFUSED', message, {
     hint: `Update the nodes of the cluster${upgrade}`,
   });

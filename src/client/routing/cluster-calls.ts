@@ -19,6 +19,7 @@
 import { compareArrays } from '../../base/bytes.js';
 import type { Env } from '../../base/env.js';
 import { ClosedError, ConflictError, hasCode, NokvError, TimeoutError } from '../../base/errors.js';
+import { WaitLines } from '../../engine/txn/wait-lines.js';
 import { containsKey } from '../../raftstore/region/contains.js';
 import { wallMsOf } from '../../raftstore/region/timestamp.js';
 import type { BackupCall } from '../../rpc/messages/backup.js';
@@ -38,6 +39,7 @@ import type {
 import type { TimestampCall } from '../../rpc/messages/pd.js';
 import type { ReserveCall, ResolveCall, TransactionId } from '../../rpc/messages/txn.js';
 import type { CallQueue } from './call-queue.js';
+import { commitInLine, keysToWaitFor } from '../txn/commit-line.js';
 import { largeCommit, type LargeWrite } from '../txn/large-commit.js';
 import { LockResolver, type LockInfo } from '../txn/lock-resolver.js';
 import type { Nodes } from './nodes.js';
@@ -67,6 +69,7 @@ export class ClusterCalls {
   readonly #nodes: Nodes;
   readonly #locks: LockResolver;
   readonly #twoPhase: TwoPhaseHost;
+  readonly #commitLines: WaitLines;
   /** The running calls, which `close` waits for. Each may consist of several requests. */
   readonly #running: Set<Promise<unknown>>;
   #isClosed: boolean;
@@ -84,6 +87,7 @@ export class ClusterCalls {
     const sendTxnStep: TwoPhaseHost['sendTxnStep'] = (key, step, endMs) =>
       this.#sendTxnStep(key, step, endMs);
     this.#locks = new LockResolver(sendTxnStep);
+    this.#commitLines = new WaitLines(env.clock);
     this.scopes = new SnapshotScopes();
     this.#running = new Set();
     this.#isClosed = false;
@@ -189,13 +193,22 @@ export class ClusterCalls {
   }
 
   /**
-   * Routes and runs a call. `name` is the operation's name in error messages, and `bytes` is the size of its payload.
+   * Routes and runs a call. `name` is the operation's name in error messages, and `bytes` is the size of its payload. The commit of a
+   * managed transaction passes `afterWait`, which may throw to withdraw it after a wait for other commits (txn/commit-line.ts).
    * @throws (rejects) the store's error, TimeoutError, BusyError or ClosedError
    */
-  run(name: string, call: Call, bytes: number): Promise<Result> {
+  run(name: string, call: Call, bytes: number, afterWait?: () => void): Promise<Result> {
     if (this.#isClosed) return Promise.reject(new ClosedError(name, 'client'));
-    const endMs = this.nowMs() + this.#queue.timeoutMs;
-    const running = this.#run(name, call, bytes, endMs);
+    const isManaged = afterWait !== undefined;
+    const keys =
+      call.kind === 'write' ? keysToWaitFor(this.#nodes.routes, call, isManaged) : undefined;
+    const running =
+      keys === undefined
+        ? this.#run(name, call, bytes, this.#nextEndMs())
+        : commitInLine(this.#commitLines, keys, () => {
+            afterWait?.();
+            return this.#run(name, call, bytes, this.#nextEndMs());
+          });
     this.#running.add(running);
     const end = (): boolean => this.#running.delete(running);
     running.then(end, (error: unknown) => {

@@ -8,6 +8,7 @@ import type { RowOperation } from '../../rpc/messages/kv.js';
 import { type ClusterScan, rangeFrom, type Row, type ScanPlan } from '../cluster-scan.js';
 import { isEmptyRange, isInRange, keyAfter, type KeyRange } from '../../engine/key-range.js';
 import type { Key } from '../../engine/requests.js';
+import { rowAfter } from '../updates.js';
 import type { RangeSet } from './range-set.js';
 
 const NOTHING = new Uint8Array(0);
@@ -80,7 +81,7 @@ export class TransactionScan implements AsyncIterable<Row> {
       const order = orderOf(own, stored, this.#parts.plan.isReverse);
       if (order >= 0) this.#next = undefined;
       if (order <= 0) this.#own.pop();
-      const row = order > 0 ? stored : own === undefined ? undefined : this.#ownRow(own);
+      const row = order > 0 ? stored : own && this.#ownRow(own, order === 0 ? stored : undefined);
       if (own === undefined && stored === undefined) this.#end(true);
       if (row === undefined) continue;
       this.#left--;
@@ -131,10 +132,16 @@ export class TransactionScan implements AsyncIterable<Row> {
     }
   }
 
-  #ownRow(own: RowOperation): Row | undefined {
+  /** `stored` is the row of the same key in the snapshot. */
+  #ownRow(own: RowOperation, stored: Row | undefined): Row | undefined {
     if (own.type === 'del') return undefined;
-    const value = this.#parts.plan.isKeysOnly ? NOTHING : detach(own.value, 0, own.value.length);
-    return { key: detach(own.key, 0, own.key.length), value, expiresAt: own.expiresAt };
+    const key = detach(own.key, 0, own.key.length);
+    if (this.#parts.plan.isKeysOnly) {
+      const { expiresAt } = own.update === undefined ? own : (stored ?? own);
+      return { key, value: NOTHING, expiresAt };
+    }
+    const { value, expiresAt } = rowAfter(own, stored);
+    return { key, value: detach(value, 0, value.length), expiresAt };
   }
 
   /** Returns the next `count` rows, or fewer if the scan ends. @throws (rejects) the errors of `ClusterTransaction.get` */

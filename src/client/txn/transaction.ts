@@ -18,6 +18,7 @@ import {
   type TransactionEnd,
   TransactionDoneError,
 } from '../../base/errors.js';
+import { type AtomicOperator, KEEP_EXPIRY } from '../../base/row-update.js';
 import { FAMILY_DEFAULT } from '../../engine/key.js';
 import {
   checkKeys,
@@ -25,18 +26,33 @@ import {
   expiryOf,
   familyOf,
   isLimit,
+  keepsExpiry,
   type Key,
+  NAMES,
+  type RowEntry,
+  type TxnAtomicOptions,
   type Value,
   valueBytes,
   type WriteOptions,
 } from '../../engine/requests.js';
 import { conflictOn } from '../../engine/shown-key.js';
 import { type Attempted, refusedCommit } from '../../engine/txn/attempts.js';
+import type { Ticket } from '../../engine/txn/wait-lines.js';
 import type { Call, Result } from '../../rpc/messages/calls.js';
-import type { FoundValue, ReadSnapshot, RowOperation, RowRange } from '../../rpc/messages/kv.js';
+import {
+  type FoundValue,
+  hasUpdate,
+  isAtomicOperation,
+  type ReadSnapshot,
+  type RowOperation,
+  type RowRange,
+  type WriteCall,
+} from '../../rpc/messages/kv.js';
 import { ClusterScan, ownValue, type ScanPlan } from '../cluster-scan.js';
 import { isEmptyRange, type KeyRange, keyRangeOf, rangeToClear } from '../../engine/key-range.js';
-import { type ClusterSavepoint, WriteBuffer } from './write-buffer.js';
+import { atomicPutOf, entryOf, GET_ENTRY, rowAfter } from '../updates.js';
+import type { ManagedAttempt } from './managed-attempt.js';
+import { type ClusterSavepoint, rowName, WriteBuffer } from './write-buffer.js';
 import { ReadSet } from './read-set.js';
 import { TransactionScan } from './transaction-scan.js';
 import {
@@ -75,6 +91,8 @@ export interface TransactionPutOptions extends ClusterReadOptions {
   readonly ttlMs?: number;
   /** The expiry time in milliseconds since 1970. */
   readonly expiresAt?: number;
+  /** If true, an existing key keeps its expiry. `ttlMs` or `expiresAt` then applies only if the key is absent. */
+  readonly keepExpiry?: boolean;
 }
 
 export interface ReadValues {
@@ -85,7 +103,8 @@ export interface ReadValues {
 /** The operations that a transaction needs from its client. */
 export interface TransactionHost {
   readonly env: Pick<Env, 'clock' | 'log' | 'simulation'>;
-  run(name: string, call: Call, bytes: number): Promise<Result>;
+  /** See `ClusterCalls.run`. */
+  run(name: string, call: Call, bytes: number, afterWait?: () => void): Promise<Result>;
   /** Validates a key and returns a copy of its bytes. @throws the embedded database's errors for an invalid key */
   keyBytes(family: number, key: Key): Uint8Array;
   /** Reads keys at a snapshot. */
@@ -115,7 +134,7 @@ const SCAN_NAMES = new Set([
   'keysOnly',
   'reuse',
 ]);
-const PUT_NAMES = new Set(['columnFamily', 'ttlMs', 'expiresAt']);
+const PUT_NAMES = new Set(['columnFamily', 'ttlMs', 'expiresAt', 'keepExpiry']);
 const NO_NAMES = new Set<string>();
 
 /**
@@ -124,11 +143,15 @@ const NO_NAMES = new Set<string>();
  * TransactionDoneError.
  */
 export class ClusterTransaction implements Attempted<object> {
+  /** Set if `ClusterClient.transaction` may run this transaction again. @internal */
+  attempt: ManagedAttempt | undefined = undefined;
   readonly #host: TransactionHost;
   readonly #options: Required<ClusterBeginOptions>;
   readonly #writes: WriteBuffer;
   /** The reads that the commit validates. The commit adds the deleted ranges. */
   readonly #reads: ReadSet;
+  /** The `rowName` of each key whose buffered atomic operation has been read. The commit validates these keys. */
+  readonly #readUpdates = new Set<string>();
   readonly #scans: Set<TransactionScan>;
   readonly #onCommit: (() => void)[];
   readonly #onRollback: ((reason: { end: TransactionEnd; error: unknown }) => void)[];
@@ -139,7 +162,8 @@ export class ClusterTransaction implements Attempted<object> {
   #state: 'open' | 'committing' | TransactionEnd;
   #outcome: Promise<void> | undefined;
   #failure: unknown;
-  #isRun: boolean;
+  /** Set by the retry loop. */
+  #ticket: Ticket | undefined;
 
   /** Called by `ClusterClient.begin`. */
   constructor(host: TransactionHost, options: Required<ClusterBeginOptions>) {
@@ -155,7 +179,7 @@ export class ClusterTransaction implements Attempted<object> {
     this.#state = 'open';
     this.#outcome = undefined;
     this.#failure = undefined;
-    this.#isRun = false;
+    this.#ticket = undefined;
     const { timeoutMs } = options;
     this.#timer =
       timeoutMs === 0
@@ -190,6 +214,11 @@ export class ClusterTransaction implements Attempted<object> {
     return found.map((one) => (one === undefined ? undefined : ownValue(one.value)));
   }
 
+  /** Like `get`, but also returns the version and the expiry time of the row. */
+  async getEntry(key: Key, options: ClusterReadOptions = {}): Promise<RowEntry | undefined> {
+    return entryOf((await this.#read(GET_ENTRY, [key], options))[0]);
+  }
+
   /** Returns true if the key exists. @throws (rejects) the errors of `get` */
   async has(key: Key, options: ClusterReadOptions = {}): Promise<boolean> {
     const [found] = await this.#read('has', [key], options);
@@ -206,16 +235,27 @@ export class ClusterTransaction implements Attempted<object> {
     const family = familyOf(options);
     const keys = given.map((key) => this.#host.keyBytes(family, key));
     const own = keys.map((key) => this.#writes.find(family, key));
-    const asked = keys.filter((_, i) => own[i] === undefined);
+    const needsStored = (write: RowOperation | undefined): boolean =>
+      write === undefined || hasUpdate(write);
+    const asked = keys.filter((_, i) => needsStored(own[i]));
+    this.#noteRead(own);
     const values = asked.length === 0 ? [] : await this.#stored(call, family, asked);
     this.#mustBeOpen(call);
     let next = 0;
     return own.map((write) => {
-      if (write === undefined) return values[next++];
-      if (write.type === 'del') return undefined;
+      const stored = needsStored(write) ? values[next++] : undefined;
+      if (write?.type !== 'put') return stored;
+      const { value, expiresAt } = rowAfter(write, stored);
       // The caller owns the value and may change it, which must not change the buffered write.
-      return { value: detach(write.value, 0, write.value.length), expiresAt: write.expiresAt };
+      return { value: detach(value, 0, value.length), expiresAt };
     });
+  }
+
+  #noteRead(writes: readonly (RowOperation | undefined)[]): void {
+    for (const write of writes) {
+      if (write !== undefined && isAtomicOperation(write))
+        this.#readUpdates.add(rowName(write.family, write.key));
+    }
   }
 
   async #stored(
@@ -300,7 +340,35 @@ export class ClusterTransaction implements Attempted<object> {
     if (expiresAt !== 0) expiryOf({ expiresAt }, 0);
     const own = detach(bytes, 0, bytes.length);
     const row = { family, key: this.#host.keyBytes(family, key), value: own };
-    this.#writes.add({ type: 'put', ...row, ttlMs, expiresAt });
+    const update = keepsExpiry(options) ? KEEP_EXPIRY : undefined;
+    this.#writes.add({ type: 'put', ...row, ttlMs, expiresAt, update });
+  }
+
+  /**
+   * Buffers an addition to the number that a key holds at the commit. It causes no conflict unless the transaction reads the key.
+   * @throws the errors of `put`; those of `ClusterClient.add` if the transaction has written the key before
+   */
+  add(key: Key, operand: number, options?: TxnAtomicOptions): void {
+    this.#atomic('add', key, operand, options);
+  }
+
+  /** Like `add`, but stores the smaller of the number and the operand. */
+  min(key: Key, operand: number, options?: TxnAtomicOptions): void {
+    this.#atomic('min', key, operand, options);
+  }
+
+  /** Like `add`, but stores the larger of the number and the operand. */
+  max(key: Key, operand: number, options?: TxnAtomicOptions): void {
+    this.#atomic('max', key, operand, options);
+  }
+
+  #atomic(type: AtomicOperator, key: Key, value: number, options: TxnAtomicOptions = {}): void {
+    this.#mustWrite(type);
+    checkOptions(options, NAMES.laterAtomic);
+    const own = this.#host.keyBytes(familyOf(options), key);
+    this.#writes.add(
+      atomicPutOf({ type, key, value, ...options }, own, this.#host.env.clock.nowMs()),
+    );
   }
 
   /** Buffers a write that deletes a key at the commit. Deleting an absent key is not an error. @throws the errors of `put` */
@@ -343,9 +411,11 @@ export class ClusterTransaction implements Attempted<object> {
     if (!isLimit(limit)) throw new RangeError('Cannot scan: limit must be an integer from 0');
     const range = keyRangeOf(options);
     const plan = { ...range, family, isReverse: reverse, isKeysOnly: keysOnly, limit };
+    const own = this.#writes.within(family, range);
+    this.#noteRead(own);
     const scan = new TransactionScan({
       plan,
-      own: this.#writes.within(family, range),
+      own,
       deleted: this.#writes.deleted,
       open: (rest) => this.#openScan(rest),
       onRead: (covered) => this.#recordRange(family, covered),
@@ -409,14 +479,14 @@ export class ClusterTransaction implements Attempted<object> {
       checkOptions(options, new Set(['durability']));
       durabilityOf(options, 'disk');
     } catch (error) {
-      return refusedCommit(error, this.#state, this.#isRun);
+      return refusedCommit(error, this.#state, this.#ticket !== undefined);
     }
     this.#state = 'committing';
     this.#abortScans();
     this.#outcome = this.#commit();
     // `ClusterClient.transaction` gets the outcome from `conclude`, even if its function does not await this commit.
     // This method is not async, because it would then return another promise, whose rejection would be unhandled.
-    if (this.#isRun) this.#outcome.catch(() => undefined);
+    if (this.#ticket !== undefined) this.#outcome.catch(() => undefined);
     return this.#outcome;
   }
 
@@ -449,7 +519,10 @@ export class ClusterTransaction implements Attempted<object> {
     const deleted: readonly object[] = this.#writes.deleted.list;
     // A range delete is a write of every key in the range, so it is validated at both isolation levels.
     for (const range of this.#writes.deleted.list) this.#reads.addRange(range.family, range);
-    const unchanged = isChecked ? this.#reads.dependencies(operations, at.version) : [];
+    const exclusive = operations.filter(
+      (one) => !isAtomicOperation(one) || this.#readUpdates.has(rowName(one.family, one.key)),
+    );
+    const unchanged = isChecked ? this.#reads.dependencies(exclusive, at.version) : [];
     if (operations.length + unchanged.length === 0) return;
     const start = at?.regionId === 0 ? { startTs: at.version } : {};
     const call = {
@@ -460,7 +533,7 @@ export class ClusterTransaction implements Attempted<object> {
       operations,
       ...start,
     } as const;
-    const result = await this.#host.run('commit', call, bytes);
+    const result = await this.#send(call, bytes);
     const changed = result.kind === 'write' ? unchanged[result.unmet] : undefined;
     if (changed === undefined) return;
     const { family, rows } = changed;
@@ -471,6 +544,14 @@ export class ClusterTransaction implements Attempted<object> {
       startTs: changed.since,
       conflictTs: 0,
     });
+  }
+
+  #send(call: WriteCall, bytes: number): Promise<Result> {
+    const [host, ticket] = [this.#host, this.#ticket];
+    if (this.attempt === undefined || ticket === undefined) return host.run('commit', call, bytes);
+    return this.attempt.commit(ticket, call, (own, afterWait) =>
+      host.run('commit', own, bytes, afterWait),
+    );
   }
 
   /**
@@ -486,8 +567,8 @@ export class ClusterTransaction implements Attempted<object> {
     if (this.isOpen) this.#finish('rolled back', undefined);
   }
 
-  run(): void {
-    this.#isRun = true;
+  run(ticket: Ticket): void {
+    this.#ticket = ticket;
   }
 
   async conclude(): Promise<void> {
@@ -505,6 +586,7 @@ export class ClusterTransaction implements Attempted<object> {
     this.#state = end;
     this.#timer?.cancel();
     this.#host.release(this);
+    this.attempt?.end();
     this.#abortScans();
     const calls =
       end === 'committed'

@@ -9,6 +9,7 @@ import {
   WRITE_OPERATIONS_MAX,
 } from '../../rpc/messages/kv.js';
 import type { KeyRange } from '../../engine/key-range.js';
+import { combinedWrite } from '../updates.js';
 import { RangeSet } from './range-set.js';
 
 interface Undo {
@@ -64,8 +65,13 @@ export class WriteBuffer {
     return write ?? (this.#deleted.covers(family, key) ? { type: 'del', family, key } : undefined);
   }
 
-  /** Buffers a write. @throws TransactionTooLargeError, in which case the buffer is unchanged */
-  add(operation: RowOperation): void {
+  /**
+   * Buffers a write. An update is combined with the last write of its key.
+   * @throws TransactionTooLargeError; the errors of `combinedPut`. The buffer is then unchanged.
+   */
+  add(given: RowOperation): void {
+    const isUpdate = given.type === 'put' && given.update !== undefined;
+    const operation = isUpdate ? combinedWrite(this.find(given.family, given.key), given) : given;
     const name = rowName(operation.family, operation.key);
     const before = this.#writes.get(name);
     const bytes = this.#bytes + sizeOf(operation) - (before === undefined ? 0 : sizeOf(before));

@@ -2,11 +2,17 @@
  * The overloads for calls that pass their own encodings, which take their types from those encodings. Each public type of a client, a
  * collection or a transaction is the intersection of an interface in this file and the class that implements the calls.
  */
+import type { AtomicCalls } from '../../api/atomic-calls.js';
 import type { DatabaseOperation } from '../../api/database.js';
 import type { DeleteChange, PutChange, Watch } from '../../base/change.js';
 import type { Given } from '../../encoding/encoding.js';
 import type { As, Asked, CallEncodings, Range } from '../../encoding/types.js';
-import type { WriteOptions } from '../../engine/requests.js';
+import type {
+  AtomicOptions,
+  RowEntry,
+  TxnAtomicOptions,
+  WriteOptions,
+} from '../../engine/requests.js';
 import type { RangeEstimate } from '../../rpc/messages/kv.js';
 import type {
   ClusterCountOptions,
@@ -35,6 +41,10 @@ interface EncodedReads<K, V> {
     key: Given<As<K, KE>>,
     options: ClusterGetOptions & SomeEncodings<KE, VE>,
   ): Promise<As<V, VE> | undefined>;
+  getEntry<KE extends Asked = undefined, VE extends Asked = undefined>(
+    key: Given<As<K, KE>>,
+    options: ClusterReadOptions & SomeEncodings<KE, VE>,
+  ): Promise<RowEntry<As<V, VE>> | undefined>;
   getAsync<KE extends Asked = undefined, VE extends Asked = undefined>(
     key: Given<As<K, KE>>,
     options: ClusterReadOptions & SomeEncodings<KE, VE>,
@@ -56,7 +66,8 @@ interface EncodedReads<K, V> {
   ): TypedScan<As<K, KE>, As<V, VE>>;
 }
 
-export interface EncodedRowCalls<K, V> extends EncodedReads<K, V> {
+export interface EncodedRowCalls<K, V>
+  extends EncodedReads<K, V>, AtomicCalls<K, AtomicOptions, Promise<number>> {
   put<KE extends Asked = undefined, VE extends Asked = undefined>(
     key: Given<As<K, KE>>,
     value: Given<As<V, VE>>,
@@ -91,7 +102,8 @@ export interface EncodedRowCalls<K, V> extends EncodedReads<K, V> {
   ): Watch<RowChange<As<K, KE>, As<V, VE>>>;
 }
 
-export interface EncodedTransactionCalls<K, V> extends EncodedReads<K, V> {
+export interface EncodedTransactionCalls<K, V>
+  extends EncodedReads<K, V>, AtomicCalls<K, TxnAtomicOptions, void> {
   put<KE extends Asked = undefined, VE extends Asked = undefined>(
     key: Given<As<K, KE>>,
     value: Given<As<V, VE>>,

@@ -6,7 +6,14 @@ import type { DatabaseOperation } from '../../api/database.js';
 import { BYTE_ROWS, isEncoded, isEncodedBatch } from '../../encoding/call-options.js';
 import type { EncodingOptions } from '../../encoding/row-format.js';
 import type { As, Asked, CallEncodings, TypedEncodings } from '../../encoding/types.js';
-import type { BatchInput, Key, Value, WriteOptions } from '../../engine/requests.js';
+import type {
+  AtomicOptions,
+  BatchInput,
+  Key,
+  RowEntry,
+  Value,
+  WriteOptions,
+} from '../../engine/requests.js';
 import type { Election, Lock, LockOptions } from '../../locks/types.js';
 import type { RangeEstimate } from '../../rpc/messages/kv.js';
 import { ClusterClient } from '../cluster-client.js';
@@ -91,6 +98,10 @@ export class EncodedClient extends ClusterClient {
     return isEncoded(options) ? this.#view.get(key, options) : super.get(key, options);
   }
 
+  override getEntry(key: Key, options?: ClusterReadOptions): Promise<RowEntry | undefined> {
+    return isEncoded(options) ? this.#view.getEntry(key, options) : super.getEntry(key, options);
+  }
+
   override getMany(
     keys: readonly Key[],
     options?: ClusterReadOptions,
@@ -140,6 +151,21 @@ export class EncodedClient extends ClusterClient {
   override put(key: Key, value: Value, options?: ClusterPutOptions): Promise<void> {
     if (!isEncoded(options)) return super.put(key, value, options);
     return this.#view.put(key, value, options);
+  }
+
+  override add(key: Key, operand: number, options?: AtomicOptions): Promise<number> {
+    if (!isEncoded(options)) return super.add(key, operand, options);
+    return this.#view.add(key, operand, options);
+  }
+
+  override min(key: Key, operand: number, options?: AtomicOptions): Promise<number> {
+    if (!isEncoded(options)) return super.min(key, operand, options);
+    return this.#view.min(key, operand, options);
+  }
+
+  override max(key: Key, operand: number, options?: AtomicOptions): Promise<number> {
+    if (!isEncoded(options)) return super.max(key, operand, options);
+    return this.#view.max(key, operand, options);
   }
 
   override del(key: Key, options?: ClusterDeleteOptions): Promise<void> {

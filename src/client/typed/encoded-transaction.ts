@@ -1,7 +1,7 @@
 /** Adds collections and per-call encodings to the byte-level transaction. A call without encodings goes straight to the base class. */
 import { BYTE_ROWS, isEncoded } from '../../encoding/call-options.js';
 import type { Place } from '../../encoding/types.js';
-import type { Key, Value } from '../../engine/requests.js';
+import type { Key, RowEntry, TxnAtomicOptions, Value } from '../../engine/requests.js';
 import type { ClusterClient } from '../cluster-client.js';
 import type { ClusterRange, ClusterReadOptions, ClusterScanOptions } from '../options.js';
 import {
@@ -39,6 +39,10 @@ export class EncodedTransaction extends ClusterTransaction {
     return isEncoded(options) ? this.#view.get(key, options) : super.get(key, options);
   }
 
+  override getEntry(key: Key, options?: ClusterReadOptions): Promise<RowEntry | undefined> {
+    return isEncoded(options) ? this.#view.getEntry(key, options) : super.getEntry(key, options);
+  }
+
   override getMany(
     keys: readonly Key[],
     options?: ClusterReadOptions,
@@ -71,6 +75,21 @@ export class EncodedTransaction extends ClusterTransaction {
   override put(key: Key, value: Value, options?: TransactionPutOptions): void {
     if (isEncoded(options)) this.#view.put(key, value, options);
     else super.put(key, value, options);
+  }
+
+  override add(key: Key, operand: number, options?: TxnAtomicOptions): void {
+    if (isEncoded(options)) this.#view.add(key, operand, options);
+    else super.add(key, operand, options);
+  }
+
+  override min(key: Key, operand: number, options?: TxnAtomicOptions): void {
+    if (isEncoded(options)) this.#view.min(key, operand, options);
+    else super.min(key, operand, options);
+  }
+
+  override max(key: Key, operand: number, options?: TxnAtomicOptions): void {
+    if (isEncoded(options)) this.#view.max(key, operand, options);
+    else super.max(key, operand, options);
   }
 
   override del(key: Key, options?: ClusterReadOptions): void {

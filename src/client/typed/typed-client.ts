@@ -5,6 +5,7 @@
 import type { DatabaseOperation } from '../../api/database.js';
 import type { Watch } from '../../base/change.js';
 import {
+  atomicOptions,
   collectionFormat,
   ENCODING_NAMES,
   plainOptions,
@@ -20,7 +21,12 @@ import type { Given } from '../../encoding/encoding.js';
 import type { EncodingOptions, RowFormat } from '../../encoding/row-format.js';
 import type { As, Asked, CallEncodings, TypedEncodings } from '../../encoding/types.js';
 import { mustBeMeant } from '../../engine/key-range.js';
-import { type BatchInput, checkNames, type WriteOptions } from '../../engine/requests.js';
+import {
+  type AtomicOptions,
+  type BatchInput,
+  checkNames,
+  type WriteOptions,
+} from '../../engine/requests.js';
 import { checkBody } from '../../engine/txn/attempts.js';
 import { LockElection } from '../../locks/election.js';
 import type { LockHost } from '../../locks/host.js';
@@ -77,6 +83,24 @@ export class ClientView<K, V> extends TypedReads<K, V, ClusterClient> {
     const plain = writeOptions(format, key, options);
     const write = this.rows.put(format.keyOf(key), format.valueOf(value, key), plain);
     await new UsedFormats().add(format).naming(write);
+  }
+
+  /** See `ClusterClient.add`. */
+  async add(key: Given<K>, operand: number, options?: AtomicOptions): Promise<number> {
+    const format = this.formatOf(options);
+    return this.rows.add(format.keyOf(key), operand, atomicOptions(format, options));
+  }
+
+  /** See `ClusterClient.min`. */
+  async min(key: Given<K>, operand: number, options?: AtomicOptions): Promise<number> {
+    const format = this.formatOf(options);
+    return this.rows.min(format.keyOf(key), operand, atomicOptions(format, options));
+  }
+
+  /** See `ClusterClient.max`. */
+  async max(key: Given<K>, operand: number, options?: AtomicOptions): Promise<number> {
+    const format = this.formatOf(options);
+    return this.rows.max(format.keyOf(key), operand, atomicOptions(format, options));
   }
 
   /** Deletes a key. See `ClusterClient.del`. */

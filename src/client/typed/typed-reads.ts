@@ -3,7 +3,7 @@ import { callFormat, plainOptions, rangeOptions } from '../../encoding/call-opti
 import type { Given } from '../../encoding/encoding.js';
 import type { RowFormat } from '../../encoding/row-format.js';
 import type { Range } from '../../encoding/types.js';
-import { checkKeys, type Key } from '../../engine/requests.js';
+import { checkKeys, type Key, type RowEntry } from '../../engine/requests.js';
 import type { ClusterClient } from '../cluster-client.js';
 import type { ClusterGetOptions, ClusterReadOptions, ClusterScanOptions } from '../options.js';
 import type { ClusterTransaction } from '../txn/transaction.js';
@@ -25,6 +25,13 @@ export class TypedReads<K, V, R extends ClusterClient | ClusterTransaction> {
     const format = this.formatOf(options);
     const found = await this.rows.get(format.keyOf(key), plainOptions(options));
     return found && (format.valueFrom(found, key) as V);
+  }
+
+  /** Like `get`, but also returns the version and the expiry time of the row. */
+  async getEntry(key: Given<K>, options?: ClusterReadOptions): Promise<RowEntry<V> | undefined> {
+    const format = this.formatOf(options);
+    const found = await this.rows.getEntry(format.keyOf(key), plainOptions(options));
+    return found && { ...found, value: format.valueFrom(found.value, key) as V };
   }
 
   /** Returns the decoded values of several keys from one snapshot, in the order of the keys. */

@@ -1,11 +1,11 @@
 /** A cluster transaction with key and value encodings. Each method delegates to ClusterTransaction. */
-import { plainOptions, storedRange } from '../../encoding/call-options.js';
+import { atomicOptions, plainOptions, storedRange } from '../../encoding/call-options.js';
 import { noteFormat } from '../../encoding/conflict-key.js';
 import type { Given } from '../../encoding/encoding.js';
 import type { RowFormat } from '../../encoding/row-format.js';
 import type { Place } from '../../encoding/types.js';
 import { mustBeMeant } from '../../engine/key-range.js';
-import type { WriteOptions } from '../../engine/requests.js';
+import type { TxnAtomicOptions, WriteOptions } from '../../engine/requests.js';
 import type { ClusterClient } from '../cluster-client.js';
 import type { ClusterRange, ClusterReadOptions } from '../options.js';
 import type { ClusterSavepoint } from '../txn/write-buffer.js';
@@ -44,6 +44,24 @@ export class TransactionView<K, V> extends TypedReads<K, V, ClusterTransaction> 
   put(key: Given<K>, value: Given<V>, options?: TransactionPutOptions): void {
     const format = this.formatOf(options);
     this.rows.put(format.keyOf(key), format.valueOf(value, key), plainOptions(options));
+  }
+
+  /** See `ClusterTransaction.add`. */
+  add(key: Given<K>, operand: number, options?: TxnAtomicOptions): void {
+    const format = this.formatOf(options);
+    this.rows.add(format.keyOf(key), operand, atomicOptions(format, options));
+  }
+
+  /** See `ClusterTransaction.min`. */
+  min(key: Given<K>, operand: number, options?: TxnAtomicOptions): void {
+    const format = this.formatOf(options);
+    this.rows.min(format.keyOf(key), operand, atomicOptions(format, options));
+  }
+
+  /** See `ClusterTransaction.max`. */
+  max(key: Given<K>, operand: number, options?: TxnAtomicOptions): void {
+    const format = this.formatOf(options);
+    this.rows.max(format.keyOf(key), operand, atomicOptions(format, options));
   }
 
   /** Buffers a write that deletes a key at the commit. */

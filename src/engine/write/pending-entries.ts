@@ -78,6 +78,7 @@ function newerOf(view: DataView, a: number, b: number): number {
   return (entryVersion(view, a) - entryVersion(view, b) || a - b) > 0 ? a : b;
 }
 
+// eslint-disable-next-line no-restricted-syntax -- each entry belongs to one group, and is collected with it
 const indexes = new WeakMap<WriteGroup, GroupIndex>();
 
 /** `groups` are in the order in which they were opened. No batch may be in the middle of being encoded. */

@@ -24,6 +24,7 @@ import {
   type PieceCall,
   PIECES_MAX,
 } from '../../rpc/messages/ingest.js';
+import { hasUpdate } from '../../rpc/messages/kv.js';
 import { checkKeyInRegion } from '../region-checks.js';
 import { type Ingest, spanHolds, spanMeets } from '../region/ingest.js';
 import { refused, refusedFor, type Reply } from '../responses.js';
@@ -146,8 +147,9 @@ function checkNoLocks({ locks, draft }: TxnContext, span: KeySpan): void {
  */
 export function checkNoIngestInFlight(proposals: Proposals, write: Write): void {
   if (!proposals.hasIngests) return;
-  const { conditions, unchanged = [], clears = [] } = write;
+  const { conditions, unchanged = [], clears = [], operations } = write;
   const isRead = (span: KeySpan): boolean =>
+    operations.some((one) => hasUpdate(one) && spanHolds(span, one.family, one.key)) ||
     conditions.some(({ family, key }) => spanHolds(span, family, key)) ||
     clears.some((range) => spanMeets(span, range)) ||
     unchanged.some(({ family, rows }) =>

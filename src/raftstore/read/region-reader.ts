@@ -101,7 +101,8 @@ export class RegionReader {
       try {
         const value = this.value(call.family, key, judged, versionMax);
         if (value === TIME_UNKNOWN) return TIME_UNKNOWN;
-        values.push(value);
+        const withVersion = call.withVersions === true && value !== undefined;
+        values.push(withVersion ? { version: this.foundVersion, ...value } : value);
         bytes += value?.value.length ?? 0;
       } catch (error) {
         // The lookups go on, so that the bytes of many keys are fetched together. A later error may concern a key beyond the page.
@@ -185,6 +186,11 @@ export class RegionReader {
     if (value === undefined) return undefined;
     const { expiresAt } = reader;
     return hasExpired(expiresAt, leaderMs) ? TIME_UNKNOWN : { value, expiresAt };
+  }
+
+  /** The version of the row that `value` has just returned. */
+  get foundVersion(): number {
+    return this.#db.reader.version;
   }
 
   /** Reads one page of a scan. `newest` is the version of the region's last applied write. */

@@ -15,6 +15,8 @@ import {
   CLEAR_REFUSED,
   CLEAR_ROWS_MAX,
   type Condition,
+  type FoundValue,
+  hasUpdate,
   type PutOperation,
   type RowOperation,
   type RowRange,
@@ -32,6 +34,7 @@ import type { Ingest } from '../region/ingest.js';
 import type { RegionMeta } from '../region/metadata.js';
 import { keyLocked, type LockView } from '../txn/lock-view.js';
 import type { Proposals } from './proposals.js';
+import { resolveUpdates } from './resolve-updates.js';
 import { type HeldLock, TransactionChanges } from '../txn/lock-table.js';
 import { familyNameOf, type RegionReader, TIME_UNKNOWN } from '../read/region-reader.js';
 import { rangesIn, RowIndex } from '../row-index.js';
@@ -203,7 +206,8 @@ export class WriteEvaluator {
   /**
    * Adds a validated write to the draft and returns -1. If a condition fails, it adds nothing and returns the index of that
    * condition.
-   * @throws NokvError NOKV_INVALID if the write clears too many rows, or NOKV_KEY_LOCKED; the draft is then unchanged
+   * @throws NokvError NOKV_INVALID if the write clears too many rows, or NOKV_KEY_LOCKED; the errors of `updatedValue`. The draft is
+   * then unchanged.
    */
   evaluate(call: Write, draft: EntryDraft, region: RegionMeta): number {
     this.checkLocks(call, draft, 0);
@@ -251,8 +255,8 @@ export class WriteEvaluator {
   }
 
   /**
-   * Returns a delete for each row that the write clears, followed by its operations. @throws NokvError NOKV_INVALID if they
-   * exceed an entry
+   * Returns a delete for each row that the write clears, followed by its operations, whose updates are resolved.
+   * @throws NokvError NOKV_INVALID if they exceed an entry; the errors of `updatedValue`
    */
   operationsOf(
     call: Write | PrewriteCall,
@@ -260,10 +264,13 @@ export class WriteEvaluator {
     region: RegionMeta,
   ): readonly RowOperation[] {
     const { clears = [] } = call;
-    const operations =
+    const given =
       clears.length === 0
         ? call.operations
         : [...this.#cleared(clears, draft, region), ...call.operations];
+    const operations = call.operations.some(hasUpdate)
+      ? resolveUpdates(given, draft.timeMs, (family, key) => this.#find(family, key, draft, region))
+      : given;
     if ('transaction' in call) checkLockBytes(call, operations);
     return operations;
   }
@@ -302,8 +309,14 @@ export class WriteEvaluator {
     return this.#proposals.operations().concat(draft.operations) as (BatchOperation & RowKey)[];
   }
 
-  #holds({ family, key, value }: Condition, draft: EntryDraft, region: RegionMeta): boolean {
-    const found = this.#find(family, key, draft, region);
+  #holds(
+    { family, key, value, version }: Condition,
+    draft: EntryDraft,
+    region: RegionMeta,
+  ): boolean {
+    const row = this.#find(family, key, draft, region);
+    if (version !== undefined) return row?.version === version;
+    const found = row?.value;
     if (found === undefined || value === undefined) return found === value;
     return found.length === value.length && equalBytes(found, 0, value, 0, value.length);
   }
@@ -329,27 +342,32 @@ export class WriteEvaluator {
     return !isWritten && this.#reader.isUnchanged(read);
   }
 
-  /** Returns the value of a key as of the draft, including its changes and judged at its time. */
+  /** Returns the row of a key as of the draft, including its changes and judged at its time. */
   #find(
     family: number,
     key: Uint8Array,
     draft: EntryDraft,
     region: RegionMeta,
-  ): Uint8Array | undefined {
+  ): FoundValue | undefined {
     const operation = draft.lastChangeOf(rowName(family, key));
     if (operation !== undefined) {
-      return operation.kind === KIND_PUT && isLive(operation.expiresAt, draft.timeMs)
-        ? operation.value
+      const { kind, value, expiresAt, version } = operation;
+      return kind === KIND_PUT && isLive(expiresAt, draft.timeMs)
+        ? { version, value, expiresAt }
         : undefined;
     }
     const pending = this.#proposals.row(family, key);
     if (pending !== undefined) {
-      return isLive(pending.expiresAt, draft.timeMs) ? pending.value : undefined;
+      const { value, expiresAt, version } = pending;
+      return value !== undefined && isLive(expiresAt, draft.timeMs)
+        ? { version, value, expiresAt }
+        : undefined;
     }
     // The entry carries the draft's time, so a row that has expired by then is gone for every replica.
     const times = { regionMs: region.nowMs, leaderMs: draft.timeMs };
     const stored = this.#reader.value(family, key, times);
-    return stored === TIME_UNKNOWN ? undefined : stored?.value;
+    if (stored === TIME_UNKNOWN || stored === undefined) return undefined;
+    return { version: this.#reader.foundVersion, ...stored };
   }
 }
 

@@ -17,6 +17,7 @@ import { assert, AssertionError } from '../../base/assert.js';
 import type { Clock } from '../../base/env.js';
 import { ConflictError, NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
+import { isUpdateRefusal } from '../../base/row-update.js';
 import type { SimulationHooks } from '../../base/simulation.js';
 import { FAMILY_ELEMENTS } from '../../engine/key.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
@@ -27,6 +28,7 @@ import {
   STORED_OUTPUT_BYTES_MAX,
 } from '../../rpc/messages/execute.js';
 import { type BulkCall, isBulkCall } from '../../rpc/messages/ingest.js';
+import { hasAtomicOperation } from '../../rpc/messages/kv.js';
 import type { PrewriteCall, ReserveCall, ResolveCall } from '../../rpc/messages/txn.js';
 import type { Entry } from '../../raft/core/index.js';
 import type { ExecutionHost } from '../execute/call-rows.js';
@@ -399,7 +401,11 @@ export class WriteQueue implements AdminProposer {
       } catch (error) {
         // The draft may hold a part of the write, so it must not be proposed.
         if (error instanceof AssertionError) throw error;
-        write.resolve(refusedFor(error));
+        const { untilMs, resolve } = write;
+        const reply = refusedFor(error);
+        // This refusal reports a value that may be uncommitted, or stale on a deposed leader. The commit of the entry confirms it.
+        if (!isUpdateRefusal(error)) resolve(reply);
+        else waiters.push({ client: 0, number: 0, unmet: -1, untilMs, reply, resolve });
       }
     }
     if (waiters.length > 0) this.#proposeEntry(draft, waiters);
@@ -454,7 +460,10 @@ export class WriteQueue implements AdminProposer {
     this.#host.traffic.keys.record(first?.key, first?.family === FAMILY_ELEMENTS);
     const unmet = writes.evaluate(call, draft, region);
     if (call.holder !== undefined) this.#resume(this.#reservations.release(call.holder));
-    return this.#waiterOf(write, draft, unmet);
+    if (unmet >= 0 || call.operations.length !== 1 || !hasAtomicOperation(call))
+      return this.#waiterOf(write, draft, unmet);
+    const value = draft.operations.at(-1)?.value;
+    return this.#waiterOf(write, draft, unmet, found({ kind: 'write', unmet, value }), value);
   }
 
   /** The timestamp is the version of an entry that closes it, so no leader issues it again or writes at it. */
@@ -759,7 +768,9 @@ export function isForWriteQueue(call: Call): boolean {
 function repeatedReply({ kind }: Call, first: number | Uint8Array): Reply {
   const output = typeof first === 'number' ? undefined : first;
   if (kind === 'execute') return found({ kind, output });
-  return written(typeof first === 'number' ? first : -1);
+  return typeof first === 'number'
+    ? written(first)
+    : found({ kind: 'write', unmet: -1, value: first });
 }
 
 /** A prewrite must not wait for a reservation, because the holder may be waiting for its locks in another region. */

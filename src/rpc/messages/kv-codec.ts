@@ -1,10 +1,14 @@
 /** The wire format of key-value calls and results (docs/internals/formats/rpc.md). */
+import { KEEP_EXPIRY, type NumberUpdate } from '../../base/row-update.js';
+import { NUMBER_FORMATS } from '../../base/stored-number.js';
 import type { FrameWriter } from '../net/frame-writer.js';
 import type { FieldReader } from './field-reader.js';
 import type {
   Condition,
   FoundRow,
   FoundValue,
+  GetCall,
+  GetResult,
   KvCall,
   KvResult,
   ReadSnapshot,
@@ -17,16 +21,23 @@ import type {
 import {
   CALL_ESTIMATE,
   CALL_GET,
+  CALL_GET_VERSIONS,
   CALL_SCAN,
   CALL_WRITE,
   RESULT_ESTIMATE,
   RESULT_GET,
+  RESULT_GET_VERSIONS,
   RESULT_SCAN,
   RESULT_WRITE,
+  RESULT_WRITE_VALUE,
 } from './tags.js';
 
 const OPERATION_PUT = 1;
 const OPERATION_DELETE = 2;
+const OPERATION_KEEP_EXPIRY = 3;
+const OPERATION_ATOMIC = 4;
+/** Takes the place of the family byte in a condition on a version. No column family has this byte. */
+const CONDITION_VERSION = 1;
 
 export function writeKvCall(writer: FrameWriter, call: KvCall): void {
   switch (call.kind) {
@@ -35,7 +46,7 @@ export function writeKvCall(writer: FrameWriter, call: KvCall): void {
       writeWrite(writer, call);
       return;
     case 'get':
-      writer.u8(CALL_GET);
+      writer.u8(call.withVersions === true ? CALL_GET_VERSIONS : CALL_GET);
       writer.u8(call.family);
       writer.varint(call.bytesMax);
       writeOptionalMoment(writer, call.at);
@@ -63,13 +74,9 @@ export function readKvCall(reader: FieldReader, tag: number): KvCall | undefined
     case CALL_WRITE:
       return readWrite(reader);
     case CALL_GET:
-      return {
-        kind: 'get',
-        family: reader.u8(),
-        bytesMax: reader.read(),
-        at: reader.bool() ? readSnapshot(reader) : undefined,
-        keys: reader.list((from) => from.sized()),
-      };
+      return readGet(reader);
+    case CALL_GET_VERSIONS:
+      return { withVersions: true, ...readGet(reader) };
     case CALL_SCAN:
       return readScan(reader);
     case CALL_ESTIMATE:
@@ -87,18 +94,12 @@ export function readKvCall(reader: FieldReader, tag: number): KvCall | undefined
 export function writeKvResult(writer: FrameWriter, result: KvResult): void {
   switch (result.kind) {
     case 'write':
-      writer.u8(RESULT_WRITE);
-      writer.varint(result.unmet + 1);
+      writer.u8(result.value === undefined ? RESULT_WRITE : RESULT_WRITE_VALUE);
+      if (result.value === undefined) writer.varint(result.unmet + 1);
+      else writer.sized(result.value);
       return;
     case 'get':
-      writer.u8(RESULT_GET);
-      writeSnapshot(writer, result.at);
-      writer.varint(result.nowMs);
-      writer.varint(result.values.length);
-      for (const found of result.values) {
-        writer.bool(found !== undefined);
-        if (found !== undefined) writeFound(writer, found);
-      }
+      writeGetResult(writer, result);
       return;
     case 'scan':
       writer.u8(RESULT_SCAN);
@@ -124,13 +125,12 @@ export function readKvResult(reader: FieldReader, tag: number): KvResult | undef
   switch (tag) {
     case RESULT_WRITE:
       return { kind: 'write', unmet: reader.read() - 1 };
+    case RESULT_WRITE_VALUE:
+      return { kind: 'write', unmet: -1, value: reader.sized() };
     case RESULT_GET:
-      return {
-        kind: 'get',
-        at: readSnapshot(reader),
-        nowMs: reader.read(),
-        values: reader.list((from) => (from.bool() ? readFound(from) : undefined)),
-      };
+      return readGetResult(reader, readFound);
+    case RESULT_GET_VERSIONS:
+      return readGetResult(reader, (from) => ({ version: from.read(), ...readFound(from) }));
     case RESULT_SCAN:
       return {
         kind: 'scan',
@@ -151,15 +151,50 @@ export function readKvResult(reader: FieldReader, tag: number): KvResult | undef
   }
 }
 
+function readGet(reader: FieldReader): GetCall {
+  return {
+    kind: 'get',
+    family: reader.u8(),
+    bytesMax: reader.read(),
+    at: reader.bool() ? readSnapshot(reader) : undefined,
+    keys: reader.list((from) => from.sized()),
+  };
+}
+
+function writeGetResult(writer: FrameWriter, { at, nowMs, values }: GetResult): void {
+  const hasVersions = values.some((found) => found?.version !== undefined);
+  writer.u8(hasVersions ? RESULT_GET_VERSIONS : RESULT_GET);
+  writeSnapshot(writer, at);
+  writer.varint(nowMs);
+  writer.varint(values.length);
+  for (const found of values) {
+    writer.bool(found !== undefined);
+    if (found === undefined) continue;
+    if (hasVersions) writer.varint(found.version ?? 0);
+    writeFound(writer, found);
+  }
+}
+
+function readGetResult(reader: FieldReader, read: (from: FieldReader) => FoundValue): GetResult {
+  return {
+    kind: 'get',
+    at: readSnapshot(reader),
+    nowMs: reader.read(),
+    values: reader.list((from) => (from.bool() ? read(from) : undefined)),
+  };
+}
+
 export function writeWrite(
   writer: FrameWriter,
   { conditions, unchanged = [], clears = [], operations, startTs = 0 }: Omit<WriteCall, 'kind'>,
 ): void {
   writer.varint(conditions.length);
-  for (const { family, key, value } of conditions) {
+  for (const { family, key, value, version } of conditions) {
+    if (version !== undefined) writer.u8(CONDITION_VERSION);
     writer.u8(family);
     writer.sized(key);
-    writer.optional(value);
+    if (version === undefined) writer.optional(value);
+    else writer.varint(version);
   }
   writer.varint(startTs);
   writeUnchanged(writer, unchanged);
@@ -171,14 +206,38 @@ export function writeWrite(
   }
   writer.varint(operations.length);
   for (const operation of operations) {
-    writer.u8(operation.type === 'put' ? OPERATION_PUT : OPERATION_DELETE);
+    writer.u8(typeOf(operation));
     writer.u8(operation.family);
     writer.sized(operation.key);
     if (operation.type === 'del') continue;
     writer.sized(operation.value);
     writer.varint(operation.ttlMs);
     writer.varint(operation.expiresAt);
+    if (typeof operation.update === 'object') writeNumberUpdate(writer, operation.update);
   }
+}
+
+function typeOf(operation: RowOperation): number {
+  if (operation.type === 'del') return OPERATION_DELETE;
+  if (operation.update === undefined) return OPERATION_PUT;
+  return operation.update === KEEP_EXPIRY ? OPERATION_KEEP_EXPIRY : OPERATION_ATOMIC;
+}
+
+function writeNumberUpdate(writer: FrameWriter, update: NumberUpdate): void {
+  writer.u8(NUMBER_FORMATS.indexOf(update.format));
+  for (const number of [update.delta, update.floor, update.ceiling])
+    writer.text(Number.isFinite(number) ? String(number) : '');
+}
+
+function readNumberUpdate(reader: FieldReader): NumberUpdate {
+  const read = (unbounded: number): number => {
+    const text = reader.text();
+    const number = text === '' ? unbounded : Number(text);
+    if (text !== '' && !Number.isFinite(number)) reader.ok = false;
+    return number;
+  };
+  const format = reader.oneOf(NUMBER_FORMATS);
+  return { format, delta: read(0), floor: read(-Infinity), ceiling: read(Infinity) };
 }
 
 export function readWrite(reader: FieldReader): WriteCall {
@@ -194,7 +253,10 @@ export function readWrite(reader: FieldReader): WriteCall {
 }
 
 function readCondition(reader: FieldReader): Condition {
-  return { family: reader.u8(), key: reader.sized(), value: reader.optional() };
+  const family = reader.u8();
+  if (family !== CONDITION_VERSION)
+    return { family, key: reader.sized(), value: reader.optional() };
+  return { family: reader.u8(), key: reader.sized(), value: undefined, version: reader.read() };
 }
 
 function readOperation(reader: FieldReader): RowOperation {
@@ -202,9 +264,19 @@ function readOperation(reader: FieldReader): RowOperation {
   const family = reader.u8();
   const key = reader.sized();
   if (type === OPERATION_DELETE) return { type: 'del', family, key };
-  if (type !== OPERATION_PUT) reader.ok = false;
   const value = reader.sized();
-  return { type: 'put', family, key, value, ttlMs: reader.read(), expiresAt: reader.read() };
+  const put = {
+    type: 'put',
+    family,
+    key,
+    value,
+    ttlMs: reader.read(),
+    expiresAt: reader.read(),
+  } as const;
+  if (type === OPERATION_KEEP_EXPIRY) return { update: KEEP_EXPIRY, ...put };
+  if (type === OPERATION_ATOMIC) return { update: readNumberUpdate(reader), ...put };
+  if (type !== OPERATION_PUT) reader.ok = false;
+  return put;
 }
 
 export function writeUnchanged(writer: FrameWriter, unchanged: readonly Unchanged[]): void {

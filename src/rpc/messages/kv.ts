@@ -1,5 +1,6 @@
 /** Key-value calls and their results: writes within one region, point reads, scans and size estimates. kv-codec.ts encodes them. */
 import { MIB } from '../../base/limits.js';
+import { isNumberUpdate, type RowUpdate } from '../../base/row-update.js';
 
 /** The limit on the keys and values of one write, in bytes. */
 export const WRITE_BYTES_MAX = 16 * MIB;
@@ -33,7 +34,23 @@ export interface PutOperation {
   readonly ttlMs: number;
   /** The expiry time in milliseconds since 1970. If both fields are 0, the row does not expire. */
   readonly expiresAt: number;
+  /** Makes the put depend on the newest row. The other fields then apply if there is none. It needs cluster version 2. */
+  readonly update?: RowUpdate | undefined;
 }
+
+export const hasUpdate = (operation: RowOperation): boolean =>
+  operation.type === 'put' && operation.update !== undefined;
+
+/** True for an `add`, `min` or `max`. */
+export const isAtomicOperation = (operation: RowOperation): boolean =>
+  operation.type === 'put' && isNumberUpdate(operation.update);
+
+export const hasAtomicOperation = ({ operations }: Pick<WriteCall, 'operations'>): boolean =>
+  operations.some(isAtomicOperation);
+
+/** True if a write has an update or a condition on a version, which a store before cluster version 2 does not support. */
+export const usesUpdates = ({ conditions, operations }: Omit<WriteCall, 'kind'>): boolean =>
+  operations.some(hasUpdate) || conditions.some(({ version }) => version !== undefined);
 
 export interface DeleteOperation {
   readonly type: 'del';
@@ -46,6 +63,8 @@ export interface Condition {
   readonly family: number;
   readonly key: Uint8Array;
   readonly value: Uint8Array | undefined;
+  /** If set, the row must exist with this version instead, and `value` is undefined. It needs cluster version 2. */
+  readonly version?: number | undefined;
 }
 
 /** One key, or the range from `start` up to but excluding `end`. An undefined bound is open. */
@@ -92,6 +111,11 @@ export interface WriteResult {
   readonly kind: 'write';
   /** The index of the first condition that did not hold, or -1 if the write was applied. A refused write is never applied later. */
   readonly unmet: number;
+  /**
+   * The stored value, if the only operation of the write is atomic and was applied. It is missing in the response to a repeated request
+   * if the store has dropped it.
+   */
+  readonly value?: Uint8Array | undefined;
 }
 
 /** An MVCC snapshot: reads see the versions up to `version`, and `timeMs` decides which rows have expired. */
@@ -114,9 +138,13 @@ export interface GetCall {
   readonly bytesMax: number;
   /** The snapshot to read. Undefined reads the latest state. */
   readonly at: ReadSnapshot | undefined;
+  /** Asks for the version of each row. It needs protocol version 4. */
+  readonly withVersions?: boolean | undefined;
 }
 
 export interface FoundValue {
+  /** The commit timestamp of the row, if a get has asked for it. */
+  readonly version?: number | undefined;
   readonly value: Uint8Array;
   /** The expiry time in milliseconds since 1970, or 0 if the row does not expire. */
   readonly expiresAt: number;

@@ -44,6 +44,8 @@ export const CALL_RESERVE = 53;
 export const CALL_OF_HOLDER = 54;
 export const CALL_REGION_TIMESTAMP = 58;
 export const CALL_ACCESS = 60;
+/** A GetCall that asks for the versions of the rows. */
+export const CALL_GET_VERSIONS = 66;
 
 export const RESULT_FAILURE = 0;
 export const RESULT_WRITE = 1;
@@ -67,3 +69,7 @@ export const RESULT_PIECE = 18;
 export const RESULT_RECOVER = 23;
 export const RESULT_EXECUTE = 26;
 export const RESULT_ACCESS = 28;
+/** A GetResult with the versions of the rows. */
+export const RESULT_GET_VERSIONS = 34;
+/** A WriteResult with a value. */
+export const RESULT_WRITE_VALUE = 35;

@@ -1,5 +1,6 @@
 /** The scenarios of `nokv sim --scenario`, beside the default run of run-seed.ts. */
 import { ACCESS } from './access.js';
+import { ATOMIC } from './atomic/atomic.js';
 import { BACKUP } from './backup/backup.js';
 import { LOCKS } from './locks/locks.js';
 import { RECOVER } from './recover.js';
@@ -10,6 +11,7 @@ export const DEFAULT_SCENARIO = 'cluster';
 
 export const SCENARIOS: ReadonlyMap<string, Scenario> = new Map([
   ['access', ACCESS],
+  ['atomic', ATOMIC],
   ['backup', BACKUP],
   ['locks', LOCKS],
   ['recover', RECOVER],

@@ -3,6 +3,8 @@
 //
 //	put, get  a key
 //	transfer  reads two keys at once, and writes both if neither has changed since
+//
+// hot-key.go has the operations on one counter.
 package main
 
 import (
@@ -43,6 +45,10 @@ func main() {
 			panic(err)
 		}
 		open[i] = client
+	}
+	if operation == "counter" || operation == "counter-txn" || operation == "burst" {
+		json.NewEncoder(os.Stdout).Encode(loadHotKey(open, operation == "burst", clients, seconds))
+		return
 	}
 	var done sync.WaitGroup
 	end := time.Now().Add(time.Duration(seconds) * time.Second)

@@ -20,7 +20,7 @@ import { isOwnershipRow } from '../../keyspace/ownership.js';
 import { isTooMuchToClear } from './clear-steps.js';
 import { type SharedSnapshots, needsNewSnapshot, PdUnavailable } from './shared-snapshots.js';
 import type { ClusterView } from './cluster-view.js';
-import { Contention } from './contention.js';
+import { Contention } from '../../../client/txn/contention.js';
 import { Decision, type DecisionHost, type Outcome } from './decision.js';
 import { type Job, SEVERAL_REGIONS } from './request.js';
 import { flushInSteps } from './large-flush.js';

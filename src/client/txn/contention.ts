@@ -1,17 +1,17 @@
 /**
- * Keeps a batch from starving against a busy key. After its second conflict, a batch reserves the rows that it has read before it reads
- * them again, so that other writers wait at the leader until it has committed. A large write does so after its first conflict, because each
- * attempt is costly, and it renews its lease until it has ended.
+ * Keeps a transaction, or a batch of the Redis gateway, from starving against a busy key. After its second conflict, it reserves the rows
+ * that it has read before it reads them again, so that other writers wait at the leader until it has committed. A large write does so
+ * after its first conflict, because each attempt is costly, and it renews its lease until it has ended.
  */
-import type { Clock, Random } from '../../../base/env.js';
-import type { ClusterCalls } from '../../../client/routing/cluster-calls.js';
-import type { Unchanged } from '../../../rpc/messages/kv.js';
-import { LEASE_MS_MAX } from '../../../rpc/messages/txn.js';
+import type { Clock, Random } from '../../base/env.js';
+import type { Unchanged } from '../../rpc/messages/kv.js';
+import { LEASE_MS_MAX } from '../../rpc/messages/txn.js';
+import type { ClusterCalls } from '../routing/cluster-calls.js';
 
 const CONFLICTS_BEFORE_RESERVING = 2;
-/** A batch reserves this many of its first and last reads, and in addition all those that have caused a conflict. */
+/** A transaction reserves this many of its first and last reads, and in addition all those that have caused a conflict. */
 const READS_MAX = 10_000;
-/** A lease lasts this long, plus a multiple of the time that the last attempt took. It matters only if the gateway dies or stalls. */
+/** A lease lasts this long, plus a multiple of the time that the last attempt took. It matters only if the client dies or stalls. */
 const LEASE_MS_MIN = 500;
 const LEASE_FACTOR = 3;
 
@@ -57,7 +57,7 @@ export class Contention {
     return this.#conflicts >= CONFLICTS_BEFORE_RESERVING && this.#host.calls.mayExecute;
   }
 
-  /** Waits for the batch's turn, at most until the monotonic time `endMs`. It never rejects. */
+  /** Waits for the transaction's turn, at most until the monotonic time `endMs`. It never rejects. */
   async reserve(endMs: number): Promise<void> {
     const { calls, random } = this.#host;
     const holder = (random.u32() % 2 ** 21) * 2 ** 32 + random.u32() + 1;

@@ -1,0 +1,56 @@
+/** The client's side of atomic operations and `keepExpiry` (base/row-update.ts), which the leader of a region resolves. */
+import { TimeoutError } from '../base/errors.js';
+import { combinedPut, type NumberUpdate, updatedValue } from '../base/row-update.js';
+import { decodeNumber } from '../base/stored-number.js';
+import { atomicOperation, type AtomicInput, type RowEntry } from '../engine/requests.js';
+import type { FoundValue, PutOperation, RowOperation } from '../rpc/messages/kv.js';
+import { ownValue } from './cluster-scan.js';
+
+/** The name of the read that asks the stores for versions. */
+export const GET_ENTRY = 'getEntry';
+
+export function entryOf(found: FoundValue | undefined): RowEntry | undefined {
+  if (found === undefined) return undefined;
+  return { value: ownValue(found.value), version: found.version ?? 0, expiresAt: found.expiresAt };
+}
+
+/** Converts an atomic operation to its wire form. `key` is a validated copy of its key. @throws TypeError, RangeError */
+export function atomicPutOf(given: AtomicInput, key: Uint8Array, nowMs: number): PutOperation {
+  const { family, value, update } = atomicOperation(given.type, key, given.value, given, nowMs);
+  const { ttlMs = 0, expiresAt = 0 } = given;
+  return { type: 'put', family, key, value, ttlMs, expiresAt, update };
+}
+
+/**
+ * Returns the number that an atomic operation has stored. `value` comes from the response.
+ * @throws TimeoutError if the response to a repeated request lacks it
+ */
+export function resultNumber(
+  name: string,
+  { update }: PutOperation,
+  value: Uint8Array | undefined,
+): number {
+  const number = value && decodeNumber(value, (update as NumberUpdate).format);
+  if (number !== undefined) return number;
+  throw new TimeoutError(
+    `Cannot return the result of ${name}: it was applied, but its response was lost`,
+    {
+      outcome: 'unknown',
+      hint: 'Read the key, and do not repeat the call',
+    },
+  );
+}
+
+/** Returns the one write that has the effect of `before` followed by `next`. @throws the errors of `combinedPut` */
+export function combinedWrite(before: RowOperation | undefined, next: PutOperation): PutOperation {
+  if (before === undefined) return next;
+  if (before.type === 'del') return { ...next, update: undefined };
+  return { ...before, ...combinedPut(before, next, next.key) };
+}
+
+/** Returns the row that a buffered put makes of the row in the transaction's snapshot. @throws the errors of `updatedValue` */
+export function rowAfter(put: PutOperation, stored: FoundValue | undefined): FoundValue {
+  if (put.update === undefined || stored === undefined)
+    return { value: put.value, expiresAt: put.expiresAt };
+  return { value: updatedValue(put, stored.value, put.key), expiresAt: stored.expiresAt };
+}

@@ -1,0 +1,118 @@
+/** The part of the conformance suite for `add`, `min`, `max`, versions and `keepExpiry`. The keys lie in different regions. */
+import { expect } from 'vitest';
+import type { Shape } from './shapes.js';
+
+type Test = (title: string, body: (shape: Shape) => Promise<void>) => void;
+
+const times = <T>(count: number, run: (i: number) => Promise<T>): Promise<T[]> =>
+  Promise.all(Array.from({ length: count }, (_, i) => run(i)));
+const conflict = (reason: string) => ({ code: 'NOKV_CONFLICT', details: { reason } });
+
+export function testAtomicOperations(test: Test): void {
+  test('gives each concurrent add a number of its own', async ({ db, bytes }) => {
+    const results = await times(100, () => db.add('a', 1));
+    expect(results.sort((a, b) => a - b)).toEqual(results.map((_, i) => i + 1));
+    expect([await db.min('a', 7), await db.max('a', 3), await db.max('h', -0.5)]).toEqual([
+      7, 7, -0.5,
+    ]);
+    const packed = db.collection<string, number>('jobs', {
+      keyEncoding: 'utf8',
+      valueEncoding: 'msgpack',
+    });
+    await packed.put('n', 300);
+    expect([await packed.add('n', -600), await packed.get('n')]).toEqual([-300, -300]);
+    expect(await bytes.add('z', 200, { valueEncoding: 'msgpack' })).toBe(200);
+    expect(await bytes.getEntry('z', { valueEncoding: 'msgpack' })).toMatchObject({ value: 200 });
+  });
+
+  test('writes nothing if a key holds no number or would overflow', async ({ db }) => {
+    await db.put('p', 'text', { valueEncoding: 'utf8' });
+    await db.put('z', Number.MAX_SAFE_INTEGER);
+    const refusal = { code: 'NOKV_ENCODING', outcome: 'none' };
+    await expect(db.add('p', 1)).rejects.toMatchObject(refusal);
+    await expect(db.add('z', 1)).rejects.toMatchObject({ code: 'NOKV_INVALID' });
+    await db.collection('jobs').put('p', NaN);
+    await expect(db.collection('jobs').add('p', 1)).rejects.toThrow('key p of the collection jobs');
+    await expect(db.add('a', NaN)).rejects.toThrow(RangeError);
+    const batch = db.batch(['a', 'p'].map((key) => ({ type: 'add', key, value: 1 })));
+    await expect(batch).rejects.toMatchObject(refusal);
+    expect(await db.get('a')).toBeUndefined();
+  });
+
+  test('applies the operations of a batch in order', async ({ db }) => {
+    await db.batch(['a', 'h', 'p', 'z'].map((key) => ({ type: 'put', key, value: 100 })));
+    await db.batch([
+      { type: 'add', key: 'a', value: 1 },
+      { type: 'min', key: 'a', value: 50 },
+      { type: 'add', key: 'h', value: 7 },
+      { type: 'deleteRange', start: 'h', end: 'i' },
+      { type: 'add', key: 'h', value: 1 },
+      { type: 'put', key: 'p', value: 1, ifValue: 100 },
+      { type: 'add', key: 'p', value: 1 },
+      { type: 'add', key: 'z', value: 1 },
+    ]);
+    expect(await db.getMany(['a', 'h', 'p', 'z'])).toEqual([50, 1, 2, 101]);
+  });
+
+  test('causes no conflict in transactions that do not read the key', async ({ db }) => {
+    await times(20, (i) =>
+      db.update(async (txn) => {
+        txn.put(`order:${i}`, (await txn.get('price')) ?? 1);
+        txn.add('a', 2);
+        txn.add('a', -1);
+        txn.max('z', i);
+      }),
+    );
+    expect(await db.getMany(['a', 'z'])).toEqual([20, 19]);
+  });
+
+  test('shows a transaction its own operations, which then conflict', async ({ db }) => {
+    await db.batch(['a', 'c'].map((key) => ({ type: 'put', key, value: 10 })));
+    const [byGet, byScan] = [
+      db.begin({ isolation: 'snapshot' }),
+      db.begin({ isolation: 'snapshot' }),
+    ];
+    for (const txn of [byGet, byScan]) {
+      txn.del('c');
+      for (const key of ['a', 'c', 'h']) txn.add(key, 1);
+    }
+    expect(await byGet.getMany(['a', 'c', 'h'])).toEqual([11, 1, 1]);
+    expect((await byScan.scan().take(9)).map(({ value }) => value)).toEqual([11, 1, 1]);
+    await db.add('a', 1);
+    for (const txn of [byGet, byScan])
+      await expect(txn.commit()).rejects.toMatchObject(conflict('write'));
+  });
+
+  test('writes only at the version that was read', async ({ db }) => {
+    await db.put('a', 1, { ifVersion: (await db.getEntry('a'))?.version });
+    const first = (await db.getEntry('a'))?.version;
+    await db.put('a', 1);
+    const both = (ifVersion: number | undefined) =>
+      db.batch([
+        { type: 'del', key: 'a', ifVersion },
+        { type: 'put', key: 'z', value: 2 },
+      ]);
+    for (const stale of [first, undefined])
+      await expect(both(stale)).rejects.toMatchObject(conflict('condition'));
+    await both((await db.view(async (txn) => txn.getEntry('a')))?.version);
+    expect(await db.getMany(['a', 'z'])).toEqual([undefined, 2]);
+  });
+
+  test('keeps the expiry of an existing key', async ({ db, advance }) => {
+    await db.add('a', 1, { ttlMs: 500 });
+    const expiresAt = (await db.getEntry('a'))?.expiresAt;
+    expect(expiresAt).toBeGreaterThan(0);
+    await advance(20);
+    await db.add('a', 1, { ttlMs: 500 });
+    await db.put('a', 5, { keepExpiry: true });
+    await db.update(async (txn) => {
+      txn.put('a', 6, { keepExpiry: true, ttlMs: 9000 });
+      txn.add('a', 1);
+      txn.put('z', 1);
+      expect(await txn.getEntry('a')).toEqual({ value: 7, version: 0, expiresAt });
+    });
+    expect(await db.getEntry('a')).toMatchObject({ value: 7, expiresAt });
+    await advance(600);
+    expect([await db.add('a', 1), (await db.getEntry('a'))?.expiresAt]).toEqual([1, 0]);
+  });
+}
