@@ -5,7 +5,7 @@ import { formatCountOf } from '../cli/format/units.js';
 import { startProgress } from '../cli/io/progress.js';
 import { keyRangeOf, rangeFlags } from '../cli/flags/range-flags.js';
 import { readTimeFlag } from '../cli/flags/time-flag.js';
-import { openAppView } from '../tools/app-data/app-view.js';
+import { openAppView } from '../tools/app-data/open-view.js';
 import { openRowsToRead } from '../tools/open-rows.js';
 
 export default class Count extends BaseCommand<typeof Count> {

@@ -14,7 +14,8 @@ import {
 } from '../cli/flags/common-flags.js';
 import { formatCountOf } from '../cli/format/units.js';
 import { formatKey, parseBound, parseKey } from '../cli/format/key-format.js';
-import { openRowCodec, type RowCodec } from '../tools/app-data/app-view.js';
+import type { RowCodec } from '../tools/app-data/app-view.js';
+import { openRowCodec } from '../tools/app-data/open-view.js';
 import { openRowsToRead, openRowsToWrite } from '../tools/open-rows.js';
 import { deletePrefix } from '../tools/transfer/delete-prefix.js';
 import type { RowStore } from '../api/row-store.js';

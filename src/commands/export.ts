@@ -12,14 +12,8 @@ import { readTimeFlag } from '../cli/flags/time-flag.js';
 import { rateLimitFlag } from '../cli/flags/rate-flag.js';
 import { commitExport } from '../cli/io/export-checksum.js';
 import { gapFields, gapLines } from '../cli/reports/store-gaps.js';
-import {
-  type AppView,
-  isRedisView,
-  openAppView,
-  openRowCodec,
-  PLAIN_VIEW,
-  shownPages,
-} from '../tools/app-data/app-view.js';
+import { type AppView, shownPages } from '../tools/app-data/app-view.js';
+import { isRedisView, openAppView, openRowCodec, PLAIN_VIEW } from '../tools/app-data/open-view.js';
 import { rateLimiterOf, workdirOf } from '../tools/open-rows.js';
 import {
   type DamagedCollection,

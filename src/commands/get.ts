@@ -16,7 +16,8 @@ import {
   type TextFormat,
 } from '../cli/format/key-format.js';
 import { readTimeFlag } from '../cli/flags/time-flag.js';
-import { openAppView, type ShownRow } from '../tools/app-data/app-view.js';
+import type { ShownRow } from '../tools/app-data/app-view.js';
+import { openAppView } from '../tools/app-data/open-view.js';
 import { openRowsToRead } from '../tools/open-rows.js';
 import { keyField, valueFields } from '../tools/transfer/row-line.js';
 

@@ -15,7 +15,7 @@ import { formatBytes, formatCount, formatCountOf, formatDuration } from '../cli/
 import { startProgress, type Progress } from '../cli/io/progress.js';
 import { openSource, type Source } from '../cli/io/source.js';
 import { checkExport } from '../cli/io/export-checksum.js';
-import { openRowCodec } from '../tools/app-data/app-view.js';
+import { openRowCodec } from '../tools/app-data/open-view.js';
 import { type ImportInput, openImportInput } from '../tools/app-data/import-input.js';
 import { canonicalLines } from '../tools/transfer/canonical-lines.js';
 import { openRowsToWrite } from '../tools/open-rows.js';

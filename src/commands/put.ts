@@ -18,7 +18,7 @@ import {
 } from '../cli/flags/common-flags.js';
 import { parseKey, parseText, type TextFormat } from '../cli/format/key-format.js';
 import { readWhole } from '../cli/io/source.js';
-import { openRowCodec } from '../tools/app-data/app-view.js';
+import { openRowCodec } from '../tools/app-data/open-view.js';
 import { openRowsToWrite } from '../tools/open-rows.js';
 
 const DAY_MS = 24 * 60 * 60 * 1000;

@@ -9,7 +9,8 @@ import { keyRangeOf, rangeFlags } from '../cli/flags/range-flags.js';
 import { jsonRowPieces } from '../cli/format/row-json.js';
 import { valuePieces } from '../cli/format/row-text.js';
 import { readTimeFlag } from '../cli/flags/time-flag.js';
-import { openAppView, type ShownRow } from '../tools/app-data/app-view.js';
+import type { ShownRow } from '../tools/app-data/app-view.js';
+import { openAppView } from '../tools/app-data/open-view.js';
 import { openRowsToRead } from '../tools/open-rows.js';
 import { encodeListedRow } from '../tools/transfer/row-line.js';
 

@@ -9,18 +9,16 @@ import { createNodeEnv } from '../env/node-env.js';
 import { DbRows } from './transfer/db-rows.js';
 import { keyCandidates } from './transfer/key-candidates.js';
 import type { RowStore } from '../api/row-store.js';
-import {
-  type AppView,
-  isRedisView,
-  openAppView,
-  openRowCodec,
-  type RowCodec,
-  type RowSource,
-  type ShownPages,
-  type ShownRange,
-  type ShownRow,
-  type ViewFlags,
+import type {
+  AppView,
+  RowCodec,
+  RowSource,
+  ShownPages,
+  ShownRange,
+  ShownRow,
+  ViewFlags,
 } from './app-data/app-view.js';
+import { isRedisView, openAppView, openRowCodec } from './app-data/open-view.js';
 import { type ReadingTransaction, readsOf } from './transaction-reads.js';
 import { type RowPlace, workdirOf } from './open-rows.js';
 import { openWorkdir, type OwnOptions } from '../api/open-workdir.js';

@@ -2,11 +2,8 @@
  * Lets the data commands see the rows as an application does: within a collection and through its encodings (encoded-view.ts), or as the
  * typed keys of a Redis database (redis-view.ts). A view still exchanges bytes with the commands. Under the encodings json, msgpack and
  * ordered, those bytes are JSON text (tagged-json.ts).
- *
- * Both views are loaded lazily, so that a command without their flags starts as quickly as it can.
  */
 import type { RowRange, RowSnapshot, RowStore, StoredRow } from '../../api/row-store.js';
-import { NokvError } from '../../base/errors.js';
 import type { EncodingName } from '../../encoding/encoding.js';
 import type { FamilyName } from '../../engine/options.js';
 import type { JsonParts, PrintedRow } from '../transfer/row-line.js';
@@ -60,52 +57,6 @@ export interface RowCodec extends AppView {
   storedRange<R extends ShownRange>(range: R): R;
   /** @throws NokvError NOKV_ENCODING */
   shownRow(row: StoredRow, isKeyOnly: boolean): ShownRow;
-}
-
-export const PLAIN_VIEW: RowCodec = {
-  isPlain: true,
-  isDecoding: false,
-  get: (source, key, columnFamily) => source.get(key, { columnFamily }),
-  scan: (source, range) => source.scan(range),
-  storedKey: (key) => key,
-  storedValue: (value) => value,
-  storedRange: (range) => range,
-  shownRow: (row) => row,
-};
-
-/** True if the flags select the Redis view. */
-export function isRedisView(flags: ViewFlags): boolean {
-  return flags.redis === true || flags['redis-db'] !== undefined;
-}
-
-function isPlain(flags: EncodingFlags): boolean {
-  const {
-    collection = [],
-    'key-encoding': key = 'bytes',
-    'value-encoding': value = 'bytes',
-  } = flags;
-  return collection.length === 0 && key === 'bytes' && value === 'bytes';
-}
-
-/** @throws (rejects) NokvError NOKV_INVALID for a bad collection name */
-export async function openRowCodec(flags: EncodingFlags): Promise<RowCodec> {
-  if (isPlain(flags)) return PLAIN_VIEW;
-  const { EncodedView } = await import('./encoded-view.js');
-  return new EncodedView(flags);
-}
-
-/** @throws (rejects) NokvError NOKV_INVALID for a bad collection name, or for flags that contradict each other */
-export async function openAppView(flags: ViewFlags): Promise<AppView> {
-  if (!isRedisView(flags)) return openRowCodec(flags);
-  if (!isPlain(flags) || (flags['column-family'] ?? 'default') !== 'default') {
-    throw new NokvError(
-      'NOKV_INVALID',
-      'Cannot show Redis keys with a collection, an encoding or a column family: they have none',
-      { hint: 'Omit --redis and --redis-db, or the other flags and their variables' },
-    );
-  }
-  const { RedisView } = await import('./redis-view.js');
-  return new RedisView(flags['redis-db'] ?? 0, flags['as-of']);
 }
 
 /** Converts pages of stored rows. An error is thrown after the rows that precede it. */

@@ -43,7 +43,9 @@ export async function openImportInput(
     }
   })();
   // An open standard input would keep the process alive after an error.
-  const close = async (): Promise<void> => void (await counted.return());
+  const close = async (): Promise<void> => {
+    await counted.return();
+  };
   try {
     const lines = await openCsvLines({ name, chunks: counted, onWarning }, csv, codec);
     return {

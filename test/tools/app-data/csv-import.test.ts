@@ -2,7 +2,8 @@
 import { Readable } from 'node:stream';
 import { expect, it } from 'vitest';
 import type { RowWrite } from '../../../src/api/row-store.js';
-import { type EncodingFlags, openRowCodec } from '../../../src/tools/app-data/app-view.js';
+import type { EncodingFlags } from '../../../src/tools/app-data/app-view.js';
+import { openRowCodec } from '../../../src/tools/app-data/open-view.js';
 import { openImportInput } from '../../../src/tools/app-data/import-input.js';
 import type { CsvOptions } from '../../../src/tools/transfer/csv/columns.js';
 import { importLines } from '../../../src/tools/transfer/import.js';

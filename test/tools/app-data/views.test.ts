@@ -2,12 +2,8 @@
 import { expect, it } from 'vitest';
 import { formatText, parseBound, parseText } from '../../../src/cli/format/key-format.js';
 import { decodeMsgpack, encodeMsgpack } from '../../../src/encoding/msgpack.js';
-import {
-  openAppView,
-  openRowCodec,
-  type ShownRange,
-  type ViewFlags,
-} from '../../../src/tools/app-data/app-view.js';
+import type { ShownRange, ViewFlags } from '../../../src/tools/app-data/app-view.js';
+import { openAppView, openRowCodec } from '../../../src/tools/app-data/open-view.js';
 import { formatTaggedJson, parseTaggedJson } from '../../../src/tools/app-data/tagged-json.js';
 import { DbRows } from '../../../src/tools/transfer/db-rows.js';
 import { encodeListedRow } from '../../../src/tools/transfer/row-line.js';
