@@ -72,6 +72,12 @@ const BANS: readonly Ban[] = [
     instead: 'numbers below 2^53 as two u32: base/codec.ts (BigInt costs 20 times as much)',
   },
   {
+    // In src/encoding, most such errors only become the cause of one that names the key.
+    pattern: /\bnew (Type|Range)Error\(/,
+    where: /^src\/(api|base(?!\/errors)|client|engine|env|keyv|level|locks|metrics)\//,
+    instead: 'typeError() or rangeError() of base/errors.ts, which add a code',
+  },
+  {
     pattern: /\bAtomics\.waitAsync\b/,
     where: /^src\//,
     instead: 'postMessage: waitAsync does not keep the event loop alive',

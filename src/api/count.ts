@@ -1,4 +1,5 @@
 /** Implements `count`. It walks the keys of a snapshot without reading values, and yields to the event loop regularly. */
+import { checkCallbacks } from '../base/arguments.js';
 import type { RowFormat } from '../encoding/row-format.js';
 import type { Db as EngineDb } from '../engine/db.js';
 import { AT_END, AT_KEY } from '../engine/read/key-walk.js';
@@ -28,6 +29,7 @@ export async function count(
   const range = storedRange(format, given);
   checkNames(range, NAMES.iterator);
   checkNames(options, OPTION_NAMES);
+  checkCallbacks(options);
   const { signal } = options;
   signal?.throwIfAborted();
   const walk = db.entryReader().walk(range);

@@ -11,6 +11,7 @@
  *
  * typed/ adds encodings and collections on top of it.
  */
+import { checkCallbacks, checkObject } from '../base/arguments.js';
 import { detach } from '../base/bytes.js';
 import type { Env } from '../base/env.js';
 import { ClosedError, NokvError } from '../base/errors.js';
@@ -375,6 +376,7 @@ export class ClusterClient {
   async count(range: ClusterCountRange = {}, options: ClusterCountOptions = {}): Promise<number> {
     checkOptions(range, COUNT_RANGE_NAMES);
     checkOptions(options, COUNT_NAMES);
+    checkCallbacks(options);
     return countRows(this.scan({ ...range, keysOnly: true }), options.signal);
   }
 
@@ -565,7 +567,7 @@ export class ClusterClient {
     options: ClusterTransactionOptions = {},
   ): Promise<T> {
     checkBody(fn);
-    durabilityOf(options, 'disk');
+    durabilityOf(checkObject(options), 'disk');
     const { retries, durability: _, ...begin } = options;
     const plan = { retries: retriesOf(retries), commit: {} };
     const [calls, { clock, random }] = [this.#calls, this.#env];

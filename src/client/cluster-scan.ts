@@ -8,6 +8,7 @@
  * A scan does not hold back the safe point. If it runs for longer than the stores keep old versions, it fails; it never skips
  * rows.
  */
+import { checkNumeric } from '../base/arguments.js';
 import { compareArrays, detach } from '../base/bytes.js';
 import { MIB } from '../base/limits.js';
 import type { SimulationHooks } from '../base/simulation.js';
@@ -103,6 +104,7 @@ export class ClusterScan implements AsyncIterable<Row> {
 
   /** Returns the next `count` rows, or fewer if the scan ends. @throws (rejects) the errors of `ClusterClient.get` */
   async take(count: number): Promise<Row[]> {
+    checkNumeric(count, 'Cannot take rows: count');
     const rows: Row[] = [];
     try {
       while (rows.length < count) {

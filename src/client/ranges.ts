@@ -105,7 +105,7 @@ export async function countRows(scan: ClusterScan, signal?: AbortSignal): Promis
     for (let rows = 0; ;) {
       signal?.throwIfAborted();
       const page = scan.page();
-      const { length } = await (signal === undefined ? page : unlessAborted(page, signal));
+      const { length } = await (signal ? unlessAborted(page, signal) : page);
       if (length === 0) return rows;
       rows += length;
     }

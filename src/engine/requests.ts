@@ -2,6 +2,7 @@
  * The types and validation of what callers pass in: read and write options, batch operations and ranges. Invalid input causes a
  * TypeError or RangeError that names the argument, before anything is written.
  */
+import { checkNumeric, checkObject, shownValue } from '../base/arguments.js';
 import { compareArrays } from '../base/bytes.js';
 import { closestName } from '../base/closest-name.js';
 import { VALUE_BYTES_MAX } from '../base/limits.js';
@@ -237,10 +238,7 @@ const OPERATION_NAMES: Readonly<Record<BatchInput['type'], ReadonlySet<string>>>
  * @throws TypeError naming the option and the closest known name
  */
 export function checkNames(options: object, names: ReadonlySet<string>): void {
-  if (typeof options !== 'object' || options === null) {
-    throw new TypeError('Cannot use options: they must be an object');
-  }
-  for (const name in options) {
+  for (const name in checkObject(options)) {
     if (names.has(name) || !isGiven(options, name)) continue;
     const closest = closestName(name, [...names]);
     const suggestion = closest === undefined ? '' : `; did you mean "${closest}"?`;
@@ -264,14 +262,14 @@ export function familyOf(
   const name = options.columnFamily;
   if (name === undefined) return FAMILY_DEFAULT;
   if (Object.hasOwn(FAMILIES, name)) return FAMILIES[name];
-  throw new RangeError(`Cannot use column family "${name as string}": there is no such family`);
+  throw new RangeError(`Cannot use column family "${shownValue(name)}": there is no such family`);
 }
 
 /** Returns the durability that a write requests, or `initial` if it requests none. @throws RangeError */
 export function durabilityOf({ durability }: WriteOptions, initial: Durability): Durability {
   if (durability === undefined) return initial;
   if (durability === 'os' || durability === 'disk') return durability;
-  throw new RangeError(`Cannot write: durability must be os or disk, not ${durability as string}`);
+  throw new RangeError(`Cannot write: durability must be os or disk, not ${shownValue(durability)}`);
 }
 
 /** Converts a single write to the arguments of `batch`. */
@@ -331,6 +329,7 @@ export function expiryOf(
   if (ttlMs !== undefined && expiresAt !== undefined) {
     throw new RangeError('Cannot put: give either ttlMs or expiresAt');
   }
+  checkNumeric(ttlMs, 'Cannot put: ttlMs');
   const at = ttlMs === undefined ? expiresAt : nowMs + ttlMs;
   if (at === undefined) return NO_EXPIRY;
   if (Number.isInteger(at) && at > Number.MAX_SAFE_INTEGER) {
@@ -439,7 +438,7 @@ function operationNames(operation: BatchInput): ReadonlySet<string> {
   }
   const { type } = operation;
   if (Object.hasOwn(OPERATION_NAMES, type)) return OPERATION_NAMES[type];
-  throw new TypeError(`Cannot write batch: unknown operation type "${type as string}"`);
+  throw new TypeError(`Cannot write batch: unknown operation type "${shownValue(type)}"`);
 }
 
 /** The encoded bounds of [start, end). @throws RangeError unless start < end */

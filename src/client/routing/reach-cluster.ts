@@ -1,6 +1,6 @@
 /** Connects to a cluster and sets up the routing layers. Both `ClusterClient` and the Redis gateway are built on the result. */
 import type { Env } from '../../base/env.js';
-import { NokvError, TimeoutError } from '../../base/errors.js';
+import { NokvError, TimeoutError, typeError } from '../../base/errors.js';
 import { checkNames } from '../../engine/requests.js';
 import { addressOf } from '../../rpc/address.js';
 import type { CallerIdentity } from '../../rpc/net/caller.js';
@@ -52,6 +52,7 @@ export async function reachCluster(
     const message = `Cannot connect: timeoutMs must be an integer from 1 to ${TIMEOUT_MS_MAX}`;
     throw new NokvError('NOKV_INVALID', message);
   }
+  if (typeof clusterId !== 'string') throw typeError('Cannot connect: clusterId must be a string');
   const list = listOf(addresses);
   if (list.length === 0) throw new NokvError('NOKV_INVALID', 'Cannot connect: give an address');
   list.forEach(addressOf);

@@ -3,6 +3,7 @@
  * stored rows at the transaction's snapshot. Before each seek and when it ends, it reports the range that it has covered
  * for the read set.
  */
+import { checkNumeric } from '../../base/arguments.js';
 import { compareArrays, detach } from '../../base/bytes.js';
 import type { RowOperation } from '../../rpc/messages/kv.js';
 import { type ClusterScan, rangeFrom, type Row, type ScanPlan } from '../cluster-scan.js';
@@ -146,6 +147,7 @@ export class TransactionScan implements AsyncIterable<Row> {
 
   /** Returns the next `count` rows, or fewer if the scan ends. @throws (rejects) the errors of `ClusterTransaction.get` */
   async take(count: number): Promise<Row[]> {
+    checkNumeric(count, 'Cannot take rows: count');
     const rows: Row[] = [];
     try {
       while (rows.length < count) {

@@ -233,7 +233,7 @@ export class ClusterTransaction implements Attempted<object> {
     this.#mustBeOpen(call);
     checkOptions(options, READ_NAMES);
     const family = familyOf(options);
-    const keys = given.map((key) => this.#host.keyBytes(family, key));
+    const keys = checkKeys(given).map((key) => this.#host.keyBytes(family, key));
     const own = keys.map((key) => this.#writes.find(family, key));
     const needsStored = (write: RowOperation | undefined): boolean =>
       write === undefined || hasUpdate(write);

@@ -3,6 +3,7 @@
  * protocol) as single changes with tokens. It fetches a batch only when the consumer waits for one, and buffers only that batch,
  * so a slow consumer delays neither writers nor other watchers.
  */
+import { checkCallbacks } from '../../base/arguments.js';
 import { detach } from '../../base/bytes.js';
 import type { Change, Watch, WatchOptions } from '../../base/change.js';
 import { checkNames, familyOf, type Key } from '../../engine/requests.js';
@@ -52,6 +53,7 @@ export class ClusterWatch implements Watch, Watcher {
   /** Starts the watch at once. @throws TypeError, RangeError or NokvError NOKV_INVALID for invalid options; ClosedError */
   constructor(calls: WatchCalls, options: ClusterWatchOptions) {
     checkNames(options, NAMES);
+    checkCallbacks(options);
     const { after, signal, ...range } = options;
     const family = familyOf(options);
     const position =

@@ -2,6 +2,7 @@
  * Removes old backups from a target. The records go first, and then every object that no remaining record needs, which includes the
  * objects of interrupted backups. An interrupted prune therefore leaves only unreferenced objects, and the next prune removes them.
  */
+import { checkNumeric } from '../../base/arguments.js';
 import type { Env } from '../../base/env.js';
 import { CorruptionError, NokvError } from '../../base/errors.js';
 import type { ObjectStore, TargetLock } from '../../base/object-store.js';
@@ -77,6 +78,7 @@ export async function pruneStore(
   if (typeof acrossDatabases !== 'boolean') {
     throw new TypeError('Cannot prune: acrossDatabases must be true or false');
   }
+  checkNumeric(keep, 'Cannot prune: keep');
   if (!Number.isSafeInteger(keep) || keep < 1) {
     throw new NokvError(
       'NOKV_INVALID',

@@ -2,6 +2,7 @@
  * Opens a backup target, which is a directory or `s3://bucket/prefix`. A marker object tells a target from other data, so that no
  * command writes to or deletes from a place that was named by mistake. Adding or pruning backups requires the lock. Readers take none.
  */
+import { checkCallbacks, checkNumeric } from '../../base/arguments.js';
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import type { ObjectStore, S3Options, TargetContent, TargetLock } from '../../base/object-store.js';
@@ -33,12 +34,14 @@ const URL_SCHEME = /^([a-z][a-z0-9+.-]+):\/\//i;
 
 /** True if the target is not the path of a directory. */
 export function isUrl(target: string): boolean {
-  return URL_SCHEME.test(target);
+  return typeof target === 'string' && URL_SCHEME.test(target);
 }
 
-/** Checks that an options object has only the given names, and a valid rate. @throws NokvError NOKV_INVALID; TypeError */
+/** Checks that an options object has only the given names, and valid values for the common ones. @throws NokvError NOKV_INVALID; TypeError */
 export function checkTargetOptions(options: TransferOptions, names: ReadonlySet<string>): void {
   checkNames(options, names);
+  checkCallbacks(options);
+  checkNumeric((options as { readonly id?: unknown }).id, 'Cannot use options: id');
   const { bytesPerSecond = 0 } = options;
   if (typeof bytesPerSecond !== 'number' || !(bytesPerSecond >= 0))
     throw new TypeError('Cannot limit the rate: bytesPerSecond must be a number of at least 0');

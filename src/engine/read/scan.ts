@@ -5,6 +5,7 @@
  * A scan pins its tables, memtables and value-log files until it is exhausted, is closed or fails. Unreadable data is never
  * skipped: the scan returns the rows before it and then throws.
  */
+import { checkNumeric } from '../../base/arguments.js';
 import type { Clock } from '../../base/env.js';
 import { AsyncSteps } from '../async/async-steps.js';
 import type { DiskReads } from '../async/disk-reads.js';
@@ -178,6 +179,7 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
    * throws and does not return the rows before the failure; iterate row by row to get those. @throws CorruptionError, IoError
    */
   take(count: number): Row[] {
+    checkNumeric(count, 'Cannot take rows: count');
     const rows: Row[] = [];
     while (rows.length < count) {
       const row = this.nextAs(this.#owned);

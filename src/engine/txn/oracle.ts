@@ -28,6 +28,7 @@
  * Plain reads pay nothing for this. A write pays one branch while no read-write transaction is open, and a copy of its key
  * otherwise.
  */
+import { shownValue } from '../../base/arguments.js';
 import { NokvError, type TransactionEnd } from '../../base/errors.js';
 import type { Timer } from '../../base/env.js';
 import type { BatchGuard, BatchOperation } from '../batch.js';
@@ -245,7 +246,7 @@ function settingsOf(options: BeginOptions): TransactionSettings {
   }
   if (isolation !== 'snapshot' && isolation !== 'serializable') {
     throw new RangeError(
-      `Cannot begin: isolation must be snapshot or serializable, not ${isolation as string}`,
+      `Cannot begin: isolation must be snapshot or serializable, not ${shownValue(isolation)}`,
     );
   }
   const readVersion = checkVersion(options.readVersion);

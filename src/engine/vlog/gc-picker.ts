@@ -3,6 +3,7 @@
  * table records how many bytes it points to in which segment, so garbage is the rest, it survives a
  * restart, and no sampling is needed.
  */
+import { checkNumeric } from '../../base/arguments.js';
 import { NokvError } from '../../base/errors.js';
 import { VALUE_LOG_HEADER_BYTES } from './format.js';
 import type { Version } from '../manifest/version.js';
@@ -104,6 +105,7 @@ export interface CollectOptions {
 
 /** @throws NokvError NOKV_INVALID */
 export function checkRatio(ratio: number): void {
+  checkNumeric(ratio, 'Cannot collect value log: ratio');
   if (ratio > 0 && ratio < 1) return;
   throw new NokvError('NOKV_INVALID', 'Cannot collect value log: ratio must be between 0 and 1');
 }
