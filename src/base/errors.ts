@@ -116,9 +116,14 @@ export function rangeError(message: string, options?: ErrorOptions): RangeError 
   return asInvalid(new RangeError(message, options));
 }
 
+/** The fields are not enumerable, so that a program's tests still find the error equal to a plain one with the same message. */
 function asInvalid<E extends Error>(error: E): E {
   const [code, hint] = ['NOKV_INVALID', DEFAULT_HINTS.NOKV_INVALID];
-  return Object.assign(error, { code, hint, outcome: 'none', retryable: false, details: {} });
+  const fields = { code, hint, outcome: 'none', retryable: false, details: {} };
+  for (const [name, value] of Object.entries(fields)) {
+    Object.defineProperty(error, name, { value, writable: true, configurable: true });
+  }
+  return error;
 }
 
 /** True if the error has only the general hint of its code. */
@@ -482,9 +487,13 @@ export function errorToPlain(thrown: unknown, depth = 0): PlainError {
     thrown.cause === undefined || depth === CAUSE_DEPTH_MAX
       ? {}
       : { cause: errorToPlain(thrown.cause, depth + 1) };
-  const { code, hint, outcome, retryable, details } = thrown as NokvError;
-  if (!(thrown instanceof NokvError) && code !== 'NOKV_INVALID') return { ...common, ...cause };
+  if (!hasNokvFields(thrown)) return { ...common, ...cause };
+  const { code, hint, outcome, retryable, details } = thrown;
   return { ...common, nokv: { code, hint, outcome, retryable, details }, ...cause };
+}
+
+function hasNokvFields(error: Error): error is Error & NonNullable<PlainError['nokv']> {
+  return error instanceof NokvError || ('code' in error && error.code === 'NOKV_INVALID');
 }
 
 /** The inverse of errorToPlain: the same class, fields, message, stack and causes. */

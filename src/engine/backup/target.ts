@@ -37,7 +37,7 @@ export function isUrl(target: string): boolean {
   return typeof target === 'string' && URL_SCHEME.test(target);
 }
 
-/** Checks that an options object has only the given names, and valid values for the common ones. @throws NokvError NOKV_INVALID; TypeError */
+/** Checks that an options object has only the given names, and valid common options. @throws NokvError NOKV_INVALID; TypeError */
 export function checkTargetOptions(options: TransferOptions, names: ReadonlySet<string>): void {
   checkNames(options, names);
   checkCallbacks(options);
