@@ -2,6 +2,7 @@
  * A view of a database or of one collection that encodes and decodes keys and values. All views delegate to the same byte-level
  * database, so batches and transactions that span several views are atomic.
  */
+import { rangeError, typeError } from '../base/errors.js';
 import { assert } from '../base/assert.js';
 import type { AtomicOperator } from '../base/row-update.js';
 import {
@@ -49,7 +50,7 @@ type Version = Omit<KeyVersion, 'value'> & { readonly value: unknown };
 export class DbView extends RowView<EngineDb> implements Place {
   mustBeOf(parts: TransactionParts): void {
     if (this.rows.parts === parts) return;
-    throw new RangeError('Cannot use collection: it belongs to another database');
+    throw rangeError('Cannot use collection: it belongs to another database');
   }
 
   override put(key: unknown, value: unknown, options?: CallOptions): Promise<void> {
@@ -97,7 +98,7 @@ export class DbView extends RowView<EngineDb> implements Place {
     return promised(() => {
       const formatIn = (place: unknown): RowFormat => {
         if (!(place instanceof DbView))
-          throw new TypeError('Cannot use collection: the value is not a collection');
+          throw typeError('Cannot use collection: the value is not a collection');
         place.mustBeOf(this.rows.parts);
         return place.format;
       };

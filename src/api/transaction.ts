@@ -2,6 +2,7 @@
  * The transactions that programs use. `ByteTransaction` adds per-call encodings and collections to the engine's transaction.
  * `TransactionView` is a view of it with fixed encodings.
  */
+import { typeError } from '../base/errors.js';
 import { BYTE_ROWS, type CallOptions, isEncoded, storedRange } from '../encoding/call-options.js';
 import { noteFormat } from '../encoding/conflict-key.js';
 import type { RowFormat } from '../encoding/row-format.js';
@@ -52,7 +53,7 @@ export class ByteTransaction extends EngineTransaction {
 
   in(place: Place): TransactionView {
     if (typeof (place as Partial<Place> | undefined)?.mustBeOf !== 'function') {
-      throw new TypeError('Cannot use collection: the value is not a collection');
+      throw typeError('Cannot use collection: the value is not a collection');
     }
     place.mustBeOf(this.#parts);
     return new TransactionView(this, place.format);

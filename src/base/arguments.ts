@@ -8,7 +8,10 @@ export function shownValue(value: unknown): string {
 
 /** Checks the options `signal` and `onProgress`, where they are set. A signal may come from another realm. @throws TypeError */
 export function checkCallbacks(options: object): void {
-  const { signal, onProgress } = options as { signal?: Partial<AbortSignal> | null; onProgress?: unknown };
+  const { signal, onProgress } = options as {
+    signal?: Partial<AbortSignal> | null;
+    onProgress?: unknown;
+  };
   if (signal !== undefined && signal !== null && typeof signal.addEventListener !== 'function') {
     throw typeError('Cannot use options: signal must be an AbortSignal');
   }
@@ -19,7 +22,8 @@ export function checkCallbacks(options: object): void {
 
 /** Rejects the two types that JavaScript refuses to mix with numbers. `what` begins the message. @throws TypeError */
 export function checkNumeric(value: unknown, what: string): void {
-  if (typeof value === 'symbol' || typeof value === 'bigint') throw typeError(`${what} must be a number`);
+  if (typeof value === 'symbol' || typeof value === 'bigint')
+    throw typeError(`${what} must be a number`);
 }
 
 /** Returns the options of a call, so that the caller can destructure them. @throws TypeError unless they are an object */

@@ -7,7 +7,7 @@
  * `updatedValue` gives its new value.
  */
 import { splitCollectionKey } from './collection-key.js';
-import { NokvError } from './errors.js';
+import { NokvError, rangeError, typeError } from './errors.js';
 import { readableKey } from './escaped-text.js';
 import { decodeNumber, encodeNumber, type NumberFormat } from './stored-number.js';
 
@@ -56,9 +56,9 @@ export function atomicPut(
   format: NumberFormat,
 ): { readonly value: Uint8Array; readonly update: NumberUpdate } {
   if (typeof operand !== 'number')
-    throw new TypeError(`Cannot use ${operator}: its operand must be a number`);
+    throw typeError(`Cannot use ${operator}: its operand must be a number`);
   if (!isExact(operand))
-    throw new RangeError(`Cannot use ${operator}: ${operand} is not within ±(2^53 - 1)`);
+    throw rangeError(`Cannot use ${operator}: ${operand} is not within ±(2^53 - 1)`);
   const update = {
     format,
     delta: operator === 'add' ? operand : 0,

@@ -1,4 +1,5 @@
 /** Checks that a string can be encoded as UTF-8. */
+import { typeError } from './errors.js';
 
 /** `isWellFormed` came with ES2024; Node 20 has it. */
 type Text = string & { isWellFormed(): boolean };
@@ -14,7 +15,7 @@ export function isUtf8Text(text: string): boolean {
  */
 export function requireUtf8(text: string, what: 'key' | 'value'): void {
   if (isUtf8Text(text)) return;
-  throw new TypeError(
+  throw typeError(
     `Cannot use ${what}: it has half of a surrogate pair, which has no UTF-8; give its bytes as a Uint8Array`,
   );
 }

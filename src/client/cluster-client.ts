@@ -14,7 +14,7 @@
 import { checkCallbacks, checkObject } from '../base/arguments.js';
 import { detach } from '../base/bytes.js';
 import type { Env } from '../base/env.js';
-import { ClosedError, NokvError } from '../base/errors.js';
+import { ClosedError, NokvError, rangeError, typeError } from '../base/errors.js';
 import { type AtomicOperator, KEEP_EXPIRY } from '../base/row-update.js';
 import { encodeKey, KeyBuffer } from '../engine/key.js';
 import {
@@ -232,7 +232,7 @@ export class ClusterClient {
     if (asOf === undefined && staleMs === undefined) {
       return ClusterSnapshot.check(snapshot, this.#calls);
     }
-    throw new TypeError('Cannot read: give only one of snapshot, asOf and staleMs');
+    throw typeError('Cannot read: give only one of snapshot, asOf and staleMs');
   }
 
   /**
@@ -242,10 +242,10 @@ export class ClusterClient {
    */
   #snapshotOf({ asOf, staleMs }: AsOf): ReadSnapshot | undefined {
     if (staleMs !== undefined) {
-      if (asOf !== undefined) throw new TypeError('Cannot read: give asOf or staleMs, not both');
+      if (asOf !== undefined) throw typeError('Cannot read: give asOf or staleMs, not both');
       if (!Number.isInteger(staleMs) || staleMs < STALE_MS_MIN || staleMs > STALE_MS_MAX) {
         const range = `${STALE_MS_MIN} to ${STALE_MS_MAX}`;
-        throw new RangeError(`Cannot read: staleMs must be an integer from ${range}`);
+        throw rangeError(`Cannot read: staleMs must be an integer from ${range}`);
       }
       const nowMs = this.#calls.clusterMs;
       // The client learns the cluster time from read responses. Until it has one, it reads the latest state.
@@ -253,7 +253,7 @@ export class ClusterClient {
     }
     if (asOf === undefined) return undefined;
     if (Number.isSafeInteger(asOf) && asOf > 0) return { version: 0, timeMs: asOf, regionId: 0 };
-    throw new RangeError('Cannot read: asOf must be wall time in milliseconds');
+    throw rangeError('Cannot read: asOf must be wall time in milliseconds');
   }
 
   /**
@@ -335,7 +335,7 @@ export class ClusterClient {
     checkOptions(options, SCAN_NAMES);
     const family = familyOf(options);
     const limit = options.limit ?? Number.POSITIVE_INFINITY;
-    if (!isLimit(limit)) throw new RangeError('Cannot scan: limit must be an integer from 0');
+    if (!isLimit(limit)) throw rangeError('Cannot scan: limit must be an integer from 0');
     if (this.#calls.isClosed) throw new ClosedError('scan', 'client');
     const { reverse: isReverse = false, keysOnly: isKeysOnly = false } = options;
     const plan = { ...keyRangeOf(options), family, isReverse, isKeysOnly, limit };
@@ -685,13 +685,13 @@ function beginOptionsOf(
     detectConflicts = true,
   } = given;
   if (typeof readOnly !== 'boolean' || typeof detectConflicts !== 'boolean') {
-    throw new TypeError('Cannot begin: readOnly and detectConflicts must be true or false');
+    throw typeError('Cannot begin: readOnly and detectConflicts must be true or false');
   }
   if (isolation !== 'snapshot' && isolation !== 'serializable') {
-    throw new RangeError('Cannot begin: isolation must be snapshot or serializable');
+    throw rangeError('Cannot begin: isolation must be snapshot or serializable');
   }
   if (!Number.isInteger(timeoutMs) || timeoutMs < 0 || timeoutMs >= 2 ** 31) {
-    throw new RangeError('Cannot begin: timeoutMs must be an integer from 0, below 2^31');
+    throw rangeError('Cannot begin: timeoutMs must be an integer from 0, below 2^31');
   }
   return { readOnly, isolation, timeoutMs, detectConflicts };
 }

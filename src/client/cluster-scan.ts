@@ -8,6 +8,7 @@
  * A scan does not hold back the safe point. If it runs for longer than the stores keep old versions, it fails; it never skips
  * rows.
  */
+import { rangeError } from '../base/errors.js';
 import { checkNumeric } from '../base/arguments.js';
 import { compareArrays, detach } from '../base/bytes.js';
 import { MIB } from '../base/limits.js';
@@ -126,8 +127,7 @@ export class ClusterScan implements AsyncIterable<Row> {
    * @throws (rejects) the errors of `ClusterClient.get`
    */
   async page(countMax = PAGE_ROWS_MAX): Promise<Row[]> {
-    if (!(countMax >= 0))
-      throw new RangeError('Cannot scan: the size of a page must not be negative');
+    if (!(countMax >= 0)) throw rangeError('Cannot scan: the size of a page must not be negative');
     while (this.#at === this.#rows.length && !this.#isClosed) await this.#turnPage();
     const start = this.#at;
     this.#at = Math.min(this.#rows.length, start + Math.floor(countMax));

@@ -1,5 +1,5 @@
 /** The snapshots that applications take with `snapshot()`. Each one holds back the cluster's safe point (history-hold.ts). */
-import { ClosedError, NokvError } from '../base/errors.js';
+import { ClosedError, NokvError, rangeError, typeError } from '../base/errors.js';
 import type { ReadSnapshot } from '../rpc/messages/kv.js';
 import { type HistoryHold, isHistoryGone } from './history-hold.js';
 import type { ClusterCalls } from './routing/cluster-calls.js';
@@ -46,11 +46,11 @@ export class ClusterSnapshot {
   static check(given: unknown, calls: ClusterCalls): ClusterSnapshot {
     const what = 'read from this snapshot';
     if (!(given instanceof ClusterSnapshot)) {
-      throw new TypeError(`Cannot ${what}: the value is not the result of await client.snapshot()`);
+      throw typeError(`Cannot ${what}: the value is not the result of await client.snapshot()`);
     }
     if (!given.isOpen) throw new ClosedError(what, 'snapshot');
     if (given.#calls === calls) return given;
-    throw new RangeError(`Cannot ${what}: it belongs to another client`);
+    throw rangeError(`Cannot ${what}: it belongs to another client`);
   }
 
   /** @internal */

@@ -2,7 +2,7 @@
 import { isName } from '../auth/catalog.js';
 import { Login } from '../auth/login.js';
 import type { ClientTls, SharedSecret } from '../base/env.js';
-import { NokvError } from '../base/errors.js';
+import { NokvError, typeError } from '../base/errors.js';
 import { readPasswordFile, readSecrets } from '../config/secret-file.js';
 import { RotatingSecret, sharedSecretOf } from '../env/shared-secret.js';
 
@@ -37,7 +37,7 @@ export function proofsOf(credentials: Credentials): {
   const { user, password, passwordFile, secret, secretFile } = credentials;
   for (const path of [passwordFile, secretFile]) {
     if (path === undefined || typeof path === 'string') continue;
-    throw new TypeError('Cannot connect: passwordFile and secretFile must be paths');
+    throw typeError('Cannot connect: passwordFile and secretFile must be paths');
   }
   if (user === undefined && (password !== undefined || passwordFile !== undefined)) {
     throw new NokvError('NOKV_INVALID', 'Cannot connect: there is a password, but no user', {
@@ -55,12 +55,12 @@ export function proofsOf(credentials: Credentials): {
 }
 
 function loginOf(user: string, { password, passwordFile }: Credentials): Login {
-  if (typeof user !== 'string') throw new TypeError('Cannot connect: user must be a string');
+  if (typeof user !== 'string') throw typeError('Cannot connect: user must be a string');
   if (!isName(user))
     throw new NokvError('NOKV_INVALID', 'Cannot connect: the user name is not valid');
   if (password === undefined && passwordFile === undefined) return new Login(user);
   if (password !== undefined && typeof password !== 'string' && !(password instanceof Uint8Array)) {
-    throw new TypeError('Cannot connect: password must be a string or a Uint8Array');
+    throw typeError('Cannot connect: password must be a string or a Uint8Array');
   }
   if (password?.length === 0)
     throw new NokvError('NOKV_INVALID', 'Cannot connect: the password is empty');

@@ -1,4 +1,5 @@
 /** The options of the cluster client. They are those of the embedded database, without the features that a cluster lacks. */
+import { typeError } from '../base/errors.js';
 import type { DatabaseSnapshot } from '../api/database.js';
 import type { RangeOptions } from '../engine/key-range.js';
 import {
@@ -50,4 +51,4 @@ export function checkOptions(options: object, names: ReadonlySet<string>): void 
 }
 
 export const noVersions = (option: string): TypeError =>
-  new TypeError(`Cannot use ${option}: a cluster orders writes by itself`);
+  typeError(`Cannot use ${option}: a cluster orders writes by itself`);

@@ -8,6 +8,7 @@
  * each, and no name and no key leads into that of another one.
  */
 import { isUtf8 } from 'node:buffer';
+import { rangeError, typeError } from '../base/errors.js';
 import { COLLECTIONS_MARK, INNER, OWN } from '../base/collection-key.js';
 import { COLLECTION_NAME_BYTES_MAX } from '../base/limits.js';
 import { isUtf8Text } from '../base/utf8.js';
@@ -25,11 +26,11 @@ export function innerPrefix(prefix: Uint8Array): Uint8Array {
 /** Returns the key prefix of the named collection. @throws TypeError, RangeError for a bad name */
 export function collectionPrefix(parent: Uint8Array, name: string): Uint8Array {
   if (typeof name !== 'string' || !isUtf8Text(name)) {
-    throw new TypeError('Cannot use collection: its name must be a string that has UTF-8');
+    throw typeError('Cannot use collection: its name must be a string that has UTF-8');
   }
   const bytes = Buffer.from(name);
   if (bytes.length === 0 || bytes.length > COLLECTION_NAME_BYTES_MAX) {
-    throw new RangeError(
+    throw rangeError(
       `Cannot use collection: its name must have 1 to ${COLLECTION_NAME_BYTES_MAX} bytes`,
     );
   }

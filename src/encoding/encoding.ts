@@ -8,6 +8,7 @@
  *   ordered  for keys: the bytes sort in the same order as the values (ordered.ts)
  */
 import { isAscii } from 'node:buffer';
+import { typeError } from '../base/errors.js';
 import { bufferOver } from '../base/bytes.js';
 import { closestName } from '../base/closest-name.js';
 import { isBytes } from '../base/realms.js';
@@ -141,11 +142,11 @@ export function coderOf(encoding: Encoding, option: 'keyEncoding' | 'valueEncodi
     const closest = closestName(encoding, Object.keys(CODERS));
     const suggestion =
       closest === undefined ? `; there are ${NAMES}` : `; did you mean "${closest}"?`;
-    throw new TypeError(`Cannot use ${option}: there is no "${encoding as string}"${suggestion}`);
+    throw typeError(`Cannot use ${option}: there is no "${encoding as string}"${suggestion}`);
   }
   const given = encoding as Partial<Codec<unknown>> | null | undefined;
   if (typeof given?.encode !== 'function' || typeof given.decode !== 'function') {
-    throw new TypeError(`Cannot use ${option}: it must be one of ${NAMES}, or { encode, decode }`);
+    throw typeError(`Cannot use ${option}: it must be one of ${NAMES}, or { encode, decode }`);
   }
   const codec = encoding;
   const encode = (value: unknown): Uint8Array | string => {

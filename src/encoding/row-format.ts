@@ -4,7 +4,7 @@
  */
 import { inspect } from 'node:util';
 import { detach } from '../base/bytes.js';
-import { NokvError } from '../base/errors.js';
+import { NokvError, rangeError, typeError } from '../base/errors.js';
 import { readableKey } from '../base/escaped-text.js';
 import { SHOWN_KEY_LENGTH_MAX } from '../base/limits.js';
 import { isBytes, isError } from '../base/realms.js';
@@ -68,7 +68,7 @@ export class RowFormat {
   get numbers(): NumberFormat {
     const { numbers, label } = this.#value;
     if (numbers !== undefined) return numbers;
-    throw new TypeError(
+    throw typeError(
       `Cannot use add, min or max with ${label}: the valueEncoding must be json, msgpack, utf8 or bytes`,
     );
   }
@@ -95,7 +95,7 @@ export class RowFormat {
     const { prefix } = this;
     if (prefix.length > 0) return joined(prefix, key);
     if (this.#key === BYTES || !isCollectionKey(key)) return key;
-    throw new RangeError(
+    throw rangeError(
       `Cannot use key ${shown(key)}: those that begin with bytes 255, 255 belong to collections`,
     );
   }
@@ -214,8 +214,8 @@ function shown(key: unknown): string {
 function refusal(what: string, cause: unknown): Error {
   const message = `${what}: ${reasonOf(cause)}`;
   return cause instanceof RangeError
-    ? new RangeError(message, { cause })
-    : new TypeError(message, { cause });
+    ? rangeError(message, { cause })
+    : typeError(message, { cause });
 }
 
 function unreadable(what: string, { label }: Coder, cause: unknown): NokvError {

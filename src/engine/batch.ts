@@ -1,5 +1,6 @@
 /** The parts of an atomic batch: its operations, and the guard that can veto it just before it gets its sequence numbers. */
 
+import { rangeError } from '../base/errors.js';
 import { detach } from '../base/bytes.js';
 import { BATCH_BYTES_MAX, BATCH_ENTRIES_MAX, KEY_BYTES_MAX } from '../base/limits.js';
 import { isBytes } from '../base/realms.js';
@@ -56,7 +57,7 @@ export function batchBytesMost(operations: readonly BatchOperation[]): number {
 /** Checks the limits of a batch. `bytes` includes separated values, which must fit into one value-log segment. @throws RangeError */
 export function checkBatchSize(entries: number, bytes: number): void {
   if (bytes <= BATCH_BYTES_MAX && entries <= BATCH_ENTRIES_MAX) return;
-  throw new RangeError(
+  throw rangeError(
     `Cannot write batch: ${entries} entries, ${bytes} bytes exceed ${BATCH_ENTRIES_MAX} or ${BATCH_BYTES_MAX}`,
   );
 }

@@ -1,4 +1,5 @@
 /** Ranges of user keys, with an inclusive start and an exclusive end. Scan bounds mean the same here as in the embedded database. */
+import { rangeError, typeError } from '../base/errors.js';
 import { compareArrays, detach } from '../base/bytes.js';
 import { KEY_BYTES_MAX } from '../base/limits.js';
 import { boundOf, familyOf, type Key, NAMES, type ScanOptions } from './requests.js';
@@ -98,10 +99,10 @@ function bytesOf(key: Key): Uint8Array {
 export function mustBeMeant(range: object): void {
   // A non-object is rejected where the option names are checked.
   if (typeof range !== 'object' || (range as unknown) === null) return;
-  if (!isPlain(range)) throw new TypeError('Cannot clear: the range must be a plain object');
+  if (!isPlain(range)) throw typeError('Cannot clear: the range must be a plain object');
   for (const name of NAMES.range) {
     if (!(name in range) || range[name as keyof typeof range] !== undefined) continue;
-    throw new TypeError(`Cannot clear: ${name} is undefined; omit it to clear without that bound`);
+    throw typeError(`Cannot clear: ${name} is undefined; omit it to clear without that bound`);
   }
 }
 
@@ -113,7 +114,7 @@ export function rangeToClear(range: RangeOptions): { lower: Uint8Array; upper: U
   const lower = encodeKey(family, start);
   const upper = end === undefined ? Uint8Array.of(family + 1) : encodeKey(family, end);
   if (compareArrays(lower, upper) < 0) return { lower, upper };
-  throw new RangeError('Cannot clear: no key can lie in this range');
+  throw rangeError('Cannot clear: no key can lie in this range');
 }
 
 /** True for a plain object, including one from another realm (such as a `vm` context). */

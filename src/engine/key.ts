@@ -11,6 +11,7 @@
  * Internal order: (encoded key ascending, version descending, sequence descending).
  */
 import { TextEncoder } from 'node:util';
+import { rangeError, typeError } from '../base/errors.js';
 import { ENCODED_KEY_BYTES_MAX, ENCODED_KEY_BYTES_MIN, KEY_BYTES_MAX } from '../base/limits.js';
 import { isBytes } from '../base/realms.js';
 import { requireUtf8 } from '../base/utf8.js';
@@ -121,7 +122,7 @@ export class KeyBuffer {
     } else if (isBytes(key)) {
       this.#encodeBytes(family, key);
     } else {
-      throw new TypeError('Cannot use key: it is neither a string nor a Uint8Array');
+      throw typeError('Cannot use key: it is neither a string nor a Uint8Array');
     }
   }
 
@@ -216,7 +217,7 @@ export class KeyBuffer {
 
 function checkKeyLength(length: number): void {
   if (length > KEY_BYTES_MAX) {
-    throw new RangeError(`Cannot use key: ${length} bytes exceed ${KEY_BYTES_MAX}`);
+    throw rangeError(`Cannot use key: ${length} bytes exceed ${KEY_BYTES_MAX}`);
   }
 }
 

@@ -3,7 +3,7 @@
  * suggestion for unknown names, and docs/reference/options.md. The caller's options object is never modified.
  */
 import { closestName } from '../base/closest-name.js';
-import { NokvError } from '../base/errors.js';
+import { NokvError, typeError } from '../base/errors.js';
 import {
   GIB,
   KEY_BYTES_MAX,
@@ -256,7 +256,7 @@ const STRATEGIES: readonly unknown[] = ['inline', 'offload', 'threshold'];
  * @throws NokvError NOKV_INVALID naming the option, its value and its range.
  */
 export function resolveOptions(given: OpenOptions): Options {
-  if (!isRecord(given)) throw new TypeError('The options must be an object');
+  if (!isRecord(given)) throw typeError('The options must be an object');
   const names = Object.keys(OPTION_RULES);
   const resolved: Record<string, unknown> = {};
   for (const name of Object.keys(given)) {

@@ -2,6 +2,7 @@
  * The types and validation of what callers pass in: read and write options, batch operations and ranges. Invalid input causes a
  * TypeError or RangeError that names the argument, before anything is written.
  */
+import { rangeError, typeError } from '../base/errors.js';
 import { checkNumeric, checkObject, shownValue } from '../base/arguments.js';
 import { compareArrays } from '../base/bytes.js';
 import { closestName } from '../base/closest-name.js';
@@ -242,7 +243,7 @@ export function checkNames(options: object, names: ReadonlySet<string>): void {
     if (names.has(name) || !isGiven(options, name)) continue;
     const closest = closestName(name, [...names]);
     const suggestion = closest === undefined ? '' : `; did you mean "${closest}"?`;
-    throw new TypeError(`Cannot use options: unknown name "${name}"${suggestion}`);
+    throw typeError(`Cannot use options: unknown name "${name}"${suggestion}`);
   }
 }
 
@@ -262,14 +263,14 @@ export function familyOf(
   const name = options.columnFamily;
   if (name === undefined) return FAMILY_DEFAULT;
   if (Object.hasOwn(FAMILIES, name)) return FAMILIES[name];
-  throw new RangeError(`Cannot use column family "${shownValue(name)}": there is no such family`);
+  throw rangeError(`Cannot use column family "${shownValue(name)}": there is no such family`);
 }
 
 /** Returns the durability that a write requests, or `initial` if it requests none. @throws RangeError */
 export function durabilityOf({ durability }: WriteOptions, initial: Durability): Durability {
   if (durability === undefined) return initial;
   if (durability === 'os' || durability === 'disk') return durability;
-  throw new RangeError(`Cannot write: durability must be os or disk, not ${shownValue(durability)}`);
+  throw rangeError(`Cannot write: durability must be os or disk, not ${shownValue(durability)}`);
 }
 
 /** Converts a single write to the arguments of `batch`. */
@@ -299,24 +300,24 @@ export interface RowCondition {
 export function conditionOf(write: WriteConditions): RowCondition | undefined {
   const { ifAbsent, ifValue, ifVersion } = write;
   if (ifAbsent !== undefined && typeof ifAbsent !== 'boolean') {
-    throw new TypeError('Cannot write: ifAbsent must be true or false');
+    throw typeError('Cannot write: ifAbsent must be true or false');
   }
   if ('ifVersion' in write) {
     if (ifAbsent !== true && !('ifValue' in write))
       return { value: undefined, version: checkVersion(ifVersion) };
-    throw new RangeError('Cannot write: ifVersion excludes ifAbsent and ifValue');
+    throw rangeError('Cannot write: ifVersion excludes ifAbsent and ifValue');
   }
   if (ifValue === undefined) {
     return ifAbsent === true || 'ifValue' in write ? { value: undefined } : undefined;
   }
   if (ifAbsent !== true) return { value: valueBytes(ifValue) };
-  throw new RangeError('Cannot write: give either ifAbsent or ifValue');
+  throw rangeError('Cannot write: give either ifAbsent or ifValue');
 }
 
 export function checkVersion(version: number | undefined): number | undefined {
   if (version === undefined) return undefined;
   if (!Number.isSafeInteger(version) || version < 1) {
-    throw new RangeError('Cannot use version: it must be an integer from 1 to 2^53 - 1');
+    throw rangeError('Cannot use version: it must be an integer from 1 to 2^53 - 1');
   }
   return version;
 }
@@ -327,20 +328,18 @@ export function expiryOf(
 ): number {
   const { ttlMs, expiresAt } = options;
   if (ttlMs !== undefined && expiresAt !== undefined) {
-    throw new RangeError('Cannot put: give either ttlMs or expiresAt');
+    throw rangeError('Cannot put: give either ttlMs or expiresAt');
   }
   checkNumeric(ttlMs, 'Cannot put: ttlMs');
   const at = ttlMs === undefined ? expiresAt : nowMs + ttlMs;
   if (at === undefined) return NO_EXPIRY;
   if (Number.isInteger(at) && at > Number.MAX_SAFE_INTEGER) {
-    throw new RangeError(
+    throw rangeError(
       'Cannot put: expiresAt, or the current time plus ttlMs, must be at most 2^53 - 1 milliseconds',
     );
   }
   if (!Number.isSafeInteger(at) || at < 1 || (ttlMs !== undefined && ttlMs < 1)) {
-    throw new RangeError(
-      'Cannot put: ttlMs and expiresAt must be positive integers in milliseconds',
-    );
+    throw rangeError('Cannot put: ttlMs and expiresAt must be positive integers in milliseconds');
   }
   return at;
 }
@@ -348,7 +347,7 @@ export function expiryOf(
 /** @throws TypeError */
 export function keepsExpiry({ keepExpiry }: Pick<PutOptions, 'keepExpiry'>): boolean {
   if (keepExpiry === undefined || typeof keepExpiry === 'boolean') return keepExpiry === true;
-  throw new TypeError('Cannot put: keepExpiry must be true or false');
+  throw typeError('Cannot put: keepExpiry must be true or false');
 }
 
 /** Validates an atomic operation, apart from its key and the names of its options, and converts it. @throws TypeError, RangeError */
@@ -372,10 +371,10 @@ export function valueBytes(value: Value): Uint8Array {
   if (typeof value === 'string') requireUtf8(value, 'value');
   const bytes = typeof value === 'string' ? Buffer.from(value, 'utf8') : value;
   if (!isBytes(bytes)) {
-    throw new TypeError('Cannot use value: it is neither a string nor a Uint8Array');
+    throw typeError('Cannot use value: it is neither a string nor a Uint8Array');
   }
   if (bytes.length > VALUE_BYTES_MAX) {
-    throw new RangeError(`Cannot use value: ${bytes.length} bytes exceed ${VALUE_BYTES_MAX}`);
+    throw rangeError(`Cannot use value: ${bytes.length} bytes exceed ${VALUE_BYTES_MAX}`);
   }
   return bytes;
 }
@@ -386,7 +385,7 @@ export function checkOperations(
   nowMs: number,
 ): BatchOperation[] {
   if (!Array.isArray(operations)) {
-    throw new TypeError('Cannot write batch: the operations must be an array');
+    throw typeError('Cannot write batch: the operations must be an array');
   }
   // Array.from turns holes into undefined. `map` would skip them.
   return Array.from(operations as BatchInput[]).map((one) => checkOperation(one, nowMs));
@@ -434,11 +433,11 @@ function checkOperation(operation: BatchInput, nowMs: number): BatchOperation {
 /** Returns the fields that this type of operation accepts. @throws TypeError for an unknown type */
 function operationNames(operation: BatchInput): ReadonlySet<string> {
   if (typeof operation !== 'object' || (operation as unknown) === null) {
-    throw new TypeError('Cannot write batch: an operation must be an object');
+    throw typeError('Cannot write batch: an operation must be an object');
   }
   const { type } = operation;
   if (Object.hasOwn(OPERATION_NAMES, type)) return OPERATION_NAMES[type];
-  throw new TypeError(`Cannot write batch: unknown operation type "${shownValue(type)}"`);
+  throw typeError(`Cannot write batch: unknown operation type "${shownValue(type)}"`);
 }
 
 /** The encoded bounds of [start, end). @throws RangeError unless start < end */
@@ -450,7 +449,7 @@ export function rangeToDelete(
   const upper = encodeKey(family, end);
   const lower = encodeKey(family, start);
   if (Buffer.compare(lower, upper) >= 0) {
-    throw new RangeError('Cannot delete range: start must sort before end');
+    throw rangeError('Cannot delete range: start must sort before end');
   }
   return { lower, upper };
 }
@@ -490,7 +489,7 @@ export function boundOf(family: number, key: Key): Uint8Array {
 
 function checkKind(key: Key): void {
   if (typeof key === 'string' || isBytes(key)) return;
-  throw new TypeError('Cannot use bound: it is neither a string nor a Uint8Array');
+  throw typeError('Cannot use bound: it is neither a string nor a Uint8Array');
 }
 
 /** True if `limit` is a valid limit on rows or versions. Infinity means no limit. */
@@ -501,7 +500,7 @@ export function isLimit(limit: unknown): limit is number {
 /** Returns a copy of `keys` without holes, which `map` would skip. @throws TypeError unless it is an array */
 export function checkKeys(keys: readonly Key[]): readonly Key[] {
   if (Array.isArray(keys)) return Array.from(keys as readonly Key[]);
-  throw new TypeError('Cannot get: the keys must be an array');
+  throw typeError('Cannot get: the keys must be an array');
 }
 
 /** Turns an error into a rejected promise. Methods that return promises never throw synchronously. */

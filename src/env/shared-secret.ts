@@ -1,7 +1,7 @@
 /** Proves knowledge of a shared secret, using Node's crypto module. */
 import { createHash, createHmac, timingSafeEqual } from 'node:crypto';
 import type { SharedSecret } from '../base/env.js';
-import { NokvError } from '../base/errors.js';
+import { NokvError, typeError } from '../base/errors.js';
 
 /** Every cluster secret and user password that this process uses, by digest. The HTTP endpoint must know them to guard heap snapshots. */
 const used = new Map<string, string | Uint8Array>();
@@ -41,7 +41,7 @@ export function matchesSecret(given: Uint8Array, secret: string | Uint8Array): b
 /** `text` is what both sides were given: long, and random. @throws NokvError NOKV_INVALID when it is empty, TypeError */
 export function sharedSecretOf(text: string | Uint8Array): SharedSecret {
   if (typeof text !== 'string' && !(text instanceof Uint8Array)) {
-    throw new TypeError('Cannot use the secret: it is neither a string nor a Uint8Array');
+    throw typeError('Cannot use the secret: it is neither a string nor a Uint8Array');
   }
   if (text.length === 0) {
     throw new NokvError('NOKV_INVALID', 'Cannot use the secret: it is empty', {

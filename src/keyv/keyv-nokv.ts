@@ -4,7 +4,7 @@
  */
 import type { DatabaseOperation, DatabaseRows } from '../api/database.js';
 import { type Db, openShared } from '../api/open.js';
-import { ClosedError } from '../base/errors.js';
+import { ClosedError, typeError } from '../base/errors.js';
 import type { ConnectOptions } from '../client/routing/reach-cluster.js';
 import type { Key } from '../engine/requests.js';
 import type { OpenOptions } from '../engine/options.js';
@@ -62,7 +62,7 @@ export class KeyvNokv {
   constructor(place: string | Db | DatabaseRows, options: OpenOptions | ConnectOptions = {}) {
     const isOpen = isByteDb(place) || isClusterRows(place);
     if (!isOpen && (typeof place !== 'string' || place === '')) {
-      throw new TypeError(
+      throw typeError(
         'Cannot store: give the path of a directory, a nokv:// address, or a database or client without encodings',
       );
     }
@@ -251,7 +251,7 @@ function isOfKeyv(listener: Listener): boolean {
 }
 
 function sharedAdapter(action: string): TypeError {
-  return new TypeError(
+  return typeError(
     `Cannot ${action}: Keyv instances with different namespaces share this adapter. ` +
       'Give each Keyv its own new KeyvNokv(...); adapters with the same directory share one database',
   );

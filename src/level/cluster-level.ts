@@ -6,6 +6,7 @@ import type {
   AbstractDatabaseOptions,
   AbstractSnapshot as AbstractSnapshotClass,
 } from 'abstract-level';
+import { typeError } from '../base/errors.js';
 import type { DatabaseOperation, DatabaseRows, DatabaseSnapshot } from '../api/database.js';
 import type { ConnectOptions } from '../client/routing/reach-cluster.js';
 import { AbstractLevel, AbstractSnapshot } from './abstract.js';
@@ -73,7 +74,7 @@ export class ClusterLevel<K = string, V = string> extends AbstractLevel<Data, K,
    */
   constructor(place: ClusterPlace, options?: ClusterLevelOptions<K, V>) {
     if (typeof place !== 'string' && !Array.isArray(place) && !isClusterRows(place)) {
-      throw new TypeError(
+      throw typeError(
         'Cannot open: give the addresses of a cluster, or a client or collection without encodings',
       );
     }
@@ -201,7 +202,7 @@ export class ClusterLevel<K = string, V = string> extends AbstractLevel<Data, K,
 function takenBy({ snapshot }: AtSnapshot): Promise<DatabaseSnapshot> | undefined {
   if (snapshot === undefined || snapshot === null) return undefined;
   if (snapshot instanceof LevelSnapshot) return snapshot.taking;
-  throw new TypeError('Cannot read from this snapshot: it belongs to another database');
+  throw typeError('Cannot read from this snapshot: it belongs to another database');
 }
 
 /** Converts an operation for the client. It copies the key and the value, because the write may have to wait at the gate. */

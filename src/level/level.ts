@@ -4,6 +4,7 @@
  * docs/guides/level.md.
  */
 import type { AbstractSnapshot as AbstractSnapshotClass } from 'abstract-level';
+import { typeError } from '../base/errors.js';
 import type { Db } from '../api/open.js';
 import type { Env } from '../base/env.js';
 import type { PutOptions } from '../engine/requests.js';
@@ -70,7 +71,7 @@ export class Level<K = string, V = string> extends AbstractLevel<Data, K, V> {
   /** `location` is a directory, which is created when it is not there. @throws TypeError */
   constructor(location: string, options?: LevelOptions<K, V>) {
     if (typeof location !== 'string' || location === '') {
-      throw new TypeError("The first argument 'location' must be a non-empty string");
+      throw typeError("The first argument 'location' must be a non-empty string");
     }
     super(MANIFEST, options);
     this.#location = location;
@@ -93,7 +94,7 @@ export class Level<K = string, V = string> extends AbstractLevel<Data, K, V> {
 
   /** About how many bytes the rows from `start` to before `end` take. */
   async approximateSize(start: K, end: K, options?: { keyEncoding?: string }): Promise<number> {
-    if (arguments.length < 2) throw new TypeError("The arguments 'start' and 'end' are required");
+    if (arguments.length < 2) throw typeError("The arguments 'start' and 'end' are required");
     if (this.status === 'opening') {
       return this.deferAsync(() => this.approximateSize(start, end, options));
     }
@@ -104,7 +105,7 @@ export class Level<K = string, V = string> extends AbstractLevel<Data, K, V> {
 
   /** Compacts the whole database to reclaim space. The range arguments are required but do not limit the compaction. */
   async compactRange(start: K, end: K, options?: { keyEncoding?: string }): Promise<void> {
-    if (arguments.length < 2) throw new TypeError("The arguments 'start' and 'end' are required");
+    if (arguments.length < 2) throw typeError("The arguments 'start' and 'end' are required");
     if (this.status === 'opening') {
       return this.deferAsync(() => this.compactRange(start, end, options));
     }
@@ -114,7 +115,7 @@ export class Level<K = string, V = string> extends AbstractLevel<Data, K, V> {
   /** `leveldb.stats`, `leveldb.sstables`, `leveldb.num-files-at-levelN`; '' for others. */
   getProperty(property: string): string {
     if (typeof property !== 'string') {
-      throw new TypeError("The first argument 'property' must be a string");
+      throw typeError("The first argument 'property' must be a string");
     }
     return propertyOf(this.nokv, property);
   }
@@ -267,7 +268,7 @@ function pinnedBy(
 ): { readonly snapshot: Snapshot } | undefined {
   if (snapshot === undefined || snapshot === null) return undefined;
   if (snapshot instanceof LevelSnapshot) return { snapshot: snapshot.pinned };
-  throw new TypeError('Cannot read from this snapshot: it belongs to another database');
+  throw typeError('Cannot read from this snapshot: it belongs to another database');
 }
 
 function putOptionsOf({ sync, ttlMs, expiresAt }: WriteOptions): PutOptions | undefined {

@@ -1,7 +1,7 @@
 /** Directories of `Level` databases: opening, deleting and repairing them. */
 import { type Db, openDb, openShared } from '../api/open.js';
 import type { Env, Fs } from '../base/env.js';
-import { hasCode } from '../base/errors.js';
+import { hasCode, typeError } from '../base/errors.js';
 import {
   bucketName,
   CHANGES_DIRECTORY,
@@ -151,5 +151,5 @@ function unusedPath(fs: Fs, wanted: string): string {
 
 function mustBePath(location: string): void {
   if (typeof location === 'string' && location !== '') return;
-  throw new TypeError("The first argument 'location' must be a non-empty string");
+  throw typeError("The first argument 'location' must be a non-empty string");
 }

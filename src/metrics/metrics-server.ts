@@ -18,7 +18,7 @@
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import { type Clock, SILENT_LOG, type TlsMaterial } from '../base/env.js';
-import { IoError, NokvError } from '../base/errors.js';
+import { IoError, NokvError, rangeError, typeError } from '../base/errors.js';
 import { PACKAGE_VERSION } from '../base/version.js';
 import { checkNames } from '../engine/requests.js';
 import { clientNameOf, hasVerifiedCertificate } from '../env/net/client-name.js';
@@ -141,13 +141,13 @@ export async function startMetricsServer(
   checkNames(options, OPTION_NAMES);
   const { port = 0, host = '127.0.0.1', password } = options;
   if (!Number.isInteger(port) || port < 0 || port > PORT_MAX) {
-    throw new RangeError(`Cannot listen: port must be an integer from 0 to ${PORT_MAX}`);
+    throw rangeError(`Cannot listen: port must be an integer from 0 to ${PORT_MAX}`);
   }
   if (typeof host !== 'string' || host === '') {
-    throw new TypeError('Cannot listen: host must be a name or an address');
+    throw typeError('Cannot listen: host must be a name or an address');
   }
   if (password !== undefined && (typeof password !== 'string' || password === '')) {
-    throw new TypeError('Cannot listen: password must be a string that is not empty');
+    throw typeError('Cannot listen: password must be a string that is not empty');
   }
   const guard: DebugGuard = {
     listenHost: host,

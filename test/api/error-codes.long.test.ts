@@ -14,13 +14,17 @@ import { newEnv } from './fixture.js';
 const WRONG: readonly unknown[] = [undefined, null, -1, true, {}, [null], Symbol('wrong'), 1n];
 const RANGE = 'prefix gte lt columnFamily snapshot version keyEncoding';
 const READ = 'columnFamily snapshot version asOf staleMs valueEncoding';
-const WRITE = 'durability ttlMs expiresAt version columnFamily ifAbsent ifValue ifVersion keepExpiry keyEncoding';
+const WRITE =
+  'durability ttlMs expiresAt version columnFamily ifAbsent ifValue ifVersion keepExpiry keyEncoding';
 const BEGIN = 'isolation readOnly timeoutMs readVersion detectConflicts retries durability';
 const TARGET = 'signal onProgress bytesPerSecond s3';
 
 /** An options object in a list of arguments, with the names of the options to try. */
 class Options {
-  constructor(readonly names: string, readonly base: object = {}) {}
+  constructor(
+    readonly names: string,
+    readonly base: object = {},
+  ) {}
 }
 const options = (names: string, base?: object): Options => new Options(names, base);
 
@@ -66,7 +70,8 @@ function* wrongCalls(valid: readonly unknown[]): Generator<[string, unknown[]]> 
     for (const wrong of WRONG) {
       yield [`argument ${i + 1}`, args.with(i, wrong)];
       if (!(arg instanceof Options)) continue;
-      for (const name of arg.names.split(' ')) yield [name, args.with(i, { ...arg.base, [name]: wrong })];
+      for (const name of arg.names.split(' '))
+        yield [name, args.with(i, { ...arg.base, [name]: wrong })];
     }
   }
 }
@@ -74,7 +79,13 @@ function* wrongCalls(valid: readonly unknown[]): Generator<[string, unknown[]]> 
 /** Ends whatever a call has opened. */
 async function dispose(result: unknown): Promise<void> {
   const opened = (result ?? {}) as Record<string, (() => unknown) | undefined>;
-  await (opened['rollback'] ?? opened['close'] ?? opened['return'] ?? opened['stop'] ?? opened['abort'])?.call(opened);
+  await (
+    opened['rollback'] ??
+    opened['close'] ??
+    opened['return'] ??
+    opened['stop'] ??
+    opened['abort']
+  )?.call(opened);
 }
 
 /** Returns a line for each argument or option for which a call has thrown an error without a code. */
@@ -119,7 +130,10 @@ async function uncodedOfRows(store: Store): Promise<string[]> {
     },
   };
   const operation = options(`type key value in ${WRITE}`, { type: 'put', key: 'k', value: 'v' });
-  return [...lines, ...(await uncoded(others, { operation: [operation], commit: [options('durability version')] }))];
+  return [
+    ...lines,
+    ...(await uncoded(others, { operation: [operation], commit: [options('durability version')] })),
+  ];
 }
 
 const TEXTS = { keyEncoding: 'utf8', valueEncoding: 'utf8' } as const;
@@ -134,7 +148,8 @@ it('gives a code to every error of an embedded database', async () => {
 it('gives a code to every error of a cluster client', async () => {
   const world = await new SplitWorld(1, []).start();
   const [bytes, typed] = [await world.connect(), await world.connect(TEXTS as object)];
-  const connect = (addresses: string, given: object): Promise<unknown> => connectWithEnv(world.clientEnv(), addresses, given);
+  const connect = (addresses: string, given: object): Promise<unknown> =>
+    connectWithEnv(world.clientEnv(), addresses, given);
   const names = 'timeoutMs user password passwordFile secret secretFile tls clusterId keyEncoding';
   const run = async (): Promise<string[]> => [
     ...(await uncodedOfRows(bytes)),
@@ -158,7 +173,10 @@ it('gives a code to every error of the calls that take paths', async () => {
   await source.backup(backups);
   await source.close();
   const calls: Calls = {
-    open: [':memory:', options('shared lockTimeoutMs valuePolicies keyEncoding', { readOnly: true })],
+    open: [
+      ':memory:',
+      options('shared lockTimeoutMs valuePolicies keyEncoding', { readOnly: true }),
+    ],
     attach: [undefined, options('cacheBytes')],
     loadOptions: [`${directory}/missing`],
     openTableWriter: [tables, options('tableBytes compression')],

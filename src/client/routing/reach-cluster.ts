@@ -96,7 +96,5 @@ function listOf(addresses: string | readonly string[]): readonly string[] {
   if (Array.isArray(addresses) && addresses.every((one) => typeof one === 'string')) {
     return addresses;
   }
-  throw new TypeError(
-    'Cannot connect: addresses must be a string like "127.0.0.1:20170", or several',
-  );
+  throw typeError('Cannot connect: addresses must be a string like "127.0.0.1:20170", or several');
 }

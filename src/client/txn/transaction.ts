@@ -14,9 +14,10 @@ import type { Env, Timer } from '../../base/env.js';
 import {
   ConflictError,
   hasCode,
+  rangeError,
   ReadOnlyError,
-  type TransactionEnd,
   TransactionDoneError,
+  type TransactionEnd,
 } from '../../base/errors.js';
 import { type AtomicOperator, KEEP_EXPIRY } from '../../base/row-update.js';
 import { FAMILY_DEFAULT } from '../../engine/key.js';
@@ -408,7 +409,7 @@ export class ClusterTransaction implements Attempted<object> {
     checkOptions(options, SCAN_NAMES);
     const family = familyOf(options);
     const { limit = Number.POSITIVE_INFINITY, reverse = false, keysOnly = false } = options;
-    if (!isLimit(limit)) throw new RangeError('Cannot scan: limit must be an integer from 0');
+    if (!isLimit(limit)) throw rangeError('Cannot scan: limit must be an integer from 0');
     const range = keyRangeOf(options);
     const plan = { ...range, family, isReverse: reverse, isKeysOnly: keysOnly, limit };
     const own = this.#writes.within(family, range);

@@ -2,6 +2,7 @@
  * The methods of the embedded database that a cluster cannot offer. A JavaScript program that calls one after a migration gets an error
  * that names the replacement, instead of "is not a function". They are in no public type, so TypeScript refuses them at compile time.
  */
+import { typeError } from '../../base/errors.js';
 
 type Replacements = Readonly<Record<string, string>>;
 
@@ -29,7 +30,7 @@ const REPLACEMENTS = { transaction: OF_TRANSACTION, collection: OF_COLLECTION, c
 export function refuseEmbeddedCalls(prototype: object, kind: keyof typeof REPLACEMENTS): void {
   for (const [name, replacement] of Object.entries(REPLACEMENTS[kind])) {
     const value = (): never => {
-      throw new TypeError(`Cannot use ${name} on a cluster: ${replacement}`);
+      throw typeError(`Cannot use ${name} on a cluster: ${replacement}`);
     };
     Object.defineProperty(prototype, name, { value, writable: true, configurable: true });
   }

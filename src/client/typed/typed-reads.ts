@@ -1,4 +1,5 @@
 /** The read methods that typed clients and typed transactions share. Each encodes its keys and delegates to the byte-level method. */
+import { rangeError, typeError } from '../../base/errors.js';
 import { callFormat, plainOptions, rangeOptions } from '../../encoding/call-options.js';
 import type { Given } from '../../encoding/encoding.js';
 import type { RowFormat } from '../../encoding/row-format.js';
@@ -82,8 +83,8 @@ export class TypedReads<K, V, R extends ClusterClient | ClusterTransaction> {
    */
   protected formatIn(place: unknown): RowFormat {
     if (!(place instanceof TypedReads))
-      throw new TypeError('Cannot use collection: the value is not a collection');
+      throw typeError('Cannot use collection: the value is not a collection');
     if (place.client === this.client) return place.format;
-    throw new RangeError('Cannot use collection: it belongs to another client');
+    throw rangeError('Cannot use collection: it belongs to another client');
   }
 }

@@ -7,7 +7,7 @@
  *
  * Older clients, and clients of a cluster that has no identity yet, omit the identity. Every cluster accepts such a token.
  */
-import { NokvError } from '../../base/errors.js';
+import { NokvError, typeError } from '../../base/errors.js';
 import { KEY_BYTES_MAX } from '../../base/limits.js';
 import type { ChangePosition } from '../../rpc/messages/changes.js';
 import { identityText } from '../../rpc/messages/cluster-record.js';
@@ -29,7 +29,7 @@ export function tokenOf(
 
 /** Decodes a token. @throws NokvError NOKV_INVALID for a malformed token or one from another cluster; TypeError */
 export function positionOf(token: string, family: number, identity: number): ChangePosition {
-  if (typeof token !== 'string') throw new TypeError('Cannot watch: after must be a token');
+  if (typeof token !== 'string') throw typeError('Cannot watch: after must be a token');
   const [, digits, place, key, cluster] = TOKEN.exec(token) ?? [];
   const version = Number.parseInt(digits ?? '', 36);
   if (!Number.isSafeInteger(version) || Buffer.byteLength(key ?? '', 'base64url') > KEY_BYTES_MAX) {

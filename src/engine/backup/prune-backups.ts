@@ -4,7 +4,7 @@
  */
 import { checkNumeric } from '../../base/arguments.js';
 import type { Env } from '../../base/env.js';
-import { CorruptionError, NokvError } from '../../base/errors.js';
+import { CorruptionError, NokvError, typeError } from '../../base/errors.js';
 import type { ObjectStore, TargetLock } from '../../base/object-store.js';
 import { type Catalog, neededNames, neededObjects, readCatalog } from './catalog.js';
 import { isTableName } from './cluster-backup.js';
@@ -76,7 +76,7 @@ export async function pruneStore(
 ): Promise<PruneResult> {
   const { acrossDatabases = false, signal } = options;
   if (typeof acrossDatabases !== 'boolean') {
-    throw new TypeError('Cannot prune: acrossDatabases must be true or false');
+    throw typeError('Cannot prune: acrossDatabases must be true or false');
   }
   checkNumeric(keep, 'Cannot prune: keep');
   if (!Number.isSafeInteger(keep) || keep < 1) {

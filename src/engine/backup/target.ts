@@ -4,7 +4,7 @@
  */
 import { checkCallbacks, checkNumeric } from '../../base/arguments.js';
 import type { Env } from '../../base/env.js';
-import { NokvError } from '../../base/errors.js';
+import { NokvError, typeError } from '../../base/errors.js';
 import type { ObjectStore, S3Options, TargetContent, TargetLock } from '../../base/object-store.js';
 import { BACKUPS_NAME } from '../files/file-names.js';
 import { settledPath } from '../files/settled-path.js';
@@ -44,7 +44,7 @@ export function checkTargetOptions(options: TransferOptions, names: ReadonlySet<
   checkNumeric((options as { readonly id?: unknown }).id, 'Cannot use options: id');
   const { bytesPerSecond = 0 } = options;
   if (typeof bytesPerSecond !== 'number' || !(bytesPerSecond >= 0))
-    throw new TypeError('Cannot limit the rate: bytesPerSecond must be a number of at least 0');
+    throw typeError('Cannot limit the rate: bytesPerSecond must be a number of at least 0');
 }
 
 /** Opens a target without reading or creating anything. The caller closes the store. @throws (rejects) NokvError NOKV_INVALID */

@@ -20,7 +20,7 @@
  */
 import { compareBytes } from '../../base/bytes.js';
 import type { Env } from '../../base/env.js';
-import { ClosedError, NokvError } from '../../base/errors.js';
+import { ClosedError, NokvError, typeError } from '../../base/errors.js';
 import { type KeyRange, rangesMeet } from '../compaction/drop-rules.js';
 import type { CompactionRunner } from '../background/compaction-runner.js';
 import { tableName } from '../files/file-names.js';
@@ -429,14 +429,14 @@ function checkRequest(paths: readonly string[], options: IngestOptions): IngestO
   checkNames(options, OPTION_NAMES);
   const isList =
     Array.isArray(paths) && paths.every((path) => typeof path === 'string' && path !== '');
-  if (!isList) throw new TypeError('Cannot ingest: the paths must be an array of strings');
+  if (!isList) throw typeError('Cannot ingest: the paths must be an array of strings');
   const { move, verify, signal } = options;
   for (const flag of [move, verify]) {
     if (flag !== undefined && typeof flag !== 'boolean')
-      throw new TypeError('Cannot ingest: move and verify must be true or false');
+      throw typeError('Cannot ingest: move and verify must be true or false');
   }
   if (signal !== undefined && !(signal instanceof AbortSignal))
-    throw new TypeError('Cannot ingest: signal must be an AbortSignal');
+    throw typeError('Cannot ingest: signal must be an AbortSignal');
   return options;
 }
 

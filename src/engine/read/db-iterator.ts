@@ -5,7 +5,7 @@
  * it. Past the far bound the iterator is invalid, and `next` and `prev` do not make it valid again. A move that throws
  * (CorruptionError, IoError) leaves the iterator invalid, so `next` and `prev` never skip unreadable data, but a new seek works.
  */
-import { ClosedError } from '../../base/errors.js';
+import { ClosedError, rangeError } from '../../base/errors.js';
 import { KIND_VALUE_POINTER } from '../entry.js';
 import { encodeKey, keySuccessor } from '../key.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
@@ -148,7 +148,7 @@ export class DbIterator {
 
   #mustBeValid(): void {
     this.#mustBeOpen();
-    if (!this.valid) throw new RangeError('Cannot read iterator: it is not positioned on a row');
+    if (!this.valid) throw rangeError('Cannot read iterator: it is not positioned on a row');
   }
 }
 

@@ -5,6 +5,7 @@
  * A scan pins its tables, memtables and value-log files until it is exhausted, is closed or fails. Unreadable data is never
  * skipped: the scan returns the rows before it and then throws.
  */
+import { rangeError } from '../../base/errors.js';
 import { checkNumeric } from '../../base/arguments.js';
 import type { Clock } from '../../base/env.js';
 import { AsyncSteps } from '../async/async-steps.js';
@@ -39,7 +40,7 @@ export interface ScanPlan {
 /** @throws RangeError */
 export function scanPlanOf(options: ScanOptions): ScanPlan {
   const limit = options.limit ?? Number.POSITIVE_INFINITY;
-  if (!isLimit(limit)) throw new RangeError('Cannot scan: limit must be an integer from 0');
+  if (!isLimit(limit)) throw rangeError('Cannot scan: limit must be an integer from 0');
   return {
     isReverse: options.reverse ?? false,
     isKeysOnly: options.keysOnly ?? false,

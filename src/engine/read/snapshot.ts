@@ -2,7 +2,7 @@
  * Snapshots: a sequence number (and a time, for expiry) that reads can be pinned to. As long as one is
  * open, flush and compaction keep every version it sees.
  */
-import { ClosedError } from '../../base/errors.js';
+import { ClosedError, rangeError, typeError } from '../../base/errors.js';
 import type { ReadState } from './read-view.js';
 
 /** A consistent view of the database at one point in time. Close it, because an open snapshot keeps old versions on disk. */
@@ -44,7 +44,7 @@ export class Snapshot {
   mustBeOpenOf(registry: SnapshotRegistry): void {
     if (this.#registry === registry) return;
     if (this.#registry === undefined) throw new ClosedError('read from this snapshot', 'snapshot');
-    throw new RangeError('Cannot read from this snapshot: it belongs to another database');
+    throw rangeError('Cannot read from this snapshot: it belongs to another database');
   }
 
   /** Releases the versions it pins. Idempotent. */
@@ -112,7 +112,7 @@ export class SnapshotRegistry {
   check(snapshot: Snapshot | undefined): void {
     if (snapshot === undefined) return;
     if (!(snapshot instanceof Snapshot)) {
-      throw new TypeError('Cannot read from this snapshot: the value is not a snapshot');
+      throw typeError('Cannot read from this snapshot: the value is not a snapshot');
     }
     snapshot.mustBeOpenOf(this);
   }

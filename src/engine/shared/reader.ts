@@ -6,7 +6,7 @@
  * Each call reads one consistent state, which it pins until it returns. A scan pins its state until it ends.
  */
 import type { Clock, Env, ThreadChannel, Threads } from '../../base/env.js';
-import { BusyError, ClosedError, NokvError, TimeoutError } from '../../base/errors.js';
+import { BusyError, ClosedError, NokvError, TimeoutError, typeError } from '../../base/errors.js';
 import { SEQ_MAX } from '../../base/limits.js';
 import { isSharedMemory } from '../../base/realms.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
@@ -426,7 +426,7 @@ function settingsOf(options: AttachOptions): FollowerOptions {
 
 function checkHandle(handle: DbHandle): void {
   if (!isSharedMemory((handle as DbHandle | null | undefined)?.control)) {
-    throw new TypeError('Cannot attach: the first argument must be db.handle');
+    throw typeError('Cannot attach: the first argument must be db.handle');
   }
   if (handle.nokv !== SHARED_FORMAT)
     throw invalid('the database was opened by another version of nokv');

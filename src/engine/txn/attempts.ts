@@ -6,7 +6,13 @@
  * exponentially with jitter, because the transaction has then lost to a writer that is not in these lines.
  */
 import { assert } from '../../base/assert.js';
-import { ConflictError, TimeoutError, type TransactionEnd } from '../../base/errors.js';
+import {
+  ConflictError,
+  rangeError,
+  TimeoutError,
+  type TransactionEnd,
+  typeError,
+} from '../../base/errors.js';
 import type { Env } from '../../base/env.js';
 import { rejectedWith } from '../requests.js';
 import { Ticket, type WaitLines } from './wait-lines.js';
@@ -47,15 +53,13 @@ export type AttemptsEnv = Pick<Env, 'clock' | 'random'>;
 /** @throws RangeError */
 export function retriesOf(retries = RETRIES_DEFAULT): number {
   if (Number.isInteger(retries) && retries >= 0 && retries <= RETRIES_MAX) return retries;
-  throw new RangeError(
-    `Cannot run transaction: retries must be an integer from 0 to ${RETRIES_MAX}`,
-  );
+  throw rangeError(`Cannot run transaction: retries must be an integer from 0 to ${RETRIES_MAX}`);
 }
 
 /** @throws TypeError */
 export function checkBody(fn: unknown): void {
   if (typeof fn !== 'function') {
-    throw new TypeError('Cannot run transaction: its body must be a function');
+    throw typeError('Cannot run transaction: its body must be a function');
   }
 }
 

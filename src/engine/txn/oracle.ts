@@ -29,7 +29,7 @@
  * otherwise.
  */
 import { shownValue } from '../../base/arguments.js';
-import { NokvError, type TransactionEnd } from '../../base/errors.js';
+import { NokvError, rangeError, type TransactionEnd, typeError } from '../../base/errors.js';
 import type { Timer } from '../../base/env.js';
 import type { BatchGuard, BatchOperation } from '../batch.js';
 import type { KeyBuffer } from '../key.js';
@@ -242,10 +242,10 @@ export class Oracle implements TransactionHost {
 function settingsOf(options: BeginOptions): TransactionSettings {
   const { readOnly = false, isolation = 'serializable', detectConflicts = true } = options;
   if (typeof readOnly !== 'boolean' || typeof detectConflicts !== 'boolean') {
-    throw new TypeError('Cannot begin: readOnly and detectConflicts must be true or false');
+    throw typeError('Cannot begin: readOnly and detectConflicts must be true or false');
   }
   if (isolation !== 'snapshot' && isolation !== 'serializable') {
-    throw new RangeError(
+    throw rangeError(
       `Cannot begin: isolation must be snapshot or serializable, not ${shownValue(isolation)}`,
     );
   }

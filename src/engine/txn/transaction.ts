@@ -16,6 +16,7 @@ import type { Env } from '../../base/env.js';
 import {
   ClosedError,
   NokvError,
+  rangeError,
   ReadOnlyError,
   TransactionDoneError,
   type TransactionEnd,
@@ -618,7 +619,7 @@ export class Transaction {
     const version = checkVersion(given) ?? 0;
     const { readVersion } = this.settings;
     if (version !== 0 && readVersion !== undefined && version <= readVersion) {
-      throw new RangeError('Cannot use version: it must be above the readVersion');
+      throw rangeError('Cannot use version: it must be above the readVersion');
     }
     return version;
   }

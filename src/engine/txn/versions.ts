@@ -2,6 +2,7 @@
  * Lists the stored versions of one key, newest first, including deletes. Managed versions are always kept. An overwritten
  * ordinary version is kept only while a reader may need it, or until a compaction drops it.
  */
+import { rangeError } from '../../base/errors.js';
 import { encodeKey, keySuccessor } from '../key.js';
 import { KIND_DELETE, KIND_VALUE_POINTER } from '../entry.js';
 import { MergingCursor } from '../iterators/merging.js';
@@ -73,10 +74,10 @@ export function openVersions(
   checkNames(options, VERSIONS_NAMES);
   const { since = 0, limit = Number.POSITIVE_INFINITY, snapshot } = options;
   if (!Number.isSafeInteger(since) || since < 0) {
-    throw new RangeError('Cannot list versions: since must be an integer from 0 to 2^53 - 1');
+    throw rangeError('Cannot list versions: since must be an integer from 0 to 2^53 - 1');
   }
   if (!isLimit(limit)) {
-    throw new RangeError('Cannot list versions: limit must be an integer from 0');
+    throw rangeError('Cannot list versions: limit must be an integer from 0');
   }
   snapshots.check(snapshot);
   const plan = {

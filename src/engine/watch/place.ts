@@ -7,7 +7,7 @@
  * the database that issued it, and copies that share its history up to that point. A token for records that a power loss dropped
  * does not match either.
  */
-import { NokvError } from '../../base/errors.js';
+import { NokvError, typeError } from '../../base/errors.js';
 import { LOG_BYTES_MAX, LOG_HEADER_BYTES } from '../../log/record-log.js';
 import { FILE_NUMBER_MAX } from '../../base/limits.js';
 
@@ -58,7 +58,7 @@ const TOKEN = /^([0-9a-z]{1,11})\.([0-9a-z]{1,7})\.([0-9a-z]{1,7})\.([0-9a-z]{1,
 
 /** Parses a token. @throws TypeError unless it is a string; NokvError NOKV_INVALID if it is malformed */
 export function placeOf(token: string): Place {
-  if (typeof token !== 'string') throw new TypeError('Cannot watch: a token must be a string');
+  if (typeof token !== 'string') throw typeError('Cannot watch: a token must be a string');
   const numbers = (TOKEN.exec(token) ?? []).slice(1).map((digits) => parseInt(digits, 36));
   const [log = 0, bytes = 0, chain = 0, skip = 0] = numbers;
   const isOffset = bytes === 0 || (bytes >= LOG_HEADER_BYTES && bytes <= LOG_BYTES_MAX);

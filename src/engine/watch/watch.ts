@@ -1,4 +1,5 @@
 /** Implements `db.watch()`, which streams the changes to a key range from now on or after a token. */
+import { typeError } from '../../base/errors.js';
 import type { Watch, WatchOptions } from '../../base/change.js';
 import type { FamilyName } from '../options.js';
 import type { DbParts } from '../parts.js';
@@ -13,8 +14,8 @@ export function watch(parts: DbParts, options: WatchOptions<Key, FamilyName> = {
   checkNames(options, NAMES);
   const { after, signal, ...range } = options;
   if (after !== undefined && typeof after !== 'string')
-    throw new TypeError('Cannot watch: after must be the token of a change');
+    throw typeError('Cannot watch: after must be the token of a change');
   if (signal !== undefined && !(signal instanceof AbortSignal))
-    throw new TypeError('Cannot watch: signal must be an AbortSignal');
+    throw typeError('Cannot watch: signal must be an AbortSignal');
   return new Watcher(parts, hubOf(parts), rangeOf(familyOf(options), range), after, signal);
 }

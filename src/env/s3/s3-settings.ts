@@ -2,7 +2,7 @@
  * Resolves the URL of an S3 target, its options and the standard `AWS_*` variables. These are the only sources of credentials: nokv
  * reads no profile and asks no instance metadata service. No error quotes a text that may contain a secret.
  */
-import { NokvError } from '../../base/errors.js';
+import { NokvError, typeError } from '../../base/errors.js';
 import type { S3Options } from '../../base/object-store.js';
 
 export interface S3Settings {
@@ -32,7 +32,7 @@ const PRINTABLE = /^[\x21-\x7e]+$/;
 export function s3SettingsOf(url: string, options: S3Options, variables: Variables): S3Settings {
   for (const [name, value] of Object.entries(options)) {
     if (value !== undefined && typeof value !== 'string')
-      throw new TypeError(`Cannot use options: s3.${name} must be a string`);
+      throw typeError(`Cannot use options: s3.${name} must be a string`);
   }
   const [bucket = '', ...path] = url.slice('s3://'.length).split('/');
   const folders = path.filter((folder) => folder !== '');
