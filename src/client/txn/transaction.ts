@@ -136,7 +136,6 @@ const SCAN_NAMES = new Set([
   'reuse',
 ]);
 const PUT_NAMES = new Set(['columnFamily', 'ttlMs', 'expiresAt', 'keepExpiry']);
-const NO_NAMES = new Set<string>();
 
 /**
  * A transaction on a cluster. It reads one snapshot, taken at its first read, and sees its own writes. The writes are buffered
@@ -394,7 +393,7 @@ export class ClusterTransaction implements Attempted<object> {
   /** Like `deleteRange`, but takes the bounds of a scan. Without a range, deletes all keys. @throws the errors of `deleteRange` */
   clear(range: ClusterRange = {}, options: object = {}): void {
     this.#mustWrite('clear');
-    checkOptions(options, NO_NAMES);
+    checkOptions(options, new Set<string>());
     rangeToClear(range);
     this.#writes.deleteRange({ family: familyOf(range), ...keyRangeOf(range) });
   }

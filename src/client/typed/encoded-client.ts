@@ -64,6 +64,7 @@ export class EncodedClient extends ClusterClient {
 
   // These seven methods only give the transactions their real type.
   override begin(options?: ClusterBeginOptions): ByteTransaction {
+    // eslint-disable-next-line @typescript-eslint/no-unsafe-class-instance-assignment -- see createTransaction
     return super.begin(options) as ByteTransaction;
   }
 
@@ -80,6 +81,7 @@ export class EncodedClient extends ClusterClient {
   }
 
   override lock(name: string, options?: LockOptions): Promise<Lock<ByteTransaction>> {
+    // eslint-disable-next-line @typescript-eslint/no-unsafe-class-instance-assignment -- see createTransaction
     return super.lock(name, options) as Promise<Lock<ByteTransaction>>;
   }
 
@@ -91,6 +93,7 @@ export class EncodedClient extends ClusterClient {
   }
 
   override election(name: string): Election<ByteTransaction> {
+    // eslint-disable-next-line @typescript-eslint/no-unsafe-class-instance-assignment -- see createTransaction
     return super.election(name) as Election<ByteTransaction>;
   }
 
@@ -182,7 +185,7 @@ export class EncodedClient extends ClusterClient {
     options?: WriteOptions,
   ): Promise<void> {
     return isEncodedBatch(operations, options)
-      ? this.#view.batch(operations as readonly DatabaseOperation[], options)
+      ? this.#view.batch(operations, options)
       : super.batch(operations as readonly BatchInput[], options);
   }
 
