@@ -721,6 +721,7 @@ export class Store implements StoreService {
   }
 
   #tickPeer(peer: Peer): void {
+    this.#truncator.evictFinished(peer);
     if (this.#stall.isBlocked) {
       peer.giveUpLeadership();
       return;

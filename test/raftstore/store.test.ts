@@ -3,6 +3,7 @@ import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { MemFs } from '../../src/sim/env/mem-fs.js';
 import { createSimEnv } from '../../src/sim/env/sim-env.js';
 import type { OpenedStore } from '../../src/raftstore/lifecycle/open-store.js';
+import type { Peer } from '../../src/raftstore/peer.js';
 import type { RpcResponse } from '../../src/rpc/messages/calls.js';
 import { IDS, putCall, StoreGroup, TICK_MS } from './store-group.js';
 
@@ -27,6 +28,23 @@ describe('a group of stores', () => {
       await group.startAll(false);
       for (let i = 0; i < 5; i++) expect(await group.get(`k${i}`)).toBe(`${round}.${i}`);
     }
+    await group.closeAll();
+  });
+
+  it('keeps large entries in memory only while a follower lacks them', async () => {
+    const group = new StoreGroup(5);
+    await group.startAll();
+    await group.put('a', '1');
+    const leader = group.leader()?.store.options.storeId as number;
+    const [follower, down] = IDS.filter((id) => id !== leader) as [number, number];
+    const peerOn = (id: number) => [...(group.stores.get(id)?.store.peers ?? [])][0] as Peer;
+    group.kill(down);
+    await group.put('large', 'x'.repeat(300_000));
+    await group.until(() => peerOn(follower).region.applied === peerOn(leader).region.applied);
+    await group.until(() => peerOn(follower).log.cachedBytes < 1000);
+    expect(peerOn(leader).log.cachedBytes).toBeGreaterThan(300_000);
+    await group.start(down);
+    await group.until(() => peerOn(leader).log.cachedBytes < 1000);
     await group.closeAll();
   });
 

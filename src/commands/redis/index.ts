@@ -15,7 +15,7 @@ import { rateFlag } from '../../cli/flags/rate-flag.js';
 import { announceFlag, sentinelNameFlag } from '../../cli/flags/sentinel-flags.js';
 import { logLevelFlag } from '../../cli/flags/serve-flags.js';
 import { formatCountOf, formatDuration } from '../../cli/format/units.js';
-import { inlineMore } from '../../cli/command/inlining.js';
+import { inlineMore } from '../../cli/command/v8-tuning.js';
 import type { RedisNode, RedisNodeOptions } from '../../node/redis/redis-node.js';
 
 const LISTENING = 'LISTENING';
@@ -223,7 +223,6 @@ export default class Redis extends BaseCommand<typeof Redis> {
     this.reloadOnHangup();
     const { startRedisNode } = await import('../../node/redis/redis-node.js');
     const node = await startRedisNode(nodeOptions(flags, this.config.version));
-    // Do this after the start, because a changed V8 flag invalidates the code cache of Node's built-in modules.
     inlineMore();
     try {
       await this.#printReady(flags, node, performance.now() - startMs);

@@ -70,6 +70,8 @@ const COPY_BYTES_MAX = MIB;
  */
 const CACHED_ENTRIES = 2048;
 const CACHED_ENTRIES_PER_REGION = 4;
+/** A region keeps its finished entries in memory while it takes at most this share of the cache. */
+const FINISHED_SHARE = 1 / 256;
 /** The lowest limit of `limitSegmentsTo`. The rewritten entries of one segment must not fill the next. */
 const SEGMENT_BYTES_MIN = 2 * COPY_BYTES_MAX;
 /** This many segments are tolerated without counting as waste. */
@@ -215,6 +217,15 @@ export class RaftLog {
     const record = this.#beginPart(PART_TRUNCATE, regionId);
     record.varint(index);
     record.varint(term);
+  }
+
+  /**
+   * Evicts the entries that a region has finished with, unless it caches little. An entry keeps the buffer of its frame alive, and only
+   * a buffer that dies young is freed without a full garbage collection. `finishedThrough` returns the index of the last such entry.
+   */
+  evictFinished(region: RegionLog, finishedThrough: () => number): void {
+    if (this.hasRecord || region.cachedBytes <= FINISHED_SHARE * this.#options.cacheBytes) return;
+    region.evictThrough(finishedThrough());
   }
 
   /** Restarts the log of a region after (index, term). */
@@ -480,7 +491,7 @@ export class RaftLog {
     }
     const entriesMax = CACHED_ENTRIES + CACHED_ENTRIES_PER_REGION * this.#regions.size;
     if (bytes <= this.#options.cacheBytes && entries <= entriesMax) return;
-    for (const region of this.#regions.values()) region.evictHalf(region.lastIndex());
+    for (const region of this.#regions.values()) region.evictHalf();
   }
 
   /** The data of an entry that is on disk only. @throws CorruptionError, IoError */

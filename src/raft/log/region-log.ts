@@ -227,12 +227,15 @@ export class RegionLog implements RaftStorage {
     return found;
   }
 
-  /** Evicts the older half of the cached entries. Entries that are not yet written stay in memory. */
-  evictHalf(writtenThrough: number): void {
-    const end = Math.min(
-      this.#cachedFrom + Math.ceil((this.#slots.length - this.#cachedFrom) / 2),
-      writtenThrough - this.#offset,
-    );
+  /** Evicts the older half of the cached entries. Requires that all entries are written. */
+  evictHalf(): void {
+    const half = Math.ceil((this.#slots.length - this.#cachedFrom) / 2);
+    this.evictThrough(this.#offset + this.#cachedFrom + half);
+  }
+
+  /** Evicts the cached entries up to and including `index`. Requires that they are written. */
+  evictThrough(index: number): void {
+    const end = Math.min(this.#slots.length, index - this.#offset);
     for (; this.#cachedFrom < end; this.#cachedFrom++) {
       const slot = this.#slots[this.#cachedFrom] as Slot;
       if (slot.entry === undefined) continue;

@@ -7,7 +7,7 @@
  * 3. The store syncs the engine first, because it may truncate only entries whose effects are durable there.
  * 4. The log deletes the segments that no region needs.
  *
- * This file also starts a new segment when the current one is full.
+ * This file also starts a new segment when the current one is full, and evicts finished entries from the log's cache.
  */
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import type { LogPosition } from '../../log/record-log.js';
@@ -70,6 +70,13 @@ export class LogTruncator {
   get mustRotate(): boolean {
     const log = this.#log;
     return log.isSegmentFull && !log.hasRecord && !this.isBusy && this.#rotationPauseTicks === 0;
+  }
+
+  /** Frees the memory of the entries that a peer has applied and, if it leads, that all its followers have. */
+  evictFinished({ log, node, region }: Peer): void {
+    this.#log.evictFinished(log, () =>
+      Math.min(region.applied, ...node.status().progress.all.map(({ match }) => match)),
+    );
   }
 
   /** Truncates the logs that are too long, and deletes unneeded segments. Does nothing while an earlier call runs. @throws IoError */
