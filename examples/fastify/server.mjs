@@ -34,8 +34,8 @@ app.post('/users', { schema: { body: newUser } }, async (request, reply) => {
     ]);
   } catch (error) {
     if (!hasCode(error, 'NOKV_CONFLICT')) throw error;
-    const field = error.details.collection === users.name ? 'name' : 'email';
-    return reply.code(409).send({ field, message: `${error.details.key} is taken` });
+    const field = error.collection === users.name ? 'name' : 'email';
+    return reply.code(409).send({ field, message: `${error.userKey} is taken` });
   }
   return reply.code(201).send({ name, email });
 });

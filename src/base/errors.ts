@@ -315,36 +315,63 @@ export type ConflictReason =
 /** The details of a ConflictError. This is a type alias because an interface would not be assignable to Details. */
 export type ConflictDetails = {
   readonly reason: ConflictReason;
-  /**
-   * The conflicting key, without the prefix of its collection. A key with an encoding is decoded. Other keys are text if they are
-   * printable UTF-8, and otherwise hexadecimal after `0x`. Null if the key is not known.
-   */
+  /** The stored key: as text if it is printable ASCII, otherwise in hexadecimal after `0x`. Null if the key is not known. */
   readonly key: string | null;
-  /** The name of the key's collection, if it is in one. The names of nested collections are joined with `/`. */
-  readonly collection?: string;
   /** The sequence number at which the transaction read, or its readVersion. 0 if the reason is `condition`. */
   readonly startTs: number;
   /** The sequence number or version of the conflicting write. 0 if the reason is `condition`. */
   readonly conflictTs: number;
 };
 
+/** The key of a conflict, as the bytes that are stored and as the program wrote it. */
+export interface ConflictKey {
+  readonly stored: Uint8Array;
+  readonly userKey: string;
+  readonly collection: string | undefined;
+}
+
 /** A write or transaction conflicted with another write, or its condition did not hold. Nothing was written. */
 export class ConflictError extends NokvError {
   override readonly name = 'ConflictError';
+  /**
+   * The conflicting key as the program wrote it: without the prefix of its collection, and decoded if it has an encoding. Bytes are text
+   * if they are printable UTF-8, and otherwise hexadecimal after `0x`. Undefined if the key is not known.
+   */
+  readonly userKey: string | undefined;
+  /** The name of the key's collection, if it is in one. The names of nested collections are joined with `/`. */
+  readonly collection: string | undefined;
   /** The bytes of the conflicting key, including the prefix of its collection, for the layer that can decode them. @internal */
   declare readonly storedKey: Uint8Array | undefined;
 
-  constructor(details: ConflictDetails, storedKey?: Uint8Array) {
+  constructor(details: ConflictDetails, key?: ConflictKey) {
     const isCondition = details.reason === 'condition';
-    super('NOKV_CONFLICT', CONFLICT_MESSAGES[details.reason], {
+    const suffix = key === undefined ? '' : keySuffix(key.userKey, key.collection);
+    super('NOKV_CONFLICT', CONFLICT_MESSAGES[details.reason] + suffix, {
       details,
       // A conditional write would fail again, whereas a retried transaction reads the new values.
       retryable: !isCondition,
       ...(isCondition ? { hint: 'Read the key again, and decide based on its current value' } : {}),
     });
+    this.userKey = key?.userKey;
+    this.collection = key?.collection;
     // The property is not enumerable, so that logs do not print the bytes.
-    Object.defineProperty(this, 'storedKey', { value: storedKey });
+    Object.defineProperty(this, 'storedKey', { value: key?.stored });
   }
+}
+
+/** Replaces the key that an error names, in place, because the retry loop of a transaction recognizes the error by its identity. */
+export function renameConflictKey(error: ConflictError, userKey: string): void {
+  if (userKey === error.userKey) return;
+  const reason = error.details['reason'] as ConflictReason;
+  const message = CONFLICT_MESSAGES[reason] + keySuffix(userKey, error.collection);
+  const stack = error.stack?.replace(error.message, () => message);
+  Object.assign(error, { userKey, message, stack });
+}
+
+/** The names are quoted as JSON, so that a line break in a key cannot forge a line in a log. */
+function keySuffix(userKey: string, collection: string | undefined): string {
+  const place = collection === undefined ? '' : ` in the collection ${JSON.stringify(collection)}`;
+  return ` (key ${JSON.stringify(userKey)}${place})`;
 }
 
 const CONFLICT_MESSAGES: Readonly<Record<ConflictReason, string>> = {

@@ -1,8 +1,8 @@
 /**
  * Decodes the key that a ConflictError names. The engine and the cluster client know only its bytes, so the layer that applies the
- * encodings records which formats a write or a transaction has used, and replaces `details.key` before the caller sees the error.
+ * encodings records which formats a write or a transaction has used, and replaces `userKey` before the caller sees the error.
  */
-import { ConflictError } from '../base/errors.js';
+import { ConflictError, renameConflictKey } from '../base/errors.js';
 import type { RowFormat } from './row-format.js';
 
 /** The formats with a key encoding that a write or a transaction has used. */
@@ -24,13 +24,13 @@ export class UsedFormats {
     });
   }
 
-  /** Changes the error in place, because the retry loop of a transaction recognizes it by its identity. */
+  /** Makes a ConflictError name the decoded key, if one of the formats has stored that key. */
   decodeKeyOf(error: unknown): void {
     if (!(error instanceof ConflictError) || error.storedKey === undefined) return;
     for (const format of this.#formats.values()) {
       const key = format.nameOf(error.storedKey);
       if (key === undefined) continue;
-      Object.assign(error.details, { key });
+      renameConflictKey(error, key);
       return;
     }
   }

@@ -5,9 +5,13 @@ import { printableText } from '../base/escaped-text.js';
 import { SHOWN_KEY_LENGTH_MAX } from '../base/limits.js';
 import { userKeyOf } from './key.js';
 
-/** The user key as text when it is printable ASCII, else 0x and hexadecimal; cut when it is long. */
+/** Formats an internal key for an error: as text if it is printable ASCII, otherwise in hexadecimal after `0x`. A long key is cut. */
 export function shownKey(encoded: Uint8Array): string {
-  const bytes = Buffer.from(userKeyOf(encoded).subarray(0, SHOWN_KEY_LENGTH_MAX));
+  return asciiOrHex(userKeyOf(encoded));
+}
+
+function asciiOrHex(key: Uint8Array): string {
+  const bytes = Buffer.from(key.subarray(0, SHOWN_KEY_LENGTH_MAX));
   const isText = bytes.every((byte) => byte >= 0x20 && byte < 0x7f);
   return isText ? bytes.toString('latin1') : hexOf(bytes);
 }
@@ -16,18 +20,20 @@ function hexOf(key: Uint8Array): string {
   return `0x${Buffer.from(key.subarray(0, SHOWN_KEY_LENGTH_MAX)).toString('hex')}`;
 }
 
-/** Returns the error for a conflict on a user key, or on an unknown key. The error names the key and its collection separately. */
+/** Returns the error for a conflict on a key, which includes the prefix of its collection, or on an unknown key. */
 export function conflictOn(
-  userKey: Uint8Array | string | undefined,
-  { reason, startTs, conflictTs }: Omit<ConflictDetails, 'key' | 'collection'>,
+  key: Uint8Array | string | undefined,
+  { reason, startTs, conflictTs }: Omit<ConflictDetails, 'key'>,
 ): ConflictError {
-  if (userKey === undefined) return new ConflictError({ reason, key: null, startTs, conflictTs });
-  const stored = Buffer.from(userKey);
+  if (key === undefined) return new ConflictError({ reason, key: null, startTs, conflictTs });
+  const stored = Buffer.from(key);
   const split = splitCollectionKey(stored);
   const own = split?.key ?? stored;
-  const key = printableText(own)?.slice(0, SHOWN_KEY_LENGTH_MAX) ?? hexOf(own);
-  const place = split === undefined ? {} : { collection: split.names.join('/') };
-  return new ConflictError({ reason, key, ...place, startTs, conflictTs }, stored);
+  const userKey = printableText(own)?.slice(0, SHOWN_KEY_LENGTH_MAX) ?? hexOf(own);
+  return new ConflictError(
+    { reason, key: asciiOrHex(stored), startTs, conflictTs },
+    { stored, userKey, collection: split?.names.join('/') },
+  );
 }
 
 /** Returns the error for a conditional write. `key` is the first key whose condition failed. */

@@ -10,8 +10,10 @@ type Client = TypedClient<string, number>;
 async function placeOf(write: Promise<unknown>): Promise<unknown[]> {
   const error = await write.catch((thrown: unknown) => thrown);
   expect(error).toBeInstanceOf(ConflictError);
-  const { reason, collection, key } = (error as ConflictError).details;
-  return [reason, collection, key];
+  const { details, collection, userKey, message, stack } = error as ConflictError;
+  expect(message).toContain(`(key ${JSON.stringify(userKey)}`);
+  expect(stack).toContain(message);
+  return [details['reason'], collection, userKey];
 }
 
 async function program(db: Client): Promise<void> {
@@ -34,6 +36,13 @@ async function program(db: Client): Promise<void> {
     'raw',
     '0xff00',
   ]);
+  // Programs for release 880dfc0 compare the details, which have the stored key.
+  await expect(emails.put('zoë@example.com', 2, absent)).rejects.toHaveProperty('details', {
+    reason: 'condition',
+    key: `0xffff656d61696c73ff${Buffer.from('zoë@example.com').toString('hex')}`,
+    startTs: 0,
+    conflictTs: 0,
+  });
   const signUp = db.batch([
     { type: 'put', in: visits, key: ['zoë', 1], value: 1, ...absent },
     { type: 'put', in: emails, key: 'zoë@example.com', value: 2, ...absent },

@@ -105,7 +105,8 @@ function testEncodings(test: Test): void {
     const jobs = bytes.collection('jobs');
     await jobs.put(['n', 1], 1, TUPLES);
     await expect(jobs.put(['n', 1], 2, { ifAbsent: true, ...TUPLES })).rejects.toMatchObject({
-      details: { reason: 'condition', key: "[ 'n', 1 ]" },
+      details: { reason: 'condition' },
+      userKey: "[ 'n', 1 ]",
     });
   });
 
