@@ -40,6 +40,7 @@ export async function buildLibrary(root, pjson, options) {
     entryPoints: Object.fromEntries(entries),
     chunkNames: 'chunk-[hash]',
     bundle: true,
+    inject: [join(root, 'scripts/build/text-classes.mjs')],
     splitting: true,
     format: 'esm',
     platform: 'node',

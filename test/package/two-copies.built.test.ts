@@ -1,4 +1,7 @@
-/** A process with two copies of the library, as a development server has: here the build for bundlers, and the one for Node. */
+/**
+ * A process with two copies of the library, as a development server has: here the build for bundlers, and the one for Node. The process
+ * also lacks the globals that Jest's jsdom environment lacks.
+ */
 import { expect, it } from 'vitest';
 import { ROOT, runNode } from '../cli/spawn.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
@@ -6,6 +9,8 @@ import { temporaryDirectory } from '../env/temp-directory.js';
 const PROGRAM = `
 import assert from 'node:assert/strict';
 const [root, workdir] = process.argv.slice(1);
+for (const name of ['TextDecoder', 'TextEncoder', 'setImmediate', 'structuredClone']) delete globalThis[name];
+await import(root + 'entry/client.cjs');
 const one = await import(root + 'dist/index.js');
 const two = await import(root + 'entry/index.cjs');
 assert.notEqual(one.open, two.open);
