@@ -15,6 +15,8 @@ const ISO_TIME = /^([+-]?\d{4,6}-\d\d-\d\d)(T\d\d:\d\d(:\d\d(\.\d{1,3})?)?(Z|[+-
 const NUMBER_NAMES: readonly unknown[] = ['NaN', 'Infinity', '-Infinity', '-0'];
 /** The number of characters of a number that an error shows. */
 const SHOWN_DIGITS = 40;
+/** The limit of `toPrecision`. */
+const PRECISION_MAX = 100;
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -80,19 +82,33 @@ export function parseJson(json: string): unknown {
   }
 }
 
-/** Like `parseJson`, but refuses an integer that a double would round, and a number beyond the range of doubles. @throws RangeError */
+/** Like `parseJson`, but refuses a number whose digits a double cannot hold. @throws RangeError */
 export function parseExactJson(json: string): unknown {
   const value = parseJson(json);
   for (const text of numbersIn(json)) {
-    const number = Number(text);
-    const isRounded = (): boolean =>
-      /^-?\d{16,}$/.test(text) && String(number) !== text && BigInt(number) !== BigInt(text);
-    if (Number.isFinite(number) && !isRounded()) continue;
+    if (fitsDouble(text)) continue;
     throw new RangeError(
-      `a double cannot hold the number ${text.slice(0, SHOWN_DIGITS)}; write it as a string or as {"$bigint":"DIGITS"}`,
+      `a double cannot hold the number ${text.slice(0, SHOWN_DIGITS)}; write it as a string, or an integer as {"$bigint":"DIGITS"}`,
     );
   }
   return value;
+}
+
+/** True if the nearest double prints with the digits of `text`, either in its shortest form or at the precision of `text`. */
+function fitsDouble(text: string): boolean {
+  const number = Number(text);
+  if (!Number.isFinite(number)) return false;
+  const [shortest, digits] = [String(number), digitsOf(text)];
+  if (shortest === text) return true;
+  if (number === 0) return digits === '';
+  const significant = (all: string): string | undefined => /^\d*[1-9]/.exec(all)?.[0];
+  if (significant(digits) === significant(digitsOf(shortest))) return true;
+  return digits.length <= PRECISION_MAX && digits === digitsOf(number.toPrecision(digits.length));
+}
+
+/** Returns the digits of a number without its exponent and its leading zeros. */
+function digitsOf(text: string): string {
+  return text.replaceAll(/^[-0.]+|\.|e.*/gi, '');
 }
 
 function tagged(value: unknown): unknown {
