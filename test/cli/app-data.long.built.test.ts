@@ -64,14 +64,27 @@ describe.each([
 it('an export goes back in only with its encodings', async () => {
   const { stdout, stderr } =
     await run(`nokv export --cluster ${address} ${ORDERS} --out orders.jsonl
-    nokv import orders.jsonl --workdir copy --key-encoding ordered; ls -d copy
+    nokv import orders.jsonl --workdir copy --key-encoding ordered
+    nokv import orders.jsonl --workdir copy --key-encoding json --value-encoding msgpack; ls -d copy
     sed 's/$/ /' orders.jsonl > saved && mv saved orders.jsonl
     nokv import orders.jsonl --workdir copy ${ORDERS} >&2
     nokv export --workdir copy ${ORDERS} --skip-damaged`);
   expect(stderr).toContain('it was exported with --value-encoding msgpack');
+  expect(stderr).toContain('it was exported with --key-encoding ordered');
   expect(stdout).toBe(
     `{"key":7,"value":[1]}\n{"key":["007",10],"value":{"user":"007","n":10}}\n{"key":["ada",7],"value":${PLACED}}\n`,
   );
+});
+
+it('JSON Lines are recognized in a file that is named like CSV', async () => {
+  writeFileSync(join(home, 'rows.csv'), '# a comment\n{"key":"a","value":"1"}\n');
+  writeFileSync(join(home, 'emptied.csv'), '');
+  writeFileSync(join(home, 'emptied.csv.checksum'), '{"format":1,"rows":1,"sha256":"00"}');
+  const { stdout, stderr } = await run(
+    'nokv import rows.csv --workdir named --skip-bad; nokv import emptied.csv --workdir named',
+  );
+  expect(stdout).toMatch(/^1 row, .* 1 bad line left out\n$/);
+  expect(stderr).toContain('it has 0 rows, but the export had 1');
 });
 
 it('watch decodes the changes of its collection', async () => {

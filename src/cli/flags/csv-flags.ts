@@ -9,6 +9,8 @@ const GROUP = 'CSV';
 const COLUMN_TYPES = ['text', 'number', 'boolean', 'json'] as const;
 /** Workbooks are included, so that the CSV reader explains how to save them. */
 const CSV_NAME = /\.(csv|tsv|xlsx?|ods)$/i;
+/** Matches a row of JSON Lines anywhere in a text. A quoted cell of CSV cannot match, because its quotes are doubled. */
+const ROW_LINE = /^\{ *"(key|value)(_base64)?" *:/m;
 
 type ColumnType = (typeof COLUMN_TYPES)[number];
 
@@ -100,16 +102,22 @@ export async function csvOptionsOf(flags: CsvFlags, source: Source) {
   };
 }
 
-/** `nokv export --out rows.csv` writes JSON Lines despite the name, so a file that begins with an object is not CSV. */
+/**
+ * True if the source is a regular file with the name of a CSV file. `nokv export --out rows.csv` writes JSON Lines despite the name, so
+ * a file that has such lines is not CSV. Nor is an empty file, because the checksum of an export must still find that it has lost its rows.
+ */
 async function isNamedCsv({ name, reread }: Source): Promise<boolean> {
-  if (!CSV_NAME.test(name)) return false;
+  if (!CSV_NAME.test(name) || reread === undefined) return false;
   try {
-    for await (const chunk of reread === undefined ? [] : textChunks(reread(), name))
-      return !/^\s*\{/.test(Buffer.from(chunk).toString());
+    for await (const chunk of textChunks(reread(), name)) {
+      const text = Buffer.from(chunk).toString();
+      return !/^\s*\{/.test(text) && !ROW_LINE.test(text);
+    }
+    return false;
   } catch {
     // The CSV reader reports what is wrong with the file.
+    return true;
   }
-  return true;
 }
 
 function parseColumnType(text: string): readonly [string, ColumnType] {

@@ -99,11 +99,11 @@ export async function checkExport(
   });
 }
 
-/** The line {"value":"a"} means one byte as text, and three as JSON, so an import must read a file as its export has written it. */
+/** The same line stands for other bytes under each encoding, so an import must use the encodings of the export. */
 function checkEncodings(name: string, exported: JsonEncodings, given: JsonEncodings): void {
   for (const part of ['key', 'value'] as const) {
     const encoding = exported[`${part}_encoding`];
-    if ((encoding === undefined) === (given[`${part}_encoding`] === undefined)) continue;
+    if (encoding === given[`${part}_encoding`]) continue;
     const how =
       typeof encoding === 'string'
         ? `with --${part}-encoding ${encoding}`

@@ -101,7 +101,8 @@ export function parseRow(
   if (problem !== undefined) return { problem };
   const key = bytesOf('key', given['key'], given['key_base64'], given['key_utf8']);
   if (typeof key === 'object' && 'problem' in key) return key;
-  const keyProblem = problemOfKey(key);
+  // The JSON of a key may be longer than its stored bytes, which the encoding checks.
+  const keyProblem = parts.isKeyJson === true ? undefined : problemOfKey(key);
   if (keyProblem !== undefined) return { problem: keyProblem };
   const value = bytesOf('value', given['value'], given['value_base64'], given['value_utf8']);
   if (typeof value === 'object' && 'problem' in value) return value;

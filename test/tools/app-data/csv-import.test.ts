@@ -114,6 +114,14 @@ it('finds the delimiter by the key column, and never takes a row for the header'
   expect((await imported('\uFEFF\r\n', {})).rows).toEqual([]);
 });
 
+it('never cuts a cell at a decimal comma', async () => {
+  const columns = ['key', 'value'];
+  await expect(imported('a;1,5\n', { columns })).rejects.toThrow('both "," and ";"');
+  expect((await imported('a;1,5\n', { columns, delimiter: ';' })).rows).toEqual(['a 1,5']);
+  expect((await imported('a\n', { columns: ['key'] })).rows).toEqual(['a {"key":"a"}']);
+  await expect(imported('key,value,\na,1,5\n', {})).rejects.toThrow('text in column 3');
+});
+
 it('warns of a guessed charset, takes a named one, and refuses a mixture', async () => {
   const cyrillic = Buffer.from('key,value\na,\xe4\xe0\n', 'latin1');
   expect((await imported(cyrillic, {})).notes).toEqual([
@@ -241,6 +249,14 @@ it('counts the name of the collection towards the size of a batch', async () => 
   await imported(file, undefined, { store, flags: { collection: ['c'.repeat(1000)] } });
   expect(store.rows.size).toBe(100);
   expect(store.largestBatch).toBeLessThanOrEqual(store.batchBytesMax);
+});
+
+it('applies the limit of a key to its stored bytes, not to its JSON', async () => {
+  const flags = { 'key-encoding': 'ordered' } as const;
+  const importKey = (key: string) =>
+    imported(JSON.stringify({ key, value: '' }), undefined, { flags, chunkBytes: 1e6 });
+  expect((await importKey('\x1f'.repeat(15_000))).rows).toHaveLength(1);
+  await expect(importKey('x'.repeat(65_535))).rejects.toThrow('more than 65535 bytes');
 });
 
 it('takes objects as values, with all their digits, and any JSON under an encoding', async () => {

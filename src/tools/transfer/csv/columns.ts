@@ -14,7 +14,7 @@ const COLUMNS_MAX = 16_384;
 const SHOWN_NAMES = 12;
 const SHOWN_LENGTH = 40;
 const NUMBER = /^-?(0|[1-9]\d*)(\.\d+)?(e[+-]?\d+)?$/i;
-/** This is a fraction in English, and a thousand times as much in the countries whose spreadsheets separate cells with semicolons. */
+/** Matches a number such as 1.234. Its point separates thousands in the countries whose spreadsheets put semicolons between cells. */
 const MAYBE_THOUSANDS = /^-?[1-9]\d{0,2}\.\d{3}$/;
 
 export type ColumnType = 'text' | 'number' | 'boolean' | 'json';
@@ -107,6 +107,11 @@ export class Columns {
     }
     if (names.length > 1 && cells.every((cell, i) => cell.trim() === names[i]))
       throw new BadRecord('it repeats the header');
+    // Text after the last named column is usually the rest of a cell that lacks its quotes. An object would lose any unnamed cell.
+    for (let i = this.#value === undefined ? 0 : this.#cellsMin; i < cells.length; i++) {
+      if (names[i] === '' && cells[i]?.trim() !== '')
+        throw new BadRecord(`it has text in column ${i + 1}, which has no name in the header`);
+    }
     const value =
       this.#value === undefined
         ? this.#objectOf(cells)
@@ -128,15 +133,13 @@ export class Columns {
     for (const [i, cell] of cells.entries()) {
       const member = this.#members[i];
       if (member !== undefined) members.push(member + this.#jsonOf(cell, i));
-      else if (cell.trim() !== '')
-        throw new BadRecord(`it has text in column ${i + 1}, which has no name in the header`);
     }
     return `{${members.join(',')}}`;
   }
 
   #expiryOf(cells: readonly string[]): string {
     const text = this.#expiry === undefined ? '' : (cells[this.#expiry] ?? '').trim();
-    // The parser of the line reports a time that is a string.
+    // Any other text becomes a string, which `parseRow` reports as an invalid time.
     return text === '' ? '' : `,"expires_at":${/^\d+$/.test(text) ? Number(text) : '""'}`;
   }
 

@@ -52,8 +52,7 @@ export function findLayout(head: Buffer, options: CsvOptions, name: string): Csv
       return { delimiter, isSpaced, start, line, hasTitle: count > 1, cells };
     });
     const { columns } = options;
-    if (columns !== undefined)
-      return readings.find(({ cells }) => cells.length === columns.length) ?? widest(readings);
+    if (columns !== undefined) return firstRow(readings, columns.length, name);
     const header = widest(readings.filter((reading) => isHeader(reading, seen, options)));
     if (header !== undefined) return header;
     seen.push(...readings);
@@ -69,6 +68,26 @@ export function findLayout(head: Buffer, options: CsvOptions, name: string): Csv
       hint: 'Name the column of the keys with --key-column. If the file has no header, name all its columns with --columns',
       details: { source: name },
     },
+  );
+}
+
+/**
+ * Chooses the reading of the first row of a file without a header. A row such as a;1,5 has two cells under either delimiter, and a wrong
+ * guess would store wrong rows without any error. @throws NokvError NOKV_INVALID for such a row
+ */
+function firstRow(
+  readings: readonly Reading[],
+  columns: number,
+  name: string,
+): Reading | undefined {
+  const [first, second] = readings.filter(({ cells }) => cells.length === columns);
+  if (first === undefined || second === undefined || columns === 1)
+    return first ?? widest(readings);
+  const [one, other] = [JSON.stringify(first.delimiter), JSON.stringify(second.delimiter)];
+  throw new NokvError(
+    'NOKV_INVALID',
+    `Cannot import ${name}: both ${one} and ${other} divide line ${first.line} into ${columns} cells`,
+    { hint: 'Name the delimiter with --delimiter', details: { source: name, line: first.line } },
   );
 }
 
