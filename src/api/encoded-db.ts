@@ -30,6 +30,7 @@ import { watch } from '../engine/watch/watch.js';
 import type { Transaction } from '../engine/txn/transaction.js';
 import { LockElection } from '../locks/election.js';
 import type { LockHost } from '../locks/host.js';
+import { closeLocks } from '../locks/local-events.js';
 import { acquireLock, tryAcquireLock } from '../locks/lock.js';
 import type { Election, Lock, LockOptions } from '../locks/types.js';
 import type { ClearOptions } from './clear.js';
@@ -156,6 +157,11 @@ export class EncodedDb extends EngineDb {
 
   election(name: string): Election<Transaction> {
     return new LockElection(this.#locks, name);
+  }
+
+  override close(): Promise<void> {
+    closeLocks(this);
+    return super.close();
   }
 
   get #locks(): LockHost<Transaction> {

@@ -1,7 +1,6 @@
 /** Connects locks and elections (src/locks) to an embedded database. */
 import type { Db as EngineDb } from '../engine/db.js';
 import type { Transaction } from '../engine/txn/transaction.js';
-import { watch } from '../engine/watch/watch.js';
 import type { LockHost } from '../locks/host.js';
 
 /** `prefix` is that of a collection. `viewOf` gives a transaction the encodings of that collection. */
@@ -14,7 +13,6 @@ export function lockHostOf<Txn>(
     env: db.parts.core.env,
     store: db,
     prefix,
-    watch: (options) => watch(db.parts, options),
     transaction: (fn, options) => db.transaction((rows) => fn(rows, viewOf(rows)), options),
   };
 }

@@ -38,6 +38,7 @@ import {
 import { shownKey, unmetCondition } from '../engine/shown-key.js';
 import { LockElection } from '../locks/election.js';
 import type { LockHost } from '../locks/host.js';
+import { closeLocks } from '../locks/local-events.js';
 import { acquireLock, tryAcquireLock } from '../locks/lock.js';
 import type { Election, Lock, LockOptions } from '../locks/types.js';
 import type { Result } from '../rpc/messages/calls.js';
@@ -607,7 +608,7 @@ export class ClusterClient {
     }
   }
 
-  /** Acquires a lock, and waits for it in the order of arrival. See docs/guides/locks.md. */
+  /** Acquires a lock, and waits in line for it. See docs/guides/locks.md. */
   lock(name: string, options?: LockOptions): Promise<Lock<ClusterTransaction>> {
     return acquireLock(this.#locks, name, options);
   }
@@ -638,7 +639,10 @@ export class ClusterClient {
       env: this.#env,
       store: this,
       prefix,
-      watch: (options) => this.watch(options),
+      cluster: {
+        watch: (options) => this.watch(options),
+        isRefused: () => this.#nodes.lastingRefusal !== undefined,
+      },
       transaction: (fn, options) => this.transaction((rows) => fn(rows, viewOf(rows)), options),
     };
   }
@@ -661,6 +665,7 @@ export class ClusterClient {
 
   /** Rejects new calls, ends all watches, waits for the pending calls, and closes the connections. It may be called repeatedly. */
   async close(): Promise<void> {
+    closeLocks(this);
     const closing = this.#calls.close();
     this.#watchCalls?.close();
     await closing;

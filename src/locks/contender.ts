@@ -1,21 +1,18 @@
 /**
- * One attempt to acquire a lock. A contender takes a free lock if the queue is empty. Otherwise it draws the next ticket and waits, as in
- * Lamport's bakery algorithm. Each waiter watches only its predecessor, and the first one watches the holder, so a release wakes only
- * one waiter.
+ * The steps of one acquisition on the rows of a lock. A contender takes a free lock if the queue is empty. Otherwise it draws the next
+ * ticket and waits, as in Lamport's bakery algorithm. lock-line.ts decides when each step runs.
  */
-import { unlessAborted } from '../base/aborted.js';
 import { firstTicketOf, type Holder, type LockRows, type QueuePlace } from './lock-rows.js';
-import { isTransient, POLL_MS_MAX, Wakeup } from './wakeup.js';
 
 /** A dead waiter delays the queue for at most this long, whatever lease it has asked for. */
 const QUEUE_TTL_MS_MAX = 10_000;
-/** A failed or aborted attempt waits this long for the removal of its rows. The removal then continues in the background. */
-const WITHDRAW_MS_MAX = 1000;
+/** The limit on the clock's share of a token. It leaves room for increments, however wrong the clock is. */
+const CLOCK_TOKEN_MAX = 2 ** 52;
 
-export interface LockRequest {
+/** What an acquisition writes: the value of a leader, and the length of the lease. */
+export interface LockTerms {
   readonly value: string;
   readonly ttlMs: number;
-  readonly signal: AbortSignal | undefined;
 }
 
 export interface Grant {
@@ -24,7 +21,7 @@ export interface Grant {
   readonly sentMs: number;
 }
 
-interface Refusal {
+export interface Refusal {
   readonly holder: Holder;
   /** The waiter that goes before the contender, or undefined if the contender is next. */
   readonly ahead: QueuePlace | undefined;
@@ -32,66 +29,34 @@ interface Refusal {
 
 export class Contender {
   readonly #rows: LockRows;
-  readonly #request: LockRequest;
   readonly #owner: string;
   #place: QueuePlace | undefined;
   /** The monotonic time at which the queue row must be written again. */
   #enqueueMs = Number.NEGATIVE_INFINITY;
-  /** The holder row that this contender has last tried to write. The write may have succeeded although it reported an error. */
-  #claim: Holder | undefined;
+  /** True if a write of the holder row has succeeded, or may have succeeded although it reported an error. */
+  #mayHold = false;
 
-  constructor(rows: LockRows, request: LockRequest) {
+  constructor(rows: LockRows) {
     this.#rows = rows;
-    this.#request = request;
     const word = (): string => rows.host.env.random.u32().toString(16).padStart(8, '0');
     this.#owner = word() + word() + word();
   }
 
-  /** Waits for the lock. @throws (rejects) the reason of the signal; errors that are not transient */
-  acquire(): Promise<Grant> {
-    return this.#orWithdraw(() => this.#wait());
+  /**
+   * Takes the lock if it is free and this contender is next. A failover can use up most of a new lease before its write is acknowledged,
+   * and the contender then takes a fresh lease. @throws (rejects) the errors of the store
+   */
+  async attempt(terms: LockTerms): Promise<Grant | Refusal> {
+    const result = await this.#takeIfNext(terms);
+    const isStale = 'sentMs' in result && this.#nowMs() - result.sentMs > terms.ttlMs / 2;
+    return isStale ? this.#takeIfNext(terms) : result;
   }
 
-  /** Resolves to undefined if the lock is taken or has waiters. @throws (rejects) the reason of the signal; errors of the store */
-  async tryAcquire(): Promise<Grant | undefined> {
-    const result = await this.#orWithdraw(() => this.#attempt());
-    return 'sentMs' in result ? result : undefined;
-  }
-
-  async #wait(): Promise<Grant> {
-    const { signal, ttlMs } = this.#request;
-    const wakeup = new Wakeup(this.#rows, signal);
-    try {
-      for (;;) {
-        signal?.throwIfAborted();
-        try {
-          const result = await this.#attempt();
-          if ('sentMs' in result) return result;
-          await this.#keepPlace(result);
-          if (wakeup.watch(result.ahead?.key ?? this.#rows.holderKey)) continue;
-        } catch (error) {
-          if (!isTransient(error)) throw error;
-        }
-        await wakeup.wait(Math.min(ttlMs / 3, POLL_MS_MAX));
-      }
-    } finally {
-      wakeup.close();
-    }
-  }
-
-  /** A failover can use up most of a new lease before its write is acknowledged. The contender then takes a fresh lease. */
-  async #attempt(): Promise<Grant | Refusal> {
-    const result = await this.#takeIfNext();
-    const isStale = 'sentMs' in result && this.#nowMs() - result.sentMs > this.#request.ttlMs / 2;
-    return isStale ? this.#takeIfNext() : result;
-  }
-
-  async #takeIfNext(): Promise<Grant | Refusal> {
-    const { value, ttlMs } = this.#request;
+  async #takeIfNext({ value, ttlMs }: LockTerms): Promise<Grant | Refusal> {
     const state = await this.#rows.read();
     const { holder } = state;
     const isFree = state.lease === undefined;
-    // The contender finds its own lease after a write whose outcome was unknown, or whose response was slow.
+    // The contender finds its own lease after a write whose outcome was unknown, or whose grant was not used.
     if (isFree || holder.owner !== this.#owner) {
       // Other waiters cannot see a place below the first ticket, so the contender queues again. Its old row expires.
       if (this.#place !== undefined && this.#place.ticket < firstTicketOf(holder))
@@ -100,17 +65,27 @@ export class Contender {
       if (!isFree || ahead !== undefined) return { holder, ahead };
     }
     const ticket = Math.max(holder.ticket, this.#place?.ticket ?? 0);
-    const claim = { token: holder.token + 1, ticket, owner: this.#owner, value };
-    const sentMs = this.#nowMs();
-    this.#claim = claim;
-    if (!(await this.#rows.take(state, claim, ttlMs, this.#place)))
-      return { holder, ahead: undefined };
-    this.#place = undefined;
-    return { holder: claim, sentMs };
+    const claim = { token: this.#tokenAfter(holder), ticket, owner: this.#owner, value };
+    const [sentMs, mayHaveHeld] = [this.#nowMs(), this.#mayHold];
+    this.#mayHold = true;
+    if (await this.#rows.take(state, claim, ttlMs, this.#place)) {
+      this.#place = undefined;
+      return { holder: claim, sentMs };
+    }
+    this.#mayHold = mayHaveHeld;
+    return { holder, ahead: undefined };
+  }
+
+  /**
+   * The stored token alone guarantees that tokens increase. The wall time in microseconds keeps them increasing when the holder row is
+   * set back or lost, as after a restore, or an export and import.
+   */
+  #tokenAfter({ token }: Holder): number {
+    return Math.max(token + 1, Math.min(this.#rows.host.env.clock.nowMs() * 1000, CLOCK_TOKEN_MAX));
   }
 
   /** Joins the queue, or renews the queue row if that is due. A waiter whose row has expired gets its old place back. */
-  async #keepPlace({ holder, ahead }: Refusal): Promise<void> {
+  async keepPlace({ holder, ahead }: Refusal, terms: LockTerms): Promise<void> {
     if (this.#place === undefined) {
       const ticket = Math.max(holder.ticket, ahead?.ticket ?? 0) + 1;
       this.#place = this.#rows.placeOf(ticket, this.#owner);
@@ -118,37 +93,28 @@ export class Contender {
     }
     const sentMs = this.#nowMs();
     if (sentMs < this.#enqueueMs) return;
-    const ttlMs = Math.min(this.#request.ttlMs, QUEUE_TTL_MS_MAX);
+    const ttlMs = Math.min(terms.ttlMs, QUEUE_TTL_MS_MAX);
     await this.#rows.enqueue(this.#place, ttlMs);
     this.#enqueueMs = sentMs + ttlMs / 4;
   }
 
-  /** Runs `work`. After an error or an abort, it removes the contender's rows, so that others need not wait for their expiry. */
-  async #orWithdraw<T>(work: () => Promise<T>): Promise<T> {
-    const { signal } = this.#request;
-    signal?.throwIfAborted();
-    const running = work();
-    try {
-      return await (signal === undefined ? running : unlessAborted(running, signal));
-    } catch (error) {
-      await new Promise<void>((resolve) => {
-        const timer = this.#rows.host.env.clock.setTimer(WITHDRAW_MS_MAX, resolve);
-        void this.#withdrawAfter(running).then(() => {
-          timer.cancel();
-          resolve();
-        });
-      });
-      throw error;
-    }
+  /** Removes the queue row. Never rejects, because a row that cannot be removed expires. */
+  async leaveQueue(): Promise<void> {
+    const place = this.#place;
+    this.#place = undefined;
+    if (place !== undefined) await this.#rows.dequeue(place).catch(() => undefined);
   }
 
-  /** Never rejects, because a row that cannot be removed expires. */
-  async #withdrawAfter(running: Promise<unknown>): Promise<void> {
-    await Promise.allSettled([running]);
-    await Promise.allSettled([
-      this.#place && this.#rows.dequeue(this.#place),
-      this.#claim && this.#rows.release(this.#claim),
-    ]);
+  /** Removes the queue row and the lease of this contender, so that other waiters need not wait for their expiry. Never rejects. */
+  async withdraw(): Promise<void> {
+    await Promise.allSettled([this.leaveQueue(), this.#releaseIfHeld()]);
+  }
+
+  /** Only the holder row tells which of this contender's writes have succeeded. */
+  async #releaseIfHeld(): Promise<void> {
+    if (!this.#mayHold) return;
+    const { holder } = await this.#rows.read();
+    if (holder.owner === this.#owner) await this.#rows.release(holder);
   }
 
   #nowMs(): number {

@@ -3,13 +3,13 @@ import { unlessAborted } from '../base/aborted.js';
 import { rangeError, typeError } from '../base/errors.js';
 import { KIB } from '../base/limits.js';
 import { checkNames } from '../engine/requests.js';
-import { Contender } from './contender.js';
 import { HeldLock } from './held-lock.js';
 import type { LockHost } from './host.js';
+import { waitForGrant } from './lock-line.js';
 import { LockRows } from './lock-rows.js';
 import { requestOf, signalOf } from './lock.js';
 import type { Election, Leader, Leadership, LockOptions } from './types.js';
-import { isTransient, POLL_MS_MAX, Wakeup } from './wakeup.js';
+import { POLL_MS_MAX, Wakeup } from './wakeup.js';
 
 const VALUE_BYTES_MAX = 64 * KIB;
 const OBSERVE_NAMES = new Set(['signal']);
@@ -34,7 +34,7 @@ export class LockElection<Txn> implements Election<Txn> {
 
   async campaign(value: string, options?: LockOptions): Promise<Leadership<Txn>> {
     const request = requestOf(checkValue(value), options);
-    const grant = await new Contender(this.#rows, request).acquire();
+    const grant = await waitForGrant(this.#rows, request);
     return new HeldLeadership(this.#rows, grant, request.ttlMs);
   }
 
@@ -51,21 +51,32 @@ export class LockElection<Txn> implements Election<Txn> {
   }
 
   async *#observe(signal: AbortSignal | undefined): AsyncGenerator<Leader | undefined, void, void> {
-    const wakeup = new Wakeup(this.#rows, signal);
-    /** The last state that was yielded. Token 0 stands for no leader. */
-    let last: Leader | undefined;
+    let state = await this.#nextState(undefined, signal);
+    while (state !== undefined) {
+      yield state.token === 0 ? undefined : { ...state };
+      state = await this.#nextState(state, signal);
+    }
+  }
+
+  /**
+   * Waits for a state other than `last`, and resolves to undefined if the database closes first. Token 0 stands for no leader. The watch
+   * lasts only for this wait, so an observer that the program has abandoned does not keep the process alive.
+   */
+  async #nextState(
+    last: Leader | undefined,
+    signal: AbortSignal | undefined,
+  ): Promise<Leader | undefined> {
+    const abortable = <T>(work: Promise<T>): Promise<T> =>
+      signal === undefined ? work : unlessAborted(work, signal);
+    const wakeup = new Wakeup(this.#rows);
     try {
-      while (!this.#rows.host.store.isClosed) {
-        signal?.throwIfAborted();
-        wakeup.watch(this.#rows.holderKey);
-        const reading = this.#poll();
-        const state = await (signal === undefined ? reading : unlessAborted(reading, signal));
-        if (state !== undefined && (state.token !== last?.token || state.value !== last.value)) {
-          last = state;
-          yield state.token === 0 ? undefined : { ...state };
-        }
-        await wakeup.wait(POLL_MS_MAX);
+      while (!this.#rows.events.isClosing) {
+        const state = await abortable(this.#poll());
+        if (state !== undefined && (state.token !== last?.token || state.value !== last.value))
+          return state;
+        if (!wakeup.watch(this.#rows.holderKey)) await abortable(wakeup.wait(POLL_MS_MAX));
       }
+      return undefined;
     } finally {
       wakeup.close();
     }
@@ -76,7 +87,7 @@ export class LockElection<Txn> implements Election<Txn> {
     try {
       return (await this.leader()) ?? { value: '', token: 0 };
     } catch (error) {
-      if (isTransient(error) || this.#rows.host.store.isClosed) return undefined;
+      if (this.#rows.isTransient(error) || this.#rows.events.isClosing) return undefined;
       throw error;
     }
   }

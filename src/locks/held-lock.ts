@@ -6,10 +6,12 @@
  * the commit.
  */
 import type { Timer } from '../base/env.js';
-import { NokvError } from '../base/errors.js';
+import { ConflictError, NokvError } from '../base/errors.js';
 import { checkNames } from '../engine/requests.js';
 import { checkBody } from '../engine/txn/attempts.js';
 import type { Grant } from './contender.js';
+import type { LockReads } from './host.js';
+import { CLOSING } from './local-events.js';
 import type { Holder, LockRows } from './lock-rows.js';
 import type { GuardedTransactionOptions, Lock } from './types.js';
 
@@ -35,6 +37,7 @@ export class HeldLock<Txn> implements Lock<Txn> {
   readonly #holder: Holder;
   readonly #ttlMs: number;
   readonly #controller = new AbortController();
+  readonly #removeListener: () => void;
   /** The monotonic time up to which the holder relies on its lease. */
   #trustedUntilMs = 0;
   #expiry: Timer | undefined;
@@ -42,6 +45,7 @@ export class HeldLock<Txn> implements Lock<Txn> {
   /** The error of the last renewal, or undefined if that succeeded. */
   #failure: unknown;
 
+  /** @throws NokvError NOKV_LOCK_LOST if the lease has ended before its write was acknowledged */
   constructor(rows: LockRows<Txn>, { holder, sentMs }: Grant, ttlMs: number) {
     this.name = rows.name;
     this.token = holder.token;
@@ -49,11 +53,13 @@ export class HeldLock<Txn> implements Lock<Txn> {
     this.#rows = rows;
     this.#holder = holder;
     this.#ttlMs = ttlMs;
+    this.#removeListener = rows.events.on(CLOSING, () => this.#end('closed'));
     this.#extend(sentMs);
+    this.#mustBeHeld();
   }
 
   get isHeld(): boolean {
-    if (this.#rows.host.store.isClosed) this.#end('closed');
+    if (this.#rows.events.isClosing) this.#end('closed');
     else if (this.#nowMs() >= this.#trustedUntilMs) this.#end('expired');
     return !this.signal.aborted;
   }
@@ -65,21 +71,38 @@ export class HeldLock<Txn> implements Lock<Txn> {
     checkBody(fn);
     checkNames(options, TRANSACTION_NAMES);
     this.#mustBeHeld();
-    return this.#rows.host.transaction(
-      async (reads, transaction) => {
-        const { token, owner } = await this.#rows.holderIn(reads);
-        if (token !== this.token || owner !== this.#holder.owner) this.#end('expired');
-        this.#mustBeHeld();
-        return fn(transaction);
-      },
-      { ...options, isolation: 'serializable' },
-    );
+    const { host } = this.#rows;
+    try {
+      return await host.transaction(
+        async (reads, transaction) => {
+          await this.#mustBeHolderIn(reads);
+          return fn(transaction);
+        },
+        { ...options, isolation: 'serializable' },
+      );
+    } catch (error) {
+      // No retry is left that could find out whether the conflict was with a new holder.
+      if (error instanceof ConflictError) await this.#mustBeHolderIn(host.store);
+      throw error;
+    }
+  }
+
+  async #mustBeHolderIn(reads: LockReads): Promise<void> {
+    const { token, owner } = await this.#rows.holderIn(reads);
+    if (token !== this.token || owner !== this.#holder.owner) this.#end('expired');
+    this.#mustBeHeld();
   }
 
   async unlock(): Promise<void> {
-    // The holder's work must be told to stop before the next holder can start.
+    const wasHeld = this.isHeld;
+    // The signal aborts first, because the holder's work must be told to stop before the next holder can start.
     this.#end('released');
-    await this.#rows.release(this.#holder);
+    try {
+      await this.#rows.release(this.#holder);
+    } catch (error) {
+      // The lease may outlast a lock that has ended, so the release is worth trying. Its error would only hide the reason for the end.
+      if (wasHeld) throw error;
+    }
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -121,6 +144,7 @@ export class HeldLock<Txn> implements Lock<Txn> {
     if (this.signal.aborted) return;
     this.#expiry?.cancel();
     this.#renewal?.cancel();
+    this.#removeListener();
     const { name, token } = this;
     const message = `Cannot use lock ${JSON.stringify(name)}: ${ENDINGS[reason]}`;
     const init = { details: { name, token, reason }, cause: this.#failure };

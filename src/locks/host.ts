@@ -24,7 +24,6 @@ export interface LockReads {
 }
 
 export interface LockStore extends LockReads {
-  readonly isClosed: boolean;
   scan(
     options: KeyBounds & { readonly reverse: boolean; readonly limit: number },
   ): AsyncIterable<{ readonly key: Uint8Array }>;
@@ -33,10 +32,16 @@ export interface LockStore extends LockReads {
 
 export interface LockHost<Txn = unknown> {
   readonly env: Pick<Env, 'clock' | 'random'>;
+  /** The database or client. Its `close` must call `closeLocks` (local-events.ts). */
   readonly store: LockStore;
   /** The key prefix of the collection that contains the locks. It is empty for the database itself. */
   readonly prefix: Uint8Array;
-  watch(options: KeyBounds): Watch;
+  /** It is absent for an embedded database, whose only writer is this process. */
+  readonly cluster?: {
+    watch(options: KeyBounds): Watch;
+    /** True if the nodes refuse this client's login, or belong to another cluster. Calls then time out, but waiting does not help. */
+    isRefused(): boolean;
+  };
   /** Runs a transaction. `fn` gets it twice: for reads of bytes, and with the encodings that the application uses. */
   transaction<T>(
     fn: (reads: LockReads, transaction: Txn) => Promise<T>,

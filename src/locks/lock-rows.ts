@@ -3,17 +3,24 @@
  *
  *   NAME ff "h"               holder row  {"token":7,"ticket":3,"owner":"..","value":".."}; it never expires
  *   NAME ff "l"               lease row   "TOKEN OWNER"; it expires unless the holder renews it
- *   NAME ff "q" TICKET OWNER  queue row   one for each waiter; it expires unless the waiter renews it
+ *   NAME ff "q" TICKET OWNER  queue row   one for each waiting client; it expires unless that client renews it
  *
- * Invariant: the token changes only by a compare-and-swap of the holder row that increments it, and that writes the lease row in the same
+ * Invariant: the token changes only by a compare-and-swap of the holder row that increases it, and that writes the lease row in the same
  * batch. So a token has one owner, and a lease row proves that its owner still has the newest token. This needs no clock. Expiry only
  * decides when the next compare-and-swap is tried, and the queue only decides which waiter tries it.
  */
 import type { Watch } from '../base/change.js';
-import { ConflictError, NokvError, rangeError, typeError } from '../base/errors.js';
+import {
+  ConflictError,
+  NokvError,
+  type NokvErrorCode,
+  rangeError,
+  typeError,
+} from '../base/errors.js';
 import { isUtf8Text } from '../base/utf8.js';
 import type { WriteOptions } from '../engine/requests.js';
 import type { LockHost, LockReads, LockWrite } from './host.js';
+import { eventsOf, type LocalEvents } from './local-events.js';
 
 const NAME_BYTES_MAX = 1024;
 /** UTF-8 never contains this byte, so the rows of two names cannot mix. */
@@ -25,6 +32,12 @@ const TICKET_DIGITS = 14;
  */
 const LATE_TICKETS_MAX = 64;
 const FAMILY = { columnFamily: 'lock' } as const;
+const TRANSIENT: readonly NokvErrorCode[] = [
+  'NOKV_TIMEOUT',
+  'NOKV_BUSY',
+  'NOKV_CHANGED',
+  'NOKV_CONFLICT',
+];
 
 export interface Holder {
   /** The newest fencing token, or 0 if the lock was never acquired. */
@@ -58,8 +71,11 @@ const leaseOf = ({ token, owner = '' }: Holder): string => `${token} ${owner}`;
 export class LockRows<Txn = unknown> {
   readonly host: LockHost<Txn>;
   readonly name: string;
+  /** Identifies the lock among those of all collections. It is the topic on which `events` reports this process's changes of the lock. */
+  readonly id: string;
+  readonly events: LocalEvents;
   readonly holderKey: Uint8Array;
-  readonly #prefix: Uint8Array;
+  readonly #prefix: Buffer;
   readonly #leaseKey: Uint8Array;
 
   /** @throws TypeError, RangeError for an invalid name */
@@ -71,6 +87,8 @@ export class LockRows<Txn = unknown> {
     this.host = host;
     this.name = name;
     this.#prefix = Buffer.concat([host.prefix, Buffer.from(name), NAME_END]);
+    this.id = this.#prefix.toString('latin1');
+    this.events = eventsOf(host.store);
     this.holderKey = this.#keyOf('h');
     this.#leaseKey = this.#keyOf('l');
   }
@@ -82,8 +100,8 @@ export class LockRows<Txn = unknown> {
   }
 
   /** Reads only the holder row, so that a transaction does not conflict with renewals. */
-  async holderIn(transaction: LockReads): Promise<Holder> {
-    const [stored] = await transaction.getMany([this.holderKey], FAMILY);
+  async holderIn(reads: LockReads): Promise<Holder> {
+    const [stored] = await reads.getMany([this.holderKey], FAMILY);
     return this.#decode(stored);
   }
 
@@ -115,8 +133,8 @@ export class LockRows<Txn = unknown> {
     return this.host.store.batch([{ type: 'put', key, value: '', ttlMs, ...FAMILY }]);
   }
 
-  dequeue({ key }: QueuePlace): Promise<void> {
-    return this.host.store.batch([{ type: 'del', key, ...FAMILY }]);
+  async dequeue({ key }: QueuePlace): Promise<void> {
+    await this.host.store.batch([{ type: 'del', key, ...FAMILY }]);
   }
 
   /** Makes `next` the holder and removes its queue row. Returns false if the lock is no longer in the state `seen`. */
@@ -131,8 +149,8 @@ export class LockRows<Txn = unknown> {
       { ifValue: seen.lease, ...this.#putLease(next, ttlMs) },
     ];
     if (place !== undefined) writes.push({ type: 'del', key: place.key, ...FAMILY });
-    // A token that a power loss took back would be issued again.
-    return this.#writeIf(writes, { durability: 'disk' });
+    // The write is synced, because a token that a power loss has undone could be issued again.
+    return this.#changeHolder(writes, { durability: 'disk' });
   }
 
   /** Extends the lease. Returns false if the holder has lost it. */
@@ -143,19 +161,33 @@ export class LockRows<Txn = unknown> {
   /** Like `renew`, and also stores the holder's new value. */
   proclaim(holder: Holder, ttlMs: number): Promise<boolean> {
     const renewal = { ifValue: leaseOf(holder), ...this.#putLease(holder, ttlMs) };
-    return this.#writeIf([renewal, this.#putHolder(holder)]);
+    return this.#changeHolder([renewal, this.#putHolder(holder)]);
   }
 
   /** Frees the lock, unless the holder has lost its lease. The write of the holder row wakes the first waiter. */
   async release(holder: Holder): Promise<void> {
-    await this.#writeIf([
+    await this.#changeHolder([
       { type: 'del', key: this.#leaseKey, ifValue: leaseOf(holder), ...FAMILY },
       this.#putHolder({ token: holder.token, ticket: holder.ticket }),
     ]);
   }
 
-  watch(key: Uint8Array): Watch {
-    return this.host.watch({ gte: key, lte: key, ...FAMILY });
+  /** Watches one row. Returns undefined for an embedded database. */
+  watch(key: Uint8Array): Watch | undefined {
+    return this.host.cluster?.watch({ gte: key, lte: key, ...FAMILY });
+  }
+
+  /** True for an error of an unavailable or overloaded cluster, after which a waiter or an observer polls again. */
+  isTransient(error: unknown): boolean {
+    if (this.host.cluster?.isRefused() === true) return false;
+    return error instanceof NokvError && TRANSIENT.includes(error.code);
+  }
+
+  /** Like `#writeIf`, and then wakes the waiters and observers of this process. */
+  async #changeHolder(writes: readonly LockWrite[], options?: WriteOptions): Promise<boolean> {
+    const isWritten = await this.#writeIf(writes, options);
+    if (isWritten) this.events.emit(this.id);
+    return isWritten;
   }
 
   async #writeIf(writes: readonly LockWrite[], options?: WriteOptions): Promise<boolean> {

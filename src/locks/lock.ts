@@ -1,9 +1,9 @@
 /** Implements `lock` and `tryLock` of the embedded database and of the cluster client, and validates their options. */
 import { rangeError, typeError } from '../base/errors.js';
 import { checkNames } from '../engine/requests.js';
-import { Contender, type LockRequest } from './contender.js';
 import { HeldLock } from './held-lock.js';
 import type { LockHost } from './host.js';
+import { type LockRequest, tryForGrant, waitForGrant } from './lock-line.js';
 import { LockRows } from './lock-rows.js';
 import type { Lock, LockOptions } from './types.js';
 
@@ -18,7 +18,7 @@ export async function acquireLock<Txn>(
   options?: LockOptions,
 ): Promise<Lock<Txn>> {
   const [rows, request] = [new LockRows(host, name), requestOf('', options)];
-  return new HeldLock(rows, await new Contender(rows, request).acquire(), request.ttlMs);
+  return new HeldLock(rows, await waitForGrant(rows, request), request.ttlMs);
 }
 
 export async function tryAcquireLock<Txn>(
@@ -27,7 +27,7 @@ export async function tryAcquireLock<Txn>(
   options?: LockOptions,
 ): Promise<Lock<Txn> | undefined> {
   const [rows, request] = [new LockRows(host, name), requestOf('', options)];
-  const grant = await new Contender(rows, request).tryAcquire();
+  const grant = await tryForGrant(rows, request);
   return grant && new HeldLock(rows, grant, request.ttlMs);
 }
 

@@ -21,9 +21,9 @@ export interface GuardedTransactionOptions {
 /** A lock that was acquired. Its lease is renewed in the background until the lock is released or lost. */
 export interface Lock<Txn = unknown> {
   readonly name: string;
-  /** The fencing token. It is greater than the token of every earlier holder of this lock. */
+  /** The fencing token. It is greater than the token of every earlier holder of this lock, and has up to 53 bits. */
   readonly token: number;
-  /** Aborts when the lock is lost or released. Its reason is a NokvError with the code NOKV_LOCK_LOST. */
+  /** Aborts when the lock is lost or released, or the database closes. Its reason is a NokvError with the code NOKV_LOCK_LOST. */
   readonly signal: AbortSignal;
   /** False once the lock is lost or released. Unlike `signal.aborted`, it is also current after code that blocked the event loop. */
   readonly isHeld: boolean;
@@ -37,7 +37,7 @@ export interface Lock<Txn = unknown> {
   ): Promise<T>;
   /**
    * Releases the lock. It may be called repeatedly, and never releases the lock of another holder.
-   * @throws (rejects) the errors of `db.batch`. The lease is no longer renewed then, so it expires.
+   * @throws (rejects) the errors of `db.batch`, but only if the lock was still held. The lease is no longer renewed then, so it expires.
    */
   unlock(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
@@ -74,10 +74,10 @@ export interface Election<Txn = unknown> {
 /** The lock methods of databases, clients and collections. A name has 1 to 1,024 bytes, and each collection has its own names. */
 export interface LockCalls<Txn> {
   /**
-   * Acquires a lock. Callers wait in the order of their arrival, and keep waiting while the cluster is unavailable. Locks are not
-   * reentrant.
-   * @throws (rejects) the reason of `options.signal`; TypeError or RangeError for invalid arguments; ClosedError, and the other errors
-   * of `db.batch` that a retry cannot fix
+   * Acquires a lock. The calls of one database or client are served in order, and clients take turns. A call keeps waiting while the
+   * cluster is unavailable. Locks are not reentrant.
+   * @throws (rejects) the reason of `options.signal`; TypeError or RangeError for invalid arguments; NokvError NOKV_LOCK_LOST if
+   * writes take longer than the lease; ClosedError, and the other errors of `db.batch` that a retry cannot fix
    */
   lock(name: string, options?: LockOptions): Promise<Lock<Txn>>;
   /**

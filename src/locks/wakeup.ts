@@ -1,10 +1,10 @@
 /**
- * Lets a waiter or an observer sleep until a row of a lock changes. The caller also polls, because expiry produces no change. Polling
- * covers a watch that fails, too, so the errors of the watch are ignored.
+ * Lets a waiter or an observer sleep until a lock changes. It listens for the writes of this process, and on a cluster it also watches
+ * one row. The caller polls as well, because expiry produces no change. Polling covers a watch that fails, so its errors are ignored.
  */
 import { compareArrays } from '../base/bytes.js';
 import type { Watch } from '../base/change.js';
-import { NokvError, type NokvErrorCode } from '../base/errors.js';
+import { CLOSING } from './local-events.js';
 import type { LockRows } from './lock-rows.js';
 
 /** The longest interval between two reads of a waiter or an observer. */
@@ -12,45 +12,36 @@ export const POLL_MS_MAX = 1000;
 /** A sleep keeps the process alive and cannot be cancelled, so a long wait consists of short sleeps. */
 const SLEEP_MS_MAX = 250;
 
-const TRANSIENT: readonly NokvErrorCode[] = [
-  'NOKV_TIMEOUT',
-  'NOKV_BUSY',
-  'NOKV_CHANGED',
-  'NOKV_CONFLICT',
-];
-
-/** True for an error of an unavailable or overloaded cluster, after which a waiter or an observer polls again. */
-export const isTransient = (error: unknown): boolean =>
-  error instanceof NokvError && TRANSIENT.includes(error.code);
-
 interface Watched {
   readonly key: Uint8Array;
-  watch?: Watch;
+  watch?: Watch | undefined;
   hasEnded?: boolean;
 }
 
 export class Wakeup {
   readonly #rows: LockRows;
-  readonly #signal: AbortSignal | undefined;
+  readonly #removeListeners: readonly (() => void)[];
   #watched: Watched | undefined;
-  /** True if the row has changed since `wait` last returned. */
+  /** True if `wake` has been called since `wait` last returned. */
   #isWoken = false;
   #endSleep: (() => void) | undefined;
 
-  readonly #wake = (): void => {
+  /** Ends the current `wait`, or else the next one. */
+  readonly wake = (): void => {
     this.#isWoken = true;
     this.#endSleep?.();
   };
 
   /** The caller must call `close`. */
-  constructor(rows: LockRows, signal: AbortSignal | undefined) {
+  constructor(rows: LockRows) {
     this.#rows = rows;
-    this.#signal = signal;
-    signal?.addEventListener('abort', this.#wake);
+    const { events, id } = rows;
+    this.#removeListeners = [events.on(id, this.wake), events.on(CLOSING, this.wake)];
   }
 
   /** Watches this row instead of the previous one. Returns true if the watch is new: the caller must then read again before it waits. */
   watch(key: Uint8Array): boolean {
+    if (this.#rows.host.cluster === undefined) return false;
     if (this.#watched !== undefined && compareArrays(key, this.#watched.key) === 0) return false;
     void this.#watched?.watch?.return();
     this.#watched = { key };
@@ -61,22 +52,21 @@ export class Wakeup {
   async #follow(watched: Watched): Promise<void> {
     try {
       const watch = (watched.watch = this.#rows.watch(watched.key));
-      while ((await watch.next()).done !== true) this.#wake();
+      while ((await watch?.next())?.done === false) this.wake();
     } catch {
       // The next poll opens another watch.
     }
     watched.hasEnded = true;
   }
 
-  /** Resolves when the row has changed, the signal has aborted or the database has closed, and at the latest after `ms`. */
+  /** Resolves when the lock has changed or the database is closing, and at the latest after `ms`. */
   async wait(ms: number): Promise<void> {
-    const { env, store } = this.#rows.host;
-    const endMs = env.clock.monotonicMs() + ms;
-    for (let leftMs = ms; leftMs > 0; leftMs = endMs - env.clock.monotonicMs()) {
-      if (this.#isWoken || store.isClosed) break;
+    const { clock } = this.#rows.host.env;
+    const endMs = clock.monotonicMs() + ms;
+    for (let leftMs = ms; leftMs > 0 && !this.#isWoken; leftMs = endMs - clock.monotonicMs()) {
       await new Promise<void>((resolve) => {
         this.#endSleep = resolve;
-        void env.clock.sleep(Math.ceil(Math.min(leftMs, SLEEP_MS_MAX))).then(resolve);
+        void clock.sleep(Math.ceil(Math.min(leftMs, SLEEP_MS_MAX))).then(resolve);
       });
     }
     this.#isWoken = false;
@@ -84,7 +74,8 @@ export class Wakeup {
   }
 
   close(): void {
-    this.#signal?.removeEventListener('abort', this.#wake);
+    for (const remove of this.#removeListeners) remove();
     void this.#watched?.watch?.return();
+    this.wake();
   }
 }

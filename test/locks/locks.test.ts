@@ -1,7 +1,9 @@
 /** Locks and elections, in an embedded database and on a cluster with several regions. The simulator's scenario `locks` adds faults. */
-import { describe, expect, it, vi } from 'vitest';
+import { getEventListeners } from 'node:events';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import { type Db, openDb } from '../../src/api/open.js';
-import { TimeoutError } from '../../src/base/errors.js';
+import { NokvError, TimeoutError } from '../../src/base/errors.js';
+import { Nodes } from '../../src/client/routing/nodes.js';
 import { LockRows } from '../../src/locks/lock-rows.js';
 import type { Leader, Lock } from '../../src/locks/types.js';
 import { SplitWorld } from '../client/split-world.js';
@@ -12,6 +14,8 @@ const LOST = { code: 'NOKV_LOCK_LOST' };
 const SHORT = { ttlMs: 300 };
 const LOCK_ROWS = { columnFamily: 'lock', keyEncoding: 'bytes', valueEncoding: 'bytes' } as const;
 const keyOf = (name: string, rest: string): Buffer => Buffer.from(`${name}\xff${rest}`, 'latin1');
+
+afterEach(() => void vi.restoreAllMocks());
 
 interface Site {
   readonly world: SimulatedWorld;
@@ -46,11 +50,13 @@ describe.each([
     'serve waiters in order, without polling, and let no newcomer pass them',
     async ({ world, db }) => {
       const first = await db.lock('job');
-      const served: [number, number][] = [];
+      const served: number[] = [];
+      const tokens = [first.token];
       const waiters: Promise<void>[] = [];
       for (let i = 0; i < 4; i++) {
         const waiting = db.lock('job').then((lock) => {
-          served.push([i, lock.token]);
+          served.push(i);
+          tokens.push(lock.token);
           return lock.unlock();
         });
         waiters.push(waiting);
@@ -61,8 +67,9 @@ describe.each([
       await first.unlock();
       const last = await db.lock('job');
       await Promise.all(waiters);
-      expect(served).toEqual([0, 1, 2, 3].map((i) => [i, i + 2]));
-      expect(last.token).toBe(6);
+      expect(served).toEqual([0, 1, 2, 3]);
+      for (const [i, token] of [...tokens.slice(1), last.token].entries())
+        expect(token).toBeGreaterThan(tokens[i] as number);
       // This is simulated time. The first poll would come after a second.
       expect(world.world.nowUs - releasedUs).toBeLessThan(500_000);
       expect(first.signal.reason).toMatchObject({ ...LOST, details: { reason: 'released' } });
@@ -73,15 +80,18 @@ describe.each([
 
   scene('have one holder at a time when many callers arrive together', async ({ world, db }) => {
     let holders = 0;
-    const hold = async (): Promise<number> => {
+    const served: number[] = [];
+    const hold = async (_: unknown, i: number): Promise<number> => {
       const lock = await db.lock('job');
       expect(++holders).toBe(1);
+      served.push(i);
       await world.nap(1);
       holders--;
       await lock[Symbol.asyncDispose]();
       return lock.token;
     };
     expect(new Set(await Promise.all(Array.from({ length: 8 }, hold))).size).toBe(8);
+    expect(served).toEqual([0, 1, 2, 3, 4, 5, 6, 7]);
     expect(await db.scan().take(1)).toEqual([]);
   });
 
@@ -95,7 +105,47 @@ describe.each([
     await expect(waiting).rejects.toThrow('enough');
     await expect(db.tryLock('other', { signal: controller.signal })).rejects.toThrow('enough');
     await lock.unlock();
-    expect((await db.tryLock('job'))?.token).toBe(2);
+    expect(await db.tryLock('job')).toBeDefined();
+  });
+
+  scene('cost no more with many waiting calls than with one', async ({ world, db }) => {
+    await db.lock('job');
+    const reads = vi.spyOn(LockRows.prototype, 'read');
+    const controller = new AbortController();
+    const { signal } = controller;
+    const waiters = Promise.allSettled(
+      Array.from({ length: 300 }, () => db.lock('job', { signal })),
+    );
+    await world.nap(1200);
+    expect(reads.mock.calls.length).toBeLessThan(5);
+    expect(getEventListeners(signal, 'abort')).toHaveLength(1);
+    controller.abort();
+    await waiters;
+    expect(getEventListeners(signal, 'abort')).toEqual([]);
+  });
+
+  scene('issue higher tokens after their rows are lost, as in a restore', async (site) => {
+    const old = await site.bytes.lock('job');
+    await site.bytes.clear({ columnFamily: 'lock' });
+    await site.world.nap(2);
+    expect((await site.bytes.lock('job')).token).toBeGreaterThan(old.token);
+    // The token of a holder whose clock was ahead still counts.
+    const ahead = JSON.stringify({ token: 2 ** 52 + 5, ticket: 0 });
+    await site.bytes.put(keyOf('other', 'h'), ahead, { columnFamily: 'lock' });
+    expect((await site.bytes.lock('other')).token).toBe(2 ** 52 + 6);
+  });
+
+  scene('report a loss instead of a conflict when no retry is left', async ({ bytes }) => {
+    const lock = await bytes.lock('job');
+    const late = lock.transaction(
+      async (txn) => {
+        txn.put('row', 'late');
+        await bytes.del(keyOf('job', 'l'), { columnFamily: 'lock' });
+        await bytes.lock('job');
+      },
+      { retries: 0 },
+    );
+    await expect(late).rejects.toMatchObject(LOST);
   });
 
   scene('fence a holder whose lease ends during its transaction', async ({ bytes }) => {
@@ -122,17 +172,17 @@ describe.each([
     const next = async (): Promise<Leader | undefined> => (await leaders.next()).value ?? undefined;
     expect(await leaders.next()).toEqual({ done: false, value: undefined });
     const ada = await election.campaign('ada');
-    expect(await next()).toEqual({ value: 'ada', token: 1 });
+    expect(await next()).toEqual({ value: 'ada', token: ada.token });
     const campaigning = election.campaign('bob');
     await world.nap(30);
     await ada.proclaim('ada 2');
-    expect(await next()).toEqual({ value: 'ada 2', token: 1 });
+    expect(await next()).toEqual({ value: 'ada 2', token: ada.token });
     await ada.transaction((txn) => txn.put('plan', { by: 'ada' }));
     expect(await db.get('plan')).toEqual({ by: 'ada' });
     await ada.resign();
     const bob = await campaigning;
     await expect(ada.proclaim('ada 3')).rejects.toMatchObject(LOST);
-    expect(await next()).toEqual({ value: 'bob', token: 2 });
+    expect(await next()).toEqual({ value: 'bob', token: bob.token });
     expect(await db.collection('inner').election('boss').leader()).toBeUndefined();
     await bob.resign();
     expect(await leaders.next()).toEqual({ done: false, value: undefined });
@@ -149,8 +199,9 @@ describe.each([
     const observing = leaders.next();
     await world.nap(30);
     await bytes.close();
-    expect(lock.isHeld).toBe(false);
     expect(lock.signal.reason).toMatchObject({ details: { reason: 'closed' } });
+    expect(lock.isHeld).toBe(false);
+    await lock.unlock();
     expect(await waiting).toMatchObject({ code: 'NOKV_CLOSED' });
     expect((await observing).done).toBe(true);
   });
@@ -162,9 +213,93 @@ it('aborts the signal of a holder that is cut off before the next holder starts'
   const old = await world.settled(cutOff.lock('job', { ttlMs: 600 }));
   for (const store of [1, 2, 3]) world.net.link('10.0.2.1', `10.0.0.${store}`).cut();
   const next = await world.settled(
-    other.lock('job').then(({ token }) => [token, old.signal.aborted]),
+    other.lock('job').then(({ token }) => [token > old.token, old.signal.aborted]),
   );
-  expect(next).toEqual([2, true]);
+  expect(next).toEqual([true, true]);
+});
+
+it('serves clients in turn, keeps the place of a call that aborts, and frees that of a client that closes', async () => {
+  const world = await new SplitWorld(2, []).start();
+  const [a, b, c] = [await world.connect(), await world.connect(), await world.connect()];
+  const first = await world.settled(a.lock('job'));
+  const controller = new AbortController();
+  const served: string[] = [];
+  const calls: Promise<unknown>[] = [];
+  for (const [name, client, options] of [
+    ['closes', c, {}],
+    ['aborts', b, { signal: controller.signal }],
+    ['a', a, {}],
+    ['b1', b, {}],
+    ['b2', b, {}],
+  ] as const) {
+    const use = (lock: Lock): Promise<void> => (served.push(name), lock.unlock());
+    calls.push(client.lock('job', options).then(use, () => undefined));
+    await world.settled(world.nap(20));
+  }
+  controller.abort();
+  // No call waits for a poll, or for the expiry of a row.
+  await world.settled(Promise.all([c.close(), first.unlock(), ...calls]), 500);
+  expect(served).toEqual(['b1', 'a', 'b2']);
+});
+
+it('stops waiting when the cluster refuses the login', async () => {
+  const world = await new SplitWorld(2, []).start();
+  const client = await world.connect({ timeoutMs: 100 });
+  const denied = new NokvError('NOKV_DENIED', 'wrong password');
+  vi.spyOn(Nodes.prototype, 'refusal', 'get').mockReturnValue(denied);
+  for (const store of [1, 2, 3]) world.kill(store);
+  for (const call of [() => client.lock('job'), () => client.election('job').observe().next()])
+    await expect(world.settled<unknown>(call(), 1000)).rejects.toThrow('wrong password');
+});
+
+it('makes an embedded database keep no change history', async () => {
+  const { world, bytes } = await embedded();
+  const began = vi.spyOn(bytes.parts.core.history, 'watchBegan');
+  const lock = await world.settled(bytes.lock('job'));
+  const leaders = bytes.election('job').observe();
+  await world.settled(leaders.next());
+  const waiting = Promise.all([bytes.lock('job'), leaders.next()]);
+  await world.settled(world.nap(10).then(() => lock.unlock()));
+  await world.settled(waiting, 100);
+  expect(began).not.toHaveBeenCalled();
+});
+
+it('returns no lock whose lease has ended already', async () => {
+  const { world, db } = await embedded();
+  const { take } = LockRows.prototype;
+  vi.spyOn(LockRows.prototype, 'take').mockImplementation(async function (this: LockRows, ...args) {
+    const isTaken = await take.apply(this, args);
+    await world.nap(SHORT.ttlMs);
+    return isTaken;
+  });
+  await expect(world.settled(db.lock('job', SHORT))).rejects.toMatchObject(LOST);
+});
+
+it('gives the lock of a call that aborts during its write to the next call, on the terms of that call', async () => {
+  const { world, db } = await embedded();
+  const election = db.election('boss');
+  const { take } = LockRows.prototype;
+  const takes = vi.spyOn(LockRows.prototype, 'take');
+  for (const [value, writes] of [
+    ['same', 2],
+    ['other', 3],
+  ] as const) {
+    takes.mockClear();
+    const holder = await world.settled(election.campaign('holder'));
+    const controller = new AbortController();
+    const aborted = election.campaign('same', { signal: controller.signal }).catch(() => 'aborted');
+    const next = election.campaign(value);
+    await world.settled(world.nap(10));
+    takes.mockImplementationOnce(function (this: LockRows, ...args) {
+      controller.abort();
+      return take.apply(this, args);
+    });
+    await world.settled(holder.resign());
+    const leader = await world.settled(next, 100);
+    expect([await aborted, takes.mock.calls.length]).toEqual(['aborted', writes]);
+    expect(await world.settled(election.leader())).toEqual({ value, token: leader.token });
+    await world.settled(leader.resign());
+  }
 });
 
 it('fences a transaction that has only atomic operations', async () => {
@@ -184,7 +319,7 @@ it('needs no PD', async () => {
   const client = await world.connect();
   await world.settled((await world.settled(client.lock('job'))).unlock());
   world.kill('pd');
-  expect((await world.settled(client.lock('job'), 5000)).token).toBe(2);
+  expect((await world.settled(client.lock('job'), 5000)).isHeld).toBe(true);
 });
 
 it('finds its own lease after an acquisition of unknown outcome, or gives it back', async () => {
@@ -197,8 +332,15 @@ it('finds its own lease after an acquisition of unknown outcome, or gives it bac
   const spy = vi.spyOn(LockRows.prototype, 'take').mockImplementationOnce(loseResponse);
   await expect(world.settled(db.tryLock('job'))).rejects.toThrow('Cannot batch');
   spy.mockImplementationOnce(loseResponse);
-  expect((await world.settled(db.lock('job'), 2000)).token).toBe(3);
-  spy.mockRestore();
+  await world.settled((await world.settled(db.lock('job'), 2000)).unlock());
+  // The first write succeeds too slowly, and the second one fails without an effect.
+  spy.mockImplementationOnce(async function (this: LockRows, ...args) {
+    await take.apply(this, args);
+    return world.nap(8000).then(() => true);
+  });
+  spy.mockRejectedValueOnce(new TimeoutError('Cannot batch', { outcome: 'none' }));
+  await expect(world.settled(db.tryLock('job'))).rejects.toThrow('Cannot batch');
+  expect(await world.settled(db.tryLock('job'))).toBeDefined();
 });
 
 it('passes over a dead holder and a dead waiter, and keeps its token through a power loss', async () => {
@@ -206,14 +348,15 @@ it('passes over a dead holder and a dead waiter, and keeps its token through a p
   const machine = world.machineAt('10.0.2.1');
   const open = (): Promise<Db> => world.settled(openDb(machine.start().env, '/db', ENGINE));
   const before = await open();
-  await world.settled(before.lock('job', SHORT));
+  const { token } = await world.settled(before.lock('job', SHORT));
   void before.lock('job', { ttlMs: 86_400_000 });
   await world.settled(world.nap(10));
   await world.settled(before.lock('synced'));
   machine.die({ kind: 'power', policy: { seed: 1 } });
   const after = await open();
   expect(await world.settled(after.count({ prefix: keyOf('job', 'q'), ...LOCK_ROWS }))).toBe(1);
-  expect((await world.settled(after.lock('job'), 12_000)).token).toBe(2);
+  expect(Buffer.from(after.get(keyOf('job', 'h'), LOCK_ROWS) ?? []).toString()).toContain(token);
+  expect((await world.settled(after.lock('job'), 12_000)).token).toBeGreaterThan(token);
 });
 
 it('refuses invalid arguments and foreign rows', async () => {

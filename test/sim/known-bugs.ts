@@ -61,6 +61,18 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     edits: [edit('locks/held-lock.ts', "isolation: 'serializable'", "isolation: 'snapshot'")],
   },
   {
+    name: 'locks: the holder relies on its lease for too long',
+    scenario: 'locks',
+    breaks: ['mutual-exclusion'],
+    edits: [edit('locks/held-lock.ts', 'const TRUSTED_SHARE = 0.9;', 'const TRUSTED_SHARE = 3;')],
+  },
+  {
+    name: 'locks: the token comes from the clock alone',
+    scenario: 'locks',
+    breaks: ['mutual-exclusion'],
+    edits: [edit('locks/contender.ts', 'Math.max(token + 1,', 'Math.max(1,')],
+  },
+  {
     name: 'an atomic operation runs again when its request is repeated',
     scenario: 'atomic',
     breaks: ['outcomes'],

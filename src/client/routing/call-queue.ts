@@ -225,9 +225,7 @@ export class CallQueue implements CallOwner {
 
   /** A watch outlasts every timeout, so it has to end when no node is connected and its login fails or another cluster answers. */
   #replaced({ kind }: Call): NokvError | undefined {
-    const refusal = kind === 'changes' ? this.#nodes?.refusal : undefined;
-    if (!(refusal instanceof NokvError)) return undefined;
-    return refusal.code === 'NOKV_DENIED' || 'wanted' in refusal.details ? refusal : undefined;
+    return kind === 'changes' ? this.#nodes?.lastingRefusal : undefined;
   }
 
   #windowOf(connection: ClientConnection, regionId: number): CongestionWindow {

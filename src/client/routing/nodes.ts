@@ -105,6 +105,13 @@ export class Nodes {
     return isCutOff && isRefused ? this.lastFailure : undefined;
   }
 
+  /** A `refusal` that waiting does not end: the login has failed, or the nodes belong to another cluster. */
+  get lastingRefusal(): NokvError | undefined {
+    const { refusal } = this;
+    if (!(refusal instanceof NokvError)) return undefined;
+    return refusal.code === 'NOKV_DENIED' || 'wanted' in refusal.details ? refusal : undefined;
+  }
+
   /** The addresses of all known nodes. */
   get addresses(): string[] {
     return this.#pool.endpoints.map(({ address }) => address);

@@ -1,9 +1,11 @@
 /**
- * Checks mutual exclusion of one lock by its fencing tokens. The check uses no clock of a simulated machine.
+ * Checks mutual exclusion of one lock by its fencing tokens. The check uses no clock of a simulated machine. If all clocks are true, a
+ * second check requires that the previous holder has given up its lease before the next holder starts.
  *
  * Each contender has a row, to which its guarded transactions write increasing write ids. After an acquisition, the new holder reads all
  * these rows. Every committed write with a lower token must be there by then, or two holders have overlapped.
  */
+import type { Lock } from '../../../locks/types.js';
 import { Violation } from '../../violation.js';
 
 interface GuardedWrite {
@@ -15,28 +17,34 @@ interface GuardedWrite {
 
 export class FencingHistory {
   readonly #name: string;
+  readonly #hasTrueClocks: boolean;
   readonly #tokens = new Set<number>();
-  #highestToken = 0;
+  /** The acquisition with the highest token. */
+  #newest: Lock | undefined;
   /** The id of a write is its index plus 1. */
   readonly #writes: GuardedWrite[] = [];
   readonly #reads: { readonly token: number; readonly ids: readonly number[] }[] = [];
 
-  constructor(name: string) {
+  constructor(name: string, hasTrueClocks: boolean) {
     this.#name = name;
+    this.#hasTrueClocks = hasTrueClocks;
   }
 
   /** The highest token that any call has returned so far. */
   get highestToken(): number {
-    return this.#highestToken;
+    return this.#newest?.token ?? 0;
   }
 
   /** Records an acquisition. `highestBefore` is the value of `highestToken` when its call began. @throws Violation */
-  acquired(token: number, highestBefore: number): void {
+  acquired(lock: Lock, highestBefore: number): void {
+    const { token } = lock;
     if (this.#tokens.has(token)) throw this.#violation(`token ${token} was issued twice`);
     if (token <= highestBefore)
       throw this.#violation(`token ${token} follows token ${highestBefore}`);
     this.#tokens.add(token);
-    this.#highestToken = Math.max(this.#highestToken, token);
+    if (this.#hasTrueClocks && this.#newest?.isHeld === true)
+      throw this.#violation(`tokens ${this.highestToken} and ${token} are held at the same time`);
+    if (token > this.highestToken) this.#newest = lock;
   }
 
   /** Records an attempt to write, and returns its id. */

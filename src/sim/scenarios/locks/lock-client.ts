@@ -27,6 +27,8 @@ type SimLock = Lock<ClusterTransaction>;
 
 const GAVE_UP = new Error('the contender has waited long enough');
 const PAUSE_MS = 200;
+/** The first contender runs this many loops on one client, so that calls wait in its line. */
+const LOOPS_OF_FIRST = 3;
 
 const { attempt, insist } = retryOn(
   (error) => isExpected(error) || hasCode(error, 'NOKV_LOCK_LOST') || error === GAVE_UP,
@@ -61,13 +63,16 @@ export class LockClient {
   start(): void {
     this.#run.start(this.machine, async (env) => {
       const client = await connect(this.#run, env);
-      for (;;) {
-        await attempt(env, () =>
-          this.#useLock(env, client, pick(this.#random, ...this.#resources)),
-        );
-        await env.clock.sleep(this.#random.below(PAUSE_MS));
-      }
+      const length = this.#index === 0 ? LOOPS_OF_FIRST : 1;
+      await Promise.all(Array.from({ length }, () => this.#contend(env, client)));
     });
+  }
+
+  async #contend(env: Env, client: ClusterClient): Promise<never> {
+    for (;;) {
+      await attempt(env, () => this.#useLock(env, client, pick(this.#random, ...this.#resources)));
+      await env.clock.sleep(this.#random.below(PAUSE_MS));
+    }
   }
 
   async #useLock(env: Env, client: ClusterClient, resource: Resource): Promise<void> {
@@ -77,7 +82,7 @@ export class LockClient {
     const lock = await this.#acquire(env, client, name);
     if (lock === undefined) return;
     world.note(`${this.machine.name} holds ${name} with token ${lock.token}`);
-    history.acquired(lock.token, highestBefore);
+    history.acquired(lock, highestBefore);
     counts.locks++;
     try {
       const values = await client.getMany(keys);

@@ -28,6 +28,7 @@ const CLOCK_FAULTS: readonly FaultKind[] = ['clock', 'leap'];
 const CONTENDERS = [0, 1, 2, 3];
 /** The average interval between faults of contenders. */
 const STRIKE_EVERY_MS = 2000;
+const JUMP_MS_MAX = 60_000;
 
 export const LOCKS: Scenario = {
   mustCount: [
@@ -60,17 +61,17 @@ function drawLocksPlan(random: Prng, { faults, stormMs }: SeedOptions): Plan {
 }
 
 /** The rows of the first lock lie in other regions than the lock, if the cluster has several. Those of the second lie next to it. */
-function newResources(): Resource[] {
+function newResources(hasTrueClocks: boolean): Resource[] {
   return [
     { name: 'k0', keys: CONTENDERS.map((i) => `kt${i}`) },
     { name: 'kt7', keys: CONTENDERS.map((i) => `kt7/${i}`) },
-  ].map((resource) => ({ history: new FencingHistory(resource.name), ...resource }));
+  ].map((resource) => ({ history: new FencingHistory(resource.name, hasTrueClocks), ...resource }));
 }
 
 async function runLocks(run: ScenarioRun): Promise<void> {
   const { world, cluster, plan, counts } = run;
   const hasTrueClocks = plan.driftPpmMax === 0;
-  const resources = newResources();
+  const resources = newResources(hasTrueClocks);
   const observer = run.newMachine('observer');
   await startCluster(run, observer);
   run.start(observer, (env) => observeLeaders(run, env, 'k0'));
@@ -94,7 +95,7 @@ async function runLocks(run: ScenarioRun): Promise<void> {
   for (const { history } of resources) history.check();
 }
 
-/** Kills and pauses contenders, and splits and merges regions, until the storm is over. */
+/** Kills and pauses contenders, lets their clocks jump, and splits and merges regions, until the storm is over. */
 async function strikeClients(run: ScenarioRun, clients: readonly LockClient[]): Promise<void> {
   const { world, plan, counts } = run;
   const random = world.random('contenders');
@@ -107,6 +108,7 @@ async function strikeClients(run: ScenarioRun, clients: readonly LockClient[]): 
   while (!isOver()) {
     await run.pass(1 + random.below(2 * STRIKE_EVERY_MS), isOver);
     const client = pick(random, ...clients);
+    if (plan.driftPpmMax > 0) client.machine.jumpClock(random.below(2 * JUMP_MS_MAX) - JUMP_MS_MAX);
     if (random.chance(1, 2)) {
       counts.freezes++;
       client.machine.process?.stall(random.below(3_000_000));
