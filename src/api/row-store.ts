@@ -49,7 +49,7 @@ export interface RowStore {
 
   /**
    * Writes operations that have no conditions. It is faster than `batch`, but not atomic: after a failure, any of them may have been
-   * applied. Concurrent calls take effect in order for each key, and in order with the calls of `batch`. The buffers must not change until
+   * applied. Concurrent calls take effect in order for each key, but in any order with those of `batch`. The buffers must not change until
    * the promise settles. A store whose batches are just as fast omits the method.
    */
   readonly load?: ((operations: readonly RowWrite[]) => Promise<void>) | undefined;

@@ -28,7 +28,6 @@ export class ClusterRows implements RowStore {
   readonly notes: ImportNotes;
   readonly load: RowStore['load'];
   readonly #client: ClusterClient;
-  readonly #streams: RegionStreams | undefined;
   readonly #past: AsOf;
   readonly #version: () => number;
   /** The completion of the last batch. */
@@ -46,8 +45,7 @@ export class ClusterRows implements RowStore {
     streams?: RegionStreams,
   ) {
     this.#client = client;
-    this.#streams = streams;
-    this.load = streams && ((operations) => streams.write(operations, this.#last));
+    this.load = streams && ((operations) => streams.write(operations));
     this.#past = past;
     this.#version = version;
     this.notes = {
@@ -107,8 +105,7 @@ export class ClusterRows implements RowStore {
 
   /** Writes batches one at a time, because concurrent batches could be applied out of order. */
   batch(operations: readonly RowWrite[]): Promise<void> {
-    const earlier = Promise.all([this.#last, this.#streams?.settled()]);
-    const written = earlier.then(() => withRetries(() => this.#client.batch(operations)));
+    const written = this.#last.then(() => withRetries(() => this.#client.batch(operations)));
     this.#last = written.catch(() => undefined);
     return written;
   }

@@ -408,10 +408,12 @@ class ImportRun {
     await this.#check().catch((error: unknown) => {
       this.#failure ??= { error };
     });
-    await this.#makeRoom(bytes);
+    // `load` is neither atomic nor ordered with `batch`, so a batch that depends on earlier rows runs alone, after they have succeeded.
+    const isAlone = this.#store.load !== undefined && this.#operations.some(dependsOnOtherRows);
+    await (isAlone ? this.#settle() : this.#makeRoom(bytes));
     this.#throwIfFailed();
     this.#position = { ...this.#position, ordinal: this.#position.ordinal + 1 };
-    const load = this.#operations.some(dependsOnOtherRows) ? undefined : this.#store.load;
+    const load = isAlone ? undefined : this.#store.load;
     const operations = this.#operations.map(storedWrite);
     this.#operations = [];
     this.#operationBytes = 0;
@@ -423,6 +425,7 @@ class ImportRun {
     });
     this.#inFlight.push({ bytes, done });
     this.#inFlightBytes += bytes;
+    if (isAlone) await this.#settle();
   }
 
   async #check(): Promise<void> {

@@ -44,24 +44,17 @@ export class RegionStreams {
   }
 
   /**
-   * Sends the writes once `after` has resolved, and settles when none of them is in flight any more. Their buffers must not change
+   * Sends the writes, and settles when none of them is in flight any more. Their buffers must not change
    * until then. @throws (rejects) the first error of any part so far; some of the writes may have been applied
    */
-  async write(writes: readonly RowWrite[], after: Promise<void>): Promise<void> {
-    const earlier = [...this.#pending];
-    const ends = this.#cut(writes).map((part) => {
-      const before = earlier.filter(([other]) => overlap(part, other)).map(([, end]) => end);
-      const end = this.#send(part, [after, ...before]);
+  async write(writes: readonly RowWrite[]): Promise<void> {
+    const ends = [...predecessorsOf(this.#cut(writes), this.#pending)].map(([part, before]) => {
+      const end = this.#send(part, before);
       this.#pending.set(part, end);
       return end;
     });
     await Promise.all(ends);
     if (this.#failure !== undefined) throw this.#failure.error;
-  }
-
-  /** Resolves when all writes so far have succeeded or failed. */
-  async settled(): Promise<void> {
-    await Promise.all(this.#pending.values());
   }
 
   #cut(writes: readonly RowWrite[]): Part[] {
@@ -113,10 +106,35 @@ export async function withRetries(
   }
 }
 
-const overlap = (a: Part, b: Part): boolean =>
-  a.family === b.family &&
-  compareArrays(a.first, b.last) <= 0 &&
-  compareArrays(b.first, a.last) <= 0;
+/**
+ * Returns, for each new part, the ends of the pending parts that overlap it. It sweeps over all parts in key order, because a batch may
+ * have thousands of parts, and comparing every pair would take longer than writing them.
+ */
+function predecessorsOf(
+  parts: readonly Part[],
+  pending: ReadonlyMap<Part, Promise<void>>,
+): Map<Part, Promise<void>[]> {
+  const found = new Map(parts.map((part): [Part, Promise<void>[]] => [part, []]));
+  const link = (later: Part, earlier: Part): void => {
+    const end = pending.get(earlier);
+    if (end !== undefined) found.get(later)?.push(end);
+  };
+  const sorted = [...pending.keys(), ...parts].sort(
+    (a, b) => a.family - b.family || compareArrays(a.first, b.first),
+  );
+  let open: Part[] = [];
+  for (const part of sorted) {
+    open = open.filter(
+      ({ family, last }) => family === part.family && compareArrays(part.first, last) <= 0,
+    );
+    for (const other of open) {
+      link(part, other);
+      link(other, part);
+    }
+    open.push(part);
+  }
+  return found;
+}
 
 /** Unlike `ClusterClient.batch`, this function copies no bytes, and leaves the limits of keys to the store. */
 function operationOf(write: RowWrite): RowOperation {

@@ -36,12 +36,12 @@ function byHand() {
     { sleep: () => Promise.resolve() },
   );
   const write = (keys: string): Promise<unknown> =>
-    streams.write(puts(keys), Promise.resolve()).catch((error: unknown) => error);
+    streams.write(puts(keys)).catch((error: unknown) => error);
   const end = (keys: string, error?: Error): Promise<void> => {
     site.ends.get(keys)?.(error);
     return turn();
   };
-  return { site, streams, write, end };
+  return { site, write, end };
 }
 
 describe('RegionStreams', () => {
@@ -70,22 +70,6 @@ describe('RegionStreams', () => {
     await end('ab', unknown);
     expect(await Promise.all([...writes, write('z')])).toEqual([unknown, unknown, unknown]);
     expect(site.sent).toEqual(['ab', 'ab', 'ab']);
-  });
-
-  it('keeps its place among the atomic batches of the store', async () => {
-    const { site, streams, end } = byHand();
-    const batch = (): Promise<void> => {
-      site.sent.push('batch');
-      return new Promise((resolve) => site.ends.set('batch', () => resolve()));
-    };
-    const store = new ClusterRows({ batch } as unknown as ClusterClient, 1, {}, undefined, streams);
-    const all = Promise.all([store.load?.(puts('a')), store.batch([]), store.load?.(puts('z'))]);
-    await turn();
-    for (const [i, name] of ['a', 'batch', 'z'].entries()) {
-      expect(site.sent.slice(i)).toEqual([name]);
-      await end(name);
-    }
-    await all;
   });
 });
 
@@ -158,22 +142,39 @@ describe('an import into a cluster', () => {
     expect(world.regions()).toBe(4);
   });
 
-  it('writes an owner row of Redis in one atomic batch with the rows before it', async () => {
-    const owner = Buffer.concat([OWNER_ROWS.start, Buffer.alloc(SERIAL_BYTES, 'a')]).toString(
-      'base64',
-    );
-    const calls: string[] = [];
-    const note = (name: string) => (): Promise<void> => Promise.resolve(void calls.push(name));
-    const lines = [
-      { key: 'a', value: '' },
-      { key_base64: owner, value: '' },
-    ];
-    async function* input(): AsyncGenerator<Uint8Array, void, void> {
-      for (const line of lines) yield Buffer.from(`${JSON.stringify(line)}\n`);
-    }
-    const options = { source: 'rows', isRestart: false, isSkippingBad: false, batchBytes: 1 };
-    const store = { batch: note('batch'), load: note('load') };
-    await importLines(store, input(), { columnFamily: 'default', nowMs: () => 0, ...options });
-    expect(calls).toEqual(['load', 'batch']);
-  });
+  it.each([
+    ['nothing', ['load', 'load ends', 'batch', 'batch ends', 'load', 'load ends']],
+    ['load', ['load', 'load ends']],
+    ['batch', ['load', 'load ends', 'batch', 'batch ends']],
+  ])(
+    'writes an owner row of Redis alone, and nothing after a failure (%s fails)',
+    async (failing, expected) => {
+      const owner = Buffer.concat([OWNER_ROWS.start, Buffer.alloc(SERIAL_BYTES, 'a')]);
+      const calls: string[] = [];
+      const note = (name: string) => async (): Promise<void> => {
+        calls.push(name);
+        await turn();
+        calls.push(`${name} ends`);
+        if (name === failing) throw new Error(name);
+      };
+      async function* input(): AsyncGenerator<Uint8Array, void, void> {
+        for (const key of [{ key: 'a' }, { key_base64: owner.toString('base64') }, { key: 'z' }])
+          yield Buffer.from(`${JSON.stringify({ value: '', ...key })}\n`);
+      }
+      const options = { source: 'rows', isRestart: false, isSkippingBad: false, batchBytes: 1 };
+      const store = { batch: note('batch'), load: note('load') };
+      const run = importLines(store, input(), {
+        columnFamily: 'default',
+        nowMs: () => 0,
+        ...options,
+      });
+      expect(
+        await run.then(
+          () => 'nothing',
+          (error: Error) => error.message,
+        ),
+      ).toBe(failing);
+      expect(calls).toEqual(expected);
+    },
+  );
 });
