@@ -1,6 +1,8 @@
 /** How the Level and keyv adapters get their rows on a cluster: they connect by themselves, or use a client of the application. */
 import type { DatabaseRows } from '../api/database.js';
+import { typeError } from '../base/errors.js';
 import type { ConnectOptions } from '../client/routing/reach-cluster.js';
+import { isEncoded } from '../encoding/call-options.js';
 
 /** Node addresses as `connect` takes them, or a client or collection without encodings. */
 export type ClusterPlace = string | readonly string[] | DatabaseRows;
@@ -16,12 +18,15 @@ export function isClusterRows(place: unknown): place is DatabaseRows {
   return (place as { readonly hasByteRows?: unknown } | null | undefined)?.hasByteRows === true;
 }
 
-/** @throws (rejects) the errors of `connect` */
+/** @throws (rejects) the errors of `connect`; TypeError if the options name an encoding */
 export async function reachPlace(
   place: ClusterPlace,
   options: ConnectOptions | undefined,
 ): Promise<ReachedPlace> {
   if (isClusterRows(place)) return { rows: place, close: () => Promise.resolve() };
+  // The adapters encode their rows by themselves, so a client with encodings would store them encoded twice.
+  if (isEncoded(options))
+    throw typeError('Cannot connect: an adapter takes no encodings in the options of connect');
   // Programs that use only directories do not load the client.
   const { connect } = await import('../client/index.js');
   const client = await connect(place, options);

@@ -35,4 +35,7 @@ it('stores the namespaces of keyv in several regions, and keeps the order of its
   const typed = client.collection('typed', { valueEncoding: 'json' });
   expect(() => new KeyvNokv(typed as never)).toThrow('without encodings');
   expect(() => new ClusterLevel(typed as never)).toThrow('without encodings');
+  // The address is invalid, so no connection is attempted even if the option is accepted.
+  const encoded = new KeyvNokv('nokv://', { valueEncoding: 'json' } as object);
+  await expect(encoded.has('a')).rejects.toThrow('takes no encodings');
 });
