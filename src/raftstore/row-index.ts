@@ -23,13 +23,23 @@ export class RowIndex<T extends RowKey> {
   }
 
   /** Returns one of the rows in the range, or undefined. */
-  find({ family, start = NO_KEY, end }: RowRange): T | undefined {
+  find(range: RowRange): T | undefined {
+    return this.#search(range, 1)[0];
+  }
+
+  /** Returns all rows in the range, in no particular order. */
+  filter(range: RowRange): T[] {
+    return this.#search(range, Infinity);
+  }
+
+  #search({ family, start = NO_KEY, end }: RowRange, countMax: number): T[] {
     const rows = (this.#rows ??= this.#load());
     const first = { family, key: start };
     const isBelowEnd = (row: T): boolean =>
       row.family === family && (end === undefined || compareArrays(row.key, end) < 0);
     if (++this.#searches < LINEAR_SEARCHES_MAX) {
-      return rows.find((row) => isBelowEnd(row) && compareRows(row, first) >= 0);
+      const isIn = (row: T): boolean => isBelowEnd(row) && compareRows(row, first) >= 0;
+      return rows.filter(isIn).slice(0, countMax);
     }
     if (this.#searches === LINEAR_SEARCHES_MAX) rows.sort(compareRows);
     let [low, high] = [0, rows.length];
@@ -38,8 +48,8 @@ export class RowIndex<T extends RowKey> {
       if (compareRows(rows[middle] as T, first) < 0) low = middle + 1;
       else high = middle;
     }
-    const row = rows[low];
-    return row !== undefined && isBelowEnd(row) ? row : undefined;
+    while (high < rows.length && high - low < countMax && isBelowEnd(rows[high] as T)) high++;
+    return rows.slice(low, high);
   }
 }
 

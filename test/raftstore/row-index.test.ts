@@ -19,7 +19,10 @@ it('finds a row of every range that has one, and loads the rows once', () => {
       const within = rows.filter(
         ([own, byte]) => own === family && byte >= (start ?? 0) && byte < (end ?? 256),
       );
-      const found = index.find({ family, start: keyOf(start), end: keyOf(end) });
+      const range = { family, start: keyOf(start), end: keyOf(end) };
+      const all = index.filter(range).map(({ key }) => key[0]);
+      expect(all.sort()).toEqual(within.map(([, byte]) => byte).sort());
+      const found = index.find(range);
       expect(within.length === 0 ? [undefined] : within).toContainEqual(
         found && [found.family, found.key[0]],
       );

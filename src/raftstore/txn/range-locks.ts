@@ -8,7 +8,7 @@
  */
 import type { RowRange } from '../../rpc/messages/kv.js';
 import type { RowKey, TransactionId } from '../../rpc/messages/txn.js';
-import { containsKey } from '../region/contains.js';
+import { RowIndex } from '../row-index.js';
 import type { HeldLock } from './lock-table.js';
 
 interface RangeLock {
@@ -44,12 +44,14 @@ export class RangeLocks {
 
   /** Returns a lock of another transaction that covers one of the rows, in the form of a lock on that row. */
   find(rows: readonly RowKey[], ownStartTs: number, nowMs: number): HeldLock | undefined {
+    if (this.#locks.size === 0) return undefined;
+    // A write may have 100,000 rows and a lock 1,000 ranges, so comparing all pairs would stall the leader.
+    const index = new RowIndex(() => [...rows]);
     for (const [start, { transaction, ranges, untilMs }] of this.#locks) {
       if (untilMs <= nowMs) this.#locks.delete(start);
       if (untilMs <= nowMs || start === ownStartTs) continue;
-      const row = rows.find(({ family, key }) =>
-        ranges.some((range) => range.family === family && containsKey(range, key)),
-      );
+      let row: RowKey | undefined;
+      for (const range of ranges) row ??= index.find(range);
       if (row === undefined) continue;
       const { family: primaryFamily, key: primaryKey } = transaction.primary;
       return { family: row.family, key: row.key, start, primaryFamily, primaryKey, untilMs };

@@ -4,7 +4,7 @@
  * A write is evaluated on the applied state, overlaid with the entries in flight and with the draft of the next entry. It
  * therefore never waits for an earlier write to commit, and a hot key does not cost one Raft round trip per write.
  */
-import { compareArrays, equalBytes } from '../../base/bytes.js';
+import { equalBytes } from '../../base/bytes.js';
 import { NokvError } from '../../base/errors.js';
 import { KEY_BYTES_MAX, MIB } from '../../base/limits.js';
 import type { BatchOperation } from '../../engine/batch.js';
@@ -280,17 +280,14 @@ export class WriteEvaluator {
    * together.
    */
   #cleared(ranges: readonly RowRange[], draft: EntryDraft, region: RegionMeta): RowOperation[] {
-    const puts = this.#inFlight(draft).filter(({ kind }) => kind === KIND_PUT);
-    const index = new RowIndex(() => [...puts]);
+    const puts = new RowIndex(() => this.#inFlight(draft).filter(({ kind }) => kind === KIND_PUT));
     const deletes: RowOperation[] = [];
     let bytes = 0;
     for (const range of ranges) {
       const { family } = range;
       const stored = this.#reader.keysIn(range, region);
       if (stored === undefined) throw tooManyToClear();
-      const pending =
-        index.find(range) === undefined ? [] : puts.filter((put) => covers(range, put));
-      for (const key of [...stored, ...pending.map((put) => put.key)]) {
+      for (const key of [...stored, ...puts.filter(range).map((put) => put.key)]) {
         deletes.push({ type: 'del', family, key });
         bytes += key.length;
       }
@@ -373,13 +370,6 @@ export class WriteEvaluator {
 
 function rangesOf({ unchanged = [], clears = [] }: Write): RowRange[] {
   return [...rangesIn(unchanged), ...clears];
-}
-
-function covers({ family, start, end }: RowRange, row: RowKey): boolean {
-  const isBefore = start !== undefined && compareArrays(row.key, start) < 0;
-  return (
-    row.family === family && !isBefore && (end === undefined || compareArrays(row.key, end) < 0)
-  );
 }
 
 export function isLive(expiresAt: number, nowMs: number): boolean {
