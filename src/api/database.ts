@@ -46,7 +46,8 @@ type WatchRange<K> = Range<K> & InFamily & Pick<WatchOptions, 'after' | 'signal'
 type WithValue<O, V> = Omit<O, 'version' | 'ifValue'> & { readonly ifValue?: Given<V> | undefined };
 type BufferedPutOptions = Pick<PutOptions, 'ttlMs' | 'expiresAt' | 'keepExpiry' | 'columnFamily'>;
 
-type Operation<K, V> =
+/** An operation of a batch that names no collection and no encoding. */
+export type PlainOperation<K, V> =
   | ({ readonly type: 'put'; readonly key: Given<K>; readonly value: Given<V> } & Omit<
       WithValue<PutOptions, V>,
       'durability'
@@ -60,9 +61,9 @@ type Operation<K, V> =
 
 /** An operation of a batch. If it names a collection with `in`, or its own encodings, the types of its key and value are not checked. */
 export type DatabaseOperation<K = Uint8Array, V = Uint8Array> =
-  | (Operation<K, V> & CallEncodings & { readonly in?: undefined })
-  | (Operation<unknown, unknown> & { readonly in: Place<unknown, unknown> })
-  | (Operation<unknown, unknown> & { readonly in?: Place<unknown, unknown> } & (
+  | (PlainOperation<K, V> & CallEncodings & { readonly in?: undefined })
+  | (PlainOperation<unknown, unknown> & { readonly in: Place<unknown, unknown> })
+  | (PlainOperation<unknown, unknown> & { readonly in?: Place<unknown, unknown> } & (
         | { readonly keyEncoding: Encoding; readonly valueEncoding?: Encoding }
         | { readonly keyEncoding?: Encoding; readonly valueEncoding: Encoding }
       ));
@@ -173,7 +174,7 @@ export interface DatabaseTransaction<K = Uint8Array, V = Uint8Array>
   ): void;
   del(key: Given<K>, options?: InFamily): void;
 
-  /** Buffers a delete of [start, end) until the commit. It counts as a write of every key in the range, existing or not. */
+  /** Buffers a delete of [start, end) until the commit. The commit conflicts with every write into the range since the snapshot. */
   deleteRange<KE extends Asked = undefined>(
     start: Given<As<K, KE>>,
     end: Given<As<K, KE>>,

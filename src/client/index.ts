@@ -66,7 +66,7 @@ export async function connectWithEnv(
   const format = callFormat(BYTE_ROWS, options);
   const { calls, nodes } = await reachCluster(env, addresses, plainOptions(options));
   const client = new EncodedClient(env, calls, nodes);
-  return isEncoded(options) ? new TypedClientView(client, client, format) : client;
+  return isEncoded(options) ? new TypedClientView(client, format) : client;
 }
 
 export type {
@@ -80,12 +80,7 @@ export type {
   DatabaseSnapshot,
   DatabaseTransaction,
 } from '../api/database.js';
-export type {
-  ClusterCollection,
-  NamedCollection,
-  TypedBatchInput,
-  TypedClient,
-} from './typed/typed-client.js';
+export type { ClusterCollection, TypedBatchInput, TypedClient } from './typed/typed-client.js';
 export type { TypedRow, TypedScan } from './typed/typed-scan.js';
 export type { TypedTransaction } from './typed/typed-transaction.js';
 export type { ByteTransaction as ClusterTransaction } from './typed/encoded-transaction.js';

@@ -1,9 +1,12 @@
 /**
  * The overloads for calls that pass their own encodings, which take their types from those encodings. Each public type of a client, a
- * collection or a transaction is the intersection of an interface in this file and the class that implements the calls.
+ * collection or a transaction is the intersection of interfaces in this file and the class that implements the calls.
+ *
+ * Some calls also have an overload with only the options that the embedded database accepts too. TypeScript can call a method of a union,
+ * such as the type of `isLocal ? await open(path) : await connect(address)`, only if it finds such a common signature.
  */
 import type { AtomicCalls } from '../../api/atomic-calls.js';
-import type { DatabaseOperation } from '../../api/database.js';
+import type { DatabaseOperation, PlainOperation } from '../../api/database.js';
 import type { DeleteChange, PutChange, Watch } from '../../base/change.js';
 import type { Given } from '../../encoding/encoding.js';
 import type { As, Asked, CallEncodings, Range } from '../../encoding/types.js';
@@ -15,6 +18,7 @@ import type {
 } from '../../engine/requests.js';
 import type { RangeEstimate } from '../../rpc/messages/kv.js';
 import type {
+  AsOf,
   ClusterCountOptions,
   ClusterCountRange,
   ClusterDeleteOptions,
@@ -35,6 +39,37 @@ export type SomeEncodings<KE, VE> = CallEncodings<KE, VE> &
 export type WithKeys<O, K> = Omit<O, keyof Range> & Range<K>;
 export type WithValue<O, V> = Omit<O, 'ifValue'> & { readonly ifValue?: Given<V> | undefined };
 export type RowChange<K, V> = PutChange<K, V> | DeleteChange<K>;
+
+/** `X` names the options that the embedded call lacks, and `S` is the type of a scan. */
+interface CommonReads<K, V, X extends string, S> {
+  get(key: Given<K>, options?: Omit<ClusterReadOptions, X>): Promise<V | undefined>;
+  getEntry(key: Given<K>, options?: Omit<ClusterReadOptions, X>): Promise<RowEntry<V> | undefined>;
+  getAsync(key: Given<K>, options?: Omit<ClusterReadOptions, X>): Promise<V | undefined>;
+  getMany(
+    keys: readonly Given<K>[],
+    options?: Omit<ClusterReadOptions, X>,
+  ): Promise<(V | undefined)[]>;
+  getManyAsync(
+    keys: readonly Given<K>[],
+    options?: Omit<ClusterReadOptions, X>,
+  ): Promise<(V | undefined)[]>;
+  has(key: Given<K>, options?: Omit<ClusterReadOptions, X>): Promise<boolean>;
+  scan(options?: WithKeys<Omit<ClusterScanOptions, X>, K>): S;
+}
+
+export interface CommonRowCalls<K, V, S> extends CommonReads<K, V, 'asOf' | 'staleMs', S> {
+  count(
+    range?: WithKeys<Omit<ClusterCountRange, 'asOf' | 'staleMs'>, K>,
+    options?: ClusterCountOptions,
+  ): Promise<number>;
+  batch(operations: readonly PlainOperation<K, V>[], options?: WriteOptions): Promise<void>;
+}
+
+export interface CommonTransactionCalls<K, V, S> extends CommonReads<K, V, keyof AsOf, S> {
+  put(key: Given<K>, value: Given<V>, options?: Omit<TransactionPutOptions, keyof AsOf>): void;
+  del(key: Given<K>, options?: Omit<ClusterReadOptions, keyof AsOf>): void;
+  deleteRange(start: Given<K>, end: Given<K>, options?: Omit<ClusterReadOptions, keyof AsOf>): void;
+}
 
 interface EncodedReads<K, V> {
   get<KE extends Asked = undefined, VE extends Asked = undefined>(

@@ -35,20 +35,21 @@ import type {
   TransactionHost,
 } from '../txn/transaction.js';
 import type { ClusterWatch, ClusterWatchOptions } from '../watch/cluster-watch.js';
-import { refuseEmbeddedCalls } from './embedded-only.js';
-import type { EncodedRowCalls } from './encoded-calls.js';
+import type { CommonRowCalls, EncodedRowCalls } from './encoded-calls.js';
 import { type ByteTransaction, EncodedTransaction } from './encoded-transaction.js';
-import { ClientView, type NamedCollection } from './typed-client.js';
+import { ClientView, type ClusterCollection } from './typed-client.js';
 
 type Body<T> = (transaction: ByteTransaction) => T | Promise<T>;
 type BaseBody<T> = (transaction: ClusterTransaction) => T | Promise<T>;
 type OptionsOf<M extends 'transaction' | 'update' | 'view'> = Parameters<ClusterClient[M]>[1];
 
 /** The client that `connect` returns without encodings. */
-export type ByteClient = EncodedRowCalls<Uint8Array, Uint8Array> & EncodedClient;
+export type ByteClient = EncodedRowCalls<Uint8Array, Uint8Array> &
+  CommonRowCalls<Uint8Array, Uint8Array, ClusterScan> &
+  EncodedClient;
 
 export class EncodedClient extends ClusterClient {
-  readonly #view: ClientView<Uint8Array, Uint8Array> = new ClientView(this, this, BYTE_ROWS);
+  readonly #view: ClientView<Uint8Array, Uint8Array> = new ClientView(this, BYTE_ROWS);
 
   /** True if keys and values have no encoding. The Level and keyv adapters accept only such a client or collection. @internal */
   get hasByteRows(): boolean {
@@ -196,8 +197,8 @@ export class EncodedClient extends ClusterClient {
   collection<KE extends Asked = undefined, VE extends Asked = undefined>(
     name: string,
     options?: CallEncodings<KE, VE>,
-  ): NamedCollection<As<Uint8Array, KE>, As<Uint8Array, VE>>;
-  collection<CK, CV>(name: string, options: TypedEncodings<CK, CV>): NamedCollection<CK, CV>;
+  ): ClusterCollection<As<Uint8Array, KE>, As<Uint8Array, VE>>;
+  collection<CK, CV>(name: string, options: TypedEncodings<CK, CV>): ClusterCollection<CK, CV>;
   collection(name: string, options?: EncodingOptions): unknown {
     return this.#view.collection(name, options);
   }
@@ -207,5 +208,3 @@ export class EncodedClient extends ClusterClient {
     return this.#view.collections();
   }
 }
-
-refuseEmbeddedCalls(EncodedClient.prototype, 'client');

@@ -46,27 +46,42 @@ import type {
   ClusterRange,
 } from '../options.js';
 import type { ClusterBeginOptions, ClusterTransaction } from '../txn/transaction.js';
-import { refuseEmbeddedCalls } from './embedded-only.js';
-import type { EncodedRowCalls, RowChange, WithKeys, WithValue } from './encoded-calls.js';
+import type {
+  CommonRowCalls,
+  EncodedRowCalls,
+  RowChange,
+  WithKeys,
+  WithValue,
+} from './encoded-calls.js';
 import { TypedReads } from './typed-reads.js';
+import type { TypedScan } from './typed-scan.js';
 import { TransactionView, type TypedTransaction } from './typed-transaction.js';
 
-/** An operation of a batch. With `in`, it applies to that collection, and the types of its key and value are not checked. */
-export type TypedBatchInput<K, V> = DatabaseOperation<K, V>;
+/** A put or a delete in a batch. `DatabaseOperation` also includes range deletes and atomic operations. */
+export type TypedBatchInput<K, V> = Extract<
+  DatabaseOperation<K, V>,
+  { readonly type: 'put' | 'del' }
+>;
 
 type Body<K, V, T> = (transaction: TypedTransaction<K, V>) => T | Promise<T>;
+type RowCalls<K, V> = EncodedRowCalls<K, V> & CommonRowCalls<K, V, TypedScan<K, V>>;
 
 /** A set of rows with typed keys and values: a typed client or one of its collections. */
-export type ClusterCollection<K, V> = EncodedRowCalls<K, V> & ClientView<K, V>;
-/** The result of `collection`. */
-export type NamedCollection<K, V> = EncodedRowCalls<K, V> & CollectionView<K, V>;
+export type ClusterCollection<K, V> = RowCalls<K, V> & ClientView<K, V>;
 /** The client that `connect` returns when `keyEncoding` or `valueEncoding` is set. */
-export type TypedClient<K, V> = EncodedRowCalls<K, V> & TypedClientView<K, V>;
+export type TypedClient<K, V> = RowCalls<K, V> & TypedClientView<K, V>;
 
 /** Applies a key prefix and encodings to a client. Its methods behave like those of `ClusterClient` with the same names. */
 export class ClientView<K, V> extends TypedReads<K, V, ClusterClient> {
   /** Exists only for type inference, and is never set at run time. */
   declare readonly rowTypes?: readonly [K, V];
+  /** The name of a collection. It is empty for a client. */
+  readonly name: string;
+
+  constructor(client: ClusterClient, format: RowFormat, name = '') {
+    super(client, client, format);
+    this.name = name;
+  }
 
   /** See `EncodedClient.hasByteRows`. @internal */
   get hasByteRows(): boolean {
@@ -121,7 +136,10 @@ export class ClientView<K, V> extends TypedReads<K, V, ClusterClient> {
   }
 
   /** Applies all operations atomically. They may belong to different collections. See `ClusterClient.batch`. */
-  async batch(operations: readonly TypedBatchInput<K, V>[], options?: WriteOptions): Promise<void> {
+  async batch(
+    operations: readonly DatabaseOperation<K, V>[],
+    options?: WriteOptions,
+  ): Promise<void> {
     const [format, used] = [this.formatOf(options), new UsedFormats()];
     const stored = storedOperations(operations, format, (place) => this.formatIn(place), used);
     await used.naming(this.rows.batch(stored as BatchInput[], plainOptions(options)));
@@ -220,11 +238,11 @@ export class ClientView<K, V> extends TypedReads<K, V, ClusterClient> {
   collection<KE extends Asked = undefined, VE extends Asked = undefined>(
     name: string,
     options?: CallEncodings<KE, VE>,
-  ): NamedCollection<As<K, KE>, As<V, VE>>;
-  collection<CK, CV>(name: string, options: TypedEncodings<CK, CV>): NamedCollection<CK, CV>;
+  ): ClusterCollection<As<K, KE>, As<V, VE>>;
+  collection<CK, CV>(name: string, options: TypedEncodings<CK, CV>): ClusterCollection<CK, CV>;
   collection(name: string, options: EncodingOptions = {}): unknown {
     checkNames(options, ENCODING_NAMES);
-    return new CollectionView(this.client, collectionFormat(this.format, name, options), name);
+    return new ClientView(this.client, collectionFormat(this.format, name, options), name);
   }
 
   /** Returns the sorted names of the non-empty collections at this level. It sends at most one request for each of them. */
@@ -239,15 +257,6 @@ export class ClientView<K, V> extends TypedReads<K, V, ClusterClient> {
       scan.seek(behindName(base, name));
     }
     return names.sort();
-  }
-}
-
-export class CollectionView<K, V> extends ClientView<K, V> {
-  readonly name: string;
-
-  constructor(client: ClusterClient, format: RowFormat, name: string) {
-    super(client, client, format);
-    this.name = name;
   }
 }
 
@@ -276,6 +285,3 @@ export class TypedClientView<K, V> extends ClientView<K, V> {
     return this.close();
   }
 }
-
-refuseEmbeddedCalls(CollectionView.prototype, 'collection');
-refuseEmbeddedCalls(TypedClientView.prototype, 'client');

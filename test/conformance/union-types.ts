@@ -1,0 +1,56 @@
+/**
+ * Programs that choose their shape at run time, and so call the methods of a union of an embedded database and a client. Only the type
+ * check reads this file.
+ */
+import type { Db } from '../../src/index.js';
+import type {
+  ClusterClient,
+  ClusterCollection,
+  ClusterScan,
+  TypedBatchInput,
+  TypedClient,
+} from '../../src/client/index.js';
+
+export async function onBytes(db: Db | ClusterClient): Promise<unknown[]> {
+  await db.put('a', 'b', { ttlMs: 5 });
+  await db.del('a', { ifValue: 'b' });
+  await db.deleteRange('a', 'b');
+  await db.batch([{ type: 'put', key: 'a', value: 'b' }], { durability: 'disk' });
+  await db.clear({ prefix: 'a' });
+  for await (const { key } of db.scan({ prefix: 'a', reuse: true })) key.at(0);
+  const txn = db.begin();
+  txn.put('a', 'b', { ttlMs: 5 });
+  txn.del('a');
+  txn.deleteRange('a', 'b');
+  txn.clear();
+  txn.add('n', 1);
+  await txn.scan({ limit: 1 }).next();
+  const value: Uint8Array | undefined = (await db.get('a')) ?? (await txn.get('a'));
+  const reads = [db.getMany(['a']), db.getEntry('a'), db.getAsync('a'), db.getManyAsync(['a'])];
+  const others = [db.has('a'), db.count({ prefix: 'a' }), db.estimate(), db.add('n', 1)];
+  return [value, reads, others, txn.has('a'), txn.getMany(['a']), db.watch(), txn.commit()];
+}
+
+export async function onTypedRows(
+  db: Db<string, number> | TypedClient<string, number>,
+): Promise<unknown[]> {
+  await db.put('a', 1);
+  await db.del('a');
+  await db.batch([
+    { type: 'put', key: 'a', value: 1 },
+    { type: 'del', key: 'b' },
+  ]);
+  // @ts-expect-error the value is not a number
+  await db.batch([{ type: 'put', key: 'a', value: 'one' }]);
+  for await (const { key, value } of db.scan({ prefix: 'a' })) key.repeat(value);
+  const txn = db.begin();
+  txn.put('a', (await txn.get('a')) ?? (await db.get('a')) ?? 0);
+  return [db.getMany(['a']), db.has('a'), db.count(), db.estimate(), db.clear(), db.watch()];
+}
+
+/** The common signatures must not change what a client alone returns. */
+export const scanOf = (db: ClusterClient): ClusterScan => db.scan({ prefix: 'a' });
+export const keyOf = (operation: TypedBatchInput<string, number>): unknown => operation.key;
+
+declare function valueIn<K, V>(rows: ClusterCollection<K, V>): V;
+export const inferred = (db: TypedClient<string, number>): number => valueIn(db.collection('a'));
