@@ -74,7 +74,7 @@ import {
 import { ClusterScan, ownValue } from './cluster-scan.js';
 import { ClusterSnapshot } from './cluster-snapshot.js';
 import { holdHistory } from './history-hold.js';
-import { deletedRange, hasRangeDeletes, runChecked, separateRanges } from './range-deletes.js';
+import { deletedRange, separateRanges } from './range-deletes.js';
 import { ClusterWatch, type ClusterWatchOptions } from './watch/cluster-watch.js';
 import { keyRangeOf } from '../engine/key-range.js';
 import type { Nodes } from './routing/nodes.js';
@@ -88,6 +88,7 @@ import {
 } from './txn/transaction.js';
 import { Contention } from './txn/contention.js';
 import { ManagedAttempt } from './txn/managed-attempt.js';
+import { withRanges } from './txn/range-write.js';
 import { atomicPutOf, entryOf, GET_ENTRY, resultNumber } from './updates.js';
 import { WatchCalls } from './watch/watch-calls.js';
 
@@ -146,7 +147,7 @@ export class ClusterClient {
     this.#lines = new WaitLines(env.clock);
     this.#host = {
       env,
-      run: (name, call, bytes, afterWait) => runChecked(calls, name, call, bytes, afterWait),
+      run: (name, call, bytes, afterWait) => calls.run(name, call, bytes, afterWait),
       keyBytes: (family, key) => this.#keyBytes(family, key),
       read: (name, family, keys, at) => this.#readAt(name, family, keys, at),
       readFirst: (name, family, keys) => this.#readFirst(name, family, keys),
@@ -396,7 +397,7 @@ export class ClusterClient {
    * part of the range has been deleted
    */
   clear(range: ClusterRange = {}, options: WriteOptions = {}): Promise<void> {
-    return clearRange(this.#calls, range, options, hasRangeDeletes(this.#calls));
+    return this.#calls.track(clearRange(this.#calls, range, options, this.#calls.hasRangeLocks));
   }
 
   /**
@@ -470,8 +471,8 @@ export class ClusterClient {
 
   /**
    * Deletes every key in [start, end) atomically, also across regions. `clear` has no limit, but is atomic only for small ranges.
-   * @throws (rejects) RangeError unless start < end; NokvError NOKV_INVALID if a region has more than 50,000 rows or 4 MiB of keys in
-   * the range; NOKV_REFUSED before cluster version 2; the errors of `put`
+   * @throws (rejects) RangeError unless start < end; NokvError NOKV_INVALID if the range has more than 50,000 rows or 4 MiB of keys in
+   * one region, or four times as much in all; NOKV_REFUSED before cluster version 2; the errors of `put`
    */
   async deleteRange(start: Key, end: Key, options: ClusterDeleteRangeOptions = {}): Promise<void> {
     checkOptions(options, DELETE_RANGE_NAMES);
@@ -505,8 +506,8 @@ export class ClusterClient {
     if (operations.length + conditions.length > WRITE_OPERATIONS_MAX) {
       throw tooLarge(`more than ${WRITE_OPERATIONS_MAX} operations`);
     }
-    const call = { kind: 'write', conditions, clears: deleted.list, operations } as const;
-    const { unmet } = resultOf('write', await runChecked(this.#calls, name, call, bytes));
+    const call = { kind: 'write', conditions, operations, ...withRanges(deleted.list) } as const;
+    const { unmet } = resultOf('write', await this.#calls.run(name, call, bytes));
     const condition = conditions[unmet];
     if (condition !== undefined) throw unmetCondition(condition.key);
   }

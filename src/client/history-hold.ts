@@ -60,7 +60,9 @@ export async function holdHistory(
   // The first region would convert a wall time, but it may be down, or refuse a time that the holder's regions serve.
   const isOwnTime = asOf > 0 && isChecked === false && calls.isSplit;
   const given = isOwnTime ? undefined : await snapshotOf(env, calls, options);
-  const { status } = resultOf('status', await calls.run(NAME, { kind: 'status' }, 0));
+  // Only the node's clock is needed, so the request asks for no regions if all nodes understand that.
+  const near = calls.mayExecute ? { keys: [], count: 0 } : undefined;
+  const { status } = resultOf('status', await calls.run(NAME, { kind: 'status', near }, 0));
   const offsetMs = status.clock?.offsetMs ?? 0;
   const at = given ?? snapshotAt(lastTimestampOf(asOf + offsetMs));
   if (calls.isSplit) await renewAtPd(calls, at);

@@ -18,6 +18,7 @@ import { type ClusterCalls, resultOf } from './routing/cluster-calls.js';
 import type { ClusterScan } from './cluster-scan.js';
 import { checkOptions } from './options.js';
 import { isTooMuchToClear } from './range-deletes.js';
+import type { RangeWrite } from './txn/range-write.js';
 
 type Calls = Pick<ClusterCalls, 'run'>;
 
@@ -33,21 +34,21 @@ const STEP = {
 } as const;
 
 /**
- * Repeatedly reads a page of keys and deletes them in one batch, until the range ends. With `hasRangeDeletes`, a range that fits one
+ * Repeatedly reads a page of keys and deletes them in one batch, until the range ends. With `hasRangeLocks`, a range that fits one
  * page is deleted with a range delete, which also covers the rows that are inserted meanwhile. Implements `ClusterClient.clear`.
  */
 export async function clearRange(
   calls: Calls,
   range: RangeOptions,
   options: WriteOptions,
-  hasRangeDeletes = false,
+  hasRangeLocks = false,
 ): Promise<void> {
   checkOptions(options, CLEAR_NAMES);
   durabilityOf(options, 'disk');
   // This call only validates the range, so that the client rejects the same ranges as the embedded database.
   rangeToClear(range);
   const whole = { family: familyOf(range), ...keyRangeOf(range) };
-  let start = await clearStep(calls, whole, hasRangeDeletes);
+  let start = await clearStep(calls, whole, hasRangeLocks);
   if (start === undefined) return;
   try {
     // The loop stops at the key that is last now. Otherwise a writer that keeps appending could keep it running forever.
@@ -77,11 +78,18 @@ async function clearStep(
   return isEnd ? undefined : keyAfter(last.key);
 }
 
-/** Returns false if the range has too many rows. `key` is one of them, and serves as the primary key (see `deleteOfFirstRow`). */
+/** Returns false if the range has too many rows. `key` is one of them, and serves as the primary key. */
 async function tryRangeDelete(calls: Calls, range: RowRange, key: Uint8Array): Promise<boolean> {
   const operations = [{ type: 'del', family: range.family, key }] as const;
+  const call: RangeWrite = {
+    kind: 'write',
+    conditions: [],
+    clears: [range],
+    operations,
+    ranges: 'surveyed',
+  };
   try {
-    await calls.run('clear', { kind: 'write', conditions: [], clears: [range], operations }, 0);
+    await calls.run('clear', call, key.length);
     return true;
   } catch (error) {
     if (isTooMuchToClear(error)) return false;

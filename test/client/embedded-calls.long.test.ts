@@ -1,24 +1,23 @@
 /** What a cluster adds to the conformance suite: its refusals, the limits and permissions of range deletes, and old snapshots. */
-import { expect, it } from 'vitest';
+import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
 import type { ClusterClient } from '../../src/client/index.js';
 import { SeedHooks } from '../../src/sim/hooks.js';
 import { SecuredWorld, SECRET } from '../node/access/secured-world.js';
 import { FakeCluster } from './fake-cluster.js';
-import { text } from './intercept.js';
+import { intercept, text } from './intercept.js';
 import { SplitWorld } from './split-world.js';
 
 const fill = (db: ClusterClient, keys: Iterable<string>): Promise<void> =>
   db.batch(Array.from(keys, (key) => ({ type: 'put', key, value: 'v' })));
 
-it('names the replacement of a call or an option that only the embedded database has', async () => {
+it('lacks the methods of the embedded database, and gives the reason for its options', async () => {
   const db = await new FakeCluster(1).start().then((cluster) => cluster.connect());
-  const call = (target: object, method: string) => () =>
-    (target as Record<string, () => unknown>)[method]?.();
+  // Programs test for these methods to tell the shapes apart, as in `db.compact?.()`.
+  const methods = ['iterator', 'versions', 'backup', 'ingest', 'flush', 'compact', 'stats'];
   for (const target of [db, db.collection('a'), db.begin(), db.collection('a').begin()]) {
-    expect(call(target, 'iterator')).toThrow('Cannot use iterator on a cluster: use scan');
+    expect(methods.filter((name) => name in target)).toEqual([]);
   }
-  expect(call(db, 'backup')).toThrow('nokv backup create');
   const version = { version: 1 } as object;
   const reason = 'a cluster orders writes by itself';
   await expect(db.get('a', version)).rejects.toThrow(reason);
@@ -68,6 +67,102 @@ it.each([[[]], [['n']]])('refuses too large a range delete as a whole, cut at %j
     expect(await db.count()).toBe(0);
   };
   await world.settled(program());
+});
+
+describe('on a cluster with many regions', () => {
+  const times = { tickMs: 250, electionTicks: 6, heartbeatTicks: 2 };
+  const world = new SplitWorld(1, ['e', 'i', 'm', 'q'], { times }, [1]);
+  let db: ClusterClient;
+  beforeAll(async () => {
+    world.world.simulation = new SeedHooks({ clearRowsMax: 40 }, new Prng(1));
+    db = await (await world.start()).connect();
+  });
+  beforeEach(() => world.settled(db.clear()));
+  const keysOf = (letters: string, count: number): string[] =>
+    [...letters].flatMap((letter) => Array.from({ length: count }, (_, i) => `${letter}${i}`));
+
+  it('refuses a range delete whose rows in all regions together are too many', async () => {
+    const kinds = new Set<string>();
+    const program = async (): Promise<void> => {
+      await fill(db, keysOf('afjnr', 33));
+      intercept((call, handle) => (kinds.add(call.kind), handle()));
+      const refusal = { code: 'NOKV_INVALID', outcome: 'none' };
+      await expect(db.deleteRange('a', 'z')).rejects.toMatchObject(refusal);
+      await expect(db.update((txn) => txn.clear())).rejects.toMatchObject(refusal);
+      expect(kinds).not.toContain('lock');
+      await db.deleteRange('a2', 'z');
+      expect(await db.count()).toBe(12);
+    };
+    await world.settled(program());
+  });
+
+  it.each([
+    ['deleteRange in one region', () => db.deleteRange('a', 'b')],
+    ['deleteRange in two regions', () => db.deleteRange('a', 'g')],
+    ['a transaction', () => db.update((txn) => txn.clear({ lt: 'g' }))],
+    ['clear', () => db.clear({ lt: 'g' })],
+  ])('is not starved by transactions that keep the range locked: %s', async (_, deleteAll) => {
+    const writer = await world.connect();
+    let [batches, isOver] = [0, false];
+    const write = async (own: number): Promise<void> => {
+      await world.nap(own / 2);
+      // The writers end by themselves, so that a starved delete fails the test quickly.
+      for (; !isOver && batches < 300; batches++) await fill(writer, [`a${own}`, `f${own}`]);
+    };
+    const program = async (): Promise<void> => {
+      await db.put('a', 'old');
+      const writing = Promise.all(Array.from({ length: 8 }, (_none, own) => write(own)));
+      await world.nap(10);
+      await deleteAll();
+      isOver = true;
+      await writing;
+      expect(await db.has('a')).toBe(false);
+      expect(batches).toBeLessThan(300);
+    };
+    await world.settled(program());
+  });
+
+  it('reports only rows that existed to a watcher, and finishes before close', async () => {
+    const other = await world.connect();
+    const program = async (): Promise<void> => {
+      await fill(db, 'cr');
+      await db.count();
+      const watch = db.watch();
+      await db.put('z', 'start');
+      const txn = other.begin();
+      txn.deleteRange('n', 's');
+      await Promise.all([other.deleteRange('a', 'k'), txn.commit(), other.close()]);
+      await db.deleteRange('a', 's');
+      await db.put('z', 'end');
+      const deleted: (string | undefined)[] = [];
+      for await (const change of watch) {
+        if (change.type === 'put' && text(change.value) === 'start') deleted.length = 0;
+        else if (change.type === 'put' && text(change.value) === 'end') break;
+        else if (change.type === 'del') deleted.push(text(change.key));
+      }
+      expect(deleted.sort()).toEqual(['c', 'r']);
+    };
+    await world.settled(program());
+  });
+
+  it('does not fetch the rows that a transaction has deleted', async () => {
+    let rows = 0;
+    const program = async (): Promise<void> => {
+      await fill(db, [...keysOf('b', 400), 'a', 'c']);
+      intercept(async (_, handle) => {
+        const response = await handle();
+        if (response.result?.kind === 'scan') rows += response.result.rows.length;
+        return response;
+      });
+      const txn = db.begin();
+      txn.clear({ prefix: 'b' });
+      for (const reverse of [false, true])
+        expect(await txn.scan({ reverse }).take(9)).toHaveLength(2);
+      txn.rollback();
+      expect(rows).toBeLessThan(400);
+    };
+    await world.settled(program());
+  });
 });
 
 it('lets a user delete only ranges within its grants', async () => {

@@ -44,6 +44,7 @@ describe.each(SHAPES)('%s', (name, start) => {
   describe('atomic operations and versions', () => testAtomicOperations(test));
   describe('snapshots', () => testSnapshots(test));
   describe('locks', () => testLocks(test));
+  describe('other calls', () => testOtherCalls(test));
   describe('options', () => testOptions(test));
 });
 
@@ -345,6 +346,44 @@ function testLocks(test: Test): void {
     await inner.transaction((txn) => txn.put('z', 2));
     await Promise.all([outer.unlock(), inner.unlock()]);
     expect(await jobs.getMany(['a', 'z'])).toEqual([1, 2]);
+  });
+}
+
+function testOtherCalls(test: Test): void {
+  test('makes sync wait for a clear and for a commit', async ({ db }) => {
+    for (const inTransaction of [false, true]) {
+      await fill(db);
+      const txn = db.begin();
+      txn.clear();
+      const clearing = inTransaction ? txn.commit() : db.clear();
+      await db.sync();
+      expect([await db.has('a'), db.isClosed]).toEqual([false, false]);
+      await clearing;
+      txn[Symbol.dispose]();
+    }
+  });
+
+  test('tells the callbacks of a transaction how it ended', async ({ db }) => {
+    const ends: string[] = [];
+    for (const isCommitted of [true, false]) {
+      const txn = db.begin();
+      txn.onCommit(() => ends.push('committed'));
+      txn.onRollback(({ end }) => ends.push(end));
+      txn.min('a', 3);
+      expect([await txn.getManyAsync(['a']), txn.isOpen]).toEqual([[3], true]);
+      if (isCommitted) await txn.commit();
+      else txn.rollback();
+      expect(txn.isOpen).toBe(false);
+    }
+    expect(ends).toEqual(['committed', 'rolled back']);
+  });
+
+  test('elects a leader', async ({ db }) => {
+    const election = db.election('scheduler');
+    const leadership = await election.campaign('first');
+    expect(await election.leader()).toMatchObject({ value: 'first' });
+    await leadership.resign();
+    expect(await election.leader()).toBeUndefined();
   });
 }
 

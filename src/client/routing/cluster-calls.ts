@@ -42,6 +42,13 @@ import type { CallQueue } from './call-queue.js';
 import { commitInLine, keysToWaitFor } from '../txn/commit-line.js';
 import { largeCommit, type LargeWrite } from '../txn/large-commit.js';
 import { LockResolver, type LockInfo } from '../txn/lock-resolver.js';
+import {
+  failsOnLock,
+  type RangeWrite,
+  type RangeWriteHost,
+  surveyRanges,
+  writeRanges,
+} from '../txn/range-write.js';
 import type { Nodes } from './nodes.js';
 import { WriteAttempts } from './pending-call.js';
 import { RetryPause } from './retry-pause.js';
@@ -97,7 +104,7 @@ export class ClusterCalls {
       env,
       locks: this.#locks,
       sendTxnStep,
-      hasRangeLocks: () => nodes.record.version >= CLUSTER_VERSION_OF_PROTOCOL_4,
+      hasRangeLocks: () => this.hasRangeLocks,
       commitPrimary: (id, commitTs, endMs) => this.#commitPrimary(id, commitTs, endMs),
       timestamp: (above, endMs) => this.timestamps.next(above, endMs),
       prewrite: async (transaction, part, { startTs = 0, holder }, endMs) => {
@@ -165,6 +172,11 @@ export class ClusterCalls {
     return this.clusterVersion >= CLUSTER_VERSION_OF_PROTOCOL_4;
   }
 
+  /** True if the stores lock the ranges that a prewrite clears. Range deletes need that. */
+  get hasRangeLocks(): boolean {
+    return this.clusterVersion >= CLUSTER_VERSION_OF_PROTOCOL_4;
+  }
+
   /** True if the cluster has several regions. A snapshot that is valid in all of them must then come from PD. */
   get isSplit(): boolean {
     return this.#nodes.routes.isSplit;
@@ -220,6 +232,12 @@ export class ClusterCalls {
     return running;
   }
 
+  /** Makes `close` and `untilSettled` wait for an operation that consists of several calls. Returns its result. */
+  track<T>(running: Promise<T>): Promise<T> {
+    this.#running.add(running);
+    return running.finally(() => this.#running.delete(running));
+  }
+
   async #run(name: string, call: Call, bytes: number, endMs: number): Promise<Result> {
     if (
       call.kind !== 'get' &&
@@ -234,10 +252,33 @@ export class ClusterCalls {
     if (call.kind === 'get' || call.kind === 'scan') this.scopes.mustCover(call);
     const sent = new WriteAttempts();
     try {
+      if (call.kind === 'write' && (call as RangeWrite).ranges !== undefined)
+        return await writeRanges(this.#rangeHost(name, bytes, endMs, sent), call);
       return await this.#retry(name, call, bytes, endMs, sent);
     } catch (error) {
       throw sent.failure(error);
     }
+  }
+
+  #rangeHost(name: string, bytes: number, endMs: number, sent: WriteAttempts): RangeWriteHost {
+    return {
+      env: this.#env,
+      name,
+      hasRangeLocks: () => this.hasRangeLocks,
+      atSnapshot: async (read) => {
+        for (const pause = new RetryPause(this.#env, name, endMs); ;) {
+          try {
+            return await read(snapshotAt(await this.timestamps.next(0, endMs)));
+          } catch (error) {
+            if (!isSnapshotUnavailable(error) && !hasCode(error, 'NOKV_CHANGED')) throw error;
+            await pause.wait(error as Error);
+          }
+        }
+      },
+      read: (call) => this.#retry(name, call, 0, endMs, new WriteAttempts()),
+      write: (call) => this.#retry(name, call, bytes, endMs, sent),
+      reserve: (call) => this.reserve(call, endMs),
+    };
   }
 
   /** Runs a call, and starts again if a region's range has changed or if a region rejects a snapshot that this call chose itself. */
@@ -318,6 +359,7 @@ export class ClusterCalls {
       } catch (error) {
         pause ??= new RetryPause(this.#env, name, endMs);
         if (hasCode(error, 'NOKV_KEY_LOCKED')) this.locksMet++;
+        if (call.kind === 'write' && failsOnLock(call)) throw error;
         await this.#locks.beforeRetry(error, pause, endMs);
       }
     }
@@ -431,7 +473,7 @@ export class ClusterCalls {
    */
   async #write(
     name: string,
-    call: WriteCall,
+    call: RangeWrite,
     bytes: number,
     endMs: number,
     sent: WriteAttempts,
@@ -451,6 +493,10 @@ export class ClusterCalls {
     if (sent.isInDoubt) {
       const message = `Cannot ${name}: its region was split while the outcome of the write was unknown`;
       throw new TimeoutError(message, { outcome: 'unknown' });
+    }
+    if (call.ranges === 'new') {
+      const host = this.#rangeHost(name, bytes, endMs, sent);
+      return this.#write(name, await surveyRanges(host, call, parts.length), bytes, endMs, sent);
     }
     if (call.operations.length === 0) {
       const cleared = parts.find(({ clears }) => clears.length > 0)?.clears[0];
@@ -486,8 +532,7 @@ export class ClusterCalls {
       },
       write,
     );
-    this.#running.add(running);
-    return running.finally(() => this.#running.delete(running));
+    return this.track(running);
   }
 
   #nextEndMs(): number {

@@ -5,7 +5,7 @@
  */
 import type { Clock, Random } from '../../base/env.js';
 import type { Unchanged } from '../../rpc/messages/kv.js';
-import { LEASE_MS_MAX } from '../../rpc/messages/txn.js';
+import { LEASE_MS_MAX, newHolder } from '../../rpc/messages/txn.js';
 import type { ClusterCalls } from '../routing/cluster-calls.js';
 
 const CONFLICTS_BEFORE_RESERVING = 2;
@@ -60,7 +60,7 @@ export class Contention {
   /** Waits for the transaction's turn, at most until the monotonic time `endMs`. It never rejects. */
   async reserve(endMs: number): Promise<void> {
     const { calls, random } = this.#host;
-    const holder = (random.u32() % 2 ** 21) * 2 ** 32 + random.u32() + 1;
+    const holder = newHolder(random);
     const leaseMs = this.#isLarge
       ? LEASE_MS_MAX
       : Math.min(LEASE_MS_MAX, Math.ceil(LEASE_MS_MIN + LEASE_FACTOR * this.#attemptMs));

@@ -35,6 +35,11 @@ export class RangeSet {
   }
 
   covers(family: number, key: Uint8Array): boolean {
+    return this.find(family, key) !== undefined;
+  }
+
+  /** Returns the range that contains a key. */
+  find(family: number, key: Uint8Array): RowRange | undefined {
     let [low, high] = [0, this.list.length];
     while (low < high) {
       const middle = (low + high) >>> 1;
@@ -43,8 +48,8 @@ export class RangeSet {
       else low = middle + 1;
     }
     const range = this.list[low - 1];
-    if (range?.family !== family) return false;
-    return range.end === undefined || compareArrays(key, range.end) < 0;
+    if (range?.family !== family) return undefined;
+    return range.end === undefined || compareArrays(key, range.end) < 0 ? range : undefined;
   }
 }
 

@@ -127,10 +127,20 @@ export class TransactionScan implements AsyncIterable<Row> {
       const row = await stored.next();
       if (range !== this.#range) return;
       this.#isStoredOver = row === undefined;
-      this.#next = row !== undefined && deleted.covers(plan.family, row.key) ? undefined : row;
+      const hidden = row && deleted.find(plan.family, row.key);
+      if (row === undefined || hidden === undefined) this.#next = row;
+      else this.#skip(stored, row.key, hidden);
     } finally {
       this.#reading = undefined;
     }
+  }
+
+  /** Moves the scan of the stored rows from `key` to the far end of the deleted range that contains it. */
+  #skip(stored: ClusterScan, key: Uint8Array, { start, end }: KeyRange): void {
+    const target = this.#parts.plan.isReverse ? start : end;
+    if (target === undefined) this.#isStoredOver = true;
+    // A reverse scan lands on the start of the range, which is deleted too. Seeking there again would never end.
+    else if (compareArrays(key, target) !== 0) stored.seek(target);
   }
 
   /** `stored` is the row of the same key in the snapshot. */

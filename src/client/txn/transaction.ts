@@ -20,7 +20,6 @@ import {
   type TransactionEnd,
 } from '../../base/errors.js';
 import { type AtomicOperator, KEEP_EXPIRY } from '../../base/row-update.js';
-import { FAMILY_DEFAULT } from '../../engine/key.js';
 import {
   checkKeys,
   durabilityOf,
@@ -54,6 +53,7 @@ import { isEmptyRange, type KeyRange, keyRangeOf, rangeToClear } from '../../eng
 import { atomicPutOf, entryOf, GET_ENTRY, rowAfter } from '../updates.js';
 import type { ManagedAttempt } from './managed-attempt.js';
 import { type ClusterSavepoint, rowName, WriteBuffer } from './write-buffer.js';
+import { withRanges } from './range-write.js';
 import { ReadSet } from './read-set.js';
 import { TransactionScan } from './transaction-scan.js';
 import {
@@ -62,7 +62,7 @@ import {
   type ClusterReadOptions,
   type ClusterScanOptions,
 } from '../options.js';
-import { deletedRange, deleteOfFirstRow } from '../range-deletes.js';
+import { deletedRange } from '../range-deletes.js';
 
 /**
  * The isolation level of a transaction.
@@ -380,7 +380,7 @@ export class ClusterTransaction implements Attempted<object> {
   }
 
   /**
-   * Buffers a delete of [start, end) until the commit. It counts as a write of every key in the range, existing or not. The commit has
+   * Buffers a delete of [start, end) until the commit. The commit conflicts with every write into the range since the snapshot, and has
    * the limits of `ClusterClient.deleteRange`.
    * @throws the errors of `put`; RangeError unless start < end
    */
@@ -493,8 +493,7 @@ export class ClusterTransaction implements Attempted<object> {
   async #commit(): Promise<void> {
     try {
       const { operations, deleted } = this.#writes;
-      if (operations.length > 0) await this.#write(operations, deleted.list);
-      else if (deleted.list.length > 0) await this.#writeRanges(deleted.list);
+      if (operations.length + deleted.list.length > 0) await this.#write(operations, deleted.list);
     } catch (error) {
       this.#fail(error);
       throw error;
@@ -502,35 +501,24 @@ export class ClusterTransaction implements Attempted<object> {
     this.#finish('committed', undefined);
   }
 
-  /** Commits a transaction whose only writes are range deletes. If the ranges are empty by now, the commit only checks for conflicts. */
-  async #writeRanges(ranges: readonly RowRange[]): Promise<void> {
-    const host = this.#host;
-    const { at } = await this.#awaitRead(host.readFirst('commit', FAMILY_DEFAULT, []));
-    const run = (call: Call): Promise<Result> => this.#awaitRead(host.run('commit', call, 0));
-    const first = await deleteOfFirstRow(run, ranges, at);
-    await (first === undefined ? this.#write([], []) : this.#write([first], ranges));
-  }
-
   async #write(operations: readonly RowOperation[], clears: readonly RowRange[]): Promise<void> {
     const bytes = this.#writes.bytes;
     const at = this.#at;
     // A transaction that has read nothing depends on no row, so no concurrent write can conflict with it.
     const isChecked = this.#options.detectConflicts && at !== undefined;
-    const deleted: readonly object[] = this.#writes.deleted.list;
     // A range delete is a write of every key in the range, so it is validated at both isolation levels.
-    for (const range of this.#writes.deleted.list) this.#reads.addRange(range.family, range);
+    for (const range of clears) this.#reads.addRange(range.family, range);
     const exclusive = operations.filter(
       (one) => !isAtomicOperation(one) || this.#readUpdates.has(rowName(one.family, one.key)),
     );
     const unchanged = isChecked ? this.#reads.dependencies(exclusive, at.version) : [];
-    if (operations.length + unchanged.length === 0) return;
     const start = at?.regionId === 0 ? { startTs: at.version } : {};
     const call = {
       kind: 'write',
       conditions: [],
       unchanged,
-      clears,
       operations,
+      ...withRanges(clears),
       ...start,
     } as const;
     const result = await this.#send(call, bytes);
@@ -538,7 +526,9 @@ export class ClusterTransaction implements Attempted<object> {
     if (changed === undefined) return;
     const { family, rows } = changed;
     const isWrite =
-      'key' in rows ? this.#writes.find(family, rows.key) !== undefined : deleted.includes(rows);
+      'key' in rows
+        ? this.#writes.find(family, rows.key) !== undefined
+        : clears.some((one) => one === rows);
     throw conflictOn('key' in rows ? rows.key : undefined, {
       reason: isWrite ? 'write' : 'key' in rows ? 'read' : 'range',
       startTs: changed.since,

@@ -29,6 +29,7 @@ import {
   type SendTxnStep,
 } from './lock-resolver.js';
 import { type RetryEnv, RetryPause } from '../routing/retry-pause.js';
+import { failsOnLock } from './range-write.js';
 import type { Write, WritePart } from './split-write.js';
 
 export interface TwoPhaseHost {
@@ -184,7 +185,8 @@ export class Commit {
   #canRetryAfter(error: unknown): error is Error {
     const { startTs, unchanged = [] } = this.#plan.write;
     const isBlind = startTs === undefined && unchanged.length === 0;
-    return lockOf(error) !== undefined || (error instanceof ConflictError && isBlind);
+    if (lockOf(error) !== undefined) return !failsOnLock(this.#plan.write);
+    return error instanceof ConflictError && isBlind;
   }
 
   /** Runs all steps before the commit point. Returns the commitTs, or the reason why the attempt ends here. */
@@ -256,7 +258,7 @@ export class Commit {
         return await host.prewrite(this.#id, part, this.#plan.write, endMs);
       } catch (error) {
         const lock = lockOf(error);
-        if (lock === undefined) throw error;
+        if (lock === undefined || failsOnLock(this.#plan.write)) throw error;
         if (await host.locks.resolve(lock, endMs)) pause.mustHaveTime(error as Error);
         else if (lock.transaction.startTs < this.#id.startTs) throw error;
         else await pause.wait(error as Error);

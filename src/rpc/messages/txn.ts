@@ -2,6 +2,7 @@
  * The calls of a Percolator transaction over several regions, and their results. txn-codec.ts encodes them. The `kind` strings appear
  * as labels of request metrics, so they keep their released names: 'lock' is a prewrite, and 'settle' covers the steps after it.
  */
+import type { Random } from '../../base/env.js';
 import type { Unchanged, WriteCall } from './kv.js';
 
 /** A large transaction prewrites and resolves this many rows per log entry, so that other requests get their turn in between. */
@@ -87,6 +88,10 @@ export interface ValidateCall {
 
 /** The longest lease of a reservation, in milliseconds. */
 export const LEASE_MS_MAX = 5_000;
+
+/** Returns a random holder id for a reservation. It is never 0. */
+export const newHolder = (random: Random): number =>
+  (random.u32() % 2 ** 21) * 2 ** 32 + random.u32() + 1;
 
 /**
  * Waits in the leader's queue until the caller has its turn to read and write some rows. The result, a WriteResult, arrives when the
