@@ -10,6 +10,7 @@ import { NokvError } from '../base/errors.js';
 import { PACKAGE_VERSION } from '../base/version.js';
 import { BYTE_ROWS } from '../encoding/call-options.js';
 import type { EncodingOptions } from '../encoding/row-format.js';
+import { hasDatabase } from '../engine/files/mode-file.js';
 import { settledPath } from '../engine/files/settled-path.js';
 import { type OpenOptions, type Options, resolveOptions } from '../engine/options.js';
 import type { DbParts } from '../engine/parts.js';
@@ -80,7 +81,7 @@ export function joinShared(
   return join(env, workdir, options, () => undefined);
 }
 
-/** Implements `open` with the option `shared`. @throws the errors of `open`; NokvError NOKV_INVALID if the options differ */
+/** Implements `open` with the option `shared`. @throws the errors of `open`; NokvError NOKV_INVALID if the options differ, NOKV_NOT_FOUND */
 export async function openHandle(
   env: Env,
   workdir: string,
@@ -89,7 +90,19 @@ export async function openHandle(
 ): Promise<TypedDb> {
   const check = (first: Options): void => mustAgree(workdir, first, resolveOptions(options));
   const reference = await join(env, workdir, options, check);
-  return new reference.Handle(reference, encodings);
+  const { db } = reference;
+  if (isInMemory(env.fs, db.workdir) || hasDatabase(env.fs, db.workdir))
+    return new reference.Handle(reference, encodings);
+  // The database would acknowledge writes to files that have no names any more.
+  await reference.close();
+  throw new NokvError(
+    'NOKV_NOT_FOUND',
+    'Cannot share the database: its workdir was deleted while it was open',
+    {
+      details: { workdir },
+      hint: 'Restart the process, or close all handles of the database',
+    },
+  );
 }
 
 /** `check` receives the options of the first user if there is one, and throws to refuse the database. */

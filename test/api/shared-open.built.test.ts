@@ -1,4 +1,5 @@
 /** Opening a workdir that is open already: the options `shared` and `lockTimeoutMs`. */
+import { rmSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../src/api/open.js';
 import { CLUSTER } from '../../src/engine/files/mode-file.js';
@@ -48,6 +49,15 @@ describe('the option shared', () => {
     await closing;
     await db.put('key', 'value');
     await db.close();
+  });
+
+  it('refuses to join a database whose workdir was deleted', async () => {
+    const workdir = `${temporaryDirectory()}/db`;
+    const db = await open(workdir, { shared: true });
+    rmSync(workdir, { recursive: true });
+    await expect(open(workdir, { shared: true })).rejects.toMatchObject({ code: 'NOKV_NOT_FOUND' });
+    await db.close().catch(() => undefined);
+    await (await open(workdir, { shared: true })).close();
   });
 
   it('gives a handle that the Keyv adapter accepts', async () => {
