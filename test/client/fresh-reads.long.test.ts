@@ -129,19 +129,21 @@ describe('a scan', () => {
     async (next) => {
       const world = await new SplitWorld(10, []).start();
       const db = await world.connect();
-      await world.settled(putAll(db, ROWS));
+      // The first two pages end with u10099. The third is the first that the client prefetches.
+      const keys = Array.from({ length: 10_150 }, (_, i) => `u${String(i).padStart(5, '0')}`);
+      await world.settled(putAll(db, keys));
       let refusals = 1;
       intercept((call, handle) => {
-        const isLater = call.kind === 'scan' && text(call.start)?.startsWith('u099') === true;
+        const isLater = call.kind === 'scan' && text(call.start)?.startsWith('u10099') === true;
         return isLater && refusals-- > 0 ? refusal('NOKV_CHANGED') : handle();
       });
       let runs = 0;
       const running = db.transaction(async (txn) => {
         runs++;
         const scan = txn.scan();
-        await scan.next();
+        await scan.take(101);
         await world.nap(100);
-        if (next === 'scan') expect(await scan.take(1000)).toHaveLength(ROWS.length - 1);
+        if (next === 'scan') expect(await scan.take(keys.length)).toHaveLength(keys.length - 101);
         if (next === 'get') await txn.get('a');
         if (next === 'put') txn.put('a', 'v');
         return runs;

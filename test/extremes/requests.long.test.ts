@@ -31,7 +31,7 @@ const KEYS = [
   Buffer.alloc(KEY_BYTES_MAX + 1),
 ];
 /** Strings that the wire encodes as a number. */
-const ENUMS = new Set(['kind', 'type', 'step', 'role', 'isolation']);
+const ENUMS = new Set(['kind', 'type', 'step', 'role', 'isolation', 'format', 'update']);
 
 function extremesOf(value: unknown, name: string): readonly unknown[] {
   if (typeof value === 'number') return name === 'family' ? FAMILIES : NUMBERS;
@@ -40,7 +40,8 @@ function extremesOf(value: unknown, name: string): readonly unknown[] {
     return ENUMS.has(name) ? [] : ['', '__proto__', 'x'.repeat(70_000)];
   if (value instanceof Uint8Array)
     return name === 'start' || name === 'end' ? [...KEYS, undefined] : KEYS;
-  return Array.isArray(value) ? [[], Array<unknown>(MANY).fill(value[0])] : [];
+  if (!Array.isArray(value) || value.length === 0) return [];
+  return [[], Array<unknown>(MANY).fill(value[0])];
 }
 
 class RequestWorld extends ExtremeWorld {
