@@ -79,7 +79,9 @@ describe('on a cluster with many regions', () => {
   });
   beforeEach(() => world.settled(db.clear()));
   const keysOf = (letters: string, count: number): string[] =>
-    [...letters].flatMap((letter) => Array.from({ length: count }, (_, i) => `${letter}${i}`));
+    Array.from(letters).flatMap((letter) =>
+      Array.from({ length: count }, (_, i) => `${letter}${i}`),
+    );
 
   it('refuses a range delete whose rows in all regions together are too many', async () => {
     const kinds = new Set<string>();

@@ -3,7 +3,7 @@ import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { DatabaseRows, DatabaseScan, DatabaseTransaction } from '../../src/api/database.js';
 import { Prng } from '../../src/base/prng.js';
 import { testAtomicOperations } from './atomic-operations.js';
-import { type AwaitedStore, describeAwaitedStore } from './awaited-store.js';
+import { describeAwaitedStore } from './awaited-store.js';
 import { type Shape, SHAPES } from './shapes.js';
 
 type Test = (title: string, body: (shape: Shape) => Promise<void>) => void;
@@ -34,9 +34,7 @@ describe.each(SHAPES)('%s', (name, start) => {
   });
   const test: Test = (title, body) => it(title, () => shape.settled(body(shape)));
 
-  describeAwaitedStore(name, () =>
-    Promise.resolve({ ...shape, store: shape.bytes as AwaitedStore }),
-  );
+  describeAwaitedStore(name, () => Promise.resolve({ ...shape, store: shape.bytes }));
   describe('encodings and collections', () => testEncodings(test));
   describe('seek', () => testSeek(test));
   describe('range deletes', () => testRangeDeletes(test));
