@@ -7,7 +7,7 @@ import {
   type ClusterTransaction,
   connectWithEnv,
 } from '../../../client/index.js';
-import type { Lock } from '../../../locks/types.js';
+import type { Leadership, Lock } from '../../../locks/types.js';
 import { isExpected } from '../../expected-errors.js';
 import { pick } from '../../pick.js';
 import { Violation } from '../../violation.js';
@@ -23,7 +23,7 @@ export interface Resource {
   readonly history: FencingHistory;
 }
 
-type SimLock = Lock<ClusterTransaction>;
+type SimLock = Lock<ClusterTransaction> | Leadership<ClusterTransaction>;
 
 const GAVE_UP = new Error('the contender has waited long enough');
 const PAUSE_MS = 200;
@@ -85,6 +85,7 @@ export class LockClient {
     history.acquired(lock, highestBefore);
     counts.locks++;
     try {
+      if ('proclaim' in lock) await attempt(env, () => lock.proclaim(String(lock.token)));
       const values = await client.getMany(keys);
       history.read(
         lock.token,
@@ -107,11 +108,7 @@ export class LockClient {
     const way = pick(this.#random, 'wait', 'try', 'give up', 'campaign');
     if (way === 'wait') return client.lock(name, options);
     if (way === 'try') return client.tryLock(name, options);
-    if (way === 'campaign') {
-      const leadership = await client.election(name).campaign('elected', options);
-      await attempt(env, () => leadership.proclaim(String(leadership.token)));
-      return leadership;
-    }
+    if (way === 'campaign') return client.election(name).campaign('elected', options);
     const controller = new AbortController();
     env.clock.setTimer(this.#random.below(pick(this.#random, 20, 1000)), () =>
       controller.abort(GAVE_UP),
