@@ -30,7 +30,7 @@ import { watch } from '../engine/watch/watch.js';
 import type { Transaction } from '../engine/txn/transaction.js';
 import { LockElection } from '../locks/election.js';
 import type { LockHost } from '../locks/host.js';
-import { closeLocks } from '../locks/local-events.js';
+import { LocalEvents } from '../locks/local-events.js';
 import { acquireLock, tryAcquireLock } from '../locks/lock.js';
 import type { Election, Lock, LockOptions } from '../locks/types.js';
 import type { ClearOptions } from './clear.js';
@@ -41,6 +41,8 @@ import { lockHostOf } from './lock-host.js';
 import { ByteTransaction } from './transaction.js';
 
 export class EncodedDb extends EngineDb {
+  /** @internal */
+  readonly lockEvents = new LocalEvents();
   readonly #view: DbView;
 
   constructor(env: Env, workdir: string, options: Options, core: Core) {
@@ -160,7 +162,7 @@ export class EncodedDb extends EngineDb {
   }
 
   override close(): Promise<void> {
-    closeLocks(this);
+    this.lockEvents.close();
     return super.close();
   }
 

@@ -2,6 +2,7 @@
 import type { Db as EngineDb } from '../engine/db.js';
 import type { Transaction } from '../engine/txn/transaction.js';
 import type { LockHost } from '../locks/host.js';
+import type { LocalEvents } from '../locks/local-events.js';
 
 /** `prefix` is that of a collection. `viewOf` gives a transaction the encodings of that collection. */
 export function lockHostOf<Txn>(
@@ -11,6 +12,8 @@ export function lockHostOf<Txn>(
 ): LockHost<Txn> {
   return {
     env: db.parts.core.env,
+    // Every database of the API is an EncodedDb, which this file cannot import without a cycle.
+    events: (db as EngineDb & { readonly lockEvents: LocalEvents }).lockEvents,
     store: db,
     prefix,
     transaction: (fn, options) => db.transaction((rows) => fn(rows, viewOf(rows)), options),

@@ -24,23 +24,3 @@ export function unlessAborted<T>(work: Promise<T>, signal: AbortSignal): Promise
       .then(resolve, reject);
   });
 }
-
-const LISTENERS = new WeakMap<AbortSignal, Set<() => void>>();
-
-function callListeners({ target }: Event): void {
-  for (const listener of [...(LISTENERS.get(target as AbortSignal) ?? [])]) listener();
-}
-
-/**
- * Calls `listener` when a signal aborts later, and returns a function that removes it. All these listeners share one event listener,
- * because Node warns of a leak when a signal has more than ten.
- */
-export function onAbort(signal: AbortSignal, listener: () => void): () => void {
-  const listeners = LISTENERS.get(signal) ?? new Set();
-  if (listeners.size === 0) signal.addEventListener('abort', callListeners);
-  LISTENERS.set(signal, listeners.add(listener));
-  return () => {
-    if (listeners.delete(listener) && listeners.size === 0)
-      signal.removeEventListener('abort', callListeners);
-  };
-}

@@ -38,7 +38,7 @@ import {
 import { shownKey, unmetCondition } from '../engine/shown-key.js';
 import { LockElection } from '../locks/election.js';
 import type { LockHost } from '../locks/host.js';
-import { closeLocks } from '../locks/local-events.js';
+import { LocalEvents } from '../locks/local-events.js';
 import { acquireLock, tryAcquireLock } from '../locks/lock.js';
 import type { Election, Lock, LockOptions } from '../locks/types.js';
 import type { Result } from '../rpc/messages/calls.js';
@@ -136,6 +136,7 @@ export class ClusterClient {
   /** The operations that this client provides to its transactions. */
   readonly #host: TransactionHost;
   readonly #lines: WaitLines;
+  readonly #lockEvents = new LocalEvents();
   #watchCalls: WatchCalls | undefined;
 
   /** Applications call `connect` instead of this constructor. */
@@ -638,6 +639,7 @@ export class ClusterClient {
   ): LockHost<Txn> {
     return {
       env: this.#env,
+      events: this.#lockEvents,
       store: this,
       prefix,
       cluster: {
@@ -666,7 +668,7 @@ export class ClusterClient {
 
   /** Rejects new calls, ends all watches, waits for the pending calls, and closes the connections. It may be called repeatedly. */
   async close(): Promise<void> {
-    closeLocks(this);
+    this.#lockEvents.close();
     const closing = this.#calls.close();
     this.#watchCalls?.close();
     await closing;

@@ -2,6 +2,7 @@
 import type { Watch } from '../base/change.js';
 import type { Env } from '../base/env.js';
 import type { BatchInput, WriteOptions } from '../engine/requests.js';
+import type { LocalEvents } from './local-events.js';
 import type { GuardedTransactionOptions } from './types.js';
 
 interface InLockFamily {
@@ -32,7 +33,8 @@ export interface LockStore extends LockReads {
 
 export interface LockHost<Txn = unknown> {
   readonly env: Pick<Env, 'clock' | 'random'>;
-  /** The database or client. Its `close` must call `closeLocks` (local-events.ts). */
+  /** All collections of a database or client share this object, and its `close` closes it. */
+  readonly events: LocalEvents;
   readonly store: LockStore;
   /** The key prefix of the collection that contains the locks. It is empty for the database itself. */
   readonly prefix: Uint8Array;

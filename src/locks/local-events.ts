@@ -3,13 +3,15 @@
  * database has no other writers, so its waiters need no watch. A watch would make it keep its change history.
  */
 
-/** The topic of the start of `close`. Every other topic is the id of a lock. */
+/** The topic of the start of `close`. Every other topic is the id of a lock, or the signal of a waiting call. */
 export const CLOSING = Symbol('closing');
 
-type Topic = string | typeof CLOSING;
+type Topic = string | typeof CLOSING | AbortSignal;
 
 export class LocalEvents {
   isClosing = false;
+  /** The lines (lock-line.ts) that have calls or are removing their rows, by the ids of their locks. */
+  readonly lines = new Map<string, object>();
   readonly #listeners = new Map<Topic, Set<() => void>>();
 
   /** Returns a function that removes the listener. */
@@ -24,23 +26,29 @@ export class LocalEvents {
   emit(topic: Topic): void {
     for (const listener of [...(this.#listeners.get(topic) ?? [])]) listener();
   }
-}
 
-const EVENTS = new WeakMap<object, LocalEvents>();
+  /**
+   * Calls `listener` when a signal aborts later, and returns a function that removes it. All these listeners share one event listener,
+   * because Node warns of a leak when a signal has more than ten.
+   */
+  onAbort(signal: AbortSignal, listener: () => void): () => void {
+    signal.addEventListener('abort', this.#emitAbort);
+    const remove = this.on(signal, listener);
+    return () => {
+      remove();
+      if (!this.#listeners.has(signal)) signal.removeEventListener('abort', this.#emitAbort);
+    };
+  }
 
-export function eventsOf(store: object): LocalEvents {
-  const events = EVENTS.get(store) ?? new LocalEvents();
-  EVENTS.set(store, events);
-  return events;
-}
+  readonly #emitAbort = ({ target }: Event): void => this.emit(target as AbortSignal);
 
-/**
- * Aborts the signals of the held locks, and starts the writes that remove the waiters from their queues. A database or client calls this
- * function before it rejects new writes. Held locks are not released, because their work may still be running.
- */
-export function closeLocks(store: object): void {
-  const events = eventsOf(store);
-  if (events.isClosing) return;
-  events.isClosing = true;
-  events.emit(CLOSING);
+  /**
+   * Aborts the signals of the held locks, and starts the writes that remove the waiters from their queues. A database or client calls this
+   * method before it rejects new writes. Held locks are not released, because their work may still be running.
+   */
+  close(): void {
+    if (this.isClosing) return;
+    this.isClosing = true;
+    this.emit(CLOSING);
+  }
 }

@@ -5,10 +5,8 @@
  *
  * On a cluster, the line watches only the row of its predecessor, or the holder row if it is next. A release thus wakes only one client.
  */
-import { onAbort } from '../base/aborted.js';
 import { ClosedError } from '../base/errors.js';
 import { Contender, type Grant, type LockTerms } from './contender.js';
-import type { LockStore } from './host.js';
 import { CLOSING } from './local-events.js';
 import type { LockRows } from './lock-rows.js';
 import { POLL_MS_MAX, Wakeup } from './wakeup.js';
@@ -30,9 +28,6 @@ interface Call extends LockRequest {
   readonly removeListener: (() => void) | undefined;
 }
 
-/** The lines that have calls or are removing their rows, by the ids of their locks. */
-const LINES = new WeakMap<LockStore, Map<string, LockLine>>();
-
 /** Waits for the lock. @throws (rejects) the reason of the signal; errors that are not transient */
 export async function waitForGrant(rows: LockRows, request: LockRequest): Promise<Grant> {
   request.signal?.throwIfAborted();
@@ -53,8 +48,7 @@ export async function tryForGrant(
 }
 
 function lineOf(rows: LockRows): LockLine {
-  const lines = LINES.get(rows.host.store) ?? new Map<string, LockLine>();
-  LINES.set(rows.host.store, lines);
+  const lines = rows.events.lines as Map<string, LockLine>;
   const line = lines.get(rows.id) ?? new LockLine(rows, () => lines.delete(rows.id));
   lines.set(rows.id, line);
   return line;
@@ -90,7 +84,8 @@ class LockLine {
   join(request: LockRequest, isTry: boolean): Promise<Grant | undefined> {
     return new Promise((resolve, reject) => {
       const { signal } = request;
-      const removeListener = signal && onAbort(signal, () => this.#fail(call, signal.reason));
+      const removeListener =
+        signal && this.#rows.events.onAbort(signal, () => this.#fail(call, signal.reason));
       const number = ++this.#joined;
       const call: Call = { isTry, number, resolve, reject, removeListener, ...request };
       this.#calls.add(call);

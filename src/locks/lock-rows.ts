@@ -20,7 +20,7 @@ import {
 import { isUtf8Text } from '../base/utf8.js';
 import type { WriteOptions } from '../engine/requests.js';
 import type { LockHost, LockReads, LockWrite } from './host.js';
-import { eventsOf, type LocalEvents } from './local-events.js';
+import type { LocalEvents } from './local-events.js';
 
 const NAME_BYTES_MAX = 1024;
 /** UTF-8 never contains this byte, so the rows of two names cannot mix. */
@@ -88,7 +88,7 @@ export class LockRows<Txn = unknown> {
     this.name = name;
     this.#prefix = Buffer.concat([host.prefix, Buffer.from(name), NAME_END]);
     this.id = this.#prefix.toString('latin1');
-    this.events = eventsOf(host.store);
+    this.events = host.events;
     this.holderKey = this.#keyOf('h');
     this.#leaseKey = this.#keyOf('l');
   }

@@ -171,7 +171,7 @@ describe('an import into a cluster', () => {
       expect(
         await run.then(
           () => 'nothing',
-          (error: Error) => error.message,
+          (error: unknown) => (error as Error).message,
         ),
       ).toBe(failing);
       expect(calls).toEqual(expected);
