@@ -321,6 +321,8 @@ export type ConflictDetails = {
   readonly startTs: number;
   /** The sequence number or version of the conflicting write. 0 if the reason is `condition`. */
   readonly conflictTs: number;
+  /** The whole key in hexadecimal, if a region has refused a prewrite because another transaction has reserved that key. @internal */
+  readonly reservedKey?: string;
 };
 
 /** The key of a conflict, as the bytes that are stored and as the program wrote it. */

@@ -86,7 +86,7 @@ import {
   type ReadValues,
   type TransactionHost,
 } from './txn/transaction.js';
-import { Contention } from './txn/contention.js';
+import { Contention, WAIT_TIMEOUTS_MAX } from './txn/contention.js';
 import { ManagedAttempt } from './txn/managed-attempt.js';
 import { withRanges } from './txn/range-write.js';
 import { atomicPutOf, entryOf, GET_ENTRY, resultNumber } from './updates.js';
@@ -583,7 +583,9 @@ export class ClusterClient {
         return transaction;
       },
       beforeRetry: () =>
-        contention.shouldReserve ? contention.reserve(calls.nowMs() + calls.timeoutMs) : undefined,
+        contention.shouldReserve
+          ? contention.reserve(calls.nowMs() + WAIT_TIMEOUTS_MAX * calls.timeoutMs)
+          : undefined,
     };
     return runAttempts(this.#env, source, fn, plan);
   }

@@ -23,15 +23,15 @@ function hexOf(key: Uint8Array): string {
 /** Returns the error for a conflict on a key, which includes the prefix of its collection, or on an unknown key. */
 export function conflictOn(
   key: Uint8Array | string | undefined,
-  { reason, startTs, conflictTs }: Omit<ConflictDetails, 'key'>,
+  { reason, ...rest }: Omit<ConflictDetails, 'key'>,
 ): ConflictError {
-  if (key === undefined) return new ConflictError({ reason, key: null, startTs, conflictTs });
+  if (key === undefined) return new ConflictError({ reason, key: null, ...rest });
   const stored = Buffer.from(key);
   const split = splitCollectionKey(stored);
   const own = split?.key ?? stored;
   const userKey = printableText(own)?.slice(0, SHOWN_KEY_LENGTH_MAX) ?? hexOf(own);
   return new ConflictError(
-    { reason, key: asciiOrHex(stored), startTs, conflictTs },
+    { reason, key: asciiOrHex(stored), ...rest },
     { stored, userKey, collection: split?.names.join('/') },
   );
 }

@@ -29,6 +29,34 @@ it.each([
   expect([new Set(ids).size, Math.max(...ids)]).toEqual([count, count]);
 });
 
+const WRITES_OF_A_CROWD: Record<string, (db: ClusterClient, i: number) => Promise<unknown>> = {
+  'transactions that read it': order,
+  'batches that add to it': (db, i) =>
+    db.batch([
+      { type: 'add', key: 'last', value: 1 },
+      { type: 'put', key: `order:${i}`, value: 'tea' },
+    ]),
+  'single attempts that add to it': (db, i) =>
+    db.update(async (txn) => {
+      txn.put(`order:${i}`, (await txn.get('price')) ?? 'tea');
+      txn.add('last', 1);
+    }),
+};
+
+it('refuses no write of separate clients on one key, although the line outlasts their timeout', async () => {
+  const [clients, timeoutMs] = [24, 150];
+  const world = await new SplitWorld(1, ['n']).start();
+  const db = await world.connect();
+  await world.settled(order(db));
+  const dbs: ClusterClient[] = [];
+  while (dbs.length < clients) dbs.push(await world.connect({ timeoutMs }));
+  for (const [name, write] of Object.entries(WRITES_OF_A_CROWD)) {
+    await world.settled(db.put('last', '0'));
+    await world.settled(Promise.all(dbs.map(write)));
+    expect(text(await world.settled(db.get('last'))), name).toBe(String(clients));
+  }
+});
+
 it('commits a transaction on a key to which another client adds without a pause', async () => {
   const world = await new SplitWorld(1, []).start();
   const [db, rival] = [await world.connect(), await world.connect()];

@@ -78,7 +78,7 @@ export function samplesAt(ts: number, nowMs: number): Record<Call['kind'], reado
     execute: [false, true].map((isReadOnly) => {
       return { kind: 'execute', evaluator: EVALUATOR_REDIS, key, isReadOnly, input: INCREMENT };
     }),
-    reserve: [{ kind: 'reserve', holder: 1, leaseMs: 10, reads: unchanged }],
+    reserve: [{ kind: 'reserve', holder: 1, leaseMs: 10, waitedMs: 7, reads: unchanged }],
     'region-timestamp': [{ kind: 'region-timestamp' }],
     lock: [{ kind: 'lock', transaction, ...write }],
     settle: [

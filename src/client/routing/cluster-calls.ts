@@ -37,9 +37,9 @@ import type {
   WriteCall,
 } from '../../rpc/messages/kv.js';
 import type { TimestampCall } from '../../rpc/messages/pd.js';
-import type { ReserveCall, ResolveCall, TransactionId } from '../../rpc/messages/txn.js';
+import type { ResolveCall, TransactionId } from '../../rpc/messages/txn.js';
 import type { CallQueue } from './call-queue.js';
-import { commitInLine, keysToWaitFor } from '../txn/commit-line.js';
+import { commitAtTurn, commitInLine, contendedRow, keysToWaitFor } from '../txn/commit-line.js';
 import { largeCommit, type LargeWrite } from '../txn/large-commit.js';
 import { LockResolver, type LockInfo } from '../txn/lock-resolver.js';
 import {
@@ -49,6 +49,7 @@ import {
   surveyRanges,
   writeRanges,
 } from '../txn/range-write.js';
+import { type ReserveHost, type ReserveRequest, reserveRows } from '../txn/reserve-rows.js';
 import type { Nodes } from './nodes.js';
 import { WriteAttempts } from './pending-call.js';
 import { RetryPause } from './retry-pause.js';
@@ -62,9 +63,6 @@ type ResultOf<K extends Result['kind']> = Extract<Result, { readonly kind: K }>;
 
 /** The longest wait for the nodes' responses when the routes are refreshed. */
 const REFRESH_MS = 50;
-/** The interval between the renewals of a reservation, and the reads that each of them names. */
-const RENEW_MS = 500;
-const RENEWED_READS_MAX = 100;
 
 export class ClusterCalls {
   readonly timestamps: Timestamps;
@@ -76,6 +74,7 @@ export class ClusterCalls {
   readonly #nodes: Nodes;
   readonly #locks: LockResolver;
   readonly #twoPhase: TwoPhaseHost;
+  readonly #reserveHost: ReserveHost;
   readonly #commitLines: WaitLines;
   /** The running calls, which `close` waits for. Each may consist of several requests. */
   readonly #running: Set<Promise<unknown>>;
@@ -100,6 +99,14 @@ export class ClusterCalls {
     this.#isClosed = false;
     this.#reportedMs = 0;
     this.#reportedAtMs = 0;
+    this.#reserveHost = {
+      clock: env.clock,
+      split: (write) => splitWrite(nodes.routes, write),
+      isClosed: () => this.#isClosed,
+      send: (call, route, endMs) =>
+        this.#send('reserve', call, 0, route, Math.min(endMs, this.#nextEndMs())),
+      sendOnce: (call, route, endMs) => queue.run('reserve', call, 0, route.regionId, endMs),
+    };
     this.#twoPhase = {
       env,
       locks: this.#locks,
@@ -277,7 +284,8 @@ export class ClusterCalls {
       },
       read: (call) => this.#retry(name, call, 0, endMs, new WriteAttempts()),
       write: (call) => this.#retry(name, call, bytes, endMs, sent),
-      reserve: (call) => this.reserve(call, endMs),
+      reserve: (call) =>
+ this.reserve({ sinceMs: this.nowMs(), written: [], isRenewed: false, ...call }, endMs),
     };
   }
 
@@ -511,8 +519,19 @@ export class ClusterCalls {
     const hasTtl = call.operations.some((one) => one.type === 'put' && one.ttlMs > 0);
     const start = sent.hasUsedReadTs || hasTtl ? 0 : (call.startTs ?? 0);
     sent.hasUsedReadTs = true;
-    const unmet = await twoPhaseCommit(this.#twoPhase, call, parts, endMs, start);
-    return { kind: 'write', unmet };
+    // A write with range deletes makes its own reservation (txn/range-write.ts).
+    const isContended = (error: unknown): boolean =>
+      this.mayExecute && call.ranges === undefined && contendedRow(call, error) !== undefined;
+    try {
+      const unmet = await twoPhaseCommit(this.#twoPhase, call, parts, endMs, start, isContended);
+      return { kind: 'write', unmet };
+    } catch (error) {
+      // The caller that has made a reservation also makes the next one.
+      if (call.holder !== undefined || !isContended(error)) throw error;
+      return commitAtTurn(this, this.#env, call, error, endMs, (own, untilMs) =>
+        this.#retry(name, own, bytes, untilMs, sent),
+      );
+    }
   }
 
   /**
@@ -591,46 +610,9 @@ export class ClusterCalls {
     return this.#queue.run(name, call, bytes, route.regionId, endMs, sent, route.rangeVersion);
   }
 
-  /**
-   * Waits in the leaders' queues until the rows of a read set are reserved, or until `endMs`. A reservation is only advice, so this
-   * method ignores failures. It resolves to a function that ends the reservation. With `isRenewed`, the lease lasts until then.
-   * Requires `mayExecute`.
-   */
-  async reserve(call: ReserveCall, endMs: number, isRenewed = false): Promise<() => void> {
-    const write = { conditions: [], unchanged: call.reads, operations: [] };
-    // All clients reserve regions in the same order, so that they do not wait for each other in a cycle.
-    const parts = [...(splitWrite(this.#nodes.routes, write) ?? [])].sort(
-      (a, b) => a.route.regionId - b.route.regionId,
-    );
-    const send = (route: Route, reads: ReserveCall['reads'], untilMs: number): Promise<unknown> =>
-      this.#send('reserve', { ...call, reads }, 0, route, untilMs).catch(() => undefined);
-    for (const { route, unchanged } of parts) await send(route, unchanged, endMs);
-    const release = (): void => {
-      for (const { route } of parts) void send(route, [], this.nowMs() + call.leaseMs);
-    };
-    if (!isRenewed) return release;
-    const state = { isOver: false, renewing: Promise.resolve() };
-    void (async () => {
-      for (;;) {
-        await this.#env.clock.sleep(RENEW_MS);
-        if (state.isOver || this.#isClosed) return;
-        await (state.renewing = this.#renew(call, parts));
-      }
-    })();
-    return () => {
-      state.isOver = true;
-      // A renewal that overtook the release would reserve its rows again.
-      void state.renewing.then(release);
-    };
-  }
-
-  /** A renewal names only the first reads, which it reserves again at a new leader. It is refused once the holder has locked them. */
-  async #renew(call: ReserveCall, parts: readonly WritePart[]): Promise<void> {
-    const renewals = parts.map(({ route, unchanged }) => {
-      const renewal = { ...call, reads: unchanged.slice(0, RENEWED_READS_MAX) };
-      return this.#queue.run('reserve', renewal, 0, route.regionId, this.nowMs() + call.leaseMs);
-    });
-    await Promise.allSettled(renewals);
+  /** See `reserveRows`. Requires `mayExecute`. */
+  reserve(request: ReserveRequest, endMs: number): Promise<() => void> {
+    return reserveRows(this.#reserveHost, request, endMs);
   }
 
   /**

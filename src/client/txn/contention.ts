@@ -5,8 +5,8 @@
  */
 import type { Clock, Random } from '../../base/env.js';
 import type { Unchanged } from '../../rpc/messages/kv.js';
-import { LEASE_MS_MAX, newHolder } from '../../rpc/messages/txn.js';
-import type { ClusterCalls } from '../routing/cluster-calls.js';
+import { LEASE_MS_MAX, newHolder, type RowKey } from '../../rpc/messages/txn.js';
+import type { ReserveRequest } from './reserve-rows.js';
 
 const CONFLICTS_BEFORE_RESERVING = 2;
 /** A transaction reserves this many of its first and last reads, and in addition all those that have caused a conflict. */
@@ -14,9 +14,18 @@ const READS_MAX = 10_000;
 /** A lease lasts this long, plus a multiple of the time that the last attempt took. It matters only if the client dies or stalls. */
 const LEASE_MS_MIN = 500;
 const LEASE_FACTOR = 3;
+/** While the leaders respond, a call waits in their queues for at most this multiple of the client's `timeoutMs`. */
+export const WAIT_TIMEOUTS_MAX = 10;
+
+/** The part of ClusterCalls that reservations need. */
+export interface ReservingCalls {
+  readonly mayExecute: boolean;
+  readonly timeoutMs: number;
+  reserve(request: ReserveRequest, endMs: number): Promise<() => void>;
+}
 
 export interface ContentionHost {
-  readonly calls: ClusterCalls;
+  readonly calls: ReservingCalls;
   readonly clock: Clock;
   readonly random: Random;
 }
@@ -24,12 +33,16 @@ export interface ContentionHost {
 export class Contention {
   /** The holder id of the current reservation, if there is one. */
   holder: number | undefined = undefined;
+  /** The rows that the transaction writes. A user who may not write all rows that it has read reserves only these. */
+  written: readonly RowKey[] = [];
   readonly #host: ContentionHost;
   #conflicts = 0;
   #reads: readonly Unchanged[] = [];
   readonly #changed: Unchanged[] = [];
   #attemptMs = 0;
   #isLarge = false;
+  /** The monotonic time of the first wait. A later wait keeps this age, and so its place in the queue. */
+  #sinceMs: number | undefined = undefined;
   #release: (() => void) | undefined = undefined;
 
   constructor(host: ContentionHost) {
@@ -59,17 +72,16 @@ export class Contention {
 
   /** Waits for the transaction's turn, at most until the monotonic time `endMs`. It never rejects. */
   async reserve(endMs: number): Promise<void> {
-    const { calls, random } = this.#host;
+    const { calls, clock, random } = this.#host;
     const holder = newHolder(random);
     const leaseMs = this.#isLarge
       ? LEASE_MS_MAX
       : Math.min(LEASE_MS_MAX, Math.ceil(LEASE_MS_MIN + LEASE_FACTOR * this.#attemptMs));
     const reads = [...this.#changed, ...this.#reads];
-    this.#release = await calls.reserve(
-      { kind: 'reserve', holder, leaseMs, reads },
-      endMs,
-      this.#isLarge,
-    );
+    const sinceMs = (this.#sinceMs ??= clock.monotonicMs());
+    const [written, isRenewed] = [this.written, this.#isLarge];
+    const request = { holder, leaseMs, reads, sinceMs, written, isRenewed };
+    this.#release = await calls.reserve(request, endMs);
     this.holder = holder;
   }
 

@@ -10,6 +10,7 @@ import { CONTENDED_KEYS_MAX, type Ticket } from '../../engine/txn/wait-lines.js'
 import type { Result } from '../../rpc/messages/calls.js';
 import { isAtomicOperation, type Unchanged, type WriteCall } from '../../rpc/messages/kv.js';
 import type { Contention } from './contention.js';
+import { asRead } from './reserve-rows.js';
 import { rowName } from './write-buffer.js';
 
 const NO_KEY = new Uint8Array(0);
@@ -77,9 +78,8 @@ export class ManagedAttempt {
       ticket.want(rowName(family, 'key' in rows ? rows.key : (rows.start ?? NO_KEY)));
     }
     // A holder whose write had to wait for another reservation could deadlock until its lease ends, so it reserves all that it writes.
-    const atomic = call.operations
-      .filter(isAtomicOperation)
-      .map(({ family, key }) => ({ family, rows: { key }, since: 0, expiresAt: 0 }));
+    const atomic = call.operations.filter(isAtomicOperation).map(asRead);
+    this.#contention.written = call.operations.slice(0, CONTENDED_KEYS_MAX);
     const attemptMs = this.#clock.monotonicMs() - this.#startedMs;
     this.#contention.onConflict([...(call.unchanged ?? []), ...atomic], changed, attemptMs, false);
   }

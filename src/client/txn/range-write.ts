@@ -41,7 +41,7 @@ export interface RangeWriteHost {
   /** @throws (rejects) NokvError NOKV_KEY_LOCKED if `failsOnLock(call)` */
   write(call: RangeWrite): Promise<Result>;
   /** See `ClusterCalls.reserve`. */
-  reserve(call: ReserveCall): Promise<() => void>;
+  reserve(call: Pick<ReserveCall, 'holder' | 'leaseMs' | 'reads'>): Promise<() => void>;
 }
 
 /**
@@ -82,7 +82,7 @@ export async function writeRanges(host: RangeWriteHost, call: RangeWrite): Promi
     ...keys.map(({ family, key }) => ({ family, rows: { key }, since: 0, expiresAt: 0 })),
   ];
   const holder = newHolder(host.env.random);
-  const release = await host.reserve({ kind: 'reserve', holder, leaseMs: LEASE_MS, reads });
+  const release = await host.reserve({ holder, leaseMs: LEASE_MS, reads });
   return host.write({ ...call, holder }).finally(release);
 }
 

@@ -76,7 +76,8 @@ export type Attempt = { readonly unmet: number } | { readonly retryAfter: Error 
 /**
  * Commits a write across regions. Returns -1 if it has committed, and otherwise the index of the first condition or read that
  * does not hold. `startTs` is an unused timestamp that no other client has, or 0 to request a new one.
- * @throws (rejects) ConflictError if a region refuses the snapshot of the reads; TimeoutError, whose outcome may be `unknown`
+ * @throws (rejects) an error for which `isContended` is true, so that the caller can wait in line; ConflictError if a region refuses
+ * the snapshot of the reads; TimeoutError, whose outcome may be `unknown`
  */
 export async function twoPhaseCommit(
   host: TwoPhaseHost,
@@ -84,10 +85,11 @@ export async function twoPhaseCommit(
   parts: readonly WritePart[],
   endMs: number,
   startTs: number,
+  isContended: (error: unknown) => boolean = () => false,
 ): Promise<number> {
   const { primary, locking } = choosePrimary(parts);
   return commitWithRetries(host, endMs, startTs, (start, commitTsMs) => {
-    const plan = { write, parts, locking, commitTsMs };
+    const plan = { write, parts, locking, commitTsMs, isContended };
     return new Commit(host, { startTs: start, primary }, plan, () => endMs);
   });
 }
@@ -139,6 +141,8 @@ export interface CommitPlan {
   readonly locking: readonly WritePart[];
   /** How long the attempt waits for its commitTs. */
   readonly commitTsMs: number;
+  /** True for an error after which no new attempt starts, because the caller first waits for its turn (commit-line.ts). */
+  readonly isContended?: (error: unknown) => boolean;
 }
 
 /** One attempt to commit, with its own startTs. large-commit.ts overrides the protected steps. */
@@ -183,6 +187,7 @@ export class Commit {
    * startTs. A write that depends on reads must read again, which only its caller can do.
    */
   #canRetryAfter(error: unknown): error is Error {
+    if (this.#plan.isContended?.(error) === true) return false;
     const { startTs, unchanged = [] } = this.#plan.write;
     const isBlind = startTs === undefined && unchanged.length === 0;
     if (lockOf(error) !== undefined) return !failsOnLock(this.#plan.write);

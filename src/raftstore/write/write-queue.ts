@@ -15,7 +15,7 @@
  */
 import { assert, AssertionError } from '../../base/assert.js';
 import type { Clock } from '../../base/env.js';
-import { ConflictError, NokvError } from '../../base/errors.js';
+import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import { isUpdateRefusal } from '../../base/row-update.js';
 import type { SimulationHooks } from '../../base/simulation.js';
@@ -29,7 +29,13 @@ import {
 } from '../../rpc/messages/execute.js';
 import { type BulkCall, isBulkCall } from '../../rpc/messages/ingest.js';
 import { hasAtomicOperation } from '../../rpc/messages/kv.js';
-import type { PrewriteCall, ReserveCall, ResolveCall } from '../../rpc/messages/txn.js';
+import {
+  type PrewriteCall,
+  type ReserveCall,
+  type ResolveCall,
+  type RowKey,
+  STILL_WAITING,
+} from '../../rpc/messages/txn.js';
 import type { Entry } from '../../raft/core/index.js';
 import type { ExecutionHost } from '../execute/call-rows.js';
 import { WriteRows } from '../execute/write-rows.js';
@@ -60,7 +66,7 @@ import {
 } from '../responses.js';
 import type { DeduplicationTable } from './deduplication.js';
 import type { Proposal, Proposals, Waiter } from './proposals.js';
-import { type Reservation, Reservations } from './reservations.js';
+import { type Reservation, Reservations, reservedConflict } from './reservations.js';
 import {
   mergingError,
   checkEpoch,
@@ -212,9 +218,19 @@ export class WriteQueue implements AdminProposer {
     return !this.#reservations.isEmpty;
   }
 
-  /** Ends the reservations whose lease is over at a monotonic time. */
+  /**
+   * Ends the reservations whose lease is over at a monotonic time. It also answers the calls of `reserve` that have waited for half of
+   * their time, so that their callers can tell a long line from an outage.
+   */
   expireReservations(nowMs: number): void {
-    if (this.hasReservations) this.#resume(this.#reservations.expire(nowMs));
+    if (!this.hasReservations) return;
+    const isDue = ({ request: { call, leftMs }, untilMs }: PendingWrite): boolean =>
+      call.kind === 'reserve' && nowMs >= untilMs - leftMs / 2;
+    for (const { bytes, resolve } of this.#reservations.removeIf(isDue)) {
+      this.#bytes -= bytes;
+      resolve(written(STILL_WAITING));
+    }
+    this.#resume(this.#reservations.expire(nowMs));
   }
 
   /** Queues writes that have waited for a reservation. They go first, and need a new timestamp. */
@@ -443,9 +459,13 @@ export class WriteQueue implements AdminProposer {
     if (call.kind === 'write' || call.kind === 'lock') {
       mustHoldAll(region, call);
       checkNoIngestInFlight(proposals, call);
-      const blocker = this.#reservations.on(call.operations, call.holder ?? 0);
-      if (blocker !== undefined && call.kind === 'lock') throw reservedConflict(call);
-      if (blocker !== undefined) return this.#waitFor(blocker, write);
+      const { operations, holder = 0 } = call;
+      const blocker = this.#reservations.on(operations, holder);
+      if (blocker !== undefined && call.kind === 'lock') {
+        const row = operations.find((one) => this.#reservations.on([one], holder) === blocker);
+        throw reservedConflict(call, row as RowKey);
+      }
+      if (blocker !== undefined) return this.#waitFor(blocker, write, operations);
     }
     this.#host.space.admit(region, call, write.bytes);
     checkNotLost(db.lost, region, call);
@@ -477,8 +497,8 @@ export class WriteQueue implements AdminProposer {
     return { client: 0, number: 0, unmet: -1, untilMs, reply, resolve };
   }
 
-  #waitFor(blocker: Reservation, write: PendingWrite): undefined {
-    this.#reservations.wait(write, blocker);
+  #waitFor(blocker: Reservation, write: PendingWrite, rows: readonly RowKey[]): undefined {
+    this.#reservations.wait(write, blocker, rows);
     this.#bytes += write.bytes;
   }
 
@@ -486,10 +506,13 @@ export class WriteQueue implements AdminProposer {
   #reserve(write: PendingWrite, call: ReserveCall, draft: EntryDraft): Waiter | undefined {
     const { row: region, writes, clock } = this.#host;
     checkReadSetInRegion(region, call.reads);
-    const blocker = this.#reservations.reserve(call, clock.monotonicMs());
-    if (blocker !== undefined) return this.#waitFor(blocker, write);
+    const { untilMs, resolve, request } = write;
+    const sinceMs = untilMs - request.leftMs - call.waitedMs;
+    if (!this.#reservations.reserve(write, call, sinceMs, clock.monotonicMs())) {
+      this.#bytes += write.bytes;
+      return undefined;
+    }
     writes.checkLocks({ conditions: [], unchanged: call.reads, operations: [] }, draft, 0);
-    const { untilMs, resolve } = write;
     return { client: 0, number: 0, unmet: -1, untilMs, reply: written(-1), resolve };
   }
 
@@ -509,7 +532,7 @@ export class WriteQueue implements AdminProposer {
     const { output, storedOutput, state } = rows.evaluate(call);
     const reply = found({ kind: 'execute', output });
     if (state === 'blocked' && rows.blocker !== undefined)
-      return this.#waitFor(rows.blocker, write);
+      return this.#waitFor(rows.blocker, write, []);
     // A delayed attempt must not run the commands that a repeated one has declined, so that decision needs an entry too.
     if (state !== 'decided' && requestId?.isRepeated !== true) {
       write.resolve(reply);
@@ -771,11 +794,6 @@ function repeatedReply({ kind }: Call, first: number | Uint8Array): Reply {
   return typeof first === 'number'
     ? written(first)
     : found({ kind: 'write', unmet: -1, value: first });
-}
-
-/** A prewrite must not wait for a reservation, because the holder may be waiting for its locks in another region. */
-function reservedConflict({ transaction: { startTs } }: PrewriteCall): ConflictError {
-  return new ConflictError({ reason: 'write', key: null, startTs, conflictTs: 0 });
 }
 
 function evaluateTxnStep(given: TxnContext, call: PrewriteCall | ResolveCall): Result {

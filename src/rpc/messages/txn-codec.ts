@@ -44,6 +44,7 @@ export function writeTxnCall(writer: FrameWriter, call: TxnCall): void {
       writer.u8(CALL_RESERVE);
       writer.varint(call.holder);
       writer.varint(call.leaseMs);
+      writer.varint(call.waitedMs);
       writeUnchanged(writer, call.reads);
       return;
     case 'region-timestamp':
@@ -76,6 +77,7 @@ export function readTxnCall(reader: FieldReader, tag: number): TxnCall | undefin
         kind: 'reserve',
         holder: reader.read(),
         leaseMs: reader.read(),
+        waitedMs: reader.read(),
         reads: reader.list(readUnchanged),
       };
     case CALL_REGION_TIMESTAMP:

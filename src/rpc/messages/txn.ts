@@ -95,7 +95,8 @@ export const newHolder = (random: Random): number =>
 
 /**
  * Waits in the leader's queue until the caller has its turn to read and write some rows. The result, a WriteResult, arrives when the
- * rows are reserved and their earlier writes are visible. With NOKV_KEY_LOCKED the rows are reserved too. It needs cluster version 2.
+ * rows are reserved and their earlier writes are visible. With NOKV_KEY_LOCKED the rows are reserved too. After half of the request's
+ * time, the leader returns STILL_WAITING instead, and the caller repeats the call. It needs cluster version 2.
  */
 export interface ReserveCall {
   readonly kind: 'reserve';
@@ -103,9 +104,14 @@ export interface ReserveCall {
   readonly holder: number;
   /** The reservation ends by itself after this time. */
   readonly leaseMs: number;
+  /** The time since the transaction first waited for a turn. It decides the place in the queue. */
+  readonly waitedMs: number;
   /** The read set of the attempt that failed. Only its rows matter. An empty one ends the holder's reservation. */
   readonly reads: readonly Unchanged[];
 }
+
+/** The `unmet` of the result of a ReserveCall whose turn has not come yet. */
+export const STILL_WAITING = 0;
 
 /**
  * Asks a region that assigns its own versions for a unique timestamp, because its cluster may have no PD. The result has the kind

@@ -28,6 +28,7 @@ const ACCOUNTS = {
   app: { write: ['a/', 'x/'] },
   other: { write: ['b/', 'y/'] },
   reader: { read: ['y/'] },
+  shop: { read: ['a/'], write: ['a/n'] },
   root: { roles: ['admin'] },
 };
 
@@ -134,6 +135,19 @@ describe('a user with prefixes', () => {
     expect(world.audit.of('audit: denied')[0]).toMatchObject({ user: 'app', action: 'get' });
     const logged = JSON.stringify(world.audit.lines);
     for (const hidden of ['b/1', SECRET, passwordOf('app')]) expect(logged).not.toContain(hidden);
+  });
+
+  it('gets its turn on a busy key, although it has read a key that it may not write', async () => {
+    const world = await started();
+    const [shop, app] = [await world.connectAs('shop'), await world.connectAs('app')];
+    const ordering = shop.transaction(async (txn) => {
+      await txn.get('a/price');
+      const last = await txn.get('a/n');
+      // This write causes a conflict, unless it has to wait for the transaction.
+      await Promise.race([app.add('a/n', 1), world.nap(100)]);
+      txn.put('a/n', last ?? '0');
+    });
+    await world.settled(ordering);
   });
 
   it('gets a lock resolved without learning or reaching its primary key', async () => {

@@ -30,10 +30,10 @@ function increment(name: string, evaluator = 7): Call {
   return { kind: 'execute', evaluator, key, isReadOnly: false, input: key };
 }
 
-function reserve(holder: number, keys: string, leaseMs = 1000): Call {
+function reserve(holder: number, keys: string, leaseMs = 1000, waitedMs = 0): Call {
   const rows = keys.split('').map((key) => ({ key: Buffer.from(key) }));
   const reads = rows.map((one) => ({ family, rows: one, since: 0, expiresAt: 0 }));
-  return { kind: 'reserve', holder, leaseMs, reads };
+  return { kind: 'reserve', holder, leaseMs, waitedMs, reads };
 }
 
 function textOf({ result, failure }: RpcResponse): string {
@@ -114,7 +114,7 @@ describe('an execute call', () => {
 });
 
 describe('a reservation', () => {
-  it('holds other writers of its rows until its holder has written, and is handed on in order', async () => {
+  it('holds other writers of its rows until its holder has written, and lets the writes go first', async () => {
     const { send, take } = await started();
     send('first', reserve(1, 'a'));
     send('increment', increment('a'));
@@ -123,19 +123,32 @@ describe('a reservation', () => {
     send('other row', putCall('b', '0'));
     expect(await take()).toBe('first done, other row done');
     send('holder', { ...putCall('a', '5'), holder: 1 } as Call);
-    expect(await take()).toBe('holder done, increment 6, second done');
+    expect(await take()).toBe('holder done, increment 6, put done, second done');
+  });
+
+  it('goes to the caller that has waited longest, even if that needs several busy rows', async () => {
+    const { send, take } = await started();
+    send('a', reserve(1, 'a'));
+    send('b', reserve(2, 'b'));
+    send('young', reserve(3, 'a'));
+    send('old', reserve(4, 'ab', 1000, 500));
+    expect(await take()).toBe('a done, b done');
+    send('release', reserve(1, ''));
+    expect(await take()).toBe('release done');
     send('release', reserve(2, ''));
-    expect(await take()).toBe('release done, put done');
+    expect(await take()).toBe('release done, old done');
+    send('release', reserve(4, ''));
+    expect(await take()).toBe('release done, young done');
   });
 
   it('ends with its lease, and with the leadership', async () => {
     const { group, send, take } = await started();
     send('first', reserve(1, 'a', 300));
     send('second', reserve(2, 'a', 5000));
-    send('put', putCall('a', '0'));
     expect(await take()).toBe('first done');
     await group.pass(300);
     expect(await take()).toBe('second done');
+    send('put', putCall('a', '0'));
     const { storeId } = (group.leader() as OpenedStore).store.options;
     await group.do({ kind: 'lead', storeId: (storeId % 3) + 1 });
     expect(await take()).toBe('put NOKV_NOT_LEADER');
