@@ -74,6 +74,8 @@ export interface PendingGroups<Group> {
 
 /** Validates a batch once there is room for it, immediately before its first entry is encoded. */
 export interface BatchGuard<Group> {
+  /** True if the batch belongs to the caller that holds the write queue. It is then placed ahead of the waiting writes. */
+  readonly holdsQueue?: boolean;
   /** No other write is encoded between this call and the batch. @throws the error with which the batch is rejected */
   validate?(): void;
   /** Called after `validate`. Returns the operations with their updates turned into plain puts. @throws like `validate` */

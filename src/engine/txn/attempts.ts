@@ -38,8 +38,8 @@ export interface Attempted<C> {
 export interface AttemptSource<X> {
   readonly lines: WaitLines;
   begin(): X;
-  /** Called before each retry, once the transaction has its turn. */
-  beforeRetry(): Promise<void> | undefined;
+  /** Called before each retry, once the transaction has its turn. `retry` counts from 1. */
+  beforeRetry(retry: number, ticket: Ticket): Promise<void> | undefined;
 }
 
 const RETRIES_DEFAULT = 10;
@@ -113,7 +113,7 @@ export async function runAttempts<T, C, X extends Attempted<C>>(
       ticket.leave();
       if (attempt > 0) await env.clock.sleep(backoffMs(env, attempt));
       await ticket.waitForTurn();
-      await source.beforeRetry();
+      await source.beforeRetry(attempt + 1, ticket);
     }
   } catch (error) {
     if (error instanceof TimeoutError) ticket.dissolveLines();

@@ -47,7 +47,7 @@ import {
   type TransactionParts,
   type TransactionSettings,
 } from './transaction.js';
-import { WaitLines } from './wait-lines.js';
+import { type Ticket, WaitLines } from './wait-lines.js';
 
 export interface BeginOptions {
   /** A read-only transaction rejects writes, needs no validation and never conflicts. Default false. */
@@ -81,6 +81,7 @@ export interface CommitQueue {
   ): Promise<void>;
   track(tracker: WriteTracker): void;
   untilVisible(): Promise<void>;
+  hold(): Promise<() => void>;
 }
 
 /** What the database does for the oracle. */
@@ -115,6 +116,8 @@ export class Oracle implements TransactionHost {
   /** The transactions that will be validated, oldest first. Their snapshots are therefore in ascending order. */
   readonly #watching: Set<Transaction>;
   readonly #recent: RecentWrites;
+  /** The ticket of the transaction for which `pauseWrites` holds the write queue. */
+  #pausedFor: Ticket | undefined = undefined;
 
   constructor(host: OracleHost) {
     this.counters = {
@@ -157,6 +160,7 @@ export class Oracle implements TransactionHost {
   write(transaction: Transaction, version: number, durability: Durability): Promise<void> {
     const queue = this.#host.mustWrite('commit');
     return queue.writeBatch(transaction.writes.operations(version), this.#host.key, durability, {
+      holdsQueue: transaction.ticket !== undefined && transaction.ticket === this.#pausedFor,
       validate: () => this.validate(transaction),
       resolve: transaction.writes.hasUpdates
         ? (operations, pending) => resolveUpdates(this.#host, operations, pending)
@@ -171,6 +175,25 @@ export class Oracle implements TransactionHost {
   /** Resolves when everything written so far is visible. @throws ClosedError, ReadOnlyError */
   untilVisible(): Promise<void> {
     return this.#host.mustWrite('transaction').untilVisible();
+  }
+
+  /**
+   * Like `untilVisible`, but all later writes wait until the next turn of the event loop after that, except for the commit of this
+   * ticket. A transaction that waits for no I/O thus commits without a rival. The pause does not wait for a slower transaction, because
+   * writes keep their order, so it stalls the writes of all keys.
+   */
+  async pauseWrites(ticket: Ticket): Promise<void> {
+    const queue = this.#host.mustWrite('transaction');
+    const resume = await queue.hold();
+    try {
+      await queue.untilVisible();
+      this.#pausedFor = ticket;
+    } finally {
+      void this.#host.env.clock.nextTurn().then(() => {
+        this.#pausedFor = undefined;
+        resume();
+      });
+    }
   }
 
   /** Checks a transaction for conflicts. It must not have been unpinned yet. @throws ConflictError */

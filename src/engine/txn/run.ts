@@ -5,6 +5,7 @@ import { checkNames, durabilityOf } from '../requests.js';
 import { type AttemptsEnv, checkBody, retriesOf, runAttempts } from './attempts.js';
 import type { BeginOptions, Oracle } from './oracle.js';
 import type { Transaction } from './transaction.js';
+import type { Ticket } from './wait-lines.js';
 
 export interface UpdateOptions extends Omit<BeginOptions, 'readOnly'> {
   /** The durability of the commit. Default: the database's `durability` option. */
@@ -65,8 +66,10 @@ export async function runTransaction<T>(
   const source = {
     lines: oracle.lines,
     begin: () => oracle.begin(begin),
-    // Otherwise the next attempt could start from a snapshot that precedes the write that it has just lost to.
-    beforeRetry: () => oracle.untilVisible(),
+    // A retry must not start from a snapshot that precedes the write that it has just lost to. After a second conflict, the rival is
+    // usually a plain write, which does not wait in line.
+    beforeRetry: (retry: number, ticket: Ticket) =>
+      retry === 1 ? oracle.untilVisible() : oracle.pauseWrites(ticket),
   };
   return runAttempts(env, source, fn, plan);
 }

@@ -191,7 +191,7 @@ export class WriteQueue {
       size = { logBytes: size.logBytes + growth, valueBytes: size.valueBytes };
     }
     this.#host.format.admitBatch(operations);
-    if (this.#waiters.count === 0) {
+    if (this.#waiters.count === 0 || guard?.holdsQueue === true) {
       const done = this.#placeBatch(operations, size, key, durability, guard);
       if (done !== undefined) return done;
     }

@@ -33,6 +33,30 @@ it('lets no new transaction overtake a slow one that has waited', async () => {
   await patiently(env.clock, 'the transactions', Promise.all([fast, copying]));
 });
 
+it.each(['os', 'disk'] as const)(
+  'commits transactions on a key that plain writes change without a pause, with durability %s',
+  async (durability) => {
+    const { db, env } = await openSim({ durability });
+    let [isDone, added] = [false, 0];
+    const adding = times(4, async (i) => {
+      for (let turns = i; turns > 0; turns--) await Promise.resolve();
+      for (; !isDone; added++) await db.add('n', 1);
+    });
+    const slow = async (txn: Transaction): Promise<void> => {
+      for (let i = 0; i < 20; i++) await Promise.resolve();
+      increment(txn, 'n');
+    };
+    const running = times(3, () => db.transaction(slow, { retries: 2 }));
+    await patiently(
+      env.clock,
+      'the transactions',
+      running.finally(() => (isDone = true)),
+    );
+    await adding;
+    expect(text(db.get('n'))).toBe(String(added + 3));
+  },
+);
+
 it('does not deadlock on keys that transactions write in different orders', async () => {
   const { db } = await openSim({});
   const transfer = (i: number) => (txn: Transaction) => {
