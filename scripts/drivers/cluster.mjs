@@ -6,6 +6,8 @@
  *   npm run test:cluster -- --redis --regions 4         ioredis and node-redis, while the node that leads most regions is killed: counts
  *                                                       and locks are exact, and no client gets an error that a restart of Redis would not
  *                                                       give it; --kill-every SECONDS, default 5
+ *   npm run test:cluster -- --counters --seconds 60     `add`, batches and transactions across regions, while the leaders are killed in
+ *                                                       turn: each counter equals its acknowledged increments; also with --kill-every
  *
  * --json prints one line. Exit status 1 on a violation, and when too little happened to prove anything.
  */
@@ -16,6 +18,7 @@ const flags = flagsOf(import.meta.url, {
   seconds: { type: 'string', default: '60' },
   failovers: { type: 'string' },
   redis: { type: 'boolean', default: false },
+  counters: { type: 'boolean', default: false },
   regions: { type: 'string', default: '1' },
   'kill-every': { type: 'string', default: '5' },
   seed: { type: 'string', default: '1' },
@@ -29,6 +32,10 @@ async function run() {
   if (flags.redis) {
     const { runRedisClients } = await import('./cluster/redis-clients.mjs');
     return runRedisClients(seconds, Number(flags.regions), Number(flags['kill-every']));
+  }
+  if (flags.counters) {
+    const { runCounters } = await import('./cluster/counters.mjs');
+    return runCounters(seconds, seed, Number(flags['kill-every']));
   }
   const { runChaos, runFailovers } = await import('./cluster/runs.mjs');
   if (flags.failovers === undefined) return runChaos(seconds, seed);
