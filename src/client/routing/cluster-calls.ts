@@ -285,7 +285,7 @@ export class ClusterCalls {
       read: (call) => this.#retry(name, call, 0, endMs, new WriteAttempts()),
       write: (call) => this.#retry(name, call, bytes, endMs, sent),
       reserve: (call) =>
- this.reserve({ sinceMs: this.nowMs(), written: [], isRenewed: false, ...call }, endMs),
+        this.reserve({ sinceMs: this.nowMs(), written: [], isRenewed: false, ...call }, endMs),
     };
   }
 

@@ -28,7 +28,6 @@ const ACCOUNTS = {
   app: { write: ['a/', 'x/'] },
   other: { write: ['b/', 'y/'] },
   reader: { read: ['y/'] },
-  shop: { read: ['a/'], write: ['a/n'] },
   root: { roles: ['admin'] },
 };
 
@@ -138,7 +137,7 @@ describe('a user with prefixes', () => {
   });
 
   it('gets its turn on a busy key, although it has read a key that it may not write', async () => {
-    const world = await started();
+    const world = await (await started()).addAccounts({ shop: { read: ['a/'], write: ['a/n'] } });
     const [shop, app] = [await world.connectAs('shop'), await world.connectAs('app')];
     const ordering = shop.transaction(async (txn) => {
       await txn.get('a/price');
