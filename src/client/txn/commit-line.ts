@@ -100,7 +100,7 @@ export async function commitAtTurn<T>(
     contention.onConflict(atomic, asRead(row), attemptMs, false);
     await contention.reserve(waitEndMs);
     const startMs = clock.monotonicMs();
-    own = { holder: contention.holder as number, ...call };
+    own = { holder: contention.holder, ...call };
     try {
       pause.mustHaveTime(error as Error);
       return await commit(own, after(1));
