@@ -2,7 +2,8 @@
  * A view of a database or of one collection that encodes and decodes keys and values. All views delegate to the same byte-level
  * database, so batches and transactions that span several views are atomic.
  */
-import { rangeError, typeError } from '../base/errors.js';
+import type { Watch } from '../base/change.js';
+import { ClosedError, rangeError, typeError } from '../base/errors.js';
 import { assert } from '../base/assert.js';
 import type { AtomicOperator } from '../base/row-update.js';
 import {
@@ -32,7 +33,6 @@ import type { BeginOptions } from '../engine/txn/oracle.js';
 import type { TransactionOptions } from '../engine/txn/run.js';
 import type { Transaction, TransactionParts } from '../engine/txn/transaction.js';
 import type { KeyVersion } from '../engine/txn/versions.js';
-import { watch } from '../engine/watch/watch.js';
 import { LockElection } from '../locks/election.js';
 import type { LockHost } from '../locks/host.js';
 import { acquireLock, tryAcquireLock } from '../locks/lock.js';
@@ -44,12 +44,16 @@ import { lockHostOf } from './lock-host.js';
 import { RowView } from './row-view.js';
 import { ByteTransaction, type Place, TransactionView } from './transaction.js';
 
+/** The database under a view, or the stand-in of a shared handle (handle-scope.ts). */
+type ViewedDb = EngineDb & { watch(options: object): Watch };
 type Body = (transaction: TransactionView) => unknown;
 type Version = Omit<KeyVersion, 'value'> & { readonly value: unknown };
 
-export class DbView extends RowView<EngineDb> implements Place {
+export class DbView extends RowView<ViewedDb> implements Place {
   mustBeOf(parts: TransactionParts): void {
     if (this.rows.parts === parts) return;
+    // A closed handle of a shared database has its own copy of the parts.
+    if (this.rows.parts.reader === parts.reader) throw new ClosedError('use collection');
     throw rangeError('Cannot use collection: it belongs to another database');
   }
 
@@ -110,7 +114,7 @@ export class DbView extends RowView<EngineDb> implements Place {
 
   watch(options?: CallOptions): DecodedWatch {
     const format = this.formatOf(options);
-    return new DecodedWatch(watch(this.rows.parts, rangeOptions(format, options)), format);
+    return new DecodedWatch(this.rows.watch(rangeOptions(format, options)), format);
   }
 
   versions(key: unknown, options?: CallOptions): Generator<Version, void, void> {
@@ -193,7 +197,7 @@ export class DbView extends RowView<EngineDb> implements Place {
 export class CollectionView extends DbView {
   readonly name: string;
 
-  constructor(rows: EngineDb, format: RowFormat, name: string) {
+  constructor(rows: ViewedDb, format: RowFormat, name: string) {
     super(rows, format);
     this.name = name;
   }

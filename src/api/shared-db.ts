@@ -15,6 +15,7 @@ import { settledPath } from '../engine/files/settled-path.js';
 import { type OpenOptions, type Options, resolveOptions } from '../engine/options.js';
 import type { DbParts } from '../engine/parts.js';
 import type { Db } from './db.js';
+import { HandleScope } from './handle-scope.js';
 import { isInMemory, openBytes } from './open-bytes.js';
 import { TypedDb } from './typed-db.js';
 
@@ -25,33 +26,27 @@ export interface Reference {
   readonly close: () => Promise<void>;
 }
 
-/** What `open` returns with the option `shared`. Each handle has its own encodings, and `close` releases only its own reference. */
+/** What `open` returns with the option `shared`. Each handle has its own encodings, and `close` ends only its own use of the database. */
 class SharedHandle extends TypedDb {
   readonly #reference: Reference;
+  readonly #scope: HandleScope;
   #closing: Promise<void> | undefined;
 
   constructor(reference: Reference, encodings: EncodingOptions) {
-    super(reference.db, BYTE_ROWS.with(encodings));
+    const scope = new HandleScope(reference.db);
+    super(scope.db, BYTE_ROWS.with(encodings));
     this.#reference = reference;
+    this.#scope = scope;
   }
 
   /** The adapters for Level and Keyv need the engine's internals, and accept only a database without encodings. */
   get parts(): DbParts | undefined {
-    return this.format.isPlain ? this.#reference.db.parts : undefined;
+    return this.format.isPlain ? this.#scope.db.parts : undefined;
   }
 
   override close(): Promise<void> {
-    this.#closing ??= this.#close();
+    this.#closing ??= this.#scope.close().finally(this.#reference.close);
     return this.#closing;
-  }
-
-  /** A program may exit after `close`, while the handles of replaced modules keep the database open. So its writes are synced here. */
-  async #close(): Promise<void> {
-    try {
-      if (!this.options.readOnly) await this.sync();
-    } finally {
-      await this.#reference.close();
-    }
   }
 }
 
@@ -81,7 +76,10 @@ export function joinShared(
   return join(env, workdir, options, () => undefined);
 }
 
-/** Implements `open` with the option `shared`. @throws the errors of `open`; NokvError NOKV_INVALID if the options differ, NOKV_NOT_FOUND */
+/**
+ * Implements `open` with the option `shared`.
+ * @throws the errors of `open`; NokvError NOKV_INVALID if the options differ, NOKV_NOT_FOUND if the workdir is gone or replaced
+ */
 export async function openHandle(
   env: Env,
   workdir: string,
@@ -90,18 +88,25 @@ export async function openHandle(
 ): Promise<TypedDb> {
   const check = (first: Options): void => mustAgree(workdir, first, resolveOptions(options));
   const reference = await join(env, workdir, options, check);
-  const { db } = reference;
-  if (isInMemory(env.fs, db.workdir) || hasDatabase(env.fs, db.workdir))
-    return new reference.Handle(reference, encodings);
-  // The database would acknowledge writes to files that have no names any more.
-  await reference.close();
+  try {
+    mustBeInPlace(env, reference.db);
+  } catch (error) {
+    await reference.close();
+    throw error;
+  }
+  return new reference.Handle(reference, encodings);
+}
+
+/**
+ * Refuses a database that would acknowledge writes to files that are no longer in its workdir. It cannot be closed to make room for the
+ * new directory, because its close could write to the files that have taken the place of its own.
+ */
+function mustBeInPlace({ fs }: Env, { workdir, parts }: Db): void {
+  if (isInMemory(fs, workdir) || (!parts.core.isDisplaced && hasDatabase(fs, workdir))) return;
   throw new NokvError(
     'NOKV_NOT_FOUND',
-    'Cannot share the database: its workdir was deleted while it was open',
-    {
-      details: { workdir },
-      hint: 'Restart the process, or close all handles of the database',
-    },
+    'Cannot share the database: its workdir was deleted or replaced while it was open',
+    { details: { workdir }, hint: 'Restart the process, or close all handles of the database' },
   );
 }
 

@@ -80,6 +80,8 @@ export interface FileStat {
 export interface DirectoryLock {
   /** True if the LOCK file shows that the directory is a copy of a workdir whose process was running or had been killed. */
   readonly isOfCopy?: boolean;
+  /** True if the directory's path no longer leads to the LOCK file of this lock. Call it only before `release`. @throws IoError */
+  isDisplaced?(): boolean;
   /** Idempotent. */
   release(): void;
 }

@@ -300,6 +300,11 @@ export class Core {
     this.#segmentsDeleted++;
   }
 
+  /** True if the workdir of a writable database has been deleted, moved or replaced since it was locked. @throws IoError */
+  get isDisplaced(): boolean {
+    return this.#lock?.isDisplaced?.() === true;
+  }
+
   /** Syncs everything, records a clean shutdown, closes all files and releases the lock. */
   async close(lastSeq: number): Promise<void> {
     const isWriter = this.#lock !== undefined;

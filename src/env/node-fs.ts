@@ -304,6 +304,7 @@ export class NodeFs implements Fs {
     let isHeld = true;
     return {
       isOfCopy: held.isOfCopy,
+      isDisplaced: () => held.isDisplaced(),
       release: () => {
         if (!isHeld) return;
         isHeld = false;

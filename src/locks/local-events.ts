@@ -13,18 +13,29 @@ export class LocalEvents {
   /** The lines (lock-line.ts) that have calls or are removing their rows, by the ids of their locks. */
   readonly lines = new Map<string, object>();
   readonly #listeners = new Map<Topic, Set<() => void>>();
+  readonly #changes: LocalEvents;
+
+  /** A shared handle passes the events of its database, so that a release through any handle wakes the waiters of all. */
+  constructor(changes?: LocalEvents) {
+    this.#changes = changes ?? this;
+  }
 
   /** Returns a function that removes the listener. */
   on(topic: Topic, listener: () => void): () => void {
-    const listeners = this.#listeners.get(topic) ?? new Set();
-    this.#listeners.set(topic, listeners.add(listener));
+    const topics = this.#topicsWith(topic);
+    const listeners = topics.get(topic) ?? new Set();
+    topics.set(topic, listeners.add(listener));
     return () => {
-      if (listeners.delete(listener) && listeners.size === 0) this.#listeners.delete(topic);
+      if (listeners.delete(listener) && listeners.size === 0) topics.delete(topic);
     };
   }
 
   emit(topic: Topic): void {
-    for (const listener of [...(this.#listeners.get(topic) ?? [])]) listener();
+    for (const listener of [...(this.#topicsWith(topic).get(topic) ?? [])]) listener();
+  }
+
+  #topicsWith(topic: Topic): Map<Topic, Set<() => void>> {
+    return (typeof topic === 'string' ? this.#changes : this).#listeners;
   }
 
   /**

@@ -1,5 +1,5 @@
 /** Opening a workdir that is open already: the options `shared` and `lockTimeoutMs`. */
-import { rmSync } from 'node:fs';
+import { cpSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../src/api/open.js';
 import { CLUSTER } from '../../src/engine/files/mode-file.js';
@@ -51,13 +51,135 @@ describe('the option shared', () => {
     await db.close();
   });
 
-  it('refuses to join a database whose workdir was deleted', async () => {
-    const workdir = `${temporaryDirectory()}/db`;
+  const empty = (workdir: string): void => {
+    for (const name of readdirSync(workdir)) rmSync(`${workdir}/${name}`, { recursive: true });
+  };
+  it.each<[string, (workdir: string, other: string) => void]>([
+    ['deleted', (workdir) => rmSync(workdir, { recursive: true })],
+    ['emptied', empty],
+    [
+      'replaced',
+      (workdir, other) => {
+        renameSync(workdir, `${workdir}.old`);
+        renameSync(other, workdir);
+      },
+    ],
+    [
+      'filled with other files',
+      (workdir, other) => {
+        empty(workdir);
+        cpSync(other, workdir, { recursive: true });
+      },
+    ],
+  ])('refuses to join a database whose workdir was %s', async (_, change) => {
+    const [workdir, other] = [`${temporaryDirectory()}/db`, `${temporaryDirectory()}/other`];
+    await (await open(other)).close();
     const db = await open(workdir, { shared: true });
-    rmSync(workdir, { recursive: true });
+    await db.put('old', '');
+    change(workdir, other);
     await expect(open(workdir, { shared: true })).rejects.toMatchObject({ code: 'NOKV_NOT_FOUND' });
     await db.close().catch(() => undefined);
-    await (await open(workdir, { shared: true })).close();
+    const reopened = await open(workdir, { shared: true });
+    expect(reopened.has('old')).toBe(false);
+    await reopened.close();
+  });
+
+  it('refuses the calls of a closed handle and of its collections, as a closed database does', async () => {
+    const other = await open(':memory:', { shared: true });
+    const [handle, unshared] = [await open(':memory:', { shared: true }), await open(':memory:')];
+    const outcomes = async (db: typeof handle): Promise<string[]> => {
+      const calls = [db, db.collection('users')].flatMap((rows): (() => unknown)[] => [
+        ...[() => rows.get('a'), () => rows.getMany(['a']), () => rows.getAsync('a')],
+        ...[() => rows.getEntry('a'), () => rows.has('a'), () => rows.versions('a')],
+        ...[() => rows.put('a', ''), () => rows.add('a', 1), () => rows.del('a')],
+        ...[() => rows.deleteRange('a', 'b'), () => rows.clear(), () => rows.count()],
+        ...[() => rows.estimate(), () => rows.scan(), () => rows.iterator(), () => rows.watch()],
+        ...[() => rows.snapshot(), () => rows.begin(), () => rows.collections()],
+        ...[() => rows.transaction(() => 1), () => rows.update(() => 1), () => rows.view(() => 1)],
+        ...[() => rows.lock('a'), () => rows.tryLock('a'), () => rows.election('a').leader()],
+        () => rows.batch([{ type: 'del', key: 'a', in: rows.collection('inner') }]),
+      ]);
+      calls.push(...[() => db.sync(), () => db.flush(), () => db.stats(), () => db.handle]);
+      await db.close();
+      expect(db.isClosed).toBe(true);
+      const codeOf = (error: unknown): string => (error as { code: string }).code;
+      return Promise.all(
+        calls.map(async (call) => {
+          try {
+            const rejected = (error: unknown): string => `rejects ${codeOf(error)}`;
+            return await Promise.resolve(call()).then(String, rejected);
+          } catch (error) {
+            return `throws ${codeOf(error)}`;
+          }
+        }),
+      );
+    };
+    const found = await outcomes(handle);
+    expect(found).toEqual(await outcomes(unshared));
+    expect(new Set(found)).toEqual(new Set(['throws NOKV_CLOSED', 'rejects NOKV_CLOSED']));
+    await expect(other.update((txn) => txn.in(handle.collection('users')))).rejects.toMatchObject({
+      code: 'NOKV_CLOSED',
+    });
+    await other.put('a', '');
+    await other.close();
+  });
+
+  it('ends what the closed handle has left open, and nothing else', async () => {
+    const workdir = temporaryDirectory();
+    const opened = async () => {
+      const db = await open(workdir, { shared: true });
+      const rows = db.collection('users');
+      await rows.put('a', '');
+      const held = { scan: rows.scan(), snapshot: rows.snapshot(), txn: rows.begin() };
+      const change = rows.watch({ prefix: 'b' }).next();
+      for (let i = 0; i < 200; i++) rows.snapshot().close();
+      return { db, rows, change, ...held };
+    };
+    const [old, fresh] = [await opened(), await opened()];
+    await old.db.followBackup(temporaryDirectory());
+    const running = old.rows.transaction(async (txn) => {
+      txn.put('lost', '');
+      await old.db.close();
+    });
+    await expect(running).rejects.toThrow('closed');
+    expect(await old.change).toMatchObject({ done: true });
+    expect(() => old.scan.next()).toThrow('the database is closed');
+    expect([old.snapshot.isOpen, old.txn.isOpen]).toEqual([false, false]);
+    expect([fresh.snapshot.isOpen, fresh.txn.isOpen]).toEqual([true, true]);
+    expect(fresh.scan.next()).toBeDefined();
+    expect(fresh.rows.has('lost')).toBe(false);
+    await fresh.rows.put('b', '');
+    expect(await fresh.change).toMatchObject({ done: false });
+    await fresh.db.followBackup(temporaryDirectory());
+    await fresh.db.close();
+  });
+
+  it('ends the locks, waiters and observers of the closed handle', async () => {
+    const env = newEnv();
+    const old = await openDb(env, '/shared-locks', { shared: true });
+    const fresh = await openDb(env, '/shared-locks', { shared: true });
+    const leadership = await old.election('leader').campaign('old', { ttlMs: 300 });
+    const kept = await fresh.lock('kept');
+    const waiter = old.lock('kept').catch((error: unknown) => error);
+    const observer = old.election('leader').observe();
+    await observer.next();
+    const observed = observer.next();
+    const campaign = fresh.election('leader').campaign('new');
+    await env.clock.run(10);
+    await old.close();
+    expect([leadership.isHeld, kept.isHeld]).toEqual([false, true]);
+    await env.clock.run(2000);
+    expect(await waiter).toMatchObject({ code: 'NOKV_CLOSED' });
+    expect(await observed).toMatchObject({ done: true });
+    expect((await campaign).token).toBeGreaterThan(leadership.token);
+
+    // The clock stands still, so only the release can wake the waiter of another handle.
+    const third = await openDb(env, '/shared-locks', { shared: true });
+    const next = third.lock('kept');
+    await env.clock.run(10);
+    await kept.unlock();
+    expect((await next).isHeld).toBe(true);
+    await Promise.all([fresh.close(), third.close()]);
   });
 
   it('gives a handle that the Keyv adapter accepts', async () => {

@@ -1,6 +1,6 @@
 /** Implements `db.watch()`, which streams the changes to a key range from now on or after a token. */
 import { typeError } from '../../base/errors.js';
-import type { Watch, WatchOptions } from '../../base/change.js';
+import type { WatchOptions } from '../../base/change.js';
 import type { FamilyName } from '../options.js';
 import type { DbParts } from '../parts.js';
 import { checkNames, familyOf, type Key, rangeOf } from '../requests.js';
@@ -10,7 +10,7 @@ import { Watcher } from './watcher.js';
 const NAMES = new Set(['prefix', 'gte', 'gt', 'lte', 'lt', 'columnFamily', 'after', 'signal']);
 
 /** @throws TypeError, RangeError for bad options; ClosedError, ReadOnlyError, IoError */
-export function watch(parts: DbParts, options: WatchOptions<Key, FamilyName> = {}): Watch {
+export function watch(parts: DbParts, options: WatchOptions<Key, FamilyName> = {}): Watcher {
   checkNames(options, NAMES);
   const { after, signal, ...range } = options;
   if (after !== undefined && typeof after !== 'string')

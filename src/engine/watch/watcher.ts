@@ -123,6 +123,11 @@ export class Watcher implements Watch, Listener {
     return place && tokenOf(place);
   }
 
+  /** @internal */
+  get isOpen(): boolean {
+    return !this.#isEnded;
+  }
+
   get neededLog(): number {
     return this.#isIdle ? Number.POSITIVE_INFINITY : (this.#place?.log ?? 0);
   }

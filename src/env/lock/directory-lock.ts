@@ -117,6 +117,10 @@ export class HeldDirectory implements DirectoryLock {
     return this.#lease;
   }
 
+  isDisplaced(): boolean {
+    return this.#file?.isDisplaced() === true;
+  }
+
   take(workdir: string, host: Host, options: DirectoryLockOptions): void {
     const { isShared = isSharedDisk(this.#realPath), beatMs = BEAT_MS } = options;
     const listen = (): string => {

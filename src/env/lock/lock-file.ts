@@ -87,6 +87,8 @@ export class LockFile {
   readonly record: LockRecord;
   /** True if the disk was full, so the file is empty and only the kernel lock protects it. */
   readonly isNameless: boolean;
+  /** False on a file system whose inode numbers do not identify the file, because they change when it gets its name. */
+  readonly #isIdentifiable: boolean;
   #descriptor: number;
 
   /** Takes over a descriptor of the file at `path`. */
@@ -95,6 +97,19 @@ export class LockFile {
     this.record = record;
     this.isNameless = isNameless;
     this.#descriptor = descriptor;
+    try {
+      this.#isIdentifiable = isFileAt(path, descriptor);
+    } catch (error) {
+      // The lock is taken, and an error here would leave it without an owner.
+      if (errnoOf(error) === undefined) throw error;
+      this.#isIdentifiable = false;
+    }
+  }
+
+  /** True if the path no longer leads to this file. Call it only before `release`. @throws IoError */
+  isDisplaced(): boolean {
+    const path = this.#path;
+    return this.#isIdentifiable && !system(path, () => isFileAt(path, this.#descriptor));
   }
 
   /** Removes the file and gives up the lock. Idempotent. */
