@@ -5,6 +5,7 @@ import { formatCountOf } from '../cli/format/units.js';
 import { startProgress } from '../cli/io/progress.js';
 import { keyRangeOf, rangeFlags } from '../cli/flags/range-flags.js';
 import { readTimeFlag } from '../cli/flags/time-flag.js';
+import { collectionNotes } from '../tools/app-data/collection-notes.js';
 import { openAppView } from '../tools/app-data/open-view.js';
 import { openRowsToRead } from '../tools/open-rows.js';
 
@@ -32,6 +33,8 @@ export default class Count extends BaseCommand<typeof Count> {
         rows += page.length;
         progress.update(rows);
       }
+      progress.stop();
+      for (const note of await collectionNotes(store, flags, range, rows > 0)) this.note(note);
     } finally {
       progress.stop();
       await store.close();

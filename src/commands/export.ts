@@ -13,6 +13,8 @@ import { rateLimitFlag } from '../cli/flags/rate-flag.js';
 import { commitExport } from '../cli/io/export-checksum.js';
 import { gapFields, gapLines } from '../cli/reports/store-gaps.js';
 import { type AppView, shownPages } from '../tools/app-data/app-view.js';
+import { collectionNotes, exportOmissions } from '../tools/app-data/collection-notes.js';
+import type { ScanSource } from '../tools/app-data/collections.js';
 import { isRedisView, openAppView, openRowCodec, PLAIN_VIEW } from '../tools/app-data/open-view.js';
 import { rateLimiterOf, workdirOf } from '../tools/open-rows.js';
 import {
@@ -45,7 +47,8 @@ export default class Export extends BaseCommand<typeof Export> {
     'With --out, the rows go to FILE.PID-RANDOM.partial, which is renamed once it is complete and synced. FILE.checksum then gets the ' +
     'row count and a checksum, which `nokv import` checks. A later export to FILE ' +
     'removes the partial file of a killed process once that file is an hour old.\n\n' +
-    'With --collection or an encoding, the lines have the keys and values of the application; import them with the same flags. With ' +
+    'With --collection or an encoding, the lines have the keys and values of the application; import them with the same flags. Such ' +
+    'an export leaves out the collections within the database or collection, and warns of them. With ' +
     '--redis, each line has the type and content of a Redis key, for other programs to read; `nokv import` refuses such lines.\n\n' +
     'A corrupt workdir is refused. With --skip-damaged, the command exports every readable row, reports the file, offset and keys ' +
     'of the rest, and exits with status 6. It marks the Redis collections that may lack elements, so that `nokv import` refuses ' +
@@ -105,7 +108,10 @@ export default class Export extends BaseCommand<typeof Export> {
       const pages = view.isPlain
         ? this.#completed(exportedPages(source, range), source)
         : view.scan(source, range);
-      return await this.#export(pages, out, () => this.#reportGaps(source, stored));
+      return await this.#export(pages, out, async (rows) => ({
+        ...this.#reportGaps(source, stored),
+        ...(await this.#reportOmissions(source, range, rows)),
+      }));
     } finally {
       await source.close();
     }
@@ -135,6 +141,27 @@ export default class Export extends BaseCommand<typeof Export> {
     return gapFields(gaps);
   }
 
+  /** Warns of the collections that the flags leave out, and returns them as fields for --json. */
+  async #reportOmissions(source: ScanSource, range: KeyRange, rows: number): Promise<object> {
+    const { flags } = this;
+    if (flags.collection !== undefined)
+      for (const note of await collectionNotes(source, flags, range, rows > 0)) this.caution(note);
+    const { warnings, fields } = await exportOmissions(source, flags, range);
+    for (const warning of warnings) this.caution(warning);
+    return fields;
+  }
+
+  /** The search has its own salvage, so that corruption outside the exported range does not enter the report. */
+  async #reportSalvageOmissions(range: KeyRange, rows: number): Promise<object> {
+    if (this.#view.isPlain) return {};
+    const salvaged = salvageRows(workdirOf(this.flags), range, true);
+    try {
+      return await this.#reportOmissions(salvaged, range, rows);
+    } finally {
+      salvaged.close();
+    }
+  }
+
   async #salvage(out: string | undefined, range: KeyRange): Promise<ExportSummary | undefined> {
     const { flags } = this;
     if (isRedisView(flags)) {
@@ -155,7 +182,9 @@ export default class Export extends BaseCommand<typeof Export> {
       const pages = codec.isPlain
         ? damaged.filter(this.#completed(salvaged.pages, salvaged), isKeeping)
         : shownPages(codec, salvaged.pages);
-      const summary = await this.#export(pages, out);
+      const summary = await this.#export(pages, out, (rows) =>
+        this.#reportSalvageOmissions(range, rows),
+      );
       const report = salvaged.report();
       for (const line of salvageLines(report, isKeeping, flags['key-format'])) this.note(line);
       for (const line of damagedCollectionLines(damaged.found, isKeeping, flags['key-format']))
@@ -173,12 +202,16 @@ export default class Export extends BaseCommand<typeof Export> {
   async #export(
     pages: RowPages,
     out: string | undefined,
-    report = (): object => ({}),
+    report: (rows: number) => Promise<object>,
   ): Promise<ExportSummary | undefined> {
-    if (out !== undefined) return { ...(await this.#toFile(pages, out)), ...report() };
+    if (out !== undefined) {
+      const summary = await this.#toFile(pages, out);
+      return { ...summary, ...(await report(summary.rows)) };
+    }
     const rows = await this.#write(pages, (line) => this.jsonText(line));
     if (rows === undefined) return undefined;
-    const more = report();
+    await this.output.flush();
+    const more = await report(rows);
     if (this.jsonEnabled()) await this.jsonLine({ end: true, rows, ...more });
     return undefined;
   }

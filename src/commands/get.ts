@@ -17,6 +17,7 @@ import {
 } from '../cli/format/key-format.js';
 import { readTimeFlag } from '../cli/flags/time-flag.js';
 import type { ShownRow } from '../tools/app-data/app-view.js';
+import { collectionNotes } from '../tools/app-data/collection-notes.js';
 import { openAppView } from '../tools/app-data/open-view.js';
 import { openRowsToRead } from '../tools/open-rows.js';
 import { keyField, valueFields } from '../tools/transfer/row-line.js';
@@ -71,6 +72,8 @@ export default class Get extends BaseCommand<typeof Get> {
     try {
       const row = await view.get(rows, key, flags['column-family']);
       if (row === undefined) {
+        const range = { prefix: key, columnFamily: flags['column-family'] };
+        for (const note of await collectionNotes(rows, flags, range, false)) this.note(note);
         throw new NokvError('NOKV_NOT_FOUND', 'Cannot get key: it does not exist', {
           details: { key: formatKey(key, view.isKeyJson === true ? 'json' : 'auto', true) },
         });

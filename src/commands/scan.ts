@@ -10,6 +10,7 @@ import { jsonRowPieces } from '../cli/format/row-json.js';
 import { valuePieces } from '../cli/format/row-text.js';
 import { readTimeFlag } from '../cli/flags/time-flag.js';
 import type { ShownRow } from '../tools/app-data/app-view.js';
+import { collectionNotes } from '../tools/app-data/collection-notes.js';
 import { openAppView } from '../tools/app-data/open-view.js';
 import { openRowsToRead } from '../tools/open-rows.js';
 import { encodeListedRow } from '../tools/transfer/row-line.js';
@@ -74,6 +75,8 @@ export default class Scan extends BaseCommand<typeof Scan> {
         }
       }
       if (this.jsonEnabled()) await this.jsonLine({ end: true, rows });
+      await this.output.flush();
+      for (const note of await collectionNotes(store, flags, range, rows > 0)) this.note(note);
     } finally {
       await store.close();
     }

@@ -31,8 +31,8 @@ const SCAN_ROWS = 100;
 export default class Shell extends BaseCommand<typeof Shell> {
   static override summary = 'Open an interactive shell, or run a script.';
   static override description =
-    'The shell has get, put, del, scan, count, begin, commit and rollback; .help lists all commands. Tab completes commands and ' +
-    'keys. Piped input runs as a script, which stops at the first error and reports its line.\n\n' +
+    'The shell has get, put, del, scan, count, collections, begin, commit and rollback; .help lists all commands. Tab completes ' +
+    'commands and keys. Piped input runs as a script, which stops at the first error and reports its line.\n\n' +
     'The shell locks the workdir unless you give --read-only. If another process holds the lock, the shell only reads. See ' +
     'docs/reference/cli.md.';
   static override examples = [
@@ -86,6 +86,7 @@ export default class Shell extends BaseCommand<typeof Shell> {
       const { refusal } = store;
       if (refusal !== undefined && !flags['read-only'])
         this.note(`only reading: ${refusal.reason}`);
+      for (const note of await store.notes(flags)) this.note(note);
       if (flags.exec !== undefined || !process.stdin.isTTY) await this.#runScript(store);
       else await this.#prompt(store);
     } finally {

@@ -18,6 +18,8 @@ import type {
   ShownRow,
   ViewFlags,
 } from './app-data/app-view.js';
+import { collectionNotes } from './app-data/collection-notes.js';
+import { type CollectionPath, formatPath, listCollections } from './app-data/collections.js';
 import { isRedisView, openAppView, openRowCodec } from './app-data/open-view.js';
 import { type ReadingTransaction, readsOf } from './transaction-reads.js';
 import { type RowPlace, workdirOf } from './open-rows.js';
@@ -146,6 +148,20 @@ interface Scope {
   readonly codec: RowCodec;
 }
 
+interface ListedCollection {
+  readonly path: CollectionPath;
+  readonly text: string;
+}
+
+async function listed(
+  source: RowSource,
+  { columnFamily }: Scope,
+  signal: AbortSignal,
+): Promise<ListedCollection[]> {
+  const paths = await listCollections(source, columnFamily, signal);
+  return paths.map((path) => ({ path, text: formatPath(path) }));
+}
+
 class ShellRowStore {
   readonly place: string;
   readonly refusal: Refusal | undefined;
@@ -182,6 +198,17 @@ class ShellRowStore {
     return this.#opened.rows.batch(
       keys.map((key) => ({ type: 'del' as const, key: codec.storedKey(key), columnFamily })),
     );
+  }
+
+  collections(signal: AbortSignal): Promise<ListedCollection[]> {
+    this.#opened.follow?.();
+    return listed(this.#opened.rows, this.#scope, signal);
+  }
+
+  /** Returns the notes about the rows that the shell's flags hide. */
+  notes(flags: ViewFlags): Promise<string[]> {
+    const { columnFamily } = this.#scope;
+    return collectionNotes(this.#opened.rows, flags, { columnFamily }, false);
   }
 
   begin(): ShellRowTransaction {
@@ -240,6 +267,10 @@ class ShellRowTransaction {
     for (const key of keys.map((one) => codec.storedKey(one)))
       this.#transaction.del(key, { columnFamily });
     return Promise.resolve();
+  }
+
+  collections(signal: AbortSignal): Promise<ListedCollection[]> {
+    return listed(this.#reads, this.#scope, signal);
   }
 
   commit(): Promise<void> {

@@ -44,6 +44,26 @@ describe.each([
     await db.close();
   });
 
+  it('the commands list collections, and name those that they leave out', async () => {
+    const { stdout, stderr } = await run(`set -e; T='${target}'
+      nokv put $T --collection orders --collection old k text --quiet
+      nokv collections $T
+      nokv shell $T --collection ordrs -e begin -e collections -e rollback --json
+      nokv scan $T --collection ordrs
+      nokv count $T --value-encoding json
+      nokv export $T --value-encoding json --json --quiet
+      NOKV_KEY_ENCODING=utf8 nokv export $T --quiet ${typeof place === 'string' ? '--skip-damaged' : ''}`);
+    expect(stdout.split('\n')).toEqual([
+      ...['orders', 'orders > old', '{"collection":["orders"]}', '{"collection":["orders","old"]}'],
+      ...['{"end":true}', '0'],
+      '{"end":true,"rows":0,"omitted_collections":[["orders"],["orders","old"]]}',
+      '',
+    ]);
+    expect(stderr.match(/the collection ordrs has no rows/g)).toHaveLength(2);
+    expect(stderr.match(/leaves out the collections orders, orders > old/g)).toHaveLength(3);
+    expect(stderr.match(/^warning: .* To export everything/gm)).toHaveLength(2);
+  });
+
   it('Redis keys are shown by type beside a running gateway', async () => {
     const { port } = await RedisProcess.start(place);
     const members = Array.from({ length: 300 }, (_, i) => `member${i}`);

@@ -162,7 +162,7 @@ describe('completion in the shell', () => {
     await run('put user:9 x', `put 'two words' x`, 'put zoo x');
     const complete = async (line: string): Promise<readonly string[]> =>
       (await completeLine(line, 'auto', (prefix) => store.candidates(prefix)))[0];
-    expect(await complete('c')).toEqual(['count ', 'commit '].sort().reverse());
+    expect(await complete('c')).toEqual(['count ', 'collections ', 'commit ']);
     expect(await complete('scan --k')).toEqual(['--keys-only ']);
     expect(await complete('.mode ')).toEqual(['table ', 'lines ', 'json ']);
     expect(await complete('get ')).toEqual(['two\\x20words', 'user:', 'zoo']);

@@ -32,6 +32,12 @@ export const SHELL_COMMANDS: Readonly<Record<string, ShellCommand>> = {
     options: RANGE,
     words: 'prefix',
   },
+  collections: {
+    usage: 'collections',
+    help: 'lists the collections that have rows',
+    options: {},
+    words: [],
+  },
   begin: { usage: 'begin', help: 'starts a transaction', options: {}, words: [] },
   commit: { usage: 'commit', help: 'commits the transaction', options: {}, words: [] },
   rollback: { usage: 'rollback', help: 'discards the transaction', options: {}, words: [] },

@@ -16,7 +16,15 @@ export interface ShellRange {
   readonly keysOnly?: boolean;
 }
 
+export interface ShellCollection {
+  /** The names of the collection and its ancestors, outermost first. */
+  readonly path: readonly string[];
+  readonly text: string;
+}
+
 export interface ShellRows {
+  /** Lists all collections of the database, whichever one the shell works in. */
+  collections(signal: AbortSignal): Promise<readonly ShellCollection[]>;
   get(key: Uint8Array): Promise<ShellRow | undefined>;
   scan(range: ShellRange): Iterable<readonly ShellRow[]> | AsyncIterable<readonly ShellRow[]>;
   /** A `ttlMs` of 0 means that the row never expires. */

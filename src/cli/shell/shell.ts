@@ -119,6 +119,9 @@ export class Shell {
       case 'count':
         checkArgumentCount(name, words, 0, 1);
         return this.#count(given, signal);
+      case 'collections':
+        checkArgumentCount(name, words, 0, 0);
+        return this.#collections(signal);
       case '.help':
         for (const text of helpLines()) await this.#sink.line([text]);
         return true;
@@ -277,6 +280,15 @@ export class Shell {
       await checkInterrupt(signal);
     }
     return this.#sink.line([this.#settings.mode === 'json' ? JSON.stringify({ rows }) : `${rows}`]);
+  }
+
+  async #collections(signal: AbortSignal): Promise<boolean> {
+    const isJson = this.#settings.mode === 'json';
+    for (const { path, text } of await this.#rows.collections(signal)) {
+      const line = isJson ? JSON.stringify({ collection: path }) : text;
+      if (!(await this.#sink.line([line]))) return false;
+    }
+    return true;
   }
 
   #range({ words: [prefix], options }: ParsedWords): ShellRange {

@@ -3,7 +3,7 @@ import type { StoredRow } from '../../api/row-store.js';
 import { NokvError } from '../../base/errors.js';
 import { readableKey } from '../../base/escaped-text.js';
 import { KEY_BYTES_MAX } from '../../base/limits.js';
-import { collectionPrefix } from '../../encoding/collection-prefix.js';
+import { COLLECTIONS_MARK } from '../../encoding/collection-prefix.js';
 import { BYTES, type EncodingName } from '../../encoding/encoding.js';
 import { RowFormat } from '../../encoding/row-format.js';
 import { decodeUtf8 } from '../../encoding/utf8.js';
@@ -18,6 +18,7 @@ import {
   type ShownRange,
   type ShownRow,
 } from './app-view.js';
+import { isOpenEnded, prefixOfPath } from './collections.js';
 import { formatTaggedJson, parseExactJson, parseJson, parseTaggedJson } from './tagged-json.js';
 
 /** The number of bytes of a key that an error shows. */
@@ -36,9 +37,7 @@ export class EncodedView implements RowCodec {
   constructor(flags: EncodingFlags) {
     const { 'key-encoding': keyEncoding = 'bytes', 'value-encoding': valueEncoding = 'bytes' } =
       flags;
-    let prefix: Uint8Array = new Uint8Array(0);
-    for (const name of flags.collection ?? [])
-      prefix = orInvalid(() => collectionPrefix(prefix, name));
+    const prefix = orInvalid(() => prefixOfPath(flags.collection ?? []));
     this.#format = new RowFormat(prefix, BYTES, BYTES).with({ keyEncoding, valueEncoding });
     this.#keyEncoding = keyEncoding;
     this.#valueEncoding = valueEncoding;
@@ -90,6 +89,8 @@ export class EncodedView implements RowCodec {
     for (const name of ['prefix', 'gte', 'lt'] as const) {
       if (bounds[name] !== undefined) stored[name] = checkedKey(bounds[name]);
     }
+    // Unlike the library, the view also ends before the collections if its keys are bytes, because collections have their own encodings.
+    if (this.#format.prefix.length === 0 && isOpenEnded(range)) stored['lt'] = COLLECTIONS_MARK;
     return { ...range, ...stored };
   }
 

@@ -18,7 +18,8 @@ export function isRedisView(flags: ViewFlags): boolean {
   return flags.redis === true || flags['redis-db'] !== undefined;
 }
 
-function isPlain(flags: EncodingFlags): boolean {
+/** True if the flags name no collection and no encoding. */
+export function isPlain(flags: EncodingFlags): boolean {
   const {
     collection = [],
     'key-encoding': key = 'bytes',

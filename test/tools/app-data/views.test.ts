@@ -1,8 +1,11 @@
 /** The views of the command line agree with the library and with the Redis gateway. */
 import { expect, it } from 'vitest';
 import { formatText, parseBound, parseText } from '../../../src/cli/format/key-format.js';
+import { NokvError } from '../../../src/base/errors.js';
 import { decodeMsgpack, encodeMsgpack } from '../../../src/encoding/msgpack.js';
 import type { ShownRange, ViewFlags } from '../../../src/tools/app-data/app-view.js';
+import { collectionNotes, exportOmissions } from '../../../src/tools/app-data/collection-notes.js';
+import { listCollections, prefixOfPath } from '../../../src/tools/app-data/collections.js';
 import { openAppView, openRowCodec } from '../../../src/tools/app-data/open-view.js';
 import { formatTaggedJson, parseTaggedJson } from '../../../src/tools/app-data/tagged-json.js';
 import { DbRows } from '../../../src/tools/transfer/db-rows.js';
@@ -92,6 +95,49 @@ it('keeps a view within its collection, and names a row that it cannot decode', 
     listed(rows, { 'key-encoding': 'json' }, { prefix: bytes('1') }),
   ).rejects.toMatchObject(invalid);
   await expect(listed(rows, { redis: true, collection: ['a'] })).rejects.toMatchObject(invalid);
+});
+
+it('lists collections, and names the rows that an encoding leaves out', async () => {
+  const rows = new DbRows((await serve()).db);
+  const json = { 'value-encoding': 'json' } as const;
+  await rows.put(bytes('top'), bytes('1'));
+  expect(await exportOmissions(rows, json, {})).toEqual({ warnings: [], fields: {} });
+  const paths = [['a'], ['a', 'b'], ['a', 'b', 'c'], ['ab'], ['b'], ['x', 'y'], ['é']];
+  for (const path of paths)
+    for (const key of ['1', '2'])
+      await rows.put(Buffer.concat([prefixOfPath(path), bytes(key)]), bytes('text'));
+  const strays = [[], [0x61], [0x62, 0xfe], [...bytes('n'.repeat(2000)), 0xff], [0xff]];
+  for (const rest of strays) await rows.put(Uint8Array.of(0xff, 0xff, ...rest), bytes('2'));
+  expect(await listCollections(rows, 'default', new AbortController().signal)).toEqual(paths);
+
+  for (const flags of [json, { 'key-encoding': 'utf8' } as const]) {
+    expect(await listed(rows, flags)).toHaveLength(1);
+    expect(await exportOmissions(rows, flags, {})).toEqual({
+      warnings: [expect.stringMatching(/a, a > b, .* é, and rows outside .* To export everything/)],
+      fields: { omitted_collections: paths },
+    });
+    expect(await collectionNotes(rows, flags, {}, true)).toEqual([expect.stringContaining('ab')]);
+    expect((await exportOmissions(rows, flags, { prefix: bytes('t') })).warnings).toEqual([]);
+  }
+  expect(await listed(rows, json, { gte: Uint8Array.of(0xff, 0xff, 0xff) })).toHaveLength(1);
+  expect((await exportOmissions(rows, {}, {})).warnings).toEqual([]);
+  expect((await exportOmissions(rows, { collection: ['a'] }, {})).fields).toEqual({
+    omitted_collections: paths.slice(1, 3),
+  });
+  expect(await collectionNotes(rows, { collection: ['a'] }, {}, false)).toEqual([]);
+  expect(await collectionNotes(rows, { collection: ['x'] }, {}, false)).toEqual([
+    expect.stringContaining('x has no rows'),
+  ]);
+
+  for (let i = 0; i < 20; i++) await rows.put(prefixOfPath([`many${i}`]), bytes(''));
+  expect((await exportOmissions(rows, json, {})).warnings[0]).toContain('and more');
+  const failing = {
+    scan: (): never => {
+      throw new NokvError('NOKV_TIMEOUT', 'Cannot scan');
+    },
+  };
+  expect(await collectionNotes(failing, json, {}, true)).toEqual([]);
+  expect((await exportOmissions(failing, json, {})).warnings[0]).toContain('cannot tell');
 });
 
 it('shows Redis keys of every type, packed or in rows, without the internal rows', async () => {

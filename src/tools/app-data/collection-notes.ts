@@ -1,0 +1,119 @@
+/**
+ * Tells the user of a data command about the rows that its flags hide: the collections that an encoding leaves out, and a collection
+ * whose name may be misspelt. A search that fails, for example for lack of permission, never fails the command.
+ */
+import { NokvError } from '../../base/errors.js';
+import type { FamilyName } from '../../engine/options.js';
+import type { ShownRange, ViewFlags } from './app-view.js';
+import {
+  type CollectionPath,
+  collectionsIn,
+  comparePaths,
+  firstRows,
+  formatPath,
+  isOpenEnded,
+  prefixOfPath,
+  type ScanSource,
+} from './collections.js';
+import { isPlain } from './open-view.js';
+
+/** A note names at most this many collections. */
+const NAMED_MAX = 20;
+const WHOLE_EXPORT =
+  'To export everything, omit --collection, --key-encoding and --value-encoding, and unset their NOKV_ variables';
+
+interface Found {
+  /** At most NAMED_MAX collections. */
+  readonly paths: readonly CollectionPath[];
+  readonly hasMore: boolean;
+  /** True if the range of the collections also has other keys. */
+  readonly hasStrays: boolean;
+}
+
+/** What an export lacks. */
+export interface Omissions {
+  readonly warnings: readonly string[];
+  /** The fields for --json. */
+  readonly fields: { readonly omitted_collections?: readonly CollectionPath[] };
+}
+
+/** Returns the notes for a command that reads `range`. `hasRows` is true if the command has seen a row of its collection. */
+export async function collectionNotes(
+  source: ScanSource,
+  flags: ViewFlags,
+  range: ShownRange,
+  hasRows: boolean,
+): Promise<string[]> {
+  const { collection = [] } = flags;
+  const { columnFamily = 'default' } = range;
+  try {
+    if (collection.length > 0)
+      return hasRows ? [] : await ifEmpty(source, collection, columnFamily);
+    if (isPlain(flags) || !isOpenEnded(range)) return [];
+    const omitted = described(await find(source, [], columnFamily));
+    if (omitted === '') return [];
+    return [`an encoding leaves out ${omitted}; give --collection, or no encodings for all rows`];
+  } catch (error) {
+    if (error instanceof NokvError) return [];
+    throw error;
+  }
+}
+
+/** Finds the collections that a user could expect in the export of `range`, but that its flags leave out. */
+export async function exportOmissions(
+  source: ScanSource,
+  flags: ViewFlags,
+  range: ShownRange,
+): Promise<Omissions> {
+  if (isPlain(flags) || !isOpenEnded(range)) return { warnings: [], fields: {} };
+  try {
+    const found = await find(source, flags.collection ?? [], range.columnFamily ?? 'default');
+    const omitted = described(found);
+    if (omitted === '') return { warnings: [], fields: {} };
+    const warning = `the export leaves out ${omitted}. ${WHOLE_EXPORT}`;
+    return { warnings: [warning], fields: { omitted_collections: found.paths } };
+  } catch (error) {
+    if (!(error instanceof NokvError)) throw error;
+    const kind = flags.collection === undefined ? 'collections' : 'nested collections';
+    const warning = `the export leaves out all ${kind}, and cannot tell whether there are any (${error.code}). ${WHOLE_EXPORT}`;
+    return { warnings: [warning], fields: {} };
+  }
+}
+
+async function ifEmpty(
+  source: ScanSource,
+  path: CollectionPath,
+  columnFamily: FamilyName,
+): Promise<string[]> {
+  const rows = await firstRows(source, { prefix: prefixOfPath(path), columnFamily, limit: 1 });
+  if (rows.length > 0) return [];
+  return [
+    `the collection ${formatPath(path)} has no rows; "nokv collections" lists those that have`,
+  ];
+}
+
+async function find(
+  source: ScanSource,
+  parent: CollectionPath,
+  columnFamily: FamilyName,
+): Promise<Found> {
+  const paths: CollectionPath[] = [];
+  let [hasMore, hasStrays] = [false, false];
+  for await (const path of collectionsIn(source, parent, columnFamily)) {
+    hasStrays ||= path === undefined;
+    hasMore = path !== undefined && paths.length === NAMED_MAX;
+    if (hasMore) break;
+    if (path !== undefined) paths.push(path);
+  }
+  return { paths: paths.sort(comparePaths), hasMore, hasStrays };
+}
+
+/** Returns the object of a sentence, or '' if nothing was found. */
+function described({ paths, hasMore, hasStrays }: Found): string {
+  const names = paths.map(formatPath).join(', ');
+  const more = hasMore ? ' and more, which "nokv collections" lists' : '';
+  return [
+    ...(paths.length > 0 ? [`the collection${paths.length > 1 ? 's' : ''} ${names}${more}`] : []),
+    ...(hasStrays ? ['rows outside collections whose keys begin with \\xff\\xff'] : []),
+  ].join(', and ');
+}
