@@ -4,6 +4,7 @@
  *
  * This file validates arguments, copies the caller's buffers and turns each method into RPC calls. The layers below it are:
  *
+ *   routing/write-order.ts    keeps overlapping writes in the order of their calls
  *   routing/cluster-calls.ts  routes a call to its regions, resolves locks, and retries after splits and merges
  *   routing/call-queue.ts     sends a call to one region's leader, and retries after failovers
  *   txn/                      transactions and the two-phase commit
@@ -79,7 +80,7 @@ import { ClusterWatch, type ClusterWatchOptions } from './watch/cluster-watch.js
 import { keyRangeOf } from '../engine/key-range.js';
 import type { Nodes } from './routing/nodes.js';
 import { RetryPause } from './routing/retry-pause.js';
-import { clearRange, countRows, estimateRows } from './ranges.js';
+import { clearedRange, clearRange, countRows, estimateRows } from './ranges.js';
 import {
   type ClusterBeginOptions,
   ClusterTransaction,
@@ -397,8 +398,11 @@ export class ClusterClient {
    * @throws (rejects) TypeError or RangeError for an invalid range; the errors of `put`, with `outcome` set to `unknown` if a
    * part of the range has been deleted
    */
-  clear(range: ClusterRange = {}, options: WriteOptions = {}): Promise<void> {
-    return this.#calls.track(clearRange(this.#calls, range, options, this.#calls.hasRangeLocks));
+  async clear(range: ClusterRange = {}, options: WriteOptions = {}): Promise<void> {
+    const calls = this.#calls;
+    const whole = clearedRange(range, options);
+    const send = (): Promise<void> => clearRange(calls, whole, calls.hasRangeLocks);
+    await calls.track(calls.order.run('clear', { operations: [], clears: [whole] }, 0, true, send));
   }
 
   /**
@@ -455,7 +459,7 @@ export class ClusterClient {
     const own = this.#keyBytes(familyOf(options), key);
     const put = atomicPutOf({ type, key, value, ...options }, own, this.#env.clock.nowMs());
     const call = { kind: 'write', conditions: [], operations: [put] } as const;
-    const result = resultOf('write', await this.#calls.run(type, call, sizeOf([put], [])));
+    const result = resultOf('write', await this.#calls.writeInOrder(type, call, sizeOf([put], [])));
     return resultNumber(type, put, result.value);
   }
 
@@ -508,7 +512,7 @@ export class ClusterClient {
       throw tooLarge(`more than ${WRITE_OPERATIONS_MAX} operations`);
     }
     const call = { kind: 'write', conditions, operations, ...withRanges(deleted.list) } as const;
-    const { unmet } = resultOf('write', await this.#calls.run(name, call, bytes));
+    const { unmet } = resultOf('write', await this.#calls.writeInOrder(name, call, bytes));
     const condition = conditions[unmet];
     if (condition !== undefined) throw unmetCondition(condition.key);
   }

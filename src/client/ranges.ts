@@ -33,21 +33,24 @@ const STEP = {
   at: undefined,
 } as const;
 
+/** Validates the arguments of `clear`, and returns a copy of its range. @throws TypeError, RangeError */
+export function clearedRange(range: RangeOptions, options: WriteOptions): RowRange {
+  checkOptions(options, CLEAR_NAMES);
+  durabilityOf(options, 'disk');
+  // This call only validates the range, so that the client rejects the same ranges as the embedded database.
+  rangeToClear(range);
+  return { family: familyOf(range), ...keyRangeOf(range) };
+}
+
 /**
  * Repeatedly reads a page of keys and deletes them in one batch, until the range ends. With `hasRangeLocks`, a range that fits one
  * page is deleted with a range delete, which also covers the rows that are inserted meanwhile. Implements `ClusterClient.clear`.
  */
 export async function clearRange(
   calls: Calls,
-  range: RangeOptions,
-  options: WriteOptions,
+  whole: RowRange,
   hasRangeLocks = false,
 ): Promise<void> {
-  checkOptions(options, CLEAR_NAMES);
-  durabilityOf(options, 'disk');
-  // This call only validates the range, so that the client rejects the same ranges as the embedded database.
-  rangeToClear(range);
-  const whole = { family: familyOf(range), ...keyRangeOf(range) };
   let start = await clearStep(calls, whole, hasRangeLocks);
   if (start === undefined) return;
   try {

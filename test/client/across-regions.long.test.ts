@@ -35,6 +35,15 @@ describe('a client of a cluster with several regions', () => {
     await world.settled(db.close());
   });
 
+  it('finishes a write that waits for an earlier one before it closes', async () => {
+    const world = await new SplitWorld(1).start();
+    const [db, other] = [await world.connect(), await world.connect()];
+    const batch = db.batch(['a', 'z'].map((key) => ({ type: 'put', key, value: 'first' })));
+    await world.settled(Promise.all([batch, db.put('z', 'second'), db.close()]));
+    expect((await world.settled(other.getMany(['a', 'z']))).map(text)).toEqual(['first', 'second']);
+    await world.settled(other.close());
+  });
+
   it('finds everything from the address of the control plane, too', async () => {
     const world = await new SplitWorld(2).start();
     const first = await world.connect();

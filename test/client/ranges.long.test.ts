@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { TimeoutError } from '../../src/base/errors.js';
 import type { ClusterClient, TypedClient } from '../../src/client/index.js';
-import { clearRange } from '../../src/client/ranges.js';
+import { clearedRange, clearRange } from '../../src/client/ranges.js';
 import type { Call, Result } from '../../src/rpc/messages/calls.js';
 import { openTexts } from '../api/fixture.js';
 import { SplitWorld } from './split-world.js';
@@ -84,7 +84,7 @@ it.each([
     kind === 'write' && writes++ === steps
       ? Promise.reject(new TimeoutError('late', { outcome: 'none' }))
       : Promise.resolve({ kind, rows, isEnd: false } as unknown as Result);
-  await expect(clearRange({ run }, {}, {})).rejects.toMatchObject({
+  await expect(clearRange({ run }, clearedRange({}, {}))).rejects.toMatchObject({
     code: 'NOKV_TIMEOUT',
     outcome,
   });

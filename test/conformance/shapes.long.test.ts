@@ -40,6 +40,7 @@ describe.each(SHAPES)('%s', (name, start) => {
   describe('range deletes', () => testRangeDeletes(test));
   describe('range deletes in transactions', () => testBufferedRangeDeletes(test));
   describe('atomic operations and versions', () => testAtomicOperations(test));
+  describe('writes that are not awaited', () => testWriteOrder(test));
   describe('snapshots', () => testSnapshots(test));
   describe('locks', () => testLocks(test));
   describe('other calls', () => testOtherCalls(test));
@@ -301,6 +302,68 @@ function testBufferedRangeDeletes(test: Test): void {
     await expect(second.commit()).rejects.toMatchObject(conflict('write'));
     await expect(reader.commit()).rejects.toMatchObject(conflict('read'));
     await (await begun(db)).commit();
+  });
+}
+
+function testWriteOrder(test: Test): void {
+  test('take effect in the order of their calls', async ({ db }) => {
+    const random = new Prng(38);
+    const keys = [...'acdhz'];
+    const anyKey = (): string => keys[random.below(keys.length)] as string;
+    const model = new Map<string, number>();
+    const write = (value: number): Promise<unknown> => {
+      const [key, other, kind] = [anyKey(), anyKey(), random.below(8)];
+      const [gte, lt] = key < other ? [key, `${other}!`] : [other, `${key}!`];
+      if (kind < 2) {
+        for (const one of keys) if (one >= gte && one < lt) model.delete(one);
+        return kind === 0 ? db.clear({ gte, lt }) : db.deleteRange(gte, lt);
+      }
+      if (kind === 2) {
+        model.delete(key);
+        return db.del(key);
+      }
+      if (kind === 3) {
+        model.set(key, value);
+        return db.put(key, value);
+      }
+      const sum = (model.get(key) ?? 0) + value;
+      model.set(key, sum);
+      if (kind < 6) return db.add(key, value).then((result) => expect(result).toBe(sum));
+      model.set(other, value);
+      return db.batch([
+        { type: 'add', key, value },
+        { type: 'put', key: other, value },
+      ]);
+    };
+    for (let round = 0; round < 25; round++) {
+      await Promise.all(Array.from({ length: 12 }, (_, i) => write(1 + i)));
+      expect(await db.getMany(keys), `round ${round}`).toEqual(keys.map((key) => model.get(key)));
+    }
+  });
+
+  test('go on after one of them has failed', async ({ db }) => {
+    const failing = db.batch([
+      { type: 'put', key: 'a', value: 1, ifValue: 9 },
+      { type: 'put', key: 'z', value: 1 },
+    ]);
+    const adding = db.add('z', 2);
+    await expect(failing).rejects.toMatchObject(conflict('condition'));
+    expect(await adding).toBe(2);
+  });
+
+  test('do not deadlock in the function of a transaction on a hot key', async ({ db }) => {
+    let attempts = 0;
+    await db.transaction(async (txn) => {
+      txn.put('a', ((await txn.get('a')) ?? 0) + 1);
+      // The third attempt holds a reservation on `a`, for which the batch waits, and the put waits for the batch.
+      if (++attempts > 3) return;
+      const batch = db.batch([
+        { type: 'put', key: 'a', value: 1 },
+        { type: 'deleteRange', start: 'y', end: 'zz' },
+      ]);
+      await Promise.all([batch, db.put('z', attempts)]);
+    });
+    expect(await db.getMany(['a', 'z'])).toEqual([2, 3]);
   });
 }
 

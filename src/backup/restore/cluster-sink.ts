@@ -1,7 +1,7 @@
 /** Writes the tables and the logged changes of a restore into a cluster. */
 import type { Env } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
-import { clearRange } from '../../client/ranges.js';
+import { clearedRange, clearRange } from '../../client/ranges.js';
 import type { ClusterCalls } from '../../client/routing/cluster-calls.js';
 import type { LoggedChange } from '../../engine/backup/log/change-source.js';
 import { bytesOf } from '../../engine/backup/restore/restore-meter.js';
@@ -113,7 +113,7 @@ export class ClusterSink implements TableSink {
       this.#signal?.throwIfAborted();
       return calls.run(...call);
     };
-    return clearRange({ run }, range, {});
+    return clearRange({ run }, clearedRange(range, {}));
   }
 }
 

@@ -44,8 +44,8 @@ import { CongestionWindow } from './congestion-window.js';
 
 export const RUNNING_MAX = 1024;
 /** The limit on unsettled calls, running or waiting. Further calls are rejected with BusyError. */
-const CALLS_MAX = 100_000;
-const CALLS_BYTES_MAX = 256 * MIB;
+export const CALLS_MAX = 100_000;
+export const CALLS_BYTES_MAX = 256 * MIB;
 
 /** The interval at which deadlines and backoffs are checked. */
 const POLL_MS = 20;
@@ -486,7 +486,7 @@ function tooOld({ caller }: ClientConnection, call: Call): NokvError | undefined
   });
 }
 
-function tooMany(limit: number): BusyError {
+export function tooMany(limit: number): BusyError {
   const details = { queue: 'calls', limit, backoffMs: POLL_MS };
   return new BusyError('Cannot accept more calls: too many calls are pending', details);
 }

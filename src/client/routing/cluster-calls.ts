@@ -55,8 +55,9 @@ import { WriteAttempts } from './pending-call.js';
 import { RetryPause } from './retry-pause.js';
 import { noRoute, type Route } from './routes.js';
 import { SnapshotScopes } from '../snapshot-scopes.js';
-import { splitWrite, type Write, type WritePart } from '../txn/split-write.js';
+import { isSingleStep, splitWrite, type Write, type WritePart } from '../txn/split-write.js';
 import { Timestamps } from './timestamps.js';
+import { WriteOrder } from './write-order.js';
 import { twoPhaseCommit, type TwoPhaseHost } from '../txn/two-phase-commit.js';
 
 type ResultOf<K extends Result['kind']> = Extract<Result, { readonly kind: K }>;
@@ -67,6 +68,7 @@ const REFRESH_MS = 50;
 export class ClusterCalls {
   readonly timestamps: Timestamps;
   readonly scopes: SnapshotScopes;
+  readonly order: WriteOrder;
   /** Counts the attempts of reads and writes that have met the lock of a transaction. */
   locksMet = 0;
   readonly #env: Env;
@@ -95,6 +97,7 @@ export class ClusterCalls {
     this.#locks = new LockResolver(sendTxnStep);
     this.#commitLines = new WaitLines(env.clock);
     this.scopes = new SnapshotScopes();
+    this.order = new WriteOrder(env.clock, queue.timeoutMs);
     this.#running = new Set();
     this.#isClosed = false;
     this.#reportedMs = 0;
@@ -218,16 +221,39 @@ export class ClusterCalls {
    */
   run(name: string, call: Call, bytes: number, afterWait?: () => void): Promise<Result> {
     if (this.#isClosed) return Promise.reject(new ClosedError(name, 'client'));
+    return this.#watch(this.#start(name, call, bytes, this.#nextEndMs(), afterWait));
+  }
+
+  /**
+   * Like `run`, for a plain write of the application, which takes effect after this client's earlier writes of the same keys
+   * (write-order.ts). A write that is waiting for those still runs after `close`.
+   */
+  writeInOrder(name: string, call: WriteCall, bytes: number): Promise<Result> {
+    if (this.#isClosed) return Promise.reject(new ClosedError(name, 'client'));
+    const isMultiStep = !isSingleStep(this.#nodes.routes, call);
+    const send = (endMs: number): Promise<Result> => this.#start(name, call, bytes, endMs);
+    return this.#watch(this.order.run(name, call, bytes, isMultiStep, send));
+  }
+
+  #start(
+    name: string,
+    call: Call,
+    bytes: number,
+    endMs: number,
+    afterWait?: () => void,
+  ): Promise<Result> {
     const isManaged = afterWait !== undefined;
     const keys =
       call.kind === 'write' ? keysToWaitFor(this.#nodes.routes, call, isManaged) : undefined;
-    const running =
-      keys === undefined
-        ? this.#run(name, call, bytes, this.#nextEndMs())
-        : commitInLine(this.#commitLines, keys, () => {
-            afterWait?.();
-            return this.#run(name, call, bytes, this.#nextEndMs());
-          });
+    if (keys === undefined) return this.#run(name, call, bytes, endMs);
+    return commitInLine(this.#commitLines, keys, () => {
+      afterWait?.();
+      return this.#run(name, call, bytes, this.#nextEndMs());
+    });
+  }
+
+  /** Makes `close` and `untilSettled` wait for a call, and returns its promise. */
+  #watch(running: Promise<Result>): Promise<Result> {
     this.#running.add(running);
     const end = (): boolean => this.#running.delete(running);
     running.then(end, (error: unknown) => {
