@@ -9,7 +9,13 @@ import {
 } from '../encoding/call-options.js';
 import type { Given } from '../encoding/encoding.js';
 import type { EncodingOptions } from '../encoding/row-format.js';
-import type { As, Asked, CallEncodings, TypedEncodings } from '../encoding/types.js';
+import type {
+  As,
+  Asked,
+  CallEncodings,
+  CollectionEncodings,
+  TypedEncodings,
+} from '../encoding/types.js';
 import { checkNames, type GetOptions, type ReadOptions } from '../engine/requests.js';
 import type { DbHandle } from '../engine/shared/messages.js';
 import {
@@ -32,6 +38,8 @@ export interface ReaderRows<K = Uint8Array, V = Uint8Array> {
     name: string,
     options?: CallEncodings<KE, VE>,
   ): ReaderRows<As<K, KE>, As<V, VE>>;
+  collection<CK extends K, CV extends V>(name: string): ReaderRows<CK, CV>;
+  collection<CK, CV>(name: string, options: CollectionEncodings<K, V, CK, CV>): ReaderRows<CK, CV>;
   collection<CK, CV>(name: string, options: TypedEncodings<CK, CV>): ReaderRows<CK, CV>;
 }
 

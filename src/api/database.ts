@@ -7,7 +7,15 @@
  */
 import type { Change, Watch, WatchOptions } from '../base/change.js';
 import type { Encoding, Given } from '../encoding/encoding.js';
-import type { As, Asked, CallEncodings, Place, Range, TypedEncodings } from '../encoding/types.js';
+import type {
+  As,
+  Asked,
+  CallEncodings,
+  CollectionEncodings,
+  Place,
+  Range,
+  TypedEncodings,
+} from '../encoding/types.js';
 import type { FamilyName } from '../engine/options.js';
 import type {
   AtomicInput,
@@ -59,14 +67,32 @@ export type PlainOperation<K, V> =
   | ({ readonly type: 'deleteRange'; readonly start: Given<K>; readonly end: Given<K> } & InFamily)
   | AtomicInput<Given<K>>;
 
+type OwnOperation<K, V> = PlainOperation<K, V> & CallEncodings & { readonly in?: undefined };
+type AnyOperation = PlainOperation<unknown, unknown>;
+type SomeEncodings<KE, VE> = CallEncodings<KE, VE> &
+  ({ readonly keyEncoding: unknown } | { readonly valueEncoding: unknown });
+type EncodedOperation = AnyOperation & { readonly in?: Place<unknown, unknown> } & (
+    | { readonly keyEncoding: Encoding; readonly valueEncoding?: Encoding }
+    | { readonly keyEncoding?: Encoding; readonly valueEncoding: Encoding }
+  );
+
 /** An operation of a batch. If it names a collection with `in`, or its own encodings, the types of its key and value are not checked. */
 export type DatabaseOperation<K = Uint8Array, V = Uint8Array> =
-  | (PlainOperation<K, V> & CallEncodings & { readonly in?: undefined })
-  | (PlainOperation<unknown, unknown> & { readonly in: Place<unknown, unknown> })
-  | (PlainOperation<unknown, unknown> & { readonly in?: Place<unknown, unknown> } & (
-        | { readonly keyEncoding: Encoding; readonly valueEncoding?: Encoding }
-        | { readonly keyEncoding?: Encoding; readonly valueEncoding: Encoding }
-      ));
+  OwnOperation<K, V> | (AnyOperation & { readonly in: Place<unknown, unknown> }) | EncodedOperation;
+
+/** An operation that is written in the call of `batch`. If it names a collection `P` with `in`, it has that collection's types. */
+type OperationIn<P, K, V> =
+  | OwnOperation<K, V>
+  | EncodedOperation
+  | (AnyOperation & { readonly in: P } & (P extends Place<infer PK, infer PV>
+        ? PlainOperation<PK, PV>
+        : never));
+
+/** Accepts a declared `DatabaseOperation`, but no literal that names a collection. See `DeclaredOperation` in operations.ts. */
+type DeclaredOperation<K, V> =
+  | OwnOperation<K, V>
+  | EncodedOperation
+  | (AnyOperation & { readonly in: Place<unknown, unknown> & { readonly batch?: never } });
 
 export interface DatabaseRow<K = Uint8Array, V = Uint8Array> {
   readonly key: K;
@@ -232,11 +258,15 @@ export interface DatabaseRows<K = Uint8Array, V = Uint8Array>
   deleteRange(start: Given<K>, end: Given<K>, options?: WriteOptions & InFamily): Promise<void>;
 
   /** Applies all operations atomically and in order. */
+  batch<const P extends readonly unknown[]>(
+    operations: readonly [...{ [I in keyof P]: OperationIn<P[I], K, V> }],
+    options?: WriteOptions,
+  ): Promise<void>;
   batch<KE extends Asked = undefined, VE extends Asked = undefined>(
     operations: readonly DatabaseOperation<As<K, KE>, As<V, VE>>[],
-    options: WriteOptions & CallEncodings<KE, VE>,
+    options: WriteOptions & SomeEncodings<KE, VE>,
   ): Promise<void>;
-  batch(operations: readonly DatabaseOperation<K, V>[], options?: WriteOptions): Promise<void>;
+  batch(operations: readonly DeclaredOperation<K, V>[], options?: WriteOptions): Promise<void>;
 
   /** Deletes all keys of a range, or all keys if no range is given. A cluster deletes a large range in several steps. */
   clear<KE extends Asked = undefined>(
@@ -289,6 +319,11 @@ export interface DatabaseRows<K = Uint8Array, V = Uint8Array>
     name: string,
     options?: CallEncodings<KE, VE>,
   ): DatabaseCollection<As<K, KE>, As<V, VE>>;
+  collection<CK extends K, CV extends V>(name: string): DatabaseCollection<CK, CV>;
+  collection<CK, CV>(
+    name: string,
+    options: CollectionEncodings<K, V, CK, CV>,
+  ): DatabaseCollection<CK, CV>;
   collection<CK, CV>(name: string, options: TypedEncodings<CK, CV>): DatabaseCollection<CK, CV>;
   /** Returns the sorted names of the non-empty collections at this level. */
   collections(): Awaitable<string[]>;

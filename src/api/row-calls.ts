@@ -3,7 +3,13 @@
  * its own encodings, and takes its types from them. The second uses the types of the database or collection.
  */
 import type { Encoding, Given } from '../encoding/encoding.js';
-import type { As, Asked, CallEncodings, TypedEncodings } from '../encoding/types.js';
+import type {
+  As,
+  Asked,
+  CallEncodings,
+  CollectionEncodings,
+  TypedEncodings,
+} from '../encoding/types.js';
 import type {
   AtomicOptions,
   GetOptions,
@@ -196,6 +202,8 @@ export interface RowCalls<K, V>
     name: string,
     options?: CallEncodings<KE, VE>,
   ): Collection<As<K, KE>, As<V, VE>>;
+  collection<CK extends K, CV extends V>(name: string): Collection<CK, CV>;
+  collection<CK, CV>(name: string, options: CollectionEncodings<K, V, CK, CV>): Collection<CK, CV>;
   collection<CK, CV>(name: string, options: TypedEncodings<CK, CV>): Collection<CK, CV>;
 
   /** Returns the sorted names of the non-empty collections at this level, without their nested collections. */

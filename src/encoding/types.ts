@@ -30,6 +30,14 @@ export interface TypedEncodings<K, V> {
   readonly valueEncoding: EncodingOf<V>;
 }
 
+/**
+ * Encodings for a collection with the types `CK` and `CV`, inside rows with the types `K` and `V`. The collection may inherit an encoding
+ * only if its type is the same or narrower, so that inherited bytes never pass for another type.
+ */
+export type CollectionEncodings<K, V, CK, CV> = Partial<TypedEncodings<CK, CV>> &
+  ([CK] extends [K] ? unknown : Pick<TypedEncodings<CK, CV>, 'keyEncoding'>) &
+  ([CV] extends [V] ? unknown : Pick<TypedEncodings<CK, CV>, 'valueEncoding'>);
+
 /** A key space of a database: a collection, or the database itself if it was opened with encodings. */
 export interface Place<K, V> {
   /** Exists only for type inference, and is never set at run time. */

@@ -1,8 +1,8 @@
 /**
  * Programs that choose their shape at run time, and so call the methods of a union of an embedded database and a client. Only the type
- * check reads this file.
+ * check reads this file. It also covers the types of collections and batches on each shape.
  */
-import type { Db } from '../../src/index.js';
+import type { Database, DatabaseOperation, Db, Reader } from '../../src/index.js';
 import type {
   ClusterClient,
   ClusterCollection,
@@ -54,3 +54,49 @@ export const keyOf = (operation: TypedBatchInput<string, number>): unknown => op
 
 declare function valueIn<K, V>(rows: ClusterCollection<K, V>): V;
 export const inferred = (db: TypedClient<string, number>): number => valueIn(db.collection('a'));
+
+interface User {
+  readonly name: string;
+}
+
+/** A collection inherits an encoding only if its type is that of its parent, or narrower. */
+export async function onCollections(
+  db: Database<string, unknown>,
+  embedded: Db<string, unknown>,
+  client: TypedClient<string, unknown>,
+  reader: Reader<string, unknown>,
+  bytes: Database,
+): Promise<(User | undefined)[]> {
+  // @ts-expect-error the keys would be strings
+  db.collection<number, User>('users');
+  // @ts-expect-error the values would be bytes
+  bytes.collection<string, User>('users', { keyEncoding: 'utf8' });
+  // @ts-expect-error utf8 cannot store a number
+  db.collection<number, User>('users', { keyEncoding: 'utf8' });
+  return [
+    await db.collection<string, User>('users').get('a'),
+    await db.collection<number, User>('users', { keyEncoding: 'ordered' }).get(1),
+    await bytes.collection<Uint8Array, User>('users', { valueEncoding: 'json' }).get('a'),
+    embedded.collection<string, User>('users').get('a'),
+    await client.collection<string, User>('users').get('a'),
+    reader.collection<string, User>('users').get('a'),
+  ];
+}
+
+export async function onBatches(
+  db: Database<string, number>,
+  declared: DatabaseOperation<string, number>[],
+): Promise<void> {
+  const users = db.collection<string, User>('users', { valueEncoding: 'json' });
+  await db.batch([
+    { type: 'put', key: 'a', value: 1 },
+    { type: 'put', in: users, key: 'a', value: { name: 'Ada' } },
+  ]);
+  await db.batch(declared, { durability: 'disk' });
+  await db.batch([...declared, { type: 'del', in: users, key: 'a' }]);
+  await db.batch(['a'].map((key) => ({ type: 'del', in: users, key })));
+  // @ts-expect-error the value is not a user
+  await db.batch([{ type: 'put', in: users, key: 'a', value: 5 }]);
+  // @ts-expect-error the key is not a string
+  await db.batch([{ type: 'del', in: users, key: 5 }], { durability: 'disk' });
+}

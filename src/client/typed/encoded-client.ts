@@ -5,7 +5,13 @@
 import type { DatabaseOperation } from '../../api/database.js';
 import { BYTE_ROWS, isEncoded, isEncodedBatch } from '../../encoding/call-options.js';
 import type { EncodingOptions } from '../../encoding/row-format.js';
-import type { As, Asked, CallEncodings, TypedEncodings } from '../../encoding/types.js';
+import type {
+  As,
+  Asked,
+  CallEncodings,
+  CollectionEncodings,
+  TypedEncodings,
+} from '../../encoding/types.js';
 import type {
   AtomicOptions,
   BatchInput,
@@ -198,6 +204,11 @@ export class EncodedClient extends ClusterClient {
     name: string,
     options?: CallEncodings<KE, VE>,
   ): ClusterCollection<As<Uint8Array, KE>, As<Uint8Array, VE>>;
+  collection<CK extends Uint8Array, CV extends Uint8Array>(name: string): ClusterCollection<CK, CV>;
+  collection<CK, CV>(
+    name: string,
+    options: CollectionEncodings<Uint8Array, Uint8Array, CK, CV>,
+  ): ClusterCollection<CK, CV>;
   collection<CK, CV>(name: string, options: TypedEncodings<CK, CV>): ClusterCollection<CK, CV>;
   collection(name: string, options?: EncodingOptions): unknown {
     return this.#view.collection(name, options);

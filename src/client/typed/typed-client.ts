@@ -19,7 +19,13 @@ import { UsedFormats } from '../../encoding/conflict-key.js';
 import { DecodedWatch } from '../../encoding/decoded-watch.js';
 import type { Given } from '../../encoding/encoding.js';
 import type { EncodingOptions, RowFormat } from '../../encoding/row-format.js';
-import type { As, Asked, CallEncodings, TypedEncodings } from '../../encoding/types.js';
+import type {
+  As,
+  Asked,
+  CallEncodings,
+  CollectionEncodings,
+  TypedEncodings,
+} from '../../encoding/types.js';
 import { mustBeMeant } from '../../engine/key-range.js';
 import {
   type AtomicOptions,
@@ -239,6 +245,11 @@ export class ClientView<K, V> extends TypedReads<K, V, ClusterClient> {
     name: string,
     options?: CallEncodings<KE, VE>,
   ): ClusterCollection<As<K, KE>, As<V, VE>>;
+  collection<CK extends K, CV extends V>(name: string): ClusterCollection<CK, CV>;
+  collection<CK, CV>(
+    name: string,
+    options: CollectionEncodings<K, V, CK, CV>,
+  ): ClusterCollection<CK, CV>;
   collection<CK, CV>(name: string, options: TypedEncodings<CK, CV>): ClusterCollection<CK, CV>;
   collection(name: string, options: EncodingOptions = {}): unknown {
     checkNames(options, ENCODING_NAMES);
