@@ -3,6 +3,7 @@
  * the command line and in topology files: printable UTF-8 is kept, with each backslash doubled. Different keys have different
  * texts.
  */
+import { SHOWN_KEY_LENGTH_MAX } from './limits.js';
 
 const BACKSLASH = 0x5c;
 /** The character that a UTF-8 decoder substitutes for invalid bytes. */
@@ -98,4 +99,16 @@ export function unescapeText(text: string): Uint8Array | undefined {
     else parts.push(Uint8Array.of(ESCAPES[letter ?? ''] ?? 0));
   }
   return consumed === text.length ? new Uint8Array(Buffer.concat(parts)) : undefined;
+}
+
+/** Formats a stored key for `details.key` of an error: as text if it is printable ASCII, and otherwise like `hexOf`. A long key is cut. */
+export function asciiOrHex(key: Uint8Array): string {
+  const bytes = Buffer.from(key.subarray(0, SHOWN_KEY_LENGTH_MAX));
+  const isText = bytes.every((byte) => byte >= 0x20 && byte < 0x7f);
+  return isText ? bytes.toString('latin1') : hexOf(bytes);
+}
+
+/** Formats a key in hexadecimal after `0x`. A long key is cut. */
+export function hexOf(key: Uint8Array): string {
+  return `0x${Buffer.from(key.subarray(0, SHOWN_KEY_LENGTH_MAX)).toString('hex')}`;
 }

@@ -8,7 +8,7 @@
  */
 import { splitCollectionKey } from './collection-key.js';
 import { NokvError, rangeError, typeError } from './errors.js';
-import { readableKey } from './escaped-text.js';
+import { asciiOrHex, readableKey } from './escaped-text.js';
 import { decodeNumber, encodeNumber, type NumberFormat } from './stored-number.js';
 
 export type AtomicOperator = 'add' | 'min' | 'max';
@@ -114,14 +114,15 @@ export function isUpdateRefusal(error: unknown): boolean {
 
 function notANumber(key: Key): NokvError {
   return new NokvError('NOKV_ENCODING', `Cannot update ${shown(key)}: its value is not a number`, {
-    details: { reason: NOT_A_NUMBER },
+    details: { reason: NOT_A_NUMBER, key: asciiOrHex(Buffer.from(key)) },
     hint: 'Check the key and the value encoding, or overwrite the key with a number',
   });
 }
 
 function outOfRange(key: Key): NokvError {
   const message = `Cannot update ${shown(key)}: its number must stay within ±(2^53 - 1)`;
-  return new NokvError('NOKV_INVALID', message, { details: { reason: OUT_OF_RANGE } });
+  const details = { reason: OUT_OF_RANGE, key: asciiOrHex(Buffer.from(key)) };
+  return new NokvError('NOKV_INVALID', message, { details });
 }
 
 function shown(key: Key): string {

@@ -2,7 +2,7 @@
  * The stored forms of the numbers on which `add`, `min` and `max` work. A region's leader reads and writes them without the encodings
  * of the application, so this file produces the same bytes as those encodings do.
  *
- *   text     a JSON number, which is also how Redis stores a counter
+ *   text     a JSON number, which is also how Redis stores a counter. As in JSON, whitespace may surround it.
  *   msgpack  the shortest MessagePack integer of up to 32 bits, and otherwise a float 64
  */
 
@@ -17,7 +17,7 @@ export const NUMBER_FORMAT = Symbol('number format');
 export const NUMBER_BYTES_MAX = 32;
 /** A longer value is not parsed. Other programs may write more digits than JavaScript does. */
 const TEXT_BYTES_MAX = 64;
-const JSON_NUMBER = /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?$/;
+const JSON_NUMBER = /^[ \t\n\r]*-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?[ \t\n\r]*$/;
 
 /** MessagePack's type bytes. The types for 16 and 32 bits follow those for 8 bits. */
 const FLOAT_32 = 0xca;

@@ -93,7 +93,7 @@ export type AtomicInput<K = Key> = {
 export interface PutOptions extends WriteOptions, WriteConditions {
   /** Time to live in milliseconds. Must be a positive integer. */
   readonly ttlMs?: number;
-  /** The time at which the key expires, in milliseconds since the Unix epoch. */
+  /** The time at which the key expires, in milliseconds since the Unix epoch. As in `getEntry`, 0 means that it does not expire. */
   readonly expiresAt?: number;
   /** If true, an existing key keeps its expiry. `ttlMs` or `expiresAt` then applies only if the key is absent. */
   readonly keepExpiry?: boolean;
@@ -241,10 +241,16 @@ const OPERATION_NAMES: Readonly<Record<BatchInput['type'], ReadonlySet<string>>>
 export function checkNames(options: object, names: ReadonlySet<string>): void {
   for (const name in checkObject(options)) {
     if (names.has(name) || !isGiven(options, name)) continue;
-    const closest = closestName(name, [...names]);
-    const suggestion = closest === undefined ? '' : `; did you mean "${closest}"?`;
-    throw typeError(`Cannot use options: unknown name "${name}"${suggestion}`);
+    throw typeError(`Cannot use options: unknown name "${name}"${suggestionFor(name, names)}`);
   }
+}
+
+function suggestionFor(name: string, names: ReadonlySet<string>): string {
+  // A condition is no typo. The name closest to `ifVersion` is `version`, which would write unconditionally.
+  if (isConditional({ [name]: true }))
+    return '; only a put or del outside a transaction takes a condition. In a transaction, read the key with get or getEntry and compare';
+  const closest = closestName(name, [...names]);
+  return closest === undefined ? '' : `; did you mean "${closest}"?`;
 }
 
 /** True if the caller set this property, false if it is inherited from a polluted Object.prototype. */
@@ -332,7 +338,7 @@ export function expiryOf(
   }
   checkNumeric(ttlMs, 'Cannot put: ttlMs');
   const at = ttlMs === undefined ? expiresAt : nowMs + ttlMs;
-  if (at === undefined) return NO_EXPIRY;
+  if (at === undefined || expiresAt === NO_EXPIRY) return NO_EXPIRY;
   if (Number.isInteger(at) && at > Number.MAX_SAFE_INTEGER) {
     throw rangeError(
       'Cannot put: expiresAt, or the current time plus ttlMs, must be at most 2^53 - 1 milliseconds',

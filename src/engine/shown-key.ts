@@ -1,23 +1,13 @@
 /** Formats keys for error messages. */
 import { splitCollectionKey } from '../base/collection-key.js';
 import { type ConflictDetails, ConflictError } from '../base/errors.js';
-import { printableText } from '../base/escaped-text.js';
+import { asciiOrHex, hexOf, printableText } from '../base/escaped-text.js';
 import { SHOWN_KEY_LENGTH_MAX } from '../base/limits.js';
 import { userKeyOf } from './key.js';
 
 /** Formats an internal key for an error: as text if it is printable ASCII, otherwise in hexadecimal after `0x`. A long key is cut. */
 export function shownKey(encoded: Uint8Array): string {
   return asciiOrHex(userKeyOf(encoded));
-}
-
-function asciiOrHex(key: Uint8Array): string {
-  const bytes = Buffer.from(key.subarray(0, SHOWN_KEY_LENGTH_MAX));
-  const isText = bytes.every((byte) => byte >= 0x20 && byte < 0x7f);
-  return isText ? bytes.toString('latin1') : hexOf(bytes);
-}
-
-function hexOf(key: Uint8Array): string {
-  return `0x${Buffer.from(key.subarray(0, SHOWN_KEY_LENGTH_MAX)).toString('hex')}`;
 }
 
 /** Returns the error for a conflict on a key, which includes the prefix of its collection, or on an unknown key. */

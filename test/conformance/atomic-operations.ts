@@ -28,9 +28,12 @@ export function testAtomicOperations(test: Test): void {
   test('writes nothing if a key holds no number or would overflow', async ({ db }) => {
     await db.put('p', 'text', { valueEncoding: 'utf8' });
     await db.put('z', Number.MAX_SAFE_INTEGER);
-    const refusal = { code: 'NOKV_ENCODING', outcome: 'none' };
+    const refusal = { code: 'NOKV_ENCODING', outcome: 'none', details: { key: 'p' } };
     await expect(db.add('p', 1)).rejects.toMatchObject(refusal);
-    await expect(db.add('z', 1)).rejects.toMatchObject({ code: 'NOKV_INVALID' });
+    await expect(db.add('z', 1)).rejects.toMatchObject({
+      code: 'NOKV_INVALID',
+      details: { key: 'z' },
+    });
     await db.collection('jobs').put('p', NaN);
     await expect(db.collection('jobs').add('p', 1)).rejects.toThrow('key p of the collection jobs');
     await expect(db.add('a', NaN)).rejects.toThrow(RangeError);
@@ -96,6 +99,30 @@ export function testAtomicOperations(test: Test): void {
       await expect(both(stale)).rejects.toMatchObject(conflict('condition'));
     await both((await db.view(async (txn) => txn.getEntry('a')))?.version);
     expect(await db.getMany(['a', 'z'])).toEqual([undefined, 2]);
+  });
+
+  test('adds to a number that has whitespace around it', async ({ db }) => {
+    await db.put('a', ' 41\r\n', { valueEncoding: 'utf8' });
+    expect([await db.get('a'), await db.add('a', 1)]).toEqual([41, 42]);
+  });
+
+  test('tells a transaction what to use instead of a condition', async ({ db }) => {
+    for (const condition of [{ ifVersion: 1 }, { ifAbsent: true }, { ifValue: 1 }] as object[]) {
+      await expect(db.update((txn) => txn.put('a', 1, condition))).rejects.toThrow('getEntry');
+      await expect(db.update((txn) => txn.del('a', condition))).rejects.toThrow('getEntry');
+    }
+  });
+
+  test('takes the expiry that getEntry gives a row without one', async ({ db }) => {
+    await db.put('a', 1);
+    const expiry = { expiresAt: (await db.getEntry('a'))?.expiresAt ?? -1 };
+    await db.put('a', 2, { ttlMs: 9000 });
+    await db.put('a', 3, expiry);
+    await db.batch([{ type: 'put', key: 'h', value: 3, ...expiry }]);
+    await db.update((txn) => txn.put('p', 3, expiry));
+    await db.add('z', 3, expiry);
+    for (const key of 'ahpz')
+      expect(await db.getEntry(key)).toMatchObject({ value: 3, expiresAt: 0 });
   });
 
   test('keeps the expiry of an existing key', async ({ db, advance }) => {

@@ -325,7 +325,7 @@ describe.each(MACHINES)('on %s', (_name, makeMachine) => {
       { ttlMs: 0 },
       { ttlMs: -1 },
       { ttlMs: 1.5 },
-      { expiresAt: 0 },
+      { expiresAt: -1 },
       { ttlMs: 1, expiresAt: 1 },
     ])('%j is refused', async (options) => {
       await expect(db.put('key', 'value', options)).rejects.toThrow(RangeError);

@@ -335,9 +335,9 @@ export class ClusterTransaction implements Attempted<object> {
     const family = familyOf(options);
     const bytes = valueBytes(value);
     const { ttlMs = 0, expiresAt = 0 } = options;
-    // These are the checks of `db.put`, except that 0 means no expiry here, and that ttlMs overrides expiresAt.
+    // These are the checks of `db.put`, except that a ttlMs of 0 means no expiry here, and that ttlMs overrides expiresAt.
     if (ttlMs !== 0) expiryOf({ ttlMs }, this.#host.env.clock.nowMs());
-    if (expiresAt !== 0) expiryOf({ expiresAt }, 0);
+    expiryOf({ expiresAt }, 0);
     const own = detach(bytes, 0, bytes.length);
     const row = { family, key: this.#host.keyBytes(family, key), value: own };
     const update = keepsExpiry(options) ? KEEP_EXPIRY : undefined;
