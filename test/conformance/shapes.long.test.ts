@@ -308,7 +308,7 @@ function testBufferedRangeDeletes(test: Test): void {
 function testWriteOrder(test: Test): void {
   test('take effect in the order of their calls', async ({ db }) => {
     const random = new Prng(38);
-    const keys = [...'acdhz'];
+    const keys = Array.from('acdhz');
     const anyKey = (): string => keys[random.below(keys.length)] as string;
     const model = new Map<string, number>();
     const write = (value: number): Promise<unknown> => {
