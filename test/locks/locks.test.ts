@@ -92,7 +92,7 @@ describe.each([
     };
     expect(new Set(await Promise.all(Array.from({ length: 8 }, hold))).size).toBe(8);
     expect(served).toEqual([0, 1, 2, 3, 4, 5, 6, 7]);
-    expect(await db.scan().take(1)).toEqual([]);
+    expect(await db.count()).toBe(0);
   });
 
   scene('keep the lease alive, and remove a waiter that aborts', async ({ world, db }) => {
@@ -158,7 +158,7 @@ describe.each([
       next = await bytes.lock('job');
     });
     await expect(late).rejects.toMatchObject(LOST);
-    expect(Buffer.from((await bytes.get('row')) ?? []).toString()).toBe('early');
+    expect(Buffer.from((await bytes.getAsync('row')) ?? []).toString()).toBe('early');
     expect(old.signal.reason).toMatchObject({ details: { name: 'job', reason: 'expired' } });
     await old.unlock();
     await next?.transaction(() => undefined);

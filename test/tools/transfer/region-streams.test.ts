@@ -14,7 +14,7 @@ import { intercept, refusal, text } from '../../client/intercept.js';
 import { SplitWorld } from '../../client/split-world.js';
 
 const puts = (keys: string): RowWrite[] =>
-  [...keys].map((key) => ({ type: 'put', key, value: '' }));
+  Array.from(keys, (key) => ({ type: 'put', key, value: '' }));
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 /** Streams on a cluster that is cut at `cut`, and whose writes end when the test says so. */
@@ -74,7 +74,7 @@ describe('RegionStreams', () => {
 });
 
 describe('an import into a cluster', () => {
-  const LETTERS = [...'ahoubipvcjqw'];
+  const LETTERS = Array.from('ahoubipvcjqw');
   /** Every key occurs 20 times, and every batch has keys of all regions. */
   const ROWS = Array.from({ length: 240 }, (_, i) => ({
     key: LETTERS[i % 12] as string,
