@@ -157,8 +157,8 @@ export const LEADER_RULES: readonly KnownBug[] = [
     ['older-nodes'],
     [
       'client/routing/cluster-calls.ts',
-      'return this.clusterVersion >= CLUSTER_VERSION_OF_PROTOCOL_4;',
-      'return true;',
+      'mayExecute(): boolean {\n    return this.clusterVersion >= CLUSTER_VERSION_OF_PROTOCOL_4;',
+      'mayExecute(): boolean {\n    return true;',
     ],
     ['raftstore/request-router.ts', 'return EXECUTION_NEEDS_UPGRADE;', ';'],
   ),

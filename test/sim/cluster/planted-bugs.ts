@@ -70,7 +70,7 @@ function switchOff(story: RegExp): Undo {
 export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: 'versions do not follow the control plane',
-    seed: 11,
+    seed: 22,
     faults: ['pd', 'kill'],
     plant: () => switchOff(/^a snapshot does not show a later write/),
   },
@@ -93,13 +93,13 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a region is taken in before every store has its rows',
-    seed: 9,
+    seed: 28,
     faults: ['pd', 'cut', 'kill'],
     plant: countAllAsReady,
   },
   {
     name: 'a region that was to be taken in is free while the other one still may',
-    seed: 71,
+    seed: 79,
     faults: ['pd', 'cut'],
     plant: giveUpAlone,
   },
@@ -139,7 +139,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a read asks no quorum',
-    seed: 40,
+    seed: 45,
     faults: ['freeze'],
     plant: () => plantInCore('a read is answered without asking a quorum'),
   },
@@ -150,6 +150,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a replica takes the removal of another one for its own',
+    seed: 2,
     faults: ['members', 'kill', 'cut'],
     plant: () =>
       patch(
@@ -206,7 +207,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "a waiter is answered with another entry's result",
     faults: ['cut', 'freeze'],
-    seed: 87,
+    seed: 152,
     plant: () =>
       patch(
         Proposals.prototype,
