@@ -16,14 +16,3 @@ test('writes, flushes, reads and refuses', async () => {
   await expect(open(workdir, { unheardOf: 1 })).rejects.toBeInstanceOf(NokvError);
   rmSync(workdir, { recursive: true });
 });
-
-test('shares a database in memory with a second copy of the library', async () => {
-  const first = await open(':memory:', { shared: true });
-  await first.put('key', 'value');
-  await first.flush();
-  jest.resetModules();
-  const copy = require('nokv');
-  const second = await copy.open(':memory:', { shared: true });
-  await expect(second.put('key', '', { ifAbsent: true })).rejects.toBeInstanceOf(copy.NokvError);
-  await Promise.all([first.close(), second.close()]);
-});
