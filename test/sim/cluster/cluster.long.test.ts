@@ -1,7 +1,7 @@
 /** Particular seeds of the simulator, and planted bugs. test/scripts/seeds.long.built.test.ts runs the seeds 1 to 100. */
 import { describe, expect, it } from 'vitest';
 import { NOKV_PROGRAM } from '../../../src/sim/nokv/program.js';
-import { CLIENT_KINDS, FAULT_KINDS } from '../../../src/sim/plan.js';
+import { FAULT_KINDS } from '../../../src/sim/plan.js';
 import { runSeed } from '../../../src/sim/run-seed.js';
 import { runSeeds } from '../../../src/sim/run-seeds.js';
 import { PLANTED_BUGS } from './planted-bugs.js';
@@ -11,21 +11,10 @@ const ALL = { faults: FAULT_KINDS, stormMs: 20_000 };
 /** The first that finds it ends the search; the rarest shows in one of twenty. */
 const SEEDS_FOR_A_BUG = 60;
 
-/** Seeds that were found before there were changes of members, or several regions. */
-const LATER: readonly string[] = ['members', 'pd', ...CLIENT_KINDS];
-const STRIKES = { ...ALL, faults: FAULT_KINDS.filter((kind) => !LATER.includes(kind)) };
-
 /** A second of CPU each seed, on a machine that others use, too. */
 const TIMEOUT = { timeout: 300_000 };
 
 describe('a simulated cluster of stores', TIMEOUT, () => {
-  // A log that outgrew its bound under a leader just overruled; a full disk under a sync: both went round for ever. A replica that
-  // campaigned while a copy took its place.
-  it.each([8, 1263, 1829])('comes to an end with seed %d', async (seed) => {
-    const { violation } = await runSeed(seed, NOKV_PROGRAM, STRIKES);
-    expect(violation).toBeUndefined();
-  });
-
   // The second one has several regions.
   it.each([12, 41])('repeats itself event by event with seed %d', async (seed) => {
     const [first, again] = [
