@@ -47,9 +47,12 @@ const EXTERNAL = [
   'typescript',
 ];
 
-/** Changes with every input of the build: name, size and time of each. */
+/**
+ * Changes with every input of the build: name, size and time of each. The version of Node is not an input. A test run in another version
+ * would otherwise rebuild dist under the tests that are using it.
+ */
 function inputsStamp() {
-  const hash = createHash('sha256').update(process.version);
+  const hash = createHash('sha256');
   const files = ['package.json', 'package-lock.json', 'tsconfig.json', 'scripts/build.mjs'];
   const folders = ['scripts/build', 'src'].flatMap((folder) => filesBelow(root, folder));
   for (const name of [...files, ...folders]) {
