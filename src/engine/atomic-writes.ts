@@ -1,4 +1,4 @@
-/** The writes of `Db` that contain updates (base/row-update.ts): `add`, `min`, `max`, and batches with these or with `keepExpiry`. */
+/** The writes of `Db` that depend on the newest rows: those with a condition, and those with an update (base/row-update.ts). */
 import type { AtomicOperator, NumberUpdate } from '../base/row-update.js';
 import { decodeNumber } from '../base/stored-number.js';
 import type { BatchOperation } from './batch.js';
@@ -12,19 +12,39 @@ import {
   type Key,
   NAMES,
 } from './requests.js';
-import { resolveUpdates } from './write/resolve-updates.js';
+import { resolveBatch } from './write/resolve-batch.js';
 
-/** Writes a batch, and resolves to the plain operations that were stored. @throws (rejects) the errors of `Db.add` */
-export async function writeUpdates(
+/**
+ * Writes a batch whose TTLs count from `calledMs`, and resolves to the plain operations that were stored.
+ *
+ * The cause of a refusal may be a write that is not visible yet. The refusal therefore waits for the earlier writes, so that the caller
+ * can read the row that it has lost to. If those writes fail, the refusal may be groundless, and the caller gets their error instead.
+ * @throws (rejects) ConflictError if a condition does not hold; the errors of `Db.add`
+ */
+export async function writeResolved(
   parts: DbParts,
   call: string,
   operations: readonly BatchOperation[],
+  calledMs: number,
   durability: Durability,
 ): Promise<readonly BatchOperation[]> {
   let stored = operations;
-  await parts.mustWrite(call).writeBatch(operations, parts.key, durability, {
-    resolve: (given, pending) => (stored = resolveUpdates(parts, given, pending)),
-  });
+  let earlierWrites: Promise<void> | undefined;
+  try {
+    await parts.mustWrite(call).writeBatch(operations, parts.key, durability, {
+      resolve: (given, pending) => {
+        try {
+          return (stored = resolveBatch(parts, given, pending, calledMs));
+        } catch (refusal) {
+          earlierWrites = pending.groups().findLast(({ entries }) => entries > 0)?.promise;
+          throw refusal;
+        }
+      },
+    });
+  } catch (error) {
+    await earlierWrites;
+    throw error;
+  }
   return stored;
 }
 
@@ -37,9 +57,10 @@ export async function writeAtomic(
   options: AtomicOptions = {},
 ): Promise<number> {
   checkNames(options, NAMES.atomic);
-  const operation = atomicOperation(type, key, value, options, parts.env.clock.nowMs());
+  const nowMs = parts.env.clock.nowMs();
+  const operation = atomicOperation(type, key, value, options, nowMs);
   const durability = durabilityOf(options, parts.options.durability);
-  const [stored] = await writeUpdates(parts, type, [operation], durability);
+  const [stored] = await writeResolved(parts, type, [operation], nowMs, durability);
   const { format } = operation.update as NumberUpdate;
   return decodeNumber((stored as BatchOperation).value, format) as number;
 }

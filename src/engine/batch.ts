@@ -15,6 +15,12 @@ const UTF8_BYTES_MAX = 3;
 /** Resolving an update adds at most a number and an expiry time to its entry. */
 export const UPDATE_GROWTH_BYTES = NUMBER_BYTES_MAX + 8;
 
+/** The row must have this version if there is one. Otherwise it must have this value, or be absent if that is undefined too. */
+export interface RowCondition {
+  readonly value: Uint8Array | undefined;
+  readonly version?: number | undefined;
+}
+
 /** One validated operation of an atomic batch. */
 export interface BatchOperation {
   readonly kind: number;
@@ -28,15 +34,23 @@ export interface BatchOperation {
   readonly version: number;
   /** Makes a put depend on the newest row. A batch with an update needs a guard that resolves it. */
   readonly update?: RowUpdate | undefined;
+  /** Must hold before the batch, or the batch is rejected. Like an update, it needs a guard that resolves it. */
+  readonly condition?: RowCondition | undefined;
 }
 
 export const hasUpdate = ({ update }: BatchOperation): boolean => update !== undefined;
 
-/** Returns the operation with its own copies of the key and the value. */
+/** True if the operation depends on the newest row of its key. */
+export const readsRow = ({ update, condition }: BatchOperation): boolean =>
+  update !== undefined || condition !== undefined;
+
+/** Returns the operation with its own copies of the key, the value and the value of the condition. */
 export function ownedOperation(operation: BatchOperation): BatchOperation {
-  const { key, value } = operation;
+  const { key, value, condition } = operation;
   const ownKey = typeof key === 'string' ? key : detach(key, 0, key.length);
-  return { ...operation, key: ownKey, value: detach(value, 0, value.length) };
+  const own = { ...operation, key: ownKey, value: detach(value, 0, value.length) };
+  if (condition?.value === undefined) return own;
+  return { ...own, condition: { value: detach(condition.value, 0, condition.value.length) } };
 }
 
 /** Returns an upper bound on the encoded size of a batch without encoding its keys, or Infinity if a key may be invalid. */
@@ -78,9 +92,12 @@ export interface BatchGuard<Group> {
   readonly holdsQueue?: boolean;
   /** No other write is encoded between this call and the batch. @throws the error with which the batch is rejected */
   validate?(): void;
-  /** Called after `validate`. Returns the operations with their updates turned into plain puts. @throws like `validate` */
+  /** Called after `validate`. Checks the conditions, and returns the operations with their updates resolved. @throws like `validate` */
   readonly resolve?:
-    | ((operations: readonly BatchOperation[], pending: PendingGroups<Group>) => BatchOperation[])
+    | ((
+        operations: readonly BatchOperation[],
+        pending: PendingGroups<Group>,
+      ) => readonly BatchOperation[])
     | undefined;
   /** Called once the batch is encoded. `lastSeq` is the sequence number of its last entry. */
   placed?(lastSeq: number): void;

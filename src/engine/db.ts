@@ -13,9 +13,9 @@ import { SEQ_MAX } from '../base/limits.js';
 import { runAll } from '../base/run-all.js';
 import type { Env } from '../base/env.js';
 import { AsyncPointReader } from './async/async-point-reader.js';
-import { writeAtomic, writeUpdates } from './atomic-writes.js';
+import { writeAtomic, writeResolved } from './atomic-writes.js';
 import { Background } from './background/background.js';
-import { type BatchOperation, hasUpdate } from './batch.js';
+import { type BatchOperation, readsRow } from './batch.js';
 import type { Core } from './core.js';
 import type { RecoveryReport } from './recovery/recovery-report.js';
 import { openFor } from './recovery/recovery.js';
@@ -89,7 +89,6 @@ import { type BeginOptions, Oracle } from './txn/oracle.js';
 import { runTransaction, runView, type TransactionOptions, type UpdateOptions } from './txn/run.js';
 import type { Transaction } from './txn/transaction.js';
 import { type KeyVersion, openVersions, type VersionsOptions } from './txn/versions.js';
-import { writeIf } from './txn/write-if.js';
 import { ValuePlacement } from './write/value-placement.js';
 import { ROW_BALLAST_WORDS, ValueMemory } from './read/value-memory.js';
 import { checkRatio, type CollectOptions, type SegmentReport } from './vlog/gc-picker.js';
@@ -372,12 +371,11 @@ export class Db {
     try {
       const queue = this.#mustWrite('batch');
       checkNames(options, NAMES.write);
-      const checked = checkOperations(operations, this.#env.clock.nowMs());
+      const nowMs = this.#env.clock.nowMs();
+      const checked = checkOperations(operations, nowMs);
       const durability = durabilityOf(options, this.options.durability);
-      if (operations.some(isConditional))
-        return writeIf(this.#oracle, this.#env, operations, durability);
-      if (checked.some(hasUpdate))
-        return writeUpdates(this.parts, 'batch', checked, durability).then(() => undefined);
+      if (checked.some(readsRow))
+        return writeResolved(this.parts, 'batch', checked, nowMs, durability).then(() => undefined);
       return queue.writeBatch(checked, this.#writeKey, durability);
     } catch (error) {
       return rejectedWith(error);

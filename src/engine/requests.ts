@@ -34,7 +34,7 @@ import {
 } from './key.js';
 import type { Durability, FamilyName } from './options.js';
 import type { Snapshot } from './read/snapshot.js';
-import type { BatchOperation } from './batch.js';
+import type { BatchOperation, RowCondition } from './batch.js';
 
 export interface ReadOptions {
   /** Reads from this snapshot. Default: the current state. */
@@ -292,12 +292,6 @@ export function isConditional(write: WriteConditions | BatchInput): boolean {
   return 'ifAbsent' in write || 'ifValue' in write || 'ifVersion' in write;
 }
 
-/** The row must have this version if there is one. Otherwise it must have this value, or be absent if that is undefined too. */
-export interface RowCondition {
-  readonly value: Uint8Array | undefined;
-  readonly version?: number | undefined;
-}
-
 /**
  * Returns the precondition of a write, or undefined if there is none. An `ifValue` or `ifVersion` property that is present but
  * undefined means "must not exist", so code that forwards a write must neither add nor drop these properties.
@@ -385,7 +379,7 @@ export function valueBytes(value: Value): Uint8Array {
   return bytes;
 }
 
-/** Validates the operations of a batch and converts them. @throws TypeError, RangeError for the first invalid operation */
+/** Validates and converts the operations of a batch. All TTLs count from `nowMs`. @throws TypeError, RangeError for the first bad one */
 export function checkOperations(
   operations: readonly BatchInput[],
   nowMs: number,
@@ -394,7 +388,11 @@ export function checkOperations(
     throw typeError('Cannot write batch: the operations must be an array');
   }
   // Array.from turns holes into undefined. `map` would skip them.
-  return Array.from(operations as BatchInput[]).map((one) => checkOperation(one, nowMs));
+  return Array.from(operations as BatchInput[]).map((given) => {
+    const operation = checkOperation(given, nowMs);
+    if (!isConditional(given)) return operation;
+    return { condition: conditionOf(given as WriteConditions), ...operation };
+  });
 }
 
 function checkOperation(operation: BatchInput, nowMs: number): BatchOperation {

@@ -1,5 +1,5 @@
-/** `add`, `min` and `max`, versions of rows and `keepExpiry` in an embedded database. */
-import { describe, expect, it } from 'vitest';
+/** `add`, `min` and `max`, conditions, versions of rows and `keepExpiry` in an embedded database. */
+import { describe, expect, it, vi } from 'vitest';
 import { openDb } from '../../src/api/open.js';
 import type { OpenOptions } from '../../src/engine/options.js';
 import { newEnv, openBytes } from './fixture.js';
@@ -113,6 +113,81 @@ describe('add, min and max', () => {
       ]);
     },
   );
+});
+
+describe.each([{}, { durability: 'disk' }, { valueThreshold: 1 }] as const)(
+  'conditional writes with %o',
+  (options) => {
+    it('take effect in the order of their calls, and see the writes that are not visible yet', async () => {
+      const { db } = await openCounters(options);
+      const writes = [
+        db.put('a', 1, { ifAbsent: true }),
+        db.del('a'),
+        db.put('b', 1, { ifAbsent: false }),
+        db.put('b', 2),
+        db.put('b', 3, { ifValue: 2 }),
+        db.put('c', 100, { ifAbsent: true }),
+        db.add('c', -1),
+        db.del('c', { ifValue: 100 }),
+        db.put('d', 1),
+        db.clear({ prefix: 'd' }),
+        db.batch([
+          { type: 'put', key: 'd', value: 2 },
+          { type: 'put', key: 'd', value: 3, ifAbsent: true },
+        ]),
+      ];
+      const ends = await Promise.allSettled(writes);
+      expect(ends.flatMap(({ status }, i) => (status === 'rejected' ? [i] : []))).toEqual([7]);
+      expect(db.getMany(['a', 'b', 'c', 'd'])).toEqual([undefined, 3, 99, 3]);
+    });
+
+    it('fail only when the write that they have lost to is visible', async () => {
+      const { db } = await openCounters(options);
+      const winner = db.put('k', 1);
+      expect(await db.put('k', 2, { ifAbsent: true }).catch(() => db.get('k'))).toBe(1);
+      await winner;
+    });
+
+    it('report no conflict with a write that has failed', async () => {
+      const { db, env } = await openCounters(options);
+      await db.put('other', 1);
+      env.fs.injectFault({ op: 'write', errno: 'ENOSPC' });
+      const ends = await Promise.allSettled([db.put('k', 1), db.put('k', 2, { ifAbsent: true })]);
+      expect(ends).toMatchObject(Array(2).fill({ reason: { code: 'NOKV_NO_SPACE' } }));
+    });
+  },
+);
+
+describe('a conditional write', () => {
+  it('keeps its place and its expected value while it waits for room', async () => {
+    const db = await openBytes({ memtableBytes: 65_536 });
+    const writes = Array.from({ length: 1000 }, (_, i) => db.put(`${i}`, new Uint8Array(900)));
+    const expected = Buffer.from('old');
+    writes.push(db.put('k', 'old'), db.put('k', 'new', { ifValue: expected }));
+    writes.push(db.del('k', { ifValue: 'new' }));
+    expected.fill(0);
+    await Promise.all(writes);
+    expect([db.has('k'), db.stats().write.stalls > 0]).toEqual([false, true]);
+  });
+
+  it('has one time for its conditions, its updates and its TTLs', async () => {
+    const { db, env } = await openCounters();
+    let nowMs = env.clock.nowMs();
+    vi.spyOn(env.clock, 'nowMs').mockImplementation(() => ++nowMs);
+    await db.batch([
+      { type: 'put', key: 'a', value: 1, ttlMs: 1, ifAbsent: true },
+      { type: 'put', key: 'b', value: 1, ttlMs: 1 },
+      { type: 'add', key: 'b', value: 1 },
+    ]);
+    const [a, b] = ['a', 'b'].map((key) => [...db.versions(key)][0]);
+    expect(b).toMatchObject({ value: 2, expiresAt: a?.expiresAt });
+    // The row expires at each reading of the clock in turn.
+    for (let ttlMs = 1; ttlMs < 20; ttlMs++) {
+      await db.put('k', 1, { ttlMs });
+      await Promise.allSettled([db.put('k', 2, { ifValue: 1, keepExpiry: true })]);
+      expect([...db.versions('k')][0]?.expiresAt).toBeGreaterThan(0);
+    }
+  });
 });
 
 describe('atomic operations in a transaction', () => {

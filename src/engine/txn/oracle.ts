@@ -36,7 +36,7 @@ import type { KeyBuffer } from '../key.js';
 import type { Durability } from '../options.js';
 import { checkNames, checkVersion } from '../requests.js';
 import type { Snapshot } from '../read/snapshot.js';
-import { resolveUpdates } from '../write/resolve-updates.js';
+import { resolveBatch } from '../write/resolve-batch.js';
 import type { WriteGroup, WriteTracker } from '../write/write-group.js';
 import { findConflict, findNewerVersion, findYield, wantContendedKeys } from './conflicts.js';
 import { RecentWrites } from './recent-writes.js';
@@ -163,7 +163,8 @@ export class Oracle implements TransactionHost {
       holdsQueue: transaction.ticket !== undefined && transaction.ticket === this.#pausedFor,
       validate: () => this.validate(transaction),
       resolve: transaction.writes.hasUpdates
-        ? (operations, pending) => resolveUpdates(this.#host, operations, pending)
+        ? (operations, pending) =>
+            resolveBatch(this.#host, operations, pending, transaction.snapshot.createdMs)
         : undefined,
       placed: (lastSeq) => {
         transaction.placed(lastSeq);

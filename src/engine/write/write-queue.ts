@@ -190,7 +190,6 @@ export class WriteQueue {
       const growth = UPDATE_GROWTH_BYTES * operations.filter(hasUpdate).length;
       size = { logBytes: size.logBytes + growth, valueBytes: size.valueBytes };
     }
-    this.#host.format.admitBatch(operations);
     if (this.#waiters.count === 0 || guard?.holdsQueue === true) {
       const done = this.#placeBatch(operations, size, key, durability, guard);
       if (done !== undefined) return done;
@@ -401,6 +400,8 @@ export class WriteQueue {
     this.#leaveFullSegment();
     guard?.validate?.();
     const resolved = guard?.resolve?.(operations, this.#pending) ?? operations;
+    // A batch that its guard rejects must not raise the format.
+    this.#host.format.admitBatch(operations);
     const group = this.#group ?? this.#openGroup();
     const { cursor, separatedBytes } = group.memtable;
     const { entries } = group;

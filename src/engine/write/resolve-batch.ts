@@ -1,27 +1,31 @@
 /**
- * Resolves the updates of a batch (base/row-update.ts) into plain puts. The write queue calls this once there is room for the batch,
- * immediately before it encodes it. An update sees the earlier operations of its batch, then the writes that are not visible yet, and
- * then the visible rows. It therefore waits for no earlier write, and the updates of a hot key share their syncs.
+ * Checks the conditions of a batch, and resolves its updates (base/row-update.ts) into plain puts. The write queue calls this once there
+ * is room for the batch, immediately before it encodes it, so these batches take effect in the order of their calls like all others.
  *
- * An update never outlives a write that it has seen. A write in the open group fails together with the update, which joins that group.
+ * A condition sees the writes that are not visible yet, and then the visible rows. An update first sees the earlier operations of its
+ * batch. Neither waits for an earlier write, so the writes of a hot key share their syncs. Both judge expiry at the same instant, so a
+ * row that a condition has matched cannot expire before its update.
+ *
+ * A batch never outlives a write that it has seen. A write in the open group fails together with the batch, which joins that group.
  * A write in an earlier group can only fail with the whole queue.
  */
-import { compareBytes } from '../../base/bytes.js';
+import { compareArrays, compareBytes } from '../../base/bytes.js';
 import { ClosedError } from '../../base/errors.js';
 import { SEQ_MAX } from '../../base/limits.js';
 import { isNumberUpdate, updatedValue } from '../../base/row-update.js';
-import type { BatchOperation, PendingGroups } from '../batch.js';
+import { type BatchOperation, hasUpdate, type PendingGroups, type RowCondition } from '../batch.js';
 import { KIND_PUT, KIND_RANGE_DELETE, KIND_VALUE_POINTER, NO_EXPIRY } from '../entry.js';
 import { encodeKey, type KeyBuffer } from '../key.js';
 import type { PointReader, ReadState } from '../read/read-view.js';
 import { EMPTY } from '../requests.js';
+import { unmetCondition } from '../shown-key.js';
 import { keyText } from '../txn/write-set.js';
 import type { ValueLogReader } from '../vlog/reader.js';
 import { findPending } from './pending-entries.js';
 import type { WriteGroup } from './write-group.js';
 
-/** The parts of the database that updates read. */
-export interface UpdateHost {
+/** The parts of the database that conditions and updates read. */
+export interface RowSource {
   readonly env: { readonly clock: { nowMs(): number } };
   readonly reader: PointReader;
   readonly valueLog: ValueLogReader;
@@ -33,18 +37,30 @@ export interface UpdateHost {
 interface Row {
   /** Empty if the caller has not asked for the value. It may be borrowed until the next read. */
   readonly value: Uint8Array;
+  readonly version: number;
   readonly expiresAt: number;
 }
 
-/** @throws the errors of `updatedValue` and of a read */
-export function resolveUpdates(
-  host: UpdateHost,
+/**
+ * `calledMs` is the time from which the TTLs of the batch count. Its own puts are judged at that time, however long it has waited.
+ * @throws ConflictError if a condition does not hold; the errors of `updatedValue` and of a read
+ */
+export function resolveBatch(
+  host: RowSource,
   operations: readonly BatchOperation[],
   pending: PendingGroups<WriteGroup>,
-): BatchOperation[] {
-  writeSeparatedNumbers(host.key, operations, pending);
-  const { key } = host;
+  calledMs: number,
+): readonly BatchOperation[] {
+  writeSeparatedValues(host.key, operations, pending);
   const [groups, nowMs] = [pending.groups(), host.env.clock.nowMs()];
+  const { key } = host;
+  for (const { condition, family, key: userKey } of operations) {
+    if (condition === undefined) continue;
+    key.encode(family, userKey);
+    const row = newestRow(host, groups, nowMs, condition.value !== undefined);
+    if (!holds(condition, row)) throw unmetCondition(userKey);
+  }
+  if (!operations.some(hasUpdate)) return operations;
   const earlier = new EarlierOperations();
   return operations.map((operation) => {
     key.encode(operation.family, operation.key);
@@ -55,15 +71,21 @@ export function resolveUpdates(
     const row =
       own === undefined
         ? newestRow(host, groups, nowMs, isNumberUpdate(update))
-        : rowOf(own, nowMs);
+        : rowOf(own, calledMs);
     if (row === undefined) return earlier.add(text, put);
     const value = updatedValue(operation, row.value, operation.key);
     return earlier.add(text, { ...put, value, expiresAt: row.expiresAt });
   });
 }
 
+function holds({ value, version }: RowCondition, row: Row | undefined): boolean {
+  if (version !== undefined) return row?.version === version;
+  if (value === undefined || row === undefined) return value === row;
+  return compareArrays(value, row.value) === 0;
+}
+
 /** A value of the open group may still be in the buffer of the value log, where no reader finds it. */
-function writeSeparatedNumbers(
+function writeSeparatedValues(
   key: KeyBuffer,
   operations: readonly BatchOperation[],
   pending: PendingGroups<WriteGroup>,
@@ -71,7 +93,7 @@ function writeSeparatedNumbers(
   const open = pending.open();
   if (open === undefined || open.memtable.separatedBytes === open.separatedBefore) return;
   const isSeparated = operations.some((operation) => {
-    if (!isNumberUpdate(operation.update)) return false;
+    if (!isNumberUpdate(operation.update) && operation.condition?.value === undefined) return false;
     key.encode(operation.family, operation.key);
     return findPending([open], key)?.kind === KIND_VALUE_POINTER;
   });
@@ -80,7 +102,7 @@ function writeSeparatedNumbers(
 
 /** Returns the row of the key in `host.key`, as all writes that have a sequence number leave it. */
 function newestRow(
-  host: UpdateHost,
+  host: RowSource,
   groups: readonly WriteGroup[],
   nowMs: number,
   needsValue: boolean,
@@ -93,16 +115,16 @@ function newestRow(
   if (entry !== undefined && entry.version >= reader.newestVersion(state, key, SEQ_MAX)) {
     if (entry.kind !== KIND_VALUE_POINTER) return rowOf(entry, nowMs);
     const value = needsValue ? valueLog.read(entry.value, 0) : EMPTY;
-    return rowOf({ kind: KIND_PUT, value, expiresAt: entry.expiresAt }, nowMs);
+    return rowOf({ ...entry, kind: KIND_PUT, value }, nowMs);
   }
   if (!needsValue) {
-    const isLive = reader.has(state, key, SEQ_MAX, SEQ_MAX, nowMs);
-    return isLive ? { value: EMPTY, expiresAt: reader.foundExpiresAt } : undefined;
+    if (!reader.has(state, key, SEQ_MAX, SEQ_MAX, nowMs)) return undefined;
+    return { value: EMPTY, version: reader.foundVersion, expiresAt: reader.foundExpiresAt };
   }
   const found = reader.borrow(state, key, SEQ_MAX, SEQ_MAX, nowMs, false);
   if (found === undefined) return undefined;
-  const { bytes, start, length, expiresAt } = found;
-  return { value: bytes.subarray(start, start + length), expiresAt };
+  const { bytes, start, length, version, expiresAt } = found;
+  return { value: bytes.subarray(start, start + length), version, expiresAt };
 }
 
 function rowOf(write: Row & { readonly kind: number }, nowMs: number): Row | undefined {
