@@ -34,6 +34,8 @@ export interface BatchOperation {
   readonly version: number;
   /** Makes a put depend on the newest row. A batch with an update needs a guard that resolves it. */
   readonly update?: RowUpdate | undefined;
+  /** The wall time at which an update judges whether its row has expired. Default: the time at which it is resolved. */
+  readonly readAtMs?: number | undefined;
   /** Must hold before the batch, or the batch is rejected. Like an update, it needs a guard that resolves it. */
   readonly condition?: RowCondition | undefined;
 }

@@ -160,14 +160,14 @@ describe.each([{}, { durability: 'disk' }, { valueThreshold: 1 }] as const)(
 
 describe('a conditional write', () => {
   it('keeps its place and its expected value while it waits for room', async () => {
-    const db = await openBytes({ memtableBytes: 65_536 });
+    const db = await openDb(newEnv(), '/db', { memtableBytes: 65_536 });
     const writes = Array.from({ length: 1000 }, (_, i) => db.put(`${i}`, new Uint8Array(900)));
     const expected = Buffer.from('old');
     writes.push(db.put('k', 'old'), db.put('k', 'new', { ifValue: expected }));
     writes.push(db.del('k', { ifValue: 'new' }));
     expected.fill(0);
     await Promise.all(writes);
-    expect([db.has('k'), db.stats().write.stalls > 0]).toEqual([false, true]);
+    expect([db.has('k'), db.stats().write.stall_count > 0]).toEqual([false, true]);
   });
 
   it('has one time for its conditions, its updates and its TTLs', async () => {
@@ -217,6 +217,17 @@ describe('atomic operations in a transaction', () => {
         await expect(txn.commit()).rejects.toMatchObject({ code: 'NOKV_CONFLICT' });
     },
   );
+
+  it('apply to the row that was read, even if it has expired since', async () => {
+    const { db, env } = await openCounters();
+    const expiresAt = env.clock.nowMs() + 100;
+    await db.put('stock', 5, { expiresAt });
+    await db.update((txn) => {
+      if (txn.has('stock')) txn.add('stock', -1);
+      env.clock.advance(100);
+    });
+    expect([...db.versions('stock')][0]).toMatchObject({ value: 4, expiresAt });
+  });
 
   it('build on its own writes, and are undone with a savepoint', async () => {
     const { db } = await openCounters();

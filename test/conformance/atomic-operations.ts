@@ -1,5 +1,6 @@
 /** The part of the conformance suite for `add`, `min`, `max`, versions and `keepExpiry`. The keys lie in different regions. */
 import { expect } from 'vitest';
+import type { DatabaseTransaction } from '../../src/api/database.js';
 import type { Shape } from './shapes.js';
 
 type Test = (title: string, body: (shape: Shape) => Promise<void>) => void;
@@ -125,6 +126,8 @@ export function testAtomicOperations(test: Test): void {
       expect(await db.getEntry(key)).toMatchObject({ value: 3, expiresAt: 0 });
   });
 
+  testExpiryDuringTransactions(test);
+
   test('keeps the expiry of an existing key', async ({ db, advance }) => {
     await db.add('a', 1, { ttlMs: 500 });
     const expiresAt = (await db.getEntry('a'))?.expiresAt;
@@ -141,5 +144,92 @@ export function testAtomicOperations(test: Test): void {
     expect(await db.getEntry('a')).toMatchObject({ value: 7, expiresAt });
     await advance(600);
     expect([await db.add('a', 1), (await db.getEntry('a'))?.expiresAt]).toEqual([1, 0]);
+  });
+}
+
+type Step = (txn: DatabaseTransaction<string, number>, key: string) => unknown;
+
+const READS: Readonly<Record<string, Step>> = {
+  get: (txn, key) => txn.get(key),
+  getEntry: (txn, key) => txn.getEntry(key),
+  getAsync: (txn, key) => txn.getAsync(key),
+  has: (txn, key) => txn.has(key),
+  scan: (txn, key) => txn.scan({ gte: key, lte: key }).take(9),
+  keys: (txn, key) => txn.scan({ gte: key, lte: key, keysOnly: true, reverse: true }).take(9),
+};
+const UPDATES: Readonly<Record<string, Step>> = {
+  keepExpiry: (txn, key) => txn.put(key, 4, { keepExpiry: true }),
+  add: (txn, key) => txn.add(key, -1),
+  max: (txn, key) => txn.max(key, 7, { ttlMs: 60_000 }),
+};
+
+function testExpiryDuringTransactions(test: Test): void {
+  const levels = [
+    { isolation: 'serializable' },
+    { isolation: 'snapshot' },
+    { detectConflicts: false },
+  ] as const;
+  for (const level of levels) {
+    const title = `brings back no row that was read and has expired, with ${JSON.stringify(level)}`;
+    test(title, async ({ db, advance }) => {
+      const cases = Object.entries(READS).flatMap(([readName, read]) =>
+        Object.entries(UPDATES).flatMap(([updateName, update]) => [
+          { key: `a ${readName} ${updateName}`, steps: [read, update] },
+          { key: `h ${updateName} ${readName}`, steps: [update, read] },
+        ]),
+      );
+      await db.batch(cases.map(({ key }) => ({ type: 'put', key, value: 5, ttlMs: 500 })));
+      const transactions = await times(cases.length, async (i) => {
+        const [txn, { key, steps }] = [db.begin(level), cases[i] as (typeof cases)[0]];
+        for (const step of steps) await step(txn, key);
+        // Some of the commits span two regions.
+        if (i % 4 < 2) txn.put(`z${i}`, 1);
+        return txn;
+      });
+      expect(await db.count()).toBe(cases.length);
+      await advance(600);
+      for (const txn of transactions)
+        await txn.commit().catch((error) => expect(error).toMatchObject({ code: 'NOKV_CONFLICT' }));
+      expect(await db.scan({ lt: 'z' }).take(99)).toEqual([]);
+    });
+  }
+
+  test('commits in spite of an expired row that it has not both read and updated', async ({
+    db,
+    advance,
+  }) => {
+    await db.batch(['a', 'c', 'h'].map((key) => ({ type: 'put', key, value: 5, ttlMs: 500 })));
+    const txn = db.begin({ isolation: 'snapshot' });
+    expect(await txn.getMany(['c', 'h'])).toEqual([5, 5]);
+    txn.add('a', 1);
+    txn.put('h', 6);
+    await advance(600);
+    await txn.commit();
+    expect(await db.getMany(['a', 'c', 'h'])).toEqual([1, undefined, 6]);
+  });
+
+  test('adds without a conflict to an expiring row that it has read before, with snapshot isolation', async ({
+    db,
+  }) => {
+    await db.put('a', 5, { ttlMs: 60_000 });
+    const txn = db.begin({ isolation: 'snapshot' });
+    await txn.get('a');
+    txn.add('a', 1);
+    await db.put('a', 10);
+    await txn.commit();
+    expect(await db.getEntry('a')).toMatchObject({ value: 11, expiresAt: 0 });
+  });
+
+  test('keeps an expiry after more reads than it records', async ({ db, advance }) => {
+    const keys = Array.from({ length: 140 }, (_, i) => `a${i}`.padEnd(60_000, '.'));
+    await db.batch(keys.map((key) => ({ type: 'put', key, value: 1, ttlMs: 60_000 })));
+    await db.put('z', 5, { ttlMs: 2000 });
+    const txn = db.begin({ isolation: 'snapshot' });
+    expect((await txn.scan().take(999)).length).toBe(141);
+    txn.add('z', -1);
+    txn.add('p', 1);
+    await advance(2100);
+    await txn.commit();
+    expect(await db.getMany(['p', 'z'])).toEqual([1, undefined]);
   });
 }

@@ -24,6 +24,8 @@ export interface TransactionScanParts {
   open(plan: ScanPlan): Promise<ClusterScan>;
   /** Called with each key range that the scan has covered. */
   onRead(range: KeyRange): void;
+  /** Called with each stored row that the scan returns, or that a buffered write replaces. */
+  onRow(row: Row): void;
   /** Called once when the scan ends. */
   onEnd(scan: TransactionScan): void;
 }
@@ -80,7 +82,10 @@ export class TransactionScan implements AsyncIterable<Row> {
       const own = this.#own.at(-1);
       const stored = this.#next;
       const order = orderOf(own, stored, this.#parts.plan.isReverse);
-      if (order >= 0) this.#next = undefined;
+      if (order >= 0 && stored !== undefined) {
+        this.#next = undefined;
+        this.#parts.onRow(stored);
+      }
       if (order <= 0) this.#own.pop();
       const row = order > 0 ? stored : own && this.#ownRow(own, order === 0 ? stored : undefined);
       if (own === undefined && stored === undefined) this.#end(true);

@@ -37,6 +37,7 @@ import {
 } from '../../engine/requests.js';
 import { conflictOn } from '../../engine/shown-key.js';
 import { type Attempted, refusedCommit } from '../../engine/txn/attempts.js';
+import { EXPIRY_UNKNOWN, ExpiringReads } from '../../engine/txn/expiring-reads.js';
 import type { Ticket } from '../../engine/txn/wait-lines.js';
 import type { Call, Result } from '../../rpc/messages/calls.js';
 import {
@@ -152,6 +153,8 @@ export class ClusterTransaction implements Attempted<object> {
   readonly #reads: ReadSet;
   /** The `rowName` of each key whose buffered atomic operation has been read. The commit validates these keys. */
   readonly #readUpdates = new Set<string>();
+  /** The expiring rows that were read, by `rowName`. */
+  readonly #expiringReads = new ExpiringReads();
   readonly #scans: Set<TransactionScan>;
   readonly #onCommit: (() => void)[];
   readonly #onRollback: ((reason: { end: TransactionEnd; error: unknown }) => void)[];
@@ -264,12 +267,17 @@ export class ClusterTransaction implements Attempted<object> {
     keys: readonly Uint8Array[],
   ): Promise<readonly (FoundValue | undefined)[]> {
     const { values } = await this.#readStored(call, family, keys);
-    if (this.#isValidated) {
-      for (const [i, key] of keys.entries()) {
-        this.#reads.addKey(family, key, values[i]?.expiresAt ?? 0);
-      }
+    for (const [i, key] of keys.entries()) {
+      const expiresAt = values[i]?.expiresAt ?? 0;
+      if (this.#isValidated) this.#reads.addKey(family, key, expiresAt);
+      this.#noteExpiry(family, key, expiresAt);
     }
     return values;
+  }
+
+  #noteExpiry(family: number, key: Uint8Array, expiresAt: number): void {
+    if (expiresAt === 0 || this.#options.readOnly || this.#expiringReads.isFull) return;
+    this.#expiringReads.add(rowName(family, key), expiresAt);
   }
 
   #readStored(call: string, family: number, keys: readonly Uint8Array[]): Promise<ReadValues> {
@@ -419,6 +427,7 @@ export class ClusterTransaction implements Attempted<object> {
       deleted: this.#writes.deleted,
       open: (rest) => this.#openScan(rest),
       onRead: (covered) => this.#recordRange(family, covered),
+      onRow: ({ key, expiresAt }) => this.#noteExpiry(family, key, expiresAt),
       onEnd: (ended) => this.#scans.delete(ended),
     });
     this.#scans.add(scan);
@@ -493,12 +502,49 @@ export class ClusterTransaction implements Attempted<object> {
   async #commit(): Promise<void> {
     try {
       const { operations, deleted } = this.#writes;
+      if (this.#at !== undefined && operations.some(hasUpdate))
+        await this.#keepExpiries(operations);
       if (operations.length + deleted.list.length > 0) await this.#write(operations, deleted.list);
     } catch (error) {
       this.#fail(error);
       throw error;
     }
     this.#finish('committed', undefined);
+  }
+
+  /**
+   * Replaces each update of an expiring row that the transaction has read by one that has the row's expiry time. The leader stores that
+   * put if the row has expired by the commit, so the row stays gone. The put of an atomic operation holds only the operand, which watchers
+   * would see. If the commit validates the key anyway, the leader is therefore also told to refuse it after the expiry.
+   */
+  async #keepExpiries(operations: RowOperation[]): Promise<void> {
+    const expiries = await this.#expiriesAsRead(operations.filter(hasUpdate));
+    for (const [i, put] of operations.entries()) {
+      const expiresAt = expiries.get(put) ?? 0;
+      if (put.type !== 'put' || expiresAt === 0) continue;
+      const { family, key } = put;
+      operations[i] = { ...put, ttlMs: 0, expiresAt };
+      const isValidated = this.#isValidated || this.#readUpdates.has(rowName(family, key));
+      if (isValidated && isAtomicOperation(put)) this.#reads.addKey(family, key, expiresAt);
+    }
+  }
+
+  /** Returns the expiry time with which the row of each update was read, or 0. It reads the times that were not recorded again. */
+  async #expiriesAsRead(updates: readonly RowOperation[]): Promise<Map<RowOperation, number>> {
+    const expiries = new Map(
+      updates.map((one) => [one, this.#expiringReads.expiryOf(rowName(one.family, one.key))]),
+    );
+    const unknown = updates.filter((one) => expiries.get(one) === EXPIRY_UNKNOWN);
+    for (const family of new Set(unknown.map((one) => one.family))) {
+      const asked = unknown.filter((one) => one.family === family);
+      const { values } = await this.#readStored(
+        'commit',
+        family,
+        asked.map(({ key }) => key),
+      );
+      for (const [i, one] of asked.entries()) expiries.set(one, values[i]?.expiresAt ?? 0);
+    }
+    return expiries;
   }
 
   async #write(operations: readonly RowOperation[], clears: readonly RowRange[]): Promise<void> {

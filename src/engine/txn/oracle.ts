@@ -23,7 +23,8 @@
  *
  * Any write to a key conflicts, whatever value it wrote, and a range delete writes every key of its range. Expiry is not a write;
  * it is evaluated at the time the transaction began. An atomic operation is resolved at the transaction's position in the log, so it
- * needs no validation unless the transaction has read its key.
+ * needs no validation unless the transaction has read its key. An update of a row that the transaction has read also evaluates expiry
+ * at the time the transaction began (expiring-reads.ts).
  *
  * Plain reads pay nothing for this. A write pays one branch while no read-write transaction is open, and a copy of its key
  * otherwise.
@@ -159,7 +160,7 @@ export class Oracle implements TransactionHost {
 
   write(transaction: Transaction, version: number, durability: Durability): Promise<void> {
     const queue = this.#host.mustWrite('commit');
-    return queue.writeBatch(transaction.writes.operations(version), this.#host.key, durability, {
+    return queue.writeBatch(transaction.operations(version), this.#host.key, durability, {
       holdsQueue: transaction.ticket !== undefined && transaction.ticket === this.#pausedFor,
       validate: () => this.validate(transaction),
       resolve: transaction.writes.hasUpdates

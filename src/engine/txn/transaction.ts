@@ -29,6 +29,7 @@ import {
 } from '../../base/row-update.js';
 import type { AsyncPointReader } from '../async/async-point-reader.js';
 import type { BatchOperation } from '../batch.js';
+import { NO_EXPIRY } from '../entry.js';
 import { DbIterator } from '../read/db-iterator.js';
 import { TurningCursor } from '../read/turning-cursor.js';
 import { FAMILY_DEFAULT, type KeyBuffer, userKeyOf } from '../key.js';
@@ -63,6 +64,7 @@ import type { ValueMemory } from '../read/value-memory.js';
 import { LookupResult } from '../sst/lookup-result.js';
 import type { ValueLogReader } from '../vlog/reader.js';
 import { refusedCommit } from './attempts.js';
+import { EXPIRY_UNKNOWN, ExpiringReads } from './expiring-reads.js';
 import { keyText, type PendingWrite, type Savepoint, WriteSet } from './write-set.js';
 import { ReadSet } from './read-set.js';
 import { TxnCursor } from './txn-cursor.js';
@@ -143,6 +145,8 @@ export class Transaction {
   readonly #parts: TransactionParts;
   readonly #host: TransactionHost;
   readonly #versionMax: number;
+  /** Undefined if the transaction is read-only. */
+  readonly #expiringReads: ExpiringReads | undefined;
   readonly #holds: Set<Hold>;
   readonly #onCommit: ((seq: number) => void)[];
   readonly #onRollback: ((reason: RollbackReason) => void)[];
@@ -169,6 +173,7 @@ export class Transaction {
     this.#parts = parts;
     this.#host = host;
     this.#versionMax = settings.readVersion ?? Number.MAX_SAFE_INTEGER;
+    this.#expiringReads = settings.isReadOnly ? undefined : new ExpiringReads();
     this.#holds = new Set();
     this.#onCommit = [];
     this.#onRollback = [];
@@ -203,7 +208,16 @@ export class Transaction {
     const { reader } = this.#parts;
     const { seq, createdMs, state: pinned } = this.snapshot;
     if (pinned !== undefined) return reader.getPinned(this.snapshot, buffer, this.#versionMax);
-    return reader.get(this.#readState('get'), buffer, seq, this.#versionMax, createdMs, false);
+    const value = reader.get(
+      this.#readState('get'),
+      buffer,
+      seq,
+      this.#versionMax,
+      createdMs,
+      false,
+    );
+    if (value !== undefined) this.#noteExpiry(buffer, reader.foundExpiresAt);
+    return value;
   }
 
   /** Like `get`, but the value is valid only until the next call into the database, and must not be modified. @internal */
@@ -223,13 +237,20 @@ export class Transaction {
   #borrowStored(buffer: KeyBuffer): LookupResult | undefined {
     this.reads?.addPoint(buffer);
     const { snapshot } = this;
-    return this.#parts.reader.borrowAt(this.#readState('get'), buffer, {
+    const row = this.#parts.reader.borrowAt(this.#readState('get'), buffer, {
       seq: snapshot.seq,
       versionMax: this.#versionMax,
       atMs: snapshot.createdMs,
       isNewest: false,
       pinned: snapshot.state === undefined ? undefined : snapshot,
     });
+    if (row !== undefined) this.#noteExpiry(buffer, row.expiresAt);
+    return row;
+  }
+
+  #noteExpiry(key: KeyBuffer, expiresAt: number): void {
+    if (expiresAt !== NO_EXPIRY)
+      this.#expiringReads?.add(keyText(key.bytes, 0, key.length), expiresAt);
   }
 
   /** The values of several keys, in their order. */
@@ -263,6 +284,7 @@ export class Transaction {
         return own.isDelete ? undefined : detach(own.value, 0, own.value.length);
       if (this.writes.isDeleted(buffer.bytes, 0, buffer.length)) return undefined;
       this.reads?.addPoint(buffer);
+      this.#noteExpiry(buffer, EXPIRY_UNKNOWN);
       return stored.push(key) - 1;
     });
     const at = { ...options, snapshot: this.snapshot, version: this.#versionMax };
@@ -283,6 +305,7 @@ export class Transaction {
     const rows = this.#openRows(this.#readState('has'), lower, upper, 1);
     try {
       rows.first();
+      if (rows.valid) this.#noteExpiry(buffer, rows.expiresAt);
       return rows.valid;
     } finally {
       rows.close();
@@ -504,6 +527,32 @@ export class Transaction {
     return this.#state === 'failed' && this.#failure === error;
   }
 
+  /**
+   * For the oracle: returns the batch of the commit. An update of an expiring row that the transaction has read applies to that row even
+   * if it has expired since. If another writer has deleted the row, the update creates it with the same expiry time. @internal
+   */
+  operations(version: number): BatchOperation[] {
+    const operations = this.writes.operations(version);
+    if (!this.writes.hasUpdates) return operations;
+    return operations.map((operation) => {
+      const expiresAt = operation.update === undefined ? NO_EXPIRY : this.#expiryAsRead(operation);
+      if (expiresAt === NO_EXPIRY) return operation;
+      return { readAtMs: this.snapshot.createdMs, ...operation, expiresAt };
+    });
+  }
+
+  /** Returns the expiry time with which the transaction has read the row of an operation, or NO_EXPIRY. */
+  #expiryAsRead({ family, key }: BatchOperation): number {
+    const { reader, key: buffer } = this.#parts;
+    buffer.encode(family, key);
+    const known =
+      this.#expiringReads?.expiryOf(keyText(buffer.bytes, 0, buffer.length)) ?? NO_EXPIRY;
+    if (known !== EXPIRY_UNKNOWN) return known;
+    const { seq, createdMs } = this.snapshot;
+    const exists = reader.has(this.#readState('commit'), buffer, seq, this.#versionMax, createdMs);
+    return exists ? reader.foundExpiresAt : NO_EXPIRY;
+  }
+
   /** Called by the oracle when the batch has its sequence numbers, of which `seq` is the last. */
   placed(seq: number): void {
     this.#commitSeq = seq;
@@ -515,6 +564,7 @@ export class Transaction {
     this.#host.unpin(this);
     this.writes.clear();
     this.reads?.clear();
+    this.#expiringReads?.clear();
     this.#host.ended(this, end);
     if (end === 'committed')
       for (const call of this.#onCommit) this.#try(() => call(this.#commitSeq));
@@ -549,6 +599,7 @@ export class Transaction {
       deleted: this.writes.deleted,
       nowMs: this.snapshot.createdMs,
       reads: this.reads,
+      expiringReads: this.#expiringReads,
     });
     return { cursor, hold: new Hold(state, cursor, this.#holds) };
   }

@@ -17,6 +17,7 @@ import { KIND_PUT, NO_EXPIRY } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { keySuccessor } from '../key.js';
 import { EMPTY } from '../requests.js';
+import type { ExpiringReads } from './expiring-reads.js';
 import { type KeySpan, spanOf } from './key-spans.js';
 import type { ReadSet, ReadSpan } from './read-set.js';
 import { keyText, lowerBound, type PendingWrite } from './write-set.js';
@@ -39,6 +40,8 @@ export interface TxnCursorOptions {
   readonly nowMs: number;
   /** The read set, or undefined if reads are not recorded. */
   readonly reads: ReadSet | undefined;
+  /** Records the stored rows with an expiry time that the cursor shows. Undefined in a read-only transaction. */
+  readonly expiringReads: ExpiringReads | undefined;
 }
 
 export class TxnCursor implements EntryCursor {
@@ -277,6 +280,9 @@ export class TxnCursor implements EntryCursor {
     this.valueBytes = rows.valueBytes;
     this.valueStart = rows.valueStart;
     this.valueLength = rows.valueLength;
+    const { expiringReads } = this.#options;
+    if (rows.valid && rows.expiresAt !== NO_EXPIRY && expiringReads?.isFull === false)
+      expiringReads.add(keyText(rows.keyBytes, rows.keyStart, rows.keyLength), rows.expiresAt);
   }
 
   /** Returns a copy of the current key. */

@@ -66,11 +66,11 @@ export function resolveBatch(
     key.encode(operation.family, operation.key);
     const text = keyText(key.bytes, 0, key.length);
     if (operation.update === undefined) return earlier.add(text, operation);
-    const { update, ...put } = operation;
+    const { update, readAtMs = nowMs, ...put } = operation;
     const own = earlier.find(key, text);
     const row =
       own === undefined
-        ? newestRow(host, groups, nowMs, isNumberUpdate(update))
+        ? newestRow(host, groups, readAtMs, isNumberUpdate(update))
         : rowOf(own, calledMs);
     if (row === undefined) return earlier.add(text, put);
     const value = updatedValue(operation, row.value, operation.key);
