@@ -43,13 +43,19 @@ const TTL_MS_MAX = 2 ** 52;
 
 export class KeyvNokv {
   readonly opts: KeyvNokvOptions;
-  readonly #namespace: Namespace;
+  #namespace: Namespace;
   readonly #listeners: Set<Listener>;
+  /** The listeners that `Keyv` instances have added, one for each instance and the oldest first. */
+  readonly #ofKeyvs: Listener[];
+  /** The newest listener while it is not known to be that of a `Keyv`, and the namespace before it was added. */
+  #newest: { readonly listener: Listener; readonly namespace: Namespace } | undefined;
   readonly #open: () => Promise<Opened>;
   #opened: Promise<Opened> | undefined;
   #isOver: boolean;
   /** True once keyv 6 has taken this adapter. */
   #isKeyv6: boolean;
+  /** True if the next listener comes from a `Keyv` of version 6. */
+  #expectsKeyv6: boolean;
   #hasServedKeys: boolean;
   #hasSeveralNamespaces: boolean;
 
@@ -66,14 +72,24 @@ export class KeyvNokv {
         'Cannot store: give the path of a directory, a nokv:// address, or a database or client without encodings',
       );
     }
-    // keyv enables iteration only for dialects that it knows, and does not otherwise use the dialect.
-    this.opts = { url: urlOf(place), dialect: 'sqlite' };
+    const onDialect = (): void => this.#admitOlderKeyv();
+    this.opts = {
+      url: urlOf(place),
+      // keyv enables iteration only for dialects that it knows, and does not otherwise use the dialect.
+      get dialect(): string {
+        onDialect();
+        return 'sqlite';
+      },
+    };
     this.#namespace = new Namespace();
     this.#listeners = new Set();
+    this.#ofKeyvs = [];
+    this.#newest = undefined;
     this.#open = () => openPlace(place, options);
     this.#opened = undefined;
     this.#isOver = false;
     this.#isKeyv6 = false;
+    this.#expectsKeyv6 = false;
     this.#hasServedKeys = false;
     this.#hasSeveralNamespaces = false;
     // If opening fails, the first call gets the error too, and opening is retried.
@@ -85,23 +101,38 @@ export class KeyvNokv {
     return this.#namespace.name;
   }
 
+  /** A single `Keyv` may always change its namespace. @throws TypeError if that would give the adapter two namespaces */
+  set namespace(name: string | undefined) {
+    this.#changeNamespace(this.#namespace.renamed(name));
+  }
+
   /**
    * keyv does not say which `Keyv` calls `clear`, so an adapter cannot fully serve two namespaces, and it refuses the second one.
    * The exception is an adapter that has already served keys under keyv 4 or 5: keyv's own test suite requires that it accepts
-   * another namespace. Its keys carry their namespace and stay apart, and `clear` is refused instead. A single `Keyv` may always
-   * change its namespace. @throws TypeError
+   * another namespace. Its keys carry their namespace and stay apart, and `clear` is refused instead.
    */
-  set namespace(name: string | undefined) {
-    const [, ...laterUsers] = [...this.#listeners].filter(isOfKeyv);
-    const newest = laterUsers.at(-1);
-    if (newest !== undefined && prefixOf(name) !== prefixOf(this.namespace)) {
+  #changeNamespace(next: Namespace): void {
+    if (this.#ofKeyvs.length > 1 && prefixOf(next.name) !== prefixOf(this.namespace)) {
       if (this.#isKeyv6 || !this.#hasServedKeys) {
-        this.#listeners.delete(newest);
-        throw sharedAdapter(`use namespace "${name ?? ''}"`);
+        this.#listeners.delete(this.#ofKeyvs.pop() as Listener);
+        throw sharedAdapter(`use namespace "${next.name ?? ''}"`);
       }
       this.#hasSeveralNamespaces = true;
     }
-    this.#namespace.name = name;
+    this.#namespace = next;
+  }
+
+  /**
+   * A `Keyv` of version 4 or 5 adds a listener, sets the namespace and then reads the dialect. An application may take the first two
+   * steps too, so only the third identifies a `Keyv`. This method then checks its change of the namespace. @throws TypeError
+   */
+  #admitOlderKeyv(): void {
+    const [newest, next] = [this.#newest, this.#namespace];
+    this.#newest = undefined;
+    if (newest === undefined || newest.namespace === next) return;
+    this.#ofKeyvs.push(newest.listener);
+    this.#namespace = newest.namespace;
+    this.#changeNamespace(next);
   }
 
   /**
@@ -110,12 +141,17 @@ export class KeyvNokv {
    */
   get capabilities(): undefined {
     this.#isKeyv6 = true;
+    this.#expectsKeyv6 = true;
     return undefined;
   }
 
   /** Adds a listener. The only event is `error`. */
   on(event: string, listener: Listener): this {
-    if (event === 'error') this.#listeners.add(listener);
+    if (event !== 'error') return this;
+    this.#listeners.add(listener);
+    if (this.#expectsKeyv6) this.#ofKeyvs.push(listener);
+    else this.#newest = { listener, namespace: this.#namespace };
+    this.#expectsKeyv6 = false;
     return this;
   }
 
@@ -240,14 +276,6 @@ export class KeyvNokv {
   #tell(error: unknown): void {
     for (const listener of this.#listeners) listener(error);
   }
-}
-
-/**
- * True for the listener that every `Keyv` adds before it sets the namespace: `(error) => this.emit('error', error)`. It is the only
- * trace that a `Keyv` leaves on its adapter. The check of the source text keeps an application's own listeners from being counted.
- */
-function isOfKeyv(listener: Listener): boolean {
-  return /\.emit\(\s*["'`]error/.test(String(listener));
 }
 
 function sharedAdapter(action: string): TypeError {

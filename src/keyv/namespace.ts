@@ -8,27 +8,24 @@ import type { Key } from '../engine/requests.js';
 const BARE = 0xff;
 
 export class Namespace {
-  #name: string | undefined;
+  readonly name: string | undefined;
   /** The prefixes of all namespaces set so far. Several `Keyv` instances may share one adapter, and each sets its own. */
   readonly #prefixes: Set<string>;
 
-  constructor() {
-    this.#name = undefined;
-    this.#prefixes = new Set();
-  }
-
-  get name(): string | undefined {
-    return this.#name;
-  }
-
-  set name(name: string | undefined) {
-    this.#name = name;
+  constructor(name?: string, formerPrefixes: Iterable<string> = []) {
+    this.name = name;
+    this.#prefixes = new Set(formerPrefixes);
     if (prefixOf(name) !== '') this.#prefixes.add(prefixOf(name));
+  }
+
+  /** Returns the namespace that follows this one on the same adapter. */
+  renamed(name: string | undefined): Namespace {
+    return new Namespace(name, this.#prefixes);
   }
 
   storedKey(given: string | number): Key {
     const key = String(given);
-    const prefix = prefixOf(this.#name);
+    const prefix = prefixOf(this.name);
     // The database refuses a key that has no UTF-8.
     if (key.startsWith(prefix) || !isUtf8Text(key)) return key;
     for (const former of this.#prefixes) if (key.startsWith(former)) return key;

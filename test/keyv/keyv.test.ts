@@ -1,4 +1,5 @@
 /** What users of keyv rely on, beyond its suite. */
+import { EventEmitter } from 'node:events';
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../src/api/open.js';
 import { KeyvNokv } from '../../src/keyv/index.js';
@@ -56,13 +57,18 @@ describe.each(['keyv4', 'keyv', 'keyv6'])('with the package %s', async (name) =>
     await db.close();
   });
 
-  it('lets a single Keyv change its namespace, also beside a listener of the application', async () => {
+  it('does not take listeners that forward errors for further Keyv instances', async () => {
     const db = await openBytes();
-    const store = new KeyvNokv(db);
-    new AnyKeyv({ store, namespace: 'before' });
-    store.on('error', () => undefined);
+    const [store, application] = [new KeyvNokv(db), new EventEmitter()];
+    store.on('error', (error) => application.emit('error', error));
+    const cache = new AnyKeyv({ store, namespace: 'before' });
+    store.on('error', (error) => application.emit('error', error));
+    expect(store.opts.dialect).toBe('sqlite');
     store.namespace = 'after';
+    expect(() => new AnyKeyv({ store, namespace: 'other' })).toThrow('its own new KeyvNokv');
     expect(store.namespace).toBe('after');
+    await cache.set('k', 1);
+    expect(await cache.get('k')).toBe(1);
     await db.close();
   });
 });
