@@ -46,6 +46,8 @@ export class DecodedScan implements Iterable<AnyRow>, AsyncIterable<AnyRow> {
     // A custom key decoder could read from the database, and so overwrite the borrowed value of its own row.
     this.#isInPlace = isKeysOnly || (format.decodesInPlace && !format.hasCustomKeys);
     if (this.#isInPlace) scan.decodeWith(new InPlaceRows(format, isKeysOnly));
+    // A decoded value may refer to the bytes that its decoder was given.
+    else if (!format.hasByteValues) scan.stopReusing();
   }
 
   #decode(row: ByteRow): AnyRow {

@@ -73,6 +73,11 @@ export class RowFormat {
     );
   }
 
+  /** True if values are stored unchanged. */
+  get hasByteValues(): boolean {
+    return this.#value === BYTES;
+  }
+
   /** True if keys are stored unchanged, apart from the prefix. */
   get hasByteKeys(): boolean {
     return this.#key === BYTES;

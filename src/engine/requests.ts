@@ -148,8 +148,8 @@ export interface ScanOptions extends ReadOptions {
   /** Skips reading the values. Each row has an empty value. */
   readonly keysOnly?: boolean;
   /**
-   * Reuses memory between rows, which is faster. The scan then returns one object for all rows, and a row is valid only until the
-   * next is read: copy what you keep. `take` always returns copies. Default false.
+   * Reuses the memory of values between rows, which is faster. A value of bytes is then valid only until the next row is read: copy
+   * what you keep. `take` always returns copies. Default false.
    */
   readonly reuse?: boolean;
 }

@@ -84,6 +84,19 @@ describe.each(PLACES)('out of %s', (_, isFlushed, options) => {
     expect(reader.collection('numbers', JSON_VALUES).get('two')).toBeUndefined();
   });
 
+  it('a scan with reuse keeps decoded values that refer to their bytes', async () => {
+    const db = await openDb(newEnv(), '/db');
+    const values = Array.from({ length: 300 }, (_, i) => Buffer.alloc(500, i));
+    await db.batch(values.map((value, i) => ({ type: 'put', key: `${1000 + i}`, value })));
+    const valueEncoding = {
+      encode: (value: Buffer): Uint8Array => value,
+      decode: (bytes: Uint8Array): Buffer =>
+        Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length),
+    };
+    expect([...db.scan({ valueEncoding, reuse: true })].map(({ value }) => value)).toEqual(values);
+    await db.close();
+  });
+
   it('scans decode in place, and go on after a row that cannot be decoded', async () => {
     const { db } = await openFilled();
     const typed = { keyEncoding: 'utf8', valueEncoding: 'utf8' } as const;

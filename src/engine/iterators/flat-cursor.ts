@@ -14,7 +14,7 @@ import { assert, unreachable } from '../../base/assert.js';
 import { compareBytes } from '../../base/bytes.js';
 import { KIND_DELETE, NO_EXPIRY } from '../entry.js';
 import type { TombstoneSet } from '../range-tombstones.js';
-import { compareKeyMemory, type KeyMemory } from '../sst/key-memory.js';
+import { compareKeyMemory } from '../sst/key-memory.js';
 import type { EntryCursor } from './entry-cursor.js';
 import { FlatSource } from './flat-source.js';
 
@@ -37,7 +37,6 @@ export interface RowQuery {
 export class FlatCursor implements EntryCursor {
   valid = false;
   keyBytes = NO_BYTES;
-  keyMemory: KeyMemory | undefined = undefined;
   readonly keyStart = 0;
   keyLength = 0;
   version = 0;
@@ -195,7 +194,6 @@ export class FlatCursor implements EntryCursor {
 
   #show(entry: FlatSource): void {
     this.keyBytes = entry.keyBytes;
-    this.keyMemory = entry.keyMemory;
     this.keyLength = entry.keyLength;
     this.version = entry.version;
     this.seq = entry.seq;

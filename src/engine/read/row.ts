@@ -1,7 +1,6 @@
 /** The rows that scans return, and how they are made from the borrowed bytes of a cursor. */
 import { KIND_VALUE_POINTER } from '../entry.js';
 import { copyUserKey, decodeUserKey, userKeyLength } from '../key.js';
-import type { KeyMemory } from '../sst/key-memory.js';
 import type { ValueLogReader } from '../vlog/reader.js';
 import type { ValueMemory } from './value-memory.js';
 
@@ -15,8 +14,6 @@ export interface Row {
 /** The bytes of a cursor's current row, which are borrowed until its next move. The key is encoded (key.ts). */
 export interface RowBytes {
   readonly keyBytes: Uint8Array;
-  /** If present, `keyBytes` is its array, and `keyStart` is 0. */
-  readonly keyMemory?: KeyMemory | undefined;
   readonly keyStart: number;
   readonly keyLength: number;
   readonly kind: number;

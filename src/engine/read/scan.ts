@@ -117,6 +117,11 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
     this.#borrowed = new LookupResult();
   }
 
+  /** Makes the caller own all further rows, even with `reuse: true`. @internal */
+  stopReusing(): void {
+    this.#reused = undefined;
+  }
+
   /** The next row, or undefined at the end (the scan is closed then). @throws CorruptionError, IoError */
   next(): Row | undefined {
     return this.nextAs(this.#reused ?? this.#owned);
