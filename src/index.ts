@@ -12,7 +12,11 @@ import { attachReader, type Reader } from './api/attach.js';
 import { type Db, type EncodedOpenOptions, openDb } from './api/open.js';
 import type { As, Asked, CallEncodings, TypedEncodings } from './encoding/types.js';
 import type { OpenOptions } from './engine/options.js';
-import { TableWriter, type TableWriterOptions } from './engine/external/table-writer.js';
+import {
+  TableWriter,
+  type TableWriterOptions,
+  type WithAnyCompression,
+} from './engine/external/table-writer.js';
 import type { DbHandle } from './engine/shared/messages.js';
 import type { AttachOptions } from './engine/shared/reader.js';
 import { createNodeEnv } from './env/node-env.js';
@@ -61,7 +65,16 @@ export function attach(handle: DbHandle, options: AttachOptions = {}): unknown {
  * Nothing is written before the first row, and the directory is created if needed. See docs/guides/external-tables.md.
  * @throws NokvError NOKV_INVALID for a bad option
  */
-export function openTableWriter(directory: string, options: TableWriterOptions = {}): TableWriter {
+export function openTableWriter(
+  directory: string,
+  options?: WithAnyCompression<TableWriterOptions>,
+): TableWriter;
+// eslint-disable-next-line @typescript-eslint/unified-signatures -- `Parameters<typeof openTableWriter>` is taken from the last overload
+export function openTableWriter(directory: string, options?: TableWriterOptions): TableWriter;
+export function openTableWriter(
+  directory: string,
+  options?: WithAnyCompression<TableWriterOptions>,
+): TableWriter {
   return new TableWriter(createNodeEnv(), directory, options);
 }
 

@@ -4,6 +4,7 @@ import { NokvError } from '../base/errors.js';
 import type { EncodingOptions } from '../encoding/row-format.js';
 import type { BuiltTable } from '../engine/external/built-table.js';
 import type { ExportTablesOptions } from '../engine/external/export-tables.js';
+import type { WithAnyCompression } from '../engine/external/table-writer.js';
 import { type OpenOptions, resolveOptions } from '../engine/options.js';
 import type { Db as ByteDb } from './db.js';
 import { openBytes } from './open-bytes.js';
@@ -18,6 +19,11 @@ import type { As, Asked, CallEncodings, TypedEncodings } from '../encoding/types
 export interface Db<K = Uint8Array, V = Uint8Array>
   extends RowCalls<K, V>, Omit<ByteDb, keyof RowCalls<unknown, unknown> | 'exportTables'> {
   /** Writes a consistent snapshot of a range to SST files, for `ingest`. See docs/guides/external-tables.md. */
+  exportTables(
+    range: KeyRange<K>,
+    directory: string,
+    options?: WithAnyCompression<ExportTablesOptions>,
+  ): Promise<BuiltTable[]>;
   exportTables(
     range: KeyRange<K>,
     directory: string,

@@ -10,7 +10,7 @@ import { ClosedError, NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import { KIND_DELETE, KIND_PUT, NO_EXPIRY } from '../entry.js';
 import { FAMILY_DEFAULT, KeyBuffer } from '../key.js';
-import type { Compression, FamilyName } from '../options.js';
+import type { Compression, FamilyName, OpenOptions } from '../options.js';
 import {
   checkNames,
   checkVersion,
@@ -46,6 +46,10 @@ export interface TableWriterOptions {
   readonly compression?: Compression;
 }
 
+/** The options `O`, whose `compression` may also be `db.options.compression`. In an external table, `auto` means `lz4`. */
+export type WithAnyCompression<O> = Omit<O, 'compression'> & Pick<OpenOptions, 'compression'>;
+type GivenOptions = WithAnyCompression<TableWriterOptions>;
+
 export type TablePutOptions = Omit<PutOptions, 'durability'>;
 
 export interface TableDeleteOptions {
@@ -75,7 +79,7 @@ export class TableWriter {
   #isDone: boolean;
 
   /** Use `openTableWriter`. @throws NokvError NOKV_INVALID for a bad option, TypeError for an unknown one */
-  constructor(env: Env, directory: string, options: TableWriterOptions = {}) {
+  constructor(env: Env, directory: string, options: GivenOptions = {}) {
     checkNames(options, TABLE_OPTION_NAMES);
     this.#env = env;
     this.#outputs = new ExternalOutputs(env, outputPlanOf(env.fs, directory, options));
@@ -183,12 +187,13 @@ export class TableWriter {
 }
 
 /** The plan that options mean. @throws NokvError NOKV_INVALID naming a bad one */
-export function outputPlanOf(fs: Fs, directory: string, options: TableWriterOptions): OutputPlan {
+export function outputPlanOf(fs: Fs, directory: string, options: GivenOptions): OutputPlan {
   if (typeof directory !== 'string' || directory === '') throw badOption('the directory', 'a path');
-  const { name = 'table', compression = 'none' } = options;
+  const { name = 'table', compression: given = 'none' } = options;
+  const compression = given === 'auto' ? 'lz4' : given;
   if (!NAME_PATTERN.test(name)) throw badOption('name', 'letters, digits, ".", "_" and "-"');
   if (compression !== 'none' && compression !== 'lz4')
-    throw badOption('compression', 'none or lz4');
+    throw badOption('compression', 'none or lz4, or auto for lz4');
   const tableBytesMax = Math.floor(TABLE_BYTES_LIMIT / 2);
   return {
     directory: settledPath(fs, directory),
@@ -203,7 +208,7 @@ export function outputPlanOf(fs: Fs, directory: string, options: TableWriterOpti
 }
 
 function numberIn(
-  options: TableWriterOptions,
+  options: GivenOptions,
   name: 'blockBytes' | 'filterBitsPerKey' | 'tableBytes',
   initial: number,
   min: number,

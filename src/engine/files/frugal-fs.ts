@@ -13,6 +13,7 @@
  */
 import type { DirectoryLock, FileStat, Fs, FsFile, OpenMode } from '../../base/env.js';
 import { IoError, NokvError } from '../../base/errors.js';
+import { syncDirectoryLater } from '../../base/sync-directory.js';
 import { readAsyncFrom } from './read-async.js';
 
 /** Lent files leave this many descriptors, plus a quarter of the rest, to other uses. */
@@ -188,7 +189,7 @@ export class FrugalFs implements Fs {
   }
 
   syncDirectoryLater(directory: string): Promise<void> {
-    return this.#fs.syncDirectoryLater(directory);
+    return syncDirectoryLater(this.#fs, directory);
   }
 
   freeBytes(path: string): number | undefined {

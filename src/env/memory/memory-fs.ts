@@ -8,6 +8,7 @@
 import { posix } from 'node:path';
 import type { Clock, DirectoryLock, FileStat, Fs, FsFile, OpenMode } from '../../base/env.js';
 import { IoError } from '../../base/errors.js';
+import { syncDirectoryLater } from '../../base/sync-directory.js';
 import { sortNames } from '../names.js';
 import { type FileContent, MemoryFile } from './memory-file.js';
 
@@ -110,7 +111,7 @@ export class MemoryFs implements Fs {
   }
 
   async syncDirectoryLater(directory: string): Promise<void> {
-    if (!this.#isInMemory(directory)) await this.#disk.syncDirectoryLater(directory);
+    if (!this.#isInMemory(directory)) await syncDirectoryLater(this.#disk, directory);
   }
 
   freeBytes(path: string): number | undefined {
