@@ -1,17 +1,19 @@
 /**
- * Measures the YCSB workloads in NoKV, Pebble and Badger in alternating rounds, and prints the medians. Needs a build and Go.
+ * Measures the YCSB workloads in NoKV, LMDB, LevelDB, Pebble and Badger in alternating rounds, and prints the medians.
+ * Needs a build and Go.
  *
  *   npm run bench:rivals
  *   npm run bench:rivals -- --reads borrowed --only scans,large --against ../older-checkout
  *
- * There is one table for borrowed reads, which return reused memory, and one for owned reads. NoKV runs on one thread and with
- * --readers 1; the Go engines use all cores. docs/internals/benchmark-method.md lists their settings.
+ * There is one table for owned reads, which are the default calls, and one for borrowed reads, which return reused memory. NoKV runs on
+ * one thread; the Go engines use all cores. docs/internals/benchmark-method.md lists their settings.
  *
- *   --reads LIST        borrowed, owned; default both
- *   --only LIST         main (load, A to D, F), scans (E), small (C, 64 B), large (C, 4 KiB); default all
+ *   --reads LIST        owned, borrowed; default both
+ *   --only LIST         main (load, C, A), scans (E), large (C, 4 KiB), small (C, 64 B), mixed (B, D, F); default the first three
  *   --records N         default 1000000; large uses a quarter
  *   --operations N      per workload, default 1000000; scans uses a fifth
  *   --rounds N          default 3
+ *   --readers N         also measures NoKV with N reader threads
  *   --value-data KIND   random (default), or json, for which all engines use their default compression
  *   --against DIR       also measures another built checkout, on one thread, with owned gets and borrowed scans
  *   --without-go        leaves out Pebble and Badger
@@ -24,25 +26,31 @@ import { alternate, inTemporaryDirectory, mapValues, printTable } from '../lib/r
 import { flagsOf, integerOf, orUsage } from '../lib/usage.mjs';
 import { buildGoProgram, mustBeBuilt, mustHaveGo, runGo, runNokv } from '../lib/ycsb.mjs';
 
-/** Each part loads a new database. `columns` maps the workloads that it reports to their columns in the table. */
+/**
+ * Each part loads a new database. `columns` maps the workloads that it reports to their columns in the table. Workload C runs first,
+ * so that it starts with a cold cache.
+ */
 const PARTS = {
-  main: { workloads: 'ABCFD', columns: { load: 'load', A: 'A', B: 'B', C: 'C', D: 'D', F: 'F' } },
+  main: { workloads: 'CA', columns: { load: 'load', A: 'A', C: 'C' } },
+  mixed: { workloads: 'BFD', columns: { B: 'B', D: 'D', F: 'F' } },
   scans: { workloads: 'E', columns: { E: 'E' }, operationsShare: 1 / 5 },
   small: { workloads: 'C', columns: { C: 'C, 64 B' }, valueBytes: 64 },
   large: { workloads: 'C', columns: { C: 'C, 4 KiB' }, valueBytes: 4096, recordsShare: 1 / 4 },
 };
 const COLUMNS = ['load', 'A', 'B', 'C', 'D', 'E', 'F', 'C, 64 B', 'C, 4 KiB'];
-const NOKV = { NoKV: [], 'NoKV, --readers 1': ['--readers', 1] };
+/** The engines for Node. The benchmark reads only owned values from them. */
+const NODE = ['lmdb', 'classic-level'];
 /** Pebble takes its memtables out of its cache, so it gets two of them on top of NoKV's 512 MiB. */
 const GO = { Pebble: ['--engine', 'pebble', '--cache-mb', 640], Badger: ['--engine', 'badger'] };
 const OTHER = 'other build';
 
 const flags = flagsOf(import.meta.url, {
-  reads: { type: 'string', default: 'borrowed,owned' },
-  only: { type: 'string', default: Object.keys(PARTS).join(',') },
+  reads: { type: 'string', default: 'owned,borrowed' },
+  only: { type: 'string', default: 'main,scans,large' },
   records: { type: 'string', default: '1000000' },
   operations: { type: 'string', default: '1000000' },
   rounds: { type: 'string', default: '3' },
+  readers: { type: 'string', default: '0' },
   'value-data': { type: 'string', default: 'random' },
   against: { type: 'string' },
   'without-go': { type: 'boolean', default: false },
@@ -55,6 +63,7 @@ const settings = orUsage(import.meta.url, () => {
     records: integerOf(flags, 'records', 100, 50_000_000),
     operations: integerOf(flags, 'operations', 100, 50_000_000),
     rounds: integerOf(flags, 'rounds', 1, 100),
+    readers: integerOf(flags, 'readers', 0, 64),
     against: flags.against === undefined ? undefined : mustBeBuilt(flags.against),
   };
   if (!['random', 'json'].includes(flags['value-data']))
@@ -63,6 +72,10 @@ const settings = orUsage(import.meta.url, () => {
   if (!flags['without-go']) mustHaveGo();
   return given;
 });
+
+const NOKV = { NoKV: [] };
+if (settings.readers > 0)
+  NOKV[`NoKV, --readers ${settings.readers}`] = ['--readers', settings.readers];
 
 function namesOf(flag, known) {
   const names = [...new Set(flags[flag].split(','))];
@@ -94,6 +107,8 @@ function contendersOf(part, goProgram) {
   for (const mode of settings.modes) {
     for (const [name, args] of Object.entries(NOKV))
       add(`${name}, ${mode}`, runNokv, ROOT, [...args, '--reads', mode]);
+    for (const name of mode === 'owned' ? NODE : [])
+      add(`${name}, ${mode}`, runNokv, ROOT, ['--engines', name]);
     for (const [name, args] of Object.entries(goProgram === undefined ? {} : GO))
       add(`${name}, ${mode}`, runGo, goProgram, mode === 'owned' ? [...args, '--keep'] : args);
   }
@@ -104,7 +119,7 @@ function contendersOf(part, goProgram) {
 /** Returns the rows of one table: the figures of a read mode, followed by NoKV's ratios. */
 function tableOf(medians, mode) {
   const rows = {};
-  for (const name of [...Object.keys(NOKV), ...Object.keys(GO), OTHER]) {
+  for (const name of [...Object.keys(NOKV), ...NODE, ...Object.keys(GO), OTHER]) {
     const figures = medians[name === OTHER ? name : `${name}, ${mode}`];
     if (figures === undefined) continue;
     const columns = COLUMNS.filter((column) => column in figures);
@@ -115,8 +130,9 @@ function tableOf(medians, mode) {
       rows[name],
       (own, column) => own / Math.max(...others.map((one) => rows[one][column])),
     );
-  if ('Pebble' in rows) {
-    for (const name of Object.keys(NOKV)) rows[`${name} / best Go`] = ratios(name, Object.keys(GO));
+  for (const name of Object.keys(NOKV)) {
+    if ('lmdb' in rows) rows[`${name} / best Node`] = ratios(name, NODE);
+    if ('Pebble' in rows) rows[`${name} / best Go`] = ratios(name, Object.keys(GO));
   }
   if (OTHER in rows) rows[`NoKV / ${OTHER}`] = ratios('NoKV', [OTHER]);
   return rows;

@@ -20,9 +20,15 @@ async function tablesOf(line: string, ...more: string[]): Promise<Rows[]> {
 
 it('bench:rivals measures one thread and a reader', DRIVER_TIMEOUT, async () => {
   const size = '--records 400 --operations 400';
-  const [rows] = await tablesOf(`rivals --without-go --only large --reads borrowed ${size}`);
+  const [rows] = await tablesOf(`rivals --without-go --only large --reads borrowed --readers 1 ${size}`);
   const row = { 'C, 4 KiB': expect.any(Number) };
   expect(rows).toEqual({ NoKV: row, 'NoKV, --readers 1': row });
+});
+
+it('bench:rivals compares owned reads with the engines for Node', DRIVER_TIMEOUT, async () => {
+  const size = '--records 400 --operations 400';
+  const [rows = {}] = await tablesOf(`rivals --without-go --only large --reads owned ${size}`);
+  expect(Object.keys(rows)).toEqual(['NoKV', 'lmdb', 'classic-level', 'NoKV / best Node']);
 });
 
 it('bench:busy-scans measures scans with and without updates', DRIVER_TIMEOUT, async () => {
