@@ -601,7 +601,7 @@ export class Peer {
 
   /** True if the log or the engine already has everything that a snapshot with this metadata would bring. */
   coversSnapshot(snapshot: RegionMeta): boolean {
-    if (isRepairedBy(this.#host.db.lost, this, snapshot)) return false;
+    if (isRepairedBy(this.#host.db, this, snapshot)) return false;
     const { applied, appliedTerm, dependsOn: dependency } = snapshot;
     // A merge source (a live region with `dependsOn`) does not change after its prepare entry. Once this store has reported the
     // source as ready, the target may take over the data at any moment, so a snapshot must not replace it.

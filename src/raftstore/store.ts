@@ -346,6 +346,9 @@ export class Store implements StoreService {
       isRunning: () => !this.#isClosed && this.#failure === '',
       isRebuilding: () => this.#recovery.isRebuilding,
       drained: (peer) => this.#drained(peer),
+      onDeferred: (snapshot, origin, files) => {
+        this.repair.proofs.add(snapshot, origin, files);
+      },
       onEnd: () => {
         for (const peer of this.peers) this.addressBook.fill(peer.region.addresses);
         this.#wake();
@@ -392,7 +395,7 @@ export class Store implements StoreService {
   #newRepair(): Repair {
     return new Repair({
       ...{ env: this.#env, db: this.#db, regions: this.regions },
-      ...{ transport: this.#transport, sender: this.#sender },
+      ...{ transport: this.#transport, sender: this.#sender, installer: this.#installer },
       send: (leader, message) => {
         this.#send(leader, message);
       },

@@ -91,6 +91,9 @@ interface SealedMemtable {
   readonly sealedMs: number;
 }
 
+/** While a file stays in quarantine, writes stop only when L0 has this many times the usual limit. */
+const QUARANTINE_L0_FACTOR = 8;
+
 export class Background {
   readonly counters: BackgroundCounters;
   /** Takes the corruption that a compaction has found. Returns true if the corrupt file is in quarantine. */
@@ -238,6 +241,9 @@ export class Background {
     }
     // Nothing would drain L0, so a stall would never end. A user who turns compaction off controls the size of L0.
     if (!autoCompaction || this.#isSalvaging) return NO_PRESSURE;
+    // A quarantined table may keep L0 from draining until a snapshot replaces it, and the installation of that snapshot has to write.
+    if (this.#quarantineError !== undefined && runs < QUARANTINE_L0_FACTOR * l0StopTrigger)
+      return NO_PRESSURE;
     if (runs >= l0StopTrigger)
       return { mode: 'stop', reason: `L0 tables ${runs}/${l0StopTrigger}`, permille: 1000 };
     if (runs >= l0SlowdownTrigger) {

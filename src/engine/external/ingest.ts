@@ -31,7 +31,13 @@ import { hasNewerEntry } from '../read/newer-entries.js';
 import type { ReadState } from '../read/read-view.js';
 import { checkNames } from '../requests.js';
 import { settledFile } from '../files/settled-path.js';
-import { type RangeCut, type RangeCutter, versionWith, withCut } from '../region/range-cut.js';
+import {
+  type CutSalvage,
+  type RangeCut,
+  type RangeCutter,
+  versionWith,
+  withCut,
+} from '../region/range-cut.js';
 import type { TableMeta } from '../table-meta.js';
 import type { Tree } from '../tree.js';
 import { builtTableOf } from './built-table.js';
@@ -152,8 +158,12 @@ export class Ingester {
    * too. The caller must prevent writes and ingests in the ranges meanwhile. The files are moved, and may contain system rows.
    * @throws NokvError NOKV_BUSY if a write touches the ranges; otherwise as Db.ingest
    */
-  replace(ranges: readonly KeyRange[], paths: readonly string[]): Promise<IngestResult> {
-    return this.#track(this.#ingest(paths, { move: true }, ranges));
+  replace(
+    ranges: readonly KeyRange[],
+    paths: readonly string[],
+    salvage?: CutSalvage,
+  ): Promise<IngestResult> {
+    return this.#track(this.#ingest(paths, { move: true }, ranges, salvage));
   }
 
   /** Ingests the table that a stamp job writes into the workdir. @throws as Db.ingest */
@@ -188,6 +198,7 @@ export class Ingester {
     paths: readonly string[],
     options: IngestOptions,
     replaced: readonly KeyRange[] = [],
+    salvage?: CutSalvage,
   ): Promise<IngestResult> {
     const { move = false, verify = true, signal } = checkRequest(paths, options);
     signal?.throwIfAborted();
@@ -219,7 +230,7 @@ export class Ingester {
       plan =
         replaced.length === 0
           ? await this.#install(placed, firstNumber)
-          : await this.#replaceNext(() => this.#replace(placed, firstNumber, replaced));
+          : await this.#replaceNext(() => this.#replace(placed, firstNumber, replaced, salvage));
     } catch (error) {
       // If the manifest is latched, the edit may be durable. Leave the tables for the next open to keep or remove.
       if (tree.manifest.failure === undefined)
@@ -304,6 +315,7 @@ export class Ingester {
     placed: readonly PlacedTable[],
     firstNumber: number,
     replaced: readonly KeyRange[],
+    salvage: CutSalvage | undefined,
   ): Promise<IngestPlan> {
     const ranges = [...replaced, ...placed.map(({ meta: { lower, upper } }) => ({ lower, upper }))];
     if (this.#isInMemory(ranges)) await this.#host.flush();
@@ -313,7 +325,7 @@ export class Ingester {
       ? compaction.cutterOf([])
       : await this.#host.background().betweenCompactions(() => compaction.cutterOf(replaced));
     try {
-      const cut = await cutter.run();
+      const cut = await cutter.run(salvage);
       const queue = this.#host.mustWrite();
       const release = await queue.hold();
       try {

@@ -34,7 +34,7 @@ import type { OpenOptions } from '../options.js';
 import { hasNewerEntry } from '../read/newer-entries.js';
 import { openFor } from '../recovery/recovery.js';
 import { RangeSizes } from '../read/range-sizes.js';
-import { keyRangeOf, LostRanges } from './lost-ranges.js';
+import { keyRangeOf, LostRanges, type UserRange } from './lost-ranges.js';
 import { Salvager } from './salvager.js';
 import { SharedInput } from './shared-input.js';
 import { DbWithSystemRows } from '../db-with-system-rows.js';
@@ -256,7 +256,7 @@ export class ClusterDb {
   /**
    * Atomically and durably replaces all rows of [start, end) with exported tables, and writes the `system` rows in the same step.
    * The database takes ownership of the files. Nothing else may write to the range meanwhile.
-   * @throws the errors of `Db.ingest`. The database is unchanged then.
+   * @throws the errors of `Db.ingest`; LossRefusedError, only after the tables have passed verification. The database is unchanged then.
    */
   async installRows(
     start: Uint8Array | undefined,
@@ -275,14 +275,28 @@ export class ClusterDb {
     const written = await writeSystemRows(env, plan, system);
     const { ingester } = this.db;
     assert(ingester !== undefined, 'cluster db: it is not read-only');
-    const known = this.lost.all;
+    const [known, range] = [this.lost.all, keyRangeOf({ start, end })];
     try {
-      const replaced = ingester.replace(rangesOf(start, end), [...paths, ...written]);
+      const replaced = ingester.replace(
+        rangesOf(start, end),
+        [...paths, ...written],
+        this.salvager.forCut(range),
+      );
       await this.db.trackSystemRows(system, replaced);
     } catch (error) {
       throw this.#reported(error);
     }
-    this.lost.remove(keyRangeOf({ start, end }), known);
+    this.lost.remove(range, known);
+    this.salvager.onReplaced(range);
+  }
+
+  /** Returns the reason why the range needs a Raft snapshot, if it does: some of its rows are lost, or unreadable in a quarantined file. */
+  corruptionIn(range: UserRange): CorruptionError | undefined {
+    const lost = this.lost.errorIn(range);
+    return (
+      lost ??
+      (this.salvager.files.size === 0 ? undefined : this.salvager.errorIn(keyRangeOf(range)))
+    );
   }
 
   /** Reads all rows of a plain table in a worker. @throws (rejects) the errors of `runCheckTable`; ClosedError */

@@ -111,9 +111,11 @@ export class LostRanges {
   }
 }
 
-/** `ranges` are sorted and disjoint. */
+/** `ranges` are sorted and disjoint. A range that they do not touch keeps its identity, by which `remove` knows it. */
 const without = (lost: LostRange, ranges: readonly KeyRange[]): LostRange[] =>
-  outsideOf(lost, ranges).map((piece) => ({ ...lost, ...piece }));
+  ranges.some((range) => rangesMeet(range, lost))
+    ? outsideOf(lost, ranges).map((piece) => ({ ...lost, ...piece }))
+    : [lost];
 
 /** Encodes a range of user keys in the form of a LostRange. */
 export function keyRangeOf({ start, end }: UserRange): KeyRange {

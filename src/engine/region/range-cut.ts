@@ -15,6 +15,7 @@ import {
   type CompactionJobInput,
   type CompactionResult,
 } from '../compaction/job-spec.js';
+import type { SalvageResult } from '../compaction/salvage-job.js';
 import type { AddTable, RemoveTable, VersionEdit } from '../manifest/version-edit.js';
 import type { Version } from '../manifest/version.js';
 import type { RetentionSource } from '../background/retention.js';
@@ -26,6 +27,16 @@ export interface RangeCut {
   readonly removeTables: readonly RemoveTable[];
   readonly addTables: readonly AddTable[];
   readonly discard: readonly ValueLogReference[];
+}
+
+/** Lets a cut rewrite corrupt tables without the entries that it cannot read (salvager.ts). */
+export interface CutSalvage {
+  /** Returns how to salvage this table, or undefined if corruption in it must fail the cut. */
+  of(
+    fileNumber: number,
+  ): { readonly skipsUnreadable: boolean; onLoss(lost: readonly KeyRange[]): void } | undefined;
+  /** The cut calls this after its last rewrite. A rejection fails the cut. */
+  admit(): Promise<void>;
 }
 
 export interface RangeCutParts {
@@ -76,7 +87,7 @@ export class RangeCutter {
    * Rewrites the straddling tables and returns the cut. @throws IoError, CorruptionError, ClosedError; the failed job leaves no
    * file
    */
-  async run(): Promise<RangeCut> {
+  async run(salvage?: CutSalvage): Promise<RangeCut> {
     for (const input of this.#inputs.flat()) {
       const { level, meta } = input;
       const isInside = this.#ranges.some(
@@ -85,7 +96,7 @@ export class RangeCutter {
       );
       const result = isInside
         ? { outputs: [], discard: meta.valueLog }
-        : await this.#rewrite(input);
+        : await this.#rewrite(input, salvage?.of(meta.fileNumber));
       const { removeTables, addTables, discard } = this.#made;
       this.#made = {
         removeTables: [...removeTables, { level, fileNumber: meta.fileNumber }],
@@ -93,6 +104,7 @@ export class RangeCutter {
         discard: [...discard, ...result.discard],
       };
     }
+    if (salvage !== undefined) await salvage.admit();
     return this.#made;
   }
 
@@ -108,7 +120,10 @@ export class RangeCutter {
     tree.abandon(this.#made.addTables.map(({ meta }) => tree.tablePath(meta.fileNumber)));
   }
 
-  async #rewrite(input: CompactionJobInput): Promise<CompactionResult> {
+  async #rewrite(
+    input: CompactionJobInput,
+    salvage: ReturnType<CutSalvage['of']>,
+  ): Promise<CompactionResult> {
     const { env, tree, retention, table, lane } = this.#parts;
     const fileNumber = tree.nextFileNumber();
     const job: CompactionJob = {
@@ -125,8 +140,14 @@ export class RangeCutter {
       olderRanges: [ALL_KEYS],
       vacated: this.#ranges,
     };
+    const spec =
+      salvage === undefined
+        ? job
+        : { ...job, kind: 'salvage', skipsUnreadable: salvage.skipsUnreadable };
     try {
-      return (await tree.runJob(() => env.executor.run(lane, job))) as CompactionResult;
+      const result = await tree.runJob(() => env.executor.run(lane, spec));
+      salvage?.onLoss((result as SalvageResult).lost);
+      return result as CompactionResult;
     } catch (error) {
       tree.abandonTables(fileNumber, 1);
       throw error;

@@ -4,25 +4,29 @@
  * 1. `report` quarantines the file. Compaction and value-log collection leave it alone, and go on with the other files.
  * 2. The store's system rows are written again, because the file may hold some of them (system-row-copy.ts).
  * 3. A salvage job rewrites the table, or each table that points into the segment, without the entries that it cannot read.
- * 4. If entries were lost, the store decides whether it can do without them, and first makes the loss durable (lost-ranges.ts). If it
- *    cannot, the output is discarded, and the file stays in quarantine.
+ * 4. If entries would be lost, the output is discarded, unless the store has proof that it can do without them. The file then stays in the
+ *    tree, where every read and every later salvage tries it again, because the fault may pass.
+ * 5. The installation of a Raft snapshot salvages the tables that it cuts (`forCut`), so the unreadable entries of its range go in the same
+ *    manifest edit that adds their replacement. A loss outside that range needs the store's consent, and is recorded (lost-ranges.ts).
  *
  * The quarantine is kept in memory. After a restart, the next read, compaction or scrub reports the file again.
  */
 import type { Timer } from '../../base/env.js';
-import { CorruptionError, hasCode } from '../../base/errors.js';
+import { CorruptionError, hasCode, NokvError } from '../../base/errors.js';
 import type { CompactionPlan, CompactionRunner } from '../background/compaction-runner.js';
-import type { KeyRange } from '../compaction/drop-rules.js';
+import { type KeyRange, outsideOf, rangesMeet } from '../compaction/drop-rules.js';
 import { ALL_KEYS } from '../compaction/job-spec.js';
 import type { CompactionInput } from '../compaction/picker.js';
 import { isUnreadable } from '../compaction/salvage-job.js';
 import { parseFileName } from '../files/file-names.js';
 import { userKeysOf } from './lost-ranges.js';
+import type { CutSalvage } from './range-cut.js';
 import type { DbWithSystemRows } from '../db-with-system-rows.js';
 
-/** The pause after a salvage has failed, for example on a full disk. */
+/** The pause after a salvage has failed, for example on a full disk. It doubles, up to the maximum, while the file stays unreadable. */
 const RETRY_MS = 5_000;
-/** A read error may pass, so a salvage gives up the unreadable parts of a file only after this many attempts have failed on them. */
+const RETRY_MS_MAX = 60_000;
+/** A read error may pass, so the parts that cause it count as unreadable only after this many salvages have failed on them. */
 const READ_FAILURES_MAX = 3;
 /** The pause while the installation of a Raft snapshot is using the table. */
 const BUSY_MS = 100;
@@ -31,19 +35,41 @@ export interface QuarantinedFile {
   readonly fileNumber: number;
   /** The error that revealed the corruption. */
   readonly error: CorruptionError;
-  /** The user keys that a salvage would lose (see `userKeysOf`), if the store has refused that. Otherwise empty. */
-  refused: readonly KeyRange[];
+  /** The user keys that the last salvage could not read (see `userKeysOf`), less those that a snapshot has replaced since. */
+  unreadable: readonly KeyRange[];
   /** The number of salvages that have failed on a bad sector or a missing file. */
   readFailures: number;
+  /** True once the file holds nothing that exists only on this store: the system rows have been written again. */
+  isEvacuated: boolean;
+  retryMs: number;
+}
+
+/** The user keys that a salvage is about to drop from a quarantined file. */
+export interface Loss {
+  readonly file: QuarantinedFile;
+  readonly ranges: readonly KeyRange[];
+  /** The files that the salvage replaces. */
+  readonly paths: readonly string[];
+}
+
+/** A salvage or an installation was abandoned, because it would have dropped entries of these files that the store may still need. */
+export class LossRefusedError extends NokvError {
+  constructor(readonly files: readonly QuarantinedFile[]) {
+    const names = files.map(({ error }) => error.file).join(', ');
+    super(
+      'NOKV_BUSY',
+      `Cannot replace ${names}: no other replica has proved that it has the unreadable keys`,
+      { retryable: true },
+    );
+  }
 }
 
 /** The decisions that the salvager leaves to the store. */
 export interface SalvageListener {
-  /**
-   * Returns false if the store cannot do without the user keys in `lost`. Otherwise it resolves when the loss is durably recorded.
-   * `paths` are the files that the salvage is about to replace.
-   */
-  admitLoss(lost: KeyRange[], error: CorruptionError, paths: readonly string[]): Promise<boolean>;
+  /** True if the store can do without the keys of the loss. */
+  mayLose(loss: Loss): boolean;
+  /** Resolves when the losses are durably recorded. The store refuses to read their keys from the moment of the call. */
+  recordLosses(losses: readonly Loss[]): Promise<void>;
   /** Reports corruption in a file that is neither a table nor a value-log segment. */
   onUnrecoverable(error: CorruptionError): void;
 }
@@ -53,7 +79,7 @@ export class Salvager {
   listener: SalvageListener | undefined;
   readonly #db: DbWithSystemRows;
   readonly #files: Map<number, QuarantinedFile>;
-  readonly #timers: Set<Timer>;
+  readonly #timers: Map<QuarantinedFile, Timer>;
   /** Resolves when the last salvage that was requested has ended. */
   #last: Promise<void>;
   #isClosed: boolean;
@@ -62,7 +88,7 @@ export class Salvager {
     this.listener = undefined;
     this.#db = db;
     this.#files = new Map();
-    this.#timers = new Set();
+    this.#timers = new Map();
     this.#last = Promise.resolve();
     this.#isClosed = false;
   }
@@ -97,24 +123,67 @@ export class Salvager {
     if (fileNumber === undefined) return undefined;
     const known = this.#files.get(fileNumber);
     if (known !== undefined) return known;
-    const file = { fileNumber, error, refused: [], readFailures: 0 };
+    const file = {
+      fileNumber,
+      error,
+      unreadable: [],
+      readFailures: 0,
+      isEvacuated: false,
+      retryMs: RETRY_MS,
+    };
     this.#files.set(fileNumber, file);
     this.#compaction.claims.quarantined.add(fileNumber);
     this.#db.parts.env.log.write('error', 'corrupt file quarantined', { message: error.message });
-    this.salvage(file);
+    this.#salvage(file);
     return file;
   }
 
-  /** Queues a salvage of the file. The store calls this to take back a refusal. */
-  salvage(file: QuarantinedFile): void {
-    file.refused = [];
+  /** Returns the error of a quarantined file that cannot be read somewhere in this range of user keys, if there is one. */
+  errorIn(range: KeyRange): CorruptionError | undefined {
+    for (const { unreadable, error } of this.#files.values())
+      if (unreadable.some((one) => rangesMeet(one, range))) return error;
+    return undefined;
+  }
+
+  /** Lets a cut that replaces this range of user keys skip the unreadable parts of quarantined tables. */
+  forCut(replaced: KeyRange): CutSalvage {
+    const losses: Loss[] = [];
+    return {
+      of: (fileNumber) => {
+        const file = this.#files.get(fileNumber);
+        if (file?.isEvacuated !== true) return undefined;
+        const onLoss = (lost: readonly KeyRange[]): void => {
+          const keys = userKeysOf(lost);
+          const ranges = keys.flatMap((range) => outsideOf(range, [replaced]));
+          if (ranges.length === 0) return;
+          file.unreadable = keys;
+          losses.push({ file, ranges, paths: [file.error.file] });
+        };
+        return { skipsUnreadable: file.readFailures >= READ_FAILURES_MAX, onLoss };
+      },
+      admit: () => this.#admit(losses),
+    };
+  }
+
+  /** Notes that all rows of this range of user keys have been replaced, so that no quarantined file is needed for them. */
+  onReplaced(replaced: KeyRange): void {
+    for (const file of this.#files.values()) {
+      file.unreadable = file.unreadable.flatMap((range) => outsideOf(range, [replaced]));
+      if (this.#tablesOf(file.fileNumber).length === 0) file.unreadable = [];
+      if (file.unreadable.length === 0) this.#salvage(file);
+    }
+  }
+
+  #salvage(file: QuarantinedFile): void {
+    this.#timers.get(file)?.cancel();
+    this.#timers.delete(file);
     this.#last = this.#last.then(() => this.#attempt(file));
   }
 
   /** Starts no more salvages. The database cancels a running one when it closes. */
   close(): void {
     this.#isClosed = true;
-    for (const timer of this.#timers) timer.cancel();
+    for (const timer of this.#timers.values()) timer.cancel();
   }
 
   get #compaction(): CompactionRunner {
@@ -132,7 +201,7 @@ export class Salvager {
 
   /** Never rejects. */
   async #attempt(file: QuarantinedFile): Promise<void> {
-    if (this.#isClosed) return;
+    if (this.#isClosed || this.#files.get(file.fileNumber) !== file) return;
     const { parts } = this.#db;
     const background = parts.background();
     background.setSalvaging(true);
@@ -140,13 +209,18 @@ export class Salvager {
       if (await this.#rewriteTables(file)) this.#release(file);
       else this.#retryAfter(BUSY_MS, file);
     } catch (error) {
-      if (file.refused.length > 0 || hasCode(error, 'NOKV_CLOSED')) return;
+      if (hasCode(error, 'NOKV_CLOSED')) return;
+      if (error instanceof LossRefusedError) {
+        this.#retryAfter(file.retryMs, file);
+        file.retryMs = Math.min(2 * file.retryMs, RETRY_MS_MAX);
+        return;
+      }
       if (isUnreadable(error)) file.readFailures++;
       const fields = { file: file.error.file, message: String(error) };
       parts.env.log.write('warn', 'cannot salvage a corrupt file, retrying', fields);
       this.#retryAfter(RETRY_MS, file);
     } finally {
-      const kept = [...this.#files.values()].find(({ refused }) => refused.length > 0);
+      const kept = [...this.#files.values()].find(({ unreadable }) => unreadable.length > 0);
       background.setSalvaging(false, kept?.error);
     }
   }
@@ -155,16 +229,22 @@ export class Salvager {
   async #rewriteTables(file: QuarantinedFile): Promise<boolean> {
     const { parts } = this.#db;
     const { fileNumber } = file;
-    // This comes first, or large system rows would be written into the corrupt segment again, and be lost with it.
-    if (parts.core.valueLog.activeNumber === fileNumber)
-      await parts.mustWrite('salvage').leaveValueLogSegment();
-    if (this.#db.hasSystemRows) await this.#db.rewriteSystemRows();
-    // After the flush, only tables point into the segment.
-    if (parts.tree.manifest.version.valueLog.has(fileNumber)) await this.#db.flush();
+    if (!file.isEvacuated) await this.#evacuate(file);
     while (await parts.background().compactNow(() => this.#nextPlan(file))) continue;
     if (this.#tablesOf(fileNumber).length > 0) return false;
     await parts.background().betweenCompactions(() => this.#compaction.dropEmptySegments());
     return true;
+  }
+
+  async #evacuate(file: QuarantinedFile): Promise<void> {
+    const { parts, hasSystemRows } = this.#db;
+    // This comes first, or large system rows would be written into the corrupt segment again, and be lost with it.
+    if (parts.core.valueLog.activeNumber === file.fileNumber)
+      await parts.mustWrite('salvage').leaveValueLogSegment();
+    if (hasSystemRows) await this.#db.rewriteSystemRows();
+    // After the flush, only tables point into the segment.
+    if (parts.tree.manifest.version.valueLog.has(file.fileNumber)) await this.#db.flush();
+    file.isEvacuated = hasSystemRows;
   }
 
   /** Returns the table with this number, or the tables that point into the segment with this number. */
@@ -201,7 +281,7 @@ export class Salvager {
     };
   }
 
-  /** @throws (rejects) the file's error if the loss is refused */
+  /** @throws (rejects) LossRefusedError; the file's error if the system rows have no copy yet */
   async #checkLoss(
     file: QuarantinedFile,
     ranges: readonly KeyRange[],
@@ -210,9 +290,16 @@ export class Salvager {
     if (ranges.length === 0) return;
     if (!this.#db.hasSystemRows) throw file.error;
     const lost = userKeysOf(ranges);
-    if (lost.length === 0 || (await this.listener?.admitLoss(lost, file.error, paths))) return;
-    file.refused = lost;
-    throw file.error;
+    if (lost.length === 0) return;
+    file.unreadable = lost;
+    await this.#admit([{ file, ranges: lost, paths }]);
+  }
+
+  /** Admits all of the losses or none. @throws (rejects) LossRefusedError; the errors of a commit */
+  async #admit(losses: readonly Loss[]): Promise<void> {
+    const refused = losses.filter((loss) => this.listener?.mayLose(loss) !== true);
+    if (refused.length > 0) throw new LossRefusedError(refused.map(({ file }) => file));
+    if (losses.length > 0) await this.listener?.recordLosses(losses);
   }
 
   #release({ fileNumber, error }: QuarantinedFile): void {
@@ -223,10 +310,10 @@ export class Salvager {
 
   #retryAfter(ms: number, file: QuarantinedFile): void {
     if (this.#isClosed) return;
+    this.#timers.get(file)?.cancel();
     const timer = this.#db.parts.env.clock.setTimer(ms, () => {
-      this.#timers.delete(timer);
-      this.salvage(file);
+      this.#salvage(file);
     });
-    this.#timers.add(timer);
+    this.#timers.set(file, timer);
   }
 }

@@ -47,7 +47,7 @@ export function digestPage(
     const message = 'Cannot compute a digest: the replica is behind';
     return refused('NOKV_BUSY', message, { isRetryable: true });
   }
-  if (host.db.lost.errorIn(region) !== undefined) {
+  if (host.db.corruptionIn(region) !== undefined) {
     const message = 'Cannot compute a digest: the replica is being repaired';
     return refused('NOKV_BUSY', message, { isRetryable: true });
   }

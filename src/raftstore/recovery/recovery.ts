@@ -117,7 +117,7 @@ export class Recovery {
     if (call.step === 'locks') return { transactions: this.#lockHolders() };
     if (call.step !== 'outcomes') return {};
     call.transactions.forEach(checkTransaction);
-    const unreadable = this.#livePeers().filter(({ region }) => db.lost.errorIn(region));
+    const unreadable = this.#livePeers().filter(({ region }) => db.corruptionIn(region));
     const spans = gapsBetween(unreadable.map(({ region }) => region));
     return { evidence: await findEvidence({ db, clock: env.clock }, spans, call.transactions) };
   }
@@ -160,7 +160,7 @@ export class Recovery {
       voters: members.voters,
       outgoing: members.votersOutgoing,
       related: merged.map((source) => source.regionId),
-      isCorrupt: this.#host.db.lost.errorIn(peer.region) !== undefined,
+      isCorrupt: this.#host.db.corruptionIn(peer.region) !== undefined,
     };
   }
 

@@ -1,4 +1,5 @@
 /** The rules for a replica that has lost rows (engine/region/lost-ranges.ts): what it must refuse, and which snapshot repairs it. */
+import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import type { LostRanges } from '../../engine/region/lost-ranges.js';
 import type { RegionLog } from '../../raft/log/region-log.js';
 import type { Call } from '../../rpc/messages/calls.js';
@@ -26,19 +27,19 @@ export function checkNotLost(lost: LostRanges, region: RegionMeta, call: Call): 
 }
 
 /**
- * True if a replica with lost rows should install this snapshot although its log reaches the snapshot's index.
+ * True if a replica with lost or unreadable rows should install this snapshot although its log reaches the snapshot's index.
  *
  * The replica keeps its log, and with it every entry that it has acknowledged. It has usually applied further during the transfer, so its
  * applied index goes back, as it may after a power loss, and it applies those entries again. That is safe only within one epoch, because
  * other replicas and stores have acted on a split, a merge or a configuration change.
  */
 export function isRepairedBy(
-  lost: LostRanges,
+  db: Pick<ClusterDb, 'corruptionIn'>,
   { region, log }: { readonly region: RegionMeta; readonly log: RegionLog },
   snapshot: RegionMeta,
 ): boolean {
   return (
-    lost.errorIn(region) !== undefined &&
+    db.corruptionIn(region) !== undefined &&
     snapshot.rangeVersion === region.rangeVersion &&
     snapshot.memberVersion === region.memberVersion &&
     region.dependsOn === undefined &&

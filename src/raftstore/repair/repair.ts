@@ -1,12 +1,13 @@
 /**
  * Repairs corrupt replicas in place, without PD and without a configuration change (docs/internals/corruption-repair.md).
  *
- * 1. The engine quarantines a corrupt file, and salvages what is readable (engine/region/salvager.ts). The keys that it cannot read
- *    become lost ranges, provided that other stores have replicas of them.
- * 2. A replica is corrupt while it overlaps a lost range, or while a file on which it has failed is in quarantine. It keeps voting and
- *    appending, because its Raft log is intact, but it is unfit to lead (fitness/handover.ts).
+ * 1. The engine quarantines a corrupt file, and finds the keys that it cannot read (engine/region/salvager.ts). The file stays in the tree.
+ * 2. A replica is corrupt while it overlaps such keys or a lost range, or while a file on which it has failed is in quarantine. It keeps
+ *    voting and appending, because its Raft log is intact, but it is unfit to lead (fitness/handover.ts).
  * 3. The replica asks the leader for a Raft snapshot.
- * 4. The installation of the snapshot replaces the region's rows and clears its lost ranges (lost-rows.ts).
+ * 4. The installation of the snapshot replaces the region's rows, and with them the corrupt table. If the table has unreadable keys of
+ *    other regions too, each of them needs a proof first (loss-proofs.ts). Those keys then become lost ranges, until the snapshots of their
+ *    regions clear them (lost-rows.ts).
  */
 import type { Env } from '../../base/env.js';
 import { CorruptionError, IoError } from '../../base/errors.js';
@@ -14,7 +15,7 @@ import { type KeyRange, rangesMeet } from '../../engine/compaction/drop-rules.js
 import { CORRUPT_DIRECTORY } from '../../engine/files/file-names.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { keyRangeOf } from '../../engine/region/lost-ranges.js';
-import type { QuarantinedFile } from '../../engine/region/salvager.js';
+import type { Loss, QuarantinedFile } from '../../engine/region/salvager.js';
 import { Message, MSG_SNAP } from '../../raft/core/index.js';
 import type { Failure } from '../../rpc/messages/calls.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../rpc/messages/cluster-record.js';
@@ -23,12 +24,15 @@ import type { Transport } from '../../rpc/services.js';
 import type { Peer } from '../peer.js';
 import type { Regions } from '../regions.js';
 import { clearDirectory } from '../snapshot/clear-directory.js';
+import type { SnapshotInstaller } from '../snapshot/install.js';
 import type { SnapshotSender } from '../snapshot/send.js';
+import { LossProofs } from './loss-proofs.js';
 
 /** A corrupt replica repeats its request for a snapshot at this interval. */
 const REQUEST_TICKS = 5;
 /** The first protocol version that has repair messages. */
 const REPAIR_PROTOCOL = 4;
+const DATA_FILE = /\.(?:sst|vlog)$/;
 
 export interface RepairHost {
   readonly env: Pick<Env, 'fs' | 'log'>;
@@ -36,12 +40,14 @@ export interface RepairHost {
   readonly regions: Regions;
   readonly transport: Transport;
   readonly sender: SnapshotSender;
+  readonly installer: SnapshotInstaller;
   send(leader: Peer, message: Message): void;
   /** Stops the store. */
   onFailure(error: unknown): void;
 }
 
 export class Repair {
+  readonly proofs: LossProofs;
   readonly #host: RepairHost;
   /** Holds the salvaged files until the repair has ended, in case that no healthy replica is left. */
   readonly #directory: string;
@@ -57,13 +63,16 @@ export class Repair {
     const { env, db } = host;
     this.#host = host;
     this.#directory = env.fs.join(db.db.workdir, CORRUPT_DIRECTORY);
+    this.proofs = new LossProofs(host.regions, db.salvager);
     this.#suspects = new Map();
     this.#corrupt = new Set();
     this.#requests = new Map();
     this.#ticks = 0;
     if (db.lost.isEmpty) clearDirectory(env.fs, this.#directory);
     db.salvager.listener = {
-      admitLoss: (lost, error, paths) => this.#admitLoss(lost, error, paths),
+      mayLose: ({ file, ranges }) =>
+        this.#obstacleTo(ranges) === '' && this.proofs.cover(file, ranges),
+      recordLosses: (losses) => this.#recordLosses(losses),
       onUnrecoverable: (error) => {
         host.onFailure(error);
       },
@@ -101,7 +110,7 @@ export class Repair {
       if (quarantined !== undefined) this.#suspects.set(peer.regionId, quarantined);
     }
     if (peer.corruption === '') this.#refresh();
-    if (peer.corruption === '' && !/\.(?:sst|vlog)$/.test(file)) return false;
+    if (peer.corruption === '' && !DATA_FILE.test(file)) return false;
     return !peer.isLeader || this.#hasSuccessor(peer);
   }
 
@@ -116,10 +125,7 @@ export class Repair {
     if (db.lost.isEmpty && db.salvager.files.size + this.#corrupt.size === 0) return;
     if (++this.#ticks % REQUEST_TICKS !== 0) return;
     this.#forgetUnowned();
-    for (const file of db.salvager.files.values()) {
-      if (file.refused.length > 0 && this.#obstacleTo(file.refused) === '')
-        db.salvager.salvage(file);
-    }
+    this.#reloadLocks();
     this.#refresh();
   }
 
@@ -156,13 +162,15 @@ export class Repair {
       if (!db.salvager.files.has(fileNumber)) this.#suspects.delete(regionId);
     }
     const corrupt = new Set<number>();
+    const waiting = this.proofs.waitingRegions();
     for (const peer of this.#livePeers()) {
       peer.corruption = this.#corruptionOf(peer);
       if (peer.corruption === '') continue;
       corrupt.add(peer.regionId);
       regions.alarms.raise('corrupt-replica', peer.corruption, peer.regionId);
       regions.fitness.setReplicaUnfit(peer.regionId, true);
-      if (db.lost.errorIn(peer.region) !== undefined) this.requestSnapshot(peer);
+      const isWanted = db.corruptionIn(peer.region) !== undefined && this.#obstacleAt(peer) === '';
+      if (isWanted && !waiting.has(peer.regionId)) this.requestSnapshot(peer);
     }
     for (const regionId of this.#corrupt) {
       if (corrupt.has(regionId)) continue;
@@ -177,14 +185,50 @@ export class Repair {
     return [...this.#host.regions.peers.values()].filter(({ region }) => region.state === 'live');
   }
 
-  #corruptionOf({ region }: Peer): string {
-    const { lost, salvager } = this.#host.db;
+  #corruptionOf(peer: Peer): string {
+    const error =
+      this.#host.db.corruptionIn(peer.region) ?? this.#suspects.get(peer.regionId)?.error;
+    if (error === undefined) return '';
+    const obstacle = this.#obstacleAt(peer);
+    return obstacle === ''
+      ? error.message
+      : `${error.message}; it is not repaired, because ${obstacle}`;
+  }
+
+  /** Returns the obstacle to the repair of a file that has unreadable rows of this replica, or ''. */
+  #obstacleAt({ region }: Peer): string {
     const range = keyRangeOf(region);
-    for (const { refused, error } of salvager.files.values()) {
-      if (refused.some((one) => rangesMeet(one, range)))
-        return `${error.message}; it is not repaired, because ${this.#obstacleTo(refused)}`;
+    for (const { unreadable } of this.#host.db.salvager.files.values()) {
+      const obstacle = unreadable.some((one) => rangesMeet(one, range))
+        ? this.#obstacleTo(unreadable)
+        : '';
+      if (obstacle !== '') return obstacle;
     }
-    return (lost.errorIn(region) ?? this.#suspects.get(region.regionId)?.error)?.message ?? '';
+    return '';
+  }
+
+  /**
+   * Restarts a replica that could not read its locks (txn/lock-table.ts), once the file has left the quarantine. Its range is lost in
+   * memory only, because nothing was dropped. If the locks are still unreadable, the new peer marks the range again.
+   */
+  #reloadLocks(): void {
+    const { db, installer, regions } = this.#host;
+    const quarantined = new Set([...db.salvager.files.values()].map(({ error }) => error.file));
+    const healed = db.lost.all.filter(
+      ({ isStored, error }) =>
+        !isStored && DATA_FILE.test(error.file) && !quarantined.has(error.file),
+    );
+    if (healed.length === 0 || installer.isBusy) return;
+    for (const peer of this.#livePeers()) {
+      if (
+        regions.isFrozen(peer) ||
+        !healed.some((lost) => rangesMeet(lost, keyRangeOf(peer.region)))
+      )
+        continue;
+      void installer.restart(peer, () => {
+        db.lost.remove(keyRangeOf(peer.region), healed);
+      });
+    }
   }
 
   /** Asks the leader for a Raft snapshot. The leader serves corrupt replicas, and those that lack disk space (starved-replicas.ts). */
@@ -194,7 +238,7 @@ export class Repair {
     const storeId = peer.storeOf(peer.leader);
     if (peer.isLeader || storeId === 0) return;
     // An installation may have to rewrite a table that waits for its salvage, and would then fail after the whole transfer.
-    if ([...db.salvager.files.values()].some(({ refused }) => refused.length === 0)) return;
+    if ([...db.salvager.files.values()].some(({ unreadable }) => unreadable.length === 0)) return;
     if ((transport.versionOf?.(storeId) ?? REPAIR_PROTOCOL) < REPAIR_PROTOCOL) return;
     transport.send(storeId, { kind: 'repair', note: { regionId, peerId } });
   }
@@ -211,7 +255,7 @@ export class Repair {
     );
   }
 
-  /** Returns why the store must not give up the unreadable rows in these ranges, or '' if it may. */
+  /** Returns why no snapshot can replace the unreadable rows in these ranges, or '' if one may. */
   #obstacleTo(lost: readonly KeyRange[]): string {
     // An older release would not know of the lost ranges, and would serve the incomplete rows.
     if (!this.#host.regions.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4))
@@ -223,18 +267,14 @@ export class Repair {
     return alone === undefined ? '' : `region ${alone.regionId} has no other voter`;
   }
 
-  async #admitLoss(
-    lost: KeyRange[],
-    error: CorruptionError,
-    paths: readonly string[],
-  ): Promise<boolean> {
-    if (this.#obstacleTo(lost) !== '') return false;
+  async #recordLosses(losses: readonly Loss[]): Promise<void> {
     const { db } = this.#host;
-    db.lost.add(lost, error, true);
-    this.#keep(paths);
+    for (const { file, ranges, paths } of losses) {
+      db.lost.add(ranges, file.error, true);
+      this.#keep(paths);
+    }
     this.#refresh();
     await db.lost.save();
-    return true;
   }
 
   /** Links files into the directory of corrupt files. The repair goes on if the file system cannot do that. */
@@ -247,6 +287,7 @@ export class Repair {
         if (fs.stat(link) === undefined) fs.link(path, link);
       }
       fs.syncDirectory(this.#directory);
+      fs.syncDirectory(this.#host.db.db.workdir);
     } catch (error) {
       if (!(error instanceof IoError)) throw error;
       log.write('warn', 'cannot keep a corrupt file', { message: error.message });

@@ -12,6 +12,7 @@ import { AssertionError } from '../../base/assert.js';
 import { ClosedError, NokvError } from '../../base/errors.js';
 import type { Failpoints } from '../../base/failpoints.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
+import { LossRefusedError, type QuarantinedFile } from '../../engine/region/salvager.js';
 import { assertAdvances } from '../region/invariants.js';
 import type { RegionMeta } from '../region/metadata.js';
 import type { Destroyer } from '../lifecycle/destroy.js';
@@ -19,6 +20,12 @@ import { regionPut } from '../lifecycle/initial-metadata.js';
 import type { OrphanedDataCleaner } from '../lifecycle/orphaned-data.js';
 import type { Peer } from '../peer.js';
 import type { Regions } from '../regions.js';
+
+/** The store of the leader that has offered a snapshot, and that leader's term. */
+export interface SnapshotOrigin {
+  readonly store: number;
+  readonly term: number;
+}
 
 export interface SnapshotInstallerHost {
   readonly db: ClusterDb;
@@ -32,11 +39,15 @@ export interface SnapshotInstallerHost {
   isRebuilding(): boolean;
   /** Resolves when the applier has no more entries of the peer. */
   drained(peer: Peer): Promise<void>;
+  /** Reports a verified snapshot that cannot be installed yet, because these corrupt files hold unreadable rows of other regions too. */
+  onDeferred(snapshot: RegionMeta, origin: SnapshotOrigin, files: readonly QuarantinedFile[]): void;
   /** Called after the peers have been restarted, whether or not the installation succeeded. */
   onEnd(): void;
   /** Stops the store. */
   onFailure(error: unknown): void;
 }
+
+export type InstallOutcome = 'installed' | 'no longer needed' | 'deferred';
 
 export class SnapshotInstaller {
   readonly #host: SnapshotInstallerHost;
@@ -65,15 +76,20 @@ export class SnapshotInstaller {
   }
 
   /**
-   * Installs the tables at `paths`. `snapshot` is the leader's metadata at the snapshot's index. Resolves with false if the peer no
-   * longer needs the snapshot. After a rejection the replica has its old data, and has only missed some messages.
+   * Installs the tables at `paths`. `snapshot` is the leader's metadata at the snapshot's index.
+   * Unless the outcome is `installed`, the replica has its old data, and has only missed some messages. That holds after a rejection too.
    * @throws (rejects) NokvError NOKV_BUSY if the range is not free; the errors of ClusterDb.installRows
    */
-  async install(peer: Peer, snapshot: RegionMeta, paths: readonly string[]): Promise<boolean> {
+  async install(
+    peer: Peer,
+    snapshot: RegionMeta,
+    paths: readonly string[],
+    origin: SnapshotOrigin,
+  ): Promise<InstallOutcome> {
     const { db, regions, isRunning, drained } = this.#host;
     // During the transfer the peer may have been removed, or may have caught up. Entries that it has acknowledged must not be dropped.
     if (!regions.isCurrent(peer) || regions.isFrozen(peer) || peer.coversSnapshot(snapshot))
-      return false;
+      return 'no longer needed';
     this.#checkRangeFree(snapshot);
     let region = { ...snapshot, peerId: peer.region.peerId, origin: snapshot.applied };
     this.#pause(peer);
@@ -83,7 +99,7 @@ export class SnapshotInstaller {
       await drained(peer);
       if (snapshot.applied > peer.region.applied) assertAdvances(peer.region, region);
       // This is a repair, and the replica keeps its log (repair/lost-rows.ts). The entries just applied may have changed its epoch.
-      else if (peer.coversSnapshot(snapshot)) return false;
+      else if (peer.coversSnapshot(snapshot)) return 'no longer needed';
       else region = { ...region, origin: peer.region.origin };
       // The sources are looked up only now, because the entries just applied may have merged some of them.
       sources = regions.mergeSourcesOf(snapshot);
@@ -95,8 +111,13 @@ export class SnapshotInstaller {
       await db.installRows(region.start, region.end, paths, [regionPut(region), ...gone]);
       isInstalled = true;
       this.#host.failpoints?.hit('after-snapshot-install');
-      return true;
+      return 'installed';
     } catch (error) {
+      if (error instanceof LossRefusedError) {
+        this.#host.onDeferred(snapshot, origin, error.files);
+        // A replica that cannot catch up without the snapshot fails it, so that the leader pauses before the next one.
+        if (peer.log.matches(snapshot.applied, snapshot.appliedTerm)) return 'deferred';
+      }
       if (error instanceof AssertionError) this.#host.onFailure(error);
       throw error;
     } finally {
@@ -105,6 +126,17 @@ export class SnapshotInstaller {
       if (isRunning() && regions.isCurrent(peer))
         this.#resume(isInstalled ? region : peer.region, sources, isInstalled);
     }
+  }
+
+  /** Replaces a peer with one that loads its state from the engine again, right after `prepare`. The installer must not be busy. */
+  async restart(peer: Peer, prepare: () => void): Promise<void> {
+    const { regions, isRunning, drained } = this.#host;
+    this.#pause(peer);
+    await drained(peer);
+    this.#paused.delete(peer);
+    if (!isRunning() || !regions.isCurrent(peer)) return;
+    prepare();
+    this.#resume(peer.region, [], false);
   }
 
   /** Replaces the paused peers. If a new peer cannot read its locks or its log, the store stops, because nothing else would start it. */
@@ -123,6 +155,10 @@ export class SnapshotInstaller {
   }
 
   #checkRangeFree(snapshot: RegionMeta): void {
+    if (this.isBusy)
+      throw new NokvError('NOKV_BUSY', 'Cannot install the snapshot: a replica is restarting', {
+        retryable: true,
+      });
     if (this.isRangeFree(snapshot)) return;
     const owner = this.#host.regions.findOverlap(snapshot)?.regionId;
     const why = owner === undefined ? 'are being deleted' : `still belong to region ${owner}`;

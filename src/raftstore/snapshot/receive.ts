@@ -38,6 +38,8 @@ interface Incoming {
   readonly ticket: number;
   /** The leader's region metadata at the snapshot's index. */
   readonly region: RegionMeta;
+  /** The term of the leader that has offered the snapshot. */
+  readonly term: number;
   /** The floor that this store must have before it installs the snapshot, or 0. */
   readonly floor: number;
   readonly paths: string[];
@@ -93,7 +95,7 @@ export class SnapshotReceiver {
    * Handles a MsgSnap. The offer replaces an earlier one for the same region. A transfer from an earlier leader goes on if it has
    * delivered data, because a snapshot holds only committed state, and the new leader can usually continue from its log.
    */
-  receiveOffer(store: number, peer: Peer, { snapshot }: Message): void {
+  receiveOffer(store: number, peer: Peer, { snapshot, term }: Message): void {
     if (snapshot === undefined) return;
     const { ticket, region, floor } = decodeTicket(snapshot.data);
     const known = [this.#incoming, ...this.#waiting];
@@ -103,6 +105,7 @@ export class SnapshotReceiver {
       store,
       ticket,
       region,
+      term,
       floor,
       paths: [],
       bytes: 0,
@@ -256,10 +259,10 @@ export class SnapshotReceiver {
     try {
       // Without the floor, the replica would answer reads below it with missing rows.
       if (floor > this.#host.floor.value) await this.#host.floor.raiseTo(floor);
-      const isInstalled = await this.#host.installer.install(peer, region, paths);
+      const outcome = await this.#host.installer.install(peer, region, paths, incoming);
+      const isInstalled = outcome === 'installed';
       const { regionId, applied } = region;
-      const event = isInstalled ? 'snapshot installed' : 'snapshot no longer needed';
-      this.#host.env.log.write('info', event, { region: regionId, applied });
+      this.#host.env.log.write('info', `snapshot ${outcome}`, { region: regionId, applied });
       if (this.#incoming === incoming) this.#end();
       if (isInstalled) this.#host.space.onSnapshotInstalled();
       this.#pull(incoming, true);

@@ -67,7 +67,7 @@ const LOCKED_FAMILIES: ReadonlyMap<number, number> = new Map(
   ROW_FAMILIES.map((family) => [locksOf(family), family]),
 );
 
-/** A read error may pass. A region that has no other replica could not recover from giving up its rows until the store restarts. */
+/** A read error may pass. After this many, the replica refuses its rows until the file is repaired (repair/repair.ts). */
 const LOAD_ATTEMPTS = 3;
 /** With more ranges than this, comparing each with a group costs more than taking the group's locks. */
 const COMPARED_RANGES_MAX = 256;

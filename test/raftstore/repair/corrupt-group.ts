@@ -89,6 +89,19 @@ export class CorruptGroup extends TwoRegions {
     return new CorruptionError('block checksum mismatch', { file, offset });
   }
 
+  /** Leaves a follower with a lost range in region 2: the repair of region 1 drops a block that both share. Repair requests stay cut off. */
+  async loseSharedBlock(storeId: number): Promise<void> {
+    const { group } = this;
+    const onlyFor = (regionId: number): void => {
+      group.isLost = (message) => message.kind === 'repair' && message.note.regionId !== regionId;
+    };
+    onlyFor(2);
+    this.store(storeId).store.repair.onCorruption(this.corruptBlock(storeId, 'x00'));
+    await group.until(() => this.count(storeId, 'snapshot deferred') === 1);
+    onlyFor(1);
+    await group.until(() => this.count(storeId, 'corrupt file salvaged') === 1);
+  }
+
   /** True if the store's own engine has the right value for every key. */
   isComplete(storeId: number): boolean {
     const { reader } = this.store(storeId).db;
@@ -114,12 +127,12 @@ export class CorruptGroup extends TwoRegions {
   }
 
   /** Waits until no store has a corrupt file or a lost range, and checks all their rows. */
-  async untilRepaired(): Promise<void> {
+  async untilRepaired(ticks?: number): Promise<void> {
     const isRepaired = (id: number): boolean => {
       const { lost, salvager } = this.store(id).db;
       return lost.isEmpty && salvager.files.size + this.corruptRegions(id).length === 0;
     };
-    await this.group.until(() => IDS.every(isRepaired));
+    await this.group.until(() => IDS.every(isRepaired), ticks);
     for (const id of IDS) {
       const { store, db } = this.store(id);
       expect(store.failure).toBe('');

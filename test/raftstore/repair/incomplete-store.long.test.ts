@@ -18,9 +18,7 @@ describe('the workdir of a store with lost ranges', () => {
     const env = createSimEnv(1, world.disk(2), { clock: world.group.clock });
     const open = () => openDb(env, '/store', { readOnly: true });
     const early = await open();
-    world.group.isLost = ({ kind }) => kind === 'repair';
-    world.store(2).store.repair.onCorruption(world.corruptBlock(2, 'a20'));
-    await world.group.until(() => world.count(2, 'corrupt file salvaged') === 1);
+    await world.loseSharedBlock(2);
 
     await expect(open().then((db) => db.close())).rejects.toThrow(LOST);
     expect(() => early.refresh()).toThrow(LOST);
@@ -29,7 +27,7 @@ describe('the workdir of a store with lost ranges', () => {
     const losses = findings.filter(({ kind }) => kind === 'damage');
     expect(losses.map(({ what }) => LOST.test(what))).toEqual([true]);
     const { lower = [], upper = [] } = losses[0]?.key_range ?? {};
-    expect([String(Buffer.from(lower)) <= 'a20', String(Buffer.from(upper)) >= 'a20']).toEqual([
+    expect([String(Buffer.from(lower)) <= 'x00', String(Buffer.from(upper)) >= 'x00']).toEqual([
       true,
       true,
     ]);

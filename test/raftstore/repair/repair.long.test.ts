@@ -19,7 +19,7 @@ describe('a corrupt block on a leader', () => {
     expect(await world.leaderOf(2)).toBe(1);
     await world.untilRepaired();
     expect(world.count(1, 'snapshot installed')).toBe(1);
-    expect(world.disk(1).list('/store/corrupt')).toEqual([]);
+    expect(world.disk(1).stat('/store/corrupt')).toBeUndefined();
     await world.close();
   });
 
@@ -108,9 +108,8 @@ describe('a repair', () => {
   it('covers both regions of a shared block, through a power cut between them', async () => {
     const world = await new CorruptGroup(4).start();
     const { group } = world;
-    group.isLost = (message) => message.kind === 'repair' && message.note.regionId === 2;
-    world.store(2).store.repair.onCorruption(world.corruptBlock(2, 'x00'));
-    await group.until(() => world.count(2, 'snapshot installed') === 1);
+    await world.loseSharedBlock(2);
+    expect(world.disk(2).list('/store/corrupt')).toHaveLength(1);
     await world.finish(world.store(2).db.db.sync());
     group.kill(2, 1);
     await group.start(2);
@@ -119,6 +118,7 @@ describe('a repair', () => {
     expect(world.isComplete(2)).toBe(false);
     group.isLost = () => false;
     await world.untilRepaired();
+    expect(world.disk(2).list('/store/corrupt')).toEqual([]);
     await world.close();
   });
 
@@ -140,6 +140,46 @@ describe('a repair', () => {
     group.kill(1);
     group.cutOff.clear();
     expect(await world.readAtLeader('b29')).toBe('.'.repeat(300));
+    await world.close();
+  });
+
+  it('keeps the log that it applies again, although a truncation began before the installation', async () => {
+    const limits = { keptBytes: 2000, keptBytesMax: 4000 };
+    const world = await new CorruptGroup(5, { limits }).start();
+    const { group } = world;
+    const { db, store } = world.store(2);
+    const offers: (() => void)[] = [];
+    group.isLost = (message) => {
+      if (message.kind !== 'raft' || message.envelope.message.snapshot === undefined) return false;
+      return offers.push(() => store.receive(1, [message])) > 0;
+    };
+    store.repair.replace(1, 'its digest differs');
+    await group.until(() => offers.length > 0);
+    // The truncation notes an applied index above that of the snapshot, and its sync outlasts the whole repair.
+    const sync = db.db.sync.bind(db.db);
+    const syncs: (() => void)[] = [];
+    db.db.sync = () => new Promise<void>((resolve) => syncs.push(resolve)).then(sync);
+    for (let i = 0; i < 12; i++) expect(await world.write(`b${i}`, '.'.repeat(1000))).toBe('done');
+    await group.until(() => syncs.length > 0);
+    const before = world.peerOn(2, 1);
+    const commit = db.db.commit.bind(db.db);
+    const commits: (() => void)[] = [];
+    db.db.commit = (operations, durability) => {
+      if (world.peerOn(2, 1) === before) return commit(operations, durability);
+      return new Promise<void>((resolve) => commits.push(resolve)).then(() =>
+        commit(operations, durability),
+      );
+    };
+    offers[0]?.();
+    await group.until(() => world.count(2, 'snapshot installed') === 1);
+    for (const resume of syncs) resume();
+    await group.pass(300);
+    const peer = world.peerOn(2, 1);
+    expect(peer?.region.applied).toBeLessThan(before?.region.applied ?? 0);
+    expect(peer?.log.offset).toBeLessThanOrEqual(peer?.region.applied ?? 0);
+    [db.db.sync, db.db.commit] = [sync, commit];
+    for (const resume of [...syncs, ...commits]) resume();
+    await world.untilRepaired();
     await world.close();
   });
 
@@ -248,7 +288,7 @@ describe('a corrupt replica', () => {
 
   it('keeps serving its other keys if no replica is healthy, and keeps the corrupt file', async () => {
     const world = await new CorruptGroup(12).start();
-    for (const id of IDS) world.corruptBlock(id, 'a20');
+    const files = IDS.map((id) => world.corruptBlock(id, 'a20').file);
     expect(await world.readAtLeader('a20')).toBe('NOKV_CORRUPTION');
     await world.group.pass(3_000);
     const term = world.peerOn(1, 1)?.term;
@@ -256,9 +296,8 @@ describe('a corrupt replica', () => {
     expect(world.peerOn(1, 1)?.term).toBe(term);
     expect(await world.read('a20')).toBe('NOKV_CORRUPTION');
     expect(await world.scan('a', 0)).toBe('NOKV_CORRUPTION');
-    expect(await world.write('a20', 'new')).toBe('NOKV_CORRUPTION');
     expect([await world.write('a01', 'new'), await world.read('a01')]).toEqual(['done', 'new']);
-    for (const id of IDS) expect(world.disk(id).list('/store/corrupt')).toHaveLength(1);
+    expect(IDS.map((id) => world.table(id).path)).toEqual(files);
     await world.close();
   });
 
@@ -271,7 +310,7 @@ describe('a corrupt replica', () => {
     const readable = new Set<string>();
     for (const id of IDS) {
       expect(world.corruptRegions(id)).toEqual([1]);
-      expect(world.disk(id).list('/store/corrupt')).toHaveLength(1);
+      expect(world.count(id, 'corrupt file salvaged')).toBe(0);
       await world.lead(1, id);
       expect(await world.read(lostKeys[id - 1] as string)).toBe('NOKV_CORRUPTION');
       const other = lostKeys[id % 3] as string;

@@ -1,0 +1,83 @@
+/** A store keeps a table that it cannot read until another replica has proved that it has the rows, and tries the table again meanwhile. */
+import { describe, expect, it } from 'vitest';
+import { FAMILY_DEFAULT, locksOf } from '../../../src/engine/key.js';
+import { IDS } from '../store-group.js';
+import { CorruptGroup, valueOf } from './corrupt-group.js';
+
+describe('read errors on all stores', () => {
+  it.each([
+    ['tables', '.sst', 100_000, false],
+    ['tables, with a restart', '.sst', 100_000, true],
+    ['value-log segments', '.vlog', 100, false],
+  ])('cost no row of %s', async (_, path, valueThreshold, isRestarted) => {
+    const world = await new CorruptGroup(1, { engine: { valueThreshold } }).start();
+    const { group } = world;
+    const faults = IDS.map((id) =>
+      world.disk(id).injectFault({ op: 'read', path, errno: 'EIO', times: Infinity }),
+    );
+    await world.readAtLeader('a20');
+    await group.until(() => IDS.every((id) => world.store(id).db.salvager.files.size > 0));
+    await group.pass(20_000);
+    for (const fault of faults) fault.cancel();
+    if (isRestarted) {
+      for (const id of IDS) group.kill(id, 1);
+      await group.startAll(false);
+    }
+    expect(await world.readAtLeader('a20')).toBe(valueOf('a20'));
+    await world.untilRepaired(1_000);
+    await world.close();
+  });
+
+  it('that hide the locks from starting replicas end without another restart', async () => {
+    const world = await new CorruptGroup(2).start();
+    const { group } = world;
+    await world.lock(world.transaction(await world.timestamp(), 'b'), 'b', 'locked'.repeat(3000));
+    await group.pass(500);
+    for (const id of IDS) await world.finish(world.store(id).db.db.flush());
+    const errors = IDS.map((id) => world.corruptBlock(id, 'b', locksOf(FAMILY_DEFAULT)));
+    for (const id of IDS) group.kill(id);
+    await group.startAll(false);
+    await group.pass(2_000);
+    expect(await world.readAtLeader('a01')).toBe('NOKV_CORRUPTION');
+    // The second flip restores the byte.
+    for (const [i, { file, offset }] of errors.entries()) world.corrupt(i + 1, file, offset);
+    await world.untilRepaired();
+    expect([await world.readAtLeader('a01'), await world.readAtLeader('b')]).toEqual([
+      valueOf('a01'),
+      'NOKV_KEY_LOCKED',
+    ]);
+    await world.close();
+  });
+});
+
+describe('a block with rows of two regions', () => {
+  it('stays while only one of them has a proof', async () => {
+    const world = await new CorruptGroup(3).start();
+    world.group.isLost = (message) => message.kind === 'repair' && message.note.regionId === 2;
+    const error = world.corruptBlock(2, 'x00');
+    world.store(2).store.repair.onCorruption(error);
+    await world.group.pass(7_000);
+    expect([world.count(2, 'snapshot deferred'), world.table(2).path]).toEqual([1, error.file]);
+    world.corrupt(2, error.file, error.offset);
+    await world.untilRepaired();
+    expect(world.count(2, 'snapshot installed')).toBe(0);
+    await world.close();
+  });
+
+  it('is not dropped on the proof of an earlier leader', async () => {
+    const world = await new CorruptGroup(4).start();
+    const { group } = world;
+    group.isLost = (message) => message.kind === 'repair' && message.note.regionId === 1;
+    const error = world.corruptBlock(2, 'x00');
+    world.store(2).store.repair.onCorruption(error);
+    await group.until(() => world.count(2, 'snapshot deferred') === 1);
+    group.isLost = ({ kind }) => kind === 'repair';
+    await world.lead(2, 3);
+    group.isLost = (message) => message.kind === 'repair' && message.note.regionId === 2;
+    await group.until(() => world.count(2, 'snapshot deferred') === 2);
+    expect([world.table(2).path, world.store(2).db.lost.isEmpty]).toEqual([error.file, true]);
+    group.isLost = () => false;
+    await world.untilRepaired();
+    await world.close();
+  });
+});
