@@ -8,7 +8,7 @@ export type Promised =
   | 'outcomes'
   /** A read shows one instant between its call and its result: every acknowledged write, and no expired row. */
   | 'fresh-reads'
-  /** The commands of one Redis client take effect in the order in which it has sent them. */
+  /** The commands of one Redis client, and the writes to an embedded database, take effect in the order in which they were issued. */
   | 'client-order'
   /** A Redis message is delivered only if its transaction has committed, and at most once. */
   | 'messages'

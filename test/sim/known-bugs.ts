@@ -98,6 +98,42 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     ],
   },
   {
+    name: 'an atomic operation or keepExpiry brings back an expired row on a cluster',
+    scenario: 'atomic',
+    breaks: ['outcomes'],
+    edits: [edit('client/txn/transaction.ts', 'await this.#keepExpiries(operations);', ';')],
+  },
+  {
+    name: 'an atomic operation or keepExpiry brings back an expired row that a scan has read',
+    scenario: 'atomic',
+    breaks: ['outcomes'],
+    edits: [edit('client/txn/transaction-scan.ts', 'this.#parts.onRow(stored);', '')],
+  },
+  {
+    name: 'an atomic operation or keepExpiry brings back an expired row in an embedded database',
+    scenario: 'atomic',
+    breaks: ['outcomes'],
+    edits: [
+      edit(
+        'engine/txn/oracle.ts',
+        'transaction.operations(version)',
+        'transaction.writes.operations(version)',
+      ),
+    ],
+  },
+  {
+    name: 'a conditional write, unlike an atomic operation, is overtaken in an embedded database',
+    scenario: 'atomic',
+    breaks: ['client-order'],
+    edits: [
+      edit(
+        'engine/atomic-writes.ts',
+        'let stored = operations;',
+        'let stored = operations; if (operations.some((one) => one.condition)) await parts.mustWrite(call).untilVisible();',
+      ),
+    ],
+  },
+  {
     name: 'a commit forgets its doubt after a split, and rolls back its secondaries',
     breaks: ['transactions', 'outcomes', 'fresh-reads'],
     edits: [

@@ -1,6 +1,6 @@
 /**
- * The scenario `atomic`, for atomic operations and transactions on hot keys. It borrows the cluster and the aimed faults of the scenario
- * `redis`. Its clients run on the machines of the gateways, whose replies those faults lose.
+ * The scenario `atomic`, for atomic operations, transactions on hot keys and rows that expire during transactions. It borrows the cluster
+ * and the aimed faults of the scenario `redis`. Its clients run on the machines of the gateways, whose replies those faults lose.
  */
 import type { Prng } from '../../../base/prng.js';
 import { type ClusterClient, connectWithEnv } from '../../../client/index.js';
@@ -12,6 +12,8 @@ import { attempt, insist, Site } from '../redis/site.js';
 import { type Strike, STRIKES } from '../redis/strikes.js';
 import type { Scenario, ScenarioRun } from '../scenario.js';
 import { burst, Counters } from './counters.js';
+import { runEmbedded } from './embedded.js';
+import { Offers } from './offers.js';
 
 /** The limit of the script in simulated time, without its faults. */
 const SCRIPT_MS = 120_000;
@@ -62,10 +64,12 @@ async function script(run: ScenarioRun, site: Site): Promise<void> {
   );
   await burst(clients, BURST_PER_CLIENT);
   const counters = new Counters(run.world.random('atomic'), counts);
+  const offers = new Offers(run.world.random('offers'), env.clock);
   const storm = { isOver: false };
   const work = async (db: ClusterClient): Promise<void> => {
     while (!storm.isOver) {
-      await (random.chance(1, 20) ? attempt(env, () => counters.check(db)) : counters.step(db));
+      if (random.chance(1, 20)) await attempt(env, () => counters.check(db));
+      else await (random.chance(1, 7) ? offers : counters).step(db);
       await site.sleep(1 + random.below(PAUSE_MS_MAX));
     }
   };
@@ -84,5 +88,6 @@ async function script(run: ScenarioRun, site: Site): Promise<void> {
   }
   storm.isOver = true;
   await Promise.all(workers);
-  await insist(env, () => counters.check(site.client));
+  for (const workload of [counters, offers]) await insist(env, () => workload.check(site.client));
+  await runEmbedded(env, run.world.random('embedded'));
 }
