@@ -24,6 +24,7 @@ import {
   tableName,
 } from '../engine/backup/cluster-backup.js';
 import { recordName, TABLES_FOLDER } from '../engine/backup/format.js';
+import { isOwnName } from '../engine/backup/own-names.js';
 import { claimTarget, locationOf, type TargetClaim } from '../engine/backup/target.js';
 import { noteLastBackup } from './last-backup.js';
 import { sumOfTotals } from '../engine/digest/backup-digest.js';
@@ -193,7 +194,8 @@ async function removeUnusedTables(
 ): Promise<void> {
   const needed = neededNames(await readCatalog(store, signal));
   if (needed === undefined) return;
-  const unused = (await store.list(TABLES_FOLDER, signal)).filter(({ name }) => !needed.has(name));
+  const listed = await store.list(TABLES_FOLDER, signal);
+  const unused = listed.filter(({ name }) => isOwnName(name) && !needed.has(name));
   await claim.confirm();
   for (const { name } of unused) await store.remove(name, signal);
 }
@@ -201,7 +203,7 @@ async function removeUnusedTables(
 /** Frees the space of a failed attempt. If that fails too, the next backup or prune does it. */
 async function removeFolder(env: Env, store: ObjectStore, folder: string): Promise<void> {
   try {
-    for (const { name } of await store.list(folder)) await store.remove(name);
+    for (const { name } of await store.list(folder)) if (isOwnName(name)) await store.remove(name);
   } catch (error) {
     env.log.write('warn', 'tables of a failed backup left behind', { error: String(error) });
   }

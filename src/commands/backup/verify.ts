@@ -28,7 +28,8 @@ export default class BackupVerify extends BaseCommand<typeof BackupVerify> {
     'Run it regularly: unlike `nokv backup create`, it also reads the files that only older backups need. It changes nothing and ' +
     'takes no lock. If a file is corrupt or missing, the command names it and the backups that need it, and exits with status 6. ' +
     'The next backup without --quick replaces a corrupt file if the database still has it, which also repairs the older backups.\n\n' +
-    'Without --id, the command also reads the change log, and shows the windows that its intact chunks cover.';
+    'Without --id, the command also reads the change log, and shows the windows that its intact chunks cover. ' +
+    'A target without a complete backup fails with NOKV_NOT_FOUND.';
   static override examples = [
     '<%= config.bin %> backup verify --from /mnt/backups/shop',
     '<%= config.bin %> backup verify --from s3://backups/shop --id 12 --json',

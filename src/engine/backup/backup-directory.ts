@@ -31,9 +31,9 @@ import {
   recordName,
   type StoredFile,
   storedName,
-  TEMPORARY,
   UNFINISHED_NAME,
 } from './format.js';
+import { isOwnTemporary } from './own-names.js';
 import { unmarkedTarget } from './target.js';
 
 export class BackupDirectory implements Destination {
@@ -92,14 +92,14 @@ export class BackupDirectory implements Destination {
 
   #prepare(marker: string): void {
     const fs = this.#fs;
-    this.#removeTemporary(this.path);
+    this.#removeTemporary(this.path, '');
     if (fs.stat(marker) === undefined) this.#publish(BACKUPS_NAME, encodeMarker());
     else checkMarker(fs.readFile(marker), marker);
     if (fs.stat(this.files) === undefined) {
       fs.makeDirectory(this.files);
       fs.syncDirectory(this.path);
     }
-    this.#removeTemporary(this.files);
+    this.#removeTemporary(this.files, FILES_FOLDER);
     const unfinished = fs.join(this.path, UNFINISHED_NAME);
     this.wasCutOff = fs.stat(unfinished) !== undefined;
     if (this.wasCutOff) return;
@@ -107,10 +107,10 @@ export class BackupDirectory implements Destination {
     fs.syncDirectory(this.path);
   }
 
-  #removeTemporary(directory: string): void {
+  #removeTemporary(directory: string, folder: string): void {
     const fs = this.#fs;
     for (const name of fs.list(directory)) {
-      if (TEMPORARY.test(name)) fs.remove(fs.join(directory, name));
+      if (isOwnTemporary(folder + name)) fs.remove(fs.join(directory, name));
     }
   }
 

@@ -18,6 +18,7 @@ import { writeWhole } from '../../log/write-whole.js';
 import { makeDurableDirectory } from '../files/durable-directory.js';
 import { BACKUPS_NAME, CURRENT_NAME, LOCK_NAME } from '../files/file-names.js';
 import { TEMPORARY } from './format.js';
+import { isOwnTemporary } from './own-names.js';
 
 const PIECE_BYTES = 4 * MIB;
 
@@ -107,7 +108,7 @@ export class DirectoryStore implements ObjectStore {
   discardUnfinished(folder: string, signal?: AbortSignal): Promise<void> {
     return this.#step(signal, () => {
       for (const { name } of this.#filesIn(folder, true)) {
-        if (TEMPORARY.test(name)) this.#remove(name);
+        if (isOwnTemporary(name)) this.#remove(name);
       }
     });
   }

@@ -7,10 +7,10 @@ import type { Env } from '../../base/env.js';
 import { CorruptionError, NokvError, typeError } from '../../base/errors.js';
 import type { ObjectStore, TargetLock } from '../../base/object-store.js';
 import { type Catalog, neededNames, neededObjects, readCatalog } from './catalog.js';
-import { isTableName } from './cluster-backup.js';
-import { FILES_FOLDER, parseStoredName, recordName, UNFINISHED_NAME } from './format.js';
+import { recordName, UNFINISHED_NAME } from './format.js';
 import { idsToKeep } from './lineage.js';
 import { backupsNeededByLog, pruneLog } from './log/prune-log.js';
+import { isOwnName } from './own-names.js';
 import { readAhead } from './read-ahead.js';
 import { pinnedIds } from './restore-pin.js';
 import {
@@ -160,11 +160,7 @@ function incompleteIds(catalog: Catalog, lengths: ReadonlyMap<string, number>): 
 function unusedObjects(catalog: Catalog, lengths: ReadonlyMap<string, number>): [string, number][] {
   const needed = neededNames(catalog);
   if (needed === undefined) return [];
-  const isOurs = (name: string): boolean =>
-    name.startsWith(FILES_FOLDER)
-      ? parseStoredName(name.slice(FILES_FOLDER.length)) !== undefined
-      : isTableName(name);
-  return [...lengths].filter(([name]) => isOurs(name) && !needed.has(name));
+  return [...lengths].filter(([name]) => isOwnName(name) && !needed.has(name));
 }
 
 /** Returns the total size. */

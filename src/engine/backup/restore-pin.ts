@@ -12,7 +12,7 @@ import type { ObjectStore } from '../../base/object-store.js';
 import { xxh64 } from '../../base/xxh64.js';
 
 const PIN_MS = 3 * 86_400_000;
-const PIN_NAME = /^(\d{1,15})-(\d{1,16})-([0-9a-f]{8})\.pin$/;
+export const PIN_NAME = /^(\d{1,15})-(\d{1,16})-([0-9a-f]{8})\.pin$/;
 
 export class RestorePin {
   readonly #env: Pick<Env, 'clock' | 'log'>;
@@ -46,7 +46,8 @@ export class RestorePin {
   async remove(): Promise<void> {
     await this.#attempt(async () => {
       for (const { name } of await this.#store.listDirect('', this.#signal))
-        if (name.endsWith(this.#suffix)) await this.#store.remove(name, this.#signal);
+        if (PIN_NAME.test(name) && name.endsWith(this.#suffix))
+          await this.#store.remove(name, this.#signal);
     });
   }
 

@@ -50,7 +50,7 @@ export interface VerifyReport {
 
 const VERIFY_NAMES = new Set(['id', 'signal', 'onProgress', 'bytesPerSecond', 's3']);
 
-/** @throws (rejects) the errors of `openTarget` and `checkTarget`; NokvError NOKV_NOT_FOUND for an unknown id */
+/** @throws (rejects) the errors of `openTarget` and `checkTarget`; NokvError NOKV_NOT_FOUND for an unknown id, or if no backup is complete */
 export async function verifyWith(
   env: Env,
   target: string,
@@ -69,12 +69,21 @@ export async function verifyStore(
   const { id, signal, bytesPerSecond } = options;
   await checkTarget(store, signal);
   const report = await verifyFullBackups(env, store, options);
-  if (id !== undefined || !(await hasLog(store, signal))) return report;
+  if (id !== undefined || !(await hasLog(store, signal))) return unlessEmpty(store, report);
   // The size of the log is not known in advance.
   const onProgress = (done: number): void =>
     options.onProgress?.(report.bytes + done, report.bytes + done);
   const log = await verifyLog(env, store, { signal, onProgress, bytesPerSecond });
-  return { ...report, isSound: report.isSound && log.problems.length === 0, log };
+  const isSound = report.isSound && log.problems.length === 0;
+  return unlessEmpty(store, { ...report, isSound, log });
+}
+
+/** A target without a full backup restores nothing, even if it has a change log. @throws NokvError NOKV_NOT_FOUND */
+function unlessEmpty({ location: directory }: ObjectStore, report: VerifyReport): VerifyReport {
+  if (report.backups.length > 0 || !report.isSound) return report;
+  const message = `Cannot verify ${directory}: it has no complete backup, so nothing can be restored`;
+  const hint = 'Run "nokv backup create", or wait until the running backup has finished';
+  throw new NokvError('NOKV_NOT_FOUND', message, { hint, details: { directory } });
 }
 
 async function verifyFullBackups(

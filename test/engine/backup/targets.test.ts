@@ -9,6 +9,8 @@ import { backupToStore } from '../../../src/engine/backup/create-backup.js';
 import { DirectoryStore } from '../../../src/engine/backup/directory-store.js';
 import { recordName } from '../../../src/engine/backup/format.js';
 import { describeWith, listWith } from '../../../src/engine/backup/list-backups.js';
+import { chainIds } from '../../../src/engine/backup/log/chain.js';
+import { endName } from '../../../src/engine/backup/log/layout.js';
 import { pruneStore, pruneWith } from '../../../src/engine/backup/prune-backups.js';
 import { restoreWith } from '../../../src/api/restore-workdir.js';
 import { chooseSource } from '../../../src/engine/backup/restore/restore-source.js';
@@ -222,4 +224,33 @@ it('a change log is listed, verified, and pruned up to the oldest kept backup', 
   flip(env.fs, `${BACKUPS}/${objects.findLast(({ name }) => name.endsWith('.chunk'))?.name}`, 10);
   expect(await verifyWith(env, BACKUPS)).toMatchObject({ isSound: false, damage: [] });
   expect(await verifyWith(env, BACKUPS, { id: 4 })).toMatchObject({ isSound: true });
+});
+
+it('a verification fails if the target has no complete backup, with or without a change log', async () => {
+  const { db, env } = await openOn();
+  const store = await openTarget(env, BACKUPS);
+  await (await claimTarget(store)).release();
+  await expect(verifyStore(env, store)).rejects.toMatchObject({ code: 'NOKV_NOT_FOUND' });
+  const follower = await db.followBackup(BACKUPS);
+  await drive(env.clock, follower.stop());
+  for (const { name } of await store.list(''))
+    if (/\.backup$|\/base-/.test(name)) await store.remove(name);
+  await expect(verifyStore(env, store)).rejects.toThrow('nothing can be restored');
+});
+
+it('a backup, a follower and a prune delete no file of the user', async () => {
+  const { db, env } = await openOn();
+  const store = await openTarget(env, BACKUPS);
+  await drive(env.clock, (await db.followBackup(BACKUPS)).stop());
+  const [chain] = await chainIds(store);
+  const folders = ['', 'files/', 'tables/', `log/${chain}/`, `log/${chain}/0000000/`];
+  const foreign = folders.flatMap((folder) => [`${folder}notes.txt`, `${folder}draft.tmp`]);
+  for (const name of foreign) await store.put(name, Uint8Array.of(1));
+  await drive(env.clock, (await db.followBackup(BACKUPS)).stop());
+  await store.put(endName(chain as string), Uint8Array.of(1));
+  await db.put('k', 'v');
+  await drive(env.clock, (await db.followBackup(BACKUPS)).stop());
+  await pruneStore(env, store, 1);
+  expect(await chainIds(store)).not.toContain(chain);
+  expect(foreign.filter((name) => env.fs.stat(`${BACKUPS}/${name}`) === undefined)).toEqual([]);
 });

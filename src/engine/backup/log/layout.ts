@@ -45,6 +45,9 @@ export function unknownName(chain: string, afterMs: number, beforeMs: number): s
 }
 
 export const CHAIN_NAME = /^log\/(\d{6,15}-[0-9a-f]{16})\.chain$/;
+/** The objects in the folder of a chain that are not chunks. */
+export const MARK_NAME =
+  /^log\/\d{6,15}-[0-9a-f]{16}\/(?:head|end|(?:floor|base|unproven|unknown-\d+)-\d+)$/;
 export const BASE_NAME = /\/base-(\d{1,15})$/;
 export const FLOOR_NAME = /\/floor-(\d{1,16})$/;
 export const UNKNOWN_NAME = /\/unknown-(\d{1,16})-(\d{1,16})$/;

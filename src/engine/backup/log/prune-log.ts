@@ -17,6 +17,7 @@ import {
   folderOf,
   UNKNOWN_NAME,
 } from './layout.js';
+import { isOwnName } from '../own-names.js';
 import { readAhead } from '../read-ahead.js';
 
 export interface PruneLogOptions {
@@ -142,7 +143,8 @@ class Pruner {
   async #remove(objects: readonly StoredObject[]): Promise<void> {
     const remove = ({ name }: StoredObject): Promise<void> =>
       this.#store.remove(name, this.#signal);
-    for await (const [object] of readAhead(objects, remove, () => 0)) {
+    const own = objects.filter(({ name }) => isOwnName(name));
+    for await (const [object] of readAhead(own, remove, () => 0)) {
       if (parseChunkName(object) !== undefined) this.result.chunks++;
       this.result.bytes += object.bytes;
     }

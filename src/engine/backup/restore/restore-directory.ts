@@ -20,7 +20,7 @@ import { othersIn } from '../directory-store.js';
 export const BUILD_DIRECTORY = 'restoring.tmp';
 
 const isDataName = (name: string): boolean =>
-  /\.(?:sst|vlog|wal)$|^MANIFEST-|^vlog$|^bucket-/.test(name);
+  /^(?:\d+\.(?:sst|vlog|wal)|MANIFEST-\d+|vlog|bucket-\d+)$/.test(name);
 
 /**
  * Calls `fill` with the absolute path of the directory. `fill` performs steps 2 and 3. If it fails, the directory is emptied again.
