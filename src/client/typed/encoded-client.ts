@@ -41,7 +41,7 @@ import type {
   TransactionHost,
 } from '../txn/transaction.js';
 import type { ClusterWatch, ClusterWatchOptions } from '../watch/cluster-watch.js';
-import type { CommonRowCalls, EncodedRowCalls } from './encoded-calls.js';
+import type { EncodedRowCalls } from './encoded-calls.js';
 import { type ByteTransaction, EncodedTransaction } from './encoded-transaction.js';
 import { ClientView, type ClusterCollection } from './typed-client.js';
 
@@ -50,8 +50,7 @@ type BaseBody<T> = (transaction: ClusterTransaction) => T | Promise<T>;
 type OptionsOf<M extends 'transaction' | 'update' | 'view'> = Parameters<ClusterClient[M]>[1];
 
 /** The client that `connect` returns without encodings. */
-export type ByteClient = EncodedRowCalls<Uint8Array, Uint8Array> &
-  CommonRowCalls<Uint8Array, Uint8Array, ClusterScan> &
+export type ByteClient = EncodedRowCalls<Uint8Array, Uint8Array, ClusterScan, ClusterWatch> &
   EncodedClient;
 
 export class EncodedClient extends ClusterClient {

@@ -11,12 +11,11 @@ import {
   type TransactionPutOptions,
 } from '../txn/transaction.js';
 import type { TransactionScan } from '../txn/transaction-scan.js';
-import type { CommonTransactionCalls, EncodedTransactionCalls } from './encoded-calls.js';
+import type { EncodedTransactionCalls } from './encoded-calls.js';
 import { TransactionView, type TypedTransaction } from './typed-transaction.js';
 
 /** A transaction of a client without encodings. */
-export type ByteTransaction = EncodedTransactionCalls<Uint8Array, Uint8Array> &
-  CommonTransactionCalls<Uint8Array, Uint8Array, TransactionScan> &
+export type ByteTransaction = EncodedTransactionCalls<Uint8Array, Uint8Array, TransactionScan> &
   EncodedTransaction;
 
 export class EncodedTransaction extends ClusterTransaction {

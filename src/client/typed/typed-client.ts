@@ -52,13 +52,7 @@ import type {
   ClusterRange,
 } from '../options.js';
 import type { ClusterBeginOptions, ClusterTransaction } from '../txn/transaction.js';
-import type {
-  CommonRowCalls,
-  EncodedRowCalls,
-  RowChange,
-  WithKeys,
-  WithValue,
-} from './encoded-calls.js';
+import type { EncodedRowCalls, RowChange, WithKeys, WithValue } from './encoded-calls.js';
 import { TypedReads } from './typed-reads.js';
 import type { TypedScan } from './typed-scan.js';
 import { TransactionView, type TypedTransaction } from './typed-transaction.js';
@@ -70,7 +64,7 @@ export type TypedBatchInput<K, V> = Extract<
 >;
 
 type Body<K, V, T> = (transaction: TypedTransaction<K, V>) => T | Promise<T>;
-type RowCalls<K, V> = EncodedRowCalls<K, V> & CommonRowCalls<K, V, TypedScan<K, V>>;
+type RowCalls<K, V> = EncodedRowCalls<K, V, TypedScan<K, V>, Watch<RowChange<K, V>>>;
 
 /** A set of rows with typed keys and values: a typed client or one of its collections. */
 export type ClusterCollection<K, V> = RowCalls<K, V> & ClientView<K, V>;

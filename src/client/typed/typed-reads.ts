@@ -8,7 +8,7 @@ import { checkKeys, type Key, type RowEntry } from '../../engine/requests.js';
 import type { ClusterClient } from '../cluster-client.js';
 import type { ClusterGetOptions, ClusterReadOptions, ClusterScanOptions } from '../options.js';
 import type { ClusterTransaction } from '../txn/transaction.js';
-import { TypedScan } from './typed-scan.js';
+import { DecodingScan, type TypedScan } from './typed-scan.js';
 
 export class TypedReads<K, V, R extends ClusterClient | ClusterTransaction> {
   protected readonly client: ClusterClient;
@@ -69,7 +69,7 @@ export class TypedReads<K, V, R extends ClusterClient | ClusterTransaction> {
   scan(options: Omit<ClusterScanOptions, keyof Range> & Range<K> = {}): TypedScan<K, V> {
     const format = this.formatOf(options);
     const scan = this.rows.scan(rangeOptions(format, options));
-    return new TypedScan(scan, format, options.keysOnly === true);
+    return new DecodingScan(scan, format, options.keysOnly === true);
   }
 
   /** Returns the format of these rows, overridden by any encodings in the options of a call. @throws TypeError */

@@ -11,8 +11,24 @@ export interface TypedRow<K, V> extends Pick<Row, 'expiresAt'> {
   readonly value: V;
 }
 
-/** An open scan with decoded rows. Iterate over it with `for await`, or call `next` or `take` and then `close`. */
-export class TypedScan<K, V> implements AsyncIterable<TypedRow<K, V>> {
+/**
+ * An open scan with decoded rows. Iterate over it with `for await`, or call `next` or `take` and then `close`. It is an interface, so
+ * that a wrapper of a client may return a scan of bytes where a `TypedScan` of bytes is expected.
+ */
+export interface TypedScan<K, V> extends AsyncIterable<TypedRow<K, V>> {
+  /** Returns the next row, or undefined at the end. */
+  next(): Promise<TypedRow<K, V> | undefined>;
+  /** Returns the next `count` rows, or fewer if the scan ends. */
+  take(count: number): Promise<TypedRow<K, V>[]>;
+  /** Continues at the first row at or after `key` in scan direction. See `ClusterScan.seek`. */
+  seek(key: Given<K>): void;
+  /** Ends the scan. It may be called repeatedly. */
+  close(): void;
+  [Symbol.asyncIterator](): AsyncIterator<TypedRow<K, V>, void, void>;
+  [Symbol.dispose](): void;
+}
+
+export class DecodingScan<K, V> implements TypedScan<K, V> {
   readonly #scan: ByteScan;
   readonly #format: RowFormat;
   readonly #decode: (row: Row) => TypedRow<K, V>;
@@ -30,18 +46,15 @@ export class TypedScan<K, V> implements AsyncIterable<TypedRow<K, V>> {
     };
   }
 
-  /** Returns the next row, or undefined at the end. */
   async next(): Promise<TypedRow<K, V> | undefined> {
     const row = await this.#scan.next();
     return row && this.#decode(row);
   }
 
-  /** Returns the next `count` rows, or fewer if the scan ends. */
   async take(count: number): Promise<TypedRow<K, V>[]> {
     return (await this.#scan.take(count)).map(this.#decode);
   }
 
-  /** Continues at the first row at or after `key` in scan direction. See `ClusterScan.seek`. */
   seek(key: Given<K>): void {
     this.#scan.seek(this.#format.keyOf(key));
   }
@@ -50,7 +63,6 @@ export class TypedScan<K, V> implements AsyncIterable<TypedRow<K, V>> {
     for await (const row of this.#scan) yield this.#decode(row);
   }
 
-  /** Ends the scan. It may be called repeatedly. */
   close(): void {
     this.#scan.close();
   }

@@ -10,13 +10,12 @@ import type { ClusterClient } from '../cluster-client.js';
 import type { ClusterRange, ClusterReadOptions } from '../options.js';
 import type { ClusterSavepoint } from '../txn/write-buffer.js';
 import type { ClusterTransaction, TransactionPutOptions } from '../txn/transaction.js';
-import type { CommonTransactionCalls, EncodedTransactionCalls, WithKeys } from './encoded-calls.js';
+import type { EncodedTransactionCalls, WithKeys } from './encoded-calls.js';
 import { TypedReads } from './typed-reads.js';
 import type { TypedScan } from './typed-scan.js';
 
 /** A transaction with typed keys and values. Its methods behave like those of `ClusterTransaction` with the same names. */
-export type TypedTransaction<K, V> = EncodedTransactionCalls<K, V> &
-  CommonTransactionCalls<K, V, TypedScan<K, V>> &
+export type TypedTransaction<K, V> = EncodedTransactionCalls<K, V, TypedScan<K, V>> &
   TransactionView<K, V>;
 
 export class TransactionView<K, V> extends TypedReads<K, V, ClusterTransaction> {
