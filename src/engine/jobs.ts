@@ -13,7 +13,7 @@ import { runCompaction } from './compaction/job.js';
 import type { CompactionJob, FlushJob, TableSettings } from './compaction/job-spec.js';
 import { runSalvage, type SalvageJob } from './compaction/salvage-job.js';
 import type { TableAccess } from './compaction/table-access.js';
-import { type ExportJob, runExport } from './external/export-history.js';
+import { type ExportedPart, type ExportJob, runExport } from './external/export-history.js';
 import { type IngestJob, runIngest } from './external/ingest-job.js';
 import {
   type CheckTableJob,
@@ -45,13 +45,17 @@ export function jobStarter(): typeof startJob {
   return (job, env) => startIn(memory, job, env);
 }
 
-/** True for the jobs of a cluster's backup or restore, which runs one for every few MiB. */
+/** True for the jobs of a cluster's backup, restore or Raft snapshot, which runs one for every few MiB. */
 export function isOfSeries({ kind }: Job): boolean {
-  return kind === 'range-table' || kind === 'check-table' || kind === 'stamp';
+  return kind === 'range-table' || kind === 'export' || kind === 'check-table' || kind === 'stamp';
 }
 
 /** Returns the large buffers that only the job's result refers to. */
 export function buffersToMove({ kind }: Job, result: unknown): ArrayBuffer[] {
+  if (kind === 'export') {
+    const { tables } = result as ExportedPart;
+    return tables.flatMap((one) => (typeof one === 'string' ? [] : [one.buffer as ArrayBuffer]));
+  }
   const table = kind === 'range-table' ? (result as RangeTable).table : undefined;
   return table === undefined ? [] : [table.content.buffer as ArrayBuffer];
 }

@@ -15,6 +15,7 @@ import { sumOfFamilies } from '../../src/engine/digest/family-totals.js';
 import { EMPTY_KEY } from '../../src/redis/backend/embedded/layout.js';
 import { killAndReopen, openSim, reopen, WORKDIR } from '../engine/db-fixture.js';
 import { naiveDigest, OPTIONS, writeAnything } from '../migrate/digest-fixture.js';
+import { carry } from '../engine/region/exported-tables.js';
 
 async function totalOf(db: Db, atMs: number): Promise<RowTotals> {
   return sumOfFamilies(await digestDatabase(db, atMs, () => Promise.resolve()));
@@ -141,19 +142,7 @@ async function clusterDir(seed: number, random: Prng): Promise<SimEnv> {
 }
 
 async function copyRows(here: SimEnv, from: ClusterDb, there: SimEnv, to: ClusterDb) {
-  const rows = await from.beginExport(undefined, undefined, 0);
-  const paths: string[] = [];
-  for (let part = 0; rows.isMore; part++) {
-    paths.push(...(await rows.write(`/out${part}`)));
-    there.fs.makeDirectory(`/out${part}`);
-  }
-  rows.close();
-  for (const path of paths) {
-    const copy = there.fs.open(path, 'create');
-    const bytes = here.fs.readFile(path);
-    copy.write(bytes, 0, bytes.length, 0);
-    copy.close();
-  }
+  const paths = await carry(await from.beginExport(undefined, undefined, 0), here, there);
   const key = Buffer.from('region');
   await to.installRows(undefined, undefined, paths, [
     { kind: KIND_PUT, family: FAMILY_SYSTEM, key, value: key, expiresAt: 0, version: 0 },

@@ -7,11 +7,14 @@
  * export of a key ends at the first entry that every reader sees: one at or below the safe point, an ordinary one, or one under a
  * range delete. Range deletes themselves are not exported: a cluster writes none, so each of them applies to every reader.
  *
+ * One job exports one part, which it builds in memory, so that a store with a full disk can send snapshots. A part ends between two keys,
+ * because all versions of a key must be in one table. Only if one key has too many versions for memory is the part written to the disk.
+ *
  * On any error, all created files are removed.
  */
-import { compareBytes, copyBytes } from '../../base/bytes.js';
+import { compareBytes, copyBytes, detach } from '../../base/bytes.js';
 import type { JobEnv } from '../../base/env.js';
-import { ClosedError } from '../../base/errors.js';
+import { ClosedError, IoError } from '../../base/errors.js';
 import { KIB, SEQ_MAX } from '../../base/limits.js';
 import { Prng } from '../../base/prng.js';
 import type { KeyRange } from '../compaction/drop-rules.js';
@@ -24,11 +27,21 @@ import type { EntryCursor } from '../iterators/entry-cursor.js';
 import type { RangeTombstones } from '../range-tombstones.js';
 import { ValueLogFile, ValueLogReader } from '../vlog/reader.js';
 import { ExternalOutputs, type OutputPlan } from './external-outputs.js';
+import type { MemoryFile } from './memory-file.js';
 import { ROW_SEQ } from './table-writer.js';
 
-export interface ExportJob {
+export interface PartLimits {
+  /** A part ends before the next key once its tables have this size. */
+  readonly partBytes: number;
+  /** A part that outgrows this size is written to the disk. */
+  readonly memoryBytesMax: number;
+}
+
+export interface ExportJob extends PartLimits {
   readonly kind: 'export';
   readonly plan: OutputPlan;
+  /** A part that needs more of the disk fails with ENOSPC. */
+  readonly diskBytesMax: number;
   /** Identities of the tables are derived from it. */
   readonly identitySeed: number;
   /** All tables that may hold keys of the ranges, newest first, like the inputs of a compaction. */
@@ -44,18 +57,43 @@ export interface ExportJob {
   readonly cancel: SharedArrayBuffer;
 }
 
+/** The content of a table, or its path if it was written to the disk. */
+export type ExportedTable = Uint8Array | string;
+
+export interface ExportedPart {
+  readonly tables: readonly ExportedTable[];
+  /** The encoded key at which the next part starts, or undefined if the ranges are complete. */
+  readonly next: Uint8Array | undefined;
+}
+
+const TOO_LARGE = Symbol('too large');
+
 /** Work between two looks at the cancel flag. */
 const YIELD_BYTES = 256 * KIB;
 const ENTRY_COST = 64;
 
-/** Runs the job; its result are the paths of the tables, durable. `access` opens tables with cursors that can seek. */
+/** Runs the job. `access` opens tables with cursors that can seek. */
 export function* runExport(
   spec: ExportJob,
   env: JobEnv,
   access: TableAccess,
-): Generator<void, readonly string[], void> {
+): Generator<void, ExportedPart, void> {
+  const inMemory = yield* exportPart(spec, env, access, spec.memoryBytesMax, []);
+  if (inMemory !== TOO_LARGE) return inMemory;
+  const onDisk = yield* exportPart(spec, env, access, spec.diskBytesMax, undefined);
+  if (onDisk !== TOO_LARGE) return onDisk;
+  throw new IoError({ op: 'write', path: spec.plan.directory, errno: 'ENOSPC' });
+}
+
+function* exportPart(
+  spec: ExportJob,
+  env: JobEnv,
+  access: TableAccess,
+  bytesMax: number,
+  inMemory: MemoryFile[] | undefined,
+): Generator<void, ExportedPart | typeof TOO_LARGE, void> {
   const random = new Prng(spec.identitySeed);
-  const outputs = new ExternalOutputs({ ...env, random }, spec.plan, true);
+  const outputs = new ExternalOutputs({ ...env, random }, spec.plan, true, inMemory);
   const inputs = new JobInputs(spec.inputs, access);
   const segments = new Map(spec.valueLog.map((source) => [source.fileNumber, source]));
   const valueLog = new ValueLogReader((fileNumber) => {
@@ -65,10 +103,11 @@ export function* runExport(
   let isDone = false;
   try {
     const walk = new HistoryWalk(spec, inputs.rangeTombstones([]), valueLog, outputs);
-    yield* walkOver(spec, inputs.newCursor(), walk);
-    const paths = outputs.end().map(({ path }) => path);
+    const next = yield* walkOver(spec, inputs.newCursor(), walk, bytesMax);
+    if (next === TOO_LARGE) return next;
+    const files = outputs.end();
     isDone = true;
-    return paths;
+    return { tables: inMemory?.map(({ bytes }) => bytes) ?? files.map(({ path }) => path), next };
   } finally {
     inputs.close();
     valueLog.close();
@@ -76,11 +115,13 @@ export function* runExport(
   }
 }
 
+/** Returns `ExportedPart.next`, or TOO_LARGE if the tables have exceeded `bytesMax`. */
 function* walkOver(
-  { ranges, cancel }: ExportJob,
+  { ranges, cancel, partBytes }: ExportJob,
   cursor: EntryCursor,
   walk: HistoryWalk,
-): Generator<void, void, void> {
+  bytesMax: number,
+): Generator<void, Uint8Array | undefined | typeof TOO_LARGE, void> {
   const flag = new Int32Array(cancel);
   const mustGoOn = (): void => {
     if (Atomics.load(flag, 0) !== 0) throw new ClosedError('export a range');
@@ -89,7 +130,10 @@ function* walkOver(
     for (cursor.seek(lower, 0, lower.length); cursor.valid; cursor.next()) {
       const { keyBytes, keyStart, keyLength } = cursor;
       if (compareBytes(keyBytes, keyStart, keyLength, upper, 0, upper.length) >= 0) break;
+      if (walk.bytes >= partBytes && walk.isNewKey(cursor))
+        return detach(keyBytes, keyStart, keyLength);
       walk.take(cursor);
+      if (walk.bytes > bytesMax) return TOO_LARGE;
       if (walk.work < YIELD_BYTES) continue;
       walk.work = 0;
       yield;
@@ -97,6 +141,7 @@ function* walkOver(
     }
   }
   mustGoOn();
+  return undefined;
 }
 
 class HistoryWalk {
@@ -132,11 +177,20 @@ class HistoryWalk {
     this.work = 0;
   }
 
+  /** The approximate size of the tables so far. */
+  get bytes(): number {
+    return this.#outputs.bytes;
+  }
+
+  isNewKey({ keyBytes, keyStart, keyLength }: EntryCursor): boolean {
+    return compareBytes(this.#key, 0, this.#keyLength, keyBytes, keyStart, keyLength) !== 0;
+  }
+
   take(cursor: EntryCursor): void {
     const { keyBytes, keyStart, keyLength, version, seq, kind } = cursor;
     this.work += ENTRY_COST;
     if (seq > this.#seqMax) return;
-    if (compareBytes(this.#key, 0, this.#keyLength, keyBytes, keyStart, keyLength) !== 0) {
+    if (this.isNewKey(cursor)) {
       this.#startKey(keyBytes, keyStart, keyLength);
     } else if (this.#isSettled || version === this.#lastVersion) return;
     const newer = this.#lastVersion;

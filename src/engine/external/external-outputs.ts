@@ -10,11 +10,13 @@
  *
  * A table is synced in the background when it is whole; `finish` waits for all of them and makes the directory durable.
  * Until then nothing outside knows the files; `abort` removes every one of them. In a job, which may block, `end` and `remove` do the same.
+ * With `inMemory`, the tables are built in buffers, and the disk is not touched.
  */
 import { assert } from '../../base/assert.js';
 import { compareArrays, compareBytes, copyBytes, detach } from '../../base/bytes.js';
 import type { Env, FsFile } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
+import { KIB } from '../../base/limits.js';
 import type { TableSettings } from '../compaction/job-spec.js';
 import { makeDurableDirectory } from '../files/durable-directory.js';
 import type { RangeTombstone } from '../range-tombstones.js';
@@ -25,6 +27,7 @@ import { EXTERNAL_FILE_NUMBER } from '../sst/format.js';
 import { TableBuilder } from '../sst/table-builder.js';
 import type { TableMeta } from '../table-meta.js';
 import { newIdentity } from '../files/unique-identity.js';
+import { MemoryFile } from './memory-file.js';
 
 export interface OutputPlan {
   readonly directory: string;
@@ -46,7 +49,10 @@ export class ExternalOutputs {
   readonly #env: OutputEnv;
   readonly #plan: OutputPlan;
   readonly #isJob: boolean;
+  readonly #inMemory: MemoryFile[] | undefined;
   readonly #files: ExternalFile[];
+  /** The size of the tables in `#files`. */
+  #wholeBytes = 0;
   /** The files that this object has created. */
   readonly #created: string[];
   readonly #syncs: Promise<void>[];
@@ -66,7 +72,9 @@ export class ExternalOutputs {
   /** Entries added. */
   entries: number;
 
-  constructor(env: OutputEnv, plan: OutputPlan, isJob = false) {
+  /** If `inMemory` is given, each table is built in memory and appended to it. */
+  constructor(env: OutputEnv, plan: OutputPlan, isJob = false, inMemory?: MemoryFile[]) {
+    this.#inMemory = inMemory;
     this.#env = env;
     this.#plan = plan;
     this.#isJob = isJob;
@@ -88,8 +96,7 @@ export class ExternalOutputs {
 
   /** Bytes of the tables that are whole, and about those of the one being built. */
   get bytes(): number {
-    const whole = this.#files.reduce((sum, { meta }) => sum + meta.bytes, 0);
-    return whole + (this.#builder?.estimatedBytes ?? 0);
+    return this.#wholeBytes + (this.#builder?.estimatedBytes ?? 0);
   }
 
   /**
@@ -180,7 +187,7 @@ export class ExternalOutputs {
   end(): readonly ExternalFile[] {
     this.endTable();
     if (this.#syncFailure !== undefined) throw this.#syncFailure;
-    if (this.#files.length > 0) this.#env.fs.syncDirectory(this.#plan.directory);
+    if (this.#created.length > 0) this.#env.fs.syncDirectory(this.#plan.directory);
     return this.#files;
   }
 
@@ -289,15 +296,27 @@ export class ExternalOutputs {
     this.#closeTable(detach(keyBytes, keyStart, keyLength));
   }
 
-  #openTable(): TableBuilder {
-    if (this.#syncFailure !== undefined) throw this.#syncFailure;
-    const { fs, clock, random } = this.#env;
-    const { directory, name, table } = this.#plan;
+  #openFile(): FsFile {
+    const { fs } = this.#env;
+    const { directory, name } = this.#plan;
+    if (this.#inMemory !== undefined) {
+      const file = new MemoryFile(name, new Uint8Array(64 * KIB), 0);
+      this.#inMemory.push(file);
+      return file;
+    }
     if (this.#created.length === 0) makeDurableDirectory(fs, directory);
     const number = String(this.#created.length + 1).padStart(6, '0');
     const path = fs.join(directory, `${name}-${number}.sst`);
-    this.#file = fs.open(path, 'create');
+    const file = fs.open(path, 'create');
     this.#created.push(path);
+    return file;
+  }
+
+  #openTable(): TableBuilder {
+    if (this.#syncFailure !== undefined) throw this.#syncFailure;
+    const { clock, random } = this.#env;
+    const { table } = this.#plan;
+    this.#file = this.#openFile();
     const facts = new FactCounter();
     this.#facts = facts;
     this.#builder = new TableBuilder(this.#file, {
@@ -328,6 +347,7 @@ export class ExternalOutputs {
     const meta = builder.finish();
     assert(meta.fileNumber === EXTERNAL_FILE_NUMBER, 'external outputs: a table has a number');
     this.#files.push({ path: file.path, meta });
+    this.#wholeBytes += meta.bytes;
     this.#builder = undefined;
     this.#file = undefined;
     if (this.#isJob) syncNow(file);

@@ -19,7 +19,7 @@ import { identitySeed, tableSettings } from '../background/compaction-runner.js'
 import type { Core } from '../core.js';
 import { type DiskUse, diskUse, hasRoomToSpare } from '../write/disk-room.js';
 import type { EntryReader } from '../read/entry-reader.js';
-import type { ExportJob } from '../external/export-history.js';
+import type { ExportedPart, ExportJob, PartLimits } from '../external/export-history.js';
 import type { KeySpan } from '../external/plain-table.js';
 import type { CheckTableJob, Stamp } from '../external/stamp-job.js';
 import { writeSystemRows } from '../external/system-rows.js';
@@ -38,7 +38,7 @@ import { keyRangeOf, LostRanges, type UserRange } from './lost-ranges.js';
 import { Salvager } from './salvager.js';
 import { SharedInput } from './shared-input.js';
 import { DbWithSystemRows } from '../db-with-system-rows.js';
-import { partsOf, RegionExport } from './region-export.js';
+import { groupsOf, RegionExport } from './region-export.js';
 import type { History, Snapshot, SnapshotRegistry } from '../read/snapshot.js';
 import { FileScrub } from '../scrub/file-scrub.js';
 import type { TableMeta } from '../table-meta.js';
@@ -95,7 +95,7 @@ export class ClusterDb {
 
   /**
    * Starts exporting the current rows of [start, end) in all families of a region, with every version that a read at or after
-   * `safePoint` can see. An undefined bound is unbounded. The export writes its tables part by part, and the caller must close
+   * `safePoint` can see. An undefined bound is unbounded. The export builds its tables part by part, and the caller must close
    * it.
    * @throws IoError, ClosedError; CorruptionError if rows of the range are lost
    */
@@ -103,6 +103,7 @@ export class ClusterDb {
     start: Uint8Array | undefined,
     end: Uint8Array | undefined,
     safePoint: number,
+    limits = partLimitsOf(this.#core.options.tableBytes),
   ): Promise<RegionExport> {
     const { tree, seqMax } = await this.#tablesOfNow();
     const lost = this.lost.errorIn({ start, end });
@@ -113,23 +114,24 @@ export class ClusterDb {
     const ranges = rangesOf(start, end);
     const metas = this.#metasOf(tree.version, ranges).map(({ meta }) => meta);
     const host = {
-      write: (some: readonly KeyRange[], directory: string) =>
-        this.#export(tree, { ranges: some, seqMax, safePoint }, directory),
+      build: (some: readonly KeyRange[], directory: string) =>
+        this.#export(tree, { ranges: some, seqMax, safePoint, ...limits }, directory),
       release: () => {
         tree.release();
       },
     };
     return new RegionExport(
       host,
-      partsOf(ranges, metas, TABLES_PER_PART * this.#core.options.tableBytes),
+      groupsOf(ranges, metas, TABLES_PER_GROUP * this.#core.options.tableBytes),
     );
   }
 
   async #export(
     tree: TreeVersion,
-    what: Pick<ExportJob, 'ranges' | 'seqMax' | 'safePoint'>,
+    what: Pick<ExportJob, 'ranges' | 'seqMax' | 'safePoint' | keyof PartLimits>,
     directory: string,
-  ): Promise<readonly string[]> {
+  ): Promise<ExportedPart> {
+    const { freeBytes, unflushedBytes, reserveBytes } = this.diskUse();
     const cancel = new Int32Array(new SharedArrayBuffer(4));
     this.#exports.add(cancel);
     // The caller may close the export, and so release its reference, while the job runs.
@@ -140,10 +142,11 @@ export class ClusterDb {
         ...this.#outputs(directory),
         ...this.#sourcesOf(tree.version, what.ranges),
         ...what,
+        diskBytesMax: freeBytes - unflushedBytes - 2 * reserveBytes,
         cancel: cancel.buffer,
       };
       const run = (): Promise<unknown> => this.#core.env.executor.run(EXPORT_LANE, job);
-      return (await this.#core.tree.runJob(run)) as readonly string[];
+      return (await this.#core.tree.runJob(run)) as ExportedPart;
     } catch (error) {
       throw this.#reported(error);
     } finally {
@@ -203,7 +206,7 @@ export class ClusterDb {
     for (const cancel of this.#exports) Atomics.store(cancel, 0, 1);
   }
 
-  /** False when the disk is so full that exported files would take space that writes need. */
+  /** False when the disk is so full that optional files would take space that writes need. */
   get hasRoomToSpare(): boolean {
     return hasRoomToSpare(this.#core);
   }
@@ -396,10 +399,14 @@ export class ClusterDb {
   }
 }
 
-/** The size of one part of an export, in tables. Only one part is on disk at a time, which is 256 MiB by default. */
-const TABLES_PER_PART = 4;
+/** One export job reads from about this many tables. */
+const TABLES_PER_GROUP = 4;
 const EXPORT_LANE = 'export';
 const CHECK_LANE = 'check';
+
+function partLimitsOf(tableBytes: number): PartLimits {
+  return { partBytes: Math.min(2 * tableBytes, 16 * MIB), memoryBytesMax: 64 * MIB };
+}
 
 /** The initial safe point, which keeps everything until the regions report theirs. */
 const ALL_HISTORY: History = { version: 0, wallMs: 0 };

@@ -1,43 +1,44 @@
-/**
- * Exports a snapshot of key ranges part by part. Only one part has to be on disk at a time, in addition to the tables that the
- * export pins.
- */
+/** Exports a snapshot of key ranges part by part, so that only one part has to be in memory at a time. */
 import { compareArrays } from '../../base/bytes.js';
 import type { KeyRange } from '../compaction/drop-rules.js';
+import type { ExportedPart, ExportedTable } from '../external/export-history.js';
 import { type TableMeta, valueLogBytes } from '../table-meta.js';
 
 /** What an export needs from the database. */
 export interface RegionExportHost {
-  /** Writes and syncs the tables for `ranges`, and returns their paths. */
-  write(ranges: readonly KeyRange[], directory: string): Promise<readonly string[]>;
+  /** Builds the first part of `ranges`. */
+  build(ranges: readonly KeyRange[], directory: string): Promise<ExportedPart>;
   /** Releases the pinned tables. */
   release(): void;
 }
 
 export class RegionExport {
   readonly #host: RegionExportHost;
-  readonly #parts: readonly (readonly KeyRange[])[];
-  #next: number;
+  /** The ranges that remain, in the groups of `groupsOf`. */
+  readonly #groups: (readonly KeyRange[])[];
   #isOpen: boolean;
 
-  constructor(host: RegionExportHost, parts: readonly (readonly KeyRange[])[]) {
+  constructor(host: RegionExportHost, groups: readonly (readonly KeyRange[])[]) {
     this.#host = host;
-    this.#parts = parts;
-    this.#next = 0;
+    this.#groups = [...groups];
     this.#isOpen = true;
   }
 
-  /** True if another part remains to be written. */
+  /** True if another part remains to be built. */
   get isMore(): boolean {
-    return this.#next < this.#parts.length;
+    return this.#groups.length > 0;
   }
 
   /**
-   * Writes the next part into `directory`, and returns the paths of its tables, of which there may be none.
+   * Returns the tables of the next part, of which there may be none. A part that is too large for memory is written into `directory`.
    * @throws IoError, CorruptionError, ClosedError. A failed part leaves no files behind.
    */
-  write(directory: string): Promise<readonly string[]> {
-    return this.#host.write(this.#parts[this.#next++] ?? [], directory);
+  async nextPart(directory: string): Promise<readonly ExportedTable[]> {
+    const ranges = this.#groups[0] ?? [];
+    const { tables, next } = await this.#host.build(ranges, directory);
+    if (next === undefined) this.#groups.shift();
+    else this.#groups[0] = rangesFrom(next, ranges);
+    return tables;
   }
 
   /** Idempotent. */
@@ -48,32 +49,38 @@ export class RegionExport {
   }
 }
 
-/** Splits sorted, disjoint ranges at table boundaries into parts of about `partBytes` each. */
-export function partsOf(
+function rangesFrom(key: Uint8Array, ranges: readonly KeyRange[]): KeyRange[] {
+  return ranges
+    .filter(({ upper }) => compareArrays(key, upper) < 0)
+    .map(({ lower, upper }) => ({ lower: compareArrays(lower, key) < 0 ? key : lower, upper }));
+}
+
+/** Splits sorted, disjoint ranges at table boundaries into groups of about `groupBytes` each, so that one job has few input tables. */
+export function groupsOf(
   ranges: readonly KeyRange[],
   tables: readonly TableMeta[],
-  partBytes: number,
+  groupBytes: number,
 ): KeyRange[][] {
   const sorted = [...tables].sort((a, b) => compareArrays(a.lower, b.lower));
   const cuts: Uint8Array[] = [];
   let bytes = 0;
   for (const meta of sorted) {
-    if (bytes >= partBytes) {
+    if (bytes >= groupBytes) {
       cuts.push(meta.lower);
       bytes = 0;
     }
     bytes += meta.bytes + valueLogBytes(meta);
   }
-  const parts: KeyRange[][] = [[]];
+  const groups: KeyRange[][] = [[]];
   for (const range of ranges) {
     let { lower } = range;
     for (const cut of cuts) {
       if (compareArrays(cut, lower) <= 0 || compareArrays(cut, range.upper) >= 0) continue;
-      parts.at(-1)?.push({ lower, upper: cut });
-      parts.push([]);
+      groups.at(-1)?.push({ lower, upper: cut });
+      groups.push([]);
       lower = cut;
     }
-    parts.at(-1)?.push({ lower, upper: range.upper });
+    groups.at(-1)?.push({ lower, upper: range.upper });
   }
-  return parts;
+  return groups;
 }

@@ -4,8 +4,8 @@
  *
  * 1. The Raft core asks for a snapshot. The sender pins the engine's state, and returns a ticket that the core sends in MsgSnap
  *    (ticket.ts).
- * 2. The sender exports the region's data to SST files, one part at a time. It deletes the files of a part before it writes the
- *    next, so the transfer needs little disk space.
+ * 2. The sender exports the region's data to SST files, one part at a time. It builds a part in memory, and drops it before it builds
+ *    the next. The transfer therefore works on a full disk (engine/external/export-history.ts has the one exception).
  * 3. The follower pulls the files piece by piece (receive.ts), installs them (install.ts), and reports that it is done.
  * 4. The sender reports the result to the core, which continues with the entries after the snapshot. The leader keeps those
  *    entries until the follower has caught up (catch-up.ts).
@@ -13,8 +13,11 @@
  * A store sends one snapshot at a time, at a limited rate. Its other leaders take their turns in the order in which they asked.
  */
 import type { Env, FsFile } from '../../base/env.js';
+import { hasCode } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
+import type { ExportedTable } from '../../engine/external/export-history.js';
+import { MemoryFile } from '../../engine/external/memory-file.js';
 import { OUTGOING_DIRECTORY } from '../../engine/files/file-names.js';
 import type { RegionExport } from '../../engine/region/region-export.js';
 import type { Transport } from '../../rpc/services.js';
@@ -35,7 +38,6 @@ const SILENT_TICKS = 100;
 const BACKOFF_TICKS = 20;
 /** The pause after an export for which the disk had too little free space. */
 const DISK_FULL_BACKOFF_TICKS = 300;
-const DISK_FULL = 'the disk has too little space to export a snapshot: free some space';
 const NO_DATA = new Uint8Array(0);
 
 interface Offer {
@@ -45,8 +47,8 @@ interface Offer {
   peerId: number;
   /** The pinned state of the engine. Undefined until the export has started. */
   rows: RegionExport | undefined;
-  /** The files of the current part. Undefined while they are being written. */
-  files: readonly string[] | undefined;
+  /** The files of the current part. Undefined while they are being built. */
+  files: readonly ExportedTable[] | undefined;
   /** The number of files in earlier parts. */
   earlierFiles: number;
   silentTicks: number;
@@ -73,8 +75,6 @@ export class SnapshotSender {
   #backoffTicks: number;
   /** The running export. It may outlive an abandoned offer. */
   #exporting: Promise<void> | undefined;
-  /** True if the export was cancelled to leave the remaining disk space to client writes. */
-  #isDiskFull: boolean;
   /** The leaders that asked for a snapshot while the sender was busy, in the order in which they first asked. */
   readonly #waiting: Set<Peer>;
   /** The bytes that the rate limit allows until the next tick. The last chunk may make the number negative. */
@@ -86,7 +86,6 @@ export class SnapshotSender {
     this.#offer = undefined;
     this.#backoffTicks = 0;
     this.#exporting = undefined;
-    this.#isDiskFull = false;
     this.#waiting = new Set();
     this.#allowedBytes = 0;
     this.catchUps = new CatchUps({ ...host, budget: host.regions.logShare });
@@ -111,10 +110,6 @@ export class SnapshotSender {
     }
     this.#waiting.delete(peer);
     const region = peer.region;
-    if (!this.#host.db.hasRoomToSpare) {
-      this.#backOff(region.regionId, DISK_FULL, DISK_FULL_BACKOFF_TICKS);
-      return;
-    }
     const ticket = 1 + this.#host.env.random.u32();
     const offer: Offer = {
       ticket,
@@ -129,7 +124,7 @@ export class SnapshotSender {
       open: undefined,
     };
     this.#offer = offer;
-    this.#exporting = this.#writePart(offer);
+    this.#exporting = this.#buildPart(offer);
     return new Snapshot(
       region.applied,
       region.appliedTerm,
@@ -180,14 +175,19 @@ export class SnapshotSender {
     }
   }
 
-  #answerPull(fromStore: number, pull: SnapshotPull, offer: Offer, files: readonly string[]): void {
+  #answerPull(
+    fromStore: number,
+    pull: SnapshotPull,
+    offer: Offer,
+    files: readonly ExportedTable[],
+  ): void {
     const { earlierFiles, rows } = offer;
     const total = earlierFiles + files.length;
-    const path = files[pull.file - earlierFiles];
+    const table = files[pull.file - earlierFiles];
     const isMore = rows?.isMore === true;
     // While more parts will follow, announce one file too many, so that the follower keeps pulling.
-    if (path !== undefined) {
-      this.#sendChunk(fromStore, pull, offer, path, isMore ? total + 1 : total);
+    if (table !== undefined) {
+      this.#sendChunk(fromStore, pull, offer, table, isMore ? total + 1 : total);
     } else if (!isMore) {
       this.#answer(fromStore, pull, 'data', { files: total, fileBytes: 0, data: NO_DATA });
     } else {
@@ -196,17 +196,13 @@ export class SnapshotSender {
       offer.pulls = [{ store: fromStore, pull }];
       offer.open?.handle.close();
       offer.open = undefined;
-      this.#exporting = this.#writePart(offer);
+      this.#exporting = this.#buildPart(offer);
       this.#answer(fromStore, pull, 'waits');
     }
   }
 
   tick(): void {
     if (this.#backoffTicks > 0) this.#backoffTicks--;
-    if (this.#exporting !== undefined && !this.#isDiskFull && !this.#host.db.hasRoomToSpare) {
-      this.#isDiskFull = true;
-      this.#host.db.endExports();
-    }
     if (this.#offer !== undefined && ++this.#offer.silentTicks > SILENT_TICKS) this.#end(false);
     const { snapshotRate = SNAPSHOT_RATE, times } = this.#host.options;
     this.#allowedBytes = Math.min(0, this.#allowedBytes) + (snapshotRate * times.tickMs) / 1000;
@@ -238,7 +234,7 @@ export class SnapshotSender {
     this.#host.regions.schedule(leader);
   }
 
-  /** Abandons the transfer, and resolves when the export has stopped writing. Call it before the engine closes. */
+  /** Abandons the transfer, and resolves when the export has stopped. Call it before the engine closes. */
   async close(): Promise<void> {
     this.#waiting.clear();
     this.#end(false);
@@ -246,7 +242,7 @@ export class SnapshotSender {
     await this.#exporting;
   }
 
-  async #writePart(offer: Offer): Promise<void> {
+  async #buildPart(offer: Offer): Promise<void> {
     const region = offer.peer.region;
     const { env, db } = this.#host;
     try {
@@ -257,40 +253,40 @@ export class SnapshotSender {
         this.#host.regions.gcSafePointOf(region),
       );
       if (this.#offer !== offer) return;
-      const files = await offer.rows.write(this.#directory);
+      const files = await offer.rows.nextPart(this.#directory);
       if (this.#offer === offer) offer.files = files;
     } catch (error) {
       if (this.#offer === offer) this.#end(false);
-      if (this.#isDiskFull) this.#backOff(region.regionId, DISK_FULL, DISK_FULL_BACKOFF_TICKS);
-      else this.#backOff(region.regionId, String(error), BACKOFF_TICKS);
+      const reason = String(error);
+      env.log.write('warn', 'cannot send snapshot', { region: region.regionId, reason });
+      const isDiskFull = hasCode(error, 'NOKV_NO_SPACE');
+      this.#backoffTicks = isDiskFull ? DISK_FULL_BACKOFF_TICKS : BACKOFF_TICKS;
     } finally {
       if (this.#offer !== offer) {
         offer.rows?.close();
         clearDirectory(env.fs, this.#directory);
       }
       this.#exporting = undefined;
-      this.#isDiskFull = false;
     }
     this.#answerPulls();
-  }
-
-  #backOff(regionId: number, reason: string, ticks: number): void {
-    this.#host.env.log.write('warn', 'cannot send snapshot', { region: regionId, reason });
-    this.#backoffTicks = ticks;
   }
 
   #sendChunk(
     fromStore: number,
     pull: SnapshotPull,
     offer: Offer,
-    path: string,
+    table: ExportedTable,
     files: number,
   ): void {
     try {
       if (offer.open?.file !== pull.file) {
         offer.open?.handle.close();
         offer.open = undefined;
-        offer.open = { file: pull.file, handle: this.#host.env.fs.open(path, 'read') };
+        const handle =
+          typeof table === 'string'
+            ? this.#host.env.fs.open(table, 'read')
+            : new MemoryFile('a table of the snapshot', table);
+        offer.open = { file: pull.file, handle };
       }
       const { handle } = offer.open;
       const fileBytes = handle.size();
@@ -325,7 +321,7 @@ export class SnapshotSender {
     if (offer === undefined) return;
     this.#offer = undefined;
     offer.open?.handle.close();
-    // If an export is running, `#writePart` releases the pinned state when it ends.
+    // If an export is running, `#buildPart` releases the pinned state when it ends.
     if (this.#exporting === undefined) offer.rows?.close();
     if (!isDone) this.#backoffTicks = BACKOFF_TICKS;
     if (offer.peerId !== 0) offer.peer.reportSnapshot(offer.peerId, isDone);

@@ -5,6 +5,7 @@ import { Prng } from '../../../src/base/prng.js';
 import { SEQ_MAX } from '../../../src/base/limits.js';
 import type { BatchOperation } from '../../../src/engine/batch.js';
 import { type ClusterDb, openClusterDb } from '../../../src/engine/region/cluster-db.js';
+import type { RegionExport } from '../../../src/engine/region/region-export.js';
 import { openDb } from '../../../src/engine/db.js';
 import { KIND_DELETE, KIND_PUT } from '../../../src/engine/entry.js';
 import { startJob } from '../../../src/engine/jobs.js';
@@ -18,6 +19,7 @@ import { writeMode } from '../../../src/engine/files/mode-file.js';
 import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
 import { tableOf } from '../../backup/plain-tables.js';
 import { text, TINY, WORKDIR } from '../db-fixture.js';
+import { carry } from './exported-tables.js';
 
 const OPTIONS = { ...TINY, valueThreshold: 200 };
 const KEYS = Array.from({ length: 60 }, (_, i) => `k${String(i).padStart(2, '0')}`);
@@ -61,20 +63,6 @@ async function writeVersions(db: ClusterDb, random: Prng, count: number): Promis
   }
 }
 
-/** In as many parts as there are; each has a directory of its own. */
-async function exportAll(
-  db: ClusterDb,
-  start: Uint8Array | undefined,
-  end: Uint8Array | undefined,
-  safePoint: number,
-): Promise<string[]> {
-  const rows = await db.beginExport(start, end, safePoint);
-  const paths: string[] = [];
-  for (let part = 0; rows.isMore; part++) paths.push(...(await rows.write(`/out${part}`)));
-  rows.close();
-  return paths;
-}
-
 function readAll(db: ClusterDb, versions: readonly number[], atMs: number): string[] {
   return versions.flatMap((version) =>
     KEYS.map((key) => {
@@ -82,16 +70,6 @@ function readAll(db: ClusterDb, versions: readonly number[], atMs: number): stri
       return `${key} at ${version}: ${text(value)}`;
     }),
   );
-}
-
-function carry(here: SimEnv, there: SimEnv, paths: readonly string[]): void {
-  for (const path of paths) {
-    there.fs.makeDirectory(path.slice(0, path.lastIndexOf('/')));
-    const copy = there.fs.open(path, 'create');
-    const bytes = here.fs.readFile(path);
-    copy.write(bytes, 0, bytes.length, 0);
-    copy.close();
-  }
 }
 
 describe('rows of a replica', () => {
@@ -115,8 +93,7 @@ describe('rows of a replica', () => {
     };
     const [from, to] = [await replicaWith(here, 'new'), await replicaWith(there, 'older')];
     const [start, end] = [utf8.encode('b'), utf8.encode('n')];
-    const paths = await exportAll(from, start, end, 0);
-    carry(here, there, paths);
+    const paths = await carry(await from.beginExport(start, end, 0), here, there);
     await to.installRows(start, end, paths, []);
     for (const family of [...REGION_FAMILIES, FAMILY_SYSTEM]) {
       const found = ['a', 'm', 'z'].map((key) => text(to.reader.get(family, utf8.encode(key), 0)));
@@ -153,8 +130,7 @@ describe('rows of a replica', () => {
     const tables = (): number[] =>
       to.reader.state.tree.version.levels.flat().map(({ fileNumber }) => fileNumber);
     const [start, end, before] = [utf8.encode('b'), utf8.encode('n'), tables()];
-    const paths = await exportAll(from, start, end, 0);
-    carry(here, there, paths);
+    const paths = await carry(await from.beginExport(start, end, 0), here, there);
     await to.installRows(start, end, paths, []);
     expect(tables()).toEqual(expect.arrayContaining(before));
     for (const key of ['a', 'm', 'z'])
@@ -167,12 +143,42 @@ describe('rows of a replica', () => {
     const env = await embedded(1, new Prng(1));
     const db = await openClusterDb(env, WORKDIR, OPTIONS);
     const rows = await db.beginExport(undefined, undefined, 0);
-    const exporting = rows.write('/out');
+    const exporting = rows.nextPart('/out');
     db.endExports();
     await expect(exporting).rejects.toThrow(ClosedError);
-    expect(env.fs.list('/out')).toEqual([]);
+    expect(env.fs.stat('/out')).toBeUndefined();
     rows.close();
     await db.db.close();
+  });
+
+  it('are exported in bounded parts, and use the disk only for a key with too many versions', async () => {
+    const random = new Prng(1);
+    const [here, there] = [await embedded(1, random), await embedded(2, random)];
+    const from = await openClusterDb(here, WORKDIR, OPTIONS);
+    const to = await openClusterDb(there, WORKDIR, OPTIONS);
+    const row = { kind: KIND_PUT, family: FAMILY_DEFAULT, expiresAt: 0 } as const;
+    const versions = Array.from({ length: 100 }, (_, i) => FIRST_VERSION + i);
+    for (const version of versions) {
+      const value = new Uint8Array(150).map(() => 65 + random.below(26));
+      await from.db.commit([{ ...row, key: utf8.encode('k30'), value, version }], 'os');
+    }
+    const limits = { partBytes: 500, memoryBytesMax: 8000 };
+    const begin = (): Promise<RegionExport> => from.beginExport(undefined, undefined, 0, limits);
+    const rows = await begin();
+    here.fs.setCapacity(here.fs.usedBytes);
+    const sizes: number[] = [];
+    const exportUntilFailure = async (): Promise<void> => {
+      while (rows.isMore) sizes.push(...(await rows.nextPart('/out')).map(({ length }) => length));
+    };
+    await expect(exportUntilFailure()).rejects.toMatchObject({ code: 'NOKV_NO_SPACE' });
+    expect(sizes.length).toBeGreaterThan(1);
+    expect(Math.max(...sizes)).toBeLessThan(2000);
+    rows.close();
+    here.fs.setCapacity(undefined);
+    await to.installRows(undefined, undefined, await carry(await begin(), here, there), []);
+    expect(readAll(to, versions, 0)).toEqual(readAll(from, versions, 0));
+    await from.db.close();
+    await to.db.close();
   });
 
   it('take the place of what another one has between two keys', async () => {
@@ -191,12 +197,13 @@ describe('rows of a replica', () => {
       const start = Math.max(safePoint, FIRST_VERSION - 1);
       const versions = [start, start + 20, FIRST_VERSION + 100, SEQ_MAX].filter((v) => v >= start);
       const wanted = new Map([0, EVER].map((atMs) => [atMs, readAll(from, versions, atMs)]));
-      const exporting = exportAll(from, undefined, end, safePoint);
+      const exporting = from
+        .beginExport(undefined, end, safePoint)
+        .then((rows) => carry(rows, here, there));
       // What comes later is not in it.
       await writeVersions(from, random, 30);
       await from.db.compact();
       const paths = await exporting;
-      carry(here, there, paths);
       const before = readAll(to, [SEQ_MAX], 0);
       const row = utf8.encode('region');
       await to.installRows(undefined, end, paths, [

@@ -95,19 +95,16 @@ describe('a member that is further behind than the logs reach', () => {
     await group.closeAll();
   });
 
-  it('gets none while the disks of the others have no room, and the leader goes on', async () => {
+  it('gets a snapshot although the disks of the others are full', async () => {
     const { group, behind } = await followerBehind(3);
     await group.put('k0', 'later');
-    const leader = group.leader()?.store.options.storeId ?? 0;
     // A leader that alone lacks room would hand over, and the next one would send the snapshot.
     const disks = [...group.disks].flatMap(([id, disk]) => (id === behind ? [] : [disk]));
     for (const disk of disks) disk.setCapacity(disk.usedBytes + 400_000);
     group.cutOff.clear();
-    await group.until(() => eventsOf(group, leader).includes('cannot send snapshot'));
-    expect(await group.get('k0')).toBe('later');
-    expect(rowsOf(group, behind)[0]).not.toBe('later');
-    for (const disk of disks) disk.setCapacity(undefined);
-    await group.until(() => rowsOf(group, behind)[0] === 'later', 1000);
+    await group.until(() => rowsOf(group, behind)[0] === 'later');
+    expect(eventsOf(group, behind)).toContain('snapshot installed');
+    expect(group.leader()?.db.hasRoomToSpare).toBe(false);
     await group.closeAll();
   });
 
