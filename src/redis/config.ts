@@ -7,7 +7,7 @@ import { GIB, MIB } from '../base/limits.js';
 import { type CacheOptions, CacheSettings } from './cache/settings.js';
 import { number, parseSize, type Setting } from './setting.js';
 import { OUTPUT_BYTES_MAX, UNREAD_BYTES_MAX, UNREAD_MS_MAX } from './session/client-output.js';
-import { matchesGlob } from './protocol/glob-pattern.js';
+import { MatchBudget } from './protocol/glob-pattern.js';
 import { ConsumerAttempts } from './keyspace/consumer-attempts.js';
 import { DATABASES } from './keyspace/row-keys.js';
 import { STEP_BYTES } from './large-reads/large-read.js';
@@ -211,12 +211,13 @@ export class GatewayConfig {
   matching(patterns: readonly Buffer[]): [name: string, value: string][] {
     const lower = patterns.map((pattern) => Buffer.from(pattern.toString('latin1').toLowerCase()));
     const found: [string, string][] = [];
+    const budget = new MatchBudget();
     for (const [name, setting] of this.#settings) {
       const bytes = Buffer.from(name);
       // Monitoring tools record the reply to CONFIG GET *, so the password is returned only when it is asked for by name.
       const isSecret = name === 'requirepass' && this.password.length > 0;
       const matches = (pattern: Buffer): boolean =>
-        isSecret ? pattern.equals(bytes) : matchesGlob(pattern, bytes);
+        isSecret ? pattern.equals(bytes) : budget.matches(pattern, bytes);
       if (lower.some(matches)) found.push([name, setting.get()]);
     }
     return found;

@@ -1,5 +1,5 @@
 /** A selector in the form in which commands are checked against it. */
-import { matchesGlob } from '../protocol/glob-pattern.js';
+import { MatchBudget } from '../protocol/glob-pattern.js';
 import { COMMAND_IDS } from './categories.js';
 import type { KeyRights, SpecCache } from './key-needs.js';
 import { allowedBy, READ, READ_WRITE, type Selector } from './rules.js';
@@ -9,6 +9,8 @@ const SENTINEL_TOPIC =
   /^(\+?switch-master|(\+|-|\[-\+\])[so]down|\+(slave|sentinel|(slave|replica)-reconf-done))$/;
 /** Matches a pattern that consists of literal bytes and a final star. */
 const PREFIX_PATTERN = /^(?:[^*?[\\]|\\[^])*\*$/;
+/** The budget of one match. A command may name many keys, and an earlier match must not affect the result. */
+const MATCH_STEPS_MAX = 2 ** 16;
 
 interface KeyPattern {
   readonly access: number;
@@ -58,7 +60,7 @@ export class CompiledSelector implements KeyRights {
       if ((access & need) !== need) continue;
       const isMatch =
         prefix === undefined
-          ? matchesGlob(glob, bytes.subarray(start, start + length))
+          ? grants(glob, bytes.subarray(start, start + length))
           : startsWith(bytes, start, length, prefix);
       if (isMatch) return true;
     }
@@ -78,12 +80,17 @@ export class CompiledSelector implements KeyRights {
   /** `command` is the name of a command that publishes or subscribes. The pattern of PSUBSCRIBE must equal an allowed pattern. */
   hasChannel(command: string, channel: Buffer): boolean {
     const isListed = this.#channels.some((pattern) =>
-      command === 'psubscribe' ? pattern.equals(channel) : matchesGlob(pattern, channel),
+      command === 'psubscribe' ? pattern.equals(channel) : grants(pattern, channel),
     );
     if (isListed || !command.endsWith('subscribe')) return isListed;
     const isSentinelClient = this.commands.has('sentinel|get-master-addr-by-name');
     return isSentinelClient && SENTINEL_TOPIC.test(channel.toString('latin1', 0, 64));
   }
+}
+
+/** A pattern that takes too long to match gives no access. */
+function grants(pattern: Uint8Array, name: Uint8Array): boolean {
+  return new MatchBudget(MATCH_STEPS_MAX).tryMatch(pattern, name) === true;
 }
 
 function startsWith(bytes: Uint8Array, start: number, length: number, prefix: Buffer): boolean {

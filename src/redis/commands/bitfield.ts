@@ -5,6 +5,7 @@ import { EVENT_STRING } from '../keyspace/events.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import type { StringDraft, StringValue } from '../keyspace/string-value.js';
 import { RedisError, type Reply } from '../protocol/reply.js';
+import { ELEMENT_STEPS, spend } from '../time-slice.js';
 import { arg, integerArg, isWord, narrow, parseInteger, SYNTAX_ERROR } from './data-arguments.js';
 import { bitOffset } from './bits.js';
 import { GROW, keyCommand, ONE_KEY, READ_FAST } from './command-specs.js';
@@ -82,6 +83,7 @@ function bytesOf({ bits, offset }: Field): [start: number, end: number] {
 function readField(string: StringValue | undefined, field: Field): bigint {
   const { isSigned, bits, offset } = field;
   const bytes = string?.read(...bytesOf(field));
+  spend(bits * ELEMENT_STEPS);
   let value = 0n;
   for (let i = offset % 8; i < (offset % 8) + bits; i++) {
     const bit = ((bytes?.[i >> 3] ?? 0) >> (7 - (i & 7))) & 1;

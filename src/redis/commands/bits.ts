@@ -11,6 +11,7 @@ import {
   type StringValue,
 } from '../keyspace/string-value.js';
 import { RedisError, type Reply } from '../protocol/reply.js';
+import { spend } from '../time-slice.js';
 import {
   arg,
   clamp,
@@ -197,6 +198,7 @@ function combineInSteps(
   const steps: [start: number, end: number][] = [];
   for (let start = 0; start < target.length; start += GROUP_BYTES) {
     const end = Math.min(start + GROUP_BYTES, target.length);
+    spend(sources.length);
     const isHole = (source: StringValue): boolean => source.isHole(start, end);
     const isZero =
       operation === 'and' ? sources.some(isHole) : operation !== 'not' && sources.every(isHole);
@@ -214,15 +216,26 @@ function combine(
   start: number,
   end: number,
 ): Uint8Array {
-  const sources = strings.map((string) => string.read(start, end));
-  const length = end - start;
-  const result = new Uint8Array(length);
-  result.set(sources[0] as Uint8Array);
-  if (operation === 'not') {
-    for (let i = 0; i < length; i++) result[i] = ~(result[i] as number);
-    return result;
+  const result = new Uint8Array(end - start);
+  for (let at = start; at < end; at += GROUP_BYTES) {
+    const stop = Math.min(end, at + GROUP_BYTES);
+    const sources = strings.map((string) => string.read(at, stop));
+    combineInto(result.subarray(at - start, stop - start), operation, sources);
   }
+  return result;
+}
+
+function combineInto(
+  result: Uint8Array,
+  operation: Operation,
+  sources: readonly Uint8Array[],
+): void {
+  const { length } = result;
+  spend(length);
+  result.set(sources[0] as Uint8Array);
+  if (operation === 'not') for (let i = 0; i < length; i++) result[i] = ~(result[i] as number);
   for (const source of sources.slice(1)) {
+    spend(length);
     const shared = source.length;
     if (operation === 'and') {
       for (let i = 0; i < shared; i++) result[i] = (result[i] as number) & (source[i] as number);
@@ -233,7 +246,6 @@ function combine(
       for (let i = 0; i < shared; i++) result[i] = (result[i] as number) ^ (source[i] as number);
     }
   }
-  return result;
 }
 
 export const BIT_COMMANDS: readonly KeyCommand[] = [

@@ -4,7 +4,7 @@ import type { CommandCaller, SessionCommand } from '../session/client.js';
 import type { CommandSpec } from '../command.js';
 import type { TableEntry } from '../command-table.js';
 import { SYNTAX_ERROR } from '../protocol/error-text.js';
-import { matchesGlob } from '../protocol/glob-pattern.js';
+import { MatchBudget } from '../protocol/glob-pattern.js';
 import { RedisError, type Reply, ReplyMap, ReplySet, SimpleString } from '../protocol/reply.js';
 import { helpReply, type Subcommands, subcommand, word } from './arguments.js';
 import { keySpecsOf, keysWithFlags, type KeySpec } from './key-access.js';
@@ -95,9 +95,11 @@ function list(client: CommandCaller, args: readonly Buffer[]): Reply {
     const value = args[4] as Buffer;
     const text = value.toString('latin1').toLowerCase();
     switch (word(args[3])) {
-      case 'PATTERN':
-        names = names.filter((name) => matchesGlob(Buffer.from(text), Buffer.from(name)));
+      case 'PATTERN': {
+        const [pattern, budget] = [Buffer.from(text), new MatchBudget()];
+        names = names.filter((name) => budget.matches(pattern, Buffer.from(name)));
         break;
+      }
       case 'ACLCAT':
         names = names.filter((name) => categoriesOf(name).includes(text));
         break;

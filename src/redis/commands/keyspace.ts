@@ -2,7 +2,7 @@
 import { MIB } from '../../base/limits.js';
 import { ALL_KEYS, type Backend, PassedKeys, type StoredValue } from '../backend.js';
 import type { DataCommand } from '../command.js';
-import { matchesGlob } from '../protocol/glob-pattern.js';
+import { MatchBudget, matchesGlob, SLOW_PATTERN } from '../protocol/glob-pattern.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { DATABASES, databaseOf, keyOfRow } from '../keyspace/row-keys.js';
 import { OK, RedisError, type Reply } from '../protocol/reply.js';
@@ -45,12 +45,17 @@ function keysSlowly(
 ): Promise<Reply> | undefined {
   const pattern = patternOf(arg(args, 1));
   const found: Uint8Array[] = [];
+  const budget = new MatchBudget();
+  let isTooSlow = false;
   const visit = (row: Uint8Array): boolean => {
     const key = keyOfRow(row);
-    if (pattern === undefined || matchesGlob(pattern, key)) found.push(key);
-    return !client.isClosed;
+    const isMatch = pattern === undefined || budget.tryMatch(pattern, key);
+    if (isMatch === true) found.push(key);
+    isTooSlow ||= isMatch === undefined;
+    return !isTooSlow && !client.isClosed;
   };
-  return backend.visitKeys?.(db, visit, () => (found.length = 0), client).then(() => found);
+  const visited = backend.visitKeys?.(db, visit, () => (found.length = 0), client);
+  return visited?.then(() => (isTooSlow ? SLOW_PATTERN : found));
 }
 
 /**

@@ -2,6 +2,7 @@
 import type { KeyCommand } from '../command.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { RedisError, type Reply, ReplyMap } from '../protocol/reply.js';
+import { spend } from '../time-slice.js';
 import { arg, isWord, positionArg, STRING_BYTES_MAX, SYNTAX_ERROR } from './data-arguments.js';
 import { keyCommand, READ, TWO_KEYS } from './command-specs.js';
 
@@ -43,6 +44,7 @@ function tableOf(a: Uint8Array, b: Uint8Array): Uint32Array {
   const table = new Uint32Array(cells);
   for (let i = 1; i <= a.length; i++) {
     const byte = a[i - 1];
+    spend(width);
     for (let j = 1, at = i * width + 1; j < width; j++, at++) {
       const above = table[at - width] as number;
       const before = table[at - 1] as number;

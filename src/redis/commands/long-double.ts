@@ -3,6 +3,7 @@
  * decimals. The same sums come out here bit for bit: a number is mantissa x 2^exponent, rounded to nearest, ties to
  * even, after reading and after adding; printing is exact and then rounded.
  */
+import { ELEMENT_STEPS, spend } from '../time-slice.js';
 
 export interface LongDouble {
   /** The signed mantissa, of at most 64 bits. */
@@ -48,6 +49,7 @@ function parseDecimal(parts: readonly (string | undefined)[]): LongDouble | unde
   const digits = BigInt(whole + fraction);
   if (digits === 0n) return ZERO;
   const tens = clampExponent(power) - fraction.length;
+  spend(ELEMENT_STEPS * Math.abs(tens));
   const signed = sign === '-' ? -digits : digits;
   const rounded =
     tens >= 0

@@ -11,6 +11,7 @@
 import { KIB } from '../../base/limits.js';
 import { pooledBytes } from '../../base/pooled-bytes.js';
 import { portionsOf } from '../types/portions.js';
+import { spend } from '../time-slice.js';
 import type { Collection } from './collection.js';
 import { CHUNKED_PREFIX, encodeHead } from './head.js';
 import { requireIntact } from './intact.js';
@@ -149,6 +150,8 @@ export class ChunkedString implements StringDraft {
   }
 
   #mayHaveRow(chunk: number): boolean {
+    // A pass over the holes of a sparse string reads no row.
+    spend(4);
     return ((this.#groups[groupByteOf(chunk)] ?? 0) & groupMaskOf(chunk)) !== 0;
   }
 

@@ -16,6 +16,7 @@ import {
 import type { Postponed } from '../postponed.js';
 import { BorrowedBytes, kept, RedisError } from '../protocol/reply.js';
 import type { Protocol } from '../protocol/resp-writer.js';
+import { ELEMENT_STEPS, spend, spendOnRow } from '../time-slice.js';
 import type { Blocked } from './blocked.js';
 import { ChunkedString, emptyChunkedHead, PLAIN_BYTES_MAX } from './chunked-string.js';
 import { Collection, type CollectionHost } from './collection.js';
@@ -129,6 +130,7 @@ export class Keyspace implements CollectionHost {
 
   /** Returns a random number in [0, 1). A closure that runs again gets the same sequence. */
   random(): number {
+    spend(ELEMENT_STEPS);
     return this.view.random();
   }
 
@@ -351,8 +353,9 @@ export class Keyspace implements CollectionHost {
     this.#guard = undefined;
   }
 
-  /** @throws READ_TOO_LARGE; as MemoryGuard.onRow */
+  /** @throws READ_TOO_LARGE; as `spend` and MemoryGuard.onRow */
   onRow(valueBytes: number): void {
+    spendOnRow(valueBytes);
     this.rowBytes += ROW_BYTES + valueBytes;
     // A read that is deleting expired hash fields must not stop halfway, because its writes are kept.
     if (this.rowBytesMax > 0 && this.rowBytes > this.rowBytesMax && this.writes === 0)

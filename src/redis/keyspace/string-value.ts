@@ -2,7 +2,12 @@
  * A handle to one string, valid for one command. It hides whether the string is a plain row or is stored in chunks (chunked-string.ts).
  * All positions are byte offsets. A range is [start, end), and is cut off at the end of the string.
  */
+import { KIB } from '../../base/limits.js';
 import { pooledBytes } from '../../base/pooled-bytes.js';
+import { spend } from '../time-slice.js';
+
+/** A plain string is yielded in pieces of this size, so that a pass over it can be abandoned. */
+const PIECE_BYTES = 256 * KIB;
 
 /** Consecutive bytes of a string, from the offset `at` on. */
 export interface Piece {
@@ -55,8 +60,13 @@ export class PlainString implements StringValue {
     return start === 0 && end >= this.length ? this.bytes : this.bytes.subarray(start, end);
   }
 
-  pieces(start: number, end: number): Iterable<Piece> {
-    return [{ at: start, bytes: this.read(start, end) }];
+  *pieces(start: number, end: number): Iterable<Piece> {
+    const stop = Math.min(end, this.length);
+    for (let at = start; at < stop; at += PIECE_BYTES) {
+      const bytes = this.read(at, Math.min(stop, at + PIECE_BYTES));
+      spend(bytes.length);
+      yield { at, bytes };
+    }
   }
 
   prefetch(): void {

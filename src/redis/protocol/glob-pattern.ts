@@ -2,7 +2,14 @@
  * Redis glob patterns over bytes: * ? [abc] [^a] [a-z], and a backslash to escape a byte. Matching takes at most pattern length x
  * text length steps, because it backtracks only to the last star. A pattern that needs more than STARS_MAX stars matches nothing,
  * as in Redis.
+ *
+ * That product can still mean hours. The steps are therefore charged to the time slice. Where a slow match cannot move to a worker thread,
+ * a MatchBudget ends it instead.
  */
+import { spend } from '../time-slice.js';
+import { RedisError } from './reply.js';
+
+export const SLOW_PATTERN = new RedisError('ERR the pattern takes too long to match');
 
 /** The maximum number of runs of stars in a pattern, not counting a trailing one. */
 const STARS_MAX = 1000;
@@ -15,15 +22,90 @@ const BACKSLASH = 0x5c;
 const CARET = 0x5e;
 const DASH = 0x2d;
 
+/** Steps are charged in portions of this size, so a shorter match never exceeds a budget. */
+const PORTION_STEPS = 4096;
+/** Each match adds this many steps to its budget for each byte of its text, which is more than an ordinary pattern needs. */
+const STEPS_PER_BYTE = 32;
+/** The default size of a budget. These steps take a few tenths of a second. */
+const BUDGET_STEPS = 2 ** 25;
+
+let budget: MatchBudget | undefined;
+/** The steps of the current match that have not been charged yet. */
+let steps = 0;
+
+/** A token bucket for the steps by which a series of matches exceeds linear time. */
+export class MatchBudget {
+  readonly #stepsMax: number;
+  #stepsLeft: number;
+
+  constructor(stepsMax = BUDGET_STEPS) {
+    this.#stepsMax = stepsMax;
+    this.#stepsLeft = stepsMax;
+  }
+
+  /** @throws SLOW_PATTERN if the budget runs out */
+  matches(pattern: Uint8Array, text: Uint8Array): boolean {
+    return withMatchBudget(this, () => matchesGlob(pattern, text));
+  }
+
+  /** Like `matches`, but returns undefined if the budget runs out. */
+  tryMatch(pattern: Uint8Array, text: Uint8Array): boolean | undefined {
+    try {
+      return this.matches(pattern, text);
+    } catch (error) {
+      if (error === SLOW_PATTERN) return undefined;
+      throw error;
+    }
+  }
+
+  refill(textBytes: number): void {
+    const saved = Math.min(Math.max(this.#stepsLeft, 0), this.#stepsMax);
+    this.#stepsLeft = saved + STEPS_PER_BYTE * textBytes;
+  }
+
+  take(count: number): void {
+    this.#stepsLeft -= count;
+    if (this.#stepsLeft < 0) throw SLOW_PATTERN;
+  }
+}
+
+/** Runs `work`, whose matches draw on `given`. Without a budget, they are limited only by the time slice. */
+export function withMatchBudget<T>(given: MatchBudget | undefined, work: () => T): T {
+  const outer = budget;
+  budget = given;
+  try {
+    return work();
+  } finally {
+    budget = outer;
+  }
+}
+
+/** @throws as `spend`; SLOW_PATTERN within `withMatchBudget` */
 export function matchesGlob(pattern: Uint8Array, text: Uint8Array): boolean {
+  budget?.refill(text.length);
+  steps = 0;
+  const isMatch = match(pattern, text);
+  spend(steps);
+  return isMatch;
+}
+
+function step(): void {
+  if (++steps < PORTION_STEPS) return;
+  steps = 0;
+  spend(PORTION_STEPS);
+  budget?.take(PORTION_STEPS);
+}
+
+function match(pattern: Uint8Array, text: Uint8Array): boolean {
   let p = 0;
   let t = 0;
   let starP = -1;
   let starT = 0;
   let stars = 0;
   for (;;) {
+    step();
     if (p < pattern.length && pattern[p] === STAR) {
-      while (pattern[p] === STAR) p++;
+      for (; pattern[p] === STAR; p++) step();
       if (p === pattern.length) return true;
       if (++stars > STARS_MAX) return false;
       starP = p;
@@ -62,6 +144,7 @@ function matchClass(pattern: Uint8Array, from: number, byte: number): number {
   let at = isNegated ? from + 1 : from;
   let isIn = false;
   while (at < pattern.length && pattern[at] !== CLOSE) {
+    step();
     if (pattern[at] === BACKSLASH && at + 1 < pattern.length) {
       isIn ||= pattern[at + 1] === byte;
       at += 2;

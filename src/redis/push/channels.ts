@@ -2,7 +2,7 @@
 import { MIB } from '../../base/limits.js';
 import { type CommitSignal, watchName } from '../backend.js';
 import { type ClientMemory, MemoryAccount } from '../client-memory.js';
-import { matchesGlob } from '../protocol/glob-pattern.js';
+import { MatchBudget } from '../protocol/glob-pattern.js';
 import type { Message } from '../relay.js';
 import { RedisError } from '../protocol/reply.js';
 import type { Receiver } from './receiver.js';
@@ -40,6 +40,8 @@ export class Subscriptions {
 export interface Subscriber extends Receiver {
   /** Undefined if the client has no subscriptions. Only Channels writes this field. */
   subscriptions: Subscriptions | undefined;
+  /** Closes the connection. */
+  kill(): void;
 }
 
 export interface Topic {
@@ -52,6 +54,8 @@ export class Channels {
   readonly #topics: Readonly<Record<TopicKind, Map<string, Topic>>>;
   readonly #memory: ClientMemory;
   readonly #onUse: () => void;
+  /** All messages share one budget, because a pipeline may publish many in one turn of the event loop. */
+  readonly #budget = new MatchBudget();
   #subscribers: number;
 
   /** `onUse` is called when `isUsed` has changed. */
@@ -136,7 +140,7 @@ export class Channels {
     let count = this.subscribersOf(channel, isShard)?.size ?? 0;
     if (isShard) return count;
     for (const { name, subscribers } of this.#topics.pattern.values()) {
-      if (matchesGlob(name, channel)) count += subscribers.size;
+      if (this.#budget.tryMatch(name, channel) === true) count += subscribers.size;
     }
     return count;
   }
@@ -151,7 +155,10 @@ export class Channels {
     }
     if (isShard) return;
     for (const { name, subscribers } of this.#topics.pattern.values()) {
-      if (!matchesGlob(name, channel)) continue;
+      const isMatch = this.#budget.tryMatch(name, channel);
+      // These subscribers may miss the message. As with a subscriber that reads too slowly, the closed connection tells them so.
+      if (isMatch === undefined) for (const subscriber of subscribers) subscriber.kill();
+      if (isMatch !== true) continue;
       const frame = [PMESSAGE, name, channel, payload];
       for (const subscriber of subscribers) subscriber.push(frame, bytes + name.length, signal);
     }

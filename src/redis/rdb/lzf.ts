@@ -6,6 +6,7 @@
  *   111ddddd LLLLLLLL dddddddd    the same with L + 9 bytes
  */
 import { copyBytes } from '../../base/bytes.js';
+import { spend } from '../time-slice.js';
 import { check } from './format.js';
 
 /** Three bytes stand for 264 at most. */
@@ -30,6 +31,7 @@ export function expandLzf(source: Uint8Array, length: number): Buffer {
     const end = to + 2 + (control >> 5) + (control >> 5 === 7 ? (source[from++] ?? 0) : 0);
     const distance = 1 + ((control & 31) << 8) + (source[from++] ?? 0);
     check(from <= source.length && distance <= to && end <= length, DAMAGED);
+    spend(end - to);
     for (; to < end; to++) target[to] = target[to - distance] as number;
   }
   check(to === length, DAMAGED);

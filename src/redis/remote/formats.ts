@@ -73,7 +73,7 @@ export type StatisticsValue = readonly [
   errors: readonly (readonly [code: string, count: number])[],
 ];
 
-/** These commands report on the gateway, or compute for long without reading rows, so that the leader could not stop them. */
+/** These commands report on the gateway, or need more memory than a leader should lend. */
 const LOCAL_COMMANDS: ReadonlySet<string> = new Set(['object', 'memory', 'lcs']);
 
 export const isEval = ({ group, name }: CommandSpec): boolean =>

@@ -43,6 +43,8 @@ import { ScriptStatistics } from './script-statistics.js';
 const SCRIPT_MEMORY = { heapBytes: 128 * MIB, totalBytes: 128 * MIB };
 
 const GUARDS_MAX = 256;
+/** The time slices for loading the interpreter and compiling the scripts of a program. Lua compiles some texts in quadratic time. */
+const COMPILE_SLICES = 5;
 
 /** Thrown before a program has run, if it names a script that this leader does not have. */
 export const SCRIPT_MISSING = new Error('the leader lacks a script');
@@ -183,7 +185,7 @@ export class ProgramRunner implements ScriptServer {
    * the next one would never get past loading it if that counted too.
    */
   #compile(keyspace: Keyspace, steps: readonly Step[], sliceMs: number): void {
-    keyspace.scriptDeadlineMs = Infinity;
+    keyspace.scriptDeadlineMs = this.clock.monotonicMs() + COMPILE_SLICES * sliceMs;
     for (const { entry, args } of steps) {
       if (!isEval(entry.command)) continue;
       const script = this.#scripts.find(args[1] as Buffer);

@@ -19,6 +19,8 @@ const DEPTH_MAX = 1000;
 const TOO_DEEP = new RedisError('ERR reached lua stack limit');
 /** Longer status and error lines are cut. */
 const LINE_BYTES_MAX = 1024 * 1024;
+/** The cost of converting one value, in the unit of `Machine.spend`. */
+const VALUE_TURNS = 20;
 
 /** Pops the value on top. `protocol`: what the script has chosen with `redis.setresp`. */
 export function popReply(lua: Lua, protocol: Protocol): Reply {
@@ -46,6 +48,8 @@ class Converter {
   pop(depth: number): Reply {
     const lua = this.#lua;
     const { top } = lua;
+    // Tables that refer to each other many times give a reply far larger than the work of the script.
+    lua.spend(VALUE_TURNS);
     const reply = this.#convert(depth);
     lua.setTop(top - 1);
     return reply;

@@ -11,7 +11,6 @@
  *
  * A batch runs again only if its write is known to have had no effect. An error with the outcome `unknown` is passed to its jobs.
  */
-import type { Clock } from '../../../base/env.js';
 import { ConflictError, NokvError } from '../../../base/errors.js';
 import { resultOf } from '../../../client/routing/cluster-calls.js';
 import { WRITE_BYTES_MAX, type WriteCall } from '../../../rpc/messages/kv.js';
@@ -40,7 +39,6 @@ const LARGE_ATTEMPTS_MIN = 5;
 const WITHDRAWN = new Error('the jobs run in other batches');
 
 export interface BatchHost extends DecisionHost {
-  readonly clock: Clock;
   readonly snapshots: SharedSnapshots;
   /** Called when a job gets its reply, with the view that has counted the job's hits and misses. */
   onAnswered(view: ClusterView): void;

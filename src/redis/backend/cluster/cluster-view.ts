@@ -23,6 +23,7 @@ import {
 import { idOfElementRow } from '../../keyspace/element-keys.js';
 import { type BoundedSpan, checkRowKey, databaseOf, hasDatabase } from '../../keyspace/row-keys.js';
 import { OVERSIZED } from '../../oversized.js';
+import { SLICE_MS, spendOnRow } from '../../time-slice.js';
 import { countLeading, nameAfter } from '../sorted-names.js';
 import { checkChanges, ONE_ENTRY, type WriteLimits } from './command-limits.js';
 import { type Change, Changes } from './changes.js';
@@ -30,8 +31,6 @@ import { MISSING, type SnapshotReads, type Wants } from './snapshot-reads.js';
 
 /** The latest expiry time that can be stored. */
 const EXPIRES_AT_MAX = Number.MAX_SAFE_INTEGER;
-/** The time for which a script that could run in a worker thread may hold the gateway's thread. */
-const SLICE_MS = 50;
 const EMPTY_KEY = new Uint8Array(0);
 
 /** The read set of a closure or a batch: the rows on which its result depends. */
@@ -140,6 +139,7 @@ export class ClusterView implements KeyspaceView {
 
   get(key: Uint8Array): StoredValue | undefined {
     const value = this.#find(key);
+    spendOnRow(value?.bytes.length);
     if (this.counting !== COUNT_NONE) this.#count(value !== undefined);
     return value;
   }

@@ -5,15 +5,18 @@
  * then run speculatively, only to collect the rows that they need too. The batch fetches those rows, and the next round continues
  * with the closure that missed.
  *
- * The decision ends before a job that turns out to be slow, so that the job can get a batch of its own.
+ * The decision ends before a job that turns out to be slow, so that the job can get a batch of its own. It also ends when one round has
+ * held the thread for a time slice, so that the times of many jobs do not add up.
  */
-import type { Random } from '../../../base/env.js';
+import type { Clock, Random } from '../../../base/env.js';
 import type { ClusterCalls } from '../../../client/routing/cluster-calls.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../../rpc/messages/cluster-record.js';
 import { CHANGED, type CursorStore, type Snapshot, type Stamp } from '../../backend.js';
 import { databaseOf, hasDatabase } from '../../keyspace/row-keys.js';
 import { OVERSIZED } from '../../oversized.js';
 import { Postponed } from '../../postponed.js';
+import { MatchBudget, withMatchBudget } from '../../protocol/glob-pattern.js';
+import { SLICE_MS, withinSlice } from '../../time-slice.js';
 import { checkWrite, ONE_ENTRY, type ReadLimits, type WriteLimits } from './command-limits.js';
 import { Changes } from './changes.js';
 import { type ClusterReader, rowKeyIn } from './cluster-reader.js';
@@ -53,6 +56,7 @@ export interface Outcome {
 
 export interface DecisionHost {
   readonly calls: ClusterCalls;
+  readonly clock: Clock;
   readonly random: Random;
   readonly reader: ClusterReader;
   readonly cursors: CursorStore;
@@ -106,6 +110,9 @@ export class Decision {
    */
   advance(wants: Wants): boolean {
     const { outcomes } = this;
+    const { clock } = this.#host;
+    const endMs = clock.monotonicMs() + SLICE_MS;
+    const decided = outcomes.length;
     for (
       let job = this.#jobs[outcomes.length];
       job !== undefined;
@@ -114,6 +121,7 @@ export class Decision {
       // A flush gets a write of its own. It may take several steps (large-flush.ts), whose failure must not affect other jobs.
       if (this.changes.cleared !== 0) return true;
       if (outcomes.length > 0 && this.reads.bytes > this.#host.reader.batchBytes) return true;
+      if (outcomes.length > decided && clock.monotonicMs() > endMs) return true;
       if (this.#mustLeave(job)) return true;
       const isGuessing = this.#misses >= MISSES_BEFORE_GUESSING;
       const guessesMax = Math.max(GUESSES_MAX, 4 * this.reads.rows.size);
@@ -207,6 +215,8 @@ export class Decision {
     // In the first round no row has been fetched, so each closure stops at its first key and running all of them is cheap.
     const idleMax = this.reads.rows.size === 0 ? Infinity : LOOK_AHEAD_IDLE_MAX;
     const roomForRows = LOOK_AHEAD_ROWS_MAX - this.reads.rows.size;
+    const { clock } = this.#host;
+    const endMs = clock.monotonicMs() + SLICE_MS;
     let idle = 0;
     for (let i = this.outcomes.length + 1; i < this.#lookAheadEnd && idle < idleMax; i++) {
       const wanted = wants.keys.size;
@@ -221,7 +231,7 @@ export class Decision {
         this.#lookAheadEnd = i;
         return;
       }
-      if (job.postponed !== undefined || job.isOversized) return;
+      if (job.postponed !== undefined || job.isOversized || clock.monotonicMs() > endMs) return;
       idle = wants.keys.size > wanted ? 0 : idle + 1;
     }
   }
@@ -243,7 +253,7 @@ export class Decision {
     const snapshot = (): Snapshot => this.#snapshotFor(job, wants);
     const view = new ClusterView({ reads, wants, before, cursors, random, snapshot, ...limits });
     try {
-      const result = job.closure(view);
+      const result = this.#runLimited(job, view);
       checkWrite(view.changes, view.dependencies.rows, writeLimits);
       if (!view.hasMissed) return { job, view, result, error: undefined };
     } catch (error) {
@@ -259,6 +269,13 @@ export class Decision {
     if (guesses > 0) this.#noteStall(view, wants);
     view.fetchLater(job.keys);
     return undefined;
+  }
+
+  /** A job that computes for long moves to a worker thread. One that cannot move is stopped only by a slow pattern. */
+  #runLimited({ closure, move }: Job, view: ClusterView): unknown {
+    const run = (): unknown => closure(view);
+    if (move === undefined) return withMatchBudget(new MatchBudget(), run);
+    return withinSlice(this.#host.clock, SLICE_MS, OVERSIZED, run);
   }
 
   #noteStall({ steps, wanted, firstMissed: key }: ClusterView, wants: Wants): void {

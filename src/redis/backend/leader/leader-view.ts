@@ -2,7 +2,7 @@
  * The view on which one program runs at a leader. It reads the rows of the region synchronously, and keeps the program's changes to
  * itself until `commit`. A program that is abandoned therefore leaves nothing behind.
  */
-import type { Clock, Random } from '../../../base/env.js';
+import type { Random } from '../../../base/env.js';
 import { MIB } from '../../../base/limits.js';
 import type { LeaderRows } from '../../../raftstore/execute/evaluator.js';
 import {
@@ -17,6 +17,7 @@ import {
 } from '../../backend.js';
 import { checkRowKey } from '../../keyspace/row-keys.js';
 import { ABANDONED } from '../../remote/remote-run.js';
+import { spend, spendOnRow } from '../../time-slice.js';
 import { operationOf } from '../cluster/batch-write.js';
 import type { Change } from '../cluster/changes.js';
 import { familyIn, rowKeyIn } from '../cluster/cluster-reader.js';
@@ -26,11 +27,8 @@ import { WRITE_ROWS_MAX } from '../cluster/command-limits.js';
 const READ_BYTES_MAX = 4 * MIB;
 const WRITTEN_BYTES_MAX = 2 * MIB;
 const WRITTEN_ROWS_MAX = 20_000;
-/** The view reads the clock once in this many calls. */
-const STEPS_PER_CHECK = 64;
 
 export interface ViewHost {
-  readonly clock: Clock;
   readonly random: Random;
 }
 
@@ -46,19 +44,13 @@ export class LeaderView implements KeyspaceView {
   writtenBytes = 0;
   readonly #host: ViewHost;
   readonly #rows: LeaderRows;
-  readonly #sliceMs: number;
-  /** Set at the first reading of the clock, which most programs do not reach. */
-  #deadlineMs: number | undefined = undefined;
   readonly #changes = new Map<string, Change>();
   #readBytes = 0;
-  #steps = 0;
 
-  /** Every method throws ABANDONED once the program has used the view for about `sliceMs`. */
-  constructor(host: ViewHost, rows: LeaderRows, sliceMs: number) {
+  constructor(host: ViewHost, rows: LeaderRows) {
     this.nowMs = rows.nowMs;
     this.#host = host;
     this.#rows = rows;
-    this.#sliceMs = sliceMs;
   }
 
   /** Adds the changes to the call. Returns false if there are none. @throws as `LeaderRows.write` */
@@ -68,25 +60,20 @@ export class LeaderView implements KeyspaceView {
     return true;
   }
 
-  #step(): void {
-    if (++this.#steps % STEPS_PER_CHECK !== 0) return;
-    const nowMs = this.#host.clock.monotonicMs();
-    if (nowMs > (this.#deadlineMs ??= nowMs + this.#sliceMs)) throw ABANDONED;
-  }
-
   #find(key: Uint8Array): StoredValue | undefined {
-    this.#step();
     const change = this.#changes.size === 0 ? undefined : this.#changes.get(watchName(key));
+    spendOnRow(change?.value?.bytes.length);
     if (change !== undefined) return change.value;
     const found = this.#rows.get(familyIn(key), rowKeyIn(key));
     if (found === undefined) return undefined;
+    spend(found.value.length);
     this.#readBytes += found.value.length;
     if (this.#readBytes > READ_BYTES_MAX) throw ABANDONED;
     return { bytes: found.value, expiresAt: found.expiresAt };
   }
 
   #change(key: Uint8Array, value: StoredValue | undefined): void {
-    this.#step();
+    spendOnRow();
     this.#changes.set(watchName(key), { key, value });
     this.writtenBytes += key.length + (value?.bytes.length ?? 0);
     if (this.writtenBytes > WRITTEN_BYTES_MAX || this.#changes.size > WRITTEN_ROWS_MAX)
@@ -144,7 +131,6 @@ export class LeaderView implements KeyspaceView {
   }
 
   random(): number {
-    this.#step();
     return this.#host.random.u32() / 2 ** 32;
   }
 

@@ -4,6 +4,8 @@
  *
  * A program either runs completely, or has no effect and stops its lane. The gateway then sends the rest of the lane again, waits for a
  * lock, or runs it on the general path. Any surprise, including a defect, also leads to the general path, which reports it.
+ *
+ * One program may run for SLICE_MS. No program starts after the writing, or the read-only, calls of one turn have taken that long.
  */
 import type { Env } from '../../../base/env.js';
 import { NokvError } from '../../../base/errors.js';
@@ -17,7 +19,9 @@ import {
 import type { Hint } from '../../backend.js';
 import type { Reply } from '../../protocol/reply.js';
 import { ProgramRunner, SCRIPT_MISSING } from '../../remote/program-runner.js';
+import { ABANDONED } from '../../remote/remote-run.js';
 import type { ScriptTools } from '../../scripting/script-engine.js';
+import { SLICE_MS, withinSlice } from '../../time-slice.js';
 import { familyIn, rowKeyIn } from '../cluster/cluster-reader.js';
 import {
   type InputValue,
@@ -35,8 +39,6 @@ import {
 import { LeaderView } from './leader-view.js';
 import { ValueReader, ValueWriter } from './value-codec.js';
 
-/** One program may run this long, and no program starts after the writing, or the read-only, calls of one turn have taken this long. */
-const SLICE_MS = 50;
 /** A program with a larger outcome runs in the gateway. */
 const OUTCOME_BYTES_MAX = 4 * MIB;
 /** No program starts after the output or the writes of a call have reached this size. */
@@ -150,8 +152,10 @@ class CallRun {
       output.value(null);
       return false;
     }
-    const view = new LeaderView(this.#runner, this.#rows, sliceMs);
-    const { outcome, isDiscarded } = this.#runner.run(program, this.#context, view, sliceMs);
+    const view = new LeaderView(this.#runner, this.#rows);
+    const { outcome, isDiscarded } = withinSlice(this.#runner.clock, sliceMs, ABANDONED, () =>
+      this.#runner.run(program, this.#context, view, sliceMs),
+    );
     output.lengthMax = output.length + OUTCOME_BYTES_MAX;
     output.value(outcome);
     // Nothing may fail after this.

@@ -13,6 +13,8 @@ import { ProgramRunner } from '../../remote/program-runner.js';
 import { ABANDONED } from '../../remote/remote-run.js';
 import { ScanCursors } from '../../scan-cursors.js';
 import type { ScriptTools } from '../../scripting/script-engine.js';
+import { withMatchBudget } from '../../protocol/glob-pattern.js';
+import { withinSlice } from '../../time-slice.js';
 import { ClusterBackend } from '../cluster/cluster-backend.js';
 import { ValueReader, ValueWriter } from '../leader/value-codec.js';
 import {
@@ -24,9 +26,12 @@ import {
   type WorkerTotals,
 } from './worker-call.js';
 
-/** The time that all runs of a script may take together. */
+/** The time that all runs of a script may take together. One run of any other command has the same limit. */
 const SPENT_MS_MAX = 120_000;
 const RETURNED_CURSORS_MAX = 64;
+const TOO_SLOW = new AbortedError(
+  new RedisError(`ERR command stopped, nothing was written: it takes more than ${SPENT_MS_MAX} ms`),
+);
 
 /** Thrown by the closure to discard its writes and still return an outcome. */
 class Discarded {
@@ -106,15 +111,24 @@ export class CommandWorker {
 
   /** The closure encodes its outcome, so that nothing can fail after the commit. */
   #closureOf([program, context, , scriptMsMax]: WorkerInput): (view: KeyspaceView) => Uint8Array {
+    const runner = this.#runner;
     let timeout: AbortedError | undefined;
     return (view) => {
       // A run that has guessed rows is repeated whatever it throws. This run reads nothing, so its error is final.
       if (timeout !== undefined) throw timeout;
       try {
-        const { outcome, isDiscarded } = this.#runner.run(program, context, view, scriptMsMax);
+        const { outcome, isDiscarded } = withinSlice(
+          runner.clock,
+          Math.max(SPENT_MS_MAX, scriptMsMax),
+          TOO_SLOW,
+          () =>
+            // This thread serves no other client, so a slow pattern may take its time.
+            withMatchBudget(undefined, () => runner.run(program, context, view, scriptMsMax)),
+        );
         if (isDiscarded) throw new Discarded(encode(outcome));
         return encode(outcome);
       } catch (error) {
+        if (error === TOO_SLOW) throw (timeout = TOO_SLOW);
         if (!(error instanceof Postponed)) throw error;
         const text = `ERR Script stopped, nothing was written: it takes more than ${scriptMsMax} ms (nokv-script-time-limit)`;
         throw (timeout = new AbortedError(new RedisError(text)));

@@ -3,6 +3,7 @@ import type { KeyCommand } from '../../command.js';
 import type { Reply } from '../../protocol/reply.js';
 import type { ScoredMember } from '../../types/zset/score-key.js';
 import { compareScored, SortedSet } from '../../types/zset/sorted-set.js';
+import { ELEMENT_STEPS, spend } from '../../time-slice.js';
 import { arg } from '../data-arguments.js';
 import { storeSet } from '../zset/results.js';
 import { coveringRanges, distanceWithin } from './area.js';
@@ -44,6 +45,7 @@ function findMatches(set: SortedSet, query: Query): Match[] {
   let matches: Match[] = [];
   for (const [min, max] of coveringRanges(center, shape)) {
     for (const { member, score } of inScores(set, min, max, isAny ? PORTION_MIN : Infinity)) {
+      spend(ELEMENT_STEPS);
       const meters = distanceWithin(center, shape, decodePosition(score));
       if (meters === undefined) continue;
       matches.push({ member, score, distance: meters / query.unitMeters });

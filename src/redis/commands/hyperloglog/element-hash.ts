@@ -1,5 +1,6 @@
 /** Maps an element to a register and a rank. Hash and seed are those of Redis, so imported values can be added to. */
 import { INDEX_BITS, RANK_MAX, REGISTERS } from './format.js';
+import { ELEMENT_STEPS, spend } from '../../time-slice.js';
 
 const SEED = 0xadc83b19n; // on disk, frozen
 const MULTIPLIER = 0xc6a4a7935bd1e995n;
@@ -24,6 +25,7 @@ function murmurHash64A(bytes: Uint8Array): bigint {
   const tailStart = length - (length % 8);
   let hash = SEED ^ multiply(BigInt(length));
   for (let at = 0; at < tailStart; at += 8) {
+    spend(ELEMENT_STEPS);
     hash = multiply(hash ^ multiply(fold(multiply(words.getBigUint64(at, true)))));
   }
   let tail = 0n;

@@ -8,6 +8,7 @@
  */
 import { equalBytes } from '../../../base/bytes.js';
 import { RedisError } from '../../protocol/reply.js';
+import { spend } from '../../time-slice.js';
 
 // On disk, frozen.
 export const INDEX_BITS = 14;
@@ -82,6 +83,7 @@ export function raise(registers: Uint8Array, index: number, rank: number): boole
 export function decodeUnion(values: Iterable<Uint8Array>): Uint8Array {
   const registers = new Uint8Array(REGISTERS);
   for (const value of values) {
+    spend(REGISTERS);
     if (!isDense(value)) mergeSparse(registers, value);
     else for (let i = 0; i < REGISTERS; i++) raise(registers, i, denseRank(value, i));
   }

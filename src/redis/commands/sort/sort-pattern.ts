@@ -6,6 +6,7 @@ import { KEY_BYTES_MAX } from '../../../base/limits.js';
 import { type Keyspace, WRONG_TYPE } from '../../keyspace/keyspace.js';
 import { rowKeyOf } from '../../keyspace/row-keys.js';
 import { MemberTable } from '../../types/table/member-table.js';
+import { ELEMENT_STEPS, spend } from '../../time-slice.js';
 
 const ARROW = '->';
 
@@ -33,6 +34,7 @@ export function* lookUpAll(
   const suffix = pattern.subarray(star + 1, hasField ? arrow : undefined);
   const keyOf = (element: Uint8Array): Buffer | undefined => {
     if (prefix.length + element.length + suffix.length > KEY_BYTES_MAX) return undefined;
+    spend(ELEMENT_STEPS + prefix.length + element.length + suffix.length);
     const key = Buffer.concat([prefix, element, suffix]);
     return rowKeyOf(keyspace.db, key).length > KEY_BYTES_MAX ? undefined : key;
   };

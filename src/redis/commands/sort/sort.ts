@@ -10,6 +10,7 @@ import { List } from '../../types/list/list.js';
 import { MemberTable } from '../../types/table/member-table.js';
 import { namesIn } from '../../types/table/table-slots.js';
 import { SortedSet } from '../../types/zset/sorted-set.js';
+import { ELEMENT_STEPS, spend } from '../../time-slice.js';
 import { GROW, keyCommand, ONE_KEY, READ } from '../command-specs.js';
 import { arg, isWord, parseDouble, positionArg, SYNTAX_ERROR } from '../data-arguments.js';
 import { beforeNul, lookUpAll } from './sort-pattern.js';
@@ -142,10 +143,12 @@ export function comparisonOf(
   { isAlpha, isDescending }: SortOptions,
 ): (a: number, b: number) => number {
   const at = (i: number): Uint8Array => elements[i] as Uint8Array;
-  const compare = (a: number, b: number): number =>
-    isAlpha
+  const compare = (a: number, b: number): number => {
+    spend(ELEMENT_STEPS + ((isAlpha ? weights[a] : elements[a])?.length ?? 0));
+    return isAlpha
       ? compareWeights(weights[a], weights[b])
       : (scores[a] as number) - (scores[b] as number) || compareArrays(at(a), at(b));
+  };
   return isDescending ? (a, b) => compare(b, a) : compare;
 }
 
@@ -157,6 +160,7 @@ function compareWeights(a: Uint8Array | undefined, b: Uint8Array | undefined): n
 
 /** Parses a weight as strtod does: leading blanks are allowed, and an empty string is 0. */
 export function scoreOf(weight: Uint8Array = EMPTY): number {
+  spend(ELEMENT_STEPS + weight.length);
   const text = beforeNul(weight);
   if (text.length === 0) return 0;
   const start = text.findIndex((byte) => byte !== 0x20 && (byte < 0x09 || byte > 0x0d));

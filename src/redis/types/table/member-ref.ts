@@ -2,6 +2,7 @@
 // eslint-disable-next-line no-restricted-imports -- a hash is a pure function
 import { createHash } from 'node:crypto';
 import { watchName } from '../../backend.js';
+import { ELEMENT_STEPS, spend } from '../../time-slice.js';
 
 /** A name of this length or more is long. Its ref has exactly this length, so it is not the ref of a short name. */
 export const LONG_NAME_BYTES = 256; // on disk, frozen
@@ -10,6 +11,7 @@ const DIGEST_BYTES = 32;
 const SET_ENTRIES_MAX = 2 ** 23;
 
 export function refOf(name: Uint8Array): Uint8Array {
+  spend(ELEMENT_STEPS + name.length);
   if (name.length < LONG_NAME_BYTES) return name;
   const digest = createHash('sha256').update(name).digest();
   return Buffer.concat([name.subarray(0, LONG_NAME_BYTES - DIGEST_BYTES), digest]);

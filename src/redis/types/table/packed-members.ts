@@ -9,6 +9,7 @@ import { bufferOver, copyBytes, equalBytes } from '../../../base/bytes.js';
 import { putVarint, varintLength } from '../../../base/codec.js';
 import { pooledBytes } from '../../../base/pooled-bytes.js';
 import { requireIntact } from '../../keyspace/intact.js';
+import { spend } from '../../time-slice.js';
 import type { Members } from './members.js';
 import { varintAt, varintEnd } from './varint-at.js';
 
@@ -73,6 +74,7 @@ export class PackedMembers implements Members {
   }
 
   nameAt(slot: number): Uint8Array {
+    spend(this.bytes);
     let at = HEADER_BYTES;
     for (let i = 0; i < 2 * slot; i++) at = this.#skip(at);
     return this.#view(at);
@@ -106,6 +108,7 @@ export class PackedMembers implements Members {
 
   /** The offset of the value length of a member. */
   #findValue(name: Uint8Array): number {
+    spend(this.bytes);
     const body = this.#body;
     for (let at = HEADER_BYTES; at < this.bytes;) {
       const length = varintAt(body, at);

@@ -4,6 +4,7 @@
  */
 import { watchName } from '../../backend.js';
 import { RedisError } from '../../protocol/reply.js';
+import { ELEMENT_STEPS, spend } from '../../time-slice.js';
 import { portionsOf } from '../portions.js';
 import { NameSet, refOf } from '../table/member-ref.js';
 import type { MemberTable } from '../table/member-table.js';
@@ -107,6 +108,7 @@ export function commonMembers(
   }));
   for (const { source, weight } of others) {
     prefetch(source, common);
+    spend(ELEMENT_STEPS * common.length);
     common = common.flatMap(({ member, score }) => {
       const other = source.score(member);
       return other === undefined ? [] : { member, score: aggregate(score, other * weight) };
@@ -143,6 +145,7 @@ export function absentFrom(
   let rest = portion.filter(({ member }) => !excluded.has(member));
   for (const source of sources) {
     prefetch(source, rest);
+    spend(ELEMENT_STEPS * rest.length);
     rest = rest.filter(({ member }) => source.score(member) === undefined);
   }
   return rest;

@@ -17,6 +17,7 @@ import { bodyStart, encodeHead } from '../../keyspace/head.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import type { CollectionKind } from '../collection-kind.js';
 import { requireIntact } from '../../keyspace/intact.js';
+import { ELEMENT_STEPS, spend } from '../../time-slice.js';
 import { MemberRows, ROWS_PER_MEMBER } from '../table/member-rows.js';
 import { slotRange } from '../table/members.js';
 import { varintAt, varintEnd } from '../table/varint-at.js';
@@ -381,6 +382,7 @@ function treeEntryOf({ member, score }: ScoredMember): TreeEntry {
 
 /** The order of a sorted set. */
 export function compareScored(a: ScoredMember, b: ScoredMember): number {
+  spend(ELEMENT_STEPS);
   if (a.score === b.score) return compareArrays(a.member, b.member);
   return a.score < b.score ? -1 : 1;
 }

@@ -1,0 +1,125 @@
+/** Commands that compute for long without reading many rows. The clocks advance with each reading, so the machine's speed does not matter. */
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { type Clock, SILENT_LOG } from '../../src/base/env.js';
+import { createNodeEnv } from '../../src/env/node-env.js';
+import { CompiledSelector } from '../../src/redis/acl/compiled-selector.js';
+import { READ, type Selector } from '../../src/redis/acl/rules.js';
+import { ClusterBackend } from '../../src/redis/backend/cluster/cluster-backend.js';
+import { Batch } from '../../src/redis/backend/cluster/batch.js';
+import type { Workers } from '../../src/redis/backend/worker/worker-call.js';
+import { inlineWorkers } from '../../src/sim/nokv/gateway.js';
+import { patch } from '../patch.js';
+import { OneNodeCluster } from './backend/cluster/cluster-fixture.js';
+import { embedded, Peers } from './push/peers.js';
+
+const env = createNodeEnv({ log: SILENT_LOG });
+const TOO_SLOW = 'ERR the pattern takes too long to match';
+const as = (count: number): string => 'a'.repeat(count);
+/** Matching this against `as(60_000)` takes 900 million steps. */
+const SLOW_PATTERN = `*${as(30_000)}b`;
+
+function steppedEnv() {
+  const time = { nowMs: 0, stepMs: 0 };
+  const clock: Clock = {
+    monotonicMs: () => (time.nowMs += time.stepMs),
+    nowMs: () => env.clock.nowMs(),
+    setTimer: (delayMs, callback) => env.clock.setTimer(delayMs, callback),
+    sleep: (delayMs) => env.clock.sleep(delayMs),
+    nextTurn: () => env.clock.nextTurn(),
+  };
+  return { time, env: { ...env, clock } };
+}
+
+describe('on a cluster', () => {
+  const [leader, gateway] = [steppedEnv(), steppedEnv()];
+  const cluster = OneNodeCluster.forTests(undefined, [], leader.env);
+
+  async function connect(hasWorker: boolean) {
+    await (await cluster.serve()).close();
+    const reached = (await cluster.reach()).cluster;
+    const inline = inlineWorkers(env, reached);
+    const counts = { moved: 0, batches: 0 };
+    const workers: Workers = {
+      run: (input) => {
+        counts.moved++;
+        return inline.run(input);
+      },
+    };
+    const backend = new ClusterBackend(gateway.env, reached, hasWorker ? { workers } : {});
+    onTestFinished(() => void (leader.time.stepMs = gateway.time.stepMs = 0));
+    onTestFinished(
+      patch(Batch.prototype, 'run', (run) => {
+        return function (this: Batch) {
+          counts.batches++;
+          return run.call(this);
+        };
+      }),
+    );
+    return { client: new Peers(env, backend, () => env.clock.sleep(1)).connect(), counts };
+  }
+
+  const members = Array.from({ length: 100 }, (_, i) => i).join(' ');
+  it.each([
+    ['SSCAN', `SADD k ${as(2000)}`, `SSCAN k 0 MATCH *${as(1000)}b`],
+    ['ZSCAN', `ZADD k 1 ${as(2000)}`, `ZSCAN k 0 MATCH *${as(1000)}`],
+    ['HSCAN', `HSET k ${as(100)} v`, `HSCAN k 0 MATCH *[${'b'.repeat(10_000)}]`],
+    ['LCS', `SET k ${as(1000)}`, 'LCS k k LEN'],
+    ['SORT', `RPUSH k ${members}`, `SORT k BY ${as(20_000)}* LIMIT 0 1`],
+    ['SINTERCARD', `SADD k ${members}`, `SINTERCARD 50${' k'.repeat(50)}`],
+    ['ZINTERCARD', `SADD k ${members}`, `ZINTERCARD 50${' k'.repeat(50)}`],
+    ['BITCOUNT', 'SETBIT k 4294967295 1', 'BITCOUNT k'],
+    ['BITOP', 'SETBIT k 4294967295 1', 'BITOP AND to k missing'],
+    ['BITFIELD', 'SET k v', `BITFIELD k${' GET i64 0'.repeat(200)}`],
+    ['PFCOUNT', 'PFADD k a', `PFCOUNT${' k'.repeat(50)}`],
+  ])('a slow %s leaves the leader and the thread of the gateway', async (_name, setUp, command) => {
+    const { client, counts } = await connect(true);
+    await client.ask(setUp);
+    const reply = await client.ask(command);
+    expect(reply).not.toMatch(/^[A-Z]+ /);
+    expect(counts.moved).toBe(0);
+    leader.time.stepMs = gateway.time.stepMs = 20;
+    expect([await client.ask(command), counts.moved]).toEqual([reply, 1]);
+  });
+
+  it('the times of the commands of a batch do not add up', async () => {
+    const { client, counts } = await connect(false);
+    const commands = Array<string>(12).fill('LCS k k LEN');
+    const batchesWith = async (stepMs: number): Promise<number> => {
+      [gateway.time.stepMs, counts.batches] = [stepMs, 0];
+      await client.ask(...commands);
+      return counts.batches;
+    };
+    expect(await batchesWith(0)).toBeLessThan(3);
+    expect(await batchesWith(20)).toBeGreaterThan(3);
+  });
+
+  it('a slow pattern is refused in a command that cannot move', async () => {
+    const { client } = await connect(true);
+    await client.ask(`SET ${as(60_000)} v`);
+    const commands = [`SCAN 0 MATCH ${SLOW_PATTERN}`, `KEYS ${SLOW_PATTERN}`, 'KEYS *a?b'];
+    expect(await client.ask(...commands)).toBe(`${TOO_SLOW}, ${TOO_SLOW}, []`);
+  });
+});
+
+describe('a slow pattern', () => {
+  it('costs its subscribers their connections, and no other client a message', async () => {
+    const { peers, client } = await embedded();
+    const slow = await peers.after(`PSUBSCRIBE ${SLOW_PATTERN}`);
+    const other = await peers.after('PSUBSCRIBE *a');
+    expect(await client.ask(`PUBLISH ${as(60_000)} m`)).toBe('1');
+    expect(await other.read()).toBe(`[pmessage *a ${as(60_000)} m]`);
+    expect(await slow.read()).toBe('closed');
+  });
+
+  it('gives no access', () => {
+    const keys = new Map([[`*${as(1000)}`, READ]]);
+    const selector = new CompiledSelector({
+      commands: [],
+      keys,
+      channels: new Set(),
+    } satisfies Selector);
+    const mayRead = (length: number): boolean =>
+      selector.hasKey(Buffer.from(as(length)), 0, length, READ);
+    expect([1010, 60_000, 1010].map(mayRead)).toEqual([true, false, true]);
+  });
+});
