@@ -24,7 +24,9 @@ interface Slice {
   endMs: number | undefined;
 }
 
+// eslint-disable-next-line no-restricted-syntax -- it is set only during one synchronous call of withinSlice
 let slice: Slice | undefined;
+// eslint-disable-next-line no-restricted-syntax -- each slice resets it, and it has no effect outside a slice
 let stepsLeft = STEPS_PER_CHECK;
 
 /** Runs `work`, in which `spend` throws `error` after about `ms`. */

@@ -29,8 +29,10 @@ const STEPS_PER_BYTE = 32;
 /** The default size of a budget. These steps take a few tenths of a second. */
 const BUDGET_STEPS = 2 ** 25;
 
+// eslint-disable-next-line no-restricted-syntax -- it is set only during one synchronous call of withMatchBudget
 let budget: MatchBudget | undefined;
 /** The steps of the current match that have not been charged yet. */
+// eslint-disable-next-line no-restricted-syntax -- each match resets it
 let steps = 0;
 
 /** A token bucket for the steps by which a series of matches exceeds linear time. */
