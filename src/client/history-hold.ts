@@ -163,6 +163,11 @@ export class HistoryHold {
     if (timestamp > this.#at.version) this.#at = snapshotAt(timestamp);
   }
 
+  /** Continues the renewals after `release`. The history may have been dropped meanwhile. Idempotent. */
+  resume(): void {
+    if (this.#timer === undefined) this.#schedule();
+  }
+
   /** Stops the renewals. Idempotent. */
   release(): void {
     this.#timer?.cancel();
@@ -171,6 +176,7 @@ export class HistoryHold {
 
   #schedule(): void {
     const { clock, simulation } = this.#env;
+    this.#timer?.cancel();
     const scale = defaultHistoryMs(simulation) / HISTORY_MS;
     this.#timer = clock.setTimer(Math.max(RENEW_MS_MIN, RENEW_MS * scale), () => {
       void this.#renew();

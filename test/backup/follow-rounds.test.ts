@@ -1,7 +1,7 @@
 /** The pure parts of a cluster's follower: what a round reads, and how it is sorted in bounded memory. */
 import { describe, expect, it } from 'vitest';
 import { bytesOf, sortedRuns } from '../../src/backup/follow/change-sorter.js';
-import { checkSameEra, decodeEra, encodeEra } from '../../src/backup/follow/era.js';
+import { checkSameEra, decodePosition, encodePosition } from '../../src/backup/follow/era.js';
 import { catchUpSpan, floorsOf, planRound } from '../../src/backup/follow/round-plan.js';
 import { type ResolvedRange, SurveyAnswers } from '../../src/backup/follow/survey-answers.js';
 import { Prng } from '../../src/base/prng.js';
@@ -125,8 +125,9 @@ it.each([
 
 it('continues a log only in the same era', () => {
   const era = { bans: 1, restoreRevision: 2, offsetMs: 3 };
-  expect(decodeEra(encodeEra(era))).toEqual(era);
-  expect(() => decodeEra('1 2')).toThrow('cannot continue');
+  const position = { era, quietFrom: 4, marker: { id: '0123456789abcdef', counter: 5 } };
+  expect(decodePosition(encodePosition(position))).toEqual(position);
+  expect(() => decodePosition('1 2 3')).toThrow('cannot continue');
   expect(() => checkSameEra(era, { ...era, bans: 0 })).not.toThrow();
   expect(() => checkSameEra(era, { ...era, offsetMs: 4 })).toThrow('realigned');
 });

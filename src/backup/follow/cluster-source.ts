@@ -5,6 +5,7 @@
 import { unlessAborted } from '../../base/aborted.js';
 import { assert } from '../../base/assert.js';
 import type { Env } from '../../base/env.js';
+import { hasCode, NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import type { AdminSession } from '../../client/admin/admin-session.js';
 import { type HistoryHold, holdHistory } from '../../client/history-hold.js';
@@ -18,13 +19,31 @@ import {
   type LogPoint,
   type SourceIdentity,
 } from '../../engine/backup/log/change-source.js';
+import { newIdentity } from '../../engine/files/unique-identity.js';
 import { wallMsOf } from '../../raftstore/region/timestamp.js';
 import type { ChangedRow } from '../../rpc/messages/changes.js';
 import { bytesOf, sortedRuns } from './change-sorter.js';
-import { checkSameEra, decodeEra, encodeEra, type Era, restoreRunning } from './era.js';
+import {
+  checkSameEra,
+  decodePosition,
+  encodePosition,
+  type Era,
+  type Position,
+  restoreRunning,
+  unproven,
+} from './era.js';
 import { HeldPosition } from './held-position.js';
-import { catchUpSpan, type Floors, floorsOf, lateWriteLimitOf, planRound } from './round-plan.js';
-import { readRound, type RoundReading } from './round-reader.js';
+import { HistoryMarker } from './history-marker.js';
+import {
+  catchUpSpan,
+  type Floors,
+  floorsOf,
+  lateWriteLimitOf,
+  planRound,
+  quietFromOf,
+  type RoundPlan,
+} from './round-plan.js';
+import { type FamilyPage, readRound, type RoundReading } from './round-reader.js';
 import type { Survey } from './survey-answers.js';
 import { Surveyor } from './surveyor.js';
 
@@ -34,8 +53,10 @@ export interface ClusterSourceParts {
   /** It must be bound to the same cluster as `calls`. */
   readonly session: AdminSession;
   readonly identity: SourceIdentity;
-  /** The source holds the history for a log that is at most this far behind, and reports a gap beyond that. */
+  /** The source holds the history for a log that is at most this far behind. */
   readonly maxLagMs: number;
+  /** The time of the last full backup that the cluster had noted when the follower connected. */
+  readonly lastBackupMs: number;
   /** The memory for sorting the changes of a round. Default: 16 MiB. */
   readonly sortBytes?: number | undefined;
   fullBackup(signal: AbortSignal): Promise<{ readonly timestamp: number }>;
@@ -44,6 +65,8 @@ export interface ClusterSourceParts {
 /** The state of a source between `begin` or `resume` and the next error. */
 interface Cursor {
   readonly era: Era;
+  readonly marker: HistoryMarker;
+  quietFrom: number;
   /** The point after the last batch. */
   point: LogPoint;
   floors: Floors;
@@ -81,10 +104,15 @@ export class ClusterSource implements ChangeSource {
    * over the whole history window, and every outage of PD would log all those changes again.
    */
   #stored: Pick<Cursor, 'point' | 'floors'> | undefined;
+  /** The id of the marker of the chain that this source has begun. */
+  #begunId: string | undefined;
+  /** Undefined from the first round on, because the cluster may be rolled back while the follower runs. */
+  #lastBackupMs: number | undefined;
 
   constructor(parts: ClusterSourceParts) {
     this.identity = parts.identity;
     this.#parts = parts;
+    this.#lastBackupMs = parts.lastBackupMs;
     this.#surveyor = new Surveyor(parts.session, parts.calls);
   }
 
@@ -95,24 +123,40 @@ export class ClusterSource implements ChangeSource {
     const { env, calls } = this.#parts;
     const era = await this.#survey(0, signal);
     const hold = await holdHistory(env, calls);
-    const point = pointAt(hold.at.version, era);
-    this.#take(hold, point);
-    this.#startAt(point, era);
+    const { version } = hold.at;
+    this.#take(hold, checkpointOf(version, era));
+    // The full backup will hold the history before the chain, so the marker must prove that history too.
+    const marker = new HistoryMarker(env.log, calls, newIdentity(env.random), 0);
+    await unlessAborted(marker.raise(), signal);
+    this.#begunId = marker.id;
+    const point = pointAt(version, { era, marker, quietFrom: version });
+    this.#startAt(point, era, marker, version);
     return point;
   }
 
   async resume(point: LogPoint, signal: AbortSignal): Promise<void> {
-    const era = decodeEra(point.position);
-    this.#held?.check();
-    if (this.#held === undefined) this.#take(await this.#holdFrom(point, signal), point);
-    this.#startAt(point, era);
+    const { env, calls } = this.#parts;
+    const { era, quietFrom, marker } = decodePosition(point.position);
+    if (marker.counter === 0 && marker.id !== this.#begunId) throw unproven();
+    if (this.#held === undefined)
+      this.#take(await this.#holdFrom(point, signal), point.checkpointMs);
+    this.#startAt(
+      point,
+      era,
+      new HistoryMarker(env.log, calls, marker.id, marker.counter),
+      quietFrom,
+    );
+  }
+
+  mayHaveLost(createdMs: number): boolean {
+    return createdMs !== this.#lastBackupMs;
   }
 
   async next(signal: AbortSignal): Promise<ChangeBatch> {
     const cursor = this.#cursor;
     assert(cursor !== undefined, 'cluster-source: begin or resume comes first');
+    this.#lastBackupMs = undefined;
     for (;;) {
-      this.#held?.check();
       cursor.batches ??= this.#round(cursor, signal);
       const { done, value } = await unlessAborted(cursor.batches.next(), signal);
       if (done === true) cursor.batches = undefined;
@@ -143,12 +187,12 @@ export class ClusterSource implements ChangeSource {
     this.#cursor = undefined;
   }
 
-  #take(hold: HistoryHold, { checkpointMs }: LogPoint): void {
+  #take(hold: HistoryHold, checkpointMs: number): void {
     const { env, maxLagMs } = this.#parts;
     this.#held = new HeldPosition(env.clock, hold, checkpointMs, maxLagMs);
   }
 
-  #startAt(point: LogPoint, era: Era): void {
+  #startAt(point: LogPoint, era: Era, marker: HistoryMarker, quietFrom: number): void {
     // The first survey needs no timestamp. It reveals a recovery, after which PD may refuse to issue one above the position.
     this.#usesPd = false;
     const stored = this.#stored;
@@ -156,7 +200,7 @@ export class ClusterSource implements ChangeSource {
       stored !== undefined && stored.point.sequence <= point.sequence
         ? stored.floors
         : new Map<string, number>();
-    this.#cursor = { era, point, floors, span: undefined, batches: undefined };
+    this.#cursor = { era, marker, quietFrom, point, floors, span: undefined, batches: undefined };
   }
 
   /** The hold is not checked. Only a region that has changed needs the history, and the plan of the first round checks that. */
@@ -196,13 +240,38 @@ export class ClusterSource implements ChangeSource {
     return { survey, timestamp, version: timestamp, timeMs: wallMsOf(timestamp) };
   }
 
-  /** Yields at least one batch, and the last one has a point. */
-  async *#round(cursor: Cursor, signal: AbortSignal): AsyncGenerator<ChangeBatch, void, void> {
-    const { era, point, floors } = cursor;
+  /** Raises the marker if the survey shows writes that it does not prove yet, and returns the goal to read. */
+  async #markedGoal(cursor: Cursor, signal: AbortSignal): Promise<Goal> {
+    const { era, marker, point, quietFrom } = cursor;
     const goal = await this.#nextGoal(cursor, signal);
     this.#held?.setTime(goal.timeMs - era.offsetMs);
-    this.#held?.check();
-    const plan = planRound(goal.survey.ranges, point.sequence, goal.version, floors);
+    const isProven = goal.survey.ranges.every(
+      (range) =>
+        marker.isLastWriteOf(range) ||
+        (range.maxVersion <= quietFrom && range.unordered.to <= point.sequence),
+    );
+    if (isProven) return goal;
+    await marker.raise();
+    // The write may have waited through a rollback, to a state in which the ranges are not resolved.
+    const survey = await this.#survey(goal.timestamp, signal);
+    checkSameEra(era, survey);
+    return { ...goal, survey };
+  }
+
+  /** @throws NokvError NOKV_HISTORY_GONE */
+  #plan({ point, floors, quietFrom }: Cursor, goal: Goal): RoundPlan | undefined {
+    try {
+      return planRound(goal.survey.ranges, point.sequence, goal.version, floors, quietFrom);
+    } catch (error) {
+      throw this.#held?.explain(error) ?? error;
+    }
+  }
+
+  /** Yields at least one batch, and the last one has a point. */
+  async *#round(cursor: Cursor, signal: AbortSignal): AsyncGenerator<ChangeBatch, void, void> {
+    const { era, marker, point } = cursor;
+    const goal = await this.#markedGoal(cursor, signal);
+    const plan = this.#plan(cursor, goal);
     if (plan === undefined) {
       yield { transactions: [], point, hasMore: true };
       return;
@@ -219,10 +288,12 @@ export class ClusterSource implements ChangeSource {
         return survey.ranges;
       },
     };
-    yield* plan.isOrdered ? this.#ordered(era, reading) : unordered(cursor, reading);
+    yield* plan.isOrdered ? this.#ordered(cursor, reading) : unordered(cursor, reading);
+    await marker.check(goal.survey.ranges, plan.ranges.length > 0);
     cursor.span = span < backlog ? span : undefined;
     cursor.floors = floorsOf(goal.survey.ranges);
-    const end = pointAt(upTo, era);
+    cursor.quietFrom = quietFromOf(goal.survey.ranges, upTo);
+    const end = pointAt(upTo, cursor);
     const hasMore = upTo < goal.version;
     // A single region is idle since its last version, so its checkpoint is the time of the survey.
     const checkpointMs = Math.max(end.checkpointMs, hasMore ? 0 : goal.timeMs - 1 - era.offsetMs);
@@ -230,10 +301,13 @@ export class ClusterSource implements ChangeSource {
   }
 
   /** Yields the changes with the times of their versions. A transaction may lie in several runs, so no batch has a point. */
-  async *#ordered(era: Era, reading: RoundReading): AsyncGenerator<ChangeBatch, void, void> {
+  async *#ordered(
+    { era, point }: Cursor,
+    reading: RoundReading,
+  ): AsyncGenerator<ChangeBatch, void, void> {
     const { sortBytes = SORT_BYTES } = this.#parts;
     const rest = { point: undefined, hasMore: true, isInterleaved: true };
-    for await (const run of sortedRuns(readRound(reading), sortBytes)) {
+    for await (const run of sortedRuns(readOrdered(reading, point.sequence), sortBytes)) {
       let transactions: (LoggedTransaction & { readonly changes: LoggedChange[] })[] = [];
       let bytes = 0;
       for (const change of run) {
@@ -252,6 +326,30 @@ export class ClusterSource implements ChangeSource {
   }
 }
 
+/** Reads an ordered round, in which no change may lie at or below the position. @throws (rejects) as `readRound` */
+async function* readOrdered(
+  reading: RoundReading,
+  position: number,
+): AsyncGenerator<FamilyPage, void, void> {
+  let isHidden = false;
+  try {
+    for await (const page of readRound(reading)) {
+      isHidden = page.rows.some(({ version }) => version <= position);
+      if (isHidden) break;
+      yield page;
+    }
+  } catch (cause) {
+    // The read may begin below the position, where the safe point is free to pass it. The next plan decides whether there is a gap.
+    if (!hasCode(cause, 'NOKV_HISTORY_GONE')) throw cause;
+    const message = 'Cannot read the latest changes: the safe point has advanced';
+    throw new NokvError('NOKV_BUSY', message, { retryable: true, cause });
+  }
+  if (!isHidden) return;
+  const message =
+    'The cluster has written below the end of the log, as after a rebuild of PD with earlier clocks';
+  throw new NokvError('NOKV_HISTORY_GONE', message);
+}
+
 /** Streams all planned changes as the parts of one transaction at the end of the stretch. */
 async function* unordered(
   { era, point }: Cursor,
@@ -267,10 +365,14 @@ async function* unordered(
   }
 }
 
-/** The point after a version. Its checkpoint is the last millisecond whose versions all lie before the point. */
-function pointAt(sequence: number, era: Era): LogPoint {
-  const checkpointMs = wallMsOf(sequence + 1) - 1 - era.offsetMs;
-  return { checkpointMs, sequence, position: encodeEra(era) };
+/** The last millisecond whose versions are all at most `sequence`. */
+const checkpointOf = (sequence: number, era: Era): number =>
+  wallMsOf(sequence + 1) - 1 - era.offsetMs;
+
+/** The point after a version. */
+function pointAt(sequence: number, position: Position): LogPoint {
+  const checkpointMs = checkpointOf(sequence, position.era);
+  return { checkpointMs, sequence, position: encodePosition(position) };
 }
 
 function loggedChangeOf(family: number, row: ChangedRow, { offsetMs }: Era): LoggedChange {

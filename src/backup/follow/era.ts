@@ -1,22 +1,42 @@
 /**
- * What a cluster's log records beside its timestamp: the counters of the events after which the log cannot be continued. The text is
- * the three numbers, separated by spaces. Pure.
+ * What a cluster's log records beside its timestamp: the counters of the events after which the log cannot be continued (the era), and
+ * the evidence that the cluster still has the log's history. docs/internals/formats/change-log.md has the text. Pure.
  */
 import { NokvError } from '../../base/errors.js';
 import type { Survey } from './survey-answers.js';
 
 export type Era = Pick<Survey, 'bans' | 'restoreRevision' | 'offsetMs'>;
 
-export function encodeEra({ bans, restoreRevision, offsetMs }: Era): string {
-  return `${bans} ${restoreRevision} ${offsetMs}`;
+export interface Position {
+  readonly era: Era;
+  /** The cluster had no change between this version and the log's timestamp. */
+  readonly quietFrom: number;
+  /** The id and the counter of the log's marker (history-marker.ts). */
+  readonly marker: { readonly id: string; readonly counter: number };
+}
+
+const POSITION = /^(\d{1,16}) (\d{1,16}) (\d{1,16}) (\d{1,16}) (\d{1,15}) ([0-9a-f]{16})$/;
+
+export function encodePosition({ era, quietFrom, marker }: Position): string {
+  return [era.bans, era.restoreRevision, era.offsetMs, quietFrom, marker.counter, marker.id].join(
+    ' ',
+  );
 }
 
 /** @throws NokvError NOKV_HISTORY_GONE for the text of another release, so that a new chain begins */
-export function decodeEra(text: string): Era {
-  const [, ...numbers] = /^(\d{1,16}) (\d{1,16}) (\d{1,16})$/.exec(text) ?? [];
-  if (numbers.length === 0) throw gap('This release cannot continue from the position of the log');
-  const [bans = 0, restoreRevision = 0, offsetMs = 0] = numbers.map(Number);
-  return { bans, restoreRevision, offsetMs };
+export function decodePosition(text: string): Position {
+  const [, ...fields] = POSITION.exec(text) ?? [];
+  const id = fields.pop();
+  if (id === undefined) throw unproven();
+  const [bans = 0, restoreRevision = 0, offsetMs = 0, quietFrom = 0, counter = 0] =
+    fields.map(Number);
+  return { era: { bans, restoreRevision, offsetMs }, quietFrom, marker: { id, counter } };
+}
+
+export function unproven(): NokvError {
+  return gap(
+    'The follower cannot continue a log without proof that the cluster still has its history, such as the log of another release',
+  );
 }
 
 /** All counters only grow, so a lower one comes from a store that is behind. @throws NokvError NOKV_HISTORY_GONE */

@@ -21,7 +21,7 @@ import { restoreRunning } from './era.js';
 
 export interface FollowClusterOptions extends FollowerOptions {
   readonly credentials?: Credentials | undefined;
-  /** The cluster keeps its history for a log that is at most this far behind. Beyond that, the log has a gap. Default: one hour. */
+  /** The cluster keeps its history for a log that is at most this far behind. Default: one hour. */
   readonly maxLagMs?: number | undefined;
   /** The memory for sorting changes. Default: 16 MiB. */
   readonly sortBytes?: number | undefined;
@@ -48,6 +48,7 @@ export async function followCluster(
   const id = String(records.record.identity);
   const source = new ClusterSource({
     ...{ env, calls: cluster.calls, session, maxLagMs, sortBytes },
+    lastBackupMs: records.record.lastBackup.value,
     identity: { kind: 'cluster', id, name: addresses.join(',') },
     fullBackup: (signal) =>
       connectAndBackUp(env, { addresses, credentials, records }, store, { signal, bytesPerSecond }),

@@ -1,9 +1,9 @@
 /**
  * Keeps the cluster's history after the end of the log, up to a limit. The limit has a timer of its own, because the follow loop calls
- * nothing while its target is down.
+ * nothing while its target is down. A log beyond the limit has no gap for that reason alone: the history window may still cover it.
  */
 import type { Env, Timer } from '../../base/env.js';
-import { NokvError } from '../../base/errors.js';
+import { hasCode, NokvError } from '../../base/errors.js';
 import type { HistoryHold } from '../../client/history-hold.js';
 
 export class HeldPosition {
@@ -16,6 +16,7 @@ export class HeldPosition {
   #leadMs: number;
   #timer: Timer | undefined;
   #isOverdue = false;
+  #isReleased = false;
 
   /** Takes over `hold`. Until `setTime` is called, the lag counts from now. */
   constructor(clock: Env['clock'], hold: HistoryHold, storedMs: number, maxLagMs: number) {
@@ -40,25 +41,28 @@ export class HeldPosition {
     this.#schedule();
   }
 
-  /** @throws NokvError NOKV_HISTORY_GONE if the log has ever been further behind than the limit */
-  check(): void {
-    if (!this.#isOverdue) return;
+  /** Adds the lapsed hold as the reason to an error that reports lost history. */
+  explain(error: unknown): unknown {
+    if (!this.#isOverdue || !hasCode(error, 'NOKV_HISTORY_GONE')) return error;
     const seconds = Math.round(this.#maxLagMs / 1000);
-    const message = `The log was more than ${seconds} s behind the cluster, which is its limit`;
-    throw new NokvError('NOKV_HISTORY_GONE', message, { hint: 'A higher --max-lag allows more' });
+    const message = `${(error as NokvError).message}, which was more than ${seconds} s behind the cluster`;
+    return new NokvError('NOKV_HISTORY_GONE', message, { hint: 'A higher --max-lag allows more' });
   }
 
   release(): void {
+    this.#isReleased = true;
     this.#timer?.cancel();
     this.#hold.release();
   }
 
   #schedule(): void {
+    if (this.#isReleased) return;
     this.#timer?.cancel();
     const lagMs = this.#clock.monotonicMs() + this.#leadMs - this.#storedMs;
-    this.#isOverdue ||= lagMs >= this.#maxLagMs;
-    if (this.#isOverdue) this.release();
+    this.#isOverdue = lagMs >= this.#maxLagMs;
+    if (this.#isOverdue) this.#hold.release();
     else {
+      this.#hold.resume();
       const delayMs = Math.min(Math.ceil(this.#maxLagMs - lagMs), 2 ** 31 - 1);
       this.#timer = this.#clock.setTimer(delayMs, () => this.#schedule());
     }

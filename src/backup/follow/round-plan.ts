@@ -31,6 +31,12 @@ export function floorsOf(ranges: readonly ResolvedRange[]): Floors {
   return new Map(ranges.map((one) => [nameOf(one), one.maxVersion]));
 }
 
+/** Returns the version after which a survey shows no change up to `upTo`. A rebuilt PD continues above it, but maybe not above `upTo`. */
+export function quietFromOf(ranges: readonly ResolvedRange[], upTo: number): number {
+  const highest = ranges.reduce((most, { maxVersion }) => Math.max(most, maxVersion), 0);
+  return Math.min(upTo, highest);
+}
+
 /** The version from which the history must be kept for a log at `position`, so that late writes can be found. */
 export function lateWriteLimitOf(position: number): number {
   return Math.min(position, timestampOf(wallMsOf(position) - SKEW_MS));
@@ -38,7 +44,8 @@ export function lateWriteLimitOf(position: number): number {
 
 /**
  * Plans the round after `position`, for ranges that are resolved at `goal`. Returns undefined if the next valid snapshot lies beyond
- * the goal.
+ * the goal. The log saw no change after `quietFrom`. The round reads from there, to find the writes that a rebuilt PD has put below the
+ * position.
  * @throws NokvError NOKV_HISTORY_GONE
  */
 export function planRound(
@@ -46,8 +53,9 @@ export function planRound(
   position: number,
   goal: number,
   floors: Floors,
+  quietFrom = position,
 ): RoundPlan | undefined {
-  const ranges = resolved.flatMap((range) => changedRangeOf(range, position, floors) ?? []);
+  const ranges = resolved.flatMap((one) => changedRangeOf(one, position, floors, quietFrom) ?? []);
   const intervals = ranges.map(({ unordered }) => unordered).filter(({ to }) => to > position);
   intervals.sort((a, b) => a.from - b.from);
   const lastOrdered = (intervals[0]?.from ?? Infinity) - 1;
@@ -70,17 +78,19 @@ function changedRangeOf(
   range: ResolvedRange,
   position: number,
   floors: Floors,
+  quietFrom: number,
 ): ChangedRange | undefined {
   const { unordered, maxVersion, safePoint } = range;
   const mayBeLate = unordered.to > position;
   const floor = Math.max(unordered.from - 1, floors.get(nameOf(range)) ?? 0);
   const above = mayBeLate ? Math.min(position, floor) : position;
-  if (maxVersion <= above) return undefined;
+  const kept = Math.max(quietFrom, safePoint);
+  if (maxVersion <= above) return maxVersion > kept ? { ...range, above: kept } : undefined;
   if (safePoint > Math.max(above, lateWriteLimitOf(position))) {
     const message = `Region ${range.regionId} no longer keeps the changes after the end of the log`;
     throw new NokvError('NOKV_HISTORY_GONE', message);
   }
   // A leader whose clock was far behind may have written below today's safe point. Only the store can tell, so the read begins
   // below it. The version `from` is either an older one, or directly follows a timestamp of PD and is covered by the check above.
-  return { ...range, above: Math.max(above, Math.min(unordered.from, safePoint)) };
+  return { ...range, above: Math.min(kept, Math.max(above, Math.min(unordered.from, safePoint))) };
 }

@@ -42,7 +42,7 @@ export default class BackupFollow extends BaseCommand<typeof BackupFollow> {
     }),
     'max-lag': durationFlag({
       description:
-        'keep the history of the cluster for a log that is at most this far behind; beyond it, the log has a gap',
+        'keep the history of the cluster for a log that is at most this far behind; beyond it, only the history window does',
       env: 'NOKV_MAX_LAG',
       default: 3_600_000,
     }),

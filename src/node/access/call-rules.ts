@@ -16,6 +16,7 @@ import { isEmptyRange, isInRange } from '../../engine/key-range.js';
 import type { Call, Request } from '../../rpc/messages/calls.js';
 import { type ClusterRecord, mergeRecords } from '../../rpc/messages/cluster-record.js';
 import type { RowRange, Unchanged, WriteCall } from '../../rpc/messages/kv.js';
+import { isMarkerPut } from '../../rpc/messages/log-marker.js';
 import { TIMESTAMP_BATCH_MAX } from '../../rpc/messages/pd.js';
 
 /** A permission that a caller lacks, worded to follow "needs". */
@@ -69,7 +70,7 @@ const RULES: { readonly [C in Call as C['kind']]: Rule<C> } = {
     toRead(call.parts.every((part) => hasRange(caller, caller.readable, part))),
   survey: readsAll,
   // Writes.
-  write: needOfWrite,
+  write: (call, caller) => (raisesLogMarker(call, caller) ? undefined : needOfWrite(call, caller)),
   ingest: ({ family, first, last }, caller) =>
     toWrite(
       hasRange(caller, caller.writable, { family, start: first, end: last }) &&
@@ -150,6 +151,13 @@ export function isAdminAction(call: Call): boolean {
 function onlyNotesBackup(own: ClusterRecord, other: ClusterRecord): boolean {
   const isNext = other.lastBackup.revision === own.lastBackup.revision + 1;
   return isNext && mergeRecords(own, { ...other, lastBackup: own.lastBackup }) === own;
+}
+
+/** A backup follower needs only read access, but writes the marker of its log. */
+function raisesLogMarker(write: WriteCall, caller: Permissions): boolean {
+  if (!caller.readable.isAll || write.operations.length !== 1) return false;
+  const rest = { ...write, operations: [] };
+  return write.operations.every(isMarkerPut) && needOfWrite(rest, caller) === undefined;
 }
 
 function needOfWrite(write: Omit<WriteCall, 'kind'>, caller: Permissions): Need | undefined {

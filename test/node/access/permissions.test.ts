@@ -17,6 +17,7 @@ import { MEASURES } from '../../../src/pd/dashboard/traffic-history.js';
 import { WAITS_TO_BE_ADDED } from '../../../src/raftstore/region/bootstrap-agreement.js';
 import type { Call, Request } from '../../../src/rpc/messages/calls.js';
 import { BLANK_RECORD } from '../../../src/rpc/messages/cluster-record.js';
+import { markerPut } from '../../../src/rpc/messages/log-marker.js';
 import { ClientConnection } from '../../../src/rpc/net/client-connection.js';
 import { serveRpc } from '../../../src/rpc/net/server.js';
 import { TurnOutbox } from '../../../src/rpc/net/turn-outbox.js';
@@ -176,6 +177,19 @@ describe('an RPC', () => {
       for (const variant of withOneField(call, isFamily, 0x11))
         await expectAllowed(variant, ADMINS);
     }
+  });
+
+  it('lets a reader of all keys write the marker of a change log, and nothing beside it', async () => {
+    const put = markerPut('0123456789abcdef', 1);
+    const write = { kind: 'write', conditions: [], operations: [put] } as const;
+    await expectAllowed(write, ALL_READERS);
+    for (const other of [
+      { key },
+      { value: key },
+      { family: FAMILY_DEFAULT, key: Buffer.from('z') },
+    ])
+      await expectAllowed({ ...write, operations: [{ ...put, ...other }] }, ALL_WRITERS);
+    await expectAllowed({ ...write, clears: [range] }, ALL_WRITERS);
   });
 
   it('reaches the row of the users only for an administrator', async () => {

@@ -56,8 +56,11 @@ export function isSameSource(a: FullBackup['source'], b: FullBackup['source']): 
   return a.kind === b.kind && a.id === b.id;
 }
 
-export function backupsOf({ source }: Chain, backups: readonly FullBackup[]): FullBackup[] {
-  return backups.filter((backup) => isSameSource(backup.source, source));
+export function backupsOf(
+  { source, unproven }: Chain,
+  backups: readonly FullBackup[],
+): FullBackup[] {
+  return backups.filter((one) => isSameSource(one.source, source) && !unproven.has(one.sequence));
 }
 
 /** True if a chunk ends at or after the state of a backup. */

@@ -34,6 +34,7 @@ import {
   folderOf,
   headName,
   unknownName,
+  unprovenName,
 } from './layout.js';
 
 /** A chunk of this size is stored even in the middle of a transaction. A single change is never split. */
@@ -210,6 +211,11 @@ export class ChainWriter {
 /** Records that no follower continues a chain. The chain's windows stay restorable. */
 export function endChain(parts: WriterParts, chain: string, reason: string): Promise<void> {
   return put(parts, endName(chain), new TextEncoder().encode(reason));
+}
+
+/** Records that the full backup with this sequence number must not become a base of a chain. */
+export function markUnproven(parts: WriterParts, chain: string, sequence: number): Promise<void> {
+  return put(parts, unprovenName(chain, sequence), NO_BYTES);
 }
 
 async function put(

@@ -36,6 +36,7 @@ import {
   headName,
   LOG_FOLDER,
   UNKNOWN_NAME,
+  UNPROVEN_NAME,
 } from './layout.js';
 
 const CACHED_FOLDERS = 64;
@@ -82,6 +83,8 @@ export class Chain {
   /** The chunks below this number have been pruned. */
   floor = 0;
   readonly unknown: Stretch[] = [];
+  /** The sequence numbers of the full backups that may belong to another history of the source. */
+  readonly unproven = new Set<number>();
   /** Undefined unless the chain has ended. */
   endReason: string | undefined;
   /** The closed chunk that reaches furthest. Undefined if there is none. */
@@ -160,6 +163,8 @@ export class Chain {
       const [, after, before] = UNKNOWN_NAME.exec(name) ?? [];
       if (after !== undefined)
         this.unknown.push({ afterMs: Number(after), beforeMs: Number(before) });
+      const unproven = UNPROVEN_NAME.exec(name)?.[1];
+      if (unproven !== undefined) this.unproven.add(Number(unproven));
       const baseId = BASE_NAME.exec(name)?.[1];
       if (baseId !== undefined) this.baseId = Number(baseId);
       if (name === endName(this.id))

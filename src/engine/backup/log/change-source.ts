@@ -100,6 +100,11 @@ export interface ChangeSource {
   begin(signal: AbortSignal): Promise<LogPoint>;
   /** Starts to read after `point`, and forgets any earlier read position. */
   resume(point: LogPoint, signal: AbortSignal): Promise<void>;
+  /**
+   * True unless the source can prove that its history includes the full backup of this time. After `resume`, the follower asks about each
+   * backup that the log has not reached, because a rollback may have taken it back. A source with a `run` needs no such method.
+   */
+  mayHaveLost?(createdMs: number): boolean;
   /** Returns the next changes without waiting for new ones. An idle source returns no transactions and a later point. */
   next(signal: AbortSignal): Promise<ChangeBatch>;
   /** Reports that the target has everything before `point`, so that the source may release that history. */

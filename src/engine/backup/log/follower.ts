@@ -11,8 +11,8 @@ import { RateLimiter } from '../../../base/rate-limiter.js';
 import { ThrottledLog } from '../../../base/throttled-log.js';
 import { ensureTarget } from '../target.js';
 import { BaseKeeper } from './base-keeper.js';
-import { isSameSource } from './bases.js';
-import { ChainWriter, endChain, type WriterParts } from './chain-writer.js';
+import { backupsOf, isSameSource, readFullBackups } from './bases.js';
+import { ChainWriter, endChain, markUnproven, type WriterParts } from './chain-writer.js';
 import { Chain, chainIds } from './chain.js';
 import { BATCH_BYTES, type ChangeSource } from './change-source.js';
 import { NO_RUN } from './chunk.js';
@@ -325,8 +325,9 @@ class Follower implements LogFollower {
   async #resume(id: string): Promise<ChainWriter | undefined> {
     const { signal } = this.#abort;
     let writer: ChainWriter;
+    let chain: Chain | undefined;
     try {
-      const chain = await Chain.open(this.#store, id, signal);
+      chain = await Chain.open(this.#store, id, signal);
       if (chain?.tip === undefined || chain.endReason !== undefined) return undefined;
       if (!isSameSource(chain.source, this.#source.identity)) return undefined;
       writer = await ChainWriter.resume(this.#writerParts(), chain, chain.tip);
@@ -337,11 +338,22 @@ class Follower implements LogFollower {
     }
     try {
       await this.#source.resume(writer.stored, signal);
+      await this.#excludeUnproven(chain, writer.stored.sequence);
       return writer;
     } catch (error) {
       if (!hasCode(error, 'NOKV_HISTORY_GONE')) throw error;
       await this.#gap(id, error as NokvError);
       return undefined;
+    }
+  }
+
+  /** The source may have been rolled back to a state between the end of the log and a later full backup, which the log cannot notice. */
+  async #excludeUnproven(chain: Chain, position: number): Promise<void> {
+    if (this.#source.mayHaveLost === undefined) return;
+    const { backups } = await readFullBackups(this.#store, this.#abort.signal);
+    for (const { sequence, createdMs } of backupsOf(chain, backups)) {
+      if (sequence > position && this.#source.mayHaveLost(createdMs))
+        await markUnproven(this.#writerParts(), chain.id, sequence);
     }
   }
 

@@ -7,6 +7,7 @@
  *   log/<chain>/unknown-<after>-<before>    a stretch of time that cannot be restored
  *   log/<chain>/floor-<number>              the chunks below this number were pruned
  *   log/<chain>/base-<id>                   the first full backup that was a base of the chain
+ *   log/<chain>/unproven-<sequence>         the full backup with this sequence number is not a base of the chain
  *   log/<chain>/end                         why the chain has ended
  */
 
@@ -40,6 +41,10 @@ export function baseName(chain: string, id: number): string {
   return `${chainFolder(chain)}base-${id}`;
 }
 
+export function unprovenName(chain: string, sequence: number): string {
+  return `${chainFolder(chain)}unproven-${sequence}`;
+}
+
 export function unknownName(chain: string, afterMs: number, beforeMs: number): string {
   return `${chainFolder(chain)}unknown-${afterMs}-${beforeMs}`;
 }
@@ -51,3 +56,4 @@ export const MARK_NAME =
 export const BASE_NAME = /\/base-(\d{1,15})$/;
 export const FLOOR_NAME = /\/floor-(\d{1,16})$/;
 export const UNKNOWN_NAME = /\/unknown-(\d{1,16})-(\d{1,16})$/;
+export const UNPROVEN_NAME = /\/unproven-(\d{1,16})$/;
