@@ -189,7 +189,9 @@ function testExpiryDuringTransactions(test: Test): void {
       expect(await db.count()).toBe(cases.length);
       await advance(600);
       for (const txn of transactions)
-        await txn.commit().catch((error) => expect(error).toMatchObject({ code: 'NOKV_CONFLICT' }));
+        await txn
+          .commit()
+          .catch((error: unknown) => expect(error).toMatchObject({ code: 'NOKV_CONFLICT' }));
       expect(await db.scan({ lt: 'z' }).take(99)).toEqual([]);
     });
   }
