@@ -7,6 +7,7 @@
 import type { Clock, Log, Random } from '../../base/env.js';
 import { type Backend, COUNT_NONE, NO_EXPIRY, type View } from '../backend.js';
 import type { ClosureRunner } from '../closure-runner.js';
+import type { SharedSettings } from '../group/shared-settings.js';
 import { EVENT_EVICTED } from '../keyspace/events.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { databaseOf, keyOfRow } from '../keyspace/row-keys.js';
@@ -40,7 +41,7 @@ export interface SizeLimitHost {
   readonly counters: GatewayCounters;
   readonly pause: ClientPause;
   /** Undefined on a workdir. */
-  readonly group: { readonly settings: { readonly isCurrent: boolean } } | undefined;
+  readonly group: { readonly settings: Pick<SharedSettings, 'isCurrent' | 'confirm'> } | undefined;
   /** The cached wall time in milliseconds. */
   readonly wallMs: number;
 }
@@ -238,12 +239,18 @@ export class SizeLimit implements MeterListener {
   }
 
   async #step(): Promise<void> {
-    const { backend, clock } = this.#host;
+    const { backend, clock, group } = this.#host;
+    // A gateway that was stalled or cut off may learn of writes before it learns of the raised limit that allowed them. So a step evicts
+    // only the excess that was measured before a new read of the settings.
+    const measuredBytes = this.usedBytes;
+    if (group !== undefined && !((await group.settings.confirm()) && this.#mustEvict)) return;
+    if (measuredBytes <= this.#bytesMax) return;
     const { sample } = this.#meter;
+    const targetBytes = this.#bytesMax + Math.max(0, sample.bytes - measuredBytes);
     const nowMs = clock.nowMs();
     const usedBefore = sample.bytes;
     const victims: Victim[] = [];
-    while (this.#excessBytes > 0 && victims.length < STEP_KEYS) {
+    while (sample.bytes > targetBytes && victims.length < STEP_KEYS) {
       const victim = this.#victims.take(sample, nowMs);
       if (victim === undefined) break;
       // The change feed of a cluster reports the delete later, and more keys would be evicted meanwhile.
@@ -267,8 +274,9 @@ export class SizeLimit implements MeterListener {
   async #evictKeys(victims: readonly Victim[]): Promise<void> {
     const { backend, bodies, counters } = this.#host;
     const rows = victims.map(({ row }) => row);
+    const [settings, bytesMax] = [this.#settings, this.#bytesMax];
     const work = (keyspace: Keyspace): Victim[] =>
-      victims.filter(({ row }) => !evictKey(keyspace, row, this.#settings));
+      victims.filter(({ row }) => settings.bytesMax > bytesMax || !evictKey(keyspace, row, settings));
     const update = (body: (view: View) => Victim[]): Victim[] | Promise<Victim[]> =>
       backend.update(rows, body, {});
     let kept = victims;

@@ -39,6 +39,8 @@ export interface ReplicaCounts {
 }
 
 export interface ClusterLink {
+  /** The name of the machine on which this gateway runs. */
+  readonly hostName: string;
   readonly replicas: ReplicaCounts;
   /** The calls of these rows queue with the commands of clients, and have the same timeout. */
   readonly rows: SharedRows;

@@ -77,7 +77,7 @@ export class GatewayGroup {
     this.#options = options;
     this.replicas = link.replicas;
     this.state = new SharedState(link, host.clock);
-    this.settings = new SharedSettings(this.state, host, log);
+    this.settings = new SharedSettings(this.state, host, log, () => this.#place());
     this.#scripts =
       host.scripts && new SharedScripts(link.rows, this.state, host.scripts, host.runId);
     this.#cursors = new SharedCursors(link.rows, cursors);
@@ -92,11 +92,21 @@ export class GatewayGroup {
       });
   }
 
-  /** Stops polling. If this gateway is the primary, it resigns. The result never rejects, and takes a few seconds at most. */
+  /** Returns the host name and the listening address. The announced address will not do, because it may be that of a load balancer. */
+  #place(): string | undefined {
+    const listener = this.#options.listener();
+    return listener && `${this.#link.hostName} ${this.#link.publicAddressOf(listener) ?? listener}`;
+  }
+
+  /** Stops polling, records the exit, and resigns as the primary. The result never rejects, and takes a few seconds at most. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#timer?.cancel();
     for (const resume of this.#queries.splice(0)) resume();
+    await Promise.all([this.settings.leave(), this.#resign()]);
+  }
+
+  async #resign(): Promise<void> {
     const { sentinel } = this;
     if (sentinel === undefined || sentinel.election.primary !== sentinel.address || this.isDown)
       return;

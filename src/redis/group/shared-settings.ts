@@ -2,24 +2,16 @@
  * Makes CONFIG SET apply to all gateways of a cluster. As on one Redis server, a change always succeeds, and lasts until the server
  * stops, which here means all of its gateways.
  *
- *   settings    JSON: {"revision": N, "pairs": [[name, value or null], ...], "isInDoubt": true or absent}
+ * A gateway applies a change at once, and keeps trying to store it. It also keeps itself listed in the row (settings-row.ts).
  *
- * The pairs are in the order in which they were last set, because some settings have two names. Null stands for the value with which
- * each gateway has started. The revision makes a setting that was changed and changed back differ from a gateway's copy.
- *
- * A gateway applies a change at once, and keeps trying to store it. A gateway that finds stored pairs at its start cannot know whether
- * they are left over from gateways that have stopped. So it holds a roll call: it sets `isInDoubt`, which any running gateway clears
- * at its next poll. If none does, it deletes the pairs. A gateway that has merely missed the roll call stores them again.
+ * A reset can lower maxmemory and so delete keys. A starting gateway therefore resets the stored values only if all listed gateways have
+ * recorded a clean exit. Otherwise it keeps them and warns. Before a reset it holds a roll call, by which a gateway that is not listed,
+ * such as one of an older release, can still object. A running gateway whose values were reset all the same stores them again.
  */
 import type { Clock, Log } from '../../base/env.js';
 import type { GatewayConfig, SettingChange } from '../config.js';
-import { decodeJson, encodeJson, type SharedState } from './shared-state.js';
-
-interface StoredSettings {
-  readonly revision: number;
-  readonly pairs: readonly SettingChange[];
-  readonly isInDoubt?: true;
-}
+import { decodeRow, isLeftOver, nextRow, type SettingsRow } from './settings-row.js';
+import { encodeJson, type SharedState } from './shared-state.js';
 
 const NAME = 'settings';
 /** These settings protect one listener or describe one process. A password must not be stored in the cluster, either. */
@@ -33,6 +25,8 @@ const LOCAL: ReadonlySet<string> = new Set([
 /** A roll call lasts for four polls of the other gateways. */
 const ROLL_CALL_READS = 20;
 const ROLL_CALL_PAUSE_MS = 100;
+/** A stopping gateway waits this long for the record of its exit. The cluster may be stopping too. */
+const LEAVE_MS = 1000;
 
 export class SharedSettings {
   /** Defined during the roll call, for which commands must wait. It never rejects. */
@@ -41,6 +35,13 @@ export class SharedSettings {
   readonly #config: GatewayConfig;
   readonly #clock: Clock;
   readonly #log: Log;
+  readonly #runId: string;
+  readonly #placeOf: () => string | undefined;
+  /** The name of this gateway's entry in the list, from the first attempt to write it. */
+  #place: string | undefined;
+  /** True once this run has written its entry. A gateway at the same place may replace the run id later. */
+  #hasJoined = false;
+  #isLeaving = false;
   /** The stored pairs that this gateway has applied. */
   #stored: readonly SettingChange[] = [];
   /** The changes that this gateway has applied and the cluster lacks. They take precedence. */
@@ -50,14 +51,19 @@ export class SharedSettings {
   #attempts = 0;
   #hasStoreFailed = false;
 
-  constructor(state: SharedState, { config, clock }: SettingsHost, log: Log) {
+  /** `placeOf` returns a name that a restarted gateway has again, and that no two running gateways share. */
+  constructor(state: SharedState, host: SettingsHost, log: Log, placeOf: () => string | undefined) {
     this.#state = state;
-    this.#config = config;
-    this.#clock = clock;
+    this.#config = host.config;
+    this.#clock = host.clock;
+    this.#runId = host.runId;
     this.#log = log;
-    state.follow(NAME, (value) => {
-      if (state.reads === 1 && decode(value).pairs.length > 0) this.rollCall = this.#holdRollCall();
-      else if (this.rollCall === undefined) this.#adopt();
+    this.#placeOf = placeOf;
+    state.follow(NAME, () => {
+      if (state.reads > 1) {
+        if (this.rollCall === undefined) this.#adopt();
+      } else if (isLeftOver(this.#row)) this.rollCall = this.#holdRollCall();
+      else this.#adoptAtStart();
     });
   }
 
@@ -66,8 +72,14 @@ export class SharedSettings {
     return this.#state.reads > 0 && !this.#state.hasFailed && this.rollCall === undefined;
   }
 
-  get #row(): StoredSettings {
-    return decode(this.#state.get(NAME));
+  /** Reads the settings again, which brings in every change that was stored before this call. Resolves to `isCurrent`. */
+  async confirm(): Promise<boolean> {
+    await this.#state.refresh();
+    return this.isCurrent;
+  }
+
+  get #row(): SettingsRow {
+    return decodeRow(this.#state.get(NAME));
   }
 
   /**
@@ -84,10 +96,31 @@ export class SharedSettings {
     return this.isCurrent ? this.#store() : undefined;
   }
 
-  /** Answers a roll call, and stores what earlier attempts could not. The group calls this after each poll. */
+  /** Lists this gateway, answers a roll call, and stores what earlier attempts could not. The group calls this after each poll. */
   step(): void {
-    const isDue = this.#unstored.length > 0 || this.#row.isInDoubt === true;
+    const { gateways, isInDoubt = false } = this.#row;
+    const isListed = this.#hasJoined && Object.hasOwn(gateways, this.#place ?? '');
+    const isDue = !isListed || isInDoubt || this.#unstored.length > 0;
     if (isDue && this.isCurrent && this.#attempts === 0) void this.#store();
+  }
+
+  /** Records the clean exit of this gateway, if the cluster takes the write in time. It never rejects. */
+  async leave(): Promise<void> {
+    this.#isLeaving = true;
+    if (this.#place === undefined || this.#state.hasFailed) return;
+    await new Promise<void>((resolve) => {
+      const timer = this.#clock.setTimer(LEAVE_MS, resolve);
+      void this.#store()
+        .then(resolve)
+        .then(() => timer.cancel());
+    });
+  }
+
+  /** Returns the list with this gateway, or without it once it is leaving. The entry of a successor stays. */
+  #listIn({ gateways }: SettingsRow): SettingsRow['gateways'] {
+    this.#place ??= this.#placeOf() ?? this.#runId;
+    if (!this.#isLeaving) return { ...gateways, [this.#place]: this.#runId };
+    return Object.fromEntries(Object.entries(gateways).filter(([, id]) => id !== this.#runId));
   }
 
   #store(): Promise<void> {
@@ -96,9 +129,10 @@ export class SharedSettings {
       const sent = this.#unstored;
       try {
         await this.#state.update(NAME, (value) => {
-          const { revision, pairs } = decode(value);
-          return encodeJson({ revision: revision + 1, pairs: merge(pairs, sent) });
+          const row = decodeRow(value);
+          return encodeJson(nextRow(row, merge(row.pairs, sent), this.#listIn(row)));
         });
+        this.#hasJoined = true;
         this.#unstored = this.#unstored.filter((pair) => !sent.includes(pair));
         this.#hasStoreFailed = false;
         // Another gateway may have changed the same setting since. After a failed read, the copy would lack even this write.
@@ -116,17 +150,37 @@ export class SharedSettings {
   async #holdRollCall(): Promise<void> {
     const state = this.#state;
     try {
-      await state.update(NAME, (value) => encodeJson({ ...decode(value), isInDoubt: true }));
-      for (let i = 0; i < ROLL_CALL_READS && this.#row.isInDoubt && !state.hasFailed; i++) {
+      await state.update(NAME, (value) => {
+        const row = decodeRow(value);
+        if (!isLeftOver(row)) return undefined;
+        const next = nextRow(row, row.pairs, this.#listIn(row));
+        return encodeJson({ ...next, isInDoubt: true, isLeftOver: true } satisfies SettingsRow);
+      });
+      for (let i = 0; i < ROLL_CALL_READS && this.#row.isLeftOver && !state.hasFailed; i++) {
         await this.#clock.sleep(ROLL_CALL_PAUSE_MS);
         await state.refresh();
       }
-      if (this.#row.isInDoubt && !state.hasFailed) await state.update(NAME, withoutDoubtedPairs);
+      if (this.#row.isLeftOver && !state.hasFailed) await state.update(NAME, withoutLeftOverPairs);
     } catch (error) {
       this.#log.write('warn', 'redis_sharing_failed', { message: String(error) });
     }
     this.rollCall = undefined;
+    this.#adoptAtStart();
+  }
+
+  /** Warns if stored values override the flags, because an operator who has restarted all gateways expects the flags to apply. */
+  #adoptAtStart(): void {
+    const { pairs, gateways, hasUnlisted = false } = this.#row;
+    const before = pairs.map(([name]) => this.#valueOf(name));
     this.#adopt();
+    const kept = pairs.filter(([name], i) => this.#valueOf(name) !== before[i]);
+    if (kept.length === 0) return;
+    this.#log.write('warn', 'redis_settings_kept', {
+      settings: kept.map(([name]) => name).join(', '),
+      gateways: Object.keys(gateways).join(', '),
+      hasUnlisted,
+      hint: 'These gateways have not recorded an exit, so the values of CONFIG SET override the flags. CONFIG UNSET returns to the flags',
+    });
   }
 
   /** Each pair is applied alone, because a newer gateway may have stored a setting that this one lacks. */
@@ -155,15 +209,12 @@ export class SharedSettings {
 interface SettingsHost {
   readonly config: GatewayConfig;
   readonly clock: Clock;
+  readonly runId: string;
 }
 
-function decode(value: Uint8Array | undefined): StoredSettings {
-  return value === undefined ? { revision: 0, pairs: [] } : (decodeJson(value) as StoredSettings);
-}
-
-function withoutDoubtedPairs(value: Uint8Array | undefined): Uint8Array | undefined {
-  const { revision, isInDoubt } = decode(value);
-  return isInDoubt && encodeJson({ revision: revision + 1, pairs: [] });
+function withoutLeftOverPairs(value: Uint8Array | undefined): Uint8Array | undefined {
+  const row = decodeRow(value);
+  return row.isLeftOver && encodeJson(nextRow(row, [], row.gateways));
 }
 
 function without(

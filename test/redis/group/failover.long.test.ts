@@ -27,11 +27,12 @@ function placesIn(reply: string): string[] {
 }
 
 describe('Sentinel on a cluster', () => {
-  it('writes nothing before the first query, whose lists are already complete', async () => {
+  it('writes no rows before the first query, whose lists are already complete', async () => {
     const world = new GroupWorld(1, []);
     const [, b] = await world.startAll(3);
     await world.world.run(2000);
-    expect(await world.settled(world.links.get(1)!.rows.list(''))).toEqual([]);
+    const rows = await world.settled(world.links.get(1)!.rows.list(''));
+    expect(rows.map(({ name }) => name)).toEqual(['settings']);
     expect(placesIn(await b!.ask('SENTINEL SENTINELS mymaster'))).toEqual([
       '1 sentinel',
       '3 sentinel',

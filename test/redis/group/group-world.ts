@@ -16,6 +16,8 @@ export const gatewayHost = (n: number): string => `10.0.3.${n}`;
 export class GroupWorld extends SplitWorld {
   readonly gateways = new Map<number, Gateway>();
   readonly links = new Map<number, GatewayLink>();
+  /** The events that the gateways have logged as warnings. */
+  readonly warnings: string[] = [];
 
   /** Starts the cluster and the gateways 1 to `count`. Returns a client of each. */
   async startAll(count: number): Promise<Peer[]> {
@@ -36,6 +38,7 @@ export class GroupWorld extends SplitWorld {
     const link = new GatewayLink(env, cluster);
     const gateway = new Gateway({
       ...env,
+      log: { write: (level, event) => level === 'warn' && this.warnings.push(event) },
       backend,
       group: { link, cursors: backend.cursors, listener: () => listener },
       commands: DATA_COMMANDS,
@@ -57,6 +60,11 @@ export class GroupWorld extends SplitWorld {
     const gateway = this.gateways.get(n)!;
     const socket = new MemClient('127.0.0.1:1', '127.0.0.1:6379', (one) => gateway.accept(one));
     return new Peer(socket, () => this.world.run(2));
+  }
+
+  async stopGateway(n: number): Promise<void> {
+    await this.settled(this.gateways.get(n)!.close(0));
+    this.killGateway(n);
   }
 
   killGateway(n: number): void {

@@ -3,7 +3,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { NokvError } from '../../../src/base/errors.js';
 import { InternalRows } from '../../../src/redis/backend/relay/internal-rows.js';
 import { existing, keys, setAll } from '../cache/cache-fixture.js';
-import { GroupWorld } from './group-world.js';
+import { gatewayHost, GroupWorld } from './group-world.js';
 
 const FLAGS = { cache: { bytesMax: 10_000, policy: 'allkeys-lru' } } as const;
 
@@ -27,6 +27,35 @@ describe('eviction on a cluster', () => {
     expect(await late.ask('CONFIG SET maxmemory 10000')).toBe('OK');
     await world.world.run(1000);
     expect(await existing(late, keys('k', 30))).toBeLessThanOrEqual(10);
+  });
+
+  it('keeps a raised limit when a gateway restarts while the other one is silent', async () => {
+    const world = new GroupWorld(1, []);
+    await world.start();
+    const first = await world.startGateway(1, FLAGS);
+    await world.startGateway(2, FLAGS);
+    await first.ask('CONFIG SET maxmemory 1mb');
+    await setAll(first, keys('k', 30));
+    await world.stopGateway(2);
+    world.machineAt(gatewayHost(1)).process!.stall(5_000_000);
+    const restarted = await world.startGateway(2, FLAGS);
+    await restarted.ask('CONFIG GET maxmemory', 'SET a 1');
+    await world.world.run(1000);
+    expect(await existing(restarted, keys('k', 30))).toBe(30);
+  });
+
+  it('does not apply an old limit to the writes that a raised limit has allowed', async () => {
+    const world = new GroupWorld(1, []);
+    await world.start();
+    const [first, second] = [await world.startGateway(1, FLAGS), await world.startGateway(2, FLAGS)];
+    await second.ask('SET a 1');
+    const { state } = world.gateways.get(2)!.group!;
+    const { reads } = state;
+    await world.until(() => state.reads > reads, 1000);
+    await first.ask('CONFIG SET maxmemory 1mb');
+    await setAll(first, keys('k', 30));
+    await world.world.run(1000);
+    expect(await existing(first, keys('k', 30))).toBe(30);
   });
 
   it('resumes for a waiting writer after a long CLIENT PAUSE', async () => {

@@ -1,6 +1,8 @@
 /** Settings, scripts and cursors across the gateways of a simulated cluster. */
 import { describe, expect, it } from 'vitest';
 import { NokvError } from '../../../src/base/errors.js';
+import { decodeRow, type SettingsRow } from '../../../src/redis/group/settings-row.js';
+import { encodeJson } from '../../../src/redis/group/shared-state.js';
 import { all, patch } from '../../patch.js';
 import { GroupWorld } from './group-world.js';
 
@@ -86,34 +88,49 @@ describe('CONFIG SET on a cluster', () => {
     expect(await b.ask(TIMEOUT)).toBe('[timeout 500]');
   });
 
-  it('lasts until all gateways have stopped', async () => {
+  it('lasts until all gateways have recorded a clean exit', async () => {
     const { world, a } = await twoGateways();
+    const restart = async (n: number) =>
+      (await world.startGateway(n, { timeoutSeconds: 70 })).ask(TIMEOUT);
     await a.ask('CONFIG SET timeout 500');
-    for (const n of [1, 2]) {
-      world.killGateway(n);
-      const client = await world.startGateway(n, { timeoutSeconds: 70 });
-      expect(await client.ask(TIMEOUT)).toBe('[timeout 500]');
-    }
-    for (const n of [1, 2]) world.killGateway(n);
-    for (const n of [1, 2]) {
-      const client = await world.startGateway(n, { timeoutSeconds: 70 });
-      expect(await client.ask(TIMEOUT)).toBe('[timeout 70]');
-    }
+    await world.world.run(100);
+    await world.stopGateway(1);
+    world.killGateway(2);
+    expect([await restart(1), await restart(2)]).toEqual(['[timeout 500]', '[timeout 500]']);
+    await world.world.run(100);
+    for (const n of [1, 2]) await world.stopGateway(n);
+    expect(await Promise.all([restart(1), restart(2)])).toEqual(['[timeout 70]', '[timeout 70]']);
   });
 
-  it('is stored again by a gateway that has missed a roll call', async () => {
+  it('survives the crash of the only gateway, which then warns', async () => {
+    const world = new GroupWorld(1, []);
+    await (await world.startAll(1))[0]!.ask('CONFIG SET timeout 500');
+    world.killGateway(1);
+    expect(await (await world.startGateway(1)).ask(TIMEOUT)).toBe('[timeout 500]');
+    expect(world.warnings).toEqual(['redis_settings_kept']);
+  });
+
+  it.each([
+    ['stored a value', ({ revision, pairs }: SettingsRow) => ({ revision, pairs })],
+    ['started', (row: SettingsRow) => ({ ...row, isInDoubt: true })],
+  ])('is kept after a gateway of an older release has %s', async (_what, rewrite) => {
     const { world, a } = await twoGateways();
     await a.ask('CONFIG SET timeout 500');
-    world.killGateway(2);
-    const acceptWrites = refuseWrites(world, 1);
-    const late = await world.startGateway(2);
-    expect([await a.ask(TIMEOUT), await late.ask(TIMEOUT)]).toEqual([
-      '[timeout 500]',
-      '[timeout 0]',
-    ]);
-    acceptWrites();
+    const { state } = world.gateways.get(1)!.group!;
+    await world.settled(state.update('settings', (row) => encodeJson(rewrite(decodeRow(row)))));
+    await world.world.run(600);
+    expect(decodeRow(state.get('settings')).isInDoubt).toBeUndefined();
+    for (const n of [1, 2]) await world.stopGateway(n);
+    expect(await (await world.startGateway(1)).ask(TIMEOUT)).toBe('[timeout 500]');
+  });
+
+  it('is stored again after a gateway of an older release has reset it', async () => {
+    const { world, a } = await twoGateways();
+    await a.ask('CONFIG SET timeout 500');
+    const { state } = world.gateways.get(2)!.group!;
+    await world.settled(state.update('settings', () => encodeJson({ revision: 9, pairs: [] })));
     await world.world.run(1000);
-    expect(await late.ask(TIMEOUT)).toBe('[timeout 500]');
+    expect(await (await world.startGateway(3)).ask(TIMEOUT)).toBe('[timeout 500]');
   });
 
   it('is undone by CONFIG UNSET, after which each gateway follows its flags', async () => {

@@ -24,6 +24,7 @@ const PROBE = {
 } as const;
 
 export class GatewayLink implements ClusterLink {
+  readonly hostName: string;
   readonly rows: SharedRows;
   readonly urgentRows: SharedRows;
   readonly replicas: ReplicaCounts;
@@ -33,6 +34,7 @@ export class GatewayLink implements ClusterLink {
 
   /** The link has nothing to close: its calls end by their timeout when the caller closes `cluster`. */
   constructor(env: Env, cluster: ReachedCluster) {
+    this.hostName = env.host.name;
     this.#cluster = cluster;
     this.#queue = new CallQueue(env, URGENT_TIMEOUT_MS);
     this.#queue.attach(cluster.nodes);
