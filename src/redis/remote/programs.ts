@@ -32,8 +32,10 @@ export interface Program<T> {
   readonly steps: readonly Step[];
   /** True for a read that continues in steps if it turns out to be large. Only the gateway's thread can run those. */
   readonly isStepwise?: boolean;
-  /** Returns what the kind needs beside its commands, or undefined if the closure has to run in the gateway after all. */
-  details(): Reply | undefined;
+  /** See RemoteRun. */
+  readonly isWithdrawn?: (() => boolean) | undefined;
+  /** Returns what the kind needs beside its commands. */
+  details(): Reply;
   /** Converts the value of `runProgram` to the result of the closure. */
   resultOf(value: Reply): T;
 }
@@ -73,14 +75,16 @@ export function transactionProgram(steps: readonly Step[]): Program<Reply[]> {
 }
 
 export function blockingProgram(
-  client: WaitingClient & { readonly isClosed: boolean },
+  client: WaitingClient,
   command: DataCommand,
   args: readonly Buffer[],
+  isWithdrawn: (() => boolean) | undefined,
 ): Program<Reply | Waiter> {
   return {
     kind: BLOCKING,
     steps: stepOf(command, args),
-    details: () => (client.isClosed ? undefined : null),
+    isWithdrawn,
+    details: noDetails,
     resultOf: (value) => {
       const [reply, blocked] = value as BlockingValue;
       return blocked === null ? reply : new Waiter(client, command, args, blockedOf(blocked));
@@ -98,6 +102,7 @@ export function retryProgram(
   return {
     kind: RETRY,
     steps: stepOf(waiter.command, waiter.args),
+    isWithdrawn: waiter.rivalry === undefined ? undefined : () => waiter.ending !== undefined,
     details: (): RetryDetails => [
       key,
       blockedValue({ ...waiter.blocked, args: [] }),

@@ -102,6 +102,7 @@ export class RemoteClosures implements RemoteOrigin {
       isForLeader,
       isForWorker,
       argumentCount: program.isStepwise === true ? 0 : argumentCount,
+      isWithdrawn: program.isWithdrawn,
       describe: (bytesMax = PROGRAM_BYTES_MAX) =>
         this.#describe(scope, program, observer.tracked, bytesMax),
       accept: (outcome) => accept(outcome as OutcomeValue, program, observer),
@@ -114,8 +115,8 @@ export class RemoteClosures implements RemoteOrigin {
     tracked: TrackedClosure | undefined,
     bytesMax: number,
   ): RemoteRequest | undefined {
+    if (program.isWithdrawn?.() === true) return undefined;
     const details = program.details();
-    if (details === undefined) return undefined;
     const commands: (readonly Buffer[])[] = [];
     const scripts: Script[] = [];
     const hasScript =

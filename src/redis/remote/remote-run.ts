@@ -34,6 +34,11 @@ export interface RemoteRun<T> {
   /** The number of arguments that one run has to handle. It is 0 for a read that can continue in steps. */
   readonly argumentCount: number;
   /**
+   * Only a blocking pop has this function. It returns true once the wait has ended, for example because the client has left. The program
+   * must then not be sent any more. The closure may still run in the gateway, where it takes nothing.
+   */
+  readonly isWithdrawn?: (() => boolean) | undefined;
+  /**
    * Called before each attempt, when all earlier closures of the client have finished or are part of the same attempt. Returns undefined
    * if the closure has to run in the gateway, for example because it exceeds `bytesMax`. The default is the limit of a leader.
    */

@@ -10,6 +10,7 @@ import { Waiter } from '../blocking/waiter.js';
 import type { Client, Entry, SessionCommand } from './client.js';
 import type { Work } from '../closure-runner.js';
 import { type DataCommand, type KeyspaceCommand, runData } from '../command.js';
+import { hasBlockOption } from '../commands/stream/read-arguments.js';
 import { unknownCommand } from '../protocol/error-text.js';
 import { HOLD_BARRIER, HOLD_BLOCKED } from './holds.js';
 import { keyArguments, keysOf } from '../key-positions.js';
@@ -32,7 +33,6 @@ const NO_ARGUMENTS: readonly Buffer[] = [];
 
 export interface DispatchedClient extends Client {
   readonly server: SessionHost;
-  readonly isClosed: boolean;
   /** Stops taking commands for one of the reasons in holds.ts. */
   hold(reason: number): void;
   releaseSoon(reason: number): void;
@@ -52,6 +52,8 @@ export class Dispatcher {
   readonly #work: (keyspace: Keyspace) => Reply | LargeRead;
   /** The client does not want the reply of the blocked command. */
   #isBlockedSilently: boolean;
+  /** True if the blocked command is a blocking pop. */
+  #isPopping = false;
 
   constructor(client: DispatchedClient, replies: Replies) {
     this.entry = undefined;
@@ -169,6 +171,10 @@ export class Dispatcher {
 
   #runData(entry: Entry, command: DataCommand, args: readonly Buffer[]): void {
     const server = this.#server;
+    if (this.#client.isFinishing && isBlockingPop(command, args)) {
+      this.#client.closeAfterReplies();
+      return;
+    }
     if (server.monitors.isUsed) this.#show(entry, args);
     const slow = command.kind === 'keyspace' ? this.#runSlowly(command, args) : undefined;
     if (slow !== undefined) this.#waitFor(slow, entry);
@@ -286,14 +292,15 @@ export class Dispatcher {
       const { queue } = this.#replies;
       if (queue.length > 0 && this.#server.blocked.awaitsAny(keysOf(command, args, client.db)))
         await queue.untilEmpty();
-      const run = (keyspace: Keyspace): Reply | Waiter => {
-        if (client.isClosed) return null;
+      const isWithdrawn = this.#isPopping ? (): boolean => client.isFinishing : undefined;
+      const run = (keyspace: Keyspace): Reply | Waiter | undefined => {
+        if (isWithdrawn?.() === true) return undefined;
         const reply = kept(runData(command, keyspace, args));
         const { blocked } = keyspace;
         return blocked === undefined ? reply : new Waiter(client, command, args, blocked);
       };
-      const program = blockingProgram(client, command, args);
-      const result = await this.#update(command, args, { run, program });
+      const program = blockingProgram(client, command, args, isWithdrawn);
+      const result = await this.#update<Reply | Waiter | undefined>(command, args, { run, program });
       if (result instanceof Waiter) this.#wait(result, undefined);
       else this.onUnblocked(result, undefined);
     } catch (error) {
@@ -307,6 +314,7 @@ export class Dispatcher {
       this.#server.tracking.onBlocked(tracker, keyArguments(command, args));
     }
     this.#isBlockedSilently = this.#client.replyMode !== 'on';
+    this.#isPopping = isBlockingPop(command, args);
     this.#client.hold(HOLD_BLOCKED);
   }
 
@@ -320,14 +328,22 @@ export class Dispatcher {
   }
 
   /**
-   * Implements WaitingClient.onUnblocked. Without a reply the connection is closed, and the commands after the blocked one never
-   * run.
+   * Implements WaitingClient.onUnblocked. Without a reply, or if the client has left during a pop, the connection is closed, and the
+   * commands after the blocked one never run.
    */
   onUnblocked(reply: Reply | undefined, signal: CommitSignal | undefined): void {
-    if (reply === undefined) this.#client.closeAfterReplies();
-    else this.#replies.answerAfter(signal, reply, this.entry as Entry, this.#isBlockedSilently);
+    if (reply !== undefined)
+      this.#replies.answerAfter(signal, reply, this.entry as Entry, this.#isBlockedSilently);
+    if (reply === undefined || (this.#isPopping && this.#client.isFinishing))
+      this.#client.closeAfterReplies();
     const { tracker } = this.#client;
     if (tracker !== undefined) this.#server.tracking.onUnblocked(tracker);
     this.#client.releaseSoon(HOLD_BLOCKED);
   }
+}
+
+/** True for a command that waits for an element and consumes it. It must not take one for a client that has left. */
+function isBlockingPop({ name, flags }: DataCommand, args: readonly Buffer[]): boolean {
+  if (!flags.includes('blocking') || !flags.includes('write')) return false;
+  return name !== 'xreadgroup' || hasBlockOption(args);
 }

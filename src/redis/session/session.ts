@@ -6,7 +6,7 @@
  *                                                     the writes of a pipeline share one commit
  *
  * A turn is the processing of one chunk of input, or of one burst of backend results. It ends with one write to the socket. While
- * a hold is set (holds.ts), the session takes no commands and stops reading from the socket, which bounds its memory. Replies
+ * a hold is set (holds.ts), the session takes no commands and soon stops reading from the socket, which bounds its memory. Replies
  * that the client has not read wait in its output buffer (client-output.ts).
  */
 import type { Connection, ConnectionHandler } from '../../base/env.js';
@@ -45,6 +45,8 @@ import { Transaction } from './transaction.js';
 
 /** The maximum input that is buffered behind a blocked command. */
 const BLOCKED_INPUT_BYTES_MAX = 64 * 1024 * 1024;
+/** The input at which a session stops reading while it waits for anything else in the server. */
+const HELD_INPUT_BYTES_MAX = 16 * 1024;
 /** A command may have one argument for this many bytes of heap, which its execution may need. */
 const HEAP_BYTES_PER_ARGUMENT = 1024;
 /** How long a client may take to close its end after ours is closed. */
@@ -370,11 +372,11 @@ export class Session
   }
 
   #steerReading(): void {
-    // Only by reading do we notice that a blocked client has gone.
+    // Only by reading does the session notice that a client has gone, whose blocking pop may be running or still be held back.
     const isInWait = (this.#holds & HOLD_BARRIER) !== 0 && this.lastCommand === 'wait';
     const isWaiting = isInWait || (this.#holds & HOLD_BLOCKED) !== 0;
-    const isBlocked = isWaiting && this.inputBytes < BLOCKED_INPUT_BYTES_MAX;
-    const shouldRead = (this.#holds & ~HOLD_END) === 0 || isBlocked || this.#isEnded;
+    const bytesMax = isWaiting ? BLOCKED_INPUT_BYTES_MAX : this.mustRead ? 0 : HELD_INPUT_BYTES_MAX;
+    const shouldRead = (this.#holds & ~HOLD_END) === 0 || this.inputBytes < bytesMax || this.#isEnded;
     if (shouldRead === this.#isReading) return;
     this.#isReading = shouldRead;
     if (shouldRead) this.#connection.resume();

@@ -59,6 +59,18 @@ describe('blocked clients', () => {
     expect([...peers.gateway.waitLines.all()]).toEqual([]);
   });
 
+  it('take nothing if they leave while CLIENT PAUSE holds their pop back', async () => {
+    const { peers, client } = await embedded();
+    await client.ask('RPUSH a 1', 'CLIENT PAUSE 10000 WRITE');
+    const worker = await peers.blocked('BLPOP a 0', 'SET late 1');
+    // A real socket reports its end only while it is being read.
+    expect(worker.socket.isReading).toBe(true);
+    worker.socket.sendEnd();
+    await client.ask('CLIENT UNPAUSE');
+    expect(await worker.read()).toBe('closed');
+    expect(await client.ask('LLEN a', 'GET late')).toBe('1, nil');
+  });
+
   it('do not delay an orderly stop', async () => {
     const { peers } = await embedded();
     const waiter = await peers.blocked('SET k v', 'BLPOP a 0');

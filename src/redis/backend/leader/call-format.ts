@@ -17,8 +17,11 @@ export type ScriptValue = readonly [
 /** A key of WATCH, with the two numbers of its stamp. */
 export type WatchValue = readonly [key: Uint8Array, since: number, expiresAt: number];
 
+/** After the cluster time `deadlineMs`, the leader abandons the program. Stores of release 70023639 ignore that field. */
 export type LaneItem =
-  readonly [program: Reply] | readonly [program: Reply, watches: readonly WatchValue[]];
+  | readonly [program: Reply]
+  | readonly [program: Reply, watches: readonly WatchValue[]]
+  | readonly [program: Reply, watches: readonly WatchValue[], deadlineMs: number];
 
 export type InputValue = readonly [
   context: Reply,

@@ -1,4 +1,10 @@
-/** One `execute` call of a gateway: the commands of several clients for one region, and what becomes of them. */
+/**
+ * One `execute` call of a gateway: the commands of several clients for one region, and what becomes of them.
+ *
+ * A blocking pop must not take an element that arrives after its client has left, however long the call is delayed. Each attempt of a call
+ * therefore leaves out the pops that have been withdrawn, and gives the others a deadline, for an attempt that is held up on its way. All
+ * attempts have one request id and the same lanes, so the stored output of an earlier attempt still fits the call.
+ */
 import { NokvError, TimeoutError } from '../../../base/errors.js';
 import { MIB } from '../../../base/limits.js';
 import { type ClusterCalls, resultOf } from '../../../client/routing/cluster-calls.js';
@@ -26,6 +32,9 @@ import type { HintWriter } from '../cluster/hint-writer.js';
 /** A call takes no further lane beyond these sizes, and a lane no further command. */
 export const CALL_BYTES_FULL = MIB;
 export const CALL_COMMANDS_FULL = 2048;
+
+/** A blocking pop that reaches the leader later than this after it was sent takes the general path, where the gateway decides. */
+const POP_DELAY_MS_MAX = 500;
 
 const REPLY_LOST = new NokvError(
   'NOKV_TIMEOUT',
@@ -70,6 +79,7 @@ export class LeaderCall {
   readonly #parts: LanePart[] = [];
   #bytes = 0;
   #commands = 0;
+  #hasPops = false;
 
   /** `key` is any row key of the region. */
   constructor(host: CallHost, key: Uint8Array, isReadOnly: boolean) {
@@ -86,6 +96,7 @@ export class LeaderCall {
     this.#parts.push(part);
     this.#bytes += part.bytes;
     this.#commands += part.steps.length;
+    this.#hasPops ||= part.steps.some(({ remote }) => remote?.run.isWithdrawn !== undefined);
   }
 
   get #origin(): RemoteOrigin {
@@ -99,6 +110,8 @@ export class LeaderCall {
     try {
       const input = this.#input();
       const call = { kind: 'execute', evaluator: EVALUATOR_REDIS, key, isReadOnly, input } as const;
+      // The connection reads `input` when it encodes an attempt.
+      if (this.#hasPops) Object.defineProperty(call, 'input', { get: () => this.#input() });
       const result = await this.#host.calls.run(isReadOnly ? 'read' : 'write', call, input.length);
       output = resultOf('execute', result).output;
     } catch (error) {
@@ -120,11 +133,14 @@ export class LeaderCall {
   #input(): Uint8Array {
     const scripts = new Set<Script>();
     let mayPublish = false;
+    // The estimate is 0 before the gateway's first read. A pop then takes the general path, which provides that read.
+    const deadlineMs = this.#host.calls.clusterMs + POP_DELAY_MS_MAX;
     const lanes = this.#parts.map(({ lane, steps, requests }) =>
-      requests.map((request, i): LaneItem => {
+      requests.slice(0, this.#hasPops ? countWanted(steps) : undefined).map((request, i): LaneItem => {
         mayPublish ||= request.mayPublish;
         if (lane.sendsScripts) for (const script of request.scripts) scripts.add(script);
-        const watched = steps[i]?.remote?.watched;
+        const { run, watched } = steps[i]?.remote as RemoteCommand;
+        if (run.isWithdrawn !== undefined) return [request.program, [], deadlineMs];
         if (watched === undefined) return [request.program];
         const watches = Array.from(watched, ([name, stamp]): WatchValue => [
           Buffer.from(name, 'latin1'),
@@ -170,6 +186,12 @@ export class LeaderCall {
       return { lane, left: [], hasProgressed: true, stop: STOP_ABANDONED };
     });
   }
+}
+
+/** Returns the number of steps before the first one that has been withdrawn. */
+function countWanted(steps: readonly Step[]): number {
+  const first = steps.findIndex(({ remote }) => remote?.run.isWithdrawn?.() === true);
+  return first < 0 ? steps.length : first;
 }
 
 /** The outcome is null if a watched key has changed. */

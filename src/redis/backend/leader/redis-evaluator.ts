@@ -145,7 +145,8 @@ class CallRun {
   }
 
   /** Runs a program and writes its item. Returns true if it has changed rows. @throws if it has had no effect */
-  #run([program, watches]: LaneItem, sliceMs: number): boolean {
+  #run([program, watches, deadlineMs = Infinity]: LaneItem, sliceMs: number): boolean {
+    if (this.#rows.nowMs > deadlineMs) throw ABANDONED;
     const output = this.#output;
     output.u8(ITEM_DONE);
     if (watches?.some((watch) => this.#hasChanged(watch)) === true) {

@@ -73,6 +73,13 @@ export function readRequestOf(
   return request;
 }
 
+/** True if the options include BLOCK. The arguments need not be valid. */
+export function hasBlockOption(args: readonly Buffer[]): boolean {
+  for (let i = 1; i < args.length; i += OPTION_LENGTHS.get(word(args[i])) ?? args.length)
+    if (isWord(arg(args, i), 'block')) return true;
+  return false;
+}
+
 /** The keys after STREAMS; none when the arguments are malformed. */
 export function findStreamKeys(args: readonly Buffer[]): Buffer[] {
   let i = 1;
