@@ -276,7 +276,9 @@ export class SizeLimit implements MeterListener {
     const rows = victims.map(({ row }) => row);
     const [settings, bytesMax] = [this.#settings, this.#bytesMax];
     const work = (keyspace: Keyspace): Victim[] =>
-      victims.filter(({ row }) => settings.bytesMax > bytesMax || !evictKey(keyspace, row, settings));
+      victims.filter(
+        ({ row }) => settings.bytesMax > bytesMax || !evictKey(keyspace, row, settings),
+      );
     const update = (body: (view: View) => Victim[]): Victim[] | Promise<Victim[]> =>
       backend.update(rows, body, {});
     let kept = victims;

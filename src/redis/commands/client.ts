@@ -293,7 +293,10 @@ export const CLIENT_COMMANDS: readonly SessionCommand[] = [
       'connection',
       '2.4.0',
       'Lists, names and ends connections.',
-      (client, args) => subcommand('client', SUBCOMMANDS, args)(client, args),
+      (client, args) => {
+        client.handshake.hasSentClient = true;
+        return subcommand('client', SUBCOMMANDS, args)(client, args);
+      },
     ),
     subcommands: SUBCOMMANDS,
     refuse: refuseLateTracking,

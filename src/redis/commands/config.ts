@@ -74,7 +74,10 @@ export const CONFIG_COMMANDS: readonly SessionCommand[] = [
       'server',
       '2.0.0',
       'Reads and changes settings.',
-      (client, args) => subcommand('config', SUBCOMMANDS, args)(client, args),
+      (client, args) => {
+        client.handshake.hasSentConfig = true;
+        return subcommand('config', SUBCOMMANDS, args)(client, args);
+      },
     ),
     subcommands: SUBCOMMANDS,
   },

@@ -7,6 +7,7 @@ import { OK, PONG, RedisError, type Reply, ReplyMap, SimpleString } from '../pro
 import { userNameOf } from './acl.js';
 import { integer, word } from './arguments.js';
 import { int32Arg, isDatabase, NO_SUCH_DATABASE } from './database-argument.js';
+import { reportedMaster } from './sentinel.js';
 import { scriptableCommand, sessionCommand } from './session-command.js';
 import { clientNameOf } from './client.js';
 
@@ -78,8 +79,8 @@ function greet(client: Client, protocol: Client['protocol'], name: string | unde
     ['version', REDIS_VERSION],
     ['proto', protocol],
     ['id', client.id],
-    ['mode', 'standalone'],
-    ['role', client.server.group?.sentinel?.master === undefined ? 'master' : 'replica'],
+    ['mode', client.handshake.mode],
+    ['role', reportedMaster(client) === undefined ? 'master' : 'replica'],
     ['modules', []],
   ]);
 }

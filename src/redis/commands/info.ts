@@ -5,18 +5,19 @@ import { hostAndPort } from '../group/sentinel.js';
 import { keyCountsOf } from '../keyspace/key-counts.js';
 import { type Reply, VerbatimText } from '../protocol/reply.js';
 import { REDIS_VERSION } from './connection.js';
+import { reportedMaster } from './sentinel.js';
 import { sessionCommand } from './session-command.js';
 
 type Fields = readonly (readonly [name: string, value: string | number])[];
 
 const SECONDS_PER_DAY = 86_400;
 
-function server({ facts, runId, startedMs, clock }: Server): Fields {
+function server({ facts, runId, startedMs, clock }: Server, { handshake }: CommandCaller): Fields {
   const seconds = Math.max(0, Math.floor((clock.nowMs() - startedMs) / 1000));
   return [
     ['redis_version', REDIS_VERSION],
     ['redis_git_sha1', '00000000'],
-    ['redis_mode', 'standalone'],
+    ['redis_mode', handshake?.mode ?? 'standalone'],
     ['nokv_version', facts.nokvVersion],
     ['os', facts.os],
     ['arch_bits', 64],
@@ -142,8 +143,8 @@ function stats({ backend, broker, counters, slowlog, tracking }: Server): Fields
 }
 
 /** Sentinel clients check that a gateway has the role under which it was named to them. */
-function role({ group }: Server): Fields {
-  const master = group?.sentinel?.master;
+function role(caller: CommandCaller): Fields {
+  const master = reportedMaster(caller);
   if (master === undefined) return [['role', 'master']];
   const [host, port] = hostAndPort(master);
   return [
@@ -159,9 +160,9 @@ function role({ group }: Server): Fields {
   ];
 }
 
-function replication(server: Server): Fields {
+function replication(server: Server, caller: CommandCaller): Fields {
   return [
-    ...role(server),
+    ...role(caller),
     ['connected_slaves', 0],
     ['master_failover_state', 'no-failover'],
     ['master_replid', server.runId],
@@ -197,7 +198,7 @@ function errorStats({ counters }: Server): Fields {
 }
 
 /** The sections in output order. The keyspace section is added last, because it needs the backend. */
-const SECTIONS: Readonly<Record<string, (server: Server) => Fields>> = {
+const SECTIONS: Readonly<Record<string, (server: Server, caller: CommandCaller) => Fields>> = {
   Server: server,
   Clients: clients,
   Memory: memory,
@@ -225,7 +226,7 @@ function sectionsOf(
     isAll || asked.has(name.toLowerCase()) || (isDefault && !ONLY_WHEN_ASKED.includes(name));
   let text = '';
   for (const [name, fieldsOf] of Object.entries(SECTIONS)) {
-    if (has(name)) text += sectionText(name, fieldsOf(client.server), text);
+    if (has(name)) text += sectionText(name, fieldsOf(client.server, client), text);
   }
   return [text, has(KEYSPACE)];
 }

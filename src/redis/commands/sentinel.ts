@@ -14,7 +14,7 @@ import {
   ReplyMap,
   SimpleString,
 } from '../protocol/reply.js';
-import type { Client, SessionCommand } from '../session/client.js';
+import type { Client, CommandCaller, SessionCommand } from '../session/client.js';
 import { helpReply, type Subcommands, subcommand } from './arguments.js';
 import { sessionCommand } from './session-command.js';
 
@@ -37,9 +37,20 @@ const NO_ADDRESS = new RedisError(
 );
 const DOWN_AFTER_MS = 2000;
 
-/** `isWhole` waits for the complete list of gateways. @throws RedisError (rejects) if this gateway cannot name one that serves */
-async function gatewaysOf({ server, localAddress }: Client, isWhole: boolean): Promise<Gateways> {
-  const sentinel = await server.group?.settledSentinel(isWhole);
+/** Returns the address of the primary if this gateway reports itself to the caller as its replica, and otherwise undefined. */
+export function reportedMaster({ server, handshake }: CommandCaller): string | undefined {
+  return handshake?.hasAskedForMasters === true ? undefined : server.group?.sentinel?.master;
+}
+
+/** Starts the election if necessary, and waits for its result. `isWhole` also waits for the complete list of gateways. */
+async function settledGatewaysOf(client: Client, isWhole: boolean): Promise<Gateways> {
+  await client.server.group?.settleSentinel(isWhole);
+  return gatewaysOf(client);
+}
+
+/** @throws RedisError if this gateway cannot name one that serves */
+function gatewaysOf({ server, localAddress }: Client): Gateways {
+  const sentinel = server.group?.sentinel;
   if (server.group?.isDown === true) throw GATEWAY_DOWN;
   const own = sentinel?.address ?? server.config.announcedAddress ?? localAddress;
   if (!/:\d+$/.test(own)) throw NO_ADDRESS;
@@ -63,7 +74,7 @@ function named(
 ): Run {
   return (client, args) =>
     isOurName(client, args)
-      ? gatewaysOf(client, isWhole).then((gateways) => answer(gateways, client))
+      ? settledGatewaysOf(client, isWhole).then((gateways) => answer(gateways, client))
       : otherwise;
 }
 
@@ -100,6 +111,15 @@ function master({ name, primary, epoch, members }: Gateways): Reply {
     ['failover-timeout', DOWN_AFTER_MS],
     ['parallel-syncs', 1],
   ]);
+}
+
+/** Redis Sentinel has no CONFIG, so a client that has sent it is only probing a data server. That must not start an election. */
+async function masters(client: Client): Promise<Reply> {
+  const { handshake } = client;
+  handshake.hasAskedForMasters = true;
+  return [
+    master(handshake.hasSentConfig ? gatewaysOf(client) : await settledGatewaysOf(client, false)),
+  ];
 }
 
 function replicas({ primary, members }: Gateways): Reply {
@@ -151,7 +171,7 @@ function checkQuorum({ members }: Gateways): Reply {
 const SUBCOMMANDS: Subcommands<Run> = {
   'GET-MASTER-ADDR-BY-NAME': [3, named(false, ({ primary }) => hostAndPort(primary), NIL_ARRAY)],
   MASTER: [3, named(false, master)],
-  MASTERS: [2, async (client) => [master(await gatewaysOf(client, false))]],
+  MASTERS: [2, masters],
   REPLICAS: [3, named(true, replicas)],
   SLAVES: [3, named(true, replicas)],
   SENTINELS: [3, named(true, sentinels)],

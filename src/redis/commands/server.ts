@@ -15,6 +15,7 @@ import {
 import { timeReply } from '../protocol/time-replies.js';
 import { helpReply, integer, type Subcommands, subcommand, word } from './arguments.js';
 import { REDIS_VERSION } from './connection.js';
+import { reportedMaster } from './sentinel.js';
 import { scriptableCommand, sessionCommand } from './session-command.js';
 
 type Run = (client: Client, args: readonly Buffer[]) => Reply | Promise<Reply>;
@@ -56,8 +57,8 @@ function shutdown(client: Client, args: readonly Buffer[]): Reply {
   return OK;
 }
 
-function role({ server }: Client): Reply {
-  const master = server.group?.sentinel?.master;
+function role(client: Client): Reply {
+  const master = reportedMaster(client);
   if (master === undefined) return ['master', 0, []];
   const [host, port] = hostAndPort(master);
   return ['slave', host, Number(port), 'connected', 0];

@@ -154,19 +154,19 @@ export class GatewayGroup {
   }
 
   /**
-   * Returns the Sentinel once it can name a primary that is alive, or this gateway is down. A query thus waits during a failover,
+   * Resolves once the Sentinel can name a primary that is alive, or this gateway is down. A query thus waits during a failover,
    * instead of sending its client to a dead address and into a longer backoff. `isWhole` also waits for the list of gateways.
    */
-  async settledSentinel(isWhole: boolean): Promise<Sentinel | undefined> {
+  async settleSentinel(isWhole: boolean): Promise<void> {
     const { sentinel } = this;
-    if (sentinel === undefined || this.isDown) return sentinel;
+    if (sentinel === undefined || this.isDown) return;
     const { election, roster } = sentinel;
     if (!sentinel.isUsed) await election.begin();
     const isSettled = (): boolean =>
       this.isDown || this.#isStopped || (election.isCertain && (!isWhole || roster.isComplete));
     while (!isSettled() && this.sentinel === sentinel)
       await new Promise<void>((resolve) => this.#queries.push(resolve));
-    return this.sentinel === sentinel ? sentinel : this.settledSentinel(isWhole);
+    if (this.sentinel !== sentinel) await this.settleSentinel(isWhole);
   }
 
   /**

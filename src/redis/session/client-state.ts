@@ -1,5 +1,6 @@
 /** The per-connection settings that a client can change and that RESET restores. */
 import type { ReplyMode } from './client.js';
+import { Handshake } from './handshake.js';
 import type { Subscriptions } from '../push/channels.js';
 import type { Protocol } from '../protocol/resp-writer.js';
 import type { Tracker } from '../tracking/tracker.js';
@@ -20,6 +21,8 @@ export class ClientState {
   isAstray: boolean;
   subscriptions: Subscriptions | undefined;
   tracker: Tracker | undefined;
+  /** RESET keeps it. */
+  readonly handshake = new Handshake();
 
   constructor() {
     this.db = 0;

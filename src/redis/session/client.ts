@@ -14,6 +14,7 @@ import type { Backend } from '../backend.js';
 import type { BlockedClients } from '../blocking/blocked-clients.js';
 import type { WaitingClient } from '../blocking/waiter.js';
 import type { SizeLimit } from '../cache/size-limit.js';
+import type { Handshake } from './handshake.js';
 import type { ClientPause } from './client-pause.js';
 import type { CommandSpec, DataCommand } from '../command.js';
 import type { CommandTable, TableEntry } from '../command-table.js';
@@ -47,7 +48,8 @@ export interface SessionCommand extends CommandSpec {
 }
 
 /** What a client and a script have in common. */
-export type CommandCaller = Pick<Client, 'server' | 'isOnlyListening'>;
+export type CommandCaller = Pick<Client, 'server' | 'isOnlyListening'> &
+  Partial<Pick<Client, 'handshake'>>;
 
 export type Command = DataCommand | SessionCommand;
 export type Entry = TableEntry<Command>;
@@ -69,6 +71,7 @@ export interface Client extends Subscriber, WaitingClient {
   readonly inputBytes: number;
   readonly outputBytes: number;
   readonly transaction: Transaction<Command>;
+  readonly handshake: Handshake;
   /** The selected database. */
   db: number;
   protocol: Protocol;

@@ -33,6 +33,7 @@ const NO_ARGUMENTS: readonly Buffer[] = [];
 
 export interface DispatchedClient extends Client {
   readonly server: SessionHost;
+  readonly isClosed: boolean;
   /** Stops taking commands for one of the reasons in holds.ts. */
   hold(reason: number): void;
   releaseSoon(reason: number): void;
@@ -300,7 +301,10 @@ export class Dispatcher {
         return blocked === undefined ? reply : new Waiter(client, command, args, blocked);
       };
       const program = blockingProgram(client, command, args, isWithdrawn);
-      const result = await this.#update<Reply | Waiter | undefined>(command, args, { run, program });
+      const result = await this.#update<Reply | Waiter | undefined>(command, args, {
+        run,
+        program,
+      });
       if (result instanceof Waiter) this.#wait(result, undefined);
       else this.onUnblocked(result, undefined);
     } catch (error) {

@@ -376,7 +376,8 @@ export class Session
     const isInWait = (this.#holds & HOLD_BARRIER) !== 0 && this.lastCommand === 'wait';
     const isWaiting = isInWait || (this.#holds & HOLD_BLOCKED) !== 0;
     const bytesMax = isWaiting ? BLOCKED_INPUT_BYTES_MAX : this.mustRead ? 0 : HELD_INPUT_BYTES_MAX;
-    const shouldRead = (this.#holds & ~HOLD_END) === 0 || this.inputBytes < bytesMax || this.#isEnded;
+    const shouldRead =
+      (this.#holds & ~HOLD_END) === 0 || this.inputBytes < bytesMax || this.#isEnded;
     if (shouldRead === this.#isReading) return;
     this.#isReading = shouldRead;
     if (shouldRead) this.#connection.resume();

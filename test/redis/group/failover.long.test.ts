@@ -128,6 +128,30 @@ describe('Sentinel on a cluster', () => {
     );
   });
 
+  it('takes the handshake of StackExchange.Redis for a data connection or for a Sentinel connection', async () => {
+    const world = new GroupWorld(1, []);
+    await world.startAll(2);
+    const shown = async (n: number, ...commands: string[]) => {
+      const client = world.client(n);
+      await client.ask(...commands);
+      return (await client.ask('INFO server replication')).match(/(?<=^(redis_mode|role):)\w+/gm);
+    };
+    const probe = ['CLIENT SETNAME app', 'CONFIG GET databases', 'SENTINEL MASTERS'];
+    for (const n of [1, 2]) expect(await shown(n, ...probe)).toEqual(['standalone', 'master']);
+    expect(world.gateways.get(1)!.group!.sentinel!.isUsed).toBe(false);
+    expect(await shown(1, 'HELLO 3 SETNAME app', 'SENTINEL MASTERS')).toEqual([
+      'sentinel',
+      'master',
+    ]);
+    await world.world.run(600);
+    expect(await shown(2, 'PING')).toEqual(['standalone', 'slave']);
+    expect(await shown(2, ...probe)).toEqual(['standalone', 'master']);
+    expect(await shown(2, 'CLIENT SETNAME app', 'SENTINEL MASTERS')).toEqual([
+      'standalone',
+      'master',
+    ]);
+  });
+
   it('shares the name, announces the given address, and keeps a gateway on loopback to itself', async () => {
     const world = new GroupWorld(1, []);
     await world.start();

@@ -47,7 +47,10 @@ describe('eviction on a cluster', () => {
   it('does not apply an old limit to the writes that a raised limit has allowed', async () => {
     const world = new GroupWorld(1, []);
     await world.start();
-    const [first, second] = [await world.startGateway(1, FLAGS), await world.startGateway(2, FLAGS)];
+    const [first, second] = [
+      await world.startGateway(1, FLAGS),
+      await world.startGateway(2, FLAGS),
+    ];
     await second.ask('SET a 1');
     const { state } = world.gateways.get(2)!.group!;
     const { reads } = state;

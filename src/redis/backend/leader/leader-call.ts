@@ -136,18 +136,20 @@ export class LeaderCall {
     // The estimate is 0 before the gateway's first read. A pop then takes the general path, which provides that read.
     const deadlineMs = this.#host.calls.clusterMs + POP_DELAY_MS_MAX;
     const lanes = this.#parts.map(({ lane, steps, requests }) =>
-      requests.slice(0, this.#hasPops ? countWanted(steps) : undefined).map((request, i): LaneItem => {
-        mayPublish ||= request.mayPublish;
-        if (lane.sendsScripts) for (const script of request.scripts) scripts.add(script);
-        const { run, watched } = steps[i]?.remote as RemoteCommand;
-        if (run.isWithdrawn !== undefined) return [request.program, [], deadlineMs];
-        if (watched === undefined) return [request.program];
-        const watches = Array.from(watched, ([name, stamp]): WatchValue => [
-          Buffer.from(name, 'latin1'),
-          ...parseStamp(stamp),
-        ]);
-        return [request.program, watches];
-      }),
+      requests
+        .slice(0, this.#hasPops ? countWanted(steps) : undefined)
+        .map((request, i): LaneItem => {
+          mayPublish ||= request.mayPublish;
+          if (lane.sendsScripts) for (const script of request.scripts) scripts.add(script);
+          const { run, watched } = steps[i]?.remote as RemoteCommand;
+          if (run.isWithdrawn !== undefined) return [request.program, [], deadlineMs];
+          if (watched === undefined) return [request.program];
+          const watches = Array.from(watched, ([name, stamp]): WatchValue => [
+            Buffer.from(name, 'latin1'),
+            ...parseStamp(stamp),
+          ]);
+          return [request.program, watches];
+        }),
     );
     const writer = new ValueWriter(256 + this.#bytes);
     writer.value([
