@@ -55,6 +55,35 @@ const TRUST_PD = edit(
 export const KNOWN_BUGS: readonly KnownBug[] = [
   ...LEADER_RULES,
   {
+    name: 'gateway: a restart takes silence for the exit of all gateways',
+    scenario: 'redis',
+    stormMs: 0,
+    breaks: ['fresh-reads'],
+    edits: [edit('redis/group/settings-row.ts', 'Object.keys(row.gateways).length === 0', 'true')],
+  },
+  {
+    name: 'gateway: a repeated call keeps the pop of a client that has left',
+    scenario: 'redis',
+    stormMs: 0,
+    breaks: ['outcomes'],
+    edits: [
+      edit(
+        'redis/backend/leader/leader-call.ts',
+        'first < 0 ? steps.length : first',
+        'steps.length',
+      ),
+    ],
+  },
+  {
+    name: 'gateway: a leader runs a pop that the network has delayed',
+    scenario: 'redis',
+    stormMs: 0,
+    breaks: ['outcomes'],
+    edits: [
+      edit('redis/backend/leader/redis-evaluator.ts', 'this.#rows.nowMs > deadlineMs', 'false'),
+    ],
+  },
+  {
     name: 'locks: the commit of a guarded transaction does not check the holder',
     scenario: 'locks',
     breaks: ['mutual-exclusion'],

@@ -1,6 +1,6 @@
 /**
  * The scenario `redis`, for commands that run at the leader of their region. Two gateways serve a cluster of one region, or of several
- * with a PD. The script first runs short drills (drills.ts, time-drills.ts), and then WORKLOADS under aimed faults (strikes.ts).
+ * with a PD. The script first runs short drills (*drills.ts), and then WORKLOADS under aimed faults (strikes.ts).
  */
 import type { Prng } from '../../../base/prng.js';
 import { pick } from '../../pick.js';
@@ -11,6 +11,7 @@ import type { Scenario, ScenarioRun } from '../scenario.js';
 import { Appenders } from './appenders.js';
 import { largeCollections } from './collections.js';
 import { DRILLS, upgrade } from './drills.js';
+import { GATEWAY_DRILLS } from './gateway-drills.js';
 import { JobQueue } from './job-queue.js';
 import { largeReads } from './large-reads.js';
 import { LARGE_WRITE_KNOBS, LargeWriters } from './large-writers.js';
@@ -77,6 +78,8 @@ async function script(run: ScenarioRun, site: Site): Promise<void> {
   if (plan.knobs.firstClusterVersion === 1) await upgrade(site);
   // Each gateway learns of an upgrade by itself.
   await site.sleep(plan.knobs.firstClusterVersion === 1 ? 2000 : 0);
+  const choice = run.world.random('gateway drills');
+  for (const drill of GATEWAY_DRILLS) if (choice.chance(1, 4)) await drill(site);
   // Drills vary little between seeds, so each seed runs only some.
   for (const drill of [...TIME_DRILLS, ...DRILLS]) if (site.random.chance(1, 2)) await drill(site);
   await clocksGoBack(site);
