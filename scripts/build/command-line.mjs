@@ -96,6 +96,27 @@ const withoutCollation = {
   },
 };
 
+/**
+ * Under a user id that the passwd file does not list, as with `docker run --user`, `os.userInfo()` throws, and so does `os.homedir()`
+ * without HOME. oclif and its packages call both at every start. They accept empty results, and then use the temporary directory.
+ */
+const withoutPasswdEntry = {
+  name: 'without-passwd-entry',
+  setup(builder) {
+    const namespace = 'without-passwd-entry';
+    builder.onResolve({ filter: /^(node:)?os$/ }, ({ importer }) =>
+      /[\\/]node_modules[\\/]/.test(importer.slice(builder.initialOptions.absWorkingDir.length))
+        ? { path: 'os', namespace }
+        : undefined,
+    );
+    builder.onLoad({ filter: /^os$/, namespace }, () => ({
+      contents: `const os = process.getBuiltinModule('node:os');
+        const orElse = (call, fallback) => (...args) => { try { return call(...args); } catch { return fallback; } };
+        module.exports = { ...os, homedir: orElse(os.homedir, ''), userInfo: orElse(os.userInfo, {}) };`,
+    }));
+  },
+};
+
 /** Writes dist/bundle; returns what esbuild says of its inputs. */
 export async function buildCommandLine(root, { plugins, ...options }) {
   const { metafile } = await build({
@@ -111,7 +132,14 @@ export async function buildCommandLine(root, { plugins, ...options }) {
     legalComments: 'none',
     metafile: true,
     banner: { js: BANNER },
-    plugins: [...plugins, withoutSearch, globalProcess, plainTemplates, withoutCollation],
+    plugins: [
+      withoutPasswdEntry,
+      ...plugins,
+      withoutSearch,
+      globalProcess,
+      plainTemplates,
+      withoutCollation,
+    ],
     logLevel: 'warning',
     ...options,
   });

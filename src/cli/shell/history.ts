@@ -10,12 +10,21 @@ import { wordsOf } from './words.js';
 
 const LINES_MAX = 1000;
 
+/** Returns undefined for a user without a home directory, such as a user id in a container that the passwd file does not list. */
+function defaultPath(): string | undefined {
+  try {
+    return join(homedir(), '.nokv_history');
+  } catch {
+    return undefined;
+  }
+}
+
 export class ShellHistory {
   readonly #path: string | undefined;
 
   /** An empty `path` disables the history, and undefined selects ~/.nokv_history. */
   constructor(path: string | undefined) {
-    this.#path = path === '' ? undefined : (path ?? join(homedir(), '.nokv_history'));
+    this.#path = path === '' ? undefined : (path ?? defaultPath());
   }
 
   /** Returns the lines newest first, as node:readline expects them. */
