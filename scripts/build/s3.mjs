@@ -18,6 +18,12 @@ const REPLACED = [
     /[\\/]getInstanceMetadataRegion\.js$/,
     'export const getInstanceMetadataRegion = async () => undefined;',
   ],
+  // It would apply the settings in ~/.aws/config and ~/.aws/credentials, and throw for a user without a home directory.
+  [
+    /[\\/]loadSharedConfigFiles\.js$/,
+    `export const CONFIG_PREFIX_SEPARATOR = '.';
+    export const loadSharedConfigFiles = async () => ({ configFile: {}, credentialsFile: {} });`,
+  ],
   // It would warn about the Node versions of future SDKs, which do not concern a bundled one.
   [
     /@aws-sdk[\\/]core[\\/].*[\\/]emitWarningIfUnsupportedVersion\.js$/,

@@ -74,8 +74,15 @@ export interface ObjectStore {
   listDirect(folder: string, signal?: AbortSignal): Promise<StoredObject[]>;
   /** Deletes an object if it exists. */
   remove(name: string, signal?: AbortSignal): Promise<void>;
-  /** Frees the space of interrupted puts in a folder and its subfolders. The caller holds the lock that guards the folder. */
-  discardUnfinished(folder: string, signal?: AbortSignal): Promise<void>;
+  /**
+   * Frees the space of interrupted puts in a folder and its subfolders. The caller holds the lock that guards the folder. If other programs
+   * may write there too, `isOurs` must recognize the names that nokv gives.
+   */
+  discardUnfinished(
+    folder: string,
+    signal?: AbortSignal,
+    isOurs?: (name: string) => boolean,
+  ): Promise<void>;
   /** Locks a folder. The lock of a process that has died is taken over. @throws (rejects) LockedError */
   lock(folder: string, signal?: AbortSignal): Promise<TargetLock>;
   /** Releases connections. Idempotent. */

@@ -1,7 +1,7 @@
 /** The backup commands and the built library against a real S3 server. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
@@ -48,6 +48,7 @@ describe.runIf(hasS3Server())('a target in S3', () => {
       AWS_EC2_METADATA_SERVICE_ENDPOINT: decoy.endpoint,
       AWS_CONTAINER_CREDENTIALS_FULL_URI: decoy.endpoint,
       AWS_DEFAULTS_MODE: 'auto',
+      AWS_CONFIG_FILE: join(base, 'aws-config'),
       ...extra,
     };
     const child = spawn(process.execPath, args, { env, cwd: base });
@@ -61,6 +62,8 @@ describe.runIf(hasS3Server())('a target in S3', () => {
     node([RUN_JS, 'backup', ...line.split(' ')], extra);
 
   beforeAll(async () => {
+    // The SDK refuses every custom endpoint if it reads this profile.
+    writeFileSync(join(base, 'aws-config'), '[default]\nuse_dualstack_endpoint = true\n');
     server = await startS3Server();
     decoy = await FaultyProxy.start(server.endpoint);
   });

@@ -9,6 +9,7 @@ import type { ObjectStore, S3Options, TargetContent, TargetLock } from '../../ba
 import { BACKUPS_NAME } from '../files/file-names.js';
 import { settledPath } from '../files/settled-path.js';
 import { checkNames } from '../requests.js';
+import { isOwnName } from './own-names.js';
 import { DirectoryStore } from './directory-store.js';
 import { checkMarker, encodeMarker, FILES_FOLDER, recordId, TABLES_FOLDER } from './format.js';
 
@@ -122,7 +123,7 @@ export async function claimTarget(store: ObjectStore, signal?: AbortSignal): Pro
   try {
     if (!wasMarked) await store.put(BACKUPS_NAME, encodeMarker(), signal);
     for (const folder of [FILES_FOLDER, TABLES_FOLDER])
-      await store.discardUnfinished(folder, signal);
+      await store.discardUnfinished(folder, signal, isOwnName);
     const nextId = 1 + ((await backupIds(store, signal)).at(-1) ?? 0);
     return { nextId, confirm: () => lock.confirm(), release: () => lock.release() };
   } catch (error) {

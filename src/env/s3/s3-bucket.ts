@@ -43,6 +43,8 @@ const ABORT_MS = 3000;
 const md5Of = (bytes: Uint8Array): string => createHash('md5').update(bytes).digest('base64');
 
 export class S3Bucket {
+  /** The ids of this object's own failed uploads that it could not abort. */
+  readonly abandoned = new Set<string>();
   readonly #connection: S3Connection;
   readonly #settings: S3Settings;
 
@@ -161,7 +163,9 @@ export class S3Bucket {
     } catch (error) {
       // S3 may keep a part that arrives after the abort.
       await Promise.allSettled(parts);
-      await this.abort(upload, AbortSignal.timeout(ABORT_MS)).catch(() => undefined);
+      await this.abort(upload, { signal: AbortSignal.timeout(ABORT_MS) }).catch(() =>
+        this.abandoned.add(id),
+      );
       throw error;
     }
   }
@@ -199,31 +203,51 @@ export class S3Bucket {
     });
   }
 
-  async abort({ name, id: UploadId }: Upload, signal: AbortSignal | undefined): Promise<void> {
+  async abort({ name, id: UploadId }: Upload, { signal, guard }: Change): Promise<void> {
     const input = { ...this.#object(name), UploadId };
     await this.#connection.request(
       this.#action('abort the upload of', name),
       signal,
-      (client, options) =>
-        unless('NoSuchUpload', client.send(new AbortMultipartUploadCommand(input), options)),
+      async (client, options) => {
+        await guard?.();
+        await unless('NoSuchUpload', client.send(new AbortMultipartUploadCommand(input), options));
+      },
     );
   }
 
-  /** Returns the unfinished multipart uploads in a folder. */
+  /**
+   * Returns the unfinished multipart uploads in a folder. MinIO takes a prefix for the complete name of one object, and so finds none in a
+   * folder. It does list the uploads of the whole bucket, which a policy for one prefix may forbid.
+   */
   async uploads(folder: string, signal: AbortSignal | undefined): Promise<Upload[]> {
+    const { prefix, endpoint } = this.#settings;
+    const found = await this.#listUploads(prefix + folder, folder, signal);
+    if (found.length > 0 || endpoint === undefined) return found;
+    return this.#listUploads(undefined, folder, signal).catch((error: unknown) => {
+      if (error instanceof NokvError && error.details['status'] === 403) return [];
+      throw error;
+    });
+  }
+
+  /** Requests the uploads below `Prefix`, and returns those that are in the folder. */
+  async #listUploads(
+    Prefix: string | undefined,
+    folder: string,
+    signal: AbortSignal | undefined,
+  ): Promise<Upload[]> {
     const { bucket: Bucket, prefix } = this.#settings;
     const action = this.#action('list the uploads in', folder);
     const uploads: Upload[] = [];
     let KeyMarker: string | undefined;
     let UploadIdMarker: string | undefined;
     for (;;) {
-      const input = { Bucket, Prefix: prefix + folder, KeyMarker, UploadIdMarker };
+      const input = { Bucket, Prefix, KeyMarker, UploadIdMarker };
       // Some servers answer with an error if the bucket has never had an upload.
       const page = await this.#connection.request(action, signal, (client, options) =>
         unless('NoSuchUpload', client.send(new ListMultipartUploadsCommand(input), options)),
       );
       for (const { Key = '', UploadId: id = '' } of page?.Uploads ?? [])
-        if (Key.startsWith(input.Prefix)) uploads.push({ name: Key.slice(prefix.length), id });
+        if (Key.startsWith(prefix + folder)) uploads.push({ name: Key.slice(prefix.length), id });
       if (page?.IsTruncated !== true) return uploads;
       if (page.NextKeyMarker === KeyMarker && page.NextUploadIdMarker === UploadIdMarker)
         return uploads;

@@ -92,10 +92,17 @@ export class S3Store implements ObjectStore {
   }
 
   /** A server that lacks the calls, or credentials that do not allow them, cause only a warning, because no backup depends on them. */
-  async discardUnfinished(folder: string, signal?: AbortSignal): Promise<void> {
+  async discardUnfinished(
+    folder: string,
+    signal?: AbortSignal,
+    isOurs: (name: string) => boolean = () => true,
+  ): Promise<void> {
     try {
-      for (const upload of await this.#bucket.uploads(folder, signal))
-        await this.#bucket.abort(upload, signal);
+      for (const upload of await this.#bucket.uploads(folder, signal)) {
+        if (!isOurs(upload.name) && !this.#bucket.abandoned.has(upload.id)) continue;
+        // The upload is dead only while this store holds the lock, because the next holder starts uploads of its own.
+        await this.#bucket.abort(upload, this.#changeOf(upload.name, signal));
+      }
     } catch (error) {
       signal?.throwIfAborted();
       const status = error instanceof NokvError ? error.details['status'] : undefined;

@@ -11,6 +11,7 @@ import { s3SettingsOf } from '../../../src/env/s3/s3-settings.js';
 import { S3Store, type S3Tuning } from '../../../src/env/s3/s3-store.js';
 import { hasS3Server } from '../../requires.js';
 import {
+  type Answer,
   BUCKET,
   CREDENTIALS,
   type Fault,
@@ -163,6 +164,27 @@ describe.runIf(hasS3Server())('an S3 store', () => {
     expect(await store.list('files/')).toEqual([]);
     proxy.inject(/^GET.*uploads/, () => s3Error(403, 'AccessDenied'), 2);
     await (await claimTarget(store)).release();
+  });
+
+  it('discards only its own uploads on a server that, like MinIO, lists none for a folder', async () => {
+    const keys = ['t/tables/0a/000001.sst', 't/tables/report.csv', 'other/tables/0a/000001.sst'];
+    const listing = (found: readonly string[]): Answer => {
+      const uploads = found.map(
+        (key) => `<Upload><Key>${key}</Key><UploadId>1</UploadId></Upload>`,
+      );
+      return {
+        status: 200,
+        body: `<ListMultipartUploadsResult>${uploads.join('')}</ListMultipartUploadsResult>`,
+      };
+    };
+    proxy.inject(/^GET.*prefix=.*uploads/, () => listing([]), 4);
+    proxy.inject(/^GET.*uploads/, () => listing(keys), 2);
+    proxy.inject(/^GET.*uploads/, () => s3Error(403, 'AccessDenied'), 2);
+    const store = open({}, {}, `s3://${BUCKET}/t`);
+    for (let claim = 0; claim < 2; claim++) await (await claimTarget(store)).release();
+    expect(proxy.lines.filter((line) => /^DELETE.*uploadId/.test(line))).toEqual([
+      expect.stringContaining(`/${BUCKET}/t/tables/0a/000001.sst?`),
+    ]);
   });
 
   it('names wrong credentials, a missing bucket and a wrong region at once, without any secret', async () => {
