@@ -37,6 +37,12 @@ export function hideSecrets(argv: readonly string[]): string[] {
   });
 }
 
+/** Returns a text that was given as an address without its password. Unlike an argument of unknown meaning, it may lack the port. */
+export function hidePassword(address: string): string {
+  const [shown = ''] = hideSecrets([address]);
+  return shown === address ? address.replace(/^([a-z][\w+.-]*:\/\/)?.*@/is, `$1${HIDDEN}@`) : shown;
+}
+
 /** Returns the secrets among the arguments, followed by those in the NOKV_ variables. */
 export function findSecrets(
   argv: readonly string[],

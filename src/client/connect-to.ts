@@ -7,6 +7,7 @@ import { createNodeEnv } from '../env/node-env.js';
 import type { RecordHolder } from '../rpc/messages/cluster-record.js';
 import { readPasswordFile, readSecretFile } from '../config/secret-file.js';
 import { clientTlsOf } from '../config/tls-files.js';
+import { splitAddresses } from '../rpc/address.js';
 import type { Credentials } from './credentials.js';
 
 /** The flags that name a cluster and the credentials for it. */
@@ -66,7 +67,7 @@ export async function withClusterAt<T>(
 
 /** Returns the addresses in --cluster. @throws NokvError NOKV_INVALID if there are none */
 export function seedAddressesOf({ cluster }: ClusterFlags): string[] {
-  const addresses = (cluster ?? '').split(',').map((address) => address.trim());
+  const addresses = splitAddresses(cluster ?? '').map((address) => address.trim());
   if (addresses.some((address) => address !== '')) return addresses.filter((one) => one !== '');
   throw new NokvError('NOKV_INVALID', 'Cannot connect to a cluster: there is no address', {
     hint: 'Give --cluster HOST:PORT, or set NOKV_CLUSTER',
