@@ -80,8 +80,8 @@ export function openTableWriter(
 
 /**
  * Serves the stats of a database over HTTP: /debug/vars, /metrics, /debug/pprof/profile and /debug/pprof/heap. The server listens
- * on 127.0.0.1 by default. Only the profiles can require a password (docs/reference/stats.md). Node's HTTP module is loaded by
- * this call, not when the library is imported.
+ * on 127.0.0.1 by default. Only profiles and the names of hot keys can require a password (docs/reference/stats.md). Node's HTTP
+ * module is loaded by this call, not when the library is imported.
  * @throws IoError if the address cannot be bound
  */
 export async function startMetricsServer(

@@ -27,6 +27,7 @@ export const UNKNOWN_USER = '(unknown)';
 /** A login with a plain password fails with NOKV_BUSY after it has waited this long, or if this many are waiting. */
 const WAIT_MS_MAX = 5_000;
 const WAITING_MAX = 1_000;
+const CATALOG_POLL_MS = 50;
 
 export interface Session extends Actor {
   /** Undefined once the user has been removed or disabled, or the password or secret of this login is no longer valid. */
@@ -48,6 +49,13 @@ interface Account {
   readonly matched: Map<string, Verifier>;
 }
 
+/** The owner of a catalog. A change of the users replaces the object in `catalog`. */
+export interface CatalogSource {
+  readonly catalog: Catalog;
+  /** True until the owner has learned whether there are users. `catalog` is empty meanwhile. It never becomes true again. */
+  readonly isUnknown?: boolean;
+}
+
 type AuthEnv = Pick<Env, 'clock' | 'hashes'>;
 
 /** Returns the secrets that are valid now. A caller uses the first. */
@@ -58,7 +66,7 @@ export class Authenticator {
   readonly audit: AuditLog;
   readonly throttle: LoginThrottle;
   readonly #env: AuthEnv;
-  readonly #source: { readonly catalog: Catalog };
+  readonly #source: CatalogSource;
   /** The catalog from which `#accounts` was built. */
   #indexed: Catalog | undefined;
   #accounts = new Map<string, Account>();
@@ -66,8 +74,7 @@ export class Authenticator {
   #hashing: Promise<unknown> | undefined;
   #waiting = 0;
 
-  /** A change of the users replaces the object in `source.catalog`. */
-  constructor(env: AuthEnv, source: { readonly catalog: Catalog }, audit: AuditLog) {
+  constructor(env: AuthEnv, source: CatalogSource, audit: AuditLog) {
     this.audit = audit;
     this.throttle = new LoginThrottle(env.clock);
     this.#env = env;
@@ -80,6 +87,19 @@ export class Authenticator {
 
   get hasUsers(): boolean {
     return this.catalog.users.length > 0;
+  }
+
+  /** True while it is not known whether there are users. A caller without credentials must then get no data. */
+  get isUnknown(): boolean {
+    return this.#source.isUnknown === true;
+  }
+
+  /** Waits at most `timeoutMs` for the catalog, which a new node normally learns within a second. Resolves to true if it is known. */
+  async awaitCatalog(timeoutMs: number): Promise<boolean> {
+    const { clock } = this.#env;
+    const endMs = clock.monotonicMs() + timeoutMs;
+    while (this.isUnknown && clock.monotonicMs() < endMs) await clock.sleep(CATALOG_POLL_MS);
+    return !this.isUnknown;
   }
 
   /** Returns the challenge for a name. An unknown name gets a salt that is the same on all nodes, as a real one is. */

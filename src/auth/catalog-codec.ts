@@ -12,6 +12,7 @@ import { NokvError } from '../base/errors.js';
 import {
   type Catalog,
   CATALOG_BYTES_MAX,
+  EMPTY_CATALOG,
   isName,
   PASSWORDS_MAX,
   type Role,
@@ -31,7 +32,11 @@ export interface EncodedCatalog {
   readonly bytes: Uint8Array;
 }
 
+/** Stands for a catalog that is not known. It must never be taken for proof that there are no users. */
 export const NO_CATALOG: EncodedCatalog = { revision: 0, bytes: new Uint8Array(0) };
+
+/** The catalog of a cluster that is known never to have had users. */
+export const NO_USERS: EncodedCatalog = { revision: 0, bytes: encodeCatalog(EMPTY_CATALOG) };
 
 /** Reads only the revision, which is 0 for empty or malformed bytes. The result shares the bytes. */
 export function peekCatalog(bytes: Uint8Array): EncodedCatalog {
@@ -43,10 +48,10 @@ export function peekCatalog(bytes: Uint8Array): EncodedCatalog {
 
 /**
  * True if `other` replaces `own`. Two catalogs can share a revision only after a recovery has lost committed writes. Their bytes then
- * decide, so that all nodes still agree.
+ * decide, so that all nodes still agree. By the same rule, NO_USERS replaces NO_CATALOG.
  */
 export function isNewerCatalog(other: EncodedCatalog, own: EncodedCatalog): boolean {
-  if (other === own || other.revision === 0) return false;
+  if (other === own) return false;
   return (other.revision - own.revision || compareArrays(other.bytes, own.bytes)) > 0;
 }
 

@@ -34,6 +34,7 @@ import {
   type ProfileAccess,
   profileAccess,
 } from './http-access.js';
+import { withoutKeyNames } from './key-names.js';
 import { cpuProfile, heapSnapshot } from './profiler.js';
 import { prometheusText } from './prometheus.js';
 
@@ -43,8 +44,8 @@ export interface MetricsServerOptions {
   /** The address to listen on. Default: 127.0.0.1. */
   readonly host?: string;
   /**
-   * The password that profiles require, by Basic authentication. Default: the cluster secret, if this process has used one;
-   * otherwise none.
+   * The password that profiles and the names of hot keys require, by Basic authentication. Without it, profiles require the cluster
+   * secret, if this process has used one.
    */
   readonly password?: string;
 }
@@ -75,12 +76,16 @@ export interface StatsSource {
   readonly gate?: Gate | undefined;
   /** Returns the credentials that a heap snapshot would reveal, other than the cluster secret. */
   credentials?(): HeldCredentials;
+  /** Resolves to true if the caller may read all keys, and so may see the names of the hot ones. Default: as the gate decides. */
+  mayReadKeys?(request: GateRequest): Promise<boolean>;
 }
 
 /** Decides who may use which route. */
 export interface Gate {
   /** Resolves to undefined if the request may proceed. A rejection is handled like one from `pages`. */
   refusalOf(request: GateRequest): Promise<SiteAnswer | undefined>;
+  /** True if the caller of a request that `refusalOf` has admitted may read all keys. */
+  mayReadKeys(request: GateRequest): boolean;
 }
 
 export interface GateRequest {
@@ -152,6 +157,7 @@ export async function startMetricsServer(
   const guard: DebugGuard = {
     listenHost: host,
     hasTls: tls !== undefined,
+    password,
     access: () => (password === undefined ? profileAccess(source.credentials?.()) : { password }),
   };
   const endpoint = new Endpoint(source, new NodeClock(), guard);
@@ -220,6 +226,8 @@ function close(server: Server): Promise<void> {
 interface DebugGuard {
   readonly listenHost: string;
   readonly hasTls: boolean;
+  /** The option `password`. */
+  readonly password: string | undefined;
   /** Called for each request, because a password can change while the process runs. */
   access(): ProfileAccess;
 }
@@ -280,9 +288,16 @@ class Endpoint {
         return;
       }
       const url = targetOf(request.url ?? '/');
-      if (url === undefined) send(response, 404, 'text/plain', NOT_HERE);
-      else if (!(await this.#answerByGateOrSite(url, request, response)))
-        await this.#route(url, request, response);
+      if (url === undefined) {
+        send(response, 404, 'text/plain', NOT_HERE);
+        return;
+      }
+      const caller = gateRequestOf(url, request);
+      const answer =
+        (await this.#source.gate?.refusalOf(caller)) ??
+        (await this.#source.site?.answer(url.pathname, request.headers));
+      if (answer === undefined) await this.#route(url, caller, request, response);
+      else response.writeHead(answer.status, answer.headers).end(answer.body);
     } catch (error) {
       if (response.headersSent) response.destroy();
       else if (error instanceof NokvError) {
@@ -292,26 +307,13 @@ class Endpoint {
     }
   }
 
-  async #answerByGateOrSite(
-    { pathname }: URL,
-    { headers, socket }: IncomingMessage,
+  async #route(
+    url: URL,
+    caller: GateRequest,
+    request: IncomingMessage,
     response: ServerResponse,
-  ): Promise<boolean> {
-    const refusal = await this.#source.gate?.refusalOf({
-      path: routeOf(pathname),
-      authorization: headers.authorization,
-      address: `${socket.remoteAddress ?? ''}:${socket.remotePort ?? 0}`,
-      clientName: () => clientNameOf(socket),
-    });
-    const answer = refusal ?? (await this.#source.site?.answer(pathname, headers));
-    if (answer === undefined) return false;
-    response.writeHead(answer.status, answer.headers);
-    response.end(answer.body);
-    return true;
-  }
-
-  async #route(url: URL, request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const path = routeOf(url.pathname);
+  ): Promise<void> {
+    const { path } = caller;
     if (path.startsWith('/debug/') && refuseDebug(this.#guard, path, request, response)) return;
     const page = this.#source.pages?.get(path);
     if (page !== undefined) {
@@ -329,7 +331,7 @@ class Endpoint {
           response,
           200,
           'application/json',
-          `${JSON.stringify(this.#vars(), null, 2)}\n`,
+          `${JSON.stringify(this.#vars(await this.#statsFor(caller)), null, 2)}\n`,
         );
       case '/metrics':
         return send(response, 200, PROMETHEUS_TYPE, this.#metrics(url.searchParams));
@@ -366,7 +368,19 @@ class Endpoint {
     return prometheusText(stats, query.get('released') !== '0');
   }
 
-  #vars(): Record<string, unknown> {
+  async #statsFor(caller: GateRequest): Promise<object> {
+    const stats = this.#source.stats();
+    const hidden = withoutKeyNames(stats);
+    if (hidden === stats) return stats;
+    const { password } = this.#guard;
+    const mayRead =
+      (await this.#source.mayReadKeys?.(caller)) ??
+      this.#source.gate?.mayReadKeys(caller) ??
+      (password === undefined || hasPassword(caller.authorization, password));
+    return mayRead ? stats : hidden;
+  }
+
+  #vars(stats: object): Record<string, unknown> {
     const { rss, heapTotal, heapUsed, external, arrayBuffers } = memoryFigures();
     return {
       cmdline: commandLine(),
@@ -378,7 +392,7 @@ class Endpoint {
         External: external,
         ArrayBuffers: arrayBuffers,
       },
-      'NoKV.Stats': this.#source.stats(),
+      'NoKV.Stats': stats,
       'NoKV.Version': PACKAGE_VERSION,
     };
   }
@@ -419,6 +433,15 @@ const INDEX = '/debug/vars\n/metrics\n/debug/pprof/profile?seconds=5\n/debug/ppr
 const NOT_HERE = `not here; try:\n${INDEX}`;
 
 const routeOf = (pathname: string): string => pathname.replace(/(.)\/+$/, '$1');
+
+function gateRequestOf({ pathname }: URL, { headers, socket }: IncomingMessage): GateRequest {
+  return {
+    path: routeOf(pathname),
+    authorization: headers.authorization,
+    address: `${socket.remoteAddress ?? ''}:${socket.remotePort ?? 0}`,
+    clientName: () => clientNameOf(socket),
+  };
+}
 
 /** Parses a request target, which is a path or, as sent to proxies, a full URL. Returns undefined if it is neither. */
 function targetOf(text: string): URL | undefined {

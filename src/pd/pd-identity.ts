@@ -49,8 +49,8 @@ export class PdIdentity implements RecordHolder {
     return this.#cluster.record;
   }
 
-  get catalog(): EncodedCatalog {
-    return this.#cluster.access.encoded;
+  get catalog(): EncodedCatalog | undefined {
+    return this.#cluster.access.offered;
   }
 
   observe(remote: Remote): void {

@@ -7,7 +7,8 @@ import { NokvError } from '../base/errors.js';
 import { runSoon } from '../base/microtask.js';
 import { AccessControl } from './acl/access-control.js';
 import type { UserOptions } from './acl/user-store.js';
-import { DENIED, isOfThisMachine } from './session/admission.js';
+import { DENIED, isOfThisMachine, USERS_UNKNOWN } from './session/admission.js';
+import { HeldConnection } from './session/held-connection.js';
 import type { Backend } from './backend.js';
 import { BlockedClients } from './blocking/blocked-clients.js';
 import { WaitQueues } from './blocking/wait-queues.js';
@@ -54,6 +55,8 @@ const WALL_STALE_MS = 0.5;
 const CLIENTS_MAX_REACHED = Buffer.from('-ERR max number of clients reached\r\n');
 /** The maximum number of refused connections that stay open so that their clients can read the error. */
 const REFUSED_MAX = 64;
+/** A new client waits this long for the gateway to learn its users, so that the start of a cluster fails no command. */
+const USERS_WAIT_MS = 3_000;
 const RUN_ID_DIGITS = 40;
 const NOTHING = new Uint8Array(0);
 
@@ -122,6 +125,8 @@ export class Gateway implements SessionHost, QuickPathHost {
   readonly #drainAll: () => void;
   #nextId: number;
   #refusedCount: number;
+  /** The connections that wait until the users are known. */
+  #heldCount = 0;
   #timer: Timer | undefined;
   #ticks: number;
   #isExpiring: boolean;
@@ -230,6 +235,14 @@ export class Gateway implements SessionHost, QuickPathHost {
 
   /** The connection callback for `Net.listen`. `isKnown` is true if the client has presented a certificate. */
   accept(connection: Connection, isKnown = false): ConnectionHandler {
+    if (!this.acl.isUnknown || this.#heldCount >= this.config.clientsMax)
+      return this.#admit(connection, isKnown);
+    this.#heldCount++;
+    const waiting = this.acl.awaitCatalog(USERS_WAIT_MS).finally(() => this.#heldCount--);
+    return new HeldConnection(connection, waiting, () => this.#admit(connection, isKnown));
+  }
+
+  #admit(connection: Connection, isKnown: boolean): ConnectionHandler {
     const reason = this.#refusalOf(connection, isKnown);
     if (reason !== undefined) {
       this.counters.connectionsRefused++;
@@ -245,6 +258,7 @@ export class Gateway implements SessionHost, QuickPathHost {
   #refusalOf({ remoteAddress }: Connection, isKnown: boolean): Uint8Array | undefined {
     const { config } = this;
     if (this.#isClosing) return NOTHING;
+    if (this.acl.isUnknown) return USERS_UNKNOWN;
     if (this.#sessions.size >= config.clientsMax) return CLIENTS_MAX_REACHED;
     const isOpen = isKnown || !config.isProtected || !this.acl.isOpen;
     return isOpen || isOfThisMachine(remoteAddress) ? undefined : DENIED;

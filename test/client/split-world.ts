@@ -2,7 +2,7 @@
 import type { Env } from '../../src/base/env.js';
 import { connectWithEnv, type ClusterClient, type ConnectOptions } from '../../src/client/index.js';
 import { type ClusterNode, type NodeOptions, startNode } from '../../src/node/store/node.js';
-import { type PdMember, startPdMember } from '../../src/node/pd/member.js';
+import { type PdMember, type PdMemberOptions, startPdMember } from '../../src/node/pd/member.js';
 import { ENGINE, regionsCutAt, SimulatedWorld } from '../simulated-world.js';
 
 const PORT = 20_170;
@@ -51,7 +51,7 @@ export class SplitWorld extends SimulatedWorld {
     return {};
   }
 
-  async startPd(isFirstStart = false): Promise<void> {
+  async startPd(isFirstStart = false, own: Partial<PdMemberOptions> = {}): Promise<void> {
     this.pd = await startPdMember(this.machineAt(PD_HOST).start().env, {
       workdir: '/pd',
       clusterId: 'c-1',
@@ -63,6 +63,7 @@ export class SplitWorld extends SimulatedWorld {
       times: TIMES,
       engine: ENGINE,
       ...this.accessOf('pd'),
+      ...own,
     });
   }
 

@@ -2,6 +2,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { ClientTls } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
+import { lacksKeyNames } from '../../metrics/key-names.js';
 
 const STATS_NAME = 'NoKV.Stats';
 const PATH = '/debug/vars';
@@ -14,7 +15,7 @@ const SCHEME = /^[a-z][a-z0-9+.-]*:\/\//i;
 /** Returns the texts of the TLS flags. It is called only for HTTPS, because their variables may be set for a plain endpoint too. */
 export type TlsSource = () => ClientTls | undefined;
 
-/** Returns the user and its password as "user:password". It is called only if the endpoint asks for them. */
+/** Returns the user and its password as "user:password". It is called only if the endpoint asks for them, or hides keys. */
 export type LoginSource = () => string | undefined;
 
 interface Init {
@@ -87,6 +88,12 @@ export async function fetchExpvar(
     );
   }
   const stats = statsIn(await bodyOf(response, url));
+  if (stats !== undefined && login === undefined && lacksKeyNames(stats)) {
+    // The route needs no credentials, but it names the hot keys only to a caller who may read them.
+    const reader = loginOf?.();
+    if (reader !== undefined)
+      return statsIn(await bodyOf(await requestAs(reader, url, tls), url)) ?? stats;
+  }
   if (stats !== undefined) return stats;
   throw new NokvError(
     'NOKV_INVALID',

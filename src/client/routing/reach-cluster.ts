@@ -2,7 +2,7 @@
 import type { Env } from '../../base/env.js';
 import { NokvError, TimeoutError, typeError } from '../../base/errors.js';
 import { checkNames } from '../../engine/requests.js';
-import { addressOf } from '../../rpc/address.js';
+import { addressOf, splitAddresses } from '../../rpc/address.js';
 import type { CallerIdentity } from '../../rpc/net/caller.js';
 import type { RecordHolder } from '../../rpc/messages/cluster-record.js';
 import { type Credentials, proofsOf } from '../credentials.js';
@@ -23,6 +23,9 @@ export interface ReachedCluster {
   readonly calls: ClusterCalls;
   readonly nodes: Nodes;
 }
+
+/** Receives the error of the first connection in place of the caller. The client is then returned anyway, and its calls dial again. */
+type OnUnreached = (error: unknown) => void;
 
 const NAMES = new Set([
   'timeoutMs',
@@ -45,6 +48,7 @@ export async function reachCluster(
   addresses: string | readonly string[],
   options: ConnectOptions = {},
   records?: RecordHolder,
+  onUnreached?: OnUnreached,
 ): Promise<ReachedCluster> {
   checkNames(options, NAMES);
   const { timeoutMs = 10_000, clusterId = '', tls } = options;
@@ -57,7 +61,7 @@ export async function reachCluster(
   if (list.length === 0) throw new NokvError('NOKV_INVALID', 'Cannot connect: give an address');
   list.forEach(addressOf);
   const identity = { clusterId, storeId: 0, wantedStoreId: 0, tls, ...proofsOf(options), records };
-  return reachAs(env, list, identity, timeoutMs);
+  return reachAs(env, list, identity, timeoutMs, onUnreached);
 }
 
 /** Connects with the given identity. The addresses must be valid for `addressOf`. @throws (rejects) the errors of `connect` */
@@ -66,11 +70,20 @@ export async function reachAs(
   list: readonly string[],
   identity: CallerIdentity,
   timeoutMs: number,
+  onUnreached?: OnUnreached,
 ): Promise<ReachedCluster> {
   const queue = new CallQueue(env, timeoutMs, env.simulation?.knob('runningCallsMax', RUNNING_MAX));
   const nodes = new Nodes(env, [...new Set(list)], identity, () => queue.resumeIdle());
   queue.attach(nodes);
-  await reachWithin(env, nodes, timeoutMs);
+  try {
+    await reachWithin(env, nodes, timeoutMs);
+  } catch (error) {
+    if (onUnreached === undefined) {
+      nodes.close();
+      throw error;
+    }
+    onUnreached(error);
+  }
   return { calls: new ClusterCalls(env, queue, nodes), nodes };
 }
 
@@ -78,7 +91,6 @@ export async function reachAs(
 async function reachWithin(env: Env, nodes: Nodes, timeoutMs: number): Promise<void> {
   await new Promise<void>((resolve, reject) => {
     const timer = env.clock.setTimer(timeoutMs, () => {
-      nodes.close();
       const details = { call: 'connect', timeoutMs };
       const message = `Cannot connect within ${timeoutMs} ms: no answer`;
       const hint = 'Check the addresses, and that DNS resolves their host names';
@@ -92,7 +104,7 @@ async function reachWithin(env: Env, nodes: Nodes, timeoutMs: number): Promise<v
 }
 
 function listOf(addresses: string | readonly string[]): readonly string[] {
-  if (typeof addresses === 'string') return addresses.split(',');
+  if (typeof addresses === 'string') return splitAddresses(addresses);
   if (Array.isArray(addresses) && addresses.every((one) => typeof one === 'string')) {
     return addresses;
   }

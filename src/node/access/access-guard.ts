@@ -7,14 +7,22 @@
  */
 import { AuditLog } from '../../auth/audit-log.js';
 import { Authenticator, type Session } from '../../auth/authenticator.js';
-import { CATALOG_KEY, decodeCatalog, peekCatalog } from '../../auth/catalog-codec.js';
+import {
+  CATALOG_KEY,
+  decodeCatalog,
+  NO_CATALOG,
+  NO_USERS,
+  peekCatalog,
+} from '../../auth/catalog-codec.js';
 import type { Permissions } from '../../auth/permissions.js';
 import { assert } from '../../base/assert.js';
 import type { Env, Log, LogFields, Timer } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import type { ReachedCluster } from '../../client/routing/reach-cluster.js';
 import { FAMILY_NOTES } from '../../engine/key.js';
+import { isInRange } from '../../engine/key-range.js';
 import type { OpenedStore } from '../../raftstore/lifecycle/open-store.js';
+import type { Peer } from '../../raftstore/peer.js';
 import { WAITS_TO_BE_ADDED } from '../../raftstore/region/bootstrap-agreement.js';
 import { wallMsOf } from '../../raftstore/region/timestamp.js';
 import { latestTimestampOf, SKEW_MS_MAX } from '../../raftstore/request-checks.js';
@@ -28,8 +36,9 @@ import { isAdminAction, type Need, needOf } from './call-rules.js';
 import { LockDelegate } from './lock-delegate.js';
 import { TimestampPacer } from './timestamp-pacer.js';
 
-/** How often a store looks for a newer catalog in its replica of the catalog's row. */
+/** How often a store looks for a newer catalog in its replica of the catalog's row, and how often while it has no catalog. */
 const POLL_MS = 1_000;
+const FIRST_POLL_MS = 100;
 
 const NOT_ISSUED = refused(
   'NOKV_TIMEOUT',
@@ -40,6 +49,15 @@ const NOT_ISSUED = refused(
 const NEEDS_UPGRADE = refused('NOKV_REFUSED', 'Cannot store users: the cluster is not upgraded', {
   hint: 'Update all nodes, and run "nokv cluster upgrade"',
 });
+
+const USERS_UNKNOWN = refused(
+  'NOKV_BUSY',
+  'Cannot read the users: the node has not learned them yet',
+  {
+    hint: 'Use another node, or check that this node reaches its cluster',
+    isRetryable: true,
+  },
+);
 
 export interface GuardParts {
   readonly opened: Pick<OpenedStore, 'db' | 'cluster' | 'regions'>;
@@ -57,18 +75,22 @@ export class AccessGuard implements AccessControl {
   readonly #service: GuardParts['service'];
   readonly #locks: LockDelegate | undefined;
   readonly #pacer: TimestampPacer;
+  /** Set only in a store. The region of a PD member covers the catalog's key too, but never holds that row. */
   #timer: Timer | undefined;
 
   constructor(env: Env, { opened, service, auditLog = env.log, connect }: GuardParts) {
     const [audit, copy] = [new AuditLog(auditLog, env.clock), opened.cluster.access];
-    copy.listeners.add(({ revision, change }) => audit.catalogChanged(revision, change));
+    copy.isRequired = true;
+    copy.listeners.add(({ revision, change }) => {
+      if (revision > 0) audit.catalogChanged(revision, change);
+    });
     this.authenticator = new Authenticator(env, copy, audit);
     this.#env = env;
     this.#opened = opened;
     this.#service = service;
     this.#locks = connect && new LockDelegate(env.clock, connect);
     this.#pacer = new TimestampPacer(env.clock);
-    if (connect !== undefined) this.#schedulePoll();
+    if (connect !== undefined) this.#poll();
   }
 
   handle(
@@ -178,26 +200,42 @@ export class AccessGuard implements AccessControl {
         if (!cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4)) return this.#respond(NEEDS_UPGRADE);
         await cluster.access.adopt({ revision: decodeCatalog(offer).revision, bytes: offer });
       }
-      return this.#respond(found({ kind: 'access', catalog: cluster.access.encoded.bytes }));
+      if (cluster.access.encoded === NO_CATALOG && this.#timer !== undefined) this.#readReplica();
+      const { encoded } = cluster.access;
+      // The caller may be a gateway, which would take an empty answer for proof that there are no users.
+      if (encoded === NO_CATALOG) return this.#respond(USERS_UNKNOWN);
+      const { bytes } = encoded.revision === 0 ? NO_CATALOG : encoded;
+      return this.#respond(found({ kind: 'access', catalog: bytes }));
     } catch (error) {
       return this.#respond(refusedFor(error));
     }
   }
 
-  /** An administrator may die between its commit and its `access` calls. The stores that replicate the row then spread the change. */
-  #schedulePoll(): void {
-    const { db, cluster } = this.#opened;
-    this.#timer = this.#env.clock.setTimer(POLL_MS, () => {
-      this.#schedulePoll();
-      if (!cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4)) return;
-      try {
-        const bytes = db.reader.get(FAMILY_NOTES, CATALOG_KEY, 1);
-        if (bytes !== undefined) cluster.access.learn(peekCatalog(bytes));
-      } catch (error) {
-        // The scrubber reports an unreadable row, and the other replicas still spread the change.
-        if (!(error instanceof NokvError)) throw error;
+  #poll(): void {
+    this.#readReplica();
+    const waitMs = this.#opened.cluster.access.isUnknown ? FIRST_POLL_MS : POLL_MS;
+    this.#timer = this.#env.clock.setTimer(waitMs, () => this.#poll());
+  }
+
+  /**
+   * An administrator may die between its commit and its `access` calls. The stores that replicate the row then spread the change. They are
+   * also the first to know that a new or upgraded cluster has no users.
+   */
+  #readReplica(): void {
+    const { db, cluster, regions } = this.#opened;
+    const hasKey = ({ region }: Peer): boolean =>
+      region.state === 'live' && isInRange(region, CATALOG_KEY);
+    try {
+      const bytes = db.reader.get(FAMILY_NOTES, CATALOG_KEY, 1);
+      if (bytes !== undefined) {
+        if (cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4)) cluster.access.learn(peekCatalog(bytes));
+      } else if (cluster.access.isUnknown && [...regions.peers.values()].some(hasKey)) {
+        cluster.access.learn(NO_USERS);
       }
-    });
+    } catch (error) {
+      // The scrubber reports an unreadable row, and the other replicas still spread the change.
+      if (!(error instanceof NokvError)) throw error;
+    }
   }
 
   #deny(session: Session, { call }: Request, need: Need): RpcResponse {

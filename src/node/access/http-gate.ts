@@ -11,7 +11,7 @@ import type { Gate, GateRequest, SiteAnswer } from '../../metrics/metrics-server
 interface RouteRule {
   /** The permission that the route requires. */
   readonly level: 'public' | 'writer' | 'monitor' | 'admin' | 'peer';
-  /** True if the route needs no credentials while the cluster has no users. */
+  /** True if the route needs no credentials while the cluster is known to have no users. */
   readonly isOpenWithoutUsers: boolean;
 }
 
@@ -44,6 +44,9 @@ const PD_ROUTES: Readonly<Record<string, RouteRule>> = {
   '/api/': PAGE,
 };
 
+/** A request to a node that has just started waits this long for the node to learn whether there are users. */
+const CATALOG_WAIT_MS = 1_500;
+
 const NEEDS = {
   writer: 'write access to all keys',
   monitor: 'the role monitor',
@@ -64,6 +67,8 @@ class HttpGate implements Gate {
   readonly #authenticator: Authenticator;
   readonly #secret: SharedSecret;
   readonly #routes: Readonly<Record<string, RouteRule>>;
+  /** The logins of the admitted requests. A second login would count a wrong password twice. */
+  readonly #sessions = new WeakMap<GateRequest, Session | undefined>();
 
   constructor(authenticator: Authenticator, secret: SharedSecret, node: 'store' | 'pd') {
     this.#authenticator = authenticator;
@@ -75,23 +80,32 @@ class HttpGate implements Gate {
     const { path, authorization } = request;
     const [route, { level, isOpenWithoutUsers }] = this.#ruleOf(path);
     if (level === 'public') return undefined;
-    if (isOpenWithoutUsers && !this.#authenticator.hasUsers) {
+    const isKnown = await this.#authenticator.awaitCatalog(CATALOG_WAIT_MS);
+    if (isOpenWithoutUsers && isKnown && !this.#authenticator.hasUsers) {
       // The server waives its Host check of a /debug route for a caller that gives the secret. The response therefore shows whether a
       // guess was right, so the guess must pass the login throttle.
-      if (path.startsWith('/debug/') && authorization !== undefined) await this.#logIn(request);
+      if (path.startsWith('/debug/')) this.#sessions.set(request, await this.#logIn(request));
       return undefined;
     }
     const session = await this.#logIn(request);
     const permissions = session?.permissions;
-    const text = `This route needs ${NEEDS[level]}. The secret is accepted as the password of any user name\n`;
+    const need = isKnown
+      ? NEEDS[level]
+      : `${NEEDS.peer} until the node has learned whether there are users`;
+    const text = `This route needs ${need}. The secret is accepted as the password of any user name\n`;
     if (session === undefined || permissions === undefined) return answerOf(401, text);
     if (hasLevel(permissions, level)) {
+      this.#sessions.set(request, session);
       if (level === 'peer') this.#authenticator.audit.administered(session, route);
       return undefined;
     }
     this.#authenticator.audit.denied(session, route, NEEDS[level]);
     // A browser asks for a password only after a 401, and a caller that has shown only its certificate may know one.
     return answerOf(authorization === undefined ? 401 : 403, text);
+  }
+
+  mayReadKeys(request: GateRequest): boolean {
+    return this.#sessions.get(request)?.permissions?.readable.isAll === true;
   }
 
   /** Returns the entry of the table. The audit log shows its name and not the path, which a caller could fill with anything. */

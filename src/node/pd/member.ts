@@ -24,7 +24,7 @@ import type { LocalViews } from '../../rpc/node-views.js';
 import { PeerTransport } from '../../rpc/net/peer-transport.js';
 import { checkReach, serveRpc } from '../../rpc/net/server.js';
 import { silentTransport } from '../../rpc/net/silent-transport.js';
-import { AccessGuard } from '../access/access-guard.js';
+import { AccessGuard, checkUsersEnforced } from '../access/access-guard.js';
 import {
   type CheckedStore,
   type IntegrityOptions,
@@ -104,6 +104,7 @@ export async function startPdMember(env: Env, options: PdMemberOptions): Promise
       await openStore(env, options.workdir, storeOptionsOf(options, stores), transport),
       options,
     );
+    checkUsersEnforced(opened, { secret, allowEverybody });
     const { schedule: wanted } = options;
     const scheduling = wanted && {
       options: { ...DEFAULT_SCHEDULE, ...wanted },

@@ -9,6 +9,7 @@ import {
   type EncodedCatalog,
   isNewerCatalog,
   NO_CATALOG,
+  NO_USERS,
   peekCatalog,
 } from '../../auth/catalog-codec.js';
 import { newSalting } from '../../auth/scram.js';
@@ -29,7 +30,8 @@ const READ = { kind: 'access', offer: undefined } as const;
 
 /** The copy of the catalog in the store that runs a gateway. */
 export interface LocalCatalog {
-  readonly encoded: EncodedCatalog;
+  readonly enforced: EncodedCatalog;
+  readonly isUnknown: boolean;
   readonly listeners: Set<(catalog: Catalog) => void>;
 }
 
@@ -41,8 +43,8 @@ export interface UsersSource {
 }
 
 /**
- * Resolves when the users are known, so that the gateway admits no client before it knows their rights. Resolves to undefined if the
- * cluster cannot have users.
+ * Resolves when the nodes have been asked for the users. If they do not know them yet, the result has `isUnknown` set until one does.
+ * Resolves to undefined if the cluster cannot have users.
  * @throws (rejects) NokvError NOKV_DENIED if the gateway's own user may not read them; the error of a node, if none answers
  */
 export async function openClusterUsers(
@@ -54,9 +56,8 @@ export async function openClusterUsers(
   const users = new ClusterUsers(env, source);
   const errors = await users.start();
   const denial = errors.find((error) => hasCode(error, 'NOKV_DENIED'));
-  // Nodes of an earlier release refuse the call. They have no users yet, but may get some after an upgrade.
-  const isOld = denial === undefined && errors.some((error) => hasCode(error, 'NOKV_REFUSED'));
-  if (errors.length === 0 || isOld) return users;
+  const isStarting = denial === undefined && errors.some((error) => hasCode(error, 'NOKV_BUSY'));
+  if (errors.length === 0 || isStarting) return users;
   users.close();
   if (denial !== undefined) {
     // The built-in default user has all rights, and the gateway cannot know whether the cluster has closed it.
@@ -81,8 +82,10 @@ export class ClusterUsers implements UserStore {
   readonly #source: UsersSource;
   readonly #credentials: AdminCredentials;
   readonly #session: AdminSession;
-  readonly #onLocalChange = (): void => this.#adopt(this.#source.local?.encoded ?? NO_CATALOG);
+  readonly #onLocalChange = (): void => this.#followLocal();
   #encoded: EncodedCatalog = NO_CATALOG;
+  /** The catalog that the store enforced at its last change. */
+  #local: EncodedCatalog = NO_CATALOG;
   #polls = 0;
   #answeredMs = 0;
   /** True while the gateway may no longer read the catalog. */
@@ -98,6 +101,10 @@ export class ClusterUsers implements UserStore {
       records: source.credentials.records ?? new ClientRecord(),
     };
     this.#session = new AdminSession(env, [], this.#credentials);
+  }
+
+  get isUnknown(): boolean {
+    return this.#source.local?.isUnknown ?? (this.#encoded === NO_CATALOG && !this.#isDenied);
   }
 
   /** Reads the catalog for the first time. Resolves to the errors of all nodes if none has answered, and otherwise to an empty list. */
@@ -155,9 +162,23 @@ export class ClusterUsers implements UserStore {
 
   async #read(address: string): Promise<void> {
     const expected = { clusterId: this.#source.credentials.clusterId ?? '', storeId: 0 };
-    const { catalog } = await this.#session.call('access', address, READ, { expected });
-    this.#adopt(peekCatalog(catalog));
+    try {
+      const { catalog } = await this.#session.call('access', address, READ, { expected });
+      this.#adopt(catalog.length === 0 ? NO_USERS : peekCatalog(catalog));
+    } catch (error) {
+      // A node that is too old for the call has no users. The cluster may get some after an upgrade.
+      if (!(error instanceof NokvError && 'protocol' in error.details)) throw error;
+      this.#adopt(NO_USERS);
+    }
     this.#answeredMs = this.#env.clock.monotonicMs();
+  }
+
+  #followLocal(): void {
+    const enforced = this.#source.local?.enforced ?? NO_CATALOG;
+    // A store returns to a lower revision only if it had borrowed the users of another cluster than the one that it has joined.
+    if (isNewerCatalog(this.#local, enforced)) this.#encoded = NO_CATALOG;
+    this.#local = enforced;
+    this.#adopt(enforced);
   }
 
   #adopt(offered: EncodedCatalog): void {

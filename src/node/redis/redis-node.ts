@@ -41,7 +41,7 @@ import { parseEventFlags } from '../../redis/push/event-flags.js';
 import { SENTINEL_NAME, SENTINEL_NAME_RULE } from '../../redis/sentinel-name.js';
 import { addressOf, isWildcard } from '../../rpc/address.js';
 import type { HeldCredentials } from '../../metrics/http-access.js';
-import type { MetricsServer } from '../../metrics/metrics-server.js';
+import type { GateRequest, MetricsServer } from '../../metrics/metrics-server.js';
 import { mustHaveRoom } from '../../api/open-workdir.js';
 import { type CacheFlags, cacheOptionsOf } from './cache-options.js';
 import {
@@ -272,7 +272,11 @@ export class RedisNode {
     if (metrics !== undefined) {
       // The HTTP module is loaded only if it is needed, to keep the start fast.
       const { startMetricsServer } = await import('../../metrics/metrics-server.js');
-      const source = { stats: () => this.stats(), credentials: () => this.#credentials() };
+      const source = {
+        stats: () => this.stats(),
+        credentials: () => this.#credentials(),
+        mayReadKeys: (request: GateRequest) => this.#mayReadKeys(gateway, request),
+      };
       this.#metrics = await startMetricsServer(source, metrics);
     }
     gateway.start();
@@ -294,6 +298,18 @@ export class RedisNode {
     const hasClusterKey =
       this.#store.tls?.key !== undefined || this.#gateway?.acl.hasUsers === true;
     return { password: this.password, hasClusterKey, hasServerKey: tls !== undefined };
+  }
+
+  async #mayReadKeys({ acl }: Gateway, { address, authorization }: GateRequest): Promise<boolean> {
+    // The metrics port cannot check a client certificate, which may be all that protects the keys.
+    const { address: plain, unixSocket } = this.#options;
+    if (acl.isOpen && this.#tls?.ca !== undefined && (plain ?? unixSocket) === undefined)
+      return false;
+    const { basicCredentialsOf } = await import('../../metrics/http-access.js');
+    return acl.mayReadAllKeys(
+      address.replace(/^(.*:.*)(:\d+)$/, '[$1]$2'),
+      basicCredentialsOf(authorization),
+    );
   }
 
   #warnOfLimit(clientsMax: number): void {

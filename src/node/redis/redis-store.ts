@@ -107,7 +107,17 @@ export async function openClusterStore(env: NodeEnv, place: ClusterPlace): Promi
   const options = { ...credentialsOf(place), clusterId: place.clusterId ?? '' };
   const { WorkerThreads } = await import('./worker-threads.js');
   const { openClusterUsers } = await import('./cluster-users.js');
-  const cluster = await reachCluster(env, seedAddressesOf(place), options, place.recordHolder);
+  // A store must not end because of its gateway. The name of a new pod, for example, may not lead to that pod yet.
+  const warn = (error: unknown): void =>
+    env.log.write('warn', 'the Redis gateway waits for a node', { message: String(error) });
+  const onUnreached = place.catalogCopy && warn;
+  const cluster = await reachCluster(
+    env,
+    seedAddressesOf(place),
+    options,
+    place.recordHolder,
+    onUnreached,
+  );
   const credentials = { ...options, records: place.recordHolder };
   const source = { nodes: cluster.nodes, credentials, local: place.catalogCopy };
   const opening = place.ignoresUsers === true ? undefined : openClusterUsers(env, source);

@@ -9,7 +9,7 @@ import { isPdStore } from '../../rpc/pd-region.js';
 import type { ClusterState } from '../../raftstore/cluster/cluster-state.js';
 import { IdentitySearch } from '../../raftstore/cluster/identity-search.js';
 import type { OpenedStore } from '../../raftstore/lifecycle/open-store.js';
-import { answerRecordCall, observeNode } from '../../raftstore/cluster/record-calls.js';
+import { answerRecordCall, hasCatalog, observeNode } from '../../raftstore/cluster/record-calls.js';
 import type { Regions } from '../../raftstore/regions.js';
 import { found, type Reply } from '../../raftstore/responses.js';
 import type { Store } from '../../raftstore/store.js';
@@ -63,13 +63,17 @@ export class NodeService implements StoreService, RecordHolder {
     return this.#cluster.record;
   }
 
-  get catalog(): EncodedCatalog {
-    return this.#cluster.access.encoded;
+  get catalog(): EncodedCatalog | undefined {
+    return this.#cluster.access.offered;
   }
 
   observe(remote: Remote): void {
     const isTrusted = this.record.identity === 0 && this.#mayAdoptFrom(remote);
     observeNode(this.#cluster, remote, isTrusted);
+    // A spare store without a cluster id adopts no identity before it gets a replica, but its gateway already serves the cluster's keys.
+    const isSpare =
+      this.clusterId === '' && this.record.identity === 0 && this.#regions.peers.size === 0;
+    if (isSpare && hasCatalog(remote)) this.#cluster.access.borrow(remote.catalog);
     // The check uses the remote record, because this store's own copy changes only after a sync. A wiped store without an identity
     // does not store the remote record at all.
     if (remote.record.bannedStores.includes(this.#store.options.storeId)) this.#store.stopBanned();

@@ -182,7 +182,10 @@ export class ReplicaComparer {
       others.push(others.shift() as number);
       return verdict;
     }
-    const reason = `${place}, and ${verdict === 'outvoted' ? 'a majority agrees against this replica' : 'no majority agrees'}`;
+    const votes =
+      verdict === 'outvoted' ? 'a majority agrees against this replica' : 'no majority agrees';
+    // The alarm names no key, because /health shows it to every caller.
+    const reason = `some rows differ from those of store ${others[0]}, and ${votes}`;
     store.regions.alarms.raise('replica-mismatch', reason, peer.regionId);
     if (verdict === 'outvoted') this.#host.replace(peer.regionId, reason);
     return verdict;

@@ -4,6 +4,9 @@
  *
  * Every catalog that reaches a node has been committed through Raft. The copy therefore takes effect before it is durable here, so that a
  * full or slow disk does not delay a revocation.
+ *
+ * A node without the row does not know whether the cluster has users. If it has a secret, it admits only callers with that secret until it
+ * has learned the catalog, which may be NO_USERS.
  */
 import { type Catalog, EMPTY_CATALOG } from '../../auth/catalog.js';
 import {
@@ -19,12 +22,18 @@ import { ThrottledLog } from '../../base/throttled-log.js';
 import { FAMILY_SYSTEM } from '../../engine/key.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { CATALOG_COPY_KEY } from '../region/store-rows.js';
-import { systemPut } from '../system-rows.js';
+import { systemDelete, systemPut } from '../system-rows.js';
 
 export class CatalogCopy {
+  /** The catalog in effect. It is empty while `isUnknown` is true. */
   catalog: Catalog = EMPTY_CATALOG;
+  /** The catalog of the node's own cluster, which the node stores and passes on. */
   encoded: EncodedCatalog = NO_CATALOG;
-  /** These are called when a newer catalog has taken effect. */
+  /** The encoding of `catalog`. It differs from `encoded` only after `borrow`. */
+  enforced: EncodedCatalog = NO_CATALOG;
+  /** Set if the node has a secret, before it opens a connection. Other nodes cannot have users, and so need not learn that. */
+  isRequired = false;
+  /** These are called when another catalog has taken effect. */
   readonly listeners = new Set<(catalog: Catalog) => void>();
   readonly #db: ClusterDb;
   readonly #failures: ThrottledLog;
@@ -38,18 +47,28 @@ export class CatalogCopy {
     this.#failures = new ThrottledLog(log, db.db.parts.core.env.clock, 10);
     try {
       const bytes = db.reader.get(FAMILY_SYSTEM, CATALOG_COPY_KEY, 1);
-      if (bytes !== undefined) this.#saved = this.#replace(bytes);
+      if (bytes !== undefined) this.#saved = this.encoded = this.#enforce(bytes);
     } catch (error) {
       if (!(error instanceof NokvError)) throw error;
       this.#logFailure(error);
     }
   }
 
+  /** True while the node cannot tell which rights a caller without the secret has. */
+  get isUnknown(): boolean {
+    return this.isRequired && this.enforced === NO_CATALOG;
+  }
+
+  /** What the node's connections send to other nodes. NO_CATALOG tells them that this node is no witness. */
+  get offered(): EncodedCatalog | undefined {
+    return this.isRequired || this.encoded !== NO_CATALOG ? this.encoded : undefined;
+  }
+
   /** Enforces `offered` if it is newer, and resolves when the copy is durable. @throws (rejects) as `decodeCatalog` and an engine commit */
   async adopt(offered: EncodedCatalog): Promise<void> {
     if (isNewerCatalog(offered, this.encoded)) {
-      this.#replace(offered.bytes);
-      for (const listener of this.listeners) listener(this.catalog);
+      this.encoded = this.#enforce(offered.bytes);
+      this.#notify();
     }
     while (this.#saved !== this.encoded) {
       await (this.#saving ??= this.#save().finally(() => (this.#saving = undefined)));
@@ -63,15 +82,42 @@ export class CatalogCopy {
     this.adopt(offered).catch((error: unknown) => this.#logFailure(error));
   }
 
-  #replace(bytes: Uint8Array): EncodedCatalog {
+  /**
+   * Enforces the users of a cluster that the node has reached but has not joined yet. The node may still join another cluster, so it
+   * neither stores them nor passes them on. It also forgets that there were no users, so that it is closed after a restart.
+   */
+  borrow(offered: EncodedCatalog): void {
+    if (this.encoded.revision > 0) return;
+    try {
+      if (isNewerCatalog(offered, this.enforced)) {
+        this.#enforce(offered.bytes);
+        this.encoded = NO_CATALOG;
+        this.#notify();
+      }
+    } catch (error) {
+      if (!(error instanceof NokvError)) throw error;
+      this.#logFailure(error);
+    }
+    this.learn(NO_CATALOG);
+  }
+
+  #enforce(bytes: Uint8Array): EncodedCatalog {
     const own = Uint8Array.from(bytes);
     this.catalog = decodeCatalog(own);
-    return (this.encoded = peekCatalog(own));
+    return (this.enforced = peekCatalog(own));
+  }
+
+  #notify(): void {
+    for (const listener of this.listeners) listener(this.catalog);
   }
 
   async #save(): Promise<void> {
     const { encoded } = this;
-    await this.#db.db.commit([systemPut(CATALOG_COPY_KEY, encoded.bytes)], 'disk');
+    const operation =
+      encoded === NO_CATALOG
+        ? systemDelete(CATALOG_COPY_KEY)
+        : systemPut(CATALOG_COPY_KEY, encoded.bytes);
+    await this.#db.db.commit([operation], 'disk');
     this.#saved = encoded;
   }
 

@@ -16,7 +16,7 @@ export const LOG_KEY = utf8.encode('cluster/log');
 export const TIME_OFFSET_KEY = utf8.encode('cluster/time-offset');
 /** Exists only on a store that has learned PD members beyond the configured ones. */
 export const PD_MEMBERS_KEY = utf8.encode('cluster/pd-members');
-/** The node's copy of the users and roles. Exists only in a cluster that has had some. */
+/** The node's copy of the users and roles. Exists once a node with a secret has learned them, or that there are none. */
 export const CATALOG_COPY_KEY = utf8.encode('cluster/access');
 /** The floor under the safe points of all replicas (txn/safe-point-floor.ts). Exists only from cluster version 2 on. */
 export const SAFE_POINT_KEY = utf8.encode('cluster/safe-point');

@@ -2,7 +2,7 @@
  * The users of one gateway: it checks logins, gives each client its rights, and applies every change of the catalog to the open
  * connections. A client whose user may do everything has no guard, so its commands are not checked. See docs/internals/access-control.md.
  */
-import { AuditLog } from '../../auth/audit-log.js';
+import { type Actor, AuditLog } from '../../auth/audit-log.js';
 import { Authenticator, SECRET_HOLDER, UNKNOWN_USER } from '../../auth/authenticator.js';
 import { EMPTY_CATALOG } from '../../auth/catalog.js';
 import { sourceOf } from '../../auth/login-throttle.js';
@@ -11,7 +11,7 @@ import type { Env, Log } from '../../base/env.js';
 import type { CommandSpec } from '../command.js';
 import { describeClient } from '../commands/client.js';
 import { RedisError } from '../protocol/reply.js';
-import { isSameSecret } from '../session/admission.js';
+import { isOfThisMachine, isSameSecret } from '../session/admission.js';
 import type { Access, Client, Server } from '../session/client.js';
 import { Account, credentialsOf } from './account.js';
 import { type AclEvent, AclLog, type LogContext } from './acl-log.js';
@@ -70,8 +70,18 @@ export class AccessControl implements Access {
     return this.#authenticator.hasUsers;
   }
 
+  /** True until the gateway has learned whether its cluster has users. It must admit no client before that. */
+  get isUnknown(): boolean {
+    return this.#authenticator.isUnknown;
+  }
+
+  /** See Authenticator. */
+  awaitCatalog(timeoutMs: number): Promise<boolean> {
+    return this.#authenticator.awaitCatalog(timeoutMs);
+  }
+
   get isOpen(): boolean {
-    return this.#default.rules.isOn && this.isPasswordless(this.#default);
+    return !this.isUnknown && this.#default.rules.isOn && this.isPasswordless(this.#default);
   }
 
   isPasswordless({ name, rules }: Account): boolean {
@@ -118,23 +128,45 @@ export class AccessControl implements Access {
   }
 
   async #logInThrottled(client: Client, user: string, password: Buffer): Promise<boolean> {
+    const proof = await this.#checkPassword({ user, address: client.remoteAddress }, password);
+    return this.#finishLogin(client, user, proof);
+  }
+
+  /** Waits for the throttle. Resolves to undefined if the password is wrong. */
+  async #checkPassword(actor: Actor, password: Uint8Array): Promise<Login['proof'] | undefined> {
+    const { user } = actor;
     const required = this.#host.config.password;
     const secret =
       user === DEFAULT_USER && required.length > 0
         ? { proof: (message: Uint8Array) => hashesOf(this.env).hmac(required, message) }
         : undefined;
-    const actor = { user, address: client.remoteAddress };
     const session = await this.#authenticator.loginByPassword({ ...actor, password, secret });
     const proof = session?.user === SECRET_HOLDER ? 'requirepass' : session;
-    if (proof === undefined) return this.#finishLogin(client, user, undefined);
+    if (proof === undefined) return undefined;
     const isCurrent = proof !== 'requirepass' || isSameSecret(password, this.#host.config.password);
-    if (isCurrent && this.#validAccountOf({ user, proof }) !== undefined) {
-      return this.#finishLogin(client, user, proof);
-    }
+    if (isCurrent && this.#validAccountOf({ user, proof }) !== undefined) return proof;
     // The default user is off, or the password has changed during the wait.
     this.#authenticator.throttle.recordFailure(sourceOf(actor.address, secret ? '(any)' : user));
     this.#authenticator.audit.loginFailed(actor, 'password');
-    return this.#finishLogin(client, user, undefined);
+    return undefined;
+  }
+
+  /**
+   * Resolves to true if a Redis client from this address could read every key with these credentials, or without any. A gateway without
+   * users accepts its password with any user name. @throws (rejects) NokvError NOKV_BUSY
+   */
+  async mayReadAllKeys(
+    address: string,
+    given?: { readonly user: string; readonly password: Uint8Array },
+  ): Promise<boolean> {
+    if (this.isOpen) {
+      if (this.#host.config.isProtected && !isOfThisMachine(address)) return false;
+      if (this.#default.rights.readsAllKeys) return true;
+    }
+    if (given === undefined) return false;
+    const user = this.hasUsers ? given.user : DEFAULT_USER;
+    const proof = await this.#checkPassword({ user, address }, given.password);
+    return proof !== undefined && this.accountOf(user)?.rights.readsAllKeys === true;
   }
 
   #finishLogin(client: Client, user: string, proof: Login['proof'] | undefined): boolean {

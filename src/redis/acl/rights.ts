@@ -61,6 +61,10 @@ export class Rights implements ScriptRights {
     return closest ?? new Denial(this.user, id, 'command');
   }
 
+  get readsAllKeys(): boolean {
+    return this.#selectors.some((selector) => selector.hasGet && selector.readsPrefix(NO_PREFIX));
+  }
+
   /** The check of a GET, or of a SET without options, whose key still lies in the input buffer. */
   allowsQuickly(isSet: boolean, bytes: Uint8Array, start: number, length: number): boolean {
     for (const selector of this.#selectors) {

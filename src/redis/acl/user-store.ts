@@ -1,14 +1,13 @@
 /** The interface through which a gateway reads and changes the users of its workdir or cluster. */
+import type { CatalogSource } from '../../auth/authenticator.js';
 import type { Catalog } from '../../auth/catalog.js';
 import type { Env, Log } from '../../base/env.js';
 
 export type UserEdit = (catalog: Catalog) => Catalog | Promise<Catalog>;
 
-export interface UserStore {
+export interface UserStore extends CatalogSource {
   /** True if the users are also valid outside this gateway, as those of a cluster are. Only an administrator may then change them. */
   readonly isShared: boolean;
-  /** The newest catalog that this process knows. A change replaces the object. */
-  readonly catalog: Catalog;
   /** The store calls this directly after it has replaced `catalog`. */
   onChange: (() => void) | undefined;
   /**

@@ -7,6 +7,11 @@ export const DENIED = Buffer.from(
     '--no-protected-mode; on its machine CONFIG SET protected-mode no does it while it runs.\r\n',
 );
 
+/** The error for a client of a gateway that does not know its users. Clients recognize the first word, and try again. */
+export const USERS_UNKNOWN = Buffer.from(
+  '-LOADING This gateway has not learned yet whether its cluster has users. Check that its node reaches the cluster.\r\n',
+);
+
 /** True if the remote address is a loopback address, or is empty as that of a Unix socket is. */
 export function isOfThisMachine(address: string): boolean {
   return address === '' || /^(127\.[\d.]+|\[::1\]|\[::ffff:127\.[\d.]+\]):\d+$/.test(address);

@@ -83,7 +83,7 @@ export interface Remote {
   /** The protocol version of the connection. */
   readonly protocol: number;
   readonly record: ClusterRecord;
-  /** The users and roles that a node has sent last. */
+  /** The users and roles that a node has reported last. NO_CATALOG means that it does not know them. */
   readonly catalog?: EncodedCatalog | undefined;
 }
 

@@ -196,6 +196,7 @@ export class Caller implements ChannelHost {
       this.#records?.receiveCatalog(fields);
       return;
     }
+    this.#records?.receiveOther();
     if (kind !== KIND_PONG) {
       this.#host.receive(kind, fields);
       return;

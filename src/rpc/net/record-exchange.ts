@@ -1,5 +1,10 @@
 /** The exchange of cluster records and access catalogs on one open connection, at either of its ends (docs/internals/formats/rpc.md). */
-import { type EncodedCatalog, NO_CATALOG, peekCatalog } from '../../auth/catalog-codec.js';
+import {
+  type EncodedCatalog,
+  NO_CATALOG,
+  NO_USERS,
+  peekCatalog,
+} from '../../auth/catalog-codec.js';
 import {
   BLANK_RECORD,
   type ClusterRecord,
@@ -26,7 +31,7 @@ export class RecordExchange {
   readonly #holder: RecordHolder;
   readonly #sends: boolean;
   #sent: ClusterRecord | undefined;
-  #sentCatalog: EncodedCatalog = NO_CATALOG;
+  #sentCatalog: EncodedCatalog | undefined;
 
   /** `isNode` is false at a client, which never sends its record. `sent` is the record that the handshake carried. */
   constructor(holder: RecordHolder, remote: Remote, isNode: boolean, sent?: ClusterRecord) {
@@ -74,6 +79,17 @@ export class RecordExchange {
     fields.finish();
     this.remote = { ...this.remote, catalog };
     this.check();
+  }
+
+  /**
+   * Call this for each message that is neither a record nor a catalog. A node sends its catalog, or the notice that it does not know the
+   * catalog, before any such message. Only a node without a secret, or a node of an earlier release that has no users, sends neither.
+   * @throws as `receive`
+   */
+  receiveOther(): void {
+    if (this.remote.storeId === 0 || this.remote.catalog !== undefined) return;
+    this.remote = { ...this.remote, catalog: NO_USERS };
+    if (this.#holder.catalog === NO_CATALOG) this.check();
   }
 
   /** Reads a record message. @throws NokvError NOKV_REFUSED to close the connection */

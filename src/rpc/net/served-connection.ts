@@ -169,6 +169,11 @@ export class ServedConnection implements ChannelHost {
       return;
     }
     if (!this.#isAdmitted) throw protocolViolation('a message of a node before its cluster record');
+    if (kind === KIND_CATALOG) {
+      this.#records?.receiveCatalog(fields);
+      return;
+    }
+    this.#records?.receiveOther();
     const message = readPeerMessage(kind, fields);
     if (message !== undefined) {
       if (this.#caller.storeId === 0) throw protocolViolation('a peer message from a client');
@@ -179,9 +184,6 @@ export class ServedConnection implements ChannelHost {
     switch (kind) {
       case KIND_REQUEST:
         this.#request(fields);
-        return;
-      case KIND_CATALOG:
-        this.#records?.receiveCatalog(fields);
         return;
       case KIND_CANCEL: {
         const request = this.#requests.get(fields.read());

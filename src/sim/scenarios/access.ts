@@ -126,6 +126,25 @@ class AccessRun {
     for (const machine of cluster.clients) machine.die({ kind: 'kill' });
     await run.call(operator, PHASE_MS, (env) => this.#check(env));
     await cluster.compareReplicas();
+    await this.#checkNewDisk();
+  }
+
+  /** A store with a new disk may refuse to answer, but must never report that there are no users. @throws Violation */
+  async #checkNewDisk(): Promise<void> {
+    const run = this.#run;
+    const { cluster } = run;
+    const [store, address] = [cluster.stores[0], cluster.addresses[0]];
+    if (store === undefined || address === undefined) return;
+    store.machine.die({ kind: 'kill' });
+    cluster.wipe(store);
+    cluster.startAll();
+    await run.call(run.newMachine('gateway'), PHASE_MS, async (env) => {
+      const admin = this.#adminOf(env);
+      const read = { kind: 'access', offer: undefined } as const;
+      const { catalog } = await insist(env, () => admin.call('access', address, read));
+      if (catalog.length === 0)
+        throw new Violation('access', 'a store with a new disk reports that there are no users');
+    });
   }
 
   /** Rotates the secret, one process at a time. Between the steps, the teller is killed at some of its commits, and restarted. */

@@ -257,30 +257,32 @@ describe('an HTTP route', () => {
   };
 
   /** Returns a function that lists the callers that pass the gate. */
-  async function serve(node: 'store' | 'pd', catalog: Catalog) {
+  async function serve(node: 'store' | 'pd', catalog: Catalog, isUnknown = false) {
     const env = createNodeEnv();
     const authenticator = new Authenticator(
       env,
-      { catalog },
+      { catalog, isUnknown },
       new AuditLog(new KeptLog(), env.clock),
     );
     // The throttle has tests of its own.
     authenticator.throttle.waitMs = () => 0;
+    authenticator.awaitCatalog = () => Promise.resolve(!isUnknown);
     const files = { html: '', style: '', script: '' };
     const site = new PdSite({ files, isLocalOnly: false, view: () => Promise.resolve('{}') });
     const gate = gateOf({ authenticator }, secret, node);
-    const source = { stats: () => ({}), health: () => '', gate, ...(node === 'pd' && { site }) };
+    const stats = () => ({ hot: { read_keys: [{ key: 'session:1', count: 9 }] } });
+    const source = { stats, health: () => '', gate, ...(node === 'pd' && { site }) };
     const server = await startMetricsServer(source, { password: SECRET });
     onTestFinished(() => server.close());
     const texts: Record<string, string> = { secret: `any:${SECRET}`, wrong: 'root:guess' };
-    return async (path: string): Promise<string[]> => {
+    return async (path: string, wanted = ''): Promise<string[]> => {
       const passed: string[] = [];
       for (const name of ANYBODY) {
         const basic = Buffer.from(texts[name] ?? `${name}:${passwordOf(name)}`).toString('base64');
         const headers = name === 'anonymous' ? {} : { authorization: `Basic ${basic}` };
         const response = await fetch(`${server.url}${path}`, { headers });
-        await response.text();
-        if (response.status !== 401 && response.status !== 403) passed.push(name);
+        const isShown = (await response.text()).includes(wanted);
+        if (isShown && response.status !== 401 && response.status !== 403) passed.push(name);
       }
       return passed;
     };
@@ -300,6 +302,22 @@ describe('an HTTP route', () => {
       }
     },
   );
+
+  it('names a hot key only to a caller who may read all keys', async () => {
+    expect(await (await serve('store', EMPTY_CATALOG))('/debug/vars', 'session:1')).toEqual(PEERS);
+    const passedBy = await serve('store', world.catalogs[0]!);
+    expect(await passedBy('/debug/vars', 'session:1')).toEqual(
+      ANYBODY.filter((name) => ADMINS.includes(name)),
+    );
+  });
+
+  it('needs the secret for all but the probes, while the node does not know the users', async () => {
+    const passedBy = await serve('pd', EMPTY_CATALOG, true);
+    for (const path of ['/metrics', '/debug/vars', '/tso'])
+      expect(await passedBy(path)).toEqual(PEERS);
+    for (const path of ['/health', '/livez', '/readyz'])
+      expect(await passedBy(path)).toEqual(ANYBODY);
+  });
 
   it('needs the secret only for the page and for profiles, while there are no users', async () => {
     const passedBy = await serve('pd', EMPTY_CATALOG);

@@ -353,13 +353,15 @@ it('stops sending to a node that has only a retired secret', async () => {
   expect(world.nodes.get(3)!.server.connections.stores).toBe(0);
 });
 
-it('does not start a store that has users without a secret', async () => {
+it('does not start a node that has users without a secret', async () => {
   const world = await started();
   world.kill(1);
   const open = { secret: undefined, allowEverybody: false, listen: { host: '127.0.0.1', port: 1 } };
   await expect(world.settled(world.startStore(1, false, open))).rejects.toThrow('has users');
   world.kill(1);
   await world.settled(world.startStore(1, false, { secret: undefined, allowEverybody: true }));
+  world.kill('pd');
+  await expect(world.settled(world.startPd(false, open))).rejects.toThrow('has users');
 });
 
 describe('the catalog', () => {

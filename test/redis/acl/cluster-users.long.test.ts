@@ -1,11 +1,12 @@
 /** The users of a simulated cluster, through gateways on machines of their own. */
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { NO_CATALOG } from '../../../src/auth/catalog-codec.js';
 import { grantRole, removeUser, revokeRole } from '../../../src/auth/catalog-edits.js';
 import type { Credentials } from '../../../src/client/credentials.js';
 import { reachCluster } from '../../../src/client/routing/reach-cluster.js';
 import { SCRIPT_TOOLS } from '../../../src/env/script-tools.js';
-import { openClusterUsers } from '../../../src/node/redis/cluster-users.js';
+import { type LocalCatalog, openClusterUsers } from '../../../src/node/redis/cluster-users.js';
+import { RecordExchange } from '../../../src/rpc/net/record-exchange.js';
 import { ClusterBackend } from '../../../src/redis/backend/cluster/cluster-backend.js';
 import { DATA_COMMANDS } from '../../../src/redis/commands/data-commands.js';
 import { GatewayConfig } from '../../../src/redis/config.js';
@@ -32,10 +33,13 @@ async function startGateway(
   world: SecuredWorld,
   n: number,
   credentials: Credentials,
+  { local, addresses = world.addresses }: { local?: LocalCatalog; addresses?: string[] } = {},
 ): Promise<() => Peer> {
   const { env } = world.machineAt(`10.0.3.${n}`).start();
-  const cluster = await world.settled(reachCluster(env, world.addresses, credentials));
-  const store = await world.settled(openClusterUsers(env, { nodes: cluster.nodes, credentials }));
+  const cluster = await world.settled(reachCluster(env, addresses, credentials));
+  const store = await world.settled(
+    openClusterUsers(env, { nodes: cluster.nodes, credentials, local }),
+  );
   const gateway = new Gateway({
     ...env,
     backend: new ClusterBackend(env, cluster),
@@ -137,6 +141,69 @@ it('a gateway starts with the newest users, although most nodes have missed them
   }
   for (let n = 1; n <= 6; n++)
     await logIn((await startGateway(world, n, { secret: SECRET }))(), 'app');
+});
+
+/** Starts or restarts store 4 without a cluster id and without PD. `peers` are the stores that it knows. */
+async function startSpare(world: SecuredWorld, peers: readonly number[]) {
+  if (world.nodes.has(4)) world.kill(4);
+  const stores = [...peers, 4].map((storeId) => ({ storeId, address: `10.0.0.${storeId}:20170` }));
+  await world.settled(
+    world.startStore(4, false, { isJoining: true, clusterId: '', pd: [], stores }),
+  );
+  return world.nodes.get(4)!.cluster.access;
+}
+
+it('the gateway of a spare store serves only while that store knows the users', async () => {
+  const world = await new SecuredWorld(1, ['m']).start();
+  let gateways = 0;
+  const gatewayOf = (local: LocalCatalog) =>
+    startGateway(world, ++gateways, { secret: SECRET }, { local });
+  expect(await (await gatewayOf(await startSpare(world, [])))().ask('SET b 1')).toMatch(/^LOADING/);
+  // The client connects before the store has heard from its peer, and is held until then.
+  expect(await (await gatewayOf(await startSpare(world, [1])))().ask('SET b 1')).toBe('OK');
+  expect(await (await gatewayOf(await startSpare(world, [])))().ask('GET b')).toBe('1');
+  const connect = await gatewayOf(await startSpare(world, [1]));
+  await world.addAccounts({ default: {} });
+  await world.world.run(2000);
+  expect(await connect().ask('GET b')).toMatch(/^NOAUTH/);
+  // The store has not joined the cluster, so it must neither pass these users on nor remember that there were none.
+  expect(world.nodes.get(4)!.cluster.access.offered).toBe(NO_CATALOG);
+  expect(await (await gatewayOf(await startSpare(world, [])))().ask('GET b')).toMatch(/^LOADING/);
+});
+
+it('a separate gateway admits no client while its only node does not know the users', async () => {
+  const world = await startWorld();
+  await startSpare(world, []);
+  const connect = await startGateway(
+    world,
+    1,
+    { secret: SECRET },
+    { addresses: ['10.0.0.4:20170'] },
+  );
+  expect(await connect().ask('GET b')).toMatch(/^LOADING/);
+});
+
+it('a node of an earlier release, which sends no catalog, proves that there are no users', async () => {
+  const receive = vi.spyOn(RecordExchange.prototype, 'receiveCatalog');
+  receive.mockReturnValue(undefined);
+  onTestFinished(() => receive.mockRestore());
+  const world = await new SecuredWorld(1, ['m']).start();
+  await world.settled((await world.connect({ secret: SECRET })).put('a', '1'));
+  const copy = await startSpare(world, [1]);
+  expect(copy.isUnknown).toBe(true);
+  await world.until(() => !copy.isUnknown, 5000);
+});
+
+it('the client of a store that reaches no node at its start serves once a node answers', async () => {
+  const world = new SecuredWorld(1, ['m']);
+  const errors: unknown[] = [];
+  const { env } = world.machineAt('10.0.3.1').start();
+  const reaching = reachCluster(env, world.addresses, { secret: SECRET }, undefined, (error) =>
+    errors.push(error),
+  );
+  const { nodes } = await world.settled(reaching);
+  await world.start();
+  expect([errors.length, (await world.settled(nodes.statuses(1000))).length]).toEqual([1, 3]);
 });
 
 it('a user that is off cannot use the cluster either', async () => {
