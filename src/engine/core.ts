@@ -75,8 +75,8 @@ export const FRESH_BUCKET = 0;
 export class Core {
   /** True if all writes may use the reserve of disk space. A store must apply committed entries, and guards the reserve itself. */
   mayUseReserve = false;
-  /** True if the workdir of a cluster store is read like an embedded database, which is wrong while the store has lost ranges. */
-  refusesLostRanges = false;
+  /** True if the workdir of a cluster store is read like an embedded database, which must then heed its locks and lost ranges. */
+  isStoreReader = false;
   /** The follower that writes the change log to a backup target, if there is one. It has no stats while it starts. */
   logFollower: { stats(): FollowerStats | undefined; stop(): Promise<void> } | undefined;
   readonly env: Env;

@@ -19,6 +19,8 @@ import { type BatchOperation, readsRow } from './batch.js';
 import type { Core } from './core.js';
 import type { RecoveryReport } from './recovery/recovery-report.js';
 import { openFor } from './recovery/recovery.js';
+import { overlayOf } from './region/lock-overlay.js';
+import { countInDoubt, type DecidedLocks, decideLocks } from './region/stored-locks.js';
 import { LOST_RANGES_KEY, mustHaveNoLostRanges } from './region/lost-ranges-row.js';
 import type { RowCache } from './cache/row-cache.js';
 import { collectGarbage } from './background/collect-garbage.js';
@@ -160,7 +162,13 @@ export class Db {
       this.#background = undefined;
       this.#compaction = undefined;
       this.ingester = undefined;
-      this.#checkLostRanges();
+      const locks = this.#completeStore();
+      const transactions = locks === undefined ? 0 : countInDoubt(locks);
+      if (transactions > 0)
+        env.log.write('warn', 'reads omit transactions that only another store can decide', {
+          workdir,
+          transactions,
+        });
       return;
     }
     const retention = new RetentionSource(env, this.#snapshots, () => this.#visibleSeq());
@@ -542,14 +550,28 @@ export class Db {
       this.#refreshState();
       for (const memtable of before) if (!this.#sealed.includes(memtable)) memtable.release();
     }
-    if (isNew) this.#checkLostRanges();
+    if (isNew) this.#completeStore();
     return isNew;
   }
 
-  /** A reader of a cluster store would miss the rows that the store has lost, or see older versions. @throws CorruptionError */
-  #checkLostRanges(): void {
-    if (!this.#core.refusesLostRanges) return;
+  /**
+   * Makes the rows of a cluster store readable like those of an embedded database. A reader would miss the rows that the store has lost,
+   * or see older versions, and it would see only a part of a transaction that still has locks. @throws CorruptionError
+   */
+  #completeStore(): DecidedLocks | undefined {
+    if (!this.#core.isStoreReader) return undefined;
     mustHaveNoLostRanges(this.get(LOST_RANGES_KEY, { columnFamily: SYSTEM_FAMILY }), this.workdir);
+    return this.#showCommittedLocks();
+  }
+
+  #showCommittedLocks(): DecidedLocks {
+    const locks = decideLocks(this);
+    if (locks.writes.length > 0) {
+      this.#sealed = [overlayOf(this.#core, locks.writes, this.#followedSeq), ...this.#sealed];
+      this.#rows.clear();
+      this.#refreshState();
+    }
+    return locks;
   }
 
   /** Makes every write acknowledged so far survive a power loss. */
@@ -729,6 +751,7 @@ export class Db {
       background: () => this.#mustBackground(),
       flush: () => this.#flushAll(this.#queue ?? this.#mustWrite('flush')),
       untrack: () => this.#queue?.untrack(),
+      showCommittedLocks: () => this.#showCommittedLocks(),
     };
   }
 

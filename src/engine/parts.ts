@@ -9,6 +9,7 @@ import type { Hold } from './read/read-view.js';
 import type { SnapshotRegistry } from './read/snapshot.js';
 import type { Tree } from './tree.js';
 import type { WriteQueue } from './write/write-queue.js';
+import type { DecidedLocks } from './region/stored-locks.js';
 
 export interface DbParts extends OracleHost {
   readonly workdir: string;
@@ -27,4 +28,6 @@ export interface DbParts extends OracleHost {
   background(): Background;
   /** Flushes the memtables. This also works while the write queue is held. */
   flush(): Promise<void>;
+  /** Adds the committed writes in a store's locks to what a read-only database shows, until its next refresh. */
+  showCommittedLocks(): DecidedLocks;
 }

@@ -9,8 +9,9 @@ import { NokvError } from '../base/errors.js';
 import type { BatchOperation } from '../engine/batch.js';
 import { type ClusterDb, continueAbove, openClusterDb } from '../engine/region/cluster-db.js';
 import { LOST_RANGES_KEY } from '../engine/region/lost-ranges-row.js';
+import { decideLocks } from '../engine/region/stored-locks.js';
 import { passFullDisk } from '../engine/write/disk-room.js';
-import { FAMILY_SYSTEM } from '../engine/key.js';
+import { FAMILY_SYSTEM, locksOf } from '../engine/key.js';
 import {
   MEMBER_MODES,
   type Mode,
@@ -38,6 +39,7 @@ import { TIMESTAMP_MIN } from '../raftstore/region/timestamp.js';
 import { systemDelete, systemPut } from '../raftstore/system-rows.js';
 import { clearDirectory } from '../raftstore/snapshot/clear-directory.js';
 import { storedTimeOffset } from '../raftstore/time/clock-exchange.js';
+import { deletion } from '../raftstore/write/write-evaluator.js';
 import { writeProgress } from './progress-file.js';
 
 const FIRST_KEY = new Uint8Array(0);
@@ -79,6 +81,7 @@ export async function rollBack(
     });
   } else if (found.mode !== PREPARING) throw wrongMode(workdir, found, [STANDALONE]);
   note('rollback-started');
+  await resolveLocks(newEnv(), workdir);
   await continueAbove(newEnv(), workdir, [PREPARING]);
   const db = await openClusterDb(env, workdir, { createIfMissing: false }, [PREPARING]);
   try {
@@ -99,6 +102,30 @@ export async function rollBack(
   writeMode(env.fs, workdir, { mode: STANDALONE });
   note('rolled-back');
   return true;
+}
+
+/**
+ * Writes the rows of committed transactions that are still in locks, and removes all locks. The store has the only replica of every
+ * primary key and has applied its whole log, so a transaction without a commit record has not committed, and never will.
+ */
+async function resolveLocks(env: Env, workdir: string): Promise<void> {
+  const { db, highestVersion } = await openClusterDb(env, workdir, { createIfMissing: false }, [
+    PREPARING,
+  ]);
+  try {
+    const { all, writes } = decideLocks(db);
+    await Promise.all(writes.map((write) => db.commit([write], 'os')));
+    // A lock may go only when its write is durable.
+    await db.sync();
+    await Promise.all(
+      all.map(({ family, key }) =>
+        db.commit([deletion(locksOf(family), key, highestVersion)], 'os'),
+      ),
+    );
+    await db.sync();
+  } finally {
+    await db.close();
+  }
 }
 
 /**

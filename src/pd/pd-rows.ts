@@ -5,7 +5,7 @@
 import { ByteReader } from '../base/byte-reader.js';
 import { ByteWriter } from '../base/byte-writer.js';
 import { CorruptionError } from '../base/errors.js';
-import { checkRowFormat } from '../raftstore/region/metadata.js';
+import { checkRowFormat } from '../base/format-byte.js';
 import type { SafePoints } from '../rpc/messages/pd.js';
 import type { Member, StoreAddress } from '../rpc/messages/status.js';
 import type { Route } from './routes.js';

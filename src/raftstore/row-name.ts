@@ -1,6 +1,6 @@
 /** The strings by which rows and transactions are found in a Map. */
 import type { TransactionId } from '../rpc/messages/txn.js';
-import type { LockRecord } from './region/transaction-rows.js';
+import type { LockRecord } from '../engine/region/transaction-rows.js';
 
 /** Most keys fit this buffer, from which one call makes the string. Appending characters would allocate a string for each. */
 const scratch = Buffer.allocUnsafeSlow(256);

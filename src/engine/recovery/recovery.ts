@@ -86,7 +86,7 @@ export async function openFor<T>(
       if (!modes.includes(STANDALONE)) core.tree.requireFormat(FORMAT_OPEN_RANGES, 'cluster');
       else if (options.upgradeFormat === true) core.tree.upgradeFormat();
     } else if (modes.includes(STANDALONE)) {
-      core.refusesLostRanges = readMode(env.fs, core.workdir).mode !== STANDALONE;
+      core.isStoreReader = readMode(env.fs, core.workdir).mode !== STANDALONE;
     }
     traceRecovery(env, core.report);
     return make(core);

@@ -13,7 +13,7 @@ import { KIND_DELETE, KIND_VALUE_POINTER } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { MergingCursor } from '../iterators/merging.js';
 import { RunCursor } from '../iterators/run-cursor.js';
-import { userKeyOf } from '../key.js';
+import { encodeKey, userKeyOf } from '../key.js';
 import type { ReadState } from '../read/read-view.js';
 import type { TableMeta } from '../table-meta.js';
 import type { OpenTable } from '../tree-version.js';
@@ -190,4 +190,16 @@ export class ChangesSince {
 
 function isAt({ keyBytes, keyStart, keyLength }: EntryCursor, encoded: Uint8Array): boolean {
   return compareBytes(keyBytes, keyStart, keyLength, encoded, 0, encoded.length) === 0;
+}
+
+/** Returns the encoded range of [start, end) in one family. */
+export function rangeIn(
+  family: number,
+  start: Uint8Array | undefined,
+  end: Uint8Array | undefined,
+): KeyRange {
+  return {
+    lower: start === undefined ? Uint8Array.of(family) : encodeKey(family, start),
+    upper: end === undefined ? Uint8Array.of(family + 1) : encodeKey(family, end),
+  };
 }

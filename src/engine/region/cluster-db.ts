@@ -12,7 +12,7 @@ import type { DiskReads } from '../async/disk-reads.js';
 import { readRangeTable } from '../backup/range-table.js';
 import type { RangeTable, RangeTablePlan } from '../backup/range-table-job.js';
 import type { BatchOperation } from '../batch.js';
-import { type ChangesPlan, ChangesSince } from './changes-since.js';
+import { type ChangesPlan, ChangesSince, rangeIn } from './changes-since.js';
 import { type KeyRange, rangesMeet } from '../compaction/drop-rules.js';
 import { FORMAT_COMPRESSED_VALUES } from '../write/format-gate.js';
 import { identitySeed, tableSettings } from '../background/compaction-runner.js';
@@ -26,7 +26,7 @@ import { writeSystemRows } from '../external/system-rows.js';
 import { INCOMING_DIRECTORY, REGION_ROWS, SYSTEM_ROWS } from '../files/file-names.js';
 import { unreadableFileOf } from '../inspect/bad-sectors.js';
 import { newIdentity } from '../files/unique-identity.js';
-import { encodeKey, FAMILY_PIECES, REGION_FAMILIES } from '../key.js';
+import { FAMILY_PIECES, REGION_FAMILIES } from '../key.js';
 import type { LoggedMemtable } from '../write/logged-memtable.js';
 import type { Version } from '../manifest/version.js';
 import { MEMBER_MODES } from '../files/mode-file.js';
@@ -449,15 +449,4 @@ function highestVersionOf({ tree, lastSeq }: Core, memtables: readonly LoggedMem
 /** Returns the encoded ranges of [start, end), one for each family of a region. */
 function rangesOf(start: Uint8Array | undefined, end: Uint8Array | undefined): KeyRange[] {
   return REGION_FAMILIES.map((family) => rangeIn(family, start, end));
-}
-
-function rangeIn(
-  family: number,
-  start: Uint8Array | undefined,
-  end: Uint8Array | undefined,
-): KeyRange {
-  return {
-    lower: start === undefined ? Uint8Array.of(family) : encodeKey(family, start),
-    upper: end === undefined ? Uint8Array.of(family + 1) : encodeKey(family, end),
-  };
 }

@@ -5,13 +5,13 @@
 import { ByteReader } from '../../base/byte-reader.js';
 import { ByteWriter } from '../../base/byte-writer.js';
 import { CorruptionError } from '../../base/errors.js';
+import { checkRowFormat } from '../../base/format-byte.js';
 import {
   CLUSTER_VERSION_MAX,
   type ClusterRecord,
   readRecord,
   writeRecord,
 } from '../../rpc/messages/cluster-record.js';
-import { checkRowFormat } from '../region/metadata.js';
 
 export const RECORD_KEY = new TextEncoder().encode('cluster/record');
 

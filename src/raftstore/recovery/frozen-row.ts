@@ -2,9 +2,9 @@
 import { ByteReader } from '../../base/byte-reader.js';
 import { ByteWriter } from '../../base/byte-writer.js';
 import { CorruptionError } from '../../base/errors.js';
+import { checkRowFormat } from '../../base/format-byte.js';
 import { FAMILY_SYSTEM } from '../../engine/key.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
-import { checkRowFormat } from '../region/metadata.js';
 
 export const FROZEN_KEY = new TextEncoder().encode('cluster/frozen');
 

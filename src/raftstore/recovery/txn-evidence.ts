@@ -12,7 +12,7 @@ import { commitRecordsOf, locksOf, ROW_FAMILIES } from '../../engine/key.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import type { KeySpan, TxnEvidence } from '../../rpc/messages/recover.js';
 import type { TransactionId } from '../../rpc/messages/txn.js';
-import { decodeCommitRecord, decodeLock } from '../region/transaction-rows.js';
+import { decodeCommitRecord, decodeLock } from '../../engine/region/transaction-rows.js';
 import { ownerName, transactionName } from '../row-name.js';
 
 export interface EvidenceHost {

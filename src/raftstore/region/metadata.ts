@@ -11,7 +11,8 @@
  */
 import { ByteReader } from '../../base/byte-reader.js';
 import { ByteWriter } from '../../base/byte-writer.js';
-import { CorruptionError, FormatError } from '../../base/errors.js';
+import { CorruptionError } from '../../base/errors.js';
+import { checkRowFormat } from '../../base/format-byte.js';
 import { ConfState } from '../../raft/core/index.js';
 
 export type RegionState = 'empty' | 'live' | 'gone' | 'waiting';
@@ -274,19 +275,6 @@ function readIds(reader: ByteReader): number[] {
   const ids: number[] = [];
   for (let left = reader.read(); left > 0 && reader.ok; left--) ids.push(reader.read());
   return ids;
-}
-
-/** Checks the format byte of a system row. @throws FormatError for a newer format, CorruptionError for an invalid one */
-export function checkRowFormat(found: number, supported: number, file: string): void {
-  if (found === supported) return;
-  if (found > supported) {
-    throw new FormatError(`Cannot read ${file}: its format is newer than this build`, {
-      file,
-      found,
-      supported,
-    });
-  }
-  throw new CorruptionError('system row has an invalid format byte', { file, offset: 0 });
 }
 
 /** The store ids of the voters. In a joint configuration these are the incoming voters, a majority of which the leader also needs. */

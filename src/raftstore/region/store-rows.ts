@@ -5,8 +5,8 @@
 import { ByteReader } from '../../base/byte-reader.js';
 import { ByteWriter } from '../../base/byte-writer.js';
 import { CorruptionError } from '../../base/errors.js';
+import { checkRowFormat } from '../../base/format-byte.js';
 import type { LogPosition } from '../../log/record-log.js';
-import { checkRowFormat } from './metadata.js';
 
 const utf8 = new TextEncoder();
 

@@ -15,7 +15,7 @@ import { LOCKS_FAMILIES } from '../../engine/requests.js';
 import type { FamilyName } from '../../engine/options.js';
 import type { RowRange } from '../../rpc/messages/kv.js';
 import type { RegionMeta } from '../region/metadata.js';
-import { decodeLock, type CommitRecord } from '../region/transaction-rows.js';
+import { decodeLock, type CommitRecord } from '../../engine/region/transaction-rows.js';
 import { rowName } from '../row-name.js';
 import { type LockGroup, LockGroups, mayOverlap } from './lock-groups.js';
 

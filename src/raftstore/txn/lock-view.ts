@@ -6,7 +6,7 @@ import { NokvError } from '../../base/errors.js';
 import { locksOf } from '../../engine/key.js';
 import type { RowRange } from '../../rpc/messages/kv.js';
 import type { RowKey, TransactionId } from '../../rpc/messages/txn.js';
-import type { CommitRecord } from '../region/transaction-rows.js';
+import type { CommitRecord } from '../../engine/region/transaction-rows.js';
 import type { Proposals } from '../write/proposals.js';
 import { type HeldLock, type LockTable, type TransactionChanges } from './lock-table.js';
 import { RangeLocks } from './range-locks.js';

@@ -24,7 +24,7 @@ import type { Result } from '../../rpc/messages/calls.js';
 import type { PrewriteCall, RowKey } from '../../rpc/messages/txn.js';
 import { containsKey } from '../region/contains.js';
 import { wallMsOf } from '../region/timestamp.js';
-import { encodeLock, type LockRecord } from '../region/transaction-rows.js';
+import { encodeLock, type LockRecord } from '../../engine/region/transaction-rows.js';
 import { rowName } from '../row-name.js';
 import { expiryOf } from '../write/write-evaluator.js';
 import { readCommitRecord, type TxnContext } from './resolve-lock.js';

@@ -21,7 +21,7 @@ import {
   encodeCommitRecord,
   type LockRecord,
   type CommitRecord,
-} from '../region/transaction-rows.js';
+} from '../../engine/region/transaction-rows.js';
 import { rowName, transactionName } from '../row-name.js';
 import { deletion, type EntryDraft, type WriteEvaluator } from '../write/write-evaluator.js';
 import type { TxnLimits } from './limits.js';

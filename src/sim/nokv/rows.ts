@@ -15,7 +15,7 @@ import { decodeRegionMeta, type RegionMeta } from '../../raftstore/region/metada
 import { decodeStoreRow, regionKey, STORE_KEY } from '../../raftstore/region/store-rows.js';
 import { storedFloor } from '../../raftstore/txn/safe-point-floor.js';
 import { wallMsOf } from '../../raftstore/region/timestamp.js';
-import { decodeLock } from '../../raftstore/region/transaction-rows.js';
+import { decodeLock } from '../../engine/region/transaction-rows.js';
 import { containsKey } from '../../raftstore/region/contains.js';
 import type { Value } from '../check/register.js';
 import { isTransactional } from '../workloads/keys.js';

@@ -18,7 +18,7 @@ import {
   decodeLock,
   decodeCommitRecord,
   type LockRecord,
-} from '../../raftstore/region/transaction-rows.js';
+} from '../../engine/region/transaction-rows.js';
 import { containsKey } from '../diagnose/choose-regions.js';
 import { readRegions, type StoredRegion } from './stored-regions.js';
 

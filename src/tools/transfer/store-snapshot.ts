@@ -22,6 +22,7 @@ import {
   FAMILY_SYSTEM,
 } from '../../engine/key.js';
 import { type ClusterDb, openClusterDb } from '../../engine/region/cluster-db.js';
+import type { StoredLock } from '../../engine/region/stored-locks.js';
 import { familyOf, NOTES_FAMILY, type ReadOptions } from '../../engine/requests.js';
 import { RAFT_DIRECTORY } from '../../log/raft-log-files.js';
 import { replayRaftLog } from '../../raft/log/log-replay.js';
@@ -31,7 +32,6 @@ import { wallMsOf } from '../../raftstore/region/timestamp.js';
 import { collectionIdOf, elementSpan } from '../../redis/keyspace/element-keys.js';
 import { ownerKey } from '../../redis/keyspace/ownership.js';
 import { DbRows } from './db-rows.js';
-import { type DecidedLocks, decideLocks, type StoredLock } from './stored-locks.js';
 import { storedSpanOf } from '../../redis/backend/local-rows.js';
 
 /** What the rows of one store lack. */
@@ -60,7 +60,7 @@ export class StoreSnapshot implements RowSnapshot {
   /** The live regions, in key order. */
   readonly #regions: readonly RegionMeta[];
   readonly #missing: readonly KeyRange[];
-  readonly #locks: DecidedLocks;
+  readonly #undecided: readonly StoredLock[];
   readonly #missingCollections: Uint8Array[] = [];
 
   private constructor(env: Env, db: ClusterDb, storeRow: Uint8Array) {
@@ -74,7 +74,10 @@ export class StoreSnapshot implements RowSnapshot {
       .filter(({ state }) => state === 'live')
       .sort((a, b) => compareArrays(a.start ?? NOTHING, b.start ?? NOTHING));
     this.#missing = gapsBetween(this.#regions);
-    this.#locks = decideLocks(db, this.#regions);
+    const { undecided } = db.db.parts.showCommittedLocks();
+    this.#undecided = undecided.filter(({ key }) =>
+      this.#regions.some((region) => isInRange(region, key)),
+    );
   }
 
   /** Returns undefined if the store has not finished bootstrapping. @throws the errors of `openClusterDb`; CorruptionError */
@@ -106,14 +109,7 @@ export class StoreSnapshot implements RowSnapshot {
     for (const region of this.#regions) {
       const part = intersectRanges(keys, region);
       if (isEmptyRange(part)) continue;
-      const locks = this.#locks.committed.filter(
-        (lock) => lock.family === family && isInRange(part, lock.key),
-      );
-      for (const page of withLocks(
-        this.#rows.scan({ columnFamily, ...boundsOf(part) }),
-        locks,
-        this.#env.clock.nowMs(),
-      )) {
+      for (const page of this.#rows.scan({ columnFamily, ...boundsOf(part) })) {
         const rows: StoredRow[] = [];
         for (const row of page)
           if (rows.length < left && this.#isWhole(family, row)) rows.push(row);
@@ -144,7 +140,7 @@ export class StoreSnapshot implements RowSnapshot {
       keyRangeOf(range),
     ];
     const undecided = new Map<number, Uint8Array[]>();
-    for (const { family: locked, key, startTs } of this.#locks.undecided) {
+    for (const { family: locked, key, startTs } of this.#undecided) {
       const shown = COLLECTION_FAMILIES.includes(locked) ? FAMILY_DEFAULT : locked;
       if (shown !== family || !isInRange(keys, key)) continue;
       if (!undecided.has(startTs)) undecided.set(startTs, []);
@@ -203,32 +199,4 @@ function gapsBetween(ranges: readonly KeyRange[]): KeyRange[] {
   }
   if (start !== undefined || ranges.length === 0) gaps.push({ start, end: undefined });
   return gaps.filter((gap) => !isEmptyRange(gap));
-}
-
-/** Applies the writes in `locks`, which are in key order, to the rows of a scan. A page may end up empty. */
-function* withLocks(
-  pages: Iterable<readonly StoredRow[]>,
-  locks: readonly StoredLock[],
-  nowMs: number,
-): Generator<readonly StoredRow[]> {
-  const rowsOf = ({ key, value, expiresAt }: StoredLock): StoredRow[] =>
-    value === undefined || (expiresAt !== 0 && expiresAt <= nowMs)
-      ? []
-      : [{ key, value, expiresAt }];
-  let next = 0;
-  for (const page of pages) {
-    const rows: StoredRow[] = [];
-    for (const row of page) {
-      let order = -1;
-      for (let lock = locks[next]; lock !== undefined && order < 0; lock = locks[next]) {
-        order = compareArrays(lock.key, row.key);
-        if (order > 0) break;
-        rows.push(...rowsOf(lock));
-        next++;
-      }
-      if (order !== 0) rows.push(row);
-    }
-    yield rows;
-  }
-  yield locks.slice(next).flatMap(rowsOf);
 }

@@ -1,14 +1,14 @@
 /** What an export reads from a simulated cluster, and from the workdir of one of its stores. */
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import type { RowPages } from '../../../src/api/row-store.js';
 import { Prng } from '../../../src/base/prng.js';
 import { reachCluster } from '../../../src/client/routing/reach-cluster.js';
-import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
+import { openDb } from '../../../src/engine/db.js';
 import { encodeHead } from '../../../src/redis/keyspace/head.js';
-import type { Call } from '../../../src/rpc/messages/calls.js';
 import { SeedHooks } from '../../../src/sim/hooks.js';
 import { ClusterSnapshot } from '../../../src/tools/transfer/cluster-snapshot.js';
 import { StoreSnapshot } from '../../../src/tools/transfer/store-snapshot.js';
+import { halfCommitter } from '../../client/half-committer.js';
 import { text } from '../../client/intercept.js';
 import { SplitWorld } from '../../client/split-world.js';
 import { regionsCutAt } from '../../simulated-world.js';
@@ -101,50 +101,7 @@ it('resolves the locks in the workdir of a store, and names what the store lacks
     db.put('set', encodeHead('set', new Uint8Array(12).fill(200), new Uint8Array(0), 0)),
   );
   await world.world.run(1000);
-  const { calls } = await world.settled(reachCluster(world.clientEnv(), world.addresses));
-  const row = (key: string) => ({ family: FAMILY_DEFAULT, key: Buffer.from(key) });
-  const timestamp = () => world.settled(calls.timestamps.next(0, calls.nowMs() + 1000));
-  const send = (key: string, call: Call) => {
-    const regionId = key < 'g' ? 1 : key < 't' ? 2 : 3;
-    const request = {
-      leftMs: 1000,
-      regionId,
-      rangeVersion: 0,
-      term: 0,
-      requestId: undefined,
-      call,
-    };
-    return world.settled(
-      world.nodes.get(regionId === 3 ? 2 : 1)!.store.handle(request, () => false),
-    );
-  };
-  /** Prewrites the keys, of which the first is the primary, and commits in the regions of `committed`. Key "i" is deleted. */
-  const begin = async (keys: string[], committed: string[]): Promise<number> => {
-    const transaction = { startTs: await timestamp(), primary: row(keys[0]!) };
-    for (const key of keys) {
-      const put = {
-        type: 'put',
-        ...row(key),
-        value: Buffer.from('new'),
-        ttlMs: 0,
-        expiresAt: 0,
-      } as const;
-      const operations = [key === 'i' ? ({ type: 'del', ...row(key) } as const) : put];
-      expect(
-        (await send(key, { kind: 'lock', transaction, conditions: [], operations })).failure,
-      ).toBeUndefined();
-    }
-    const commit = {
-      kind: 'settle',
-      transaction,
-      step: 'commit',
-      commitTs: await timestamp(),
-      isExpired: false,
-    } as const;
-    for (const key of committed)
-      expect((await send(key, { ...commit, key: Buffer.from(key) })).failure).toBeUndefined();
-    return transaction.startTs;
-  };
+  const begin = await halfCommitter(world, (key) => (key < 't' ? 1 : 2));
   await begin(['a', 'h', 'i', 'p'], ['a']);
   await begin(['y', 'b', 'k'], ['y', 'b']);
   const unknown = await begin(['z', 'c', 'j'], ['z']);
@@ -160,4 +117,14 @@ it('resolves the locks in the workdir of a store, and names what the store lacks
   expect([missingCollections.map(text), incompleteRegions]).toEqual([['set'], []]);
   expect(await rowsOf(snapshot.scan({ gte: 'b', limit: 2 }))).toBe('b=new h=new');
   expect(snapshot.gapsIn({ prefix: 'a' })).toMatchObject({ missingRanges: [], undecided: [] });
+
+  const write = vi.fn();
+  const reader = await world.settled(
+    openDb({ ...env, log: { write } }, '/store', { readOnly: true }),
+  );
+  expect(['h', 'j', 'k'].map((key) => text(reader.get(key)))).toEqual(['new', 'old', 'new']);
+  expect(write).toHaveBeenCalledWith('warn', expect.stringContaining('another store'), {
+    workdir: '/store',
+    transactions: 1,
+  });
 });

@@ -5,7 +5,7 @@
 import { ByteReader } from '../../base/byte-reader.js';
 import { ByteWriter } from '../../base/byte-writer.js';
 import { CorruptionError } from '../../base/errors.js';
-import { checkRowFormat } from './metadata.js';
+import { checkRowFormat } from '../../base/format-byte.js';
 
 const FORMAT = 1;
 
