@@ -2,7 +2,7 @@ import { string } from '@oclif/core/args';
 import { boolean, string as stringFlag } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
 import { BaseCommand } from '../cli/command/base-command.js';
-import { encodingFlags, formatFor } from '../cli/flags/app-flags.js';
+import { encodingFlags, formatFor, redisDatabaseFlag } from '../cli/flags/app-flags.js';
 import { confirm } from '../cli/io/confirm.js';
 import {
   columnFamilyFlag,
@@ -14,8 +14,7 @@ import {
 } from '../cli/flags/common-flags.js';
 import { formatCountOf } from '../cli/format/units.js';
 import { formatKey, parseBound, parseKey } from '../cli/format/key-format.js';
-import type { RowCodec } from '../tools/app-data/app-view.js';
-import { openRowCodec } from '../tools/app-data/open-view.js';
+import { type KeyCodec, openKeyCodec } from '../tools/app-data/open-view.js';
 import { openRowsToRead, openRowsToWrite } from '../tools/open-rows.js';
 import { deletePrefix } from '../tools/transfer/delete-prefix.js';
 import type { RowStore } from '../api/row-store.js';
@@ -36,6 +35,7 @@ export default class Del extends BaseCommand<typeof Del> {
   static override args = {
     keys: string({ description: 'the keys to delete, unless --prefix is given', multiple: true }),
   };
+  static readonly changesRows = { unaffectedBy: [] };
   static override flags = {
     ...targetFlags,
     prefix: stringFlag({
@@ -53,6 +53,7 @@ export default class Del extends BaseCommand<typeof Del> {
     'key-format': keyFormatFlag(),
     'column-family': columnFamilyFlag(),
     ...encodingFlags,
+    'redis-db': redisDatabaseFlag,
   };
 
   override async run(): Promise<DelResult> {
@@ -63,7 +64,7 @@ export default class Del extends BaseCommand<typeof Del> {
         hint: 'See --help',
       });
     }
-    const codec = await openRowCodec(flags);
+    const codec = await openKeyCodec(flags);
     const format = formatFor('key', flags['key-format'], codec.isKeyJson);
     if (flags.prefix !== undefined)
       return this.#deletePrefix(codec, parseBound(flags.prefix, format));
@@ -76,11 +77,11 @@ export default class Del extends BaseCommand<typeof Del> {
     return { keys: keys.map((key) => ({ key })) };
   }
 
-  async #deletePrefix(codec: RowCodec, prefix: Uint8Array): Promise<DelResult> {
+  async #deletePrefix(codec: KeyCodec, prefix: Uint8Array): Promise<DelResult> {
     const { flags } = this;
     const stored = codec.storedRange({ prefix }).prefix;
     const columnFamily = flags['column-family'];
-    const rows = await this.#count(codec, prefix);
+    const rows = await this.#count(stored);
     if (rows > 0) {
       const start =
         codec.isKeyJson === true
@@ -88,7 +89,8 @@ export default class Del extends BaseCommand<typeof Del> {
           : `"${formatKey(prefix, 'auto', true)}"`;
       const place =
         flags.collection === undefined ? '' : ` of the collection ${flags.collection.join(' > ')}`;
-      const what = `${formatCountOf(rows, 'row')}${place} whose keys begin with ${start}`;
+      const database = flags['redis-db'] ? ` of Redis database ${flags['redis-db']}` : '';
+      const what = `${formatCountOf(rows, 'row')}${place}${database} whose keys begin with ${start}`;
       if (!flags.yes) await confirm(`Delete ${what}`, this.signal);
       await this.#write((store) => deletePrefix(store, stored, columnFamily));
       this.note(`deleted ${what}`);
@@ -96,12 +98,12 @@ export default class Del extends BaseCommand<typeof Del> {
     return { prefix, rows };
   }
 
-  async #count(codec: RowCodec, prefix: Uint8Array): Promise<number> {
+  async #count(prefix: Uint8Array): Promise<number> {
     const store = await openRowsToRead(this.flags);
     try {
       let rows = 0;
       const range = { prefix, columnFamily: this.flags['column-family'], keysOnly: true };
-      for await (const page of codec.scan(store, range)) {
+      for await (const page of store.scan(range)) {
         await this.checkInterrupt();
         rows += page.length;
       }

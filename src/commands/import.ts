@@ -19,7 +19,7 @@ import { openRowCodec } from '../tools/app-data/open-view.js';
 import { type ImportInput, openImportInput } from '../tools/app-data/import-input.js';
 import { canonicalLines } from '../tools/transfer/canonical-lines.js';
 import { openRowsToWrite } from '../tools/open-rows.js';
-import { refuseKnownCollections } from '../redis/backend/embedded/import-check.js';
+import { checkRedisRows } from '../redis/backend/embedded/import-check.js';
 import { START, type ImportPosition } from '../tools/transfer/import-position.js';
 import { importLines, type ImportResult } from '../tools/transfer/import.js';
 import type { RowStore } from '../api/row-store.js';
@@ -57,7 +57,7 @@ export default class Import extends BaseCommand<typeof Import> {
     'Each batch is recorded with its position in the file. After an interruption, a full disk or kill -9, the same command resumes ' +
     'from there. An invalid line stops the import with status 2 and its line number; the rows before it stay written.\n\n' +
     'If FILE.checksum from `nokv export` is there, the command compares the file with it before it writes any row. A large Redis ' +
-    'collection appears at the end of the import, and only if the file has all its elements.\n\n' +
+    'collection appears at the end of the import, and only if the file has all its elements. It replaces the key as a whole.\n\n' +
     'For millions of rows, `nokv sst build` and `nokv sst ingest` are faster and need no compaction afterwards.';
   static override examples = [
     '<%= config.bin %> import rows.jsonl --workdir ./data',
@@ -67,6 +67,7 @@ export default class Import extends BaseCommand<typeof Import> {
   static override args = {
     file: string({ description: 'the file to read; - means standard input', required: true }),
   };
+  static readonly changesRows = { unaffectedBy: ['NOKV_REDIS_DB=0'] };
   static override flags = {
     ...targetFlags,
     durability: durabilityFlag(),
@@ -149,7 +150,7 @@ export default class Import extends BaseCommand<typeof Import> {
         isHoldingHeads: true,
         nowMs: () => Date.now(),
         signal: this.signal,
-        checkBatch: (operations) => refuseKnownCollections(store, operations),
+        checkBatch: (operations) => checkRedisRows(store, operations),
         onStart: async (from) => {
           if (from.offset > 0) {
             const byte =

@@ -37,6 +37,7 @@ export default class Put extends BaseCommand<typeof Put> {
     key: string({ description: 'the key', required: true }),
     value: string({ description: 'the value, unless --value-file is given' }),
   };
+  static readonly changesRows = { unaffectedBy: ['NOKV_REDIS_DB=0'] };
   static override flags = {
     ...targetFlags,
     create: boolean({

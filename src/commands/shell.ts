@@ -41,6 +41,7 @@ export default class Shell extends BaseCommand<typeof Shell> {
     '<%= config.bin %> shell --workdir ./data < changes.txt',
     '<%= config.bin %> shell --workdir ./data --collection users --value-encoding json',
   ];
+  static readonly changesRows = { unaffectedBy: [] };
   static override flags = {
     ...targetFlags,
     exec: string({

@@ -1,7 +1,9 @@
 import { boolean, integer, string } from '@oclif/core/flags';
 import type { LeftKey, UndoCounts, UndoOptions, UndoResult } from '../backup/undo/undo.js';
-import { NokvError } from '../base/errors.js';
+import { hasCode, NokvError } from '../base/errors.js';
 import { InspectingCommand } from '../cli/command/inspecting-command.js';
+import { encodingFlags, formatFor, redisDatabaseFlag } from '../cli/flags/app-flags.js';
+import { backupTargetFlags, targetOptionsOf } from '../cli/flags/backup-target-flags.js';
 import { clusterFlags, columnFamilyFlag, keyFormatFlag } from '../cli/flags/common-flags.js';
 import { rateLimitFlag } from '../cli/flags/rate-flag.js';
 import { timeFlag } from '../cli/flags/time-flag.js';
@@ -9,12 +11,15 @@ import { formatKey, parseText } from '../cli/format/key-format.js';
 import { formatCount, formatCountOf, formatTime } from '../cli/format/units.js';
 import { confirm } from '../cli/io/confirm.js';
 import { type Progress, startProgress } from '../cli/io/progress.js';
+import type { RowCodec, ShownRange } from '../tools/app-data/app-view.js';
+import { checkRedisView, isRedisView, openRowCodec } from '../tools/app-data/open-view.js';
 
 export default class Undo extends InspectingCommand<typeof Undo> {
   static override summary = 'Put the keys of a prefix back as they were at an earlier time.';
   static override description =
     'The command restores deleted and changed keys of a cluster, Redis collections included, and deletes the keys that did not exist ' +
-    'then. The time must lie within the history window (`nokv cluster history`). Each key changes atomically, while clients go on. ' +
+    'then. The time must lie within the history window (`nokv cluster history`), unless --from names backups of this cluster. ' +
+    'Each key changes atomically, while clients go on. ' +
     'Keys that were written after --until, or during the undo, are left alone and listed. Rows that have expired since stay gone.\n\n' +
     'The command counts the changes and asks for confirmation. Without a terminal it needs --yes; otherwise it changes nothing and ' +
     'exits with status 2. After an interruption, run it again with the times that it has printed. With --json, it prints one line ' +
@@ -22,19 +27,40 @@ export default class Undo extends InspectingCommand<typeof Undo> {
   static override examples = [
     '<%= config.bin %> undo --prefix user: --as-of -5m --dry-run --cluster 127.0.0.1:20170',
     '<%= config.bin %> undo --prefix user: --as-of 2026-12-24T18:00Z --until 2026-12-24T18:02Z --yes',
+    "<%= config.bin %> undo --collection orders --prefix '' --from /mnt/backups/shop --id 12",
   ];
+  static readonly changesRows = { unaffectedBy: ['NOKV_READ_AS_OF'] };
   static override flags = {
     ...clusterFlags,
     prefix: string({
       description:
-        'undo the keys with this prefix; an empty prefix selects all keys, in all Redis databases',
+        'undo the keys with this prefix; an empty prefix selects all keys of the collection, or without one all keys in all Redis databases',
       env: 'NOKV_UNDO_PREFIX',
       required: true,
     }),
     'as-of': timeFlag({
-      description: 'the time to return to: -5m, a date, or milliseconds since 1970',
+      description:
+        'the time to return to: -5m, a date, or milliseconds since 1970; required without --from (default with it: the time of the backup)',
       env: 'NOKV_UNDO_AS_OF',
-      required: true,
+    }),
+    from: string({
+      description:
+        'take the old state from the backups in this directory or s3://bucket/prefix (default: from the cluster)',
+      env: 'NOKV_UNDO_FROM',
+      helpValue: 'TARGET',
+    }),
+    id: integer({
+      description: 'with --from, the id of the full backup (default: the newest)',
+      env: 'NOKV_UNDO_BACKUP_ID',
+      helpValue: 'N',
+      min: 1,
+      dependsOn: ['from'],
+    }),
+    'staging-dir': string({
+      description: 'with --from, the directory in which the backup is unpacked meanwhile',
+      env: 'NOKV_STAGING_DIR',
+      helpValue: 'DIR',
+      default: '.',
     }),
     until: timeFlag({
       description:
@@ -43,7 +69,7 @@ export default class Undo extends InspectingCommand<typeof Undo> {
     }),
     database: integer({
       description:
-        'only the keys of this Redis database (default: the rows that `nokv scan --prefix` shows)',
+        'only the keys of this Redis database; overrides --redis-db (default: the rows that `nokv scan --prefix` shows)',
       env: 'NOKV_UNDO_DATABASE',
       min: 0,
       max: 15,
@@ -67,29 +93,42 @@ export default class Undo extends InspectingCommand<typeof Undo> {
     'rate-limit': rateLimitFlag,
     'key-format': keyFormatFlag(),
     'column-family': columnFamilyFlag(),
+    ...encodingFlags,
+    redis: boolean({
+      description: 'only the keys of one Redis database, by default 0',
+      env: 'NOKV_AS_REDIS',
+      default: false,
+    }),
+    'redis-db': redisDatabaseFlag,
+    ...backupTargetFlags,
   };
 
   #progress: Progress | undefined;
   #changed = 0;
 
   override async run(): Promise<undefined> {
-    const options = this.#options();
+    const options = this.#options(await openRowCodec(this.flags));
     const { undoRange } = await import('../backup/undo/undo.js');
     const { withClusterAt } = await import('../client/connect-to.js');
     const result = await withClusterAt(this.flags, async (env, cluster) => {
       await this.#startProgress(
         options.isDryRun === true || options.confirm !== undefined ? 'Comparing' : 'Undoing',
       );
-      return undoRange(env, cluster, options).finally(() => this.#progress?.stop());
+      return undoRange(env, cluster, options).finally(() => {
+        this.#progress?.stop();
+        return env.executor.close();
+      });
     });
     await this.#print(result);
     return undefined;
   }
 
-  #options(): UndoOptions {
+  /** @throws NokvError NOKV_INVALID for flags that contradict each other */
+  #selection(codec: RowCodec): Pick<UndoOptions, 'prefix' | 'end' | 'database' | 'columnFamily'> {
     const { flags } = this;
     const columnFamily = flags['column-family'];
-    if (flags.database !== undefined && columnFamily !== 'default') {
+    const database = flags.database ?? (isRedisView(flags) ? (flags['redis-db'] ?? 0) : undefined);
+    if (database !== undefined && columnFamily !== 'default') {
       throw new NokvError(
         'NOKV_INVALID',
         'Cannot undo: Redis keys are in the default column family',
@@ -98,19 +137,55 @@ export default class Undo extends InspectingCommand<typeof Undo> {
         },
       );
     }
-    const asOf = flags['as-of'];
+    if (database !== undefined && flags.collection !== undefined) checkRedisView(flags);
+    const format = formatFor('key', flags['key-format'], codec.isKeyJson);
+    const range: ShownRange =
+      flags.prefix === '' ? {} : { prefix: parseText(flags.prefix, format) };
+    const { prefix = new Uint8Array(0), lt: end } =
+      database === undefined ? codec.storedRange(range) : range;
+    return { prefix, end, database, columnFamily };
+  }
+
+  #backups(): UndoOptions['backups'] {
+    const { flags } = this;
+    if (flags.from === undefined) {
+      if (flags['as-of'] !== undefined) return undefined;
+      throw new NokvError('NOKV_INVALID', 'Missing required flag as-of', {
+        hint: 'Give --as-of TIME, or --from TARGET to return to a backup',
+      });
+    }
     return {
-      prefix: parseText(flags.prefix, flags['key-format']),
-      database: flags.database,
-      columnFamily,
-      asOf,
+      ...targetOptionsOf(flags),
+      target: flags.from,
+      id: flags.id,
+      stagingDirectory: flags['staging-dir'],
+      onChosen: (id, isOfCluster) => {
+        this.note(`unpacking backup ${id} in ${flags['staging-dir']}`);
+        if (!isOfCluster)
+          this.caution(
+            `backup ${id} is of an embedded database; make sure that this cluster was migrated from it`,
+          );
+      },
+    };
+  }
+
+  #options(codec: RowCodec): UndoOptions {
+    const { flags } = this;
+    return {
+      ...this.#selection(codec),
+      backups: this.#backups(),
+      asOf: flags['as-of'],
       until: flags.until,
       isDryRun: flags['dry-run'],
       skipTooLarge: flags['skip-too-large'],
       confirm: flags.yes && flags['skip-too-large'] ? undefined : (counts) => this.#confirm(counts),
-      onStart: (untilMs) =>
-        this.note(`the times are --as-of ${formatTime(asOf)} --until ${formatTime(untilMs)}`),
-      onLeftAlone: (key) => this.#list(key),
+      onStart: (untilMs, asOfMs) =>
+        this.note(
+          flags['as-of'] === undefined
+            ? `the times are ${formatTime(asOfMs)}, that of the backup, and --until ${formatTime(untilMs)}`
+            : `the times are --as-of ${formatTime(asOfMs)} --until ${formatTime(untilMs)}`,
+        ),
+      onLeftAlone: (left) => this.#list(left, codec),
       onProgress: ({ examined, restored, deleted }) => {
         this.#changed = restored + deleted;
         this.#progress?.update(examined);
@@ -136,12 +211,13 @@ export default class Undo extends InspectingCommand<typeof Undo> {
     await this.#startProgress('Undoing');
   }
 
-  #list({ key, database, reason }: LeftKey): Promise<unknown> {
+  #list({ key: stored, database, reason }: LeftKey, codec: RowCodec): Promise<unknown> {
+    const { key, isKeyJson = false } = shownKey(stored, codec);
     if (this.jsonEnabled()) return this.jsonLine({ key, database, reason });
     const why = reason === 'too-large' ? 'too large for one write' : 'written later';
     const where = database === 0 ? '' : ` in database ${database}`;
     return this.text(
-      `left alone, ${why}${where}: ${formatKey(key, this.flags['key-format'], true)}`,
+      `left alone, ${why}${where}: ${formatKey(key, isKeyJson ? 'json' : this.flags['key-format'], true)}`,
     );
   }
 
@@ -151,9 +227,10 @@ export default class Undo extends InspectingCommand<typeof Undo> {
     deleted,
     writtenLater,
     tooLarge,
+    asOfMs,
     untilMs,
   }: UndoResult): Promise<void> {
-    const { 'dry-run': isDryRun, 'as-of': asOf } = this.flags;
+    const { 'dry-run': isDryRun } = this.flags;
     if (this.jsonEnabled()) {
       const counts = {
         examined,
@@ -165,7 +242,7 @@ export default class Undo extends InspectingCommand<typeof Undo> {
       await this.jsonLine({
         end: true,
         dry_run: isDryRun,
-        as_of_ms: asOf,
+        as_of_ms: asOfMs,
         until_ms: untilMs,
         ...counts,
       });
@@ -178,5 +255,18 @@ export default class Undo extends InspectingCommand<typeof Undo> {
           `${leave} ${formatCount(writtenLater + tooLarge)} alone; ${formatCount(examined)} examined`,
       );
     }
+  }
+}
+
+/** Returns a key as the application knows it, or as it is stored if it cannot be decoded. */
+function shownKey(
+  key: Uint8Array,
+  codec: RowCodec,
+): { readonly key: Uint8Array; readonly isKeyJson?: boolean | undefined } {
+  try {
+    return codec.shownRow({ key, value: key, expiresAt: 0 }, true);
+  } catch (error) {
+    if (hasCode(error, 'NOKV_ENCODING')) return { key };
+    throw error;
   }
 }

@@ -183,6 +183,27 @@ it('sst ingest loads files into a cluster, unless one of them is corrupt', async
   expect(existsSync(file)).toBe(false);
 });
 
+it.each([[['--collection', 'orders']], [['--redis-db', '3']]])(
+  'deletes and undoes only among the rows of %j',
+  async (selection) => {
+    const ask = (...args: string[]): Promise<Run> => nokv([...args, '--cluster', address]);
+    const put =
+      selection[0] === '--collection'
+        ? ['in:a', ...selection]
+        : [Buffer.from('\xff\xff\xffredisDin:a', 'latin1').toString('hex'), '--key-format', 'hex'];
+    await ask('put', put[0]!, 'old', ...put.slice(1));
+    const asOf = String(Date.now());
+    await ask('put', 'in:a', asOf);
+    expect((await ask('del', '--prefix', 'in:', '--yes', ...selection)).stderr).toContain(
+      'deleted 1 row',
+    );
+    expect(
+      (await ask('undo', '--prefix', '', '--as-of', asOf, '--yes', ...selection)).stdout,
+    ).toContain('restored 1 key, deleted 0');
+    expect((await ask('get', 'in:a')).stdout).toContain(asOf);
+  },
+);
+
 it('undoes a delete only after a confirmation', async () => {
   const ask = (...args: string[]): Promise<Run> => nokv([...args, '--cluster', address]);
   await ask('put', 'undo:a', 'old');

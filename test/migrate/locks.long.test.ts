@@ -1,12 +1,12 @@
 /** Whatever reads the workdir of a store without running the store sees whole transactions. */
 import { expect, it } from 'vitest';
+import type { Env } from '../../src/base/env.js';
 import { type Db, openDb } from '../../src/engine/db.js';
 import { decideLocks } from '../../src/engine/region/stored-locks.js';
 import { rollBackWorkdir } from '../../src/migrate/migrate-workdir.js';
 import { halfCommitter } from '../client/half-committer.js';
 import { text } from '../client/intercept.js';
 import { SplitWorld } from '../client/split-world.js';
-import { during, envOn } from './standalone-db.js';
 
 const HOST = '10.0.0.1';
 const WHOLE = 'a=new b=old h=new j=old z=new';
@@ -28,6 +28,16 @@ async function stage() {
     await begin(['b', 'j', 'y'], []);
   };
   return { world, db, leaveLocks };
+}
+
+/** Kills the store, and returns the Env of the next process on its machine. Several databases can close its executor. */
+function afterKill(world: SplitWorld): Env {
+  world.kill(1);
+  const { env } = world.machineAt(HOST).start();
+  return {
+    ...env,
+    executor: { run: (lane, job) => env.executor.run(lane, job), close: () => Promise.resolve() },
+  };
 }
 
 it('shows a read-only database the committed writes in locks, also after a refresh', async () => {
@@ -56,26 +66,21 @@ it('shows a read-only database the committed writes in locks, also after a refre
 it('exports the committed writes in locks to tables', async () => {
   const { world, leaveLocks } = await stage();
   await leaveLocks();
-  world.kill(1);
-  const env = envOn(2, world.machineAt(HOST).disk);
-  const reader = await during(env, openDb(env, '/store', { readOnly: true }));
-  const [built] = await during(env, reader.exportTables({ gte: 'h' }, '/tables'));
-  const copy = await during(env, openDb(env, '/copy'));
-  await during(env, copy.ingest([built!.path]));
+  const env = afterKill(world);
+  const reader = await world.settled(openDb(env, '/store', { readOnly: true }));
+  const [built] = await world.settled(reader.exportTables({ gte: 'h' }, '/tables'));
+  const copy = await world.settled(openDb(env, '/copy'));
+  await world.settled(copy.ingest([built!.path]));
   expect(rowsOf(copy)).toBe('h=new j=old z=new');
 });
 
 it('rolls back with all of an acknowledged transaction, nothing of an uncommitted one, and no lock', async () => {
   const { world, leaveLocks } = await stage();
   await leaveLocks();
-  world.kill(1);
-  const env = envOn(2, world.machineAt(HOST).disk);
-  await during(
-    env,
-    rollBackWorkdir(() => envOn(3, env.fs, env.clock), '/store'),
-  );
-  const db = await during(env, openDb(env, '/store'));
+  const env = afterKill(world);
+  await world.settled(rollBackWorkdir(() => env, '/store'));
+  const db = await world.settled(openDb(env, '/store'));
   expect([rowsOf(db), decideLocks(db).all]).toEqual([WHOLE, []]);
-  await during(env, db.put('z', 'embedded'));
+  await world.settled(db.put('z', 'embedded'));
   expect(text(db.get('z'))).toBe('embedded');
 });

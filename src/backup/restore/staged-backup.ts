@@ -45,11 +45,29 @@ export async function removeStaging(env: Env, directory: string): Promise<void> 
   removeDirectory(env.fs, directory);
 }
 
+/** Runs `work` while `directory` exists and is locked. @throws (rejects) as `removeStaging`; the errors of `work` */
+export async function withStaging<T>(
+  env: Env,
+  directory: string,
+  work: () => Promise<T>,
+): Promise<T> {
+  const { fs } = env;
+  await removeStaging(env, directory);
+  fs.makeDirectory(directory);
+  const lock = await lockPatiently(() => fs.lockDirectory(directory), env.clock, env.log);
+  try {
+    return await work();
+  } finally {
+    lock.release();
+    removeDirectory(fs, directory);
+  }
+}
+
 /**
  * Stages a backup in `directory`, passes its tables to `work`, and removes the directory.
  * @throws (rejects) NokvError NOKV_INVALID for the backup of a cluster node; the errors of a restore into a workdir, and of `work`
  */
-export async function withStagedTables<T>(
+export function withStagedTables<T>(
   env: Env,
   store: ObjectStore,
   record: BackupRecord,
@@ -57,30 +75,36 @@ export async function withStagedTables<T>(
   meter: RestoreMeter,
   work: (tables: readonly RestoreTable[]) => Promise<T>,
 ): Promise<T> {
-  const { fs } = env;
-  await removeStaging(env, directory);
-  fs.makeDirectory(directory);
-  const lock = await lockPatiently(() => fs.lockDirectory(directory), env.clock, env.log);
-  let db: Db | undefined;
-  try {
-    const workdir = fs.join(directory, 'workdir');
-    fs.makeDirectory(workdir);
+  return withStaging(env, directory, async () => {
+    const workdir = env.fs.join(directory, 'workdir');
+    env.fs.makeDirectory(workdir);
     await copyBackup(env, store, record, workdir, meter);
-    db = await openBorrowing(env, workdir, { readOnly: true });
-    if (db.has(STORE_KEY, { columnFamily: SYSTEM_FAMILY })) throw backupOfNode(record);
-    const snapshot = db.snapshot();
-    const tables: RestoreTable[] = [];
-    for (const family of BACKUP_FAMILIES) {
-      for await (const table of tablesIn(env, db, snapshot, family)) {
-        meter.signal?.throwIfAborted();
-        tables.push(table);
+    const db = await openStaged(env, workdir, record.id);
+    try {
+      const snapshot = db.snapshot();
+      const tables: RestoreTable[] = [];
+      for (const family of BACKUP_FAMILIES) {
+        for await (const table of tablesIn(env, db, snapshot, family)) {
+          meter.signal?.throwIfAborted();
+          tables.push(table);
+        }
       }
+      return await work(tables);
+    } finally {
+      await db.close();
     }
-    return await work(tables);
-  } finally {
-    await db?.close();
-    lock.release();
-    removeDirectory(fs, directory);
+  });
+}
+
+/** Opens a restored backup as a source of rows for a cluster. @throws (rejects) NokvError NOKV_INVALID for the backup of a cluster node */
+export async function openStaged(env: Env, workdir: string, id: number): Promise<Db> {
+  const db = await openBorrowing(env, workdir, { readOnly: true });
+  try {
+    if (db.has(STORE_KEY, { columnFamily: SYSTEM_FAMILY })) throw backupOfNode(id);
+    return db;
+  } catch (error) {
+    await db.close();
+    throw error;
   }
 }
 
@@ -138,10 +162,10 @@ function* rowsIn(db: Db, snapshot: Snapshot, range: RestoreRange): Generator<Pla
   }
 }
 
-function backupOfNode(record: BackupRecord): NokvError {
+function backupOfNode(id: number): NokvError {
   return new NokvError(
     'NOKV_INVALID',
-    `Cannot restore backup ${record.id} into a cluster: it holds the workdir of one store, which may lack rows and transactions`,
+    `Cannot restore backup ${id} into a cluster: it holds the workdir of one store, which may lack rows and transactions`,
     { hint: 'Take backups of a cluster with "nokv backup create --cluster"' },
   );
 }

@@ -11,14 +11,13 @@ import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { FAMILY_DEFAULT } from '../../engine/key.js';
 import { collectionIdOf, elementSpan, newCollectionId } from '../../redis/keyspace/element-keys.js';
-import { bodyOfHead, encodeHead, typeOfValue } from '../../redis/keyspace/head.js';
+import { encodeHead, typeOfValue, withId } from '../../redis/keyspace/head.js';
 import { dueKey, ownerKey, ownerValue } from '../../redis/keyspace/ownership.js';
 import { STAGING_ROWS } from '../../redis/keyspace/row-keys.js';
 import { fieldDueKeyOf } from '../../redis/types/table/table-body.js';
 import {
   type Condition,
   type FoundValue,
-  type ReadSnapshot,
   type RowOperation,
   WRITE_BYTES_MAX,
 } from '../../rpc/messages/kv.js';
@@ -29,6 +28,7 @@ import {
   isSameRow,
   pairsOf,
   putOf,
+  type State,
   type UndoCalls,
 } from './undo-calls.js';
 import { familyOfRow, storedKeyOfRow, storedSpanOf } from '../../redis/backend/local-rows.js';
@@ -42,7 +42,7 @@ const NOTHING = new Uint8Array(0);
 /** The row of a key at a snapshot. */
 export interface KeyState {
   readonly row: FoundValue | undefined;
-  readonly at: ReadSnapshot;
+  readonly at: State;
 }
 
 export const idIn = (row: FoundValue | undefined): Uint8Array | undefined =>
@@ -65,7 +65,7 @@ export async function isSameContent(calls: UndoCalls, a: KeyState, b: KeyState):
 export async function hasLargeElement(
   calls: UndoCalls,
   id: Uint8Array,
-  at: ReadSnapshot,
+  at: State,
 ): Promise<boolean> {
   for await (const page of elementsOf(calls, id, at))
     if (page.some((row) => bytesOf(row) > ELEMENT_BYTES_MAX)) return true;
@@ -112,7 +112,7 @@ export class CollectionCopy {
   }
 
   /** Copies the elements, except for the last batch, which `publication` returns. Returns false at an element that is too large. */
-  async copyFrom(at: ReadSnapshot, onProgress: () => void): Promise<boolean> {
+  async copyFrom(at: State, onProgress: () => void): Promise<boolean> {
     const prefix = elementSpan(this.#id).start.subarray(0, -1);
     let bytes = 0;
     for await (const page of elementsOf(this.#calls, idIn(this.#head) as Uint8Array, at)) {
@@ -187,7 +187,7 @@ export function stagingLost(): NokvError {
 async function* elementsOf(
   calls: UndoCalls,
   id: Uint8Array,
-  at: ReadSnapshot,
+  at: State,
 ): ReturnType<UndoCalls['pages']> {
   const span = storedSpanOf(elementSpan(id));
   for await (const page of calls.pages(span, at))
@@ -196,10 +196,4 @@ async function* elementsOf(
 
 function putRow(row: Uint8Array, value: Uint8Array): RowOperation {
   return putOf(familyOfRow(row), storedKeyOfRow(row), value);
-}
-
-/** Returns a copy of a head with another id. */
-function withId(head: Uint8Array, id: Uint8Array): Uint8Array {
-  const body = bodyOfHead(head);
-  return encodeHead(typeOfValue(head), id, body, body.length);
 }

@@ -8,15 +8,17 @@ import type { RowRange } from '../../rpc/messages/kv.js';
 /**
  * Returns the rows of the keys that begin with `prefix`. With a `database`, these are the keys of that Redis database. Without one,
  * they are the rows with that prefix, so an empty prefix covers all databases. The result never includes element, owner or due rows,
- * because a collection is undone as a whole, through its head.
+ * because a collection is undone as a whole, through its head. `end` is an exclusive bound of the rows.
  */
 export function selectedRows(
   family: number,
   prefix: Uint8Array,
   database: number | undefined,
+  end?: Uint8Array,
 ): RowRange[] {
   const selected = keyRangeOf({
     prefix: database === undefined ? prefix : rowKeyOf(database, prefix),
+    ...(end === undefined ? {} : { lt: end }),
   });
   if (family !== FAMILY_DEFAULT) return [{ family, ...selected }];
   // KEY_ROWS leaves out the plain empty key, which is no Redis key.

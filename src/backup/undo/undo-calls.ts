@@ -19,6 +19,7 @@ import type {
   WriteCall,
 } from '../../rpc/messages/kv.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../rpc/messages/cluster-record.js';
+import { RestoredState } from './restored-states.js';
 
 /** The limits of one page of a read, and of one write. A single row may exceed the size. */
 export const BATCH_BYTES = 512 * KIB;
@@ -34,6 +35,9 @@ export interface RowPair {
   readonly first: FoundValue | undefined;
   readonly second: FoundValue | undefined;
 }
+
+/** A state of all rows: a snapshot of the cluster, or a backup. */
+export type State = ReadSnapshot | RestoredState;
 
 type Pages = AsyncGenerator<readonly FoundRow[], void, void>;
 
@@ -74,7 +78,16 @@ export class UndoCalls {
   }
 
   /** Yields the rows of a range in non-empty pages. Each request stays within one region (client/scan-in-region.ts). */
-  async *pages(range: RowRange, snapshot: ReadSnapshot): Pages {
+  async *pages(range: RowRange, snapshot: State): Pages {
+    if (snapshot instanceof RestoredState) {
+      for (const page of snapshot.pages(range, PAGE)) {
+        // These reads are synchronous, and the hold must be renewed meanwhile.
+        await this.#clock.nextTurn();
+        this.#signal?.throwIfAborted();
+        yield page;
+      }
+      return;
+    }
     for (let rest = range; !isEmptyRange(rest);) {
       const call = { kind: 'scan', ...rest, ...PAGE } as const;
       const { rows, isEnd, end } = await this.#read(snapshot, (at) =>

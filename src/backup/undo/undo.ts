@@ -4,10 +4,14 @@
  * An undo compares three snapshots: `before` the mistake, `after` it, and the `present` at the start of the undo. Without an end of the
  * mistake, the last two are the same. A key that differs between `before` and `after` is written back, on the condition that it has
  * not been written since `after`. The undo keeps no state: a second run finds that the keys which are back need nothing.
+ *
+ * `before` may come from a backup. So may `after`, if the cluster no longer has it. The cluster then cannot tell whether a key was written
+ * since, so the undo compares the key's content with the present instead, and requires that it has not been written since the present.
  */
+import { assert } from '../../base/assert.js';
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
-import { holdHistory, isHistoryGone } from '../../client/history-hold.js';
+import { type HistoryHold, holdHistory, isHistoryGone } from '../../client/history-hold.js';
 import type { ReachedCluster } from '../../client/routing/reach-cluster.js';
 import { atWallTime } from '../../client/scan-in-region.js';
 import { FAMILY_DEFAULT, FAMILY_NOTES } from '../../engine/key.js';
@@ -32,16 +36,29 @@ import {
   type KeyState,
 } from './collections.js';
 import { type Fix, FixWriter } from './fix-writer.js';
+import { RestoredState, type Restorer, type UndoBackups, withRestorer } from './restored-states.js';
 import { selectedRows } from './spans.js';
-import { bytesOfAll, isSameRow, pairsOf, putOf, type RowPair, UndoCalls } from './undo-calls.js';
+import {
+  bytesOfAll,
+  isSameRow,
+  pairsOf,
+  putOf,
+  type RowPair,
+  type State,
+  UndoCalls,
+} from './undo-calls.js';
 
 export interface UndoOptions {
   readonly prefix: Uint8Array;
+  /** An exclusive upper bound of the rows. */
+  readonly end?: Uint8Array | undefined;
   /** The Redis database of the keys. By default the prefix selects rows, as in a scan. */
   readonly database?: number | undefined;
   readonly columnFamily?: FamilyName;
-  /** The wall time to return to, in milliseconds. */
-  readonly asOf: number;
+  /** The wall time to return to, in milliseconds. Only `backups` have a default, which is the time of the full backup. */
+  readonly asOf?: number | undefined;
+  /** Takes the state of `asOf` from backups instead of from the cluster's history. */
+  readonly backups?: UndoBackups | undefined;
   /** The wall time at which the mistake ended. Default: the start of the undo. */
   readonly until?: number | undefined;
   /** Counts and lists, but writes nothing. */
@@ -50,8 +67,8 @@ export interface UndoOptions {
   readonly skipTooLarge?: boolean;
   /** If set, the undo counts first, and passes the counts to this function unless there is nothing to write. It rejects to cancel. */
   readonly confirm?: ((counts: UndoCounts) => Promise<void>) | undefined;
-  /** Called once before the first read, with the wall time that counts as the end of the mistake. */
-  readonly onStart?: (untilMs: number) => void;
+  /** Called once before the first read, with the two times of `UndoResult`. */
+  readonly onStart?: (untilMs: number, asOfMs: number) => void;
   /** Called for every key that is left alone although the mistake has changed it. The undo waits for the result. */
   readonly onLeftAlone?: (key: LeftKey) => Promise<unknown>;
   readonly onProgress?: (counts: UndoCounts) => void;
@@ -81,13 +98,15 @@ export interface UndoCounts {
 export interface UndoResult extends UndoCounts {
   /** The wall time that counted as the end of the mistake. */
   readonly untilMs: number;
+  /** The wall time of the state that was put back. */
+  readonly asOfMs: number;
 }
 
 interface Snapshots {
-  readonly before: ReadSnapshot;
-  readonly after: ReadSnapshot;
+  readonly before: State;
+  readonly after: State;
   readonly present: ReadSnapshot;
-  /** The version of `after`. */
+  /** The version of `after`, or that of `present` if `after` comes from a backup. */
   readonly since: number;
 }
 
@@ -109,47 +128,90 @@ export async function undoRange(
   cluster: ReachedCluster,
   options: UndoOptions,
 ): Promise<UndoResult> {
-  const { asOf, until = Infinity, prefix, database, columnFamily = 'default', confirm } = options;
-  const ranges = selectedRows(familyOf({ columnFamily }), prefix, database);
+  const { asOf, until = Infinity, backups, signal } = options;
+  const { record } = cluster.nodes;
   const now = await holdHistory(env, cluster.calls, { isChecked: false });
-  now.release();
-  const calls = new UndoCalls(env.clock, cluster, now.offsetMs, options);
-  checkTimes(options, now.wallMs, historyMsOf(cluster.nodes.record));
-  // This hold also keeps the two later snapshots.
-  const hold = await holdHistory(env, cluster.calls, { asOf, isChecked: false }).catch(explain);
+  let hold: HistoryHold | undefined;
   try {
+    const calls = new UndoCalls(env.clock, cluster, now.offsetMs, options);
+    checkUntil(asOf ?? 0, options.until, now.wallMs);
+    const untilMs = Math.min(until, now.wallMs);
     const end =
       until < now.wallMs
         ? { after: atWallTime(until), since: lastTimestampOf(until + now.offsetMs) }
         : { after: now.at, since: now.at.version };
-    const snapshots = { before: atWallTime(asOf), present: now.at, ...end };
-    const untilMs = Math.min(until, now.wallMs);
-    options.onStart?.(untilMs);
-    const pass = (more: Partial<UndoOptions>): Promise<UndoCounts> =>
-      new UndoPass(env, calls, snapshots, { ...options, ...more }).run(ranges).catch(explain);
-    const isStrict = options.skipTooLarge !== true;
-    if ((isStrict || confirm !== undefined) && options.isDryRun !== true) {
-      const onLeftAlone = async (left: LeftKey): Promise<unknown> =>
-        isStrict && left.reason === 'too-large' ? options.onLeftAlone?.(left) : undefined;
-      const planned = await pass({ isDryRun: true, onLeftAlone });
-      if (isStrict && planned.tooLarge > 0) throw tooLarge(planned.tooLarge);
-      if (planned.restored + planned.deleted > 0) await confirm?.(planned);
+    const run = async (past: Omit<Snapshots, 'present'>, asOfMs: number): Promise<UndoResult> => {
+      options.onStart?.(untilMs, asOfMs);
+      return {
+        ...(await runPasses(env, calls, { ...past, present: now.at }, options)),
+        untilMs,
+        asOfMs,
+      };
+    };
+    /** Holds a past time, and so all later ones. Returns false if the cluster has certainly discarded it. */
+    const holdFrom = async (timeMs: number): Promise<boolean> => {
+      // A young cluster serves every time before its start, as a state without any key.
+      if (timeMs < now.wallMs - historyMsOf(record) - SAFE_POINT_LAG_MS) return false;
+      hold = await holdHistory(env, cluster.calls, {
+        asOf: timeMs,
+        isChecked: backups !== undefined,
+      });
+      return true;
+    };
+    if (backups === undefined) {
+      assert(asOf !== undefined, 'undo: only backups have a default time');
+      if (!(await holdFrom(asOf).catch(explain))) throw historyGone();
+      return await run({ ...end, before: atWallTime(asOf) }, asOf);
     }
-    return { ...(await pass({})), untilMs };
+    const hasAfter = end.after === now.at || (await holdFrom(until).catch(falseIfGone));
+    return await withRestorer(env, record, backups, signal, async (restore: Restorer) => {
+      const before = await restore(asOf);
+      checkUntil(before.wallMs, options.until, now.wallMs);
+      return run(
+        { ...(hasAfter ? end : { after: await restore(until), since: now.at.version }), before },
+        before.wallMs,
+      );
+    });
   } finally {
-    hold.release();
+    hold?.release();
+    now.release();
   }
 }
 
+/** Counts and confirms if the options require it, and then writes. */
+async function runPasses(
+  env: Env,
+  calls: UndoCalls,
+  snapshots: Snapshots,
+  options: UndoOptions,
+): Promise<UndoCounts> {
+  const { prefix, end, database, columnFamily = 'default', confirm } = options;
+  const ranges = selectedRows(familyOf({ columnFamily }), prefix, database, end);
+  const pass = (more: Partial<UndoOptions>): Promise<UndoCounts> =>
+    new UndoPass(env, calls, snapshots, { ...options, ...more }).run(ranges).catch(explain);
+  const isStrict = options.skipTooLarge !== true;
+  if ((isStrict || confirm !== undefined) && options.isDryRun !== true) {
+    const onLeftAlone = async (left: LeftKey): Promise<unknown> =>
+      isStrict && left.reason === 'too-large' ? options.onLeftAlone?.(left) : undefined;
+    const planned = await pass({ isDryRun: true, onLeftAlone });
+    if (isStrict && planned.tooLarge > 0) throw tooLarge(planned.tooLarge);
+    if (planned.restored + planned.deleted > 0) await confirm?.(planned);
+  }
+  return pass({});
+}
+
+function falseIfGone(error: unknown): false {
+  if (isHistoryGone(error)) return false;
+  throw error;
+}
+
 /** Refuses times that are probably mistyped, because they would make the undo reverse far more than was meant. */
-function checkTimes({ asOf, until }: UndoOptions, nowMs: number, historyMs: number): void {
+function checkUntil(asOf: number, until: number | undefined, nowMs: number): void {
   if (until !== undefined && (until <= asOf || until > nowMs + CLOCK_SKEW_MS)) {
     throw new NokvError('NOKV_INVALID', 'Cannot undo: --until must lie between --as-of and now', {
       hint: 'A relative time in the past has a minus sign: -5m',
     });
   }
-  // A young cluster serves every time before its start, as a state without any key.
-  if (asOf < nowMs - historyMs - SAFE_POINT_LAG_MS) throw historyGone();
 }
 
 function tooLarge(count: number): NokvError {
@@ -169,7 +231,10 @@ function explain(error: unknown): never {
   throw new NokvError(
     'NOKV_CHANGED',
     'Cannot undo: PD had an outage at that time, or both before and after it, and regions have merged since',
-    { hint: 'Choose a time outside of the outages, or restore a backup', cause: error },
+    {
+      hint: 'Choose a time outside of the outages, or give --from with your backups',
+      cause: error,
+    },
   );
 }
 
@@ -178,7 +243,7 @@ function historyGone(cause?: unknown): NokvError {
     'NOKV_CHANGED',
     'Cannot undo: the cluster no longer has the state of that time',
     {
-      hint: '"nokv cluster history" shows how long it keeps old versions. For an earlier time, restore a backup',
+      hint: '"nokv cluster history" shows how long it keeps old versions. For an earlier time, give --from with your backups',
       cause,
     },
   );
@@ -212,7 +277,7 @@ class UndoPass {
 
   async run(ranges: readonly RowRange[]): Promise<UndoCounts> {
     const calls = this.#calls;
-    const { before, after } = this.#snapshots;
+    const { before, after, present } = this.#snapshots;
     for (const range of ranges) {
       const hasElements = (row: FoundValue | undefined): boolean =>
         isRedisFamily(range.family) && idIn(row) !== undefined;
@@ -228,7 +293,10 @@ class UndoPass {
     await this.#writer.flush();
     // Below the safe point every condition fails. This read reports a lapsed hold, which would otherwise look like later writes.
     const last = this.#lastLeft;
-    if (last !== undefined) await calls.values(last.family, [last.key], before);
+    const oldest =
+      [before, after].find((one): one is ReadSnapshot => !(one instanceof RestoredState)) ??
+      present;
+    if (last !== undefined) await calls.values(last.family, [last.key], oldest);
     await this.#report();
     return this.#counts;
   }
@@ -262,7 +330,7 @@ class UndoPass {
     const snapshots = this.#snapshots;
     const { nowMs } = this.#calls;
     // A row that has expired by now counts as absent in every snapshot.
-    const stateOf = (row: FoundValue | undefined, at: ReadSnapshot): KeyState => {
+    const stateOf = (row: FoundValue | undefined, at: State): KeyState => {
       return {
         row: row !== undefined && (row.expiresAt === 0 || row.expiresAt > nowMs) ? row : undefined,
         at,
@@ -273,7 +341,12 @@ class UndoPass {
     if (snapshots.after !== snapshots.present) {
       const present = stateOf(third, snapshots.present);
       if (await this.#isSame(family, before, present)) return;
-      if (!isSameRow(after.row, present.row)) return this.#leave(family, key, 'written-later');
+      const isUntouched =
+        after.at instanceof RestoredState
+          ? await this.#isSame(family, after, present)
+          : isSameRow(after.row, present.row);
+      if (!isUntouched) return this.#leave(family, key, 'written-later');
+      return this.#putBack(family, key, before.row, present.row);
     }
     await this.#putBack(family, key, before.row, after.row);
   }

@@ -27,6 +27,7 @@ import { failureOf, usageErrorOf, type Failure } from './failure.js';
 import { InterruptSource } from './interrupt.js';
 import { type Served, serveUntilFailure } from './server-failure.js';
 import { Output } from '../io/output.js';
+import { refuseIgnoredSelection, type SelectionRules } from '../flags/selection.js';
 import { selectTarget, type TargetRules } from '../flags/target.js';
 import { toPlain } from '../format/plain.js';
 import { applyVariables, bindVariables } from '../flags/variables.js';
@@ -84,6 +85,7 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
       });
       const notes = applyVariables(parsed, known);
       selectTarget(parsed, { ...flags }, this.ctor as TargetRules);
+      refuseIgnoredSelection(parsed.flags, known, this.ctor as SelectionRules);
       this.flags = parsed.flags as FlagsOf<T>;
       this.args = parsed.args as ArgsOf<T>;
       for (const note of notes) this.note(note);

@@ -50,6 +50,15 @@ export const viewFlags = {
   }),
 };
 
+/** For the commands that change keys without reading their values. */
+export const redisDatabaseFlag = integer({
+  description: 'Redis database that holds the keys (default: the rows that `nokv scan` shows)',
+  env: 'NOKV_REDIS_DB',
+  helpGroup: GROUP,
+  min: 0,
+  max: 15,
+});
+
 /**
  * Returns the format in which keys or values are read and printed: `json` if the encoding is shown as JSON, and otherwise the one
  * that the user has chosen. @throws NokvError NOKV_INVALID if the user has chosen a format for JSON

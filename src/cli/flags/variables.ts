@@ -77,7 +77,10 @@ function bound(flag: Flag): Flag {
 }
 
 /** Returns the name of the variable that sets the flag. An empty variable counts as not set. */
-function variableOf({ env: own, required }: Flag): string | undefined {
+export function variableOf({
+  env: own,
+  required,
+}: Pick<Flag, 'env' | 'required'>): string | undefined {
   if (own === undefined) return undefined;
   const shared = Object.keys(SHARED_VARIABLES).filter((name) =>
     SHARED_VARIABLES[name]?.includes(own),

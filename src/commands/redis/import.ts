@@ -72,6 +72,7 @@ export default class RedisImport extends BaseCommand<typeof RedisImport> {
       required: true,
     }),
   };
+  static readonly changesRows = { unaffectedBy: ['NOKV_KEY_ENCODING'] };
   static override flags = {
     ...targetFlags,
     options: optionsFlag,

@@ -55,6 +55,8 @@ export default class SstBuild extends BaseCommand<typeof SstBuild> {
   static override args = {
     file: stringArg({ description: 'the file to read; - means standard input', required: true }),
   };
+  /** The tables fix where `nokv sst ingest` stores the rows. */
+  static readonly changesRows = { unaffectedBy: ['NOKV_REDIS_DB=0'] };
   static override flags = {
     out: string({
       char: 'o',

@@ -70,6 +70,10 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
   static override args = {
     file: stringArg({ description: 'SST files', required: true, multiple: true }),
   };
+  /** A table names its column family, and its keys are encoded already. */
+  static readonly changesRows = {
+    unaffectedBy: ['NOKV_COLUMN_FAMILY', 'NOKV_KEY_ENCODING', 'NOKV_REDIS_DB=0'],
+  };
   static override flags = {
     ...targetFlags,
     options: optionsFlag,

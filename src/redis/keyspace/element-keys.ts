@@ -72,6 +72,16 @@ export function newCollectionId(
   return Buffer.concat([key.subarray(0, placeEndIn(key, 0)), PLACE_END, serial]);
 }
 
+/** Returns an id with the place and the time of `id`, whose random digits depend only on `id` and `salt`. */
+export function derivedCollectionId(id: Uint8Array, salt: number): Uint8Array {
+  const digits = createHash('sha256')
+    .update(id)
+    .update(String(salt))
+    .digest()
+    .subarray(0, RANDOM_DIGITS);
+  return Buffer.concat([id.subarray(0, -RANDOM_DIGITS), digits.map((digit) => digit | BASE)]);
+}
+
 function isPlaceEnd(bytes: Uint8Array, at: number): boolean {
   for (let i = 0; i < PLACE_END.length; i++) if (bytes[at + i] !== PLACE_END[i]) return false;
   return true;

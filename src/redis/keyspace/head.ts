@@ -109,3 +109,9 @@ export function allocateHead(
   if (id !== undefined) copyBytes(id, 0, head, HEAD_BYTES_MIN, idLength);
   return head;
 }
+
+/** Returns a copy of a head with another id. */
+export function withId(head: Uint8Array, id: Uint8Array): Uint8Array {
+  const body = bodyOfHead(head);
+  return encodeHead(typeOfValue(head), id, body, body.length);
+}

@@ -13,6 +13,11 @@ export const PLAIN_VIEW: RowCodec = {
   shownRow: (row) => row,
 };
 
+/** Maps the keys and prefixes that the user gives to stored ones. */
+export interface KeyCodec extends Pick<RowCodec, 'isKeyJson' | 'storedKey'> {
+  storedRange(range: { readonly prefix: Uint8Array }): { readonly prefix: Uint8Array };
+}
+
 /** True if the flags select the Redis view. */
 export function isRedisView(flags: ViewFlags): boolean {
   return flags.redis === true || flags['redis-db'] !== undefined;
@@ -38,13 +43,29 @@ export async function openRowCodec(flags: EncodingFlags): Promise<RowCodec> {
 /** @throws (rejects) NokvError NOKV_INVALID for a bad collection name, or for flags that contradict each other */
 export async function openAppView(flags: ViewFlags): Promise<AppView> {
   if (!isRedisView(flags)) return openRowCodec(flags);
-  if (!isPlain(flags) || (flags['column-family'] ?? 'default') !== 'default') {
-    throw new NokvError(
-      'NOKV_INVALID',
-      'Cannot show Redis keys with a collection, an encoding or a column family: they have none',
-      { hint: 'Omit --redis and --redis-db, or the other flags and their variables' },
-    );
-  }
+  checkRedisView(flags);
   const { RedisView } = await import('./redis-view.js');
   return new RedisView(flags['redis-db'] ?? 0, flags['as-of']);
+}
+
+/** @throws NokvError NOKV_INVALID for flags that do not apply to Redis keys */
+export function checkRedisView(flags: ViewFlags): void {
+  if (isPlain(flags) && (flags['column-family'] ?? 'default') === 'default') return;
+  throw new NokvError(
+    'NOKV_INVALID',
+    'Cannot show Redis keys with a collection, an encoding or a column family: they have none',
+    {
+      hint: 'Omit --redis and --redis-db, or the other flags and their variables',
+    },
+  );
+}
+
+/** Like `openRowCodec`, for a command that needs no values. It also maps the keys of a Redis database. @throws as `openAppView` */
+export async function openKeyCodec(flags: ViewFlags): Promise<KeyCodec> {
+  if (flags['redis-db'] === undefined || flags['redis-db'] === 0) return openRowCodec(flags);
+  checkRedisView(flags);
+  const { rowKeyOf } = await import('../../redis/keyspace/row-keys.js');
+  const database = flags['redis-db'];
+  const storedKey = (key: Uint8Array): Uint8Array => rowKeyOf(database, key);
+  return { storedKey, storedRange: ({ prefix }) => ({ prefix: storedKey(prefix) }) };
 }

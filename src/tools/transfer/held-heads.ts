@@ -5,6 +5,8 @@
  *
  * An export writes the owner rows after all elements, so a collection whose owner row is missing comes from a file that was cut off,
  * or from the export of a key range by an earlier release. Memory grows by one head for each collection.
+ *
+ * A collection that the target already has is stored under another id (stored-collections.ts), which this module puts into all its rows.
  */
 import type { RowWrite } from '../../api/row-store.js';
 import {
@@ -13,7 +15,7 @@ import {
   idOfElementRow,
   isLocalId,
 } from '../../redis/keyspace/element-keys.js';
-import { typeOfValue } from '../../redis/keyspace/head.js';
+import { typeOfValue, withId } from '../../redis/keyspace/head.js';
 import {
   dueKey,
   idOfRow,
@@ -21,7 +23,12 @@ import {
   ownerKey,
   ownerValue,
 } from '../../redis/keyspace/ownership.js';
-import { DUE_ROWS, FIELD_DUE_ROWS, isInSection } from '../../redis/keyspace/row-keys.js';
+import {
+  DUE_ROWS,
+  FIELD_DUE_ROWS,
+  isInSection,
+  SECTION_BYTES,
+} from '../../redis/keyspace/row-keys.js';
 import type { ParsedRow } from './row-line.js';
 import { fieldDueKeyOf } from '../../redis/types/table/table-body.js';
 
@@ -44,7 +51,20 @@ interface Parts {
   element: string | undefined;
   /** A skipped line was, or may have been, one of the elements. */
   isTorn: boolean;
+  /** The first element lies in the part of the source that an earlier run has imported, or the head does and no element has come. */
+  isReplayed: boolean;
+  /** The id in the target, once it has been chosen. */
+  storedId: string | undefined;
 }
+
+/** A collection whose id in the target has to be chosen. */
+export interface NewCollection extends Pick<Parts, 'hasHead' | 'isReplayed'> {
+  readonly id: Uint8Array;
+  /** The key of its first element row in the source. */
+  readonly element: Uint8Array | undefined;
+}
+
+export type IdChooser = (collection: NewCollection) => Promise<Uint8Array>;
 
 export interface LackingCollection {
   readonly key: Uint8Array;
@@ -59,7 +79,12 @@ export interface Publication {
   /** The key of one of the element rows, if there is any. */
   readonly element?: Uint8Array | undefined;
   readonly owner: ParsedRow & { readonly key: Uint8Array };
+  /** True if the collection has another id than in the source. */
+  readonly isRenamed: boolean;
 }
+
+/** The number of ids that are chosen at a time. */
+const PARALLEL_IDS = 100;
 
 const textOf = (field: string | Uint8Array): string => Buffer.from(field).toString('latin1');
 const bytesOf = (text: string): Buffer => Buffer.from(text, 'latin1');
@@ -69,12 +94,25 @@ const idOfElement = (key: string | Uint8Array): Uint8Array | undefined =>
 /** Names the empty Redis key, which is another key than the plain empty one. No Latin-1 string equals it. */
 const EMPTY_KEY_NAME = '\u0100';
 
-/** Returns the due rows that `HeldHeads.take` has dropped, and that must be written together with a head. */
-export function dueRowsOf({ value, expiresAt }: ParsedRow, nowMs: number): ParsedRow[] {
+/** Returns the key of an element row or an owner row with another id of the same length. */
+export function withRowId(row: Uint8Array, id: Uint8Array): Uint8Array {
+  const copy = Buffer.from(row);
+  copy.set(id, SECTION_BYTES);
+  return copy;
+}
+
+/** Returns the due rows to write together with a head: those that `HeldHeads.take` has dropped, and those of a new id. */
+export function dueRowsOf(
+  { value, expiresAt }: ParsedRow,
+  isRenamed: boolean,
+  nowMs: number,
+): ParsedRow[] {
   const head = Buffer.from(value);
   const id = collectionIdOf(head);
   const due =
-    id !== undefined && isLocalId(id) && expiresAt !== 0 ? dueKey(expiresAt, id) : undefined;
+    id !== undefined && (isRenamed || isLocalId(id)) && expiresAt !== 0
+      ? dueKey(expiresAt, id)
+      : undefined;
   return [due, fieldDueKeyOf(head, nowMs)]
     .filter((key) => key !== undefined)
     .map((key) => ({ key, value: new Uint8Array(0), expiresAt: 0 }));
@@ -90,15 +128,13 @@ export class HeldHeads {
   /** The collection of the last row, if that was an element. */
   #last: Parts | undefined;
   #isAfterBadLine = false;
-  /** The ids whose first element has followed their head since the last call of `takeBegun`. */
-  readonly #begun: string[] = [];
 
   get isEmpty(): boolean {
     return this.#heads.size + this.#parts.size === 0;
   }
 
   /** Looks at every row that the import takes. Returns true if the row is held back, so that the caller must not write it. */
-  take(row: ParsedRow, line: number): boolean {
+  take(row: ParsedRow, line: number, isReplayed = false): boolean {
     const { key, value, expiresAt } = row;
     const isAfterBadLine = this.#isAfterBadLine;
     this.#isAfterBadLine = false;
@@ -109,8 +145,7 @@ export class HeldHeads {
       if (elementId !== undefined) {
         this.hasElements = true;
         this.#last = this.#partsOf(elementId);
-        if (this.#last.element === undefined && this.#last.hasHead)
-          this.#begun.push(textOf(elementId));
+        if (this.#last.element === undefined) this.#last.isReplayed = isReplayed;
         this.#last.element ??= textOf(key);
         this.#last.isTorn ||= isAfterBadLine;
         return false;
@@ -119,8 +154,8 @@ export class HeldHeads {
       if (isInSection(FIELD_DUE_ROWS, key)) return true;
       // The due row of a local collection may be stale, and would make a reaper delete the elements before they have an owner.
       if (isInSection(DUE_ROWS, key) && isLocalId(idOfRow(key))) return true;
-      // An empty owner row releases the elements of a deleted collection.
-      if (isOwnerRow(key) && value.length > 0) {
+      // An empty owner row releases the elements of a deleted collection, which the target may still use.
+      if (isOwnerRow(key)) {
         this.#partsOf(idOfRow(key)).owner = textOf(value);
         return true;
       }
@@ -132,7 +167,9 @@ export class HeldHeads {
     // A later row of the same key wins.
     this.#heads.delete(name);
     if (id === undefined) return false;
-    this.#partsOf(id).hasHead = true;
+    const parts = this.#partsOf(id);
+    parts.hasHead = true;
+    if (parts.element === undefined) parts.isReplayed = isReplayed;
     this.#heads.set(name, {
       key: isRedis ? '' : name,
       value: textOf(value),
@@ -142,11 +179,6 @@ export class HeldHeads {
       line,
     });
     return true;
-  }
-
-  /** Returns the ids of the collections whose elements have begun since the last call. */
-  takeBegun(): Uint8Array[] {
-    return this.#begun.splice(0).map(bytesOf);
   }
 
   /** Records a line that the import skips. If its key is not known, it may have been an element of either neighbour. */
@@ -160,23 +192,29 @@ export class HeldHeads {
     if (id !== undefined) this.#partsOf(id).isTorn = true;
   }
 
-  /**
-   * Returns `writes` without the elements of collections that the store has, but whose heads the source lacks. The export of the last
-   * key range has such elements, and they must not mix with those that an earlier import or a client has written.
-   */
-  async withoutForeignElements(
-    writes: RowWrite[],
-    isKnown: (owner: Uint8Array) => Promise<boolean>,
-  ): Promise<RowWrite[]> {
-    const headlessIdOf = ({ key }: RowWrite): string | undefined => {
-      const id = idOfElement(key);
-      return id !== undefined && !this.#partsOf(id).hasHead ? textOf(id) : undefined;
+  /** Returns `writes` with the ids that the collections of their elements have in the target. */
+  async withStoredIds(writes: readonly RowWrite[], choose: IdChooser): Promise<RowWrite[]> {
+    const ids = writes.map(({ key }) => idOfElement(key)).map((id) => id && textOf(id));
+    await this.chooseIds(choose, new Set(ids.filter((id) => id !== undefined)));
+    return writes.map((write, i) => {
+      const id = ids[i];
+      const storedId = id && this.#parts.get(id)?.storedId;
+      return storedId === undefined || storedId === id
+        ? write
+        : { ...write, key: withRowId(write.key as Uint8Array, bytesOf(storedId)) };
+    });
+  }
+
+  /** Chooses the ids that are still open. At the end of the source, the caller does that for all collections. */
+  async chooseIds(choose: IdChooser, ids: Iterable<string> = this.#parts.keys()): Promise<void> {
+    const open = [...ids].filter((id) => this.#parts.get(id)?.storedId === undefined);
+    const chooseOne = async (id: string): Promise<void> => {
+      const parts = this.#partsOf(bytesOf(id));
+      const element = parts.element === undefined ? undefined : bytesOf(parts.element);
+      parts.storedId = textOf(await choose({ ...parts, id: bytesOf(id), element }));
     };
-    const ids = writes.map(headlessIdOf);
-    const known = new Set<string | undefined>();
-    for (const id of new Set(ids))
-      if (id !== undefined && (await isKnown(ownerKey(bytesOf(id))))) known.add(id);
-    return known.size === 0 ? writes : writes.filter((_, i) => !known.has(ids[i]));
+    for (let at = 0; at < open.length; at += PARALLEL_IDS)
+      await Promise.all(open.slice(at, at + PARALLEL_IDS).map(chooseOne));
   }
 
   /** At the end of the source, drops the heads whose collections are not whole, and returns them. */
@@ -188,16 +226,33 @@ export class HeldHeads {
       // A list or a stream keeps its id when its last element row is deleted.
       const needsElements = !['list', 'stream'].includes(typeOfValue(bytesOf(value)));
       const hasElements = parts?.element !== undefined || !needsElements;
-      const isWhole = parts?.owner !== undefined && !parts.isTorn && hasElements;
+      const isWhole =
+        parts?.owner !== undefined && parts.owner !== '' && !parts.isTorn && hasElements;
       // Two keys cannot share elements.
       if (isWhole && !taken.has(id)) taken.add(id);
       else {
-        lacking.push({ key: bytesOf(key), line, unusedId: isWhole ? undefined : bytesOf(id) });
+        const unusedId = isWhole ? undefined : bytesOf(parts?.storedId ?? id);
+        lacking.push({ key: bytesOf(key), line, unusedId });
         this.#heads.delete(name);
         if (!isWhole) this.#parts.delete(id);
       }
     }
     return lacking;
+  }
+
+  /**
+   * After `takeLacking`, drops the collections that the target has and whose heads the source lacks, and returns the ids of the copies. The
+   * export of the last key range has such elements.
+   */
+  takeUnusedCopies(): Uint8Array[] {
+    const used = new Set(Array.from(this.#heads.values(), ({ id }) => id));
+    const unused: Uint8Array[] = [];
+    for (const [id, { storedId = id }] of this.#parts) {
+      if (storedId === id || used.has(id)) continue;
+      unused.push(bytesOf(storedId));
+      this.#parts.delete(id);
+    }
+    return unused;
   }
 
   /** Yields all rows that are held, after `takeLacking`. An owner row names the key of its head, which may have been edited. */
@@ -208,20 +263,22 @@ export class HeldHeads {
       expiresAt: 0,
     });
     for (const { key, value, id, expiresAt, isRedis, line } of this.#heads.values()) {
+      const { element: text, storedId = id } = this.#partsOf(bytesOf(id));
+      const isRenamed = storedId !== id;
       const head = {
         key: bytesOf(key),
-        value: bytesOf(value),
+        value: isRenamed ? withId(bytesOf(value), bytesOf(storedId)) : bytesOf(value),
         expiresAt,
         line,
         ...(isRedis ? { isRedis } : {}),
       };
-      const text = this.#parts.get(id)?.element;
-      const element = text === undefined ? undefined : bytesOf(text);
+      const element = text === undefined ? undefined : withRowId(bytesOf(text), bytesOf(storedId));
       this.#parts.delete(id);
-      yield { head, element, owner: ownerRow(id, ownerValue(head.key)) };
+      yield { head, element, owner: ownerRow(storedId, ownerValue(head.key)), isRenamed };
     }
     for (const [id, { owner }] of this.#parts) {
-      if (owner !== undefined) yield { head: undefined, owner: ownerRow(id, bytesOf(owner)) };
+      if (owner !== undefined)
+        yield { head: undefined, owner: ownerRow(id, bytesOf(owner)), isRenamed: false };
     }
   }
 
@@ -231,7 +288,14 @@ export class HeldHeads {
     if (parts === undefined)
       this.#parts.set(
         id,
-        (parts = { owner: undefined, hasHead: false, element: undefined, isTorn: false }),
+        (parts = {
+          owner: undefined,
+          hasHead: false,
+          element: undefined,
+          isTorn: false,
+          isReplayed: false,
+          storedId: undefined,
+        }),
       );
     return parts;
   }

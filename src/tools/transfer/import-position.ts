@@ -66,6 +66,8 @@ export const START: ImportPosition = {
 
 /** The positions of one source in one column family. */
 export class ImportPositionStore {
+  /** What the import derives new collection ids from (stored-collections.ts). It is stored with each position, and `load` restores it. */
+  salt = 0;
   readonly #notes: ImportNotes;
   readonly #keys: readonly string[];
 
@@ -88,6 +90,7 @@ export class ImportPositionStore {
     if (last === undefined) return undefined;
     if (new Set(notes.map(({ run }) => run)).size > 1) return START;
     if (found.length < POSITION_SLOTS && last.ordinal > START.ordinal) return START;
+    this.salt = notes[0]?.salt ?? this.salt;
     for (const position of found) {
       if (position.ordinal === last.ordinal + 1) last = position;
     }
@@ -117,12 +120,21 @@ export class ImportPositionStore {
 
   #putAt(key: string, position: ImportPosition): RowWrite {
     const { columnFamily, run } = this.#notes;
-    const value = JSON.stringify({ format: FORMAT, ...position, ...(run === 0 ? {} : { run }) });
+    const value = JSON.stringify({
+      format: FORMAT,
+      ...position,
+      run: run || undefined,
+      salt: this.salt || undefined,
+    });
     return { type: 'put', key, value, columnFamily };
   }
 }
 
-function decodeNote(value: Uint8Array): { position: ImportPosition; run: number } {
+function decodeNote(value: Uint8Array): {
+  position: ImportPosition;
+  run: number;
+  salt: number | undefined;
+} {
   const fields = JSON.parse(new TextDecoder().decode(value)) as Record<string, unknown>;
   if (fields['format'] !== FORMAT) {
     throw new NokvError('NOKV_FORMAT', 'Cannot continue import: its position has another format', {
@@ -148,5 +160,6 @@ function decodeNote(value: Uint8Array): { position: ImportPosition; run: number 
     expired: fields['expired'] === undefined ? 0 : count('expired'),
     crc: count('crc'),
   };
-  return { position, run: fields['run'] === undefined ? 0 : count('run') };
+  const salt = fields['salt'] === undefined ? undefined : count('salt');
+  return { position, salt, run: fields['run'] === undefined ? 0 : count('run') };
 }

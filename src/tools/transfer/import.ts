@@ -17,7 +17,7 @@ import { encodeKey, FAMILY_DEFAULT } from '../../engine/key.js';
 import { shownKey } from '../../engine/shown-key.js';
 import type { WriteOptions } from '../../engine/requests.js';
 import type { Durability, FamilyName } from '../../engine/options.js';
-import { dueRowsOf, HeldHeads, type Publication } from './held-heads.js';
+import { dueRowsOf, HeldHeads, type IdChooser, type Publication } from './held-heads.js';
 import {
   ImportPositionStore,
   POSITION_SLOTS,
@@ -27,9 +27,9 @@ import {
 import { LineReader } from './line-reader.js';
 import { type ParsedLine, parseLine } from './parse-line.js';
 import type { ParsedRow } from './row-line.js';
-import { dropUnowned, stateOf } from './stored-collections.js';
+import { dropUnowned, stateOf, storedIdOf } from './stored-collections.js';
 import type { RowStore, RowWrite } from '../../api/row-store.js';
-import { dependsOnOtherRows, hasRow, storedWrite } from './export-rows.js';
+import { dependsOnOtherRows, storedWrite } from './export-rows.js';
 
 /** A batch is submitted as soon as it reaches either limit. */
 const BATCH_BYTES_DEFAULT = MIB;
@@ -123,6 +123,10 @@ class ImportRun {
   /** The checkpoint, or undefined if the store cannot keep one. */
   readonly #positions: ImportPositionStore | undefined;
   readonly #held: HeldHeads | undefined;
+  /** Makes the collection ids of this import differ from those of other imports of the source. */
+  #salt: number;
+  readonly #chooseId: IdChooser = (collection) =>
+    storedIdOf(this.#store, collection, this.#salt, this.#write);
   /** The rows that the current batch has held back. */
   #heldNow: RowWrite[] = [];
   /** Reads the part of the source that an earlier run has imported, because that run has lost the heads that it held. */
@@ -157,6 +161,7 @@ class ImportRun {
     this.#positions = notes && new ImportPositionStore(notes, source + variant, columnFamily);
     this.#held =
       options.isHoldingHeads === true && columnFamily === 'default' ? new HeldHeads() : undefined;
+    this.#salt = this.#held === undefined ? 0 : options.nowMs();
     this.#reader = new LineReader(0, 0, 0);
     this.#from = START;
     this.#position = START;
@@ -177,7 +182,9 @@ class ImportRun {
   async begin(): Promise<void> {
     const { isRestart, onStart } = this.#options;
     const positions = this.#positions;
+    if (positions !== undefined) positions.salt = this.#salt;
     const from = isRestart ? START : ((await positions?.load()) ?? START);
+    this.#salt = positions?.salt ?? this.#salt;
     if (positions !== undefined) await this.#store.batch(positions.reset(from), this.#write);
     this.#reader = new LineReader(from.offset, from.line, from.crc);
     this.#from = from;
@@ -223,6 +230,7 @@ class ImportRun {
   /** Writes the heads of the collections, or none of them if one is not whole and must not be skipped. */
   async #publish(held: HeldHeads): Promise<void> {
     const { source, isSkippingBad, signal } = this.#options;
+    await held.chooseIds(this.#chooseId);
     const lacking = held.takeLacking();
     for (const { key, line, unusedId } of lacking) {
       const problem = `the source lacks elements of ${collectionName(key)}`;
@@ -230,6 +238,7 @@ class ImportRun {
       if (unusedId !== undefined) await dropUnowned(this.#store, unusedId, this.#write);
       this.#leaveOut(line, problem);
     }
+    for (const id of held.takeUnusedCopies()) await dropUnowned(this.#store, id, this.#write);
     let some: Publication[] = [];
     for (const publication of held.publications()) {
       if (some.push(publication) < PUBLISH_COLLECTIONS) continue;
@@ -244,10 +253,10 @@ class ImportRun {
     const { source, isSkippingBad } = this.#options;
     const states = await Promise.all(some.map((one) => stateOf(this.#store, one)));
     const rows: ParsedRow[] = [];
-    for (const [i, { head, owner }] of some.entries()) {
+    for (const [i, { head, owner, isRenamed }] of some.entries()) {
       if (states[i] === 'ready') rows.push(...(head === undefined ? [owner] : [head, owner]));
       if (states[i] === 'ready' && head !== undefined)
-        rows.push(...dueRowsOf(head, this.#options.nowMs()));
+        rows.push(...dueRowsOf(head, isRenamed, this.#options.nowMs()));
       if (states[i] !== 'gone' || head === undefined) continue;
       const problem = `${collectionName(head.key)} was deleted or renamed during the import`;
       // An interrupted run may have published the collection, and a client may have deleted it since.
@@ -301,8 +310,6 @@ class ImportRun {
       this.#replay.push(chunk.subarray(0, length));
       while (this.#replay.next()) this.#replayLine(this.#held);
       if (this.#skipBytes === 0 && this.#replay.finish()) this.#replayLine(this.#held);
-      // The stored elements of these collections are this import's own.
-      this.#held.takeBegun();
     }
     return chunk.subarray(length);
   }
@@ -315,7 +322,7 @@ class ImportRun {
     if (typeof row !== 'object') return;
     if ('problem' in row) held.skip(undefined);
     else if (this.#isExpired(row)) return;
-    else if (this.#problemOf(row) === undefined) held.take(row, line);
+    else if (this.#problemOf(row) === undefined) held.take(row, line, true);
     else held.skip(row.key);
   }
 
@@ -432,13 +439,7 @@ class ImportRun {
     const heads = this.#heldNow.splice(0);
     await this.#options.checkBatch?.(this.#operations.concat(heads));
     if (this.#held?.isEmpty !== false) return;
-    // An abandoned import of an earlier export may have left elements that these collections no longer have.
-    await Promise.all(
-      this.#held.takeBegun().map((id) => dropUnowned(this.#store, id, this.#write)),
-    );
-    this.#operations = await this.#held.withoutForeignElements(this.#operations, (key) =>
-      hasRow(this.#store, key),
-    );
+    this.#operations = await this.#held.withStoredIds(this.#operations, this.#chooseId);
   }
 
   /** Writes a batch together with its position. If a large row leaves no room for the position, it follows in a second write. */

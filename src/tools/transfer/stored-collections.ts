@@ -5,9 +5,13 @@
 import type { RowStore } from '../../api/row-store.js';
 import { REDIS_EMPTY_KEY } from '../../engine/digest/empty-key.js';
 import type { WriteOptions } from '../../engine/requests.js';
-import { collectionIdOf, elementSpan } from '../../redis/keyspace/element-keys.js';
+import {
+  collectionIdOf,
+  derivedCollectionId,
+  elementSpan,
+} from '../../redis/keyspace/element-keys.js';
 import { idOfRow, ownerKey } from '../../redis/keyspace/ownership.js';
-import type { Publication } from './held-heads.js';
+import { type NewCollection, type Publication, withRowId } from './held-heads.js';
 import { hasRow, scanRows, storedWrite } from './export-rows.js';
 
 type Target = Pick<RowStore, 'batch' | 'notes'> & Partial<Pick<RowStore, 'get' | 'scan'>>;
@@ -18,6 +22,30 @@ type Target = Pick<RowStore, 'batch' | 'notes'> & Partial<Pick<RowStore, 'get' |
  * - `gone`: the elements have been deleted, or belong to another key or to the reaper.
  */
 export type CollectionState = 'ready' | 'present' | 'gone';
+
+/**
+ * Chooses the id under which an import stores a collection. If the target has an owner row of the source's id, the rows of that id belong
+ * to a live key or to the reaper, so the collection gets another id. Its head then replaces the key in one write, and the reaper finds that
+ * the old rows have lost their owner. All runs of one import have the same `salt`, so a resumed run finds the rows of the earlier ones.
+ */
+export async function storedIdOf(
+  store: Target,
+  { id, hasHead, element, isReplayed }: NewCollection,
+  salt: number,
+  options: WriteOptions,
+): Promise<Uint8Array> {
+  const derived = derivedCollectionId(id, salt);
+  if (isReplayed) {
+    if (await hasRow(store, ownerKey(derived))) return derived;
+    if (element !== undefined && (await hasRow(store, withRowId(element, derived)))) return derived;
+    // An earlier run has written these elements under the source's id, and may have published them.
+    if (element !== undefined && hasHead) return id;
+  }
+  if (await hasRow(store, ownerKey(id))) return derived;
+  // An abandoned import of an earlier export may have left elements that the collection no longer has.
+  if (!isReplayed && hasHead && element !== undefined) await dropUnowned(store, id, options);
+  return id;
+}
 
 export async function stateOf(
   store: Target,

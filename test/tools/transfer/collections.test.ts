@@ -9,15 +9,16 @@ import { openInspection } from '../../../src/engine/inspect/open-inspection.js';
 import { Salvage } from '../../../src/engine/inspect/salvage.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { rangeOf } from '../../../src/engine/requests.js';
-import { refuseKnownCollections } from '../../../src/redis/backend/embedded/import-check.js';
+import { checkRedisRows } from '../../../src/redis/backend/embedded/import-check.js';
 import { Reaper } from '../../../src/redis/keyspace/reaper.js';
+import { ELEMENT_ROWS } from '../../../src/redis/keyspace/row-keys.js';
 import { DamagedCollections } from '../../../src/tools/transfer/damaged-collections.js';
 import { DbRows } from '../../../src/tools/transfer/db-rows.js';
 import { withCollections } from '../../../src/tools/transfer/export-collections.js';
 import { importLines, type ImportOptions } from '../../../src/tools/transfer/import.js';
 import { encodeRow } from '../../../src/tools/transfer/row-line.js';
 import { serve, serveAgain } from '../../redis/backend/embedded/backend-fixture.js';
-import { run } from '../../redis/keyspace/keyspace-fixture.js';
+import { countRows, run } from '../../redis/keyspace/keyspace-fixture.js';
 
 const MEMBERS = Array.from({ length: 30 }, (_, i) => `${i}`.padEnd(40, 'm'));
 
@@ -42,7 +43,7 @@ function importInto(
     isHoldingHeads: true,
     nowMs: () => 0,
     batchBytes: 1000,
-    checkBatch: (operations) => refuseKnownCollections(store, operations),
+    checkBatch: (operations) => checkRedisRows(store, operations),
     ...options,
   });
 }
@@ -154,6 +155,47 @@ it('does not mix the elements in the last key range of an export into a collecti
   const before = await exportOf(db, {});
   await importInto(db, lines.slice(3));
   expect(await exportOf(db, {})).toEqual(before);
+});
+
+it.each([
+  ['in order', () => lines],
+  ['with the heads last', () => lines.toReversed()],
+])('replaces the collections that the database has, from lines %s', async (_, linesOf) => {
+  const target = await serve();
+  await importInto(target.db, lines);
+  await run(target.backend, 0, 'SADD', 'u:b', 'added');
+  await run(target.backend, 0, 'RENAME', 'u:a', 'renamed');
+  await importInto(target.db, linesOf());
+  const { backend, env } = await serveAgain(target);
+  await run(backend, 0, 'SREM', 'u:a', MEMBERS[0]!);
+  await new Reaper(backend, env.clock, SILENT_LOG).work();
+  const has = (key: string) =>
+    run(backend, 0, 'SMISMEMBER', key, MEMBERS[0]!, MEMBERS[29]!, 'added');
+  expect([await has('u:a'), await has('u:b'), await has('renamed')]).toEqual([
+    'array 0 1 0',
+    'array 1 1 0',
+    'array 1 1 0',
+  ]);
+  expect(await countRows(backend, ELEMENT_ROWS)).toBe(3 * 60 - 2);
+});
+
+it('keeps a collection until its replacement is whole, also if the import resumes after the reaper has run', async () => {
+  const target = await serve();
+  const { db, backend, env } = target;
+  await importInto(db, lines);
+  for (const key of ['u:a', 'u:b']) await run(backend, 0, 'SADD', key, 'added');
+  await expect(importInto(db, lines.slice(0, 100), { nowMs: () => 1 })).rejects.toThrow(
+    'lacks elements',
+  );
+  expect(await run(backend, 0, 'SMISMEMBER', 'u:a', MEMBERS[29]!, 'added')).toBe('array 1 1');
+  await run(backend, 0, 'DEL', 'u:b');
+  await new Reaper(backend, env.clock, SILENT_LOG).work();
+  expect((await importInto(db, lines, { nowMs: () => 2 })).from.line).toBe(100);
+  const served = await serveAgain(target);
+  for (const key of ['u:a', 'u:b'])
+    expect(await run(served.backend, 0, 'SMISMEMBER', key, ...MEMBERS, 'added')).toBe(
+      `array ${'1 '.repeat(30)}0`,
+    );
 });
 
 it('does not import a collection whose elements lay in a corrupt block', async () => {

@@ -1,40 +1,26 @@
-/**
- * Prevents `nokv import` from mixing the exported rows of a Redis collection, or of the function libraries, with those in the store,
- * and from writing a layout that the store's format does not allow.
- */
+/** Prevents `nokv import` from replacing other function libraries, and from writing a layout that the store's format does not allow. */
 import { compareArrays } from '../../../base/bytes.js';
 import { NokvError } from '../../../base/errors.js';
 import { NO_EXPIRY } from '../../backend.js';
 import { idOfValue, isChunkedHead, isHead } from '../../keyspace/head.js';
-import { ownerKey } from '../../keyspace/ownership.js';
 import { LIBRARY_ROWS } from '../../keyspace/row-keys.js';
 import { earliestExpiryOf } from '../../types/table/table-body.js';
 import type { RowStore, RowWrite } from '../../../api/row-store.js';
-import { familyOfRow, storedKeyOfRow } from '../local-rows.js';
-import { nameOfFamily } from '../../../engine/requests.js';
+import { familyOfRow } from '../local-rows.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
 import { isLocalId } from '../../keyspace/element-keys.js';
 
 /**
- * @throws (rejects) NokvError NOKV_CONFLICT if one of the writes is the head of a collection that already has rows in the store, or
- * would replace the store's catalog of function libraries; NOKV_REFUSED for a layout that the store's format does not allow
+ * @throws (rejects) NokvError NOKV_CONFLICT if one of the writes would replace the store's catalog of function libraries; NOKV_REFUSED
+ * for a layout that the store's format does not allow
  */
-export async function refuseKnownCollections(
+export async function checkRedisRows(
   store: Pick<RowStore, 'get' | 'hasOldFormat'>,
   operations: readonly RowWrite[],
 ): Promise<void> {
   if (store.hasOldFormat === true) operations.forEach(refuseNewLayout);
-  const owners: Promise<unknown>[] = [];
   for (const one of operations) {
-    // A head is not valid UTF-8, so it never arrives as a string.
-    const id =
-      one.type === 'put' && typeof one.value !== 'string' ? idOfValue(one.value) : undefined;
-    const owner = id && ownerKey(id);
-    if (owner !== undefined)
-      owners.push(
-        store.get(storedKeyOfRow(owner), { columnFamily: nameOfFamily(familyOfRow(owner)) }),
-      );
-    // The key of the catalog is not valid UTF-8 either.
+    // The key of the catalog is not valid UTF-8, so it never arrives as a string.
     if (
       one.type === 'put' &&
       typeof one.key !== 'string' &&
@@ -42,16 +28,6 @@ export async function refuseKnownCollections(
     )
       await refuseOtherLibraries(store, one.value);
   }
-  if ((await Promise.all(owners)).every((owner) => owner === undefined)) return;
-  throw new NokvError(
-    'NOKV_CONFLICT',
-    'Cannot import a Redis collection that the database has already: old and new elements would mix',
-    {
-      hint:
-        'Import into an empty database. To replace keys here, serve that one and run "nokv redis import". ' +
-        'To return keys of a cluster to an earlier state, run "nokv undo"',
-    },
-  );
 }
 
 /** @throws NokvError NOKV_REFUSED for a layout that a store of an old format must not get */

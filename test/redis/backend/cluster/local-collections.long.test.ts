@@ -25,7 +25,7 @@ import type { Backend, View } from '../../../../src/redis/backend.js';
 import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
 import { HintWriter } from '../../../../src/redis/backend/cluster/hint-writer.js';
 import { openEmbeddedBackend } from '../../../../src/redis/backend/embedded/embedded-backend.js';
-import { refuseKnownCollections } from '../../../../src/redis/backend/embedded/import-check.js';
+import { checkRedisRows } from '../../../../src/redis/backend/embedded/import-check.js';
 import { dueKey, idOfRow } from '../../../../src/redis/keyspace/ownership.js';
 import { Reaper } from '../../../../src/redis/keyspace/reaper.js';
 import {
@@ -115,7 +115,7 @@ function importInto(store: RowStore, lines: readonly string[]) {
     isSkippingBad: false,
     isHoldingHeads: true,
     nowMs: () => 0,
-    checkBatch: (operations) => refuseKnownCollections(store, operations),
+    checkBatch: (operations) => checkRedisRows(store, operations),
   });
 }
 
@@ -285,7 +285,9 @@ it('pass through exports of a cluster, of a key range and of a store, and throug
   await other.settled(importInto(rows, lines));
   expect(await gateway.exported()).toEqual(lines);
   expect(await other.settled(contentOf(gateway.backend))).toEqual(await expectedContent());
-  await expect(other.settled(importInto(rows, range))).rejects.toThrow('has already');
+  await other.settled(importInto(rows, range));
+  expect(await gateway.exported()).not.toEqual(lines);
+  expect(await other.settled(contentOf(gateway.backend))).toEqual(await expectedContent());
 
   const { db, env, backend } = await serve();
   await expect(importInto(new DbRows(db), range.slice(0, -1))).rejects.toThrow('lacks elements');

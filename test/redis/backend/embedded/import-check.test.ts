@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream';
 import { expect, it, vi } from 'vitest';
 import type { Db } from '../../../../src/engine/db.js';
-import { refuseKnownCollections } from '../../../../src/redis/backend/embedded/import-check.js';
+import { checkRedisRows } from '../../../../src/redis/backend/embedded/import-check.js';
 import { DbRows } from '../../../../src/tools/transfer/db-rows.js';
 import { importLines } from '../../../../src/tools/transfer/import.js';
 import { encodeRow } from '../../../../src/tools/transfer/row-line.js';
@@ -16,22 +16,23 @@ function importInto(db: Db, lines: readonly string[]): Promise<unknown> {
     columnFamily: 'default',
     isRestart: false,
     isSkippingBad: false,
+    isHoldingHeads: true,
     nowMs: () => 0,
     batchBytes: 1000,
-    checkBatch: (operations) => refuseKnownCollections(store, operations),
+    checkBatch: (operations) => checkRedisRows(store, operations),
   });
 }
 
-it('an export goes into another database, and not over the collections that it came from', async () => {
+it('an export goes into another database, and replaces the collections that it came from', async () => {
   const [first, second] = [await serve(), await serve()];
   await run(first.backend, 0, 'SADD', 's', ...Array.from({ length: 200 }, (_, i) => `m${i}`));
   const lines = Array.from(first.db.scan(), encodeRow);
   await run(first.backend, 0, 'SADD', 's', 'later');
-  await expect(importInto(first.db, lines)).rejects.toMatchObject({ code: 'NOKV_CONFLICT' });
-  expect(await run(first.backend, 0, 'SCARD', 's')).toBe('201');
-  await importInto(second.db, lines);
-  const { backend } = await serveAgain(second);
-  expect(await run(backend, 0, 'SMISMEMBER', 's', 'm199', 'later')).toBe('array 1 0');
+  for (const target of [first, second]) {
+    await importInto(target.db, lines);
+    const { backend } = await serveAgain(target);
+    expect(await run(backend, 0, 'SMISMEMBER', 's', 'm199', 'later')).toBe('array 1 0');
+  }
 });
 
 it('an export keeps function libraries, and does not replace other ones', async () => {

@@ -1,0 +1,125 @@
+/** Gives an undo the past states that the cluster no longer has. Each is an ordinary restore into a temporary workdir. */
+import { scanOf } from '../../api/database-sink.js';
+import { restoreWith } from '../../api/restore-workdir.js';
+import type { Env } from '../../base/env.js';
+import { NokvError, refineHint } from '../../base/errors.js';
+import { type ChosenBackup, chooseSource } from '../../engine/backup/restore/restore-source.js';
+import { type TargetOptions, withTarget } from '../../engine/backup/target.js';
+import type { Db } from '../../engine/db.js';
+import {
+  CLUSTER_VERSION_OF_PROTOCOL_4,
+  type ClusterRecord,
+  identityText,
+} from '../../rpc/messages/cluster-record.js';
+import type { FoundRow, RowRange } from '../../rpc/messages/kv.js';
+import { openStaged, stagingPath, withStaging } from '../restore/staged-backup.js';
+
+export interface UndoBackups extends TargetOptions {
+  /** A directory or `s3://bucket/prefix`. */
+  readonly target: string;
+  /** The full backup to start from. Default: the newest one that serves. */
+  readonly id?: number | undefined;
+  /** The directory in which the temporary workdirs are made. */
+  readonly stagingDirectory: string;
+  /** Called before a backup is restored. Only the backup of a cluster proves where it came from. */
+  readonly onChosen?: (id: number, isOfCluster: boolean) => void;
+}
+
+/** Restores the state at a wall time, or without one that of the full backup. */
+export type Restorer = (at: number | undefined) => Promise<RestoredState>;
+
+const UNCOVERED_HINT =
+  'With --from, the change log must cover --as-of, and --until too once it has left the history window. "nokv backup list" shows the ' +
+  'covered times. To return to a full backup, leave out --as-of and give its --id';
+
+export class RestoredState {
+  /** The wall time of the state, in milliseconds. */
+  readonly wallMs: number;
+  readonly #db: Db;
+
+  constructor(db: Db, wallMs: number) {
+    this.#db = db;
+    this.wallMs = wallMs;
+  }
+
+  /** Yields the rows of a range in non-empty pages. A page ends with the row that reaches either limit. */
+  *pages(
+    range: RowRange,
+    limits: { readonly rowsMax: number; readonly bytesMax: number },
+  ): Generator<FoundRow[], void, void> {
+    const iterator = this.#db.iterator(scanOf(range));
+    try {
+      for (let isThere = iterator.first(); isThere;) {
+        const page: FoundRow[] = [];
+        for (
+          let bytes = 0;
+          isThere && page.length < limits.rowsMax && bytes < limits.bytesMax;
+          isThere = iterator.next()
+        ) {
+          const { key, value, expiresAt } = iterator;
+          page.push({ key, value, expiresAt, version: 0 });
+          bytes += key.length + value.length;
+        }
+        yield page;
+      }
+    } finally {
+      iterator.close();
+    }
+  }
+}
+
+/**
+ * Runs `work`, and then removes the states that it has restored.
+ * @throws (rejects) NokvError NOKV_REFUSED for the backup of another cluster; the errors of a restore, and of `work`
+ */
+export function withRestorer<T>(
+  env: Env,
+  record: ClusterRecord,
+  { target, id, stagingDirectory, onChosen, s3 }: UndoBackups,
+  signal: AbortSignal | undefined,
+  work: (restore: Restorer) => Promise<T>,
+): Promise<T> {
+  const directory = stagingPath(env.fs, stagingDirectory, record.identity);
+  const opened: Db[] = [];
+  const restore: Restorer = async (at) => {
+    const options = { at, signal, ...(s3 === undefined ? {} : { s3 }) };
+    const { backup, log } = await withTarget(env, target, options, (store) =>
+      chooseSource(store, { at, signal, id }).catch((error: unknown) => {
+        throw at === undefined ? error : refineHint(error, 'NOKV_NOT_FOUND', UNCOVERED_HINT);
+      }),
+    );
+    checkOrigin(backup, record);
+    onChosen?.(backup.id, backup.kind === 'cluster');
+    const workdir = env.fs.join(directory, `state-${opened.length}`);
+    await restoreWith(env, target, workdir, { ...options, id: backup.id });
+    const db = await openStaged(env, workdir, backup.id);
+    opened.push(db);
+    return new RestoredState(db, log?.timeMs ?? backup.record.createdMs);
+  };
+  return withStaging(env, directory, () =>
+    work(restore).finally(() => Promise.all(opened.map((db) => db.close()))),
+  );
+}
+
+/** The backup of an embedded database may precede a migration. Nothing records which database a cluster was made of. */
+function checkOrigin(
+  { id, kind, record }: ChosenBackup,
+  { identity, version }: ClusterRecord,
+): void {
+  if (kind === 'cluster' && record.identity !== identity) {
+    const identities = `identity ${identityText(record.identity)}, not ${identityText(identity)}`;
+    throw new NokvError(
+      'NOKV_REFUSED',
+      `Cannot undo: backup ${id} is of another cluster (${identities}). Nothing was changed`,
+      {
+        hint: 'Check --from and --cluster. To copy rows from another cluster, restore its backup into a workdir, then export and import them',
+        details: { id },
+      },
+    );
+  }
+  // The backup may hold Redis layouts that older gateways would misread.
+  if (version < CLUSTER_VERSION_OF_PROTOCOL_4)
+    throw new NokvError('NOKV_REFUSED', 'Cannot undo from a backup: that needs cluster version 2', {
+      hint: 'Run "nokv cluster upgrade"',
+    });
+}
