@@ -185,8 +185,9 @@ export class Store implements StoreService {
     this.#clocks = new ClockExchange({ env, db, regions, book, transport });
     this.#activity = new FollowerActivity(times.electionTicks);
     this.#admin = this.#newAdmin();
+    // A repair snapshot lowers the applied index and replaces the peer, possibly while a truncation waits for its sync.
     this.#truncator = new LogTruncator(db, log, regions.logShare, (peer) =>
-      this.#installer.isInstallingFor(peer)
+      this.#installer.isInstallingFor(peer) || !regions.isCurrent(peer)
         ? 0
         : Math.min(this.#sender.catchUps.truncationLimitOf(peer), this.#receiver.indexFor(peer)),
     );

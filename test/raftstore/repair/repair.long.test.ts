@@ -158,7 +158,11 @@ describe('a repair', () => {
     // The truncation notes an applied index above that of the snapshot, and its sync outlasts the whole repair.
     const sync = db.db.sync.bind(db.db);
     const syncs: (() => void)[] = [];
-    db.db.sync = () => new Promise<void>((resolve) => syncs.push(resolve)).then(sync);
+    const index = world.peerOn(1, 1)?.region.applied ?? 0;
+    db.db.sync = () => {
+      if ((world.peerOn(2, 1)?.region.applied ?? 0) <= index) return sync();
+      return new Promise<void>((resolve) => syncs.push(resolve)).then(sync);
+    };
     for (let i = 0; i < 12; i++) expect(await world.write(`b${i}`, '.'.repeat(1000))).toBe('done');
     await group.until(() => syncs.length > 0);
     const before = world.peerOn(2, 1);
