@@ -5,7 +5,7 @@
  * Many crashes recover to one and the same disk. What comes after the first open depends on that disk alone, so it is
  * done once for each.
  */
-import { parseFileName } from '../../src/engine/files/file-names.js';
+import { parseFileName, SET_ASIDE_SUFFIX } from '../../src/engine/files/file-names.js';
 import type { OpenOptions } from '../../src/engine/options.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import { type Content, type History, type Promised, readContent } from './history.js';
@@ -110,6 +110,9 @@ export async function checkCrashed(
   const exactly = { low: found, operations: found };
   const content = readContent(second.db);
   mustMatch(history, content, exactly, 'opened twice');
+  // A flush may have been ahead of the writes that the WAL has kept. Its table is then their only copy, and recovery sets it aside.
+  const setAside = filesBelow(again, '/db').filter((path) => path.endsWith(SET_ASIDE_SUFFIX));
+  if (found < promised.operations) for (const path of setAside) again.remove(path);
   await goOn(second, again, options, content);
   return found;
 }

@@ -433,9 +433,9 @@ const CASES: readonly DamageCase[] = [
   // Around it.
   {
     name: 'orphans: a table, a log and a segment that nobody names',
-    endings: EVERY,
+    endings: CRASHED,
     harm: (disk) => {
-      disk.write('00901.sst', disk.bytes(disk.table));
+      disk.write('00901.sst', 'half a table');
       disk.write('00902.wal', 'half a header');
       disk.write('vlog/bucket-000/00903.vlog', disk.bytes(disk.segment));
       disk.write('MANIFEST-000904', 'half a manifest');

@@ -105,7 +105,9 @@ async function checkDisk(
   await second.db.put('after', 'crash');
   await second.db.settle();
   await second.db.close();
-  expect(filesBelow(again, WORKDIR).sort().join()).toBe(namedFiles(again).join());
+  // Recovery sets aside the table of an interrupted ingest, and that of a flush whose writes the WAL has lost.
+  const files = filesBelow(again, WORKDIR).filter((path) => !path.endsWith('.set-aside'));
+  expect(files.sort().join()).toBe(namedFiles(again).join());
   const third = await openOn(again, options);
   expect(third.db.recovery.wasCleanClose).toBe(true);
   const after = contentOf(third.db);

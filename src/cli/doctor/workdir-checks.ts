@@ -186,7 +186,7 @@ function orphans(survey: WorkdirSurvey): Finding | undefined {
     severity: 'note',
     summary: `Orphaned files take ${formatBytes(survey.orphanBytes)}.`,
     evidence,
-    advice: 'Nothing. The next open for writing removes them.',
+    advice: 'Nothing. The next open for writing removes them or sets them aside.',
     commands: [],
   };
 }

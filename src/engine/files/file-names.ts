@@ -18,6 +18,8 @@ export const INCOMING_DIRECTORY = 'incoming';
 export const OUTGOING_DIRECTORY = 'outgoing';
 /** Where a cluster store keeps corrupt files until their replicas are repaired. */
 export const CORRUPT_DIRECTORY = 'corrupt';
+/** Ends the name of a table or segment that recovery has neither used nor deleted (recovery/orphans.ts). */
+export const SET_ASIDE_SUFFIX = '.set-aside';
 /** Logs that are kept for watchers. */
 export const CHANGES_DIRECTORY = 'changes';
 /** The name prefixes of the tables in INCOMING_DIRECTORY and OUTGOING_DIRECTORY. */

@@ -13,7 +13,7 @@ import {
   entryValueStart,
   KIND_VALUE_POINTER,
 } from '../entry.js';
-import { segmentPath } from '../files/file-names.js';
+import { segmentPath, SET_ASIDE_SUFFIX } from '../files/file-names.js';
 import { isEncodedKey } from '../key.js';
 import { checkLeftOverLogs, followsActiveLog } from '../recovery/left-over-logs.js';
 import {
@@ -288,6 +288,9 @@ function rangeAt(table: TableReader, offset: number): KeyRange {
 const PART_OF_COPY =
   'part of a copy of a region, under way or left over: the next start of the node removes it';
 
+const SET_ASIDE =
+  'set aside by recovery, because the manifest did not name it; delete it if no rows are missing';
+
 /** Adds findings for orphaned files and for foreign files. */
 export function listStrays(inspection: Inspection): void {
   const { findings, version, manifest, files } = inspection;
@@ -299,7 +302,8 @@ export function listStrays(inspection: Inspection): void {
     const what = isNew
       ? 'newer than the manifest: a writer at work, or an orphan'
       : 'nothing refers to it';
-    if (file.kind === 'foreign')
+    if (file.name.endsWith(SET_ASIDE_SUFFIX)) findings.add('foreign', file.name, 0, SET_ASIDE);
+    else if (file.kind === 'foreign')
       findings.add('foreign', file.name, 0, 'not a file of this database');
     else if (file.kind === 'copy') findings.add('orphan', file.name, 0, PART_OF_COPY);
     else findings.add('orphan', file.name, 0, what);

@@ -43,6 +43,8 @@ export interface LoadedManifest {
   readonly tail: Tail;
   /** Offset after each record (and after the file header, first) -> chain value there. Shared by all readings of one file. */
   readonly chains: Map<number, number>;
+  /** The numbers of the tables and value-log segments that the edits have removed. Shared like `chains`. */
+  readonly removed: Set<number>;
   /** True unless the header's boot id is known to be the current one. */
   readonly isOtherBoot: boolean;
 }
@@ -65,7 +67,13 @@ export function loadManifest(
   const crash = crashOf(header.bootId, bootId);
   const scanner = scanRecords(bytes, bytes.length, header);
   const chains = new Map([[LOG_HEADER_BYTES, header.chain]]);
-  const none = { edits: 0, ingests: 0, snapshotEnd: 0, lastRecordAt: 0 };
+  const none = {
+    edits: 0,
+    ingests: 0,
+    snapshotEnd: 0,
+    lastRecordAt: 0,
+    removed: new Set<number>(),
+  };
   const replayed = replayEdits(scanner, { path, version: EMPTY_VERSION, chains, ...none });
   const tail = judgeTail(scanner, { file: path, crash, syncedAtLeast });
   if (scanner.count === 0) {
@@ -160,22 +168,33 @@ export function stampOf({ fileNumber, tail, header }: LoadedManifest): string {
 
 type Replayed = Pick<
   LoadedManifest,
-  'path' | 'version' | 'edits' | 'ingests' | 'snapshotEnd' | 'lastRecordAt' | 'chains'
+  'path' | 'version' | 'edits' | 'ingests' | 'snapshotEnd' | 'lastRecordAt' | 'chains' | 'removed'
 >;
 
 /** Applies the scanner's records to the state before them; notes their ends in its `chains`. */
 function replayEdits(scanner: RecordScanner, before: Replayed): Replayed {
-  const { path, chains } = before;
+  const { path, chains, removed } = before;
   let { version, ingests, snapshotEnd, lastRecordAt } = before;
   while (scanner.next()) {
     const edit = editOfRecord(scanner, path);
     version = applyRead(version, edit, path, scanner.recordStart);
     if (scanner.count === 1) snapshotEnd = scanner.end;
     else if (edit.addTables?.some(({ meta }) => meta.seqBase !== undefined) === true) ingests++;
+    for (const { fileNumber } of edit.removeTables ?? []) removed.add(fileNumber);
+    for (const fileNumber of edit.removeValueLog ?? []) removed.add(fileNumber);
     lastRecordAt = scanner.recordStart;
     chains.set(scanner.end, scanner.chain);
   }
-  return { path, version, edits: scanner.count, ingests, snapshotEnd, lastRecordAt, chains };
+  return {
+    path,
+    version,
+    edits: scanner.count,
+    ingests,
+    snapshotEnd,
+    lastRecordAt,
+    chains,
+    removed,
+  };
 }
 
 /** Reads the file that CURRENT names. Retries if a live writer swapped CURRENT and removed that file meanwhile. */

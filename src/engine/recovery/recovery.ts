@@ -31,6 +31,7 @@ import {
 import { FORMAT_OPEN_RANGES } from '../write/format-gate.js';
 import { FrugalFs } from '../files/frugal-fs.js';
 import { checkLeftOverLogs } from './left-over-logs.js';
+import { setAsideUnproven } from './orphans.js';
 import { ManifestLog } from '../manifest/manifest-log.js';
 import {
   checkManifestContinues,
@@ -224,8 +225,7 @@ async function openLocked(
     tree = new Tree({ env, frugal, workdir, manifest, blockCache, tableCache, pruning });
     watch.mark('tables');
     const report = reportOf(loaded, replayed, manifest.version);
-    const mayLackFiles = loaded?.isOtherBoot ?? false;
-    await repair(env, tree, files, replayed, mayLackFiles, report);
+    await repair(env, tree, files, replayed, loaded, report);
     watch.mark('repair');
     report.steps = watch.steps;
     return Core.create({ ...parts, env, pool, tree, blockCache, tableCache, report }, replayed);
@@ -362,19 +362,28 @@ function isKept({ isLost, memtable }: ReplayedSegment): boolean {
 }
 
 /**
- * Makes the recovered state durable, then deletes orphaned files. The next file number is raised past the orphans first, so that
- * no number is used twice.
+ * Makes the recovered state durable, then deletes the orphaned files that orphans.ts has not set aside. The next file number is raised
+ * past the orphans first, so that no number is used twice.
  */
 async function repair(
   env: Env,
   tree: Tree,
   files: readonly FoundFile[],
   replayed: readonly ReplayedSegment[],
-  mayLackFiles: boolean,
+  loaded: LoadedManifest | undefined,
   report: RecoveryReport,
 ): Promise<void> {
   const version = tree.manifest.version;
+  const mayLackFiles = loaded?.isOtherBoot ?? false;
   const ends = endOpenSegments(env, tree, version, replayed, mayLackFiles);
+  const orphansBeside = (wals: Iterable<number>): FoundFile[] => {
+    const kept = keptFiles(tree, version, wals);
+    return files.filter(
+      (file) => !isForeign(file, version) && !kept.has(`${file.kind} ${file.fileNumber}`),
+    );
+  };
+  const lastSeq = Math.max(version.lastSeq, ...replayed.filter(isKept).map(({ maxSeq }) => maxSeq));
+  if (loaded !== undefined) setAsideUnproven(env, orphansBeside([]), loaded, lastSeq);
   const highest = highestNumber(files, version);
   const sealWal = settleLogs(env, version, replayed, mayLackFiles);
   settleValues(env, tree, version, replayed, mayLackFiles);
@@ -388,10 +397,8 @@ async function repair(
     removeWal: replayed.filter((segment) => !isKept(segment)).map((segment) => segment.fileNumber),
   };
   const removeOrphans = (wals: Iterable<number>): void => {
-    const kept = keptFiles(tree, version, wals);
-    for (const file of files) {
-      if (isForeign(file, version) || kept.has(`${file.kind} ${file.fileNumber}`)) continue;
-      // The edit may have rewritten the manifest: the old one is gone by now.
+    for (const file of orphansBeside(wals)) {
+      // The file may have been set aside, or be a manifest that the edit has replaced.
       if (env.fs.stat(file.path) === undefined) continue;
       env.fs.remove(file.path);
       report.orphansRemoved++;
