@@ -65,6 +65,8 @@ export class Counts {
   oldImages = 0;
   /** Stored bytes that were corrupted. */
   flippedBytes = 0;
+  /** The reads of all stores failed for a while. */
+  readOutages = 0;
   /** Faults of PD or of the links to it. */
   pdFaults = 0;
   /** Clients that were killed during a commit. */
@@ -117,6 +119,7 @@ export class Counts {
       this.lostDisks +
       this.oldImages +
       this.flippedBytes +
+      this.readOutages +
       this.pdFaults +
       this.clientKills +
       this.blackouts +

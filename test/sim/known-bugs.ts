@@ -90,6 +90,12 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     edits: [edit('locks/held-lock.ts', "isolation: 'serializable'", "isolation: 'snapshot'")],
   },
   {
+    name: 'repair: a store gives up an unreadable table as soon as another voter is listed',
+    scenario: 'storage',
+    breaks: ['progress'],
+    edits: [edit('raftstore/repair/repair.ts', 'this.proofs.cover(file, ranges)', 'true')],
+  },
+  {
     name: 'locks: the holder relies on its lease for too long',
     scenario: 'locks',
     breaks: ['mutual-exclusion'],

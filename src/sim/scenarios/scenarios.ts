@@ -6,6 +6,7 @@ import { LOCKS } from './locks/locks.js';
 import { RECOVER } from './recover.js';
 import { REDIS } from './redis/redis.js';
 import type { Scenario } from './scenario.js';
+import { STORAGE } from './storage.js';
 
 export const DEFAULT_SCENARIO = 'cluster';
 
@@ -16,4 +17,5 @@ export const SCENARIOS: ReadonlyMap<string, Scenario> = new Map([
   ['locks', LOCKS],
   ['recover', RECOVER],
   ['redis', REDIS],
+  ['storage', STORAGE],
 ]);

@@ -1,0 +1,148 @@
+/**
+ * The scenario `storage`: the reads of tables and value-log segments fail on all stores, as on shared storage, and later work again. No
+ * stored byte is wrong, so every acknowledged row must come back and every store must become whole, without an operator.
+ */
+import type { Env } from '../../base/env.js';
+import { NokvError } from '../../base/errors.js';
+import type { Prng } from '../../base/prng.js';
+import { type ClusterClient, connectWithEnv } from '../../client/index.js';
+import type { Store } from '../cluster.js';
+import { pick } from '../pick.js';
+import { drawPlan, type Plan } from '../plan.js';
+import type { SeedOptions } from '../run-seed.js';
+import { Violation } from '../violation.js';
+import { retryOn } from './retry.js';
+import type { Scenario, ScenarioRun } from './scenario.js';
+
+/** These rows fill several memtables before the fault. */
+const FIRST_ROWS = 400;
+const ROWS_PER_BATCH = 20;
+/** The fault reaches the stores at most this far apart, so that one may have begun its repair when the next is struck. */
+const ONSET_MS_MAX = 15_000;
+/** All stores fail together for at least this long, which lets each find its files and exhaust its first attempts to read them. */
+const OUTAGE_MS = 25_000;
+/** The time in which the rows must be back. It covers the longest pause between two salvages. */
+const RECOVERY_MS = 90_000;
+const SCRIPT_MS = 400_000;
+
+const { attempt, insist } = retryOn((error) => error instanceof NokvError, 500);
+
+export const STORAGE: Scenario = {
+  mustCount: ['operations', 'readOutages'],
+  drawPlan: drawStoragePlan,
+  async run(run) {
+    run.cluster.startAll();
+    await run.call(run.newMachine('script'), SCRIPT_MS, (env) => script(run, env));
+    await run.cluster.compareReplicas();
+  },
+};
+
+function drawStoragePlan(random: Prng, { stormMs }: SeedOptions): Plan {
+  const hasPd = random.chance(1, 2);
+  return {
+    ...drawPlan(random, [], stormMs),
+    ...{ stores: 3, pdMembers: hasPd ? 1 : 0, cuts: hasPd ? ['m'] : [] },
+    link: { delayUs: 200, jitterUs: pick(random, 20, 500), bytesPerUs: 100, lossPerMille: 0 },
+    knobs: { firstClusterVersion: 2 },
+  };
+}
+
+/** The rows alternate between the regions, and every third value is long enough for the value log. */
+const keyOf = (row: number): string => `${row % 2 === 0 ? 'a' : 'z'}/${row}`;
+const valueOf = (row: number): string => `${row}.`.repeat(row % 3 === 0 ? 150 : 60);
+
+async function script(run: ScenarioRun, env: Env): Promise<void> {
+  const { cluster, counts } = run;
+  const random = run.world.random('storage');
+  const db = await insist(env, () => connectWithEnv(env, cluster.addresses));
+  const acknowledged: number[] = [];
+  let next = 0;
+  const write = async (count: number): Promise<void> => {
+    const rows = Array.from({ length: count }, () => next++);
+    await db.batch(rows.map((row) => ({ type: 'put', key: keyOf(row), value: valueOf(row) })));
+    acknowledged.push(...rows);
+    counts.operations++;
+  };
+  while (acknowledged.length < FIRST_ROWS) await attempt(env, () => write(ROWS_PER_BATCH));
+  cluster.settle();
+
+  const suffix = pick(random, /\.sst$/, /\.vlog$/, /\.(?:sst|vlog)$/);
+  const onsetMs = pick(random, 1, ONSET_MS_MAX);
+  const outage = { isOver: false };
+  const strikes = cluster.stores.map((store) =>
+    strike(run, env, store, { random, suffix, onsetMs }),
+  );
+  const ended = Promise.all(strikes).then(() => (outage.isOver = true));
+  while (!outage.isOver) {
+    await attempt(env, () => write(2));
+    await attempt(env, () => check(db, [pick(random, ...acknowledged)]));
+    await env.clock.sleep(random.below(1_000));
+  }
+  await ended;
+  counts.readOutages++;
+
+  const deadlineMs = env.clock.monotonicMs() + RECOVERY_MS;
+  for (
+    let fault = await faultOf(run, db, acknowledged);
+    fault !== '';
+    fault = await faultOf(run, db, acknowledged)
+  ) {
+    if (env.clock.monotonicMs() > deadlineMs)
+      throw new Violation('progress', `the disks work again, but ${fault}`);
+    await env.clock.sleep(5_000);
+  }
+}
+
+/** Fails the reads of one store from a random onset until the common end. Some stores are killed then. */
+async function strike(
+  { cluster, counts, world }: ScenarioRun,
+  { clock }: Env,
+  store: Store,
+  {
+    random,
+    suffix,
+    onsetMs,
+  }: { readonly random: Prng; readonly suffix: RegExp; readonly onsetMs: number },
+): Promise<void> {
+  const end = clock.sleep(onsetMs + OUTAGE_MS);
+  await clock.sleep(random.below(onsetMs));
+  world.note(`${store.machine.name} cannot read ${suffix.source}`);
+  const path = (name: string): boolean => suffix.test(name);
+  const fault = store.machine.disk.injectFault({ op: 'read', path, errno: 'EIO', times: Infinity });
+  store.excuses++;
+  await end;
+  fault.cancel();
+  store.excuses--;
+  if (!random.chance(1, 3) || !store.machine.isRunning) return;
+  counts.kills++;
+  cluster.kill(store, { kind: 'kill' }, random.below(2_000));
+}
+
+/** @throws (rejects) Violation if a row is missing or wrong; the errors of the read */
+async function check(db: ClusterClient, rows: readonly number[]): Promise<void> {
+  const values = await db.getMany(rows.map(keyOf));
+  const wrong = rows.find((row, i) => Buffer.from(values[i] ?? []).toString() !== valueOf(row));
+  if (wrong !== undefined)
+    throw new Violation('fresh-reads', `the acknowledged row ${keyOf(wrong)} is missing or wrong`);
+}
+
+/** Says which rows or which store have not come back, or returns ''. */
+async function faultOf(
+  { cluster, program }: ScenarioRun,
+  db: ClusterClient,
+  rows: readonly number[],
+): Promise<string> {
+  try {
+    await check(db, rows);
+  } catch (error) {
+    if (!(error instanceof NokvError)) throw error;
+    return `the rows cannot be read: ${error.message}`;
+  }
+  for (const { machine } of cluster.stores) {
+    const disk = machine.disk.killClone();
+    disk.syncMode = 'microtask';
+    const corruption = (await program.findCorruption?.(disk)) ?? '';
+    if (corruption !== '') return `${machine.name} is not repaired: ${corruption}`;
+  }
+  return '';
+}
