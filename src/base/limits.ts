@@ -35,6 +35,8 @@ export const VALUE_LOG_FILE_BYTES_MAX = 2 * GIB;
 
 /** The maximum length of an import or export line in bytes. V8 limits strings to 512 Mi characters. */
 export const LINE_BYTES_MAX = 256 * MIB;
+/** The maximum number of JSON names and values in such a line. A small heap lowers both limits. */
+export const JSON_VALUES_MAX = 32_000_000;
 
 /** Every buffer is smaller than this, because offsets are u32. */
 export const BUFFER_BYTES_LIMIT = 4 * GIB;

@@ -1,8 +1,9 @@
 import { string } from '@oclif/core/args';
 import { boolean } from '@oclif/core/flags';
+import { NokvError } from '../base/errors.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { encodingFlags, jsonEncodingsOf } from '../cli/flags/app-flags.js';
-import { csvFlags, csvOptionsOf } from '../cli/flags/csv-flags.js';
+import { csvFlags, FORMAT_HEAD_BYTES, importFormatOf } from '../cli/flags/csv-flags.js';
 import {
   amongFilesFlag,
   columnFamilyFlag,
@@ -13,7 +14,7 @@ import {
 } from '../cli/flags/common-flags.js';
 import { formatBytes, formatCount, formatCountOf, formatDuration } from '../cli/format/units.js';
 import { startProgress, type Progress } from '../cli/io/progress.js';
-import { openSource, type Source } from '../cli/io/source.js';
+import { openSource, peeked, type Source } from '../cli/io/source.js';
 import { checkExport } from '../cli/io/export-checksum.js';
 import { openRowCodec } from '../tools/app-data/open-view.js';
 import { type ImportInput, openImportInput } from '../tools/app-data/import-input.js';
@@ -52,8 +53,8 @@ export default class Import extends BaseCommand<typeof Import> {
     'Each line is a row: {"key":"...","value":"..."}, with key_base64 or value_base64 for bytes that are not UTF-8, and optionally ' +
     'expires_at in milliseconds since 1970. A value may also be a JSON object or array. Expired rows are skipped and counted. A ' +
     'missing database is created.\n\n' +
-    'In CSV, --key-column names the column of the keys, and the value is an object of all columns. Cells stay text unless ' +
-    '--column-type says otherwise. The delimiter and the charset are detected. See docs/guides/application-data.md.\n\n' +
+    'In CSV or in lines of other JSON objects, --key-column names the key, and the value is an object of all columns. Cells stay ' +
+    'text unless --column-type says otherwise. The delimiter and the charset are detected. See docs/guides/application-data.md.\n\n' +
     'Each batch is recorded with its position in the file. After an interruption, a full disk or kill -9, the same command resumes ' +
     'from there. An invalid line stops the import with status 2 and its line number; the rows before it stay written.\n\n' +
     'If FILE.checksum from `nokv export` is there, the command compares the file with it before it writes any row. A large Redis ' +
@@ -96,11 +97,15 @@ export default class Import extends BaseCommand<typeof Import> {
   #badLines = 0;
 
   override async run(): Promise<ImportSummary> {
-    const source = await openSource('import', this.args.file, this.signal);
+    let source = await openSource('import', this.args.file, this.signal);
     let input: ImportInput | undefined;
     try {
       const { flags } = this;
-      input = await this.#openInput(source);
+      let head: Buffer = Buffer.alloc(0);
+      // Only these flags leave the format open. Other imports create their database before they wait for a pipe.
+      if ((flags['key-column'] ?? flags['value-column']) !== undefined)
+        [head, source] = await peeked(source, FORMAT_HEAD_BYTES);
+      input = await this.#openInput(source, head);
       const store = await openRowsToWrite(flags, flags.options, {
         amongFiles: flags['among-files'],
         ...durabilityOption(flags.durability),
@@ -109,6 +114,7 @@ export default class Import extends BaseCommand<typeof Import> {
         const startMs = performance.now();
         const result = await this.#import(store, source, input);
         const summary = summaryOf(result, performance.now() - startMs);
+        refuseIfAllBad(summary, source.name);
         this.#print(summary);
         return summary;
       } finally {
@@ -121,11 +127,11 @@ export default class Import extends BaseCommand<typeof Import> {
   }
 
   /** Checks what can be checked before a database is created: the flags, and the checksum of an export or the header of a CSV file. */
-  async #openInput(source: Source): Promise<ImportInput> {
+  async #openInput(source: Source, head: Buffer): Promise<ImportInput> {
     const { flags } = this;
     const codec = await openRowCodec(flags);
-    const csv = await csvOptionsOf(flags, source);
-    if (csv === undefined && !flags['ignore-checksum']) {
+    const format = await importFormatOf(flags, source, head);
+    if (format === undefined && !flags['ignore-checksum']) {
       const encodings = jsonEncodingsOf(flags, codec);
       await checkExport(
         source,
@@ -134,7 +140,7 @@ export default class Import extends BaseCommand<typeof Import> {
         encodings,
       );
     }
-    return openImportInput(source, flags, codec, csv, (text) => this.caution(text));
+    return openImportInput(source, flags, codec, format, (text) => this.caution(text));
   }
 
   async #import(store: RowStore, source: Source, input: ImportInput): Promise<ImportResult> {
@@ -234,6 +240,19 @@ class ImportMeter {
   stop(): void {
     this.#progress?.stop();
   }
+}
+
+/** An import with --skip-bad that has found no row at all has most likely read the file in the wrong way. */
+function refuseIfAllBad({ total }: ImportSummary, source: string): void {
+  if (total.bad_lines === 0 || total.rows + total.expired_rows > 0) return;
+  throw new NokvError(
+    'NOKV_INVALID',
+    `Cannot import ${source}: it has ${formatCountOf(total.bad_lines, 'bad line')} and no row`,
+    {
+      hint: 'Check --format and --key-column. Without --skip-bad, the error names the problem of the first line',
+      details: { source, bad_lines: total.bad_lines },
+    },
+  );
 }
 
 function summaryOf({ from, to, batches }: ImportResult, elapsedMs: number): ImportSummary {

@@ -107,6 +107,14 @@ it('JSON Lines are recognized in a file that is named like CSV', async () => {
   expect(stderr).toContain('it has 0 rows, but the export had 1');
 });
 
+it('plain JSON objects are recognized on standard input, and an import without any row fails', async () => {
+  const { stdout, stderr } = await run(`
+    echo '{"id": 7}' | nokv import - --key-column id --workdir objects --quiet >/dev/null; nokv get 7 --workdir objects
+    echo '{"id": 7}' | nokv import - --workdir objects --skip-bad --quiet; echo " status $?"`);
+  expect(stdout).toMatch(/^\{"id":7\}\s+status 2\n$/);
+  expect(stderr).toContain('it has 1 bad line and no row');
+});
+
 it('watch decodes the changes of its collection', async () => {
   const db = await connect(address);
   const watch = db.watch();

@@ -1,10 +1,14 @@
-/** The flags with which `nokv import` reads CSV, and the choice between CSV and JSON Lines. */
+/** The flags with which `nokv import` reads CSV or plain JSON objects, and the choice between CSV and JSON Lines. */
 import { option, string } from '@oclif/core/flags';
 import type { InferredFlags } from '@oclif/core/interfaces';
 import { NokvError } from '../../base/errors.js';
 import { textChunks } from '../../base/text.js';
+import type { CsvOptions } from '../../tools/transfer/csv/columns.js';
+import type { ObjectFields } from '../../tools/transfer/object-line.js';
 import type { Source } from '../io/source.js';
 
+/** The number of leading bytes that tell JSON objects from CSV. */
+export const FORMAT_HEAD_BYTES = 16;
 const GROUP = 'CSV';
 const COLUMN_TYPES = ['text', 'number', 'boolean', 'json'] as const;
 /** Workbooks are included, so that the CSV reader explains how to save them. */
@@ -14,10 +18,11 @@ const ROW_LINE = /^\{ *"(key|value)(_base64)?" *:/m;
 
 type ColumnType = (typeof COLUMN_TYPES)[number];
 
-const csvOnlyFlags = {
+/** These flags apply to the columns of CSV, and to the fields of JSON objects. */
+const fieldFlags = {
   'key-column': string({
     description:
-      'column that holds the keys; repeat it for a tuple, with --key-encoding ordered (default key)',
+      'column or JSON field that holds the keys; repeat it for a tuple, with --key-encoding ordered (default key)',
     env: 'NOKV_KEY_COLUMN',
     helpValue: 'NAME',
     helpGroup: GROUP,
@@ -26,11 +31,14 @@ const csvOnlyFlags = {
   }),
   'value-column': string({
     description:
-      'column that holds the values (default: value if the columns are key and value, otherwise an object of all columns)',
+      'column or JSON field that holds the values (default: value if the columns are key and value, otherwise an object of all columns)',
     env: 'NOKV_VALUE_COLUMN',
     helpValue: 'NAME',
     helpGroup: GROUP,
   }),
+};
+
+const csvOnlyFlags = {
   'column-type': string({
     description: `type of a column, one of ${COLUMN_TYPES.join(', ')}; repeatable (default: all are text)`,
     env: 'NOKV_COLUMN_TYPE',
@@ -70,27 +78,39 @@ const csvOnlyFlags = {
 export const csvFlags = {
   format: option({
     description:
-      'format of the file (default: csv with a CSV flag or a name that ends in .csv or .tsv, otherwise jsonl)',
+      'format of the file (default: csv with a CSV flag or a name that ends in .csv or .tsv, unless it begins with a JSON object; ' +
+      'otherwise jsonl)',
     env: 'NOKV_IMPORT_FORMAT',
     options: ['jsonl', 'csv'] as const,
   })(),
+  ...fieldFlags,
   ...csvOnlyFlags,
 };
 
 type CsvFlags = Omit<InferredFlags<typeof csvFlags>, 'json'>;
 
-/** Returns the options of the CSV reader, or undefined if the source is JSON Lines. @throws (rejects) NokvError NOKV_INVALID */
-export async function csvOptionsOf(flags: CsvFlags, source: Source) {
+/**
+ * Returns the options of the CSV reader, or the fields to take from JSON objects, or undefined if the source has the JSON Lines of an
+ * export. `head` is the start of the source. @throws (rejects) NokvError NOKV_INVALID
+ */
+export async function importFormatOf(
+  flags: CsvFlags,
+  source: Source,
+  head: Buffer,
+): Promise<CsvOptions | ObjectFields | undefined> {
   const given = (Object.keys(csvOnlyFlags) as (keyof typeof csvOnlyFlags)[]).find(
     (name) => flags[name] !== undefined,
   );
   if (flags.format === 'jsonl' && given !== undefined)
     throw invalid(given, 'it applies only to CSV', 'Omit it, or omit --format jsonl');
+  const hasFields = flags['key-column'] !== undefined || flags['value-column'] !== undefined;
   const isCsv =
     flags.format === undefined
-      ? given !== undefined || (await isNamedCsv(source))
+      ? given !== undefined || (hasFields ? !beginsWithObject(head) : await isNamedCsv(source))
       : flags.format === 'csv';
-  if (!isCsv) return undefined;
+  if (!isCsv && !hasFields) return undefined;
+  if (!isCsv)
+    return { keyFields: flags['key-column'] ?? ['key'], valueField: flags['value-column'] };
   return {
     keyColumns: flags['key-column'],
     valueColumn: flags['value-column'],
@@ -118,6 +138,13 @@ async function isNamedCsv({ name, reread }: Source): Promise<boolean> {
     // The CSV reader reports what is wrong with the file.
     return true;
   }
+}
+
+/** True if the source begins like JSON Lines, or like a JSON array of objects, for which the reader of JSON Lines has advice. */
+function beginsWithObject(head: Buffer): boolean {
+  // The zero bytes of UTF-16 and all byte order marks are removed.
+  const text = head.toString('latin1', 0, 1024);
+  return /^\s*(\[\s*)?\{\s*"/.test(text.replaceAll(/^(\xef\xbb\xbf|\xff\xfe|\xfe\xff)|\0/g, ''));
 }
 
 function parseColumnType(text: string): readonly [string, ColumnType] {

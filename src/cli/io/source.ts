@@ -62,6 +62,30 @@ export async function openSource(call: string, file: string, signal: AbortSignal
   };
 }
 
+/** Reads the first `bytes` bytes or more, and returns them with a source that still begins at the first byte and replaces the given one. */
+export async function peeked(
+  source: Source,
+  bytes: number,
+): Promise<[head: Buffer, source: Source]> {
+  const iterator = source.chunks[Symbol.asyncIterator]();
+  let head = Buffer.alloc(0);
+  while (head.length < bytes) {
+    const next = await iterator.next();
+    if (next.done === true) break;
+    head = Buffer.concat([head, next.value]);
+  }
+  const chunks = (async function* () {
+    yield head;
+    yield* { [Symbol.asyncIterator]: () => iterator };
+  })();
+  const close = async (): Promise<void> => {
+    // An open standard input would keep the process alive after an error.
+    await iterator.return?.();
+    await source.close();
+  };
+  return [head, { ...source, chunks, close }];
+}
+
 async function* chunksOf(handle: FileHandle, signal: AbortSignal): AsyncGenerator<Uint8Array> {
   for (let at = 0; ;) {
     signal.throwIfAborted();

@@ -2,6 +2,7 @@
 import { crc32Of } from '../../base/crc32.js';
 import { hasCode } from '../../base/errors.js';
 import type { CsvOptions } from '../transfer/csv/columns.js';
+import { type ObjectFields, objectParser } from '../transfer/object-line.js';
 import type { ImportOptions } from '../transfer/import.js';
 import { type ParsedLine, parseLine } from '../transfer/parse-line.js';
 import type { EncodingFlags, RowCodec } from './app-view.js';
@@ -20,20 +21,24 @@ export interface ImportInput {
   close(): Promise<void>;
 }
 
-/** Without `csv`, the source is JSON Lines. @throws (rejects) as `openCsvLines` */
+/** Without `format`, the source has the JSON Lines of an export. @throws (rejects) as `openCsvLines` */
 export async function openImportInput(
   { name, chunks }: InputSource,
   flags: EncodingFlags,
   codec: RowCodec,
-  csv: CsvOptions | undefined,
+  format: CsvOptions | ObjectFields | undefined,
   onWarning: (text: string) => void,
 ): Promise<ImportInput> {
+  const isObjects = format !== undefined && 'keyFields' in format;
   const optionsOf = (parse: typeof parseLine): ImportInput['options'] => ({
     parse: (reader) => storedRow(parse(reader, codec), codec),
-    variant: variantOf(flags, codec),
+    variant: variantOf(flags, codec) + (isObjects ? `#${checksumOf(format)}` : ''),
   });
-  if (csv === undefined)
-    return { lines: chunks, options: optionsOf(parseLine), close: () => Promise.resolve() };
+  if (format === undefined || isObjects) {
+    const parse = format && objectParser(format, codec);
+    const options = optionsOf((reader) => parseLine(reader, codec, parse));
+    return { lines: chunks, options, close: () => Promise.resolve() };
+  }
   const { openCsvLines, parseCsvLine } = await import('../transfer/csv/csv-lines.js');
   let bytes = 0;
   const counted = (async function* () {
@@ -47,7 +52,7 @@ export async function openImportInput(
     await counted.return();
   };
   try {
-    const lines = await openCsvLines({ name, chunks: counted, onWarning }, csv, codec);
+    const lines = await openCsvLines({ name, chunks: counted, onWarning }, format, codec);
     return {
       lines,
       options: optionsOf((reader) => parseCsvLine(reader, codec)),
@@ -87,5 +92,9 @@ function variantOf(flags: EncodingFlags, codec: RowCodec): string {
     flags['key-encoding'] ?? 'bytes',
     flags['value-encoding'] ?? 'bytes',
   ];
-  return `#${crc32Of(Buffer.from(JSON.stringify(target))).toString(16)}`;
+  return `#${checksumOf(target)}`;
+}
+
+function checksumOf(settings: object): string {
+  return crc32Of(Buffer.from(JSON.stringify(settings))).toString(16);
 }

@@ -8,8 +8,8 @@ const REPLACEMENT = '\uFFFD';
 
 export type ParsedLine = ReturnType<typeof parseRow>;
 
-/** Parses the reader's current line. An empty line is reported as TRAILER, because neither is a row. */
-export function parseLine(reader: LineReader, parts?: JsonParts): ParsedLine {
+/** Parses the reader's current line with `parse`. An empty line is reported as TRAILER, because neither is a row. */
+export function parseLine(reader: LineReader, parts?: JsonParts, parse = parseRow): ParsedLine {
   let text = reader.bytes.toString('utf8', reader.start, reader.end);
   // Decoding replaces invalid UTF-8, which would silently change the row's bytes.
   if (text.includes(REPLACEMENT) && !isUtf8(reader.bytes.subarray(reader.start, reader.end))) {
@@ -17,7 +17,7 @@ export function parseLine(reader: LineReader, parts?: JsonParts): ParsedLine {
   }
   if (reader.line === 1 && text.startsWith(BYTE_ORDER_MARK)) text = text.slice(1);
   if (text.trim() === '') return TRAILER;
-  return (reader.line === 1 ? problemOfLayout(text.trim()) : undefined) ?? parseRow(text, parts);
+  return (reader.line === 1 ? problemOfLayout(text.trim()) : undefined) ?? parse(text, parts);
 }
 
 /** Recognizes by its first line a file that is ordinary JSON instead of JSON Lines. */

@@ -21,7 +21,7 @@ import { NokvError } from '../../base/errors.js';
 import { KEY_BYTES_MAX, LINE_BYTES_MAX, MIB } from '../../base/limits.js';
 import { jsonErrorReason } from '../../base/secrets.js';
 import type { Row } from '../../engine/read/row.js';
-import { membersOf } from './json-text.js';
+import { membersOf, problemOfSize } from './json-text.js';
 
 /** Tells which parts of a row are JSON text, which a line holds as a nested value instead of as a string. */
 export interface JsonParts {
@@ -79,19 +79,12 @@ export function parseRow(
   line: string,
   parts: JsonParts = {},
 ): ParsedRow | typeof TRAILER | { readonly problem: string } {
-  let fields: unknown;
-  try {
-    fields = JSON.parse(line);
-  } catch (error) {
-    return { problem: `it is not valid JSON (${jsonErrorReason(error)})` };
-  }
-  if (typeof fields !== 'object' || fields === null || Array.isArray(fields)) {
-    return { problem: 'it is not a JSON object' };
-  }
-  const given = fields as Record<string, unknown>;
+  const given = parseObject(line);
+  if (typeof given === 'string') return { problem: given };
   if (given['end'] === true && !FIELDS.some((name) => name in given)) return TRAILER;
   for (const name in given) {
-    if (!FIELDS.includes(name)) return { problem: `it has an unknown field ${shown(name)}` };
+    if (!FIELDS.includes(name))
+      return { problem: `it has an unknown field ${shown(name)}${adviceFor(given)}` };
   }
   const isObject = typeof given['value'] === 'object' && given['value'] !== null;
   const isNested = isObject || parts.isKeyJson === true || parts.isValueJson === true;
@@ -99,10 +92,24 @@ export function parseRow(
     ? takeNested(line, given, { ...parts, isValueJson: isObject || parts.isValueJson === true })
     : undefined;
   if (problem !== undefined) return { problem };
+  const row = checkedRow(given, parts.isKeyJson === true);
+  if ('problem' in row) return row;
+  if (!isNested && isFieldTwice(line, given)) return { problem: 'it has a duplicate field' };
+  if (given['redis'] === undefined) return row;
+  return given['redis'] === true && row.key.length === 0
+    ? { isRedis: true, ...row }
+    : { problem: '"redis" must be true, and its key empty' };
+}
+
+/** Returns the row that the fields of a line describe, or what is wrong with them. Nested JSON must have been replaced with its text. */
+export function checkedRow(
+  given: Readonly<Record<string, unknown>>,
+  isKeyJson: boolean,
+): ParsedRow | { readonly problem: string } {
   const key = bytesOf('key', given['key'], given['key_base64'], given['key_utf8']);
   if (typeof key === 'object' && 'problem' in key) return key;
   // The JSON of a key may be longer than its stored bytes, which the encoding checks.
-  const keyProblem = parts.isKeyJson === true ? undefined : problemOfKey(key);
+  const keyProblem = isKeyJson ? undefined : problemOfKey(key);
   if (keyProblem !== undefined) return { problem: keyProblem };
   const value = bytesOf('value', given['value'], given['value_base64'], given['value_utf8']);
   if (typeof value === 'object' && 'problem' in value) return value;
@@ -110,11 +117,27 @@ export function parseRow(
   if (!isExpiry(expiresAt)) {
     return { problem: '"expires_at" is not a time in milliseconds since 1970' };
   }
-  if (!isNested && isFieldTwice(line, given)) return { problem: 'it has a duplicate field' };
-  if (given['redis'] === undefined) return { key, value, expiresAt };
-  return given['redis'] === true && key.length === 0
-    ? { key, value, expiresAt, isRedis: true }
-    : { problem: '"redis" must be true, and its key empty' };
+  return { key, value, expiresAt };
+}
+
+/** Returns the object in a line, or a clause that describes what is wrong with the line. */
+export function parseObject(line: string): Record<string, unknown> | string {
+  const problem = problemOfSize(line);
+  if (problem !== undefined) return `it ${problem}`;
+  let fields: unknown;
+  try {
+    fields = JSON.parse(line);
+  } catch (error) {
+    return `it is not valid JSON (${jsonErrorReason(error)})`;
+  }
+  const isObject = typeof fields === 'object' && fields !== null && !Array.isArray(fields);
+  return isObject ? (fields as Record<string, unknown>) : 'it is not a JSON object';
+}
+
+function adviceFor(given: object): string {
+  return 'key' in given || 'key_base64' in given
+    ? ''
+    : '; to import whole objects, give --key-column';
 }
 
 /** Replaces the fields that hold nested JSON with their text. Returns what is wrong with the line, if anything. */
@@ -283,7 +306,7 @@ function problemOfKey(key: string | Uint8Array): string | undefined {
     : undefined;
 }
 
-function shown(name: string): string {
+export function shown(name: string): string {
   return JSON.stringify(name.length > SHOWN_LENGTH ? `${name.slice(0, SHOWN_LENGTH)}...` : name);
 }
 

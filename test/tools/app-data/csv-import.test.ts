@@ -6,6 +6,8 @@ import type { EncodingFlags } from '../../../src/tools/app-data/app-view.js';
 import { openRowCodec } from '../../../src/tools/app-data/open-view.js';
 import { openImportInput } from '../../../src/tools/app-data/import-input.js';
 import type { CsvOptions } from '../../../src/tools/transfer/csv/columns.js';
+import type { ObjectFields } from '../../../src/tools/transfer/object-line.js';
+import { problemOfSize } from '../../../src/tools/transfer/json-text.js';
 import { importLines } from '../../../src/tools/transfer/import.js';
 
 class MapStore {
@@ -43,7 +45,7 @@ interface Settings {
 /** Returns the rows as the codec shows them, and the warnings and bad lines. */
 async function imported(
   file: string | Buffer,
-  csv: CsvOptions | undefined,
+  csv: CsvOptions | ObjectFields | undefined,
   settings: Settings = {},
 ) {
   const { flags = {}, store = new MapStore(), isSkippingBad = false, chunkBytes = 7 } = settings;
@@ -99,6 +101,10 @@ it.each<[string, string | Buffer]>([
   ['empty rows', `\n,,\n${PLAIN},,\n\n , ,\n\x1a`],
   ['empty columns', withEnds(',,\n')],
   ['a title', `Stock,,\nas of May\n\n${PLAIN}`],
+  ['a title that is the name of the key column', `ID\n${PLAIN}`],
+  ['a padded title that names the key column', `Sorted by,ID,\nas of,May,\n${PLAIN}`],
+  ['a title with another delimiter', `Stock;ID;May;2026\n${PLAIN}`],
+  ['an empty first column', `,${withEnds('\n,')}`],
 ])('reads the same rows from a file with %s', async (_, file) => {
   expect((await imported(file, BY_ID)).rows).toEqual(ROWS);
 });
@@ -112,6 +118,56 @@ it('finds the delimiter by the key column, and never takes a row for the header'
   );
   expect((await imported('a;1\nb;2', { columns: ['key', 'value'] })).rows).toEqual(['a 1', 'b 2']);
   expect((await imported('\uFEFF\r\n', {})).rows).toEqual([]);
+});
+
+it('keeps the header if a later line only looks like a wider one', async () => {
+  expect((await imported('id,text\n1,"x\nid,a,b\n2,3,4"\n', BY_ID)).rows).toHaveLength(1);
+  await expect(imported('id,n\na,1\nid,2,3\nb,4\n', BY_ID)).rejects.toThrow('line 3 of f');
+  expect((await imported(',id,n\n0,id,1\n1,b,2\n', BY_ID)).rows).toHaveLength(2);
+});
+
+it('names the index columns of pandas and R, and takes them as keys', async () => {
+  expect((await imported('"","id"\n"1","a"\n', BY_ID)).rows).toEqual([
+    'a {"column1":"1","id":"a"}',
+  ]);
+  expect((await imported(',,column1\nx,y,z\n', { keyColumns: ['column2'] })).rows).toEqual([
+    'y {"column1_":"x","column2":"y","column1":"z"}',
+  ]);
+  expect((await imported(',key,value\n0,a,1\n', {})).rows).toEqual(['a 1']);
+});
+
+it('takes the keys of plain JSON objects from their fields', async () => {
+  const file = '{"id": 9007199254740993, "n": 1.50}\n{"n": "x", "id": "a"}\n';
+  const keyFields = ['id'];
+  expect((await imported(file, { keyFields })).rows).toEqual([
+    '9007199254740993 {"id":9007199254740993,"n":1.50}',
+    'a {"n":"x","id":"a"}',
+  ]);
+  expect((await imported(file, { keyFields, valueField: 'n' })).rows).toEqual([
+    '9007199254740993 1.50',
+    'a x',
+  ]);
+  const flags = { 'key-encoding': 'ordered', 'value-encoding': 'msgpack' } as const;
+  expect((await imported('{"id":7,"n":"x"}', { keyFields: ['n', 'id'] }, { flags })).rows).toEqual([
+    '["x",7] {"id":7,"n":"x"}',
+  ]);
+  await expect(imported(file, { keyFields: ['n', 'id'] })).rejects.toThrow('several key fields');
+  await expect(imported(file, undefined)).rejects.toThrow('give --key-column');
+  const bad = '{"n":1}\n{"id":null}\n{"id":[1]}\n{"id":1,"id":2}\n7\n';
+  expect((await imported(bad, { keyFields }, { isSkippingBad: true })).notes).toEqual([
+    '1: it has no field "id"',
+    '2: its key field "id" is empty',
+    '3: its key field "id" is not a string or a number',
+    '4: it has the field "id" twice',
+    '5: it is not a JSON object',
+  ]);
+});
+
+it('refuses JSON whose values would exhaust the heap, but not a long string', () => {
+  const heapBytes = 256 * 50_000;
+  expect(problemOfSize(`[${'{},'.repeat(30_000)}0]`, heapBytes)).toContain('more than 50000');
+  expect(problemOfSize(`[${'{},'.repeat(24_000)}0]`, heapBytes)).toBeUndefined();
+  expect(problemOfSize(JSON.stringify(['",{'.repeat(100_000)]), heapBytes)).toBeUndefined();
 });
 
 it('never cuts a cell at a decimal comma', async () => {

@@ -5,7 +5,7 @@
 import { parseBoolean } from '../../../base/boolean-text.js';
 import { closestName } from '../../../base/closest-name.js';
 import { NokvError } from '../../../base/errors.js';
-import { compactJson } from '../json-text.js';
+import { compactJson, problemOfSize } from '../json-text.js';
 import type { JsonParts } from '../row-line.js';
 
 export const DEFAULT_KEY_COLUMN = 'key';
@@ -46,7 +46,22 @@ export function listedNames(names: readonly string[]): string {
   );
 }
 
+/** pandas and R write the index of a table into leading columns without a name. This function names them column1, column2 and so on. */
+export function withIndexNames(header: readonly string[]): string[] {
+  const names = header.map((name) => name.trim());
+  const firstNamed = names.findIndex((name) => name !== '');
+  const taken = new Set(names.map((name) => name.toLowerCase()));
+  for (let i = 0; i < firstNamed; i++) {
+    let name = `column${i + 1}`;
+    while (taken.has(name)) name += '_';
+    names[i] = name;
+  }
+  return names;
+}
+
 export class Columns {
+  /** The names as the file has them. */
+  readonly #header: readonly string[];
   readonly #names: readonly string[];
   /** The start of each column's member in an object, or undefined for a column without a name. */
   readonly #members: readonly (string | undefined)[];
@@ -62,7 +77,8 @@ export class Columns {
 
   /** `where` names the header in errors. @throws NokvError NOKV_INVALID if the header does not fit the options */
   constructor(header: readonly string[], options: CsvOptions, parts: JsonParts, where: string) {
-    const names = header.map((name) => name.trim());
+    const names = withIndexNames(header);
+    this.#header = header.map((name) => name.trim());
     this.#names = names;
     this.#parts = parts;
     this.#where = where;
@@ -86,7 +102,7 @@ export class Columns {
     const isRowFile =
       has('key') &&
       has('value') &&
-      names.every((name) =>
+      header.every((name) =>
         ['', 'key', 'value', 'expires_at'].some((one) => isSameName(name, one)),
       );
     const valueColumn = options.valueColumn ?? (isRowFile ? 'value' : undefined);
@@ -105,7 +121,7 @@ export class Columns {
         `it has ${cells.length} ${cells.length === 1 ? 'cell' : 'cells'}, but there are ${names.length} columns${advice}`,
       );
     }
-    if (names.length > 1 && cells.every((cell, i) => cell.trim() === names[i]))
+    if (names.length > 1 && cells.every((cell, i) => cell.trim() === this.#header[i]))
       throw new BadRecord('it repeats the header');
     // Text after the last named column is usually the rest of a cell that lacks its quotes. An object would lose any unnamed cell.
     for (let i = this.#value === undefined ? 0 : this.#cellsMin; i < cells.length; i++) {
@@ -132,6 +148,8 @@ export class Columns {
     const members: string[] = [];
     for (const [i, cell] of cells.entries()) {
       const member = this.#members[i];
+      // A table that does not begin in the first column of its sheet has empty cells where others have an index.
+      if (this.#header[i] === '' && cell.trim() === '') continue;
       if (member !== undefined) members.push(member + this.#jsonOf(cell, i));
     }
     return `{${members.join(',')}}`;
@@ -162,6 +180,8 @@ export class Columns {
       if (value === undefined) throw bad('is not true or false');
       return String(value);
     }
+    const problem = problemOfSize(text);
+    if (problem !== undefined) throw bad(problem);
     try {
       JSON.parse(text);
     } catch {

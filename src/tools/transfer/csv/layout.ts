@@ -1,12 +1,19 @@
 /**
  * Finds the delimiter of a CSV file and the line at which its table begins. The header is the first line that has the key columns under
- * one of the usual delimiters. This also skips the title that a spreadsheet may have above its table.
+ * one of the usual delimiters. This also skips the title that a spreadsheet may have above its table. A title may itself contain the name
+ * of the key column, so a later line replaces the first one if the table below agrees with it.
  */
 import { parse } from 'csv-parse/sync';
 import { NokvError } from '../../../base/errors.js';
 import { MIB } from '../../../base/limits.js';
 import { CellDecoder, UTF8_BOM } from './charset.js';
-import { type CsvOptions, DEFAULT_KEY_COLUMN, isSameName, listedNames } from './columns.js';
+import {
+  type CsvOptions,
+  DEFAULT_KEY_COLUMN,
+  isSameName,
+  listedNames,
+  withIndexNames,
+} from './columns.js';
 import { type Dialect, parserOptions } from './records.js';
 
 /** The header must begin within this many bytes, and within HEADER_LINES_MAX lines that are not blank. */
@@ -37,6 +44,7 @@ export function findLayout(head: Buffer, options: CsvOptions, name: string): Csv
   const [separatorLine, separator] = SEPARATOR_LINE.exec(text) ?? [];
   const given = options.delimiter ?? separator;
   const seen: Reading[] = [];
+  const headers: Reading[] = [];
   let [line, count] = [0, 0];
   for (const { 0: content, index } of text.matchAll(/[^\r\n]*(?:\r\n?|\n|$)/g)) {
     if ((++line === 1 && separatorLine !== undefined) || BLANK_LINE.test(content)) continue;
@@ -54,9 +62,13 @@ export function findLayout(head: Buffer, options: CsvOptions, name: string): Csv
     const { columns } = options;
     if (columns !== undefined) return firstRow(readings, columns.length, name);
     const header = widest(readings.filter((reading) => isHeader(reading, seen, options)));
-    if (header !== undefined) return header;
     seen.push(...readings);
+    // The lines after an open quote are the text of a cell.
+    if (headers.length > 0 && content.split('"').length % 2 === 0) break;
+    if (header !== undefined) headers.push(header);
   }
+  if (headers.length > 0)
+    return headers.reduce((first, later) => (isTitle(first, later, seen) ? later : first));
   if (seen.length === 0 && head.length < HEAD_BYTES) return undefined;
   const found = widest(seen);
   const wanted = listedNames(options.keyColumns ?? [DEFAULT_KEY_COLUMN]);
@@ -94,11 +106,26 @@ function firstRow(
 /** A title is narrower than its table. Without that rule, a row that happens to contain the name of the key column would be the header. */
 function isHeader(reading: Reading, earlier: readonly Reading[], options: CsvOptions): boolean {
   const { keyColumns = [DEFAULT_KEY_COLUMN] } = options;
+  const names = withIndexNames(reading.cells);
   return (
-    keyColumns.every((wanted) => reading.cells.some((cell) => isSameName(cell, wanted))) &&
+    keyColumns.every((wanted) => names.some((name) => isSameName(name, wanted))) &&
     earlier.every(
       (title) => title.delimiter !== reading.delimiter || widthOf(title) < widthOf(reading),
     )
+  );
+}
+
+/** True if `first` is a title above the header `later`: the row below `later` has its columns, and they do not fit below `first`. */
+function isTitle(first: Reading, later: Reading, all: readonly Reading[]): boolean {
+  const fitsNextLine = ({ line, delimiter, cells }: Reading): boolean =>
+    all.find((one) => one.line > line && one.delimiter === delimiter)?.cells.length ===
+    cells.length;
+  const extentOf = ({ cells }: Reading): number =>
+    cells.findLastIndex((cell) => cell.trim() !== '');
+  if (!fitsNextLine(later)) return false;
+  return (
+    extentOf(later) > extentOf(first) ||
+    (later.delimiter !== first.delimiter && !fitsNextLine(first))
   );
 }
 
