@@ -50,7 +50,7 @@ export interface VerifyReport {
 
 const VERIFY_NAMES = new Set(['id', 'signal', 'onProgress', 'bytesPerSecond', 's3']);
 
-/** @throws (rejects) the errors of `openTarget` and `checkTarget`; NokvError NOKV_NOT_FOUND for an unknown id, or if no backup is complete */
+/** @throws (rejects) the errors of `openTarget` and `checkTarget`; NokvError NOKV_NOT_FOUND for an unknown id or no complete backup */
 export async function verifyWith(
   env: Env,
   target: string,
