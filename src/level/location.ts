@@ -7,6 +7,7 @@ import {
   CHANGES_DIRECTORY,
   CURRENT_NAME,
   CURRENT_TEMP_NAME,
+  isOwnFileName,
   MODE_NAME,
   parseBucketName,
   parseFileName,
@@ -14,9 +15,6 @@ import {
 } from '../engine/files/file-names.js';
 import { hasDatabase } from '../engine/files/mode-file.js';
 import { settledPath } from '../engine/files/settled-path.js';
-import { RUN_NOTE_NAME } from '../engine/backup/log/run-note.js';
-import { INDEX_NAME } from '../engine/watch/index-file.js';
-import { RETENTION_NAME } from '../engine/watch/retention-file.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { LevelError } from './errors.js';
 import { type LevelOpenOptions, openOptionsOf } from './options.js';
@@ -95,10 +93,9 @@ function removeFiles({ fs }: Env, location: string): void {
   }
   removeIfEmpty(fs, values);
   const changes = fs.join(location, CHANGES_DIRECTORY);
-  for (const name of [INDEX_NAME, RETENTION_NAME, RUN_NOTE_NAME]) {
-    if (namesIn(fs, changes).includes(name)) fs.remove(fs.join(changes, name));
+  for (const name of namesIn(fs, changes)) {
+    if (isOwnFileName(CHANGES_DIRECTORY, name)) fs.remove(fs.join(changes, name));
   }
-  removeDataFiles(fs, changes);
   removeIfEmpty(fs, changes);
   removeDataFiles(fs, location);
   // Remove these files last, so that an interrupted removal still leaves a recognizable database directory.

@@ -1,6 +1,7 @@
 /** Builds and parses all file names in a workdir. File numbers come from one sequence and are never reused. */
 
 import type { Fs } from '../../base/env.js';
+import { RAFT_DIRECTORY, segmentNumber } from '../../log/raft-log-files.js';
 
 export const CURRENT_NAME = 'CURRENT';
 export const CURRENT_TEMP_NAME = 'CURRENT.tmp';
@@ -26,14 +27,23 @@ export const CHANGES_DIRECTORY = 'changes';
 export const SYSTEM_ROWS = 'system';
 export const REGION_ROWS = 'rows';
 
-const SNAPSHOT_FILE_NAMES: Readonly<Record<string, RegExp>> = {
-  [INCOMING_DIRECTORY]: new RegExp(`^(?:\\d+-\\d+|${SYSTEM_ROWS}-\\d{6})\\.sst$`),
-  [OUTGOING_DIRECTORY]: new RegExp(`^${REGION_ROWS}-\\d{6}\\.sst$`),
-};
+const OWN_FILE_NAMES: ReadonlyMap<string, RegExp> = new Map([
+  [INCOMING_DIRECTORY, new RegExp(`^(?:\\d+-\\d+|${SYSTEM_ROWS}-\\d{6})\\.sst$`)],
+  [OUTGOING_DIRECTORY, new RegExp(`^${REGION_ROWS}-\\d{6}\\.sst$`)],
+  [CORRUPT_DIRECTORY, /^\d{5,10}\.(?:sst|vlog)$/],
+  [
+    CHANGES_DIRECTORY,
+    /^(?:\d{5,10}\.wal|ingest-\d+\.sst|(?:index\.json|retention\.json|follower)(?:\.tmp)?)$/,
+  ],
+]);
 
-/** True if a file with this name, in this directory of a workdir, belongs to a Raft snapshot. */
-export function isSnapshotFileName(directory: string, name: string): boolean {
-  return SNAPSHOT_FILE_NAMES[directory]?.test(name) === true;
+/**
+ * True if NoKV gives this name to files in this subdirectory of a workdir. The subdirectories have ordinary names, so the user may have
+ * files in them too. Code that deletes what a listing shows must first check the name here.
+ */
+export function isOwnFileName(directory: string, name: string): boolean {
+  if (directory === RAFT_DIRECTORY) return segmentNumber(name) !== undefined;
+  return OWN_FILE_NAMES.get(directory)?.test(name) === true;
 }
 
 export function manifestName(fileNumber: number): string {

@@ -5,10 +5,11 @@ import { CorruptionError, IoError, NokvError } from '../../base/errors.js';
 import { cutOffRestore } from '../recovery/cut-off-restore.js';
 import {
   CHANGES_DIRECTORY,
+  CORRUPT_DIRECTORY,
   CURRENT_NAME,
   CURRENT_TEMP_NAME,
   type FileKind,
-  isSnapshotFileName,
+  isOwnFileName,
   LOCK_NAME,
   MODE_NAME,
   parseBucketName,
@@ -158,15 +159,9 @@ function classify(
   } else if (parts.length === 1 && first === RAFT_DIRECTORY && isFile) {
     const fileNumber = segmentNumber(name);
     if (fileNumber !== undefined) return { kind: 'raftLog', fileNumber };
-  } else if (
-    parts.length === 1 &&
-    first !== undefined &&
-    isFile &&
-    isSnapshotFileName(first, name)
-  ) {
-    return { kind: 'copy', fileNumber: 0 };
-  } else if (parts.length === 1 && first === CHANGES_DIRECTORY && isFile) {
-    return { kind: 'changes', fileNumber: 0 };
+  } else if (parts.length === 1 && first !== undefined && isFile && isOwnFileName(first, name)) {
+    if (first === CHANGES_DIRECTORY) return { kind: 'changes', fileNumber: 0 };
+    if (first !== CORRUPT_DIRECTORY) return { kind: 'copy', fileNumber: 0 };
   } else if (parts.length === 2 && first === VALUE_LOG_DIRECTORY && second !== undefined) {
     const isBucket = parseBucketName(second) !== undefined;
     if (isBucket && parsed?.kind === 'valueLog') return parsed;

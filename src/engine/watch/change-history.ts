@@ -16,7 +16,7 @@
 import type { Env } from '../../base/env.js';
 import { IoError, NokvError } from '../../base/errors.js';
 import { LOG_HEADER_BYTES } from '../../log/record-log.js';
-import { CHANGES_DIRECTORY, walName } from '../files/file-names.js';
+import { CHANGES_DIRECTORY, isOwnFileName, walName } from '../files/file-names.js';
 import { freeBytes } from '../write/free-bytes.js';
 import { replaceText } from '../files/mode-file.js';
 import type { Options } from '../options.js';
@@ -426,6 +426,7 @@ export class ChangeHistory {
   #remove(names: readonly string[]): void {
     const { fs, log } = this.#parts.env;
     for (const name of names) {
+      if (!isOwnFileName(CHANGES_DIRECTORY, name)) continue;
       try {
         if (fs.stat(this.pathOf(name)) !== undefined) fs.remove(this.pathOf(name));
       } catch (error) {
