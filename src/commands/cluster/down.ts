@@ -28,8 +28,9 @@ export default class ClusterDown extends InspectingCommand<typeof ClusterDown> {
         hint: 'Give --yes to confirm; "nokv cluster stop" keeps the data',
       });
     }
-    await cluster.down(GRACE_MS);
-    await this.text(`deleted ${cluster.home}`);
+    const kept = await cluster.down(GRACE_MS);
+    if (kept.length > 0) this.caution(`${cluster.home} still holds ${kept.join(', ')}`);
+    await this.text(`deleted ${kept.length > 0 ? 'the cluster in ' : ''}${cluster.home}`);
     return { deleted: cluster.home };
   }
 }

@@ -21,7 +21,6 @@ import { createNodeEnv } from '../../env/node-env.js';
 import {
   type KnownProcess,
   processState,
-  removeTree,
   signalProcess,
   startDetached,
 } from '../../env/node-processes.js';
@@ -38,6 +37,7 @@ import {
 } from './local-topology.js';
 import { LogTail } from './log-tail.js';
 import { healthProblem } from './playground-health.js';
+import { mustBeHome, removeHome } from './remove-home.js';
 import type { Statuses } from '../../client/admin/cluster-status.js';
 import {
   resolvePd,
@@ -371,11 +371,15 @@ export class Playground {
     return this.#file(this.#named(name)[0]?.name ?? name, 'log');
   }
 
-  /** Stops all nodes, and deletes the home folder with all data. */
-  down(graceMs: number): Promise<void> {
+  /**
+   * Stops all nodes, and deletes the cluster with all data. Returns the names of the other files in the home folder, which stay.
+   * @throws (rejects) the errors of `mustBeHome`
+   */
+  async down(graceMs: number): Promise<readonly string[]> {
+    mustBeHome(fs, this.home, this.#known);
     return withHomeLock(this.home, async () => {
       await this.#stopNodes(this.nodes(), graceMs);
-      removeTree(this.home);
+      return removeHome(fs, this.home, this.#known);
     });
   }
 
