@@ -347,7 +347,7 @@ export class Store implements StoreService {
       isRunning: () => !this.#isClosed && this.#failure === '',
       isRebuilding: () => this.#recovery.isRebuilding,
       drained: (peer) => this.#drained(peer),
-      onDeferred: (snapshot, origin, files) => {
+      onVerified: (snapshot, origin, files) => {
         this.repair.proofs.add(snapshot, origin, files);
       },
       onEnd: () => {

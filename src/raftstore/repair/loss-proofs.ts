@@ -34,7 +34,7 @@ export class LossProofs {
     this.#salvager = salvager;
   }
 
-  /** Records a verified snapshot from a leader, whose installation `blockers` have prevented. */
+  /** Records a verified snapshot from a leader. `blockers` are the files that have prevented its installation, if any. */
   add(
     { regionId, rangeVersion }: RegionMeta,
     { store, term }: SnapshotOrigin,

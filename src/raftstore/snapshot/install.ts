@@ -39,8 +39,8 @@ export interface SnapshotInstallerHost {
   isRebuilding(): boolean;
   /** Resolves when the applier has no more entries of the peer. */
   drained(peer: Peer): Promise<void>;
-  /** Reports a verified snapshot that cannot be installed yet, because these corrupt files hold unreadable rows of other regions too. */
-  onDeferred(snapshot: RegionMeta, origin: SnapshotOrigin, files: readonly QuarantinedFile[]): void;
+  /** Reports a verified snapshot. It is installed, unless there are `files`: corrupt ones with unreadable rows of other regions too. */
+  onVerified(snapshot: RegionMeta, origin: SnapshotOrigin, files: readonly QuarantinedFile[]): void;
   /** Called after the peers have been restarted, whether or not the installation succeeded. */
   onEnd(): void;
   /** Stops the store. */
@@ -110,11 +110,13 @@ export class SnapshotInstaller {
       this.#host.failpoints?.hit('before-snapshot-install');
       await db.installRows(region.start, region.end, paths, [regionPut(region), ...gone]);
       isInstalled = true;
+      // The installation for a replica without rows rewrites no table, so a corrupt one may still span the region.
+      this.#host.onVerified(snapshot, origin, []);
       this.#host.failpoints?.hit('after-snapshot-install');
       return 'installed';
     } catch (error) {
       if (error instanceof LossRefusedError) {
-        this.#host.onDeferred(snapshot, origin, error.files);
+        this.#host.onVerified(snapshot, origin, error.files);
         // A replica that cannot catch up without the snapshot fails it, so that the leader pauses before the next one.
         if (peer.log.matches(snapshot.applied, snapshot.appliedTerm)) return 'deferred';
       }

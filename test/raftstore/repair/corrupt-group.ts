@@ -102,6 +102,16 @@ export class CorruptGroup extends TwoRegions {
     await group.until(() => this.count(storeId, 'corrupt file salvaged') === 1);
   }
 
+  /** Lets every store wait for a new region. Returns the step that splits it off its parent. */
+  async prepareSplit(parent: number, key: string, regionId: number): Promise<() => Promise<void>> {
+    const peers: { storeId: number; peerId: number }[] = [];
+    for (const storeId of IDS) peers.push({ storeId, peerId: await this.join(storeId, regionId) });
+    return async () => {
+      const call = { kind: 'split', key: bytes(key), regionId, peers } as const;
+      expect((await this.group.do(call, undefined, parent)).failure).toBeUndefined();
+    };
+  }
+
   /** True if the store's own engine has the right value for every key. */
   isComplete(storeId: number): boolean {
     const { reader } = this.store(storeId).db;

@@ -81,3 +81,15 @@ describe('a block with rows of two regions', () => {
     await world.close();
   });
 });
+
+describe('a table whose footer is corrupt', () => {
+  it('is replaced although one of the regions that it spans has no rows', async () => {
+    const world = await new CorruptGroup(5).start();
+    const split = await world.prepareSplit(2, 'y', 3);
+    await split();
+    await world.group.until(() => world.peerOn(2, 3) !== undefined);
+    world.store(2).store.repair.onCorruption(world.corruptPart(2, 'footer'));
+    await world.untilRepaired(600);
+    await world.close();
+  });
+});
