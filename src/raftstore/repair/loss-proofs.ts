@@ -69,7 +69,8 @@ export class LossProofs {
 
   #proofOf(file: QuarantinedFile, peer: Peer): Proof | undefined {
     const proof = this.#proofs.get(file)?.get(peer.regionId);
-    if (proof?.term !== peer.term || proof.rangeVersion !== peer.region.rangeVersion)
+    // A replica that has missed a split can only get a snapshot of a later epoch, whose installation gives up the other keys anyway.
+    if (proof?.term !== peer.term || proof.rangeVersion < peer.region.rangeVersion)
       return undefined;
     const handicap = this.#regions.fitness.handicapOf(proof.store, peer.regionId);
     return handicap !== undefined && (handicap & BAD_REPLICA) === 0 ? proof : undefined;

@@ -92,4 +92,21 @@ describe('a table whose footer is corrupt', () => {
     await world.untilRepaired(600);
     await world.close();
   });
+
+  it('is replaced although its regions have split while the store was away', async () => {
+    const limits = { keptBytes: 2000, keptBytesMax: 4000 };
+    const world = await new CorruptGroup(6, { limits }).start();
+    const { group } = world;
+    const splits = [await world.prepareSplit(1, 'a20', 3), await world.prepareSplit(2, 'x20', 4)];
+    group.cutOff.add(2);
+    for (const split of splits) await split();
+    for (let i = 0; i < 30; i++)
+      for (const key of ['a', 'x']) expect(await world.write(key, '.'.repeat(300))).toBe('done');
+    await group.pass(2_000);
+    world.store(2).store.repair.onCorruption(world.corruptPart(2, 'footer'));
+    group.cutOff.clear();
+    await group.until(() => [1, 2, 3, 4].every((id) => world.peerOn(2, id) !== undefined), 600);
+    await world.untilRepaired(600);
+    await world.close();
+  });
 });
