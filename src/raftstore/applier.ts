@@ -19,7 +19,7 @@
  */
 import { assert } from '../base/assert.js';
 import type { Clock, Log } from '../base/env.js';
-import type { NokvError } from '../base/errors.js';
+import { ClosedError, type CorruptionError, type NokvError } from '../base/errors.js';
 import type { Failpoints } from '../base/failpoints.js';
 import { KEY_BYTES_MAX, KIB, MIB } from '../base/limits.js';
 import type { BatchOperation } from '../engine/batch.js';
@@ -29,10 +29,11 @@ import type { Durability } from '../engine/options.js';
 import type { LogPosition } from '../log/record-log.js';
 import { decodeEntryChange, type Entry, ENTRY_NORMAL, type Message } from '../raft/core/index.js';
 import { systemPut } from './system-rows.js';
-import { prepareIngest } from './ingest/apply-ingest.js';
+import { prepareIngest, UnreadablePieceError } from './ingest/apply-ingest.js';
 import { applyConfChange } from './region/conf-change.js';
 import { applyMergeStep } from './region/merge.js';
 import { decodeRegionEntry, hasIngest, hasOnlyRows, type RegionEntry } from './region/entry.js';
+import type { Ingest } from './region/ingest.js';
 import { encodeRegionMeta, type RegionMeta } from './region/metadata.js';
 import { applySplit } from './region/split.js';
 import { encodeLogRow, LOG_KEY, regionKey } from './region/store-rows.js';
@@ -55,6 +56,8 @@ export interface ApplierHost {
   peerOf(regionId: number): Peer | undefined;
   /** The region of `source` has been merged into another one, and its `gone` metadata is durable. */
   onMerged(source: Peer): void;
+  /** The next entry of the peer waits, because a file cannot be read. */
+  onUnreadable(peer: Peer, error: CorruptionError): void;
   /** The applier has stopped for good, after a permanent error of the engine or an entry that it cannot apply. */
   onFailure(error: unknown): void;
 }
@@ -103,6 +106,8 @@ export class Applier {
   readonly #prepared = new WeakMap<Peer, readonly BatchOperation[]>();
   /** The peers whose preparation is running. */
   readonly #preparing = new Set<Peer>();
+  /** The peers for which `drain` was called. */
+  readonly #draining = new WeakSet<Peer>();
   /** The transient errors with which the current batch or a preparation keeps failing. */
   readonly #errors = new Map<unknown, NokvError>();
 
@@ -149,6 +154,12 @@ export class Applier {
     if (this.#isRunning || !this.#canApply) return;
     this.#isRunning = true;
     void this.#run();
+  }
+
+  /** Like `flush`, for a peer that is about to be replaced or destroyed. Its entries no longer wait for an unreadable file. */
+  drain(peer: Peer): void {
+    this.#draining.add(peer);
+    this.flush();
   }
 
   /** Drops the queue. A batch that is being written still completes. */
@@ -221,9 +232,7 @@ export class Applier {
     try {
       const entry = decodeRegionEntry(data, `entry ${index} of region ${peer.regionId}`);
       const ingest = entry.rangeVersion === peer.region.rangeVersion ? entry.ingest : undefined;
-      const operations = await this.#retry(async () =>
-        ingest === undefined ? [] : prepareIngest(this.#host, ingest, entry.version),
-      );
+      const operations = await this.#operationsOf(peer, ingest, entry.version);
       this.#prepared.set(peer, operations);
     } catch (error) {
       this.#isStopped = true;
@@ -231,6 +240,28 @@ export class Applier {
     }
     this.#preparing.delete(peer);
     this.flush();
+  }
+
+  /** Repeats the preparation while it meets read errors. */
+  async #operationsOf(
+    peer: Peer,
+    ingest: Ingest | undefined,
+    version: number,
+  ): Promise<readonly BatchOperation[]> {
+    for (;;) {
+      try {
+        return await this.#retry(async () =>
+          ingest === undefined
+            ? []
+            : prepareIngest(this.#host, ingest, version, !this.#draining.has(peer)),
+        );
+      } catch (error) {
+        if (!(error instanceof UnreadablePieceError)) throw error;
+        this.#host.onUnreadable(peer, error.cause);
+      }
+      await this.#host.clock.sleep(RETRY_MS);
+      if (this.#isStopped) throw new ClosedError('apply an entry');
+    }
   }
 
   async #applySome(): Promise<void> {

@@ -331,6 +331,9 @@ export class Store implements StoreService {
         if (peer.region.dependsOn !== undefined) this.#merges.report(peer);
         this.#wake();
       },
+      onUnreadable: (peer, error) => {
+        this.repair.onFailedRequest(peer, error);
+      },
       onFailure: (error) => {
         this.#fail(error);
       },
@@ -650,7 +653,7 @@ export class Store implements StoreService {
 
   /** Resolves when the applier has no more entries of the peer, or the store has closed. */
   async #drained(peer: Peer): Promise<void> {
-    this.#applier.flush();
+    this.#applier.drain(peer);
     while (this.#applier.hasWorkFor(peer) && !this.#isClosed) await this.#env.clock.nextTurn();
   }
 

@@ -18,14 +18,25 @@ export interface IngestHost {
   readonly db: ClusterDb;
 }
 
+/** A piece of a large value cannot be read now. */
+export class UnreadablePieceError extends Error {
+  constructor(override readonly cause: CorruptionError) {
+    super(cause.message);
+  }
+}
+
 /**
  * Returns the writes that the entry's apply batch must add. All earlier entries of the region must be applied. The call may be repeated
- * after an error. @throws (rejects) the errors of a write
+ * after an error.
+ *
+ * A read error may pass, and may strike all replicas at once. With `mayWait`, such an error in a piece therefore loses no key.
+ * @throws (rejects) the errors of a write; with `mayWait`, UnreadablePieceError
  */
 export async function prepareIngest(
   host: IngestHost,
   ingest: Ingest,
   version: number,
+  mayWait = false,
 ): Promise<readonly BatchOperation[]> {
   const { db } = host;
   if ('table' in ingest) {
@@ -39,6 +50,7 @@ export async function prepareIngest(
   } catch (cause) {
     const error = cause instanceof IoError ? unreadableFileOf(cause) : cause;
     if (!(error instanceof CorruptionError)) throw cause;
+    if (cause instanceof IoError && mayWait) throw new UnreadablePieceError(error);
     // The replica refuses to read the key, and fetches a Raft snapshot (repair/repair.ts).
     const lower = encodeKey(FAMILY_DEFAULT, key);
     db.lost.add([{ lower, upper: keySuccessor(lower) }], error, true);

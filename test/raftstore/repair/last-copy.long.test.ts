@@ -2,6 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { FAMILY_DEFAULT, locksOf } from '../../../src/engine/key.js';
 import { IDS } from '../store-group.js';
+import { bytes } from '../two-regions.js';
 import { CorruptGroup, valueOf } from './corrupt-group.js';
 
 describe('read errors on all stores', () => {
@@ -107,6 +108,50 @@ describe('a table whose footer is corrupt', () => {
     group.cutOff.clear();
     await group.until(() => [1, 2, 3, 4].every((id) => world.peerOn(2, id) !== undefined), 600);
     await world.untilRepaired(600);
+    await world.close();
+  });
+});
+
+describe('a large value whose pieces cannot be read', () => {
+  const VALUE = 'piece'.repeat(100);
+
+  /** Stores a piece in the value log, makes the segments of these stores unreadable, and asks the leader to assemble the value. */
+  async function assembleOn(failing: readonly number[]) {
+    const world = await new CorruptGroup(7, { engine: { valueThreshold: 400 } }).start();
+    const { group } = world;
+    const key = bytes('big');
+    const { result } = await group.do({ kind: 'piece', key, bytes: bytes(VALUE) }, group.name());
+    const pieces = result?.kind === 'piece' ? [result.version] : [];
+    await group.pass(500);
+    const faults = failing.map((id) =>
+      world.disk(id).injectFault({ op: 'read', path: '.vlog', errno: 'EIO', times: Infinity }),
+    );
+    const call = { kind: 'assemble', family: FAMILY_DEFAULT, key, pieces, expiresAt: 0 } as const;
+    void group.ask(world.store(1), call, group.name());
+    await group.until(() => failing.every((id) => world.store(id).db.salvager.files.size > 0));
+    return { world, faults };
+  }
+
+  it('is assembled when the errors on all stores have ended', async () => {
+    const { world, faults } = await assembleOn(IDS);
+    await world.group.pass(1_000);
+    await world.finish(world.store(3).close());
+    await world.finish(world.group.start(3));
+    for (const fault of faults) fault.cancel();
+    await world.untilRepaired();
+    expect(await world.readAtLeader('big')).toBe(VALUE);
+    await world.close();
+  });
+
+  it('is served by another replica at once, and comes with the snapshot of that replica', async () => {
+    const { world, faults } = await assembleOn([1]);
+    await world.group.until(() => [2, 3].some((id) => world.peerOn(id, 1)?.isLeader), 20);
+    expect(await world.readAtLeader('big')).toBe(VALUE);
+    await world.group.until(() => world.count(1, 'snapshot installed') === 1);
+    for (const fault of faults) fault.cancel();
+    await world.untilRepaired();
+    await world.lead(1, 1);
+    expect(await world.read('big')).toBe(VALUE);
     await world.close();
   });
 });
