@@ -7,6 +7,7 @@
  * - a table that was never finished;
  * - the output of a flush or compaction of this workdir with no write beyond the recovered ones. Its inputs still hold its rows, because
  *   recovery has found every file that the manifest names;
+ * - a table of a Raft snapshot whose source is still in INCOMING_DIRECTORY. An installation removes its sources before it is acknowledged;
  * - a segment, unless a table that may point into it is set aside. Recovery has already refused a WAL that points into it.
  *
  * Any other file is set aside under a name that later opens ignore. That includes the table of an interrupted ingest, which looks exactly
@@ -15,7 +16,12 @@
 import type { Env, Fs } from '../../base/env.js';
 import { CorruptionError, NokvError } from '../../base/errors.js';
 import { BlockCache } from '../cache/block-cache.js';
-import { type FileName, SET_ASIDE_SUFFIX } from '../files/file-names.js';
+import {
+  type FileName,
+  INCOMING_DIRECTORY,
+  isSnapshotFileName,
+  SET_ASIDE_SUFFIX,
+} from '../files/file-names.js';
 import type { LoadedManifest } from '../manifest/manifest-reader.js';
 import { TableReader } from '../sst/table-reader.js';
 
@@ -29,6 +35,7 @@ interface Orphan extends FileName {
  */
 export function setAsideUnproven(
   { fs, log }: Pick<Env, 'fs' | 'log'>,
+  workdir: string,
   orphans: readonly Orphan[],
   { version, removed, isOtherBoot }: LoadedManifest,
   lastSeq: number,
@@ -37,8 +44,10 @@ export function setAsideUnproven(
   const mayBeOfCrash = ({ fileNumber }: Orphan): boolean =>
     !version.isCleanClose || (isOtherBoot && fileNumber < version.nextFileNumber);
   const unexplained = orphans.filter(({ fileNumber }) => !removed.has(fileNumber));
+  const incoming = unexplained.length === 0 ? new Set<string>() : incomingIdentities(fs, workdir);
   const tables = unexplained.filter(
-    (file) => file.kind === 'table' && !(mayBeOfCrash(file) && isOutputOfJob(fs, file, lastSeq)),
+    (file) =>
+      file.kind === 'table' && !(mayBeOfCrash(file) && isLeftOver(fs, file, lastSeq, incoming)),
   );
   const segments = unexplained.filter(
     (file) => file.kind === 'valueLog' && (tables.length > 0 || !mayBeOfCrash(file)),
@@ -53,16 +62,38 @@ export function setAsideUnproven(
   }
 }
 
-/** True for an unfinished table, and for one that a flush or compaction has made from recovered writes. A read error proves nothing. */
-function isOutputOfJob(fs: Fs, { path, fileNumber }: Orphan, lastSeq: number): boolean {
+/** True for a table that is unfinished, made from recovered writes, or a copy of an `incoming` one. A read error proves nothing. */
+function isLeftOver(
+  fs: Fs,
+  { path, fileNumber }: Orphan,
+  lastSeq: number,
+  incoming: ReadonlySet<string>,
+): boolean {
+  const properties = propertiesOf(fs, path);
+  if (properties instanceof NokvError) return properties instanceof CorruptionError;
+  const { meta, external } = properties;
+  if (external !== undefined) return incoming.has(meta.identity);
+  return meta.fileNumber === fileNumber && meta.maxSeq <= lastSeq;
+}
+
+/** Returns the identities of the readable tables that a store has received for a Raft snapshot. */
+function incomingIdentities(fs: Fs, workdir: string): Set<string> {
+  const directory = fs.join(workdir, INCOMING_DIRECTORY);
+  const names = fs.stat(directory)?.isDirectory === true ? fs.list(directory) : [];
+  const tables = names
+    .filter((name) => isSnapshotFileName(INCOMING_DIRECTORY, name))
+    .map((name) => propertiesOf(fs, fs.join(directory, name)));
+  return new Set(tables.flatMap((one) => (one instanceof NokvError ? [] : [one.meta.identity])));
+}
+
+function propertiesOf(fs: Fs, path: string): ReturnType<TableReader['properties']> | NokvError {
   let reader: TableReader | undefined;
   try {
     reader = TableReader.openAlone(fs, path, new BlockCache(0));
-    const { meta, external } = reader.properties();
-    return external === undefined && meta.fileNumber === fileNumber && meta.maxSeq <= lastSeq;
+    return reader.properties();
   } catch (error) {
     if (!(error instanceof NokvError)) throw error;
-    return error instanceof CorruptionError;
+    return error;
   } finally {
     reader?.close();
   }

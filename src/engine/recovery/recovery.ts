@@ -383,7 +383,7 @@ async function repair(
     );
   };
   const lastSeq = Math.max(version.lastSeq, ...replayed.filter(isKept).map(({ maxSeq }) => maxSeq));
-  if (loaded !== undefined) setAsideUnproven(env, orphansBeside([]), loaded, lastSeq);
+  if (loaded !== undefined) setAsideUnproven(env, tree.workdir, orphansBeside([]), loaded, lastSeq);
   const highest = highestNumber(files, version);
   const sealWal = settleLogs(env, version, replayed, mayLackFiles);
   settleValues(env, tree, version, replayed, mayLackFiles);

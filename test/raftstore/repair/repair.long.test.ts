@@ -105,6 +105,24 @@ describe('a repair', () => {
     await world.close();
   });
 
+  it('leaves no table behind if the power fails before the edit of its installation', async () => {
+    const world = await new CorruptGroup(1).start();
+    const { group } = world;
+    const { db, store } = world.store(2);
+    const { tree } = db.db.parts;
+    const apply = tree.apply.bind(tree);
+    tree.apply = (edit) => {
+      if (edit.reason === 'replace') group.kill(2, 1);
+      return apply(edit);
+    };
+    store.repair.replace(1, 'its digest differs');
+    await group.until(() => !group.stores.has(2));
+    await group.start(2);
+    await world.untilRepaired();
+    expect(world.disk(2).paths()).not.toContainEqual(expect.stringContaining('.set-aside'));
+    await world.close();
+  });
+
   it('covers both regions of a shared block, through a power cut between them', async () => {
     const world = await new CorruptGroup(4).start();
     const { group } = world;
