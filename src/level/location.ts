@@ -11,6 +11,7 @@ import {
   MODE_NAME,
   parseBucketName,
   parseFileName,
+  SET_ASIDE_SUFFIX,
   VALUE_LOG_DIRECTORY,
 } from '../engine/files/file-names.js';
 import { hasDatabase } from '../engine/files/mode-file.js';
@@ -107,7 +108,8 @@ function removeFiles({ fs }: Env, location: string): void {
 
 function removeDataFiles(fs: Fs, directory: string): void {
   for (const name of namesIn(fs, directory)) {
-    if (parseFileName(name) !== undefined) fs.remove(fs.join(directory, name));
+    const original = name.endsWith(SET_ASIDE_SUFFIX) ? name.split('.', 2).join('.') : name;
+    if (parseFileName(original) !== undefined) fs.remove(fs.join(directory, name));
   }
 }
 

@@ -59,6 +59,19 @@ it.each([true, false])(
   },
 );
 
+it('destroy removes the files that an open has set aside', async () => {
+  const location = join(newDirectory(), 'db');
+  const db = new Level(location);
+  for (let i = 0; i < 3; i++) {
+    await db.open();
+    await db.close();
+    writeFileSync(join(location, '00900.sst'), 'rows');
+  }
+  expect(readdirSync(location).filter((name) => name.endsWith('.set-aside'))).toHaveLength(2);
+  await Level.destroy(location);
+  expect(existsSync(location)).toBe(false);
+});
+
 it('repair takes a path that ends with a slash, and runs twice', async () => {
   const parent = newDirectory();
   const db = new Level(`${parent}/db/`);
