@@ -170,6 +170,21 @@ describe('a conditional write', () => {
     expect([db.has('k'), db.stats().write.stall_count > 0]).toEqual([false, true]);
   });
 
+  it('reports an unmet condition although the disk is full', async () => {
+    const { db, env } = await openCounters();
+    env.fs.setCapacity(env.fs.usedBytes + 400_000);
+    await db.put('k', 1);
+    const large = 'v'.repeat(200_000);
+    const ends = await Promise.allSettled([
+      db.put('k', large, { ifAbsent: true }),
+      db.put('k', large, { ifValue: 1 }),
+    ]);
+    expect(ends).toMatchObject([
+      { reason: { code: 'NOKV_CONFLICT' } },
+      { reason: { code: 'NOKV_NO_SPACE' } },
+    ]);
+  });
+
   it('has one time for its conditions, its updates and its TTLs', async () => {
     const { db, env } = await openCounters();
     let nowMs = env.clock.nowMs();

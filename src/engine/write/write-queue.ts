@@ -393,9 +393,16 @@ export class WriteQueue {
     durability: Durability,
     guard: BatchGuard<WriteGroup> | undefined,
   ): Promise<void> | undefined {
-    this.#hot?.admitAll(operations, key);
     const isDelete = operations.every(({ kind }) => kind !== KIND_PUT);
-    if (!this.#host.hasDiskFor(logBytes, valueBytes, isDelete)) return undefined;
+    try {
+      this.#hot?.admitAll(operations, key);
+      if (!this.#host.hasDiskFor(logBytes, valueBytes, isDelete)) return undefined;
+    } catch (error) {
+      // A batch whose condition does not hold writes nothing, so its conflict takes precedence over a full disk or a hot key.
+      if (operations.some(({ condition }) => condition !== undefined))
+        guard?.resolve?.(operations, this.#pending);
+      throw error;
+    }
     if (!this.#makeRoom(logBytes, operations.length)) return undefined;
     this.#leaveFullSegment();
     guard?.validate?.();
