@@ -55,7 +55,7 @@ type WithValue<O, V> = Omit<O, 'version' | 'ifValue'> & { readonly ifValue?: Giv
 type BufferedPutOptions = Pick<PutOptions, 'ttlMs' | 'expiresAt' | 'keepExpiry' | 'columnFamily'>;
 
 /** An operation of a batch that names no collection and no encoding. */
-export type PlainOperation<K, V> =
+type PlainOperation<K, V> =
   | ({ readonly type: 'put'; readonly key: Given<K>; readonly value: Given<V> } & Omit<
       WithValue<PutOptions, V>,
       'durability'

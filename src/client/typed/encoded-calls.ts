@@ -9,7 +9,7 @@
  *   a common signature. So the plain overload has only the options that the embedded database accepts too.
  */
 import type { AtomicCalls } from '../../api/atomic-calls.js';
-import type { DatabaseOperation, PlainOperation } from '../../api/database.js';
+import type { DatabaseOperation } from '../../api/database.js';
 import type { DeleteChange, PutChange, Watch } from '../../base/change.js';
 import type { Given } from '../../encoding/encoding.js';
 import type { As, Asked, CallEncodings, Range } from '../../encoding/types.js';
@@ -113,7 +113,7 @@ export interface EncodedRowCalls<K, V, S, W>
     operations: readonly DatabaseOperation<As<K, KE>, As<V, VE>>[],
     options: WriteOptions & SomeEncodings<KE, VE>,
   ): Promise<void>;
-  batch(operations: readonly PlainOperation<K, V>[], options?: WriteOptions): Promise<void>;
+  batch(operations: readonly DatabaseOperation<K, V>[], options?: WriteOptions): Promise<void>;
   clear<KE extends Asked = undefined>(
     range: WithKeys<ClusterRange, As<K, KE>> & SomeEncodings<KE, Asked>,
     options?: WriteOptions,
@@ -131,9 +131,10 @@ export interface EncodedRowCalls<K, V, S, W>
     range: WithKeys<ClusterRange, As<K, KE>> & SomeEncodings<KE, Asked>,
   ): Promise<RangeEstimate>;
   estimate(range?: WithKeys<ClusterRange, K>): Promise<RangeEstimate>;
-  watch<KE extends Asked = undefined, VE extends Asked = undefined>(
+  // `Mocked` is `never` in a call. TypeScript reads it as `any` when it checks a mock, which may therefore return a `ClusterWatch`.
+  watch<KE extends Asked = undefined, VE extends Asked = undefined, Mocked = never>(
     options: WithKeys<ClusterWatchOptions, As<K, KE>> & SomeEncodings<KE, VE>,
-  ): Watch<RowChange<As<K, KE>, As<V, VE>>>;
+  ): Watch<RowChange<As<K, KE>, As<V, VE>> | NoInfer<Mocked>>;
   watch(options?: WithKeys<ClusterWatchOptions, K>): W;
 }
 
