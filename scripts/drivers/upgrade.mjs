@@ -16,7 +16,7 @@
 import { fileURLToPath } from 'node:url';
 import { register } from 'tsx/esm/api';
 import { builtCheckout, SHARED_FLAGS, sharedSettings } from './chaos/flags.mjs';
-import { buildOf } from './upgrade/old-build.mjs';
+import { buildOf } from '../lib/releases.mjs';
 import { flagsOf, orUsage } from '../lib/usage.mjs';
 
 const OLD_RELEASE = '880dfc0';

@@ -15,7 +15,9 @@ it('switches memtables on a file system without syncDirectoryLater', async () =>
   });
   const warnings: string[] = [];
   const log = {
-    write: (level: string, event: string) => void (level === 'warn' && warnings.push(event)),
+    write(level: string, event: string): void {
+      if (level === 'warn') warnings.push(event);
+    },
   };
   const db = await openDb({ ...env, fs, log }, '/db', {
     memtableBytes: 65_536,

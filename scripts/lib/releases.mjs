@@ -1,4 +1,4 @@
-/** Builds a released commit from the git history, and keeps the build in the ignored folder `.cache/builds`. */
+/** Takes released commits from the git history: their sources, or a build, which is kept in the ignored folder `.cache/builds`. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import {
   existsSync,
@@ -12,18 +12,31 @@ import {
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
+const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const BUILDS = join(ROOT, '.cache/builds');
+
+function requireCommit(commit) {
+  if (spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: ROOT }).status === 0)
+    return;
+  throw new RangeError(
+    `commit ${commit} is not in this clone: fetch the history with "git fetch --unshallow"`,
+  );
+}
+
+/** Writes the files of a commit into an existing folder. Throws a RangeError if the commit is not in this clone. */
+export function extractSources(commit, folder) {
+  requireCommit(commit);
+  const archive = join(folder, 'sources.tar');
+  execFileSync('git', ['archive', '--output', archive, commit], { cwd: ROOT });
+  execFileSync('tar', ['-xf', archive], { cwd: folder });
+  rmSync(archive);
+}
 
 /** Returns the folder of the build. Throws a RangeError if the commit is not in this clone. */
 export function buildOf(commit) {
   const build = join(BUILDS, commit);
   if (existsSync(build)) return build;
-  if (spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: ROOT }).status !== 0) {
-    throw new RangeError(
-      `commit ${commit} is not in this clone: fetch the history with "git fetch --unshallow", or name a build of it with --old`,
-    );
-  }
+  requireCommit(commit);
   console.error(`Building ${commit} in ${build}`);
   mkdirSync(BUILDS, { recursive: true });
   // The folder gets its final name only when the build is complete.
@@ -31,13 +44,11 @@ export function buildOf(commit) {
   try {
     const run = (program, ...args) =>
       execFileSync(program, args, { cwd: draft, stdio: ['ignore', 2, 2] });
-    const archive = join(draft, 'sources.tar');
-    execFileSync('git', ['archive', '--output', archive, commit], { cwd: ROOT });
-    run('tar', '-xf', archive);
+    extractSources(commit, draft);
     if (hasSamePackages(draft)) symlinkSync('../../../node_modules', join(draft, 'node_modules'));
     else run('npm', 'ci', '--ignore-scripts', '--loglevel=error');
     run(process.execPath, 'scripts/build.mjs');
-    for (const name of ['sources.tar', 'src', 'test', 'scripts', 'docs'])
+    for (const name of ['src', 'test', 'scripts', 'docs'])
       rmSync(join(draft, name), { recursive: true });
     if (!existsSync(build)) renameSync(draft, build);
   } finally {

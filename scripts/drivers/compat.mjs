@@ -1,0 +1,66 @@
+/**
+ * Checks that programs for the released commits work with this build.
+ *
+ *   npm run test:compat
+ *
+ * It takes each release from the git history. It compiles programs that it generates from the release's declarations, and runs the
+ * release's own tests and examples. docs/internals/testing.md describes both parts.
+ *
+ *   --release COMMIT   checks only this release
+ *   --only PART        runs only "types" or "tests"
+ *   --keep             keeps the extracted releases and the generated programs, and prints their directory
+ *
+ * The exit status is 1 after a break.
+ */
+import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { builtCheckout } from './chaos/flags.mjs';
+import { RELEASES } from './compat/releases.mjs';
+import { runReleasedTests } from './compat/released-tests.mjs';
+import { extractSources } from '../lib/releases.mjs';
+import { flagsOf, orUsage } from '../lib/usage.mjs';
+
+const ROOT = fileURLToPath(new URL('../..', import.meta.url));
+
+const flags = flagsOf(import.meta.url, {
+  release: { type: 'string' },
+  only: { type: 'string' },
+  keep: { type: 'boolean' },
+});
+const scratch = realpathSync(mkdtempSync(join(tmpdir(), 'nokv-compat-')));
+process.on('exit', () => {
+  if (flags.keep) console.log(`kept ${scratch}`);
+  else rmSync(scratch, { recursive: true, force: true });
+});
+
+const releases = orUsage(import.meta.url, () => {
+  builtCheckout(ROOT);
+  if (![undefined, 'types', 'tests'].includes(flags.only))
+    throw new RangeError('--only must be types or tests');
+  const chosen = RELEASES.filter(({ commit }) => commit === (flags.release ?? commit));
+  if (chosen.length === 0)
+    throw new RangeError(
+      `--release must be one of ${RELEASES.map(({ commit }) => commit).join(', ')}`,
+    );
+  symlinkSync(join(ROOT, 'node_modules'), join(scratch, 'node_modules'));
+  return chosen.map((release) => {
+    const folder = join(scratch, release.commit);
+    mkdirSync(folder);
+    extractSources(release.commit, folder);
+    symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'));
+    return { folder, ...release };
+  });
+});
+
+const breaks = [];
+// The types come first, because the tests replace the package.json of each release.
+if (flags.only !== 'tests') {
+  const { checkTypes } = await import('./compat/check-types.mjs');
+  breaks.push(...checkTypes(ROOT, scratch, releases));
+}
+if (flags.only !== 'types') breaks.push(...(await runReleasedTests(ROOT, scratch, releases)));
+for (const text of breaks) console.log(`\n${text}`);
+console.log(breaks.length === 0 ? 'compat: passed' : `\ncompat: ${breaks.length} breaks`);
+process.exitCode = breaks.length === 0 ? 0 : 1;

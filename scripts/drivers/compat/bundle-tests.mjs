@@ -1,0 +1,84 @@
+/**
+ * Bundles the tests of a release with this build in place of the source modules that define its public names. The release keeps its
+ * fixtures and its simulated disk and clock. Bundling takes a fraction of the time in which vitest would compile the same sources.
+ */
+import { readFileSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { basename, join, relative } from 'node:path';
+import { build } from 'esbuild';
+
+/** The files of the package that the tests of examples need. The docs are those of the release. */
+const PACKED = ['package.json', 'README.md', 'docs', 'bin', 'dist', 'entry', 'oclif.manifest.json'];
+
+/** Returns functions that rewrite the released modules, by path. `client` holds those that the stores of a release can run with. */
+export async function replacementsOf(root, scratch) {
+  const require = createRequire(import.meta.url);
+  // The simulated executor must run the jobs of this build, which the package does not export.
+  const jobs = join(scratch, 'jobs.cjs');
+  await build({
+    entryPoints: [join(root, 'src/engine/jobs.ts')],
+    outfile: jobs,
+    bundle: true,
+    platform: 'node',
+    logLevel: 'error',
+  });
+  const exportsOf = (file, names = Object.keys(require(file))) =>
+    `export { ${names.join(', ')} } from ${JSON.stringify(file)};`;
+  const entry = (name) => join(root, 'entry', `${name}.cjs`);
+  const errors = Object.keys(require(entry('index'))).filter(
+    (name) => name.endsWith('Error') || name === 'hasCode',
+  );
+  const client = {
+    'src/client/index.ts': () => exportsOf(entry('client')),
+    'src/base/errors.ts': () =>
+      `${exportsOf(entry('index'), errors)} export * from './errors.ts?released';`,
+  };
+  const embedded = {
+    'src/index.ts': () => exportsOf(entry('index')),
+    'src/keyv/index.ts': () => exportsOf(entry('keyv')),
+    'src/level/index.ts': () => exportsOf(entry('level')),
+    'src/api/open.ts': () => exportsOf(entry('index'), ['openWithEnv as openDb']),
+    'src/engine/db.ts': () => exportsOf(entry('index'), ['openWithEnv as openDb']),
+    'src/engine/jobs.ts': () => exportsOf(jobs),
+    // These private classes extend the released engine. Only an excused test imports them.
+    'src/api/db.ts': () => 'export const Db = undefined;',
+    'src/api/typed-db.ts': () => 'export const TypedDb = undefined;',
+    // The released fixture runs `npm pack` for each test file, which takes seconds.
+    'test/package/project.ts': (code) =>
+      code.replace('of packedFiles()', `of ${JSON.stringify(PACKED)}`),
+  };
+  return { client, all: { ...client, ...embedded } };
+}
+
+/** Returns the paths of the test files for vitest. Each only imports its bundle, which Node then loads directly. */
+export async function bundleTests(folder, tests, replacements) {
+  const setup = (bundler) => {
+    bundler.onResolve({ filter: /^\/.*\.cjs$/ }, ({ path }) => ({ path, external: true }));
+    bundler.onLoad({ filter: /\.ts$/ }, ({ path, suffix }) => {
+      const replace = suffix === '' ? replacements[relative(folder, path)] : undefined;
+      return replace && { contents: replace(readFileSync(path, 'utf8')), loader: 'ts' };
+    });
+  };
+  // The fixtures find the checkout two folders above their own file, so the bundles lie at that depth too.
+  const outdir = join(folder, 'test/bundles');
+  await build({
+    entryPoints: tests.map((name) => ({
+      in: join(folder, `test/${name}.test.ts`),
+      out: basename(name),
+    })),
+    outdir,
+    bundle: true,
+    splitting: true,
+    format: 'esm',
+    platform: 'node',
+    target: 'node20',
+    packages: 'external',
+    logLevel: 'error',
+    plugins: [{ name: 'this-build', setup }],
+  });
+  return tests.map((name) => {
+    const file = join(folder, `test/${name}.test.mjs`);
+    writeFileSync(file, `import ${JSON.stringify(join(outdir, `${basename(name)}.js`))};\n`);
+    return file;
+  });
+}
