@@ -19,7 +19,7 @@ import { BlockCache } from '../cache/block-cache.js';
 import {
   type FileName,
   INCOMING_DIRECTORY,
-  isSnapshotFileName,
+  isOwnFileName,
   SET_ASIDE_SUFFIX,
 } from '../files/file-names.js';
 import type { LoadedManifest } from '../manifest/manifest-reader.js';
@@ -81,7 +81,7 @@ function incomingIdentities(fs: Fs, workdir: string): Set<string> {
   const directory = fs.join(workdir, INCOMING_DIRECTORY);
   const names = fs.stat(directory)?.isDirectory === true ? fs.list(directory) : [];
   const tables = names
-    .filter((name) => isSnapshotFileName(INCOMING_DIRECTORY, name))
+    .filter((name) => isOwnFileName(INCOMING_DIRECTORY, name))
     .map((name) => propertiesOf(fs, fs.join(directory, name)));
   return new Set(tables.flatMap((one) => (one instanceof NokvError ? [] : [one.meta.identity])));
 }
