@@ -18,9 +18,12 @@ type DeleteRange<K> = { readonly type: 'deleteRange'; readonly start: K; readonl
 type Operation<K, V> =
   Put<Given<K>, Given<V>> | Delete<Given<K>, V> | DeleteRange<Given<K>> | AtomicInput<Given<K>>;
 type AnyOperation = Operation<unknown, unknown>;
-/** With `unknown` here, a program could not read the key or value of any `BatchInput`, because these are members of its union. */
+/**
+ * A value that only the call checks. With `unknown`, a program could not read the key or value of any `BatchInput`, because these are
+ * members of its union.
+ */
 // eslint-disable-next-line @typescript-eslint/no-explicit-any -- see above
-type Unchecked = any;
+export type Unchecked = any;
 type UncheckedOperation = Operation<Unchecked, Unchecked>;
 
 /** An operation on the database or collection whose `batch` is called. */

@@ -1,4 +1,5 @@
 /** The options of the cluster client. They are those of the embedded database, without the features that a cluster lacks. */
+import type { Unchecked } from '../api/operations.js';
 import { typeError } from '../base/errors.js';
 import type { RangeOptions } from '../engine/key-range.js';
 import {
@@ -18,8 +19,7 @@ export interface AsOf {
    * Reads the state of a snapshot that `snapshot()` of the same client has taken. Only the call checks the value, because programs pass
    * these options to an embedded database too, whose snapshots have another type.
    */
-  // eslint-disable-next-line @typescript-eslint/no-explicit-any -- see above
-  readonly snapshot?: any;
+  readonly snapshot?: Unchecked;
   /** Reads the state at this wall time, in milliseconds since 1970. It must lie in the cluster's history window. Default: the present. */
   readonly asOf?: number;
   /**
