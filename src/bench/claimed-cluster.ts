@@ -1,11 +1,12 @@
 /**
- * Manages the benchmark rows in a cluster. Their keys begin with "user", and the key "user" itself marks them as a benchmark's.
- * They are deleted before each load; other rows are left alone.
+ * Manages the benchmark rows in a cluster. Their keys are "user" and 19 digits, and the key "user" itself marks them as a benchmark's.
+ * They are deleted before each load. The mark outlives the benchmark, so it says nothing about a key such as "user:42", which stays.
  */
 import type { ClusterClient } from '../client/cluster-client.js';
 import { NokvError } from '../base/errors.js';
 
 const PREFIX = 'user';
+const RECORD_KEY = /^user\d{19}$/;
 const MARK = 'nokv bench ycsb';
 const DELETED_AT_ONCE = 10_000;
 
@@ -27,6 +28,7 @@ export async function claimCluster(
         },
       );
     }
+    if (isOverwriting) await deleteRows(client, () => true);
     await client.put(PREFIX, MARK);
   } finally {
     await client.close();
@@ -34,11 +36,19 @@ export async function claimCluster(
 }
 
 /** Deletes all rows of benchmarks but the mark. */
-export async function emptyCluster(client: ClusterClient): Promise<void> {
+export function emptyCluster(client: ClusterClient): Promise<void> {
+  return deleteRows(client, (key) => RECORD_KEY.test(Buffer.from(key).toString('latin1')));
+}
+
+async function deleteRows(
+  client: ClusterClient,
+  isDue: (key: Uint8Array) => boolean,
+): Promise<void> {
   const scan = client.scan({ prefix: PREFIX, gt: PREFIX, keysOnly: true });
   for (;;) {
     const rows = await scan.take(DELETED_AT_ONCE);
     if (rows.length === 0) return;
-    await client.batch(rows.map(({ key }) => ({ type: 'del', key })));
+    const due = rows.filter(({ key }) => isDue(key));
+    if (due.length > 0) await client.batch(due.map(({ key }) => ({ type: 'del', key })));
   }
 }

@@ -6,11 +6,12 @@
  *   DIR/BENCH.json  the marker: written before the first row, and kept as long as the directory belongs to benchmarks
  */
 import {
-  existsSync,
   mkdirSync,
   readdirSync,
+  readFileSync,
   rmdirSync,
   rmSync,
+  statSync,
   unlinkSync,
   writeFileSync,
 } from 'node:fs';
@@ -106,11 +107,18 @@ function lockOf(path: string): Promise<DirectoryLock> {
   return lockPatiently(() => takeDirectoryLock(path, host), new NodeClock(), SILENT_LOG);
 }
 
+/** The name is no proof, because a user may have saved a report under it. */
+function isMarked(directory: string): boolean {
+  const path = join(directory, MARKER);
+  const isFile = statSync(path, { throwIfNoEntry: false })?.isFile() === true;
+  return isFile && readFileSync(path, 'utf8') === MARK;
+}
+
 function checkFree(directory: string): void {
   const isFree = readdirSync(directory).every(
     (name) => LOCK_PATTERN.test(name) || isStrayName(name),
   );
-  if (isFree || existsSync(join(directory, MARKER))) return;
+  if (isFree || isMarked(directory)) return;
   throw new NokvError('NOKV_INVALID', `Cannot use ${directory}: it holds data of something else`, {
     hint: 'Name another --workdir, or give --overwrite to destroy what is there',
     details: { workdir: directory },

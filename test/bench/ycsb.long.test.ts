@@ -148,6 +148,13 @@ describe('runYcsb', () => {
       expect(existsSync(thesis)).toBe(false);
     });
 
+    it('does not take a report that is named BENCH.json for its marker', async () => {
+      const thesis = file('db/thesis.txt', 'precious');
+      file('db/BENCH.json', '{"rows":[]}');
+      await expect(runs(['nokv'])).rejects.toMatchObject({ code: 'NOKV_INVALID' });
+      expect(existsSync(thesis)).toBe(true);
+    });
+
     it('is marked from its first load on, and the next run takes it', async () => {
       const marker = join(directory, 'db', 'BENCH.json');
       const run = runYcsb({ ...request(), engines: ['nokv'] }, () => {
@@ -183,7 +190,7 @@ describe('runYcsb', () => {
 
     it('takes WORKDIR.rivals that a killed run left, and not one that runs', async () => {
       file('db.rivals/lmdb/data.mdb', 'half');
-      file('db.rivals/BENCH.json', '{}');
+      file('db.rivals/BENCH.json', '{"madeBy":"nokv bench ycsb"}\n');
       const codes: unknown[] = [];
       await runYcsb({ ...request(), engines: ['lmdb'], rounds: 1 }, async (one) => {
         await runs(['lmdb']).catch((error: unknown) => codes.push((error as NokvError).code));

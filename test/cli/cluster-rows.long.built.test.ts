@@ -149,8 +149,11 @@ describe('bench ycsb --cluster', () => {
     expect(first.stderr).toBe('');
     const { data } = JSON.parse(first.stdout) as { data: { rows: { engine: string }[] } };
     expect(data.rows.map(({ engine }) => engine)).toEqual(['cluster', 'cluster', 'cluster']);
+    await nokv(['put', 'user:42', 'of an application', '--cluster', address]);
     const again = await nokv([...args, ...small, '--workloads=F', '--transactions']);
     expect(again.status).toBe(0);
+    const kept = await nokv(['get', 'user:42', '--cluster', address]);
+    expect(kept.stdout).toContain('of an application');
     const { rows } = (JSON.parse(again.stdout) as { data: { rows: object[] } }).data;
     expect(rows.at(-1)).toMatchObject({ misses: 0, conflicts: expect.any(Number) as number });
     const transfer = ['bench', 'transfer', '--cluster', address, '--duration=200ms', '--quiet'];
