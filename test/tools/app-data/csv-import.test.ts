@@ -126,6 +126,15 @@ it('keeps the header if a later line only looks like a wider one', async () => {
   expect((await imported(',id,n\n0,id,1\n1,b,2\n', BY_ID)).rows).toHaveLength(2);
 });
 
+it('keeps the header if the cells below it are lists that name the key column', async () => {
+  for (const padding of ['', ',,'])
+    expect((await imported(`id,n${padding}\na,x|id|y\nb,1|2|3\n`, BY_ID)).rows).toEqual([
+      'a {"id":"a","n":"x|id|y"}',
+      'b {"id":"b","n":"1|2|3"}',
+    ]);
+  expect((await imported('ID\nid;n\na;1\n', BY_ID)).rows).toEqual(['a {"id":"a","n":"1"}']);
+});
+
 it('names the index columns of pandas and R, and takes them as keys', async () => {
   expect((await imported('"","id"\n"1","a"\n', BY_ID)).rows).toEqual([
     'a {"column1":"1","id":"a"}',

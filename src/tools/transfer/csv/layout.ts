@@ -115,18 +115,27 @@ function isHeader(reading: Reading, earlier: readonly Reading[], options: CsvOpt
   );
 }
 
-/** True if `first` is a title above the header `later`: the row below `later` has its columns, and they do not fit below `first`. */
+/**
+ * True if `first` is a title above the header `later`: the row below `later` has its columns, and its line is no row of `first`. A cell may
+ * hold a list such as a|id|b, so a row can look like a wider header under another delimiter.
+ */
 function isTitle(first: Reading, later: Reading, all: readonly Reading[]): boolean {
-  const fitsNextLine = ({ line, delimiter, cells }: Reading): boolean =>
-    all.find((one) => one.line > line && one.delimiter === delimiter)?.cells.length ===
-    cells.length;
-  const extentOf = ({ cells }: Reading): number =>
-    cells.findLastIndex((cell) => cell.trim() !== '');
-  if (!fitsNextLine(later)) return false;
-  return (
-    extentOf(later) > extentOf(first) ||
-    (later.delimiter !== first.delimiter && !fitsNextLine(first))
+  const next = all.find(
+    ({ line, delimiter }) => line > later.line && delimiter === later.delimiter,
   );
+  if (next?.cells.length !== later.cells.length) return false;
+  const columns = extentOf(first);
+  // Every line is a row of a single column, so that proves nothing.
+  if (columns === 1) return extentOf(later) > 1;
+  const row = all.find(
+    ({ line, delimiter }) => line === later.line && delimiter === first.delimiter,
+  );
+  return row === undefined || row.cells.length < columns || extentOf(row) > columns;
+}
+
+/** Returns the number of cells up to the last filled one. */
+function extentOf({ cells }: Reading): number {
+  return cells.findLastIndex((cell) => cell.trim() !== '') + 1;
 }
 
 function widthOf({ cells }: Reading): number {
