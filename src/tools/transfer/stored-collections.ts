@@ -35,9 +35,10 @@ export async function storedIdOf(
   options: WriteOptions,
 ): Promise<Uint8Array> {
   const derived = derivedCollectionId(id, salt);
+  // On a cluster, an earlier run may have written elements that its checkpoint does not cover. All runs must keep to its choice.
+  if (element !== undefined && (await hasRow(store, withRowId(element, derived)))) return derived;
   if (isReplayed) {
     if (await hasRow(store, ownerKey(derived))) return derived;
-    if (element !== undefined && (await hasRow(store, withRowId(element, derived)))) return derived;
     // An earlier run has written these elements under the source's id, and may have published them.
     if (element !== undefined && hasHead) return id;
   }

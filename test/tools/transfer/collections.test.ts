@@ -2,7 +2,7 @@
 import { Readable } from 'node:stream';
 import { beforeAll, expect, it, vi } from 'vitest';
 import { exportedPages } from '../../../src/api/redis-empty-key.js';
-import type { RowRange } from '../../../src/api/row-store.js';
+import type { RowRange, RowStore } from '../../../src/api/row-store.js';
 import { SILENT_LOG } from '../../../src/base/env.js';
 import type { Db } from '../../../src/engine/db.js';
 import { openInspection } from '../../../src/engine/inspect/open-inspection.js';
@@ -196,6 +196,28 @@ it('keeps a collection until its replacement is whole, also if the import resume
     expect(await run(served.backend, 0, 'SMISMEMBER', key, ...MEMBERS, 'added')).toBe(
       `array ${'1 '.repeat(30)}0`,
     );
+});
+
+it('keeps the new id of a collection whose first elements were written without their checkpoint', async () => {
+  const target = await serve();
+  const { db, backend, env } = target;
+  await importInto(db, lines);
+  await run(backend, 0, 'DEL', 'u:a', 'u:b');
+  // A cluster writes the checkpoint after the rows, so a kill can come between the two.
+  const store: RowStore = new DbRows(db);
+  const load: RowStore['load'] = (writes) =>
+    writes[0]?.columnFamily === 'default' ? store.batch(writes) : Promise.resolve();
+  const killed = Object.assign(new DbRows(db), { load });
+  await expect(importInto(db, lines.slice(0, 10), {}, killed)).rejects.toThrow('lacks elements');
+  await new Reaper(backend, env.clock, SILENT_LOG).work();
+  await expect(importInto(db, lines.slice(0, 50))).rejects.toThrow('lacks elements');
+  expect((await importInto(db, lines)).from.line).toBe(50);
+  const served = await serveAgain(target);
+  for (const key of ['u:a', 'u:b'])
+    expect(await run(served.backend, 0, 'SMISMEMBER', key, ...MEMBERS)).toBe(
+      `array${' 1'.repeat(30)}`,
+    );
+  expect(await countRows(served.backend, ELEMENT_ROWS)).toBe(2 * 60);
 });
 
 it('does not import a collection whose elements lay in a corrupt block', async () => {
