@@ -137,7 +137,8 @@ export default class Undo extends InspectingCommand<typeof Undo> {
         },
       );
     }
-    if (database !== undefined && flags.collection !== undefined) checkRedisView(flags);
+    if (database !== undefined && (flags.collection !== undefined || codec.isKeyJson === true))
+      checkRedisView(flags);
     const format = formatFor('key', flags['key-format'], codec.isKeyJson);
     const range: ShownRange =
       flags.prefix === '' ? {} : { prefix: parseText(flags.prefix, format) };

@@ -207,6 +207,12 @@ it.each([[['--collection', 'orders']], [['--redis-db', '3']]])(
   },
 );
 
+it('refuses to undo Redis keys with a key encoding, which would change the prefix', async () => {
+  const flags = ['--prefix', 'in:', '--as-of', '-1s', '--redis', '--key-encoding', 'ordered'];
+  const { status, stderr } = await nokv(['undo', ...flags, '--cluster', address]);
+  expect([status, stderr]).toEqual([2, expect.stringContaining('they have none')]);
+});
+
 it('undoes a delete only after a confirmation', async () => {
   const ask = (...args: string[]): Promise<Run> => nokv([...args, '--cluster', address]);
   await ask('put', 'undo:a', 'old');
