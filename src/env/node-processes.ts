@@ -2,6 +2,7 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { closeSync, openSync, readFileSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
+import { resolve as resolvePath, sep } from 'node:path';
 
 export interface KnownProcess {
   readonly pid: number;
@@ -145,4 +146,10 @@ export function isFree(port: number): Promise<boolean> {
 /** A folder with everything in it. */
 export function removeTree(path: string): void {
   rmSync(path, { recursive: true, force: true });
+}
+
+/** Removes `path`, which may be relative to the absolute `parent`, only if it lies below that directory. */
+export function removeTreeInside(parent: string, path: string): void {
+  const absolute = resolvePath(parent, path);
+  if (absolute.startsWith(parent + sep)) removeTree(absolute);
 }

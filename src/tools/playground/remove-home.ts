@@ -2,13 +2,12 @@
  * Deletes a playground from its home folder (playground.ts has the layout). A topology file does not prove that the folder is a playground,
  * because `nokv config init` writes one into the user's project. The proof is the folder of a node that a playground has started.
  */
-import { resolve, sep } from 'node:path';
 import type { Fs } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { isStrayName } from '../../base/stray-names.js';
 import { TOPOLOGY_NAME } from '../../config/topology-file.js';
 import { LOCK_NAME } from '../../engine/files/file-names.js';
-import { removeTree } from '../../env/node-processes.js';
+import { removeTree, removeTreeInside } from '../../env/node-processes.js';
 import { CACHE_FILE_NAME } from './cache-file.js';
 import { HOME_LOCK_NAME } from './home-lock.js';
 
@@ -43,8 +42,7 @@ export function mustBeHome(fs: Fs, home: string, nodes: readonly HomeNode[]): vo
  */
 export function removeHome(fs: Fs, home: string, nodes: readonly HomeNode[]): readonly string[] {
   for (const { name, workdir } of nodes.filter((node) => wasStarted(fs, home, node))) {
-    const path = resolve(home, workdir);
-    if (path.startsWith(home + sep)) removeTree(path);
+    removeTreeInside(home, workdir);
     removeTree(fs.join(home, name));
   }
   for (const name of FILES) removeTree(fs.join(home, name));
