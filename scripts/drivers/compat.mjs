@@ -8,6 +8,7 @@
  *
  *   --release COMMIT   checks only this release
  *   --only PART        runs only "types" or "tests"
+ *   --short            leaves out the client's tests on a released cluster, as the long tier does
  *   --keep             keeps the extracted releases and the generated programs, and prints their directory
  *
  * The exit status is 1 after a break.
@@ -27,6 +28,7 @@ const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const flags = flagsOf(import.meta.url, {
   release: { type: 'string' },
   only: { type: 'string' },
+  short: { type: 'boolean' },
   keep: { type: 'boolean' },
 });
 const scratch = realpathSync(mkdtempSync(join(tmpdir(), 'nokv-compat-')));
@@ -50,7 +52,7 @@ const releases = orUsage(import.meta.url, () => {
     mkdirSync(folder);
     extractSources(release.commit, folder);
     symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'));
-    return { folder, ...release };
+    return { folder, ...release, ...(flags.short && { clientTests: [] }) };
   });
 });
 

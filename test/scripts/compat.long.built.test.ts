@@ -11,6 +11,6 @@ it.runIf(hasOptional('commit a603e5d', found.status === 0))(
   'programs for the releases compile and run with this build',
   DRIVER_TIMEOUT,
   async () => {
-    expect(await runDriver('compat')).toContain('compat: passed');
+    expect(await runDriver('compat --short')).toContain('compat: passed');
   },
 );
