@@ -150,6 +150,27 @@ export class Nodes {
     return [...statuses];
   }
 
+  /**
+   * Resolves to true if a node that answers now was already running at `sinceMs` of this client's monotonic clock. Resolves to false if
+   * only younger nodes answer, and to undefined if none does.
+   */
+  hasNodeRunSince(sinceMs: number): Promise<boolean | undefined> {
+    return new Promise((resolve) => {
+      let result: false | undefined;
+      const requests = this.#pool.endpoints.map(async (endpoint) => {
+        const connection = await this.#pool.connect(endpoint);
+        const status = await new Promise<NodeStatus | undefined>((onEnd) => {
+          connection.send(new StatusRequest({ keys: [], count: 0 }, onEnd));
+        });
+        if (status === undefined) return;
+        // The clock of a node starts at 0 with its process.
+        if (connection.caller.nodeClockAt(sinceMs) > 0) resolve(true);
+        else result = false;
+      });
+      void Promise.allSettled(requests).then(() => resolve(result));
+    });
+  }
+
   /** Dials all initial addresses, and resolves when one node has sent its status. @throws the last failure if every dial fails */
   async connect(): Promise<void> {
     const attempts = this.#pool.endpoints.map(async (endpoint) => {
@@ -335,7 +356,7 @@ export class Nodes {
       const endpoint = this.#pool.endpoint(address);
       if (endpoint.storeId === 0) endpoint.storeId = storeId;
     }
-    this.routes.learn(status);
+    this.routes.learn(status, this.#env.clock.monotonicMs());
     for (const resolve of this.#refreshWaiters.splice(0)) resolve();
   }
 

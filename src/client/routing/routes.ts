@@ -2,8 +2,12 @@
  * The client's region cache: the key range, stores and leader of each region. It is built from the nodes' status reports and
  * responses, and may be stale. A node that receives a misrouted call refuses it, and the client then updates the cache.
  * The cache has only the regions that the client has needed. A lookup that fails records its key for the next update.
+ *
+ * Higher epochs and terms replace lower ones. A cluster that was put back to an older copy has lower ones, so the cache is discarded when
+ * a leader keeps contradicting it. If that leader was merely deposed, the client only has to fetch its routes again.
  */
 import { NokvError } from '../../base/errors.js';
+import { compareStarts } from '../../config/topology.js';
 import type { NodeStatus, RegionStatus } from '../../rpc/messages/status.js';
 import { RegionMap, type RegionRange } from '../../rpc/region-map.js';
 import { WantedRoutes } from './wanted-routes.js';
@@ -22,6 +26,9 @@ export interface Leader {
 
 const NO_LEADER: Leader = { store: 0, term: 0 };
 
+/** A leader that was deposed, or that lags behind a split or merge, usually agrees with the cache again within this time. */
+const CONTRADICTION_MS_MAX = 3_000;
+
 const FIRST_KEY = new Uint8Array(0);
 
 /** The error of a call that lacks a current route. Its code makes the caller refresh the routes and send the call again. */
@@ -32,18 +39,23 @@ export function noRoute(name: string): NokvError {
   );
 }
 
+type Bounds = Pick<RegionRange, 'start' | 'end'>;
+
+const hasSameBounds = (a: Bounds, b: Bounds): boolean =>
+  compareStarts(a.start, b.start) === 0 && compareStarts(a.end, b.end) === 0;
+
 export class Routes {
   readonly wanted: WantedRoutes;
   /** The routes about which the region's own stores have already been asked. */
   readonly #asked = new WeakSet<Route>();
-  readonly #regions: RegionMap<Route>;
+  #regions = new RegionMap<Route>((route) => route);
   /** The leaders, by region id. */
-  readonly #leaders: Map<number, Leader>;
+  readonly #leaders = new Map<number, Leader>();
+  /** The monotonic time since which the leader of a region has contradicted the cache, by region id. */
+  readonly #contradictions = new Map<number, number>();
 
   constructor(wanted = new WantedRoutes()) {
     this.wanted = wanted;
-    this.#regions = new RegionMap((route) => route);
-    this.#leaders = new Map();
   }
 
   /** The known routes in key order. */
@@ -56,15 +68,36 @@ export class Routes {
     return this.list.some(({ start, end }) => start !== undefined || end !== undefined);
   }
 
-  learn({ regions }: NodeStatus): void {
-    for (const region of regions) {
+  /** `nowMs` is the monotonic time. A caller that combines the statuses of one moment omits it. */
+  learn(status: NodeStatus, nowMs = 0): void {
+    for (const region of status.regions) {
       // A replica that is not initialized yet does not know its range.
       if (region.rangeVersion === 0) continue;
       this.#learnRange(region);
       this.recordLeader(region.regionId, region.leaderStore, region.term);
+      if (region.role !== 'leader' || this.#contradictedMs(region, nowMs) < CONTRADICTION_MS_MAX)
+        continue;
+      this.#regions = new RegionMap((route) => route);
+      this.#leaders.clear();
+      this.#contradictions.clear();
+      return this.learn(status, nowMs);
     }
     // Region 0 stands for the only region until a route is known. No later response would correct its leader.
     if (this.list.length > 0) this.#leaders.delete(0);
+  }
+
+  /** Returns for how long the cache has refused what the leader of a region reports. */
+  #contradictedMs(region: RegionStatus, nowMs: number): number {
+    const { regionId, rangeVersion, memberVersion, term } = region;
+    const known = this.byId(regionId);
+    const isAccepted =
+      known?.rangeVersion === rangeVersion &&
+      known.memberVersion === memberVersion &&
+      hasSameBounds(known, region) &&
+      this.leaderOf(regionId).term <= term;
+    if (isAccepted) this.#contradictions.delete(regionId);
+    else if (!this.#contradictions.has(regionId)) this.#contradictions.set(regionId, nowMs);
+    return nowMs - (this.#contradictions.get(regionId) ?? nowMs);
   }
 
   #learnRange({ regionId, rangeVersion, memberVersion, members, ...range }: RegionStatus): void {
@@ -72,7 +105,8 @@ export class Routes {
     const isOlder =
       known !== undefined &&
       (known.rangeVersion > rangeVersion ||
-        (known.rangeVersion === rangeVersion && known.memberVersion >= memberVersion));
+        (known.rangeVersion === rangeVersion &&
+          (known.memberVersion >= memberVersion || !hasSameBounds(known, range))));
     if (isOlder) return;
     const [start, end] = [range.start?.slice(), range.end?.slice()];
     const stores = members.map(({ storeId }) => storeId);
