@@ -34,6 +34,7 @@ import {
   type ClusterRecord,
   type RecordHolder,
 } from '../rpc/messages/cluster-record.js';
+import { RestartWitness } from './restart-witness.js';
 import {
   patiently,
   readSnapshotTables,
@@ -52,10 +53,11 @@ export interface ClusterBackupOptions extends SnapshotTablesOptions {
   readonly onSnapshot?: ((hold: HistoryHold) => void | Promise<void>) | undefined;
 }
 
-/** A region refuses a snapshot if it wrote without PD at about that time, or if the hold has lapsed. The backup then starts again. */
+/** The backup starts again if a region wrote without PD at about its time, if its hold has lapsed, or if all stores have restarted. */
 const SNAPSHOTS_MAX = 3;
 /** One call may carry a value of 512 MiB over a slow network. */
 const TIMEOUT_MS = 60_000;
+const WITNESS_EVERY_MS = 1000;
 
 export interface ClusterAccess {
   readonly addresses: string | readonly string[];
@@ -139,14 +141,23 @@ async function takeBackup(run: Run): Promise<ClusterBackupRecord> {
   const { env, cluster, store, claim, clusterId, options } = run;
   const { calls, nodes } = cluster;
   const { restore } = nodes.record;
-  const hold = await patiently(env, calls, options, () => holdHistory(env, calls));
+  const { witness, hold } = await patiently(env, calls, options, async () => ({
+    witness: new RestartWitness(env.clock, nodes),
+    hold: await holdHistory(env, calls),
+  }));
   const folder = newIdentity(env.random);
   let record: ClusterBackupRecord;
   let bytes: Uint8Array;
   try {
     await options.onSnapshot?.(hold);
     const tables: BackupTable[] = [];
-    const ranges = await readSnapshotTables(env, calls, hold, sinkOf(run, folder, tables), options);
+    const storeTable = sinkOf(run, folder, tables);
+    const sink: TableSink = async (family, table, signal) => {
+      if (witness.ageMs >= WITNESS_EVERY_MS) await checkNotRestarted(run, witness, signal);
+      await storeTable(family, table, signal);
+    };
+    const ranges = await readSnapshotTables(env, calls, hold, sink, options);
+    await checkNotRestarted(run, witness, options.signal);
     // A restore may have begun, and even ended, while this client was learning the record from the nodes.
     checkCluster(nodes.record, restore.revision);
     hold.checkNotRecovered();
@@ -167,6 +178,19 @@ async function takeBackup(run: Run): Promise<ClusterBackupRecord> {
   // The tables stay if this fails, because the record may have been stored all the same.
   await store.put(recordName(record.id), bytes, options.signal);
   return record;
+}
+
+/**
+ * A cluster that was put back to an older copy serves other rows at the same timestamp, so a backup must not continue through a restart
+ * of all stores. @throws (rejects) NokvError NOKV_HISTORY_GONE; as `patiently`
+ */
+async function checkNotRestarted(
+  { env, cluster, options }: Run,
+  witness: RestartWitness,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  if (await patiently(env, cluster.calls, { ...options, signal }, () => witness.check())) return;
+  throw new NokvError('NOKV_HISTORY_GONE', 'All stores have restarted since the snapshot');
 }
 
 /** Returns a sink that stores each table in the folder, and appends it to `tables`. */
@@ -235,6 +259,6 @@ function noStableSnapshot(cause: unknown): NokvError {
   const message = `Cannot back up: regions have refused ${SNAPSHOTS_MAX} snapshots in a row`;
   return new NokvError('NOKV_HISTORY_GONE', message, {
     cause,
-    hint: 'This happens if PD keeps failing, or if this process loses the cluster for minutes. Run "nokv doctor --cluster"',
+    hint: 'This happens if PD keeps failing, all stores restart, or the cluster is out of reach for minutes. Run "nokv doctor --cluster"',
   });
 }

@@ -13,7 +13,7 @@ import type { SimulationHooks } from './simulation.js';
 export interface Clock {
   /** Wall time, integer milliseconds since 1970. */
   nowMs(): number;
-  /** Monotonic time, fractional milliseconds from an arbitrary origin. */
+  /** Monotonic time, fractional milliseconds. Clients take that of a cluster node as its uptime. */
   monotonicMs(): number;
   /** Calls `callback` once after `delayMs`. A pending timer does not keep the process alive. */
   setTimer(delayMs: number, callback: () => void): Timer;

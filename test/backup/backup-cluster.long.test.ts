@@ -134,6 +134,8 @@ describe('backupCluster', () => {
         await db.put(key, new Uint8Array(8_000)).catch(() => undefined);
         if (round === 5 || round === 35) world.kill((storeId = leaderOf(world)));
         if (round === 10 || round === 40) await world.startStore(storeId);
+        // A memtable of this size has too few samples for a split key.
+        if (round === 20) for (const node of world.nodes.values()) await node.db.db.flush();
         await world.nap(600);
       }
     };
@@ -216,10 +218,12 @@ describe('backupCluster', () => {
     // A new snapshot replaces one that a region has refused, and the tables of a killed run are deleted.
     refusals = 1;
     await world.settled(store.put('tables/0123/000001.sst', new Uint8Array(1)));
+    await world.settled(store.put('tables/notes.txt', new Uint8Array(1)));
     const snapshots: number[] = [];
     const third = await backup({ onSnapshot: ({ at }) => void snapshots.push(at.version) });
     expect(third).toMatchObject({ id: 3, digest: second.digest, timestamp: snapshots[1] });
-    expect(await objects()).toEqual([...kept, ...third.tables.map(({ name }) => name)].sort());
+    const added = third.tables.map(({ name }) => name);
+    expect(await objects()).toEqual([...kept, ...added, 'tables/notes.txt'].sort());
 
     // A recovery may have taken back writes that the earlier tables have.
     snapshots.length = 0;
