@@ -70,6 +70,8 @@ function endOf(prefix: Uint8Array): Uint8Array | undefined {
 
 /** Each flag implies the following ones, and `isAdmin` implies all keys. Every writable key is readable. */
 export interface Permissions {
+  /** Absent for the holder of the cluster secret. */
+  readonly user?: string;
   /** True for the holder of the cluster secret, which may act as a store or a PD member. */
   readonly isPeer: boolean;
   readonly isAdmin: boolean;
@@ -88,10 +90,11 @@ export const PEER_PERMISSIONS: Permissions = {
   writable: ALL_KEYS,
 };
 
-export function permissionsOf(catalog: Catalog, { roles }: User): Permissions {
-  if (roles.includes(ADMIN_ROLE)) return { ...PEER_PERMISSIONS, isPeer: false };
+export function permissionsOf(catalog: Catalog, { name: user, roles }: User): Permissions {
+  if (roles.includes(ADMIN_ROLE)) return { ...PEER_PERMISSIONS, user, isPeer: false };
   const grants = catalog.roles.flatMap((role) => (roles.includes(role.name) ? role.grants : []));
   return {
+    user,
     isPeer: false,
     isAdmin: false,
     isMonitor: roles.includes(MONITOR_ROLE),

@@ -1,7 +1,10 @@
 /** The follower of a cluster continues its log exactly if the cluster still has the history that the log holds. */
 import { describe, expect, it } from 'vitest';
 import { connectAndBackUp } from '../../src/backup/backup-cluster.js';
+import { openTarget } from '../../src/engine/backup/target.js';
+import { FAMILY_NOTES } from '../../src/engine/key.js';
 import { verifyStore } from '../../src/engine/backup/verify-backups.js';
+import { intercept, refusal } from '../client/intercept.js';
 import { FollowedWorld, rowsOf } from './followed-world.js';
 
 const times = { tickMs: 200, electionTicks: 6, heartbeatTicks: 2, hibernateTicks: 10 };
@@ -28,6 +31,14 @@ async function copyOf(world: FollowedWorld): Promise<() => Promise<void>> {
   const machines = [STORE, PD].map((host) => world.machineAt(host));
   const disks = await whileStopped(world, () => machines.map(({ disk }) => disk.clone()));
   return () => whileStopped(world, () => machines.forEach((one, i) => one.replaceDisk(disks[i])));
+}
+
+async function restartInTurn(world: FollowedWorld): Promise<void> {
+  for (const storeId of [1, 2, 3]) {
+    world.kill(storeId);
+    await world.settled(world.startStore(storeId));
+    await world.world.run(4_000);
+  }
 }
 
 async function keysAt(world: FollowedWorld, checkpoint: Promise<number>): Promise<string[]> {
@@ -74,6 +85,96 @@ it.each([false, true])(
     expect((await world.settled(verifyStore(world.clientEnv(), world.store))).isSound).toBe(true);
   },
 );
+
+it('takes no proof from a follower that has continued an older copy of the target', async () => {
+  const world = await new FollowedWorld(1, [], { times }, [1]).start();
+  const target = world.machineAt(FOLLOWER);
+  const logUntil = async (keys: readonly string[]) => {
+    const follower = await world.follow();
+    for (const key of keys) {
+      await put(world, key);
+      await world.settled(follower.checkpoint());
+    }
+    world.killFollower();
+    return target.disk.clone();
+  };
+  const older = await logUntil(['kept']);
+  const putBack = await copyOf(world);
+  const newer = await logUntil(['taken back']);
+  await putBack();
+  target.replaceDisk(older);
+  await logUntil(['x', 'y', 'z']);
+  target.replaceDisk(newer);
+  expect(await keysAt(world, (await world.follow()).checkpoint())).toEqual(['kept', 'x', 'y', 'z']);
+});
+
+describe('a follower whose marker the stores begin to refuse', () => {
+  const denyMarkers = (): (() => void) =>
+    intercept((call, handle) =>
+      call.kind === 'write' && call.operations[0]?.family === FAMILY_NOTES
+        ? refusal('NOKV_DENIED')
+        : handle(),
+    );
+
+  it.each([false, true])('notices a rollback (same follower: %s)', async (isSame) => {
+    const world = await new FollowedWorld(1, [], { times }, [1]).start();
+    const first = await world.follow();
+    await world.settled(first.checkpoint());
+    const putBack = await copyOf(world);
+    denyMarkers();
+    await put(world, 'taken back');
+    await world.settled(first.checkpoint());
+    expect(await endsOf(world)).toEqual([undefined]);
+    if (!isSame) world.killFollower();
+    await putBack();
+    await put(world, 'z');
+    const follower = isSame ? first : await world.follow();
+    expect(await keysAt(world, follower.checkpoint())).toEqual(['z']);
+  });
+
+  it('keeps its chain through a rolling upgrade, and through its own restart afterwards', async () => {
+    const world = await new FollowedWorld(1, [], { times }).start();
+    const allowMarkers = denyMarkers();
+    const first = await world.follow();
+    await put(world, 'a');
+    await restartInTurn(world);
+    allowMarkers();
+    await put(world, 'z');
+    await world.settled(first.stop());
+    expect(await keysAt(world, (await world.follow()).checkpoint())).toEqual(['a', 'z']);
+    expect(await endsOf(world)).toEqual([undefined]);
+  });
+});
+
+describe('a full backup', () => {
+  /** Runs a slow backup of 26 rows, and calls `disturb` when it has taken its first snapshot. */
+  async function backUpThrough(world: FollowedWorld, disturb: () => Promise<void>) {
+    const db = await world.connect();
+    const keys = [...'abcdefghijklmnopqrstuvwxyz'];
+    await world.settled(db.batch(keys.map((key) => ({ type: 'put', key, value: key.repeat(99) }))));
+    let snapshots = 0;
+    const options = { tableBytes: 100, bytesPerSecond: 300, onSnapshot: () => void snapshots++ };
+    const env = world.clientEnv();
+    const store = await world.settled(openTarget(env, '/backups'));
+    const access = { addresses: world.addresses, credentials: {} };
+    const backup = connectAndBackUp(env, access, store, options);
+    await world.until(() => snapshots > 0);
+    await disturb();
+    return { rows: (await world.settled(backup)).rows, snapshots };
+  }
+
+  it('starts again when the cluster is put back', async () => {
+    const world = await new FollowedWorld(1, ['n'], { times }, [1]).start();
+    const putBack = await copyOf(world);
+    expect(await backUpThrough(world, putBack)).toEqual({ rows: 0, snapshots: 2 });
+  });
+
+  it('keeps its snapshot through a rolling restart', async () => {
+    const world = await new FollowedWorld(1, [], { times }).start();
+    const result = await backUpThrough(world, () => restartInTurn(world));
+    expect(result).toEqual({ rows: 26, snapshots: 1 });
+  });
+});
 
 it('notices the writes that a rebuilt PD has put below the end of the log', async () => {
   const world = await new FollowedWorld(1, ['n'], { times }, [1]).start();

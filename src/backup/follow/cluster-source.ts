@@ -9,7 +9,7 @@ import { hasCode, NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import type { AdminSession } from '../../client/admin/admin-session.js';
 import { type HistoryHold, holdHistory } from '../../client/history-hold.js';
-import type { ClusterCalls } from '../../client/routing/cluster-calls.js';
+import type { ReachedCluster } from '../../client/routing/reach-cluster.js';
 import {
   BATCH_BYTES,
   type ChangeBatch,
@@ -28,7 +28,7 @@ import {
   decodePosition,
   encodePosition,
   type Era,
-  type Position,
+  type MarkerState,
   restoreRunning,
   unproven,
 } from './era.js';
@@ -47,9 +47,10 @@ import { type FamilyPage, readRound, type RoundReading } from './round-reader.js
 import type { Survey } from './survey-answers.js';
 import { Surveyor } from './surveyor.js';
 
-export interface ClusterSourceParts {
+export interface ClusterSourceParts extends ReachedCluster {
   readonly env: Env;
-  readonly calls: ClusterCalls;
+  /** The owner of the markers that this source writes (rpc/messages/log-marker.ts). */
+  readonly owner: string;
   /** It must be bound to the same cluster as `calls`. */
   readonly session: AdminSession;
   readonly identity: SourceIdentity;
@@ -104,8 +105,8 @@ export class ClusterSource implements ChangeSource {
    * over the whole history window, and every outage of PD would log all those changes again.
    */
   #stored: Pick<Cursor, 'point' | 'floors'> | undefined;
-  /** The id of the marker of the chain that this source has begun. */
-  #begunId: string | undefined;
+  /** The marker of the last `begin` or `resume`. It outlasts an error, because it may have a proof that the position cannot record. */
+  #marker: HistoryMarker | undefined;
   /** Undefined from the first round on, because the cluster may be rolled back while the follower runs. */
   #lastBackupMs: number | undefined;
 
@@ -126,26 +127,29 @@ export class ClusterSource implements ChangeSource {
     const { version } = hold.at;
     this.#take(hold, checkpointOf(version, era));
     // The full backup will hold the history before the chain, so the marker must prove that history too.
-    const marker = new HistoryMarker(env.log, calls, newIdentity(env.random), 0);
+    const marker = this.#newMarker(undefined, undefined);
     await unlessAborted(marker.raise(), signal);
-    this.#begunId = marker.id;
     const point = pointAt(version, { era, marker, quietFrom: version });
     this.#startAt(point, era, marker, version);
     return point;
   }
 
   async resume(point: LogPoint, signal: AbortSignal): Promise<void> {
-    const { env, calls } = this.#parts;
-    const { era, quietFrom, marker } = decodePosition(point.position);
-    if (marker.counter === 0 && marker.id !== this.#begunId) throw unproven();
+    const { era, quietFrom, marker: proof } = decodePosition(point.position);
+    const last = this.#marker;
+    const marker = proof.counter > 0 ? this.#newMarker(last?.ownId, proof) : last;
+    if (marker === undefined || (proof.counter === 0 && marker.ownId !== proof.id))
+      throw unproven();
     if (this.#held === undefined)
       this.#take(await this.#holdFrom(point, signal), point.checkpointMs);
-    this.#startAt(
-      point,
-      era,
-      new HistoryMarker(env.log, calls, marker.id, marker.counter),
-      quietFrom,
-    );
+    this.#startAt(point, era, marker, quietFrom);
+  }
+
+  /** Without `ownId` the marker gets a new row. Without `proof` it starts a chain. */
+  #newMarker(ownId: string | undefined, proof: MarkerState | undefined): HistoryMarker {
+    const { env, owner } = this.#parts;
+    const id = ownId ?? `${newIdentity(env.random)}/${owner}`;
+    return new HistoryMarker(env, this.#parts, id, proof ?? { id, counter: 0 });
   }
 
   mayHaveLost(createdMs: number): boolean {
@@ -195,6 +199,7 @@ export class ClusterSource implements ChangeSource {
   #startAt(point: LogPoint, era: Era, marker: HistoryMarker, quietFrom: number): void {
     // The first survey needs no timestamp. It reveals a recovery, after which PD may refuse to issue one above the position.
     this.#usesPd = false;
+    this.#marker = marker;
     const stored = this.#stored;
     const floors =
       stored !== undefined && stored.point.sequence <= point.sequence
@@ -370,9 +375,12 @@ const checkpointOf = (sequence: number, era: Era): number =>
   wallMsOf(sequence + 1) - 1 - era.offsetMs;
 
 /** The point after a version. */
-function pointAt(sequence: number, position: Position): LogPoint {
-  const checkpointMs = checkpointOf(sequence, position.era);
-  return { checkpointMs, sequence, position: encodePosition(position) };
+function pointAt(
+  sequence: number,
+  { era, quietFrom, marker }: Pick<Cursor, 'era' | 'quietFrom' | 'marker'>,
+): LogPoint {
+  const position = encodePosition({ era, quietFrom, marker: marker.state });
+  return { checkpointMs: checkpointOf(sequence, era), sequence, position };
 }
 
 function loggedChangeOf(family: number, row: ChangedRow, { offsetMs }: Era): LoggedChange {

@@ -7,15 +7,20 @@ import type { Survey } from './survey-answers.js';
 
 export type Era = Pick<Survey, 'bans' | 'restoreRevision' | 'offsetMs'>;
 
+/** The id and the counter of a marker (history-marker.ts). The counter 0 proves nothing. */
+export interface MarkerState {
+  readonly id: string;
+  readonly counter: number;
+}
+
 export interface Position {
   readonly era: Era;
   /** The cluster had no change between this version and the log's timestamp. */
   readonly quietFrom: number;
-  /** The id and the counter of the log's marker (history-marker.ts). */
-  readonly marker: { readonly id: string; readonly counter: number };
+  readonly marker: MarkerState;
 }
 
-const POSITION = /^(\d{1,16}) (\d{1,16}) (\d{1,16}) (\d{1,16}) (\d{1,15}) ([0-9a-f]{16})$/;
+const POSITION = /^(\d{1,16}) (\d{1,16}) (\d{1,16}) (\d{1,16}) (\d{1,15}) ([0-9a-f]{16}\S*)$/;
 
 export function encodePosition({ era, quietFrom, marker }: Position): string {
   return [era.bans, era.restoreRevision, era.offsetMs, quietFrom, marker.counter, marker.id].join(

@@ -15,6 +15,7 @@ import {
   CLUSTER_VERSION_OF_PROTOCOL_4,
   type ClusterRecord,
 } from '../../rpc/messages/cluster-record.js';
+import { ANY_READER } from '../../rpc/messages/log-marker.js';
 import { connectAndBackUp } from '../backup-cluster.js';
 import { ClusterSource } from './cluster-source.js';
 import { restoreRunning } from './era.js';
@@ -47,7 +48,7 @@ export async function followCluster(
   const session = new AdminSession(env, addresses, { ...credentials, records });
   const id = String(records.record.identity);
   const source = new ClusterSource({
-    ...{ env, calls: cluster.calls, session, maxLagMs, sortBytes },
+    ...{ env, ...cluster, session, maxLagMs, sortBytes, owner: ownerOf(credentials) },
     lastBackupMs: records.record.lastBackup.value,
     identity: { kind: 'cluster', id, name: addresses.join(',') },
     fullBackup: (signal) =>
@@ -68,6 +69,11 @@ export async function followCluster(
     close();
     throw error;
   }
+}
+
+/** The holder of the secret may write all keys, so its markers need no owner. */
+function ownerOf({ user, secret, secretFile }: Credentials): string {
+  return user ?? ((secret ?? secretFile) === undefined ? ANY_READER : '');
 }
 
 function checkRecord({ version, identity, restore }: ClusterRecord): void {

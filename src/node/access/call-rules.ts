@@ -16,7 +16,7 @@ import { isEmptyRange, isInRange } from '../../engine/key-range.js';
 import type { Call, Request } from '../../rpc/messages/calls.js';
 import { type ClusterRecord, mergeRecords } from '../../rpc/messages/cluster-record.js';
 import type { RowRange, Unchanged, WriteCall } from '../../rpc/messages/kv.js';
-import { isMarkerPut } from '../../rpc/messages/log-marker.js';
+import { isMarkerPutOf } from '../../rpc/messages/log-marker.js';
 import { TIMESTAMP_BATCH_MAX } from '../../rpc/messages/pd.js';
 
 /** A permission that a caller lacks, worded to follow "needs". */
@@ -157,7 +157,8 @@ function onlyNotesBackup(own: ClusterRecord, other: ClusterRecord): boolean {
 function raisesLogMarker(write: WriteCall, caller: Permissions): boolean {
   if (!caller.readable.isAll || write.operations.length !== 1) return false;
   const rest = { ...write, operations: [] };
-  return write.operations.every(isMarkerPut) && needOfWrite(rest, caller) === undefined;
+  const isOwnMarker = write.operations.every((one) => isMarkerPutOf(one, caller.user));
+  return isOwnMarker && needOfWrite(rest, caller) === undefined;
 }
 
 function needOfWrite(write: Omit<WriteCall, 'kind'>, caller: Permissions): Need | undefined {

@@ -17,7 +17,7 @@ import { MEASURES } from '../../../src/pd/dashboard/traffic-history.js';
 import { WAITS_TO_BE_ADDED } from '../../../src/raftstore/region/bootstrap-agreement.js';
 import type { Call, Request } from '../../../src/rpc/messages/calls.js';
 import { BLANK_RECORD } from '../../../src/rpc/messages/cluster-record.js';
-import { markerPut } from '../../../src/rpc/messages/log-marker.js';
+import { ANY_READER, markerPut } from '../../../src/rpc/messages/log-marker.js';
 import { ClientConnection } from '../../../src/rpc/net/client-connection.js';
 import { serveRpc } from '../../../src/rpc/net/server.js';
 import { TurnOutbox } from '../../../src/rpc/net/turn-outbox.js';
@@ -179,10 +179,14 @@ describe('an RPC', () => {
     }
   });
 
-  it('lets a reader of all keys write the marker of a change log, and nothing beside it', async () => {
-    const put = markerPut('0123456789abcdef', 1);
+  it('lets a reader of all keys write its own marker of a change log, and nothing beside it', async () => {
+    const putOf = (owner: string) => markerPut(`0123456789abcdef/${owner}`, 1);
+    const put = putOf('readsAll');
     const write = { kind: 'write', conditions: [], operations: [put] } as const;
     await expectAllowed(write, ALL_READERS);
+    await expectAllowed({ ...write, operations: [putOf(ANY_READER)] }, ALL_READERS);
+    for (const owner of ['', 'reader', 'readsAll2'])
+      await expectAllowed({ ...write, operations: [putOf(owner)] }, ALL_WRITERS);
     for (const other of [
       { key },
       { value: key },
