@@ -18,7 +18,7 @@ import { openDb } from '../../src/engine/db.js';
 import { FAMILY_DEFAULT, FAMILY_NOTES } from '../../src/engine/key.js';
 import { NOTES_FAMILY, SYSTEM_FAMILY } from '../../src/engine/requests.js';
 import { diagnoseCluster } from '../../src/cli/doctor/cluster-checks.js';
-import { pruneWith } from '../../src/engine/backup/prune-backups.js';
+import { pruneStore, pruneWith } from '../../src/engine/backup/prune-backups.js';
 import { startNode } from '../../src/node/store/node.js';
 import { ClusterState } from '../../src/raftstore/cluster/cluster-state.js';
 import { StoreTimestamps } from '../../src/raftstore/time/store-timestamps.js';
@@ -347,6 +347,22 @@ describe('a restore into a cluster', () => {
     patch(operator.env.clock, 'nowMs', (nowMs) => () => nowMs.call(operator.env.clock) - 3_600_000);
     expect(await operator.restore()).toMatchObject({ compared: { rows: rows.length } });
     expect(await prune()).toMatchObject({ removed: [1] });
+  });
+
+  it('stays closed when a prune has removed its backup after the pin expired, until it is abandoned', async () => {
+    const { world, operator, store } = await setUp();
+    const rows = sampleRows(60, 0);
+    await world.settled(writeBackup(operator.env, store, rows));
+    await operator.killAt(0.3);
+    await world.settled(writeBackup(operator.env, await operator.store(), rows.slice(1)));
+    const clock = Object.create(operator.env.clock) as typeof operator.env.clock;
+    clock.nowMs = () => operator.env.clock.nowMs() + 4 * 86_400_000;
+    const pruning = pruneStore({ clock }, await operator.store(), 1);
+    expect(await world.settled(pruning)).toMatchObject({ removed: [1] });
+    await expect(operator.restore()).rejects.toMatchObject({ code: 'NOKV_NOT_FOUND' });
+    await expect(operator.restore({ id: 2 })).rejects.toMatchObject({ code: 'NOKV_REFUSED' });
+    await operator.abandon();
+    expect(await operator.restore()).toMatchObject({ compared: { rows: rows.length - 1 } });
   });
 
   it('continues in the log after a kill, with range deletes and a value above the limit of a write', async () => {

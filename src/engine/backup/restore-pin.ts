@@ -5,6 +5,9 @@
  *
  * A pin outlives a killed restore, which the operator may run again, and expires after some days. A restore needs no write access to
  * the target, so it goes on without a pin if it cannot store one.
+ *
+ * The expiry proves nothing, and no safety rests on it. A pin only postpones a deletion that `keep` has ordered. A restore checks each
+ * object that it has planned to read, so without its pin it fails, and leaves no database that could be opened or served.
  */
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';

@@ -40,6 +40,17 @@ async function following(env = envOn(), options: OpenOptions = {}, workdir = '/d
   return { env, db, follower, checkpoint };
 }
 
+function copyFiles(fs: MemFs, from: string, to: string): void {
+  for (const path of fs.paths().filter((one) => one.startsWith(`${from}/`))) {
+    const [bytes, copy] = [fs.peek(path), to + path.slice(from.length)];
+    if (bytes === undefined) continue;
+    fs.makeDirectory(fs.join(copy, '..'));
+    const file = fs.open(copy, 'create');
+    file.write(bytes, 0, bytes.length, 0);
+    file.close();
+  }
+}
+
 function stateOf(db: Db): string[] {
   const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin1');
   const rows = FAMILIES.flatMap((columnFamily) =>
@@ -221,6 +232,29 @@ describe('db.followBackup', () => {
     expect(await restored(env, 'latest')).toEqual({ state: stateOf(replaced.db), backupId: 4 });
   });
 
+  it.each([false, true])(
+    'starts again in an older copy that has made as many writes since (flushed: %s)',
+    async (isFlushed) => {
+      const { env, db, checkpoint } = await following();
+      await checkpoint();
+      await drive(env.clock, db.close());
+      copyFiles(env.fs, '/db', '/copy');
+      const write = async (db: Db, key: string): Promise<void> => {
+        await db.put(key, '1');
+        if (isFlushed) await db.flush();
+      };
+      const lost = await following(envOn(env.fs, env.clock.nowMs() + 1000));
+      await write(lost.db, 'a');
+      await lost.checkpoint();
+      await drive(lost.env.clock, lost.db.close());
+      const later = envOn(env.fs, lost.env.clock.nowMs() + 1000);
+      const copy = await openDb(later, '/copy', { ...TINY, changeHistoryMs: 60_000 });
+      await write(copy, 'b');
+      await drive(later.clock, (await copy.followBackup(TARGET)).checkpoint());
+      expect((await restored(later, 'latest')).state).toEqual(['default b 1 1']);
+    },
+  );
+
   it('starts again when an outage outlasts the history, or the clock is set back', async () => {
     const { env, db, follower, checkpoint } = await following(envOn(), {
       changeHistoryBytes: 1000,
@@ -303,6 +337,35 @@ describe('db.followBackup', () => {
       expect(one.fs.list(TARGET).filter((name) => name.endsWith('.pin'))).toEqual([]);
     }
   });
+
+  it.each(['backup', 'log'])(
+    'fails a restore whose pin expires while it reads the %s, and keeps the newest state',
+    async (part) => {
+      const { env, db, follower, checkpoint } = await following();
+      const random = new Prng(1);
+      const write = async (key: string): Promise<number> => {
+        await db.put(key, Buffer.from(Array.from({ length: 5000 }, () => random.below(256))));
+        return checkpoint();
+      };
+      await write('a');
+      await db.backup(TARGET);
+      let at = 0;
+      for (let i = 0; i < 40; i++) at = await write('b');
+      await write('a');
+      await db.compact();
+      await env.clock.run(1000);
+      await db.backup(TARGET);
+      await drive(env.clock, follower.stop());
+      const restoring = restoreWith(env, TARGET, '/new', { at, bytesPerSecond: 1000 }, TINY);
+      restoring.catch(() => undefined);
+      for (let turn = 0; turn < 100; turn++) await env.clock.run(part === 'log' ? 100 : 1);
+      const later = envOn(env.fs, env.clock.nowMs() + 4 * 86_400_000);
+      expect(await pruneWith(later, TARGET, 1)).toMatchObject({ kept: [3] });
+      await expect(drive(env.clock, restoring)).rejects.toMatchObject({ code: 'NOKV_CORRUPTION' });
+      expect(env.fs.stat('/new/CURRENT')).toBeUndefined();
+      expect((await restored(env, 'latest')).state).toEqual(stateOf(db));
+    },
+  );
 
   it('ends the log before a custom version, and refuses to log beside a high one', async () => {
     const { env, db, follower, checkpoint } = await following();
