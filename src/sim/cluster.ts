@@ -245,6 +245,26 @@ export class Cluster {
     store.isRestored = true;
   }
 
+  /** Stops all nodes, and returns a cold copy of their disks. `startAll` starts them again. */
+  copyAll(): readonly MemFs[] {
+    this.#world.note('all nodes are stopped, and their disks are copied');
+    for (const { machine } of this.#all) machine.die({ kind: 'kill' });
+    return this.#all.map(({ machine }) => machine.disk.clone());
+  }
+
+  /** Stops all nodes, and puts back the disks of `copyAll`. Terms and log indexes are then used a second time. */
+  rollBack(copy: readonly MemFs[]): void {
+    this.#world.note('all nodes are put back to the copy');
+    this.#counts.oldImages += copy.length;
+    for (const [i, { machine }] of this.#all.entries()) {
+      machine.die({ kind: 'kill' });
+      machine.replaceDisk(copy[i]);
+    }
+    this.#leaders.clear();
+    this.#removed.clear();
+    this.#leftDisks.length = 0;
+  }
+
   /** Kills the store, and keeps it down until `release`. */
   hold(store: Store): void {
     this.#world.note(`${store.machine.name} is stopped`);

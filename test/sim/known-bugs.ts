@@ -84,6 +84,24 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     ],
   },
   {
+    name: 'backup: the log joins two histories of a cluster that was rolled back',
+    scenario: 'rollback',
+    breaks: ['restored-whole'],
+    edits: [
+      edit(
+        'backup/follow/history-marker.ts',
+        'if (counter < this.#proof.counter) throw',
+        'if (false) throw',
+      ),
+    ],
+  },
+  {
+    name: 'backup: a full backup mixes two histories of a cluster that was rolled back',
+    scenario: 'rollback',
+    breaks: ['restored-whole'],
+    edits: [edit('backup/backup-cluster.ts', '() => witness.check()', 'async () => true')],
+  },
+  {
     name: 'locks: the commit of a guarded transaction does not check the holder',
     scenario: 'locks',
     breaks: ['mutual-exclusion'],

@@ -2,6 +2,7 @@
 import { ACCESS } from './access.js';
 import { ATOMIC } from './atomic/atomic.js';
 import { BACKUP } from './backup/backup.js';
+import { ROLLBACK } from './backup/rollback.js';
 import { LOCKS } from './locks/locks.js';
 import { RECOVER } from './recover.js';
 import { REDIS } from './redis/redis.js';
@@ -17,5 +18,6 @@ export const SCENARIOS: ReadonlyMap<string, Scenario> = new Map([
   ['locks', LOCKS],
   ['recover', RECOVER],
   ['redis', REDIS],
+  ['rollback', ROLLBACK],
   ['storage', STORAGE],
 ]);

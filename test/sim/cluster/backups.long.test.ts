@@ -9,3 +9,16 @@ it('restores backups and points in time exactly', { timeout: 600_000 }, async ()
   expect(counts.backups).toBeGreaterThan(0);
   expect(counts.restores).toBeGreaterThanOrEqual(16);
 });
+
+it('restores one history of a cluster that was rolled back', { timeout: 600_000 }, async () => {
+  const settings = {
+    scenario: 'rollback',
+    seed: 1,
+    seeds: 2,
+    faults: FAULT_KINDS,
+    stormMs: 10_000,
+  };
+  const { failure, counts } = await runSeeds(settings);
+  expect(failure).toBeUndefined();
+  expect(counts.oldImages).toBeGreaterThan(0);
+});

@@ -33,6 +33,8 @@ export class BackupHost {
   readonly backups = new Map<number, Moment>();
   /** The latest checkpoint that a follower has reported. */
   checkpointMs = 0;
+  /** The number of full backups that have stored their first table. */
+  begunBackups = 0;
   /** After this is set, no further full backup begins. */
   isCalm = false;
   readonly #run: ScenarioRun;
@@ -75,7 +77,10 @@ export class BackupHost {
       await env.clock.sleep(random.below(2 * BACKUP_EVERY_MS));
       if (this.isCalm) return;
       // Small tables and a low rate make a backup last through splits, merges and elections.
+      let reports = 0;
       const options = {
+        // The first report comes before any table.
+        onProgress: (): void => void (++reports === 2 && this.begunBackups++),
         tableBytes: pick(random, 1024, 4096, undefined),
         bytesPerSecond: pick(random, 10_000, undefined),
       };

@@ -37,7 +37,7 @@ const FAULTS: readonly FaultKind[] = [
   'pd',
 ];
 /** Timestamps may be up to a second ahead of the clocks. */
-const CLOCK_SLACK_MS = 1100;
+export const CLOCK_SLACK_MS = 1100;
 const CRASH_EVERY_MS = 4000;
 const TELLERS = 2;
 const POINTS = 3;
@@ -52,7 +52,7 @@ export const BACKUP: Scenario = {
   run: runBackups,
 };
 
-function drawBackupPlan(random: Prng, { faults, stormMs }: SeedOptions): Plan {
+export function drawBackupPlan(random: Prng, { faults, stormMs }: SeedOptions): Plan {
   const allowed = faults.filter((kind) => FAULTS.includes(kind));
   const plan = drawPlan(random, allowed, Math.ceil(stormMs / 2));
   const splitEveryMs = plan.pdMembers === 0 ? 0 : pick(random, 500, 2000);
@@ -143,7 +143,10 @@ async function backUpUnderFaults(
 }
 
 /** Checks that the target has everything that was acknowledged, and returns the times that it covers. @throws Violation */
-async function checkTarget(run: ScenarioRun, host: BackupHost): Promise<readonly CoveredWindow[]> {
+export async function checkTarget(
+  run: ScenarioRun,
+  host: BackupHost,
+): Promise<readonly CoveredWindow[]> {
   const { report, log } = await run.call(host.machine, STEP_MS_MAX, async (env) => ({
     report: await verifyWith(env, TARGET),
     log: (await describeWith(env, TARGET)).log,

@@ -1,0 +1,118 @@
+/**
+ * The scenario `rollback`. All nodes of a followed cluster are put back to a cold copy of their disks, while the follower runs or is down.
+ * Every time that the log covers must restore one history, and the end of the log must equal the cluster.
+ */
+import type { Prng } from '../../../base/prng.js';
+import { connectWithEnv } from '../../../client/index.js';
+import { ClusterRows } from '../../../tools/cluster-rows.js';
+import { Storm } from '../../faults/storm.js';
+import { pick } from '../../pick.js';
+import { Violation } from '../../violation.js';
+import { mergeRegions, splitRegions } from '../../workloads/splitter.js';
+import type { Scenario, ScenarioRun } from '../scenario.js';
+import { BackupHost, insist } from './backup-host.js';
+import { checkTarget, CLOCK_SLACK_MS, drawBackupPlan } from './backup.js';
+import { readRows, Receipts } from './receipts.js';
+import { drawDeath, restoreWorkdir, startCluster, STEP_MS_MAX } from './restores.js';
+
+/** A rollback takes back acknowledged transfers, so the audit requires only that the rows match their receipts. */
+const ANY_TIME = { fromMs: -Infinity, toMs: Infinity };
+/** The follower pauses for up to ten minutes after gaps in quick succession. */
+const CATCH_UP_MS_MAX = STEP_MS_MAX + 600_000;
+const BACKUP_WAIT_MS = 8000;
+
+export const ROLLBACK: Scenario = {
+  mustCount: ['transfers', 'restores', 'oldImages'],
+  drawPlan: drawBackupPlan,
+  run: runRollback,
+};
+
+async function runRollback(run: ScenarioRun): Promise<void> {
+  const { cluster } = run;
+  const random = run.world.random('rollback');
+  const receipts = new Receipts(run);
+  const host = new BackupHost(run, receipts);
+  const mayStopHost = (): void => {
+    if (random.chance(1, 3)) host.machine.die(drawDeath(random));
+    else host.start();
+  };
+  await startCluster(run, host.machine);
+  host.start();
+  await run.until('the log does not begin', STEP_MS_MAX, () => host.checkpointMs > 0);
+  await work(run, receipts, host, random, 'before');
+  mayStopHost();
+  const copy = cluster.copyAll();
+  await work(run, receipts, host, random, 'lost');
+  mayStopHost();
+  // The rollback often strikes in the middle of a full backup.
+  const { begunBackups } = host;
+  if (host.machine.isRunning && random.chance(2, 3))
+    await run.pass(BACKUP_WAIT_MS, () => host.begunBackups > begunBackups);
+  cluster.rollBack(copy);
+  const lastId = Math.max(0, ...host.backups.keys());
+  await work(run, receipts, host, random, 'after');
+  host.isCalm = true;
+  host.start();
+  await checkRestores(run, receipts, host, random);
+  // The first backup that was completed after the rollback may have begun before it.
+  const id = [...host.backups.keys()].find((one) => one > lastId);
+  if (id !== undefined)
+    receipts.audit(await restoreWorkdir(run, host.machine, { id }), ANY_TIME, `backup ${id}`);
+}
+
+/** Starts the nodes, and runs a bank, splits and merges under faults. Then it stops their clients, which must not outlive a rollback. */
+async function work(
+  run: ScenarioRun,
+  receipts: Receipts,
+  host: BackupHost,
+  random: Prng,
+  phase: string,
+): Promise<void> {
+  const { world, cluster, plan, counts } = run;
+  cluster.startAll();
+  const endUs = world.nowUs + (2000 + random.below(plan.stormMs)) * 1000;
+  const isOver = (): boolean => world.nowUs >= endUs;
+  for (const name of [`teller-1-${phase}`, `teller-2-${phase}`])
+    run.start(run.newMachine(name), (env) => receipts.work(env, world.random(name)));
+  if (plan.splitEveryMs > 0) {
+    run.startOperator(`splitter-${phase}`, (operator, program) =>
+      splitRegions(operator, program, isOver),
+    );
+    run.startOperator(`merger-${phase}`, (operator, program) =>
+      mergeRegions(operator, program, isOver),
+    );
+  }
+  const storm = random.chance(1, 2) ? new Storm(world, cluster, plan, counts) : undefined;
+  storm?.begin();
+  await run.pass(STEP_MS_MAX, isOver);
+  storm?.end();
+  cluster.startAll();
+  for (const machine of cluster.clients)
+    if (machine !== host.machine) machine.die({ kind: 'kill' });
+}
+
+/** @throws Violation */
+async function checkRestores(
+  run: ScenarioRun,
+  receipts: Receipts,
+  host: BackupHost,
+  random: Prng,
+): Promise<void> {
+  const live = await run.call(run.newMachine('auditor'), STEP_MS_MAX, (env) =>
+    insist(env, async () =>
+      readRows(new ClusterRows(await connectWithEnv(env, run.cluster.addresses), 1)),
+    ),
+  );
+  const calmMs = receipts.nowMs + CLOCK_SLACK_MS;
+  await run.until('the log does not catch up', CATCH_UP_MS_MAX, () => host.checkpointMs >= calmMs);
+  host.machine.die(drawDeath(random));
+  const windows = await checkTarget(run, host);
+  const latest = await restoreWorkdir(run, host.machine, { at: 'latest' });
+  receipts.audit(latest, ANY_TIME, 'the end of the log');
+  if (String([...latest]) !== String([...live]))
+    throw new Violation('restored-whole', 'the end of the log differs from the cluster');
+  for (const { fromMs, toMs } of windows.slice(-3)) {
+    const at = pick(random, toMs, fromMs + random.below(toMs - fromMs + 1));
+    receipts.audit(await restoreWorkdir(run, host.machine, { at }), ANY_TIME, `the time ${at}`);
+  }
+}
