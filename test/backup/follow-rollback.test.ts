@@ -150,10 +150,13 @@ describe('a full backup', () => {
   /** Runs a slow backup of 26 rows, and calls `disturb` when it has taken its first snapshot. */
   async function backUpThrough(world: FollowedWorld, disturb: () => Promise<void>) {
     const db = await world.connect();
-    const keys = [...'abcdefghijklmnopqrstuvwxyz'];
+    const keys = Array.from('abcdefghijklmnopqrstuvwxyz');
     await world.settled(db.batch(keys.map((key) => ({ type: 'put', key, value: key.repeat(99) }))));
     let snapshots = 0;
-    const options = { tableBytes: 100, bytesPerSecond: 300, onSnapshot: () => void snapshots++ };
+    const onSnapshot = (): void => {
+      snapshots++;
+    };
+    const options = { tableBytes: 100, bytesPerSecond: 300, onSnapshot };
     const env = world.clientEnv();
     const store = await world.settled(openTarget(env, '/backups'));
     const access = { addresses: world.addresses, credentials: {} };

@@ -112,7 +112,7 @@ function checkOrigin(
       'NOKV_REFUSED',
       `Cannot undo: backup ${id} is of another cluster (${identities}). Nothing was changed`,
       {
-        hint: 'Check --from and --cluster. To copy rows from another cluster, restore its backup into a workdir, then export and import them',
+        hint: 'Check --from and --cluster. For rows of another cluster, restore its backup into a workdir, then use export and import',
         details: { id },
       },
     );

@@ -80,7 +80,9 @@ export class BackupHost {
       let reports = 0;
       const options = {
         // The first report comes before any table.
-        onProgress: (): void => void (++reports === 2 && this.begunBackups++),
+        onProgress: (): void => {
+          if (++reports === 2) this.begunBackups++;
+        },
         tableBytes: pick(random, 1024, 4096, undefined),
         bytesPerSecond: pick(random, 10_000, undefined),
       };
