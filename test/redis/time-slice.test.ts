@@ -1,5 +1,5 @@
 /** Commands that compute for long without reading many rows. The clocks advance with each reading, so the machine's speed does not matter. */
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { type Clock, SILENT_LOG } from '../../src/base/env.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
 import { CompiledSelector } from '../../src/redis/acl/compiled-selector.js';
@@ -19,12 +19,16 @@ const as = (count: number): string => 'a'.repeat(count);
 const SLOW_PATTERN = `*${as(30_000)}b`;
 
 function steppedEnv() {
-  const time = { nowMs: 0, stepMs: 0 };
+  const time = { nowMs: 0, stepMs: 0, sleptMs: 0 };
   const clock: Clock = {
     monotonicMs: () => (time.nowMs += time.stepMs),
     nowMs: () => env.clock.nowMs(),
     setTimer: (delayMs, callback) => env.clock.setTimer(delayMs, callback),
-    sleep: (delayMs) => env.clock.sleep(delayMs),
+    sleep: (delayMs) => {
+      time.nowMs += delayMs;
+      time.sleptMs += delayMs;
+      return env.clock.nextTurn();
+    },
     nextTurn: () => env.clock.nextTurn(),
   };
   return { time, env: { ...env, clock } };
@@ -34,7 +38,7 @@ describe('on a cluster', () => {
   const [leader, gateway] = [steppedEnv(), steppedEnv()];
   const cluster = OneNodeCluster.forTests(undefined, [], leader.env);
 
-  async function connect(hasWorker: boolean) {
+  async function connect(hasWorker: boolean, isInStore = false) {
     await (await cluster.serve()).close();
     const reached = (await cluster.reach()).cluster;
     const inline = inlineWorkers(env, reached);
@@ -55,7 +59,9 @@ describe('on a cluster', () => {
         };
       }),
     );
-    return { client: new Peers(env, backend, () => env.clock.sleep(1)).connect(), counts };
+    const peers = new Peers(env, backend, () => env.clock.sleep(1), { scriptMsMax: 400 });
+    if (isInStore) backend.shareThread(peers.gateway.config);
+    return { peers, client: peers.connect(), counts, calls: reached.calls };
   }
 
   const members = Array.from({ length: 100 }, (_, i) => i).join(' ');
@@ -79,6 +85,45 @@ describe('on a cluster', () => {
     expect(counts.moved).toBe(0);
     leader.time.stepMs = gateway.time.stepMs = 20;
     expect([await client.ask(command), counts.moved]).toEqual([reply, 1]);
+  });
+
+  it('a slow command moves although a client is monitoring', async () => {
+    const { peers, client, counts } = await connect(true);
+    await client.ask(`SET k ${as(1000)}`);
+    const monitor = await peers.after('MONITOR');
+    gateway.time.stepMs = 20;
+    expect([await client.ask('LCS k k LEN'), counts.moved]).toEqual(['1000', 1]);
+    expect(await monitor.read()).toContain('"LCS" "k" "k" "LEN"');
+  });
+
+  it('inside a store, a slow command moves at cluster version 1 too', async () => {
+    const { client, counts, calls } = await connect(true, true);
+    vi.spyOn(calls, 'clusterVersion', 'get').mockReturnValue(1);
+    await client.ask(`SET k ${as(2000)}`);
+    gateway.time.stepMs = 2;
+    expect([await client.ask('LCS k k LEN'), counts.moved]).toEqual(['2000', 0]);
+    gateway.time.stepMs = 20;
+    expect([await client.ask('LCS k k LEN'), counts.moved]).toEqual(['2000', 1]);
+  });
+
+  it('inside a store, a transaction that cannot move ends at the time limit of scripts', async () => {
+    const { client } = await connect(true, true);
+    await client.ask(`SET k ${as(2000)}`);
+    gateway.time.stepMs = 20;
+    const transaction = ['MULTI', 'INCR n', 'OBJECT REFCOUNT k', 'LCS k k LEN', 'EXEC'];
+    expect(await client.ask(...transaction)).toMatch(/QUEUED, ERR command stopped.* 400 ms/);
+    await client.ask('CONFIG SET nokv-script-time-limit 5000');
+    expect(await client.ask(...transaction)).toMatch(/QUEUED, \[1 1 2000]$/);
+  });
+
+  it('inside a store, the thread rests between the long runs of different clients', async () => {
+    const { peers, client } = await connect(false, true);
+    await client.ask(`SET k ${as(1000)}`);
+    const sleptMs = gateway.time.sleptMs;
+    gateway.time.stepMs = 20;
+    const replies = await Promise.all([1, 2, 3].map(() => peers.connect().ask('LCS k k LEN')));
+    expect(replies).toEqual(['1000', '1000', '1000']);
+    expect(gateway.time.sleptMs - sleptMs).toBeGreaterThan(200);
   });
 
   it('the times of the commands of a batch do not add up', async () => {

@@ -255,6 +255,7 @@ export class RedisNode {
     const isEnough = secure === undefined || !('material' in secure) || secure.isCertificateEnough;
     const gateway = this.#createGateway(auditLog);
     this.#gateway = gateway;
+    this.#store.configure?.(gateway.config);
     this.#warnOfLimit(gateway.config.clientsMax);
     const listen = async (where: ListenAddress, material?: TlsMaterial): Promise<Listener> => {
       const isKnown = isEnough && material?.ca !== undefined;

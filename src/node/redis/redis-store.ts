@@ -6,6 +6,7 @@ import { type Db, openDb } from '../../engine/db.js';
 import type { OpenOptions } from '../../engine/options.js';
 import type { createNodeEnv } from '../../env/node-env.js';
 import type { Backend } from '../../redis/backend.js';
+import type { GatewayConfig } from '../../redis/config.js';
 import { totalKeysOf } from '../../redis/keyspace/key-counts.js';
 import { ClusterBackend } from '../../redis/backend/cluster/cluster-backend.js';
 import { GatewayLink } from '../../redis/backend/relay/gateway-link.js';
@@ -25,6 +26,8 @@ export interface RedisStore {
   readonly users: UserStore | undefined;
   /** Present on a cluster. */
   readonly group?: Omit<GroupOptions, 'listener'>;
+  /** Called with the settings of the gateway, before it accepts a client. */
+  configure?(config: GatewayConfig): void;
   /** The main storage metrics, for the INFO command. */
   figures(): ReadonlyMap<string, string | number>;
   /** All storage metrics, for /debug/vars. */
@@ -131,6 +134,9 @@ export async function openClusterStore(env: NodeEnv, place: ClusterPlace): Promi
     backend,
     users,
     group: { link: new GatewayLink(env, cluster), cursors: backend.cursors },
+    configure: (config) => {
+      if (place.catalogCopy !== undefined) backend.shareThread(config);
+    },
     figures: () => new Map([['cluster', place.cluster ?? '']]),
     stats: () => ({}),
     tls: options.tls,

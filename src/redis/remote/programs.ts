@@ -11,6 +11,7 @@ import { LargeRead } from '../large-reads/large-read.js';
 import { runSingle } from '../large-reads/run-single.js';
 import type { Reply } from '../protocol/reply.js';
 import { runQueued } from '../session/run-queued.js';
+import { isScript } from './formats.js';
 import { ABANDONED } from './remote-run.js';
 
 // The kinds are part of the protocol between gateways and stores.
@@ -58,6 +59,11 @@ const stepOf = (command: DataCommand, args: readonly Buffer[]): Step[] => [
 ];
 const noDetails = (): null => null;
 const asItIs = (value: Reply): Reply => value;
+
+/** True for a transaction or a script. */
+export function hasInnerCommands({ kind, steps }: Program<unknown>): boolean {
+  return kind === TRANSACTION || steps.some(({ entry }) => isScript(entry.command));
+}
 
 /** `stepBytes` is as for `runSingle`. */
 export function commandProgram(

@@ -28,7 +28,7 @@ import {
   TRACKS_NOTHING,
   TRACKS_WRITES,
 } from './formats.js';
-import type { Program } from './programs.js';
+import { hasInnerCommands, type Program } from './programs.js';
 import { replayEffects } from './recorded-effects.js';
 import type { RemoteOrigin, RemoteRequest, RemoteRun } from './remote-run.js';
 
@@ -85,9 +85,10 @@ export class RemoteClosures implements RemoteOrigin {
 
   /** Returns undefined if the closure can run only in the gateway. */
   runOf<T>(scope: Scope, program: Program<T>, observer: RunObserver): RemoteRun<T> | undefined {
-    // MONITOR shows the commands of scripts and transactions while they run.
-    if (this.#host.monitors.isUsed) return undefined;
-    let [isForLeader, isForWorker, argumentCount] = [true, true, 0];
+    // MONITOR shows the commands of scripts and transactions while they run. Any other command has been shown already.
+    const isMonitored = this.#host.monitors.isUsed;
+    if (isMonitored && hasInnerCommands(program)) return undefined;
+    let [isForLeader, isForWorker, argumentCount] = [!isMonitored, true, 0];
     for (const {
       entry: { command },
       args,

@@ -163,7 +163,7 @@ export class Batch {
    * job as cross-region (`Job.widen`), and the decision starts over at a snapshot from PD.
    */
   async #decide(): Promise<Decision> {
-    const { reader, calls } = this.#host;
+    const { reader, calls, clock, thread } = this.#host;
     const reads = reader.begin(this.#onSnapshot);
     const isCrossRegion = calls.isSplit && (this.#isCrossRegion || !areInOneRegion(this.#jobs));
     const at = isCrossRegion ? await this.#host.snapshots.next() : undefined;
@@ -193,7 +193,10 @@ export class Batch {
     let decision = new Decision(this.#host, this.#jobs, reads);
     for (let round = 0; ; round++) {
       const wants = new Wants();
+      while (thread !== undefined && thread.restMs > 0) await clock.sleep(thread.restMs);
+      const startMs = clock.monotonicMs();
       const isDone = decision.advance(wants);
+      thread?.onRound(startMs);
       for (const [name, key] of wants.keys) this.#known.set(name, key);
       if (!isCrossRegion && calls.isSplit && !areInOneRegion(this.#jobs)) return this.#decide();
       if (isDone || (round >= ROUNDS_MAX && decision.outcomes.length > 0)) return decision;

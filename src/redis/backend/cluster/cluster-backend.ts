@@ -42,6 +42,7 @@ import { LARGE_WRITE_ROWS, largeWriteLimitsOf, readLimitsOf } from './command-li
 import { ClusterReader } from './cluster-reader.js';
 import type { ClusterView } from './cluster-view.js';
 import { SharedSnapshots, needsNewSnapshot, PdUnavailable } from './shared-snapshots.js';
+import { SharedThread, type ThreadLimits } from './shared-thread.js';
 import { Caller, Job, SEVERAL_REGIONS, type CommandRequest } from './request.js';
 import { RegionQueues, regionOf } from './region-queues.js';
 import { type SnapshotReads, Wants } from './snapshot-reads.js';
@@ -125,6 +126,11 @@ export class ClusterBackend implements Backend {
     this.#callers = new WeakMap();
   }
 
+  /** Declares that this thread also runs Raft. It is called before the first command. */
+  shareThread(limits: ThreadLimits): void {
+    this.#host.thread = new SharedThread(this.#host.clock, limits);
+  }
+
   get hasOldFormat(): boolean {
     return this.#host.calls.clusterVersion < CLUSTER_VERSION_OF_PROTOCOL_4;
   }
@@ -200,10 +206,11 @@ export class ClusterBackend implements Backend {
     const regionId = isOnAll ? SEVERAL_REGIONS : regionOf(request, this.#host.calls);
     return new Promise((resolve, reject) => {
       const job = new Job(request, known, regionId, resolve, reject);
-      const [workers, { calls, largeRows }] = [this.#workers, this.#host];
-      if (workers !== undefined && run?.isForWorker === true && calls.mayExecute) {
+      const [workers, { calls, largeRows, thread }] = [this.#workers, this.#host];
+      const mayMove = calls.mayExecute || thread !== undefined;
+      if (workers !== undefined && run?.isForWorker === true && mayMove) {
         job.move = () => runInWorker(workers, this, request, run);
-        job.isOversized = run.argumentCount > largeRows;
+        job.isOversized = calls.mayExecute && run.argumentCount > largeRows;
       }
       this.#queues.push(job);
     });

@@ -23,6 +23,7 @@ import { type ClusterReader, rowKeyIn } from './cluster-reader.js';
 import { ClusterSnapshot } from './cluster-snapshot.js';
 import { ClusterView, Dependencies } from './cluster-view.js';
 import { type Job, SEVERAL_REGIONS } from './request.js';
+import { Overrun, type SharedThread } from './shared-thread.js';
 import { MISSING, type SnapshotReads, type Wants } from './snapshot-reads.js';
 
 /** The limits on the changes of a batch. A single command may exceed them. */
@@ -46,6 +47,8 @@ const STALLS_BEFORE_READING_AHEAD = 16;
 /** A job that needs more rows or more fetches than this is slow. */
 const SLOW_ROWS = 10_000;
 const SLOW_MISSES = 16;
+/** A job fails when this many of its runs have reached the time limit, so that a single stall of the machine cannot fail it. */
+const OVERRUNS_MAX = 3;
 
 export interface Outcome {
   readonly job: Job;
@@ -65,6 +68,8 @@ export interface DecisionHost {
   readonly writeLimits: WriteLimits;
   /** See LARGE_WRITE_ROWS. */
   readonly largeRows: number;
+  /** Set in a gateway inside a store. */
+  thread?: SharedThread;
 }
 
 export class Decision {
@@ -248,12 +253,14 @@ export class Decision {
     const { cursors } = this.#host;
     const hasOldFormat = this.#host.calls.clusterVersion < CLUSTER_VERSION_OF_PROTOCOL_4;
     const writeLimits = hasOldFormat ? ONE_ENTRY : this.#host.writeLimits;
-    const stepsMax = job.move === undefined ? undefined : this.#host.largeRows;
+    // At cluster version 1 a worker cannot reserve rows and may starve, so a job moves only to protect a shared thread.
+    const movesEarly = job.move !== undefined && !hasOldFormat;
+    const stepsMax = movesEarly ? this.#host.largeRows : undefined;
     const limits = { guesses, hasOldFormat, writeLimits, stepsMax };
     const snapshot = (): Snapshot => this.#snapshotFor(job, wants);
     const view = new ClusterView({ reads, wants, before, cursors, random, snapshot, ...limits });
     try {
-      const result = this.#runLimited(job, view);
+      const result = this.#runLimited(job, view, movesEarly);
       checkWrite(view.changes, view.dependencies.rows, writeLimits);
       if (!view.hasMissed) return { job, view, result, error: undefined };
     } catch (error) {
@@ -271,11 +278,18 @@ export class Decision {
     return undefined;
   }
 
-  /** A job that computes for long moves to a worker thread. One that cannot move is stopped only by a slow pattern. */
-  #runLimited({ closure, move }: Job, view: ClusterView): unknown {
-    const run = (): unknown => closure(view);
-    if (move === undefined) return withMatchBudget(new MatchBudget(), run);
-    return withinSlice(this.#host.clock, SLICE_MS, OVERSIZED, run);
+  /** A job that computes for long moves to a worker thread. Otherwise a slow pattern stops it, and so does the limit of a shared thread. */
+  #runLimited(job: Job, view: ClusterView, movesEarly: boolean): unknown {
+    const { clock, thread } = this.#host;
+    const run = (): unknown => job.closure(view);
+    if (movesEarly) return withinSlice(clock, SLICE_MS, OVERSIZED, run);
+    try {
+      return withMatchBudget(new MatchBudget(), () => (thread ? thread.run(run) : run()));
+    } catch (error) {
+      if (!(error instanceof Overrun)) throw error;
+      if (job.move !== undefined) throw OVERSIZED;
+      throw ++job.overruns < OVERRUNS_MAX ? error : error.verdict;
+    }
   }
 
   #noteStall({ steps, wanted, firstMissed: key }: ClusterView, wants: Wants): void {

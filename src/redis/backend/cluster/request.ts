@@ -91,6 +91,8 @@ export class Job implements CommandRequest {
   move: (() => Promise<unknown>) | undefined = undefined;
   /** True if the job has to be moved. */
   isOversized = false;
+  /** The number of runs that have reached the time limit of a shared thread. */
+  overruns = 0;
   /** Set when the job turns out to be a large read, or to be slow for another reason. It then gets a batch of its own. */
   slowness: 'large read' | 'other' | undefined;
   readonly #resolve: (result: unknown) => void;

@@ -1,0 +1,61 @@
+/**
+ * Protects the thread of a gateway inside a store, which also runs Raft, from the commands that stay in that thread. Each run of a closure
+ * has the time limit of scripts. After a long round of runs the general path rests, so that the runs of several clients do not add up.
+ */
+import type { Clock } from '../../../base/env.js';
+import { Postponed } from '../../postponed.js';
+import { AbortedError, RedisError } from '../../protocol/reply.js';
+import { SLICE_MS, withinSlice } from '../../time-slice.js';
+
+/** The longest rest. It covers the ticks of one heartbeat at the default tick length. */
+const REST_MS_MAX = 250;
+
+/** Thrown by a run that has reached the time limit. It needs no pause of its own, because the next round waits for the rest. */
+export class Overrun extends Postponed {
+  constructor(readonly limitMs: number) {
+    super();
+  }
+
+  wait(): Promise<void> {
+    return Promise.resolve();
+  }
+
+  /** The error of a command that does not run again. */
+  get verdict(): AbortedError {
+    const text = `ERR command stopped, nothing was written: it takes more than ${this.limitMs} ms (nokv-script-time-limit)`;
+    return new AbortedError(new RedisError(text));
+  }
+}
+
+export interface ThreadLimits {
+  readonly scriptMsMax: number;
+}
+
+export class SharedThread {
+  readonly #clock: Clock;
+  readonly #limits: ThreadLimits;
+  #restEndMs = -Infinity;
+
+  constructor(clock: Clock, limits: ThreadLimits) {
+    this.#clock = clock;
+    this.#limits = limits;
+  }
+
+  /** The milliseconds for which no round may start. */
+  get restMs(): number {
+    return Math.max(0, this.#restEndMs - this.#clock.monotonicMs());
+  }
+
+  /** Called after a round of runs that began at `startMs`. */
+  onRound(startMs: number): void {
+    const nowMs = this.#clock.monotonicMs();
+    if (nowMs - startMs > SLICE_MS)
+      this.#restEndMs = nowMs + Math.min(nowMs - startMs, REST_MS_MAX);
+  }
+
+  /** The run gets one slice more than a script, so that Lua code ends by its own rules (slow-scripts.ts). @throws Overrun */
+  run<T>(work: () => T): T {
+    const { scriptMsMax } = this.#limits;
+    return withinSlice(this.#clock, scriptMsMax + SLICE_MS, new Overrun(scriptMsMax), work);
+  }
+}
