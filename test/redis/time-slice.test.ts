@@ -19,7 +19,7 @@ const as = (count: number): string => 'a'.repeat(count);
 const SLOW_PATTERN = `*${as(30_000)}b`;
 
 function steppedEnv() {
-  const time = { nowMs: 0, stepMs: 0, sleptMs: 0 };
+  const time = { nowMs: 0, stepMs: 0, sleptMs: 0, turns: 0 };
   const clock: Clock = {
     monotonicMs: () => (time.nowMs += time.stepMs),
     nowMs: () => env.clock.nowMs(),
@@ -29,7 +29,10 @@ function steppedEnv() {
       time.sleptMs += delayMs;
       return env.clock.nextTurn();
     },
-    nextTurn: () => env.clock.nextTurn(),
+    nextTurn: () => {
+      time.turns++;
+      return env.clock.nextTurn();
+    },
   };
   return { time, env: { ...env, clock } };
 }
@@ -136,6 +139,14 @@ describe('on a cluster', () => {
     };
     expect(await batchesWith(0)).toBeLessThan(3);
     expect(await batchesWith(20)).toBeGreaterThan(3);
+  });
+
+  it('KEYS lets other work run between the keys of one page', async () => {
+    const { client } = await connect(true);
+    await client.ask(`MSET ${Array.from({ length: 50 }, (_, i) => `${i} v`).join(' ')}`);
+    [gateway.time.stepMs, gateway.time.turns] = [20, 0];
+    expect(await client.ask('KEYS *49')).toBe('[49]');
+    expect(gateway.time.turns).toBeGreaterThan(10);
   });
 
   it('a slow pattern is refused in a command that cannot move', async () => {

@@ -34,6 +34,7 @@ import {
 import { type BoundedSpan, type RowSpan, spansOf } from '../../keyspace/row-keys.js';
 import type { RemoteRun } from '../../remote/remote-run.js';
 import { ScanCursors } from '../../scan-cursors.js';
+import { SLICE_MS } from '../../time-slice.js';
 import { ApproximateCounts } from './approximate-counts.js';
 import { Batch, type BatchHost } from './batch.js';
 import { stampOf } from './batch-write.js';
@@ -307,7 +308,17 @@ export class ClusterBackend implements Backend {
     const empty = new Uint8Array(0);
     const reads = await this.#read(empty, onSnapshot, await this.#host.snapshots.next());
     if (db === 0 && reads.rows.get('') !== undefined && !visit(empty)) return;
-    await this.#host.reader.visit(spansOf(db), undefined, Infinity, reads, ({ key }) => visit(key));
+    const { clock, reader } = this.#host;
+    let endMs = clock.monotonicMs() + SLICE_MS;
+    // A pattern can take seconds for one page of long keys, so the visit yields the thread after each time slice.
+    await reader.visit(spansOf(db), undefined, Infinity, reads, ({ key }) => {
+      const isWanted = visit(key);
+      if (clock.monotonicMs() <= endMs) return isWanted;
+      return clock.nextTurn().then(() => {
+        endMs = clock.monotonicMs() + SLICE_MS;
+        return isWanted;
+      });
+    });
   }
 
   drawKey(db: number, random: () => number, caller?: object): Promise<Uint8Array | undefined> {

@@ -190,7 +190,7 @@ export class ClusterReader {
     after: Uint8Array | undefined,
     expectedRows: number,
     reads: SnapshotReads,
-    visit: (row: FoundRow) => boolean,
+    visit: (row: FoundRow) => boolean | Promise<boolean>,
   ): Promise<boolean> {
     const least = after === undefined ? new Uint8Array(0) : keyAfter(after);
     if (least === undefined) return true;
@@ -206,7 +206,7 @@ export class ClusterReader {
     span: RowSpan,
     expectedRows: number,
     reads: SnapshotReads,
-    visit: (row: FoundRow) => boolean,
+    visit: (row: FoundRow) => boolean | Promise<boolean>,
   ): Promise<boolean> {
     let start: Uint8Array | undefined = span.start;
     for (;;) {
@@ -214,10 +214,9 @@ export class ClusterReader {
         { start, end: span.end, rowsMax: Math.min(expectedRows, PAGE_ROWS) },
         reads,
       );
-      let isWanted = true;
       for (const row of page.rows) {
-        if (isLive(row, reads.nowMs)) isWanted = visit(row);
-        if (!isWanted) return false;
+        const isWanted = !isLive(row, reads.nowMs) || visit(row);
+        if (isWanted !== true && !(await isWanted)) return false;
       }
       const last = page.rows.at(-1);
       start = last === undefined ? undefined : keyAfter(last.key);
