@@ -167,6 +167,19 @@ describe('a slow pattern', () => {
     expect(await slow.read()).toBe('closed');
   });
 
+  it('is also one of many that together take too long for one channel', async () => {
+    const { peers, client } = await embedded();
+    const patterns = Array.from({ length: 40 }, (_, i) => `*x${i}`);
+    const [many, prefixed] = [peers.connect(), await peers.after('PSUBSCRIBE a*')];
+    many.send(`PSUBSCRIBE ${patterns.join(' ')}`);
+    await many.read(patterns.length);
+    expect(await client.ask(`PUBLISH ${as(5000)}x7 m`)).toBe('2');
+    expect([await many.read(), await prefixed.read()].join()).toMatch(/^\[pmessage \*x7 .*a\* /);
+    expect(await client.ask(`PUBLISH ${as(1_000_000)} m`)).toBe('1');
+    expect(await prefixed.read()).toMatch(/^\[pmessage a\* /);
+    expect(many.socket.isClosed).toBe(true);
+  });
+
   it('gives no access', () => {
     const keys = new Map([[`*${as(1000)}`, READ]]);
     const selector = new CompiledSelector({

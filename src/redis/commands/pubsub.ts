@@ -66,6 +66,7 @@ function listChannels(kind: TopicKind): Question {
     const pattern = args[2];
     const names = Array.from(server.broker.channels.topics(kind).values(), ({ name }) => name);
     const budget = new MatchBudget();
+    budget.divideAmong(names.length);
     return pattern === undefined ? names : names.filter((name) => budget.matches(pattern, name));
   };
 }

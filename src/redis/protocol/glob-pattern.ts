@@ -28,6 +28,8 @@ const PORTION_STEPS = 4096;
 const STEPS_PER_BYTE = 32;
 /** The default size of a budget. These steps take a few tenths of a second. */
 const BUDGET_STEPS = 2 ** 25;
+/** The matches of one `divideAmong` together add at most this many steps to their budget. */
+const SERIES_STEPS = 2 ** 22;
 
 // eslint-disable-next-line no-restricted-syntax -- it is set only during one synchronous call of withMatchBudget
 let budget: MatchBudget | undefined;
@@ -39,10 +41,17 @@ let steps = 0;
 export class MatchBudget {
   readonly #stepsMax: number;
   #stepsLeft: number;
+  /** The most that one match adds. */
+  #refillMax = Infinity;
 
   constructor(stepsMax = BUDGET_STEPS) {
     this.#stepsMax = stepsMax;
     this.#stepsLeft = stepsMax;
+  }
+
+  /** Announces `count` matches that cannot be interrupted. Even linear time would be too long if they are many and their texts long. */
+  divideAmong(count: number): void {
+    this.#refillMax = SERIES_STEPS / count;
   }
 
   /** @throws SLOW_PATTERN if the budget runs out */
@@ -62,7 +71,7 @@ export class MatchBudget {
 
   refill(textBytes: number): void {
     const saved = Math.min(Math.max(this.#stepsLeft, 0), this.#stepsMax);
-    this.#stepsLeft = saved + STEPS_PER_BYTE * textBytes;
+    this.#stepsLeft = saved + Math.min(STEPS_PER_BYTE * textBytes, this.#refillMax);
   }
 
   take(count: number): void {

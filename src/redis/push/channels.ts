@@ -19,6 +19,8 @@ const SUBSCRIPTION_BYTES = 128;
 const SUBSCRIPTION_HEAP_BYTES = 450;
 /** The approximate protocol overhead of a message. */
 const FRAME_BYTES = 32;
+/** The budget of the patterns. It is smaller than that of a command, because a delivery has no time slice. */
+const BUDGET_STEPS = 2 ** 23;
 
 const MESSAGE = Buffer.from('message');
 const PMESSAGE = Buffer.from('pmessage');
@@ -55,7 +57,7 @@ export class Channels {
   readonly #memory: ClientMemory;
   readonly #onUse: () => void;
   /** All messages share one budget, because a pipeline may publish many in one turn of the event loop. */
-  readonly #budget = new MatchBudget();
+  readonly #budget = new MatchBudget(BUDGET_STEPS);
   #subscribers: number;
 
   /** `onUse` is called when `isUsed` has changed. */
@@ -139,6 +141,7 @@ export class Channels {
   countReceivers(channel: Uint8Array, isShard: boolean): number {
     let count = this.subscribersOf(channel, isShard)?.size ?? 0;
     if (isShard) return count;
+    this.#budget.divideAmong(this.#topics.pattern.size);
     for (const { name, subscribers } of this.#topics.pattern.values()) {
       if (this.#budget.tryMatch(name, channel) === true) count += subscribers.size;
     }
@@ -154,6 +157,7 @@ export class Channels {
       for (const subscriber of direct) subscriber.push(frame, bytes, signal);
     }
     if (isShard) return;
+    this.#budget.divideAmong(this.#topics.pattern.size);
     for (const { name, subscribers } of this.#topics.pattern.values()) {
       const isMatch = this.#budget.tryMatch(name, channel);
       // These subscribers may miss the message. As with a subscriber that reads too slowly, the closed connection tells them so.
