@@ -34,7 +34,8 @@ export default class Undo extends InspectingCommand<typeof Undo> {
     ...clusterFlags,
     prefix: string({
       description:
-        'undo the keys with this prefix; an empty prefix selects all keys of the collection, or without one all keys in all Redis databases',
+        'undo the keys with this prefix; an empty prefix selects all keys of the collection, or without one all keys ' +
+        'in all Redis databases',
       env: 'NOKV_UNDO_PREFIX',
       required: true,
     }),

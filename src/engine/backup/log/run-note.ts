@@ -1,7 +1,7 @@
 /**
  * `changes/follower` in a workdir names the run of the follower that logs its changes. A full backup copies the name into its record, also
- * when another process takes it. Every writable open deletes the file, as it deletes all unknown files in that directory. The name
- * therefore proves that the backup's state is part of the history that this run has seen.
+ * when another process takes it. Every writable open deletes the file. The name therefore proves that the backup's state is part of
+ * the history that this run has seen.
  */
 import { TextDecoder } from 'node:util';
 import type { Fs } from '../../../base/env.js';
