@@ -135,6 +135,12 @@ it('keeps the header if the cells below it are lists that name the key column', 
   expect((await imported('ID\nid;n\na;1\n', BY_ID)).rows).toEqual(['a {"id":"a","n":"1"}']);
 });
 
+it('warns if the first row could be the header below a title', async () => {
+  expect((await imported('Sorted by,id\nid,name\n1,a\n', BY_ID)).notes).toEqual([
+    expect.stringContaining('line 2 names the key column too'),
+  ]);
+});
+
 it('names the index columns of pandas and R, and takes them as keys', async () => {
   expect((await imported('"","id"\n"1","a"\n', BY_ID)).rows).toEqual([
     'a {"column1":"1","id":"a"}',

@@ -44,6 +44,10 @@ export async function openCsvLines(
   if (layout === undefined) return resumed(new Uint8Array(0), bytes.chunks);
   const { delimiter, start, line } = layout;
   if (layout.hasTitle) onWarning(`the header is in line ${line}; the lines above it are skipped`);
+  if (layout.rivalLine !== undefined)
+    onWarning(
+      `line ${layout.rivalLine} names the key column too, and is imported as a row; if line ${line} is a title, delete it from the file`,
+    );
   const decoder = new CellDecoder(bytes.isUtf8, (first) =>
     onWarning(
       `line ${first} is not UTF-8, so the file is read as Windows-1252; --charset names another charset`,

@@ -30,6 +30,8 @@ export interface CsvLayout extends Dialect {
   readonly line: number;
   /** True if lines with text precede the header. */
   readonly hasTitle: boolean;
+  /** The line of the first row, if that row names the key columns too. The header may then be a title as wide as its table. */
+  readonly rivalLine?: number;
 }
 
 /** One line, as it reads with one delimiter. */
@@ -67,8 +69,13 @@ export function findLayout(head: Buffer, options: CsvOptions, name: string): Csv
     if (headers.length > 0 && content.split('"').length % 2 === 0) break;
     if (header !== undefined) headers.push(header);
   }
-  if (headers.length > 0)
-    return headers.reduce((first, later) => (isTitle(first, later, seen) ? later : first));
+  if (headers.length > 0) {
+    const header = headers.reduce((first, later) => (isTitle(first, later, seen) ? later : first));
+    const row = readingBelow(header, seen);
+    return row !== undefined && namesKeyColumns(row, options)
+      ? { ...header, rivalLine: row.line }
+      : header;
+  }
   if (seen.length === 0 && head.length < HEAD_BYTES) return undefined;
   const found = widest(seen);
   const wanted = listedNames(options.keyColumns ?? [DEFAULT_KEY_COLUMN]);
@@ -105,10 +112,8 @@ function firstRow(
 
 /** A title is narrower than its table. Without that rule, a row that happens to contain the name of the key column would be the header. */
 function isHeader(reading: Reading, earlier: readonly Reading[], options: CsvOptions): boolean {
-  const { keyColumns = [DEFAULT_KEY_COLUMN] } = options;
-  const names = withIndexNames(reading.cells);
   return (
-    keyColumns.every((wanted) => names.some((name) => isSameName(name, wanted))) &&
+    namesKeyColumns({ ...reading, cells: withIndexNames(reading.cells) }, options) &&
     earlier.every(
       (title) => title.delimiter !== reading.delimiter || widthOf(title) < widthOf(reading),
     )
@@ -120,10 +125,7 @@ function isHeader(reading: Reading, earlier: readonly Reading[], options: CsvOpt
  * hold a list such as a|id|b, so a row can look like a wider header under another delimiter.
  */
 function isTitle(first: Reading, later: Reading, all: readonly Reading[]): boolean {
-  const next = all.find(
-    ({ line, delimiter }) => line > later.line && delimiter === later.delimiter,
-  );
-  if (next?.cells.length !== later.cells.length) return false;
+  if (readingBelow(later, all)?.cells.length !== later.cells.length) return false;
   const columns = extentOf(first);
   // Every line is a row of a single column, so that proves nothing.
   if (columns === 1) return extentOf(later) > 1;
@@ -131,6 +133,15 @@ function isTitle(first: Reading, later: Reading, all: readonly Reading[]): boole
     ({ line, delimiter }) => line === later.line && delimiter === first.delimiter,
   );
   return row === undefined || row.cells.length < columns || extentOf(row) > columns;
+}
+
+function namesKeyColumns({ cells }: Reading, options: CsvOptions): boolean {
+  const { keyColumns = [DEFAULT_KEY_COLUMN] } = options;
+  return keyColumns.every((wanted) => cells.some((cell) => isSameName(cell, wanted)));
+}
+
+function readingBelow(above: Reading, all: readonly Reading[]): Reading | undefined {
+  return all.find(({ line, delimiter }) => line > above.line && delimiter === above.delimiter);
 }
 
 /** Returns the number of cells up to the last filled one. */
