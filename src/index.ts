@@ -69,7 +69,7 @@ export function openTableWriter(
   directory: string,
   options?: WithAnyCompression<TableWriterOptions>,
 ): TableWriter;
-// eslint-disable-next-line @typescript-eslint/unified-signatures -- `Parameters<typeof openTableWriter>` is taken from the last overload
+// TypeScript takes `Parameters<typeof openTableWriter>` from the last overload.
 export function openTableWriter(directory: string, options?: TableWriterOptions): TableWriter;
 export function openTableWriter(
   directory: string,

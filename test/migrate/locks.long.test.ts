@@ -70,7 +70,7 @@ it('exports the committed writes in locks to tables', async () => {
   const reader = await world.settled(openDb(env, '/store', { readOnly: true }));
   const [built] = await world.settled(reader.exportTables({ gte: 'h' }, '/tables'));
   const copy = await world.settled(openDb(env, '/copy'));
-  await world.settled(copy.ingest([built!.path]));
+  await world.settled(copy.ingest([built!.file]));
   expect(rowsOf(copy)).toBe('h=new j=old z=new');
 });
 

@@ -114,8 +114,8 @@ describe('a running store', () => {
         SnapshotInstaller.prototype,
         'install',
         (original) =>
-          function (this: SnapshotInstaller, peer, snapshot, paths) {
-            return original.call(this, peer, { ...snapshot, memberVersion: 0 }, paths);
+          function (this: SnapshotInstaller, peer, snapshot, paths, origin) {
+            return original.call(this, peer, { ...snapshot, memberVersion: 0 }, paths, origin);
           },
       ),
     );

@@ -20,7 +20,9 @@ async function tablesOf(line: string, ...more: string[]): Promise<Rows[]> {
 
 it('bench:rivals measures one thread and a reader', DRIVER_TIMEOUT, async () => {
   const size = '--records 400 --operations 400';
-  const [rows] = await tablesOf(`rivals --without-go --only large --reads borrowed --readers 1 ${size}`);
+  const [rows] = await tablesOf(
+    `rivals --without-go --only large --reads borrowed --readers 1 ${size}`,
+  );
   const row = { 'C, 4 KiB': expect.any(Number) };
   expect(rows).toEqual({ NoKV: row, 'NoKV, --readers 1': row });
 });

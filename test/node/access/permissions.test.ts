@@ -311,7 +311,7 @@ describe('an HTTP route', () => {
     expect(await (await serve('store', EMPTY_CATALOG))('/debug/vars', 'session:1')).toEqual(PEERS);
     const passedBy = await serve('store', world.catalogs[0]!);
     expect(await passedBy('/debug/vars', 'session:1')).toEqual(
-      ANYBODY.filter((name) => ADMINS.includes(name)),
+      EVERYBODY.filter((name) => ADMINS.includes(name)),
     );
   });
 

@@ -13,11 +13,11 @@ import { resultOf } from '../../../src/client/routing/cluster-calls.js';
 import type { ReachedCluster } from '../../../src/client/routing/reach-cluster.js';
 import { openTarget } from '../../../src/engine/backup/target.js';
 import { FAMILY_DEFAULT, FAMILY_NOTES } from '../../../src/engine/key.js';
+import { decideLocks } from '../../../src/engine/region/stored-locks.js';
 import { findEvidence } from '../../../src/raftstore/recovery/txn-evidence.js';
 import { timestampOf, wallMsOf } from '../../../src/raftstore/region/timestamp.js';
 import type { Call } from '../../../src/rpc/messages/calls.js';
 import type { TransactionId } from '../../../src/rpc/messages/txn.js';
-import { decideLocks } from '../../../src/tools/transfer/stored-locks.js';
 import { passwordOf } from '../../auth/catalogs.js';
 import { text } from '../../client/intercept.js';
 import { credentialsOf, SECRET, SecuredWorld } from './secured-world.js';
@@ -232,7 +232,7 @@ describe('a user with prefixes', () => {
     const all = [{ start: undefined, end: undefined }];
     const evidence = await world.settled(findEvidence({ db, clock }, all, [real, forged]));
     expect(evidence.map(({ commitTs }) => commitTs > 0)).toEqual([false, true]);
-    expect(decideLocks(db, all)).toMatchObject({ committed: [], undecided: [{ startTs }] });
+    expect(decideLocks(db.db)).toMatchObject({ writes: [], undecided: [{ startTs }] });
   });
 
   it.each([1_000_000, 256])(
