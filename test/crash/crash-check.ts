@@ -98,6 +98,8 @@ export async function checkCrashed(
   options: OpenOptions,
   isKnown: (fs: MemFs, found: number) => boolean = () => false,
 ): Promise<number> {
+  // What the recovery from an earlier crash has set aside was judged at that time.
+  removeSetAside(fs);
   const numbers = watchNumbers(fs);
   const opened = await openOn(fs, options);
   const found = history.match(readContent(opened.db), promised);
@@ -111,10 +113,14 @@ export async function checkCrashed(
   const content = readContent(second.db);
   mustMatch(history, content, exactly, 'opened twice');
   // A flush may have been ahead of the writes that the WAL has kept. Its table is then their only copy, and recovery sets it aside.
-  const setAside = filesBelow(again, '/db').filter((path) => path.endsWith(SET_ASIDE_SUFFIX));
-  if (found < promised.operations) for (const path of setAside) again.remove(path);
+  if (found < promised.operations) removeSetAside(again);
   await goOn(second, again, options, content);
   return found;
+}
+
+function removeSetAside(fs: MemFs): void {
+  if (fs.stat('/db') === undefined) return;
+  for (const path of filesBelow(fs, '/db')) if (path.endsWith(SET_ASIDE_SUFFIX)) fs.remove(path);
 }
 
 function mustMatch(history: History, content: Content, promised: Promised, when: string): void {
