@@ -44,6 +44,7 @@ describe('a simulated cluster', TIMEOUT, () => {
     const apiFaults = ['blackouts', 'replyLosses', 'pdOutages', 'pdRebuilds', 'clockLeaps'];
     // Only the scenarios count these.
     const scenarios = [
+      'readOutages',
       'backups',
       'restores',
       'revocations',
