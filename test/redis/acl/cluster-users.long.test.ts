@@ -203,6 +203,8 @@ it('the client of a store that reaches no node at its start serves once a node a
   );
   const { nodes } = await world.settled(reaching);
   await world.start();
+  // A status request skips a node whose last dial has failed, until the backoff has passed.
+  await world.world.run(2000);
   expect([errors.length, (await world.settled(nodes.statuses(1000))).length]).toEqual([1, 3]);
 });
 
