@@ -32,11 +32,11 @@ async function stage(cuts: readonly string[]) {
       world.settled(run(backend, 0, ...line.split(' '), ...more)),
     undo: (options: Omit<UndoOptions, 'prefix'>) =>
       world.settled(undoRange(env, cluster, { prefix: Buffer.from('u:'), ...options })),
-    /** Lets the reaper run and the history window pass. */
+    /** Lets the reaper run, and the history window pass. The hold of a backup outlasts its last renewal by a minute. */
     forget: async () => {
       await world.world.run(2000);
       await world.settled(new Reaper(backend, env.clock, env.log).work());
-      await world.world.run(20_000);
+      await world.world.run(70_000);
     },
   };
 }

@@ -3,6 +3,7 @@ import { hasCode } from '../../base/errors.js';
 import type {
   ClusterClient,
   ClusterReadOptions,
+  ClusterSnapshot,
   ClusterTransaction,
   Row,
 } from '../../client/index.js';
@@ -210,7 +211,7 @@ export class RowReader {
   async #readSnapshot(): Promise<void> {
     const { env, random } = this.#actor;
     const from = this.#stage.rows.now();
-    let snapshot: Past['snapshot'];
+    let snapshot: ClusterSnapshot | undefined;
     try {
       snapshot = await this.#db.snapshot();
       const span = { from, to: this.#stage.rows.now() };
