@@ -26,7 +26,7 @@ export class RestartWitness {
   /** Resolves to false if all stores that answer have restarted. @throws (rejects) TimeoutError if none answers */
   async check(): Promise<boolean> {
     const nowMs = this.#clock.monotonicMs();
-    const hasRun = await this.#nodes.hasNodeRunSince(this.#provenMs);
+    const hasRun = await this.#nodes.hasStoreRunSince(this.#provenMs);
     if (hasRun === undefined) {
       const message = 'Cannot check the history of the cluster: no store answers';
       throw new TimeoutError(message, { outcome: 'none' });

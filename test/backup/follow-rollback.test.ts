@@ -148,7 +148,11 @@ describe('a follower whose marker the stores begin to refuse', () => {
 
 describe('a full backup', () => {
   /** Runs a slow backup of 26 rows, and calls `disturb` when it has taken its first snapshot. */
-  async function backUpThrough(world: FollowedWorld, disturb: () => Promise<void>) {
+  async function backUpThrough(
+    world: FollowedWorld,
+    disturb: () => Promise<void>,
+    addresses = world.addresses,
+  ) {
     const db = await world.connect();
     const keys = Array.from('abcdefghijklmnopqrstuvwxyz');
     await world.settled(db.batch(keys.map((key) => ({ type: 'put', key, value: key.repeat(99) }))));
@@ -159,8 +163,7 @@ describe('a full backup', () => {
     const options = { tableBytes: 100, bytesPerSecond: 300, onSnapshot };
     const env = world.clientEnv();
     const store = await world.settled(openTarget(env, '/backups'));
-    const access = { addresses: world.addresses, credentials: {} };
-    const backup = connectAndBackUp(env, access, store, options);
+    const backup = connectAndBackUp(env, { addresses, credentials: {} }, store, options);
     await world.until(() => snapshots > 0);
     await disturb();
     return { rows: (await world.settled(backup)).rows, snapshots };
@@ -170,6 +173,18 @@ describe('a full backup', () => {
     const world = await new FollowedWorld(1, ['n'], { times }, [1]).start();
     const putBack = await copyOf(world);
     expect(await backUpThrough(world, putBack)).toEqual({ rows: 0, snapshots: 2 });
+  });
+
+  it('takes no proof from a PD member that has kept running', async () => {
+    const world = await new FollowedWorld(1, ['n'], { times }, [1]).start();
+    const machine = world.machineAt(STORE);
+    const disk = await whileStopped(world, () => machine.disk.clone());
+    const putBack = async (): Promise<void> => {
+      world.kill(1);
+      machine.replaceDisk(disk);
+      await world.settled(world.startStore(1));
+    };
+    expect(await backUpThrough(world, putBack, [`${PD}:20170`])).toEqual({ rows: 0, snapshots: 2 });
   });
 
   it('keeps its snapshot through a rolling restart', async () => {

@@ -17,6 +17,7 @@ import {
 import type { NodeStatus } from '../../rpc/messages/status.js';
 import type { Caller, CallerIdentity } from '../../rpc/net/caller.js';
 import type { PendingRequest, ClientConnection } from '../../rpc/net/client-connection.js';
+import { isPdStore } from '../../rpc/pd-region.js';
 import { ConnectionPool, type Endpoint } from './connection-pool.js';
 import { Routes } from './routes.js';
 import { NEARBY_REGIONS, WantedRoutes } from './wanted-routes.js';
@@ -151,10 +152,10 @@ export class Nodes {
   }
 
   /**
-   * Resolves to true if a node that answers now was already running at `sinceMs` of this client's monotonic clock. Resolves to false if
-   * only younger nodes answer, and to undefined if none does.
+   * Resolves to true if a store that answers now was already running at `sinceMs` of this client's monotonic clock. Resolves to false if
+   * only younger stores answer, and to undefined if none does. The user may have given the address of a PD member, which does not count.
    */
-  hasNodeRunSince(sinceMs: number): Promise<boolean | undefined> {
+  hasStoreRunSince(sinceMs: number): Promise<boolean | undefined> {
     return new Promise((resolve) => {
       let result: false | undefined;
       const requests = this.#pool.endpoints.map(async (endpoint) => {
@@ -162,7 +163,7 @@ export class Nodes {
         const status = await new Promise<NodeStatus | undefined>((onEnd) => {
           connection.send(new StatusRequest({ keys: [], count: 0 }, onEnd));
         });
-        if (status === undefined) return;
+        if (status === undefined || isPdStore(status.storeId)) return;
         // The clock of a node starts at 0 with its process.
         if (connection.caller.nodeClockAt(sinceMs) > 0) resolve(true);
         else result = false;
