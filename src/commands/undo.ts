@@ -34,8 +34,8 @@ export default class Undo extends InspectingCommand<typeof Undo> {
     ...clusterFlags,
     prefix: string({
       description:
-        'undo the keys with this prefix; an empty prefix selects all keys of the collection, or without one all keys ' +
-        'in all Redis databases',
+        'undo the keys with this prefix; an empty prefix selects all keys of the collection, except for nested collections, ' +
+        'or without one all keys in all Redis databases',
       env: 'NOKV_UNDO_PREFIX',
       required: true,
     }),
@@ -108,7 +108,10 @@ export default class Undo extends InspectingCommand<typeof Undo> {
   #changed = 0;
 
   override async run(): Promise<undefined> {
-    const options = this.#options(await openRowCodec(this.flags));
+    const codec = await openRowCodec(this.flags);
+    const options = this.#options(codec);
+    if (!codec.isPlain && this.flags.prefix === '' && options.database === undefined)
+      this.#noteOmissions();
     const { undoRange } = await import('../backup/undo/undo.js');
     const { withClusterAt } = await import('../client/connect-to.js');
     const result = await withClusterAt(this.flags, async (env, cluster) => {
@@ -122,6 +125,15 @@ export default class Undo extends InspectingCommand<typeof Undo> {
     });
     await this.#print(result);
     return undefined;
+  }
+
+  /** Unlike an export, an undo cannot list the collections that it leaves out, because they may exist only in the old state. */
+  #noteOmissions(): void {
+    this.note(
+      this.flags.collection === undefined
+        ? 'an encoding leaves out all collections; give --collection, or no encodings for all rows'
+        : 'nested collections are left out; to undo one, name it with a further --collection',
+    );
   }
 
   /** @throws NokvError NOKV_INVALID for flags that contradict each other */

@@ -200,9 +200,9 @@ it.each([[['--collection', 'orders']], [['--redis-db', '3']]])(
     expect((await ask('del', '--prefix', 'in:', '--yes', ...selection)).stderr).toContain(
       'deleted 1 row',
     );
-    expect(
-      (await ask('undo', '--prefix', '', '--as-of', asOf, '--yes', ...selection)).stdout,
-    ).toContain('restored 1 key, deleted 0');
+    const undone = await ask('undo', '--prefix', '', '--as-of', asOf, '--yes', ...selection);
+    expect(undone.stdout).toContain('restored 1 key, deleted 0');
+    expect(undone.stderr.includes('nested collections')).toBe(selection[0] === '--collection');
     expect((await ask('get', 'in:a')).stdout).toContain(asOf);
   },
 );
