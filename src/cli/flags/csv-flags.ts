@@ -31,7 +31,7 @@ const fieldFlags = {
   }),
   'value-column': string({
     description:
-      'column or JSON field that holds the values (default: value if the columns are key and value, otherwise an object of all columns)',
+      'column or JSON field that holds the values (default: an object of all of them; in CSV with only the columns key and value, value)',
     env: 'NOKV_VALUE_COLUMN',
     helpValue: 'NAME',
     helpGroup: GROUP,

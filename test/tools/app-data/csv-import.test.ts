@@ -141,6 +141,11 @@ it('warns if the first row could be the header below a title', async () => {
   ]);
 });
 
+it('keeps a first row that has the name of the key column as a cell', async () => {
+  const { rows } = await imported('word,id\nid,7\nego,8\n', BY_ID);
+  expect(rows).toEqual(['7 {"word":"id","id":"7"}', '8 {"word":"ego","id":"8"}']);
+});
+
 it('names the index columns of pandas and R, and takes them as keys', async () => {
   expect((await imported('"","id"\n"1","a"\n', BY_ID)).rows).toEqual([
     'a {"column1":"1","id":"a"}',
@@ -161,6 +166,9 @@ it('takes the keys of plain JSON objects from their fields', async () => {
   expect((await imported(file, { keyFields, valueField: 'n' })).rows).toEqual([
     '9007199254740993 1.50',
     'a x',
+  ]);
+  expect((await imported('{"key":"a","value":1}', { keyFields: ['key'] })).rows).toEqual([
+    'a {"key":"a","value":1}',
   ]);
   const flags = { 'key-encoding': 'ordered', 'value-encoding': 'msgpack' } as const;
   expect((await imported('{"id":7,"n":"x"}', { keyFields: ['n', 'id'] }, { flags })).rows).toEqual([
