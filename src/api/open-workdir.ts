@@ -3,7 +3,7 @@ import type { Fs } from '../base/env.js';
 import { hasCode, NokvError } from '../base/errors.js';
 import { type Db, openDb } from '../engine/db.js';
 import { CURRENT_NAME } from '../engine/files/file-names.js';
-import { foreignNameIn } from '../engine/inspect/workdir-files.js';
+import { foreignNameIn, lostCurrent } from '../engine/inspect/workdir-files.js';
 import type { OpenOptions } from '../engine/options.js';
 import { settledPath } from '../engine/files/settled-path.js';
 import { createNodeEnv } from '../env/node-env.js';
@@ -39,7 +39,7 @@ export async function openWorkdir(
   try {
     return await openDb(env, workdir, options);
   } catch (error) {
-    throw hasCode(error, 'NOKV_NOT_FOUND') ? notFound(workdir, error) : error;
+    throw hasCode(error, 'NOKV_NOT_FOUND') ? notFound(env.fs, workdir, error) : error;
   }
 }
 
@@ -58,8 +58,10 @@ export function mustHaveRoom(fs: Fs, workdir: string): void {
   });
 }
 
-/** Replaces the engine's error, whose hint names a library option, with one for the command line. */
-function notFound(workdir: string, cause: unknown): NokvError {
+/** Replaces the engine's error, whose hint names a library option, with one for the command line. Data files prove a database. */
+function notFound(fs: Fs, workdir: string, cause: unknown): NokvError {
+  const lost = fs.stat(workdir)?.isDirectory === true ? lostCurrent(fs, workdir) : undefined;
+  if (lost !== undefined) return lost;
   return new NokvError('NOKV_NOT_FOUND', 'Cannot open: there is no database', {
     details: { workdir },
     hint: `Check the path ${workdir}; "nokv put --create" and "nokv import" create a database`,
