@@ -148,8 +148,12 @@ export function removeTree(path: string): void {
   rmSync(path, { recursive: true, force: true });
 }
 
-/** Removes `path`, which may be relative to the absolute `parent`, only if it lies below that directory. */
+/** True if `path`, which may be relative to the absolute `parent`, lies below that directory. */
+export function isInside(parent: string, path: string): boolean {
+  return resolvePath(parent, path).startsWith(parent + sep);
+}
+
+/** Removes `path` only if `isInside` holds. */
 export function removeTreeInside(parent: string, path: string): void {
-  const absolute = resolvePath(parent, path);
-  if (absolute.startsWith(parent + sep)) removeTree(absolute);
+  if (isInside(parent, path)) removeTree(resolvePath(parent, path));
 }

@@ -109,11 +109,14 @@ export async function dryRun(
   addr: string,
   addresses: readonly string[],
   nodes: number,
+  home: string,
 ): Promise<readonly string[]> {
   const workdir = settledPath(createNodeEnv().fs, options.workdir);
   const { mode, clusterId, storeId = 1 } = readMode(createNodeEnv().fs, workdir);
   const isDone = MEMBER_MODES.includes(mode);
   if (!isDone) mustBeEligible(workdir, options.recovers, lacksSecret(options));
+  if (addresses.length === 0)
+    Playground.toContinue(home, { workdir, clusterId, storeId, isMember: isDone });
   const own = { storeId, peerId: 0, address: addr };
   const { targets } = await findCluster(options, own, addresses, clusterId);
   const others =
@@ -134,7 +137,7 @@ export async function dryRun(
 /**
  * Migrates into a playground cluster on this machine, in the folder `home`. `pd` is the number of PD members. With PD, only the
  * first three stores get a replica here, and PD fills the others later.
- * @throws as `beginMigration` and `ClusterAdmin.addPeer`
+ * @throws as `Playground.adopt`, `beginMigration` and `ClusterAdmin.addPeer`
  */
 export async function runHere(
   options: RunOptions,
@@ -146,9 +149,9 @@ export async function runHere(
   const workdir = settledPath(env.fs, options.workdir);
   const steps = new Steps(options);
   const found = readMode(env.fs, workdir);
-  if (!MEMBER_MODES.includes(found.mode))
-    mustBeEligible(workdir, options.recovers, lacksSecret(options));
-  const adopted = { workdir, clusterId: found.clusterId, storeId: found.storeId ?? 1 };
+  const isMember = MEMBER_MODES.includes(found.mode);
+  if (!isMember) mustBeEligible(workdir, options.recovers, lacksSecret(options));
+  const adopted = { workdir, isMember, clusterId: found.clusterId, storeId: found.storeId ?? 1 };
   const cluster = await Playground.adopt(home, adopted, nodes, pd);
   const { cluster_id: clusterId } = cluster.topology;
   await steps.run('make it the first replica', () => begin(options, clusterId, adopted.storeId));

@@ -114,7 +114,7 @@ export default class MigrateRun extends BaseCommand<typeof MigrateRun> {
     const nodes = listOf(flags.nodes) ?? [];
     if (nodes.length === 0) refuseSecret(flags);
     if (flags['dry-run']) {
-      const steps = await dryRun(options, flags.addr, nodes, flags.replicas);
+      const steps = await dryRun(options, flags.addr, nodes, flags.replicas, flags.home);
       for (const step of steps) this.log(step);
       return { workdir: flags.workdir, steps };
     }

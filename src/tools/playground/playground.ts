@@ -16,9 +16,12 @@
  *   member                marks that the node has been bootstrapped; from then on, an empty workdir means a lost disk
  */
 import { NokvError } from '../../base/errors.js';
+import { shellWord } from '../../base/shell-word.js';
+import { hasDatabase } from '../../engine/files/mode-file.js';
 import { settledPath } from '../../engine/files/settled-path.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import {
+  isInside,
   type KnownProcess,
   processState,
   signalProcess,
@@ -90,6 +93,8 @@ export interface AdoptedWorkdir {
   /** If undefined, a random id is chosen. */
   readonly clusterId: string | undefined;
   readonly storeId: number;
+  /** True if the workdir is a replica already. */
+  readonly isMember: boolean;
 }
 
 /** The result of `Playground.up`. */
@@ -161,20 +166,15 @@ export class Playground {
 
   /**
    * Opens or creates a cluster whose first store uses an existing workdir outside the home folder. No node is started.
-   * @throws NokvError NOKV_INVALID if the folder holds another cluster or other files
+   * @throws as `toContinue`
    */
   static adopt(home: string, adopted: AdoptedWorkdir, nodes: number, pd = 0): Promise<Playground> {
     const path = settledPath(fs, home);
     checkHome(path);
     return withHomeLock(path, async () => {
       const { workdir, clusterId, storeId } = adopted;
-      if (fs.stat(fs.join(path, TOPOLOGY_NAME)) !== undefined) {
-        const there = Playground.open(path);
-        if (there.stores.some((store) => store.workdir === workdir)) return there;
-        throw new NokvError('NOKV_INVALID', `The cluster in ${path} does not use this workdir`, {
-          hint: 'Name a new folder with --home',
-        });
-      }
+      const there = Playground.toContinue(path, adopted);
+      if (there !== undefined) return there;
       const topology = await newLocalTopology(path, { nodes, pd });
       const stores = topology.stores.map((store, i) => ({
         ...store,
@@ -191,6 +191,36 @@ export class Playground {
       writeText(cluster.#file(name, 'member'), '');
       return cluster;
     });
+  }
+
+  /**
+   * Returns the cluster that an earlier `adopt` of this workdir has created, or undefined if the folder has none. It changes nothing.
+   * @throws NokvError NOKV_INVALID if the folder holds other files, another cluster, or a cluster that the workdir has left
+   */
+  static toContinue(home: string, adopted: AdoptedWorkdir): Playground | undefined {
+    const path = settledPath(fs, home);
+    checkHome(path);
+    if (fs.stat(fs.join(path, TOPOLOGY_NAME)) === undefined) return undefined;
+    const there = Playground.open(path);
+    const { workdir, isMember, clusterId = there.topology.cluster_id } = adopted;
+    const hint = 'Name a new folder with --home';
+    if (there.stores.every((store) => store.workdir !== workdir))
+      throw new NokvError('NOKV_INVALID', `The cluster in ${path} does not use this workdir`, {
+        hint,
+      });
+    // A migration starts the other nodes only after it has converted the workdir, so their data is from before a rollback.
+    const hasOldData =
+      !isMember &&
+      there.#known.some((node) => node.workdir !== workdir && hasDatabase(fs, node.workdir));
+    if (!hasOldData && clusterId === there.topology.cluster_id) return there;
+    const down = `, or delete that cluster with "nokv cluster down --yes --home ${shellWord(path)}", which keeps this workdir`;
+    throw new NokvError(
+      'NOKV_INVALID',
+      `Cannot migrate ${workdir}: it has left the cluster in ${path}`,
+      {
+        hint: isInside(path, workdir) ? hint : hint + down,
+      },
+    );
   }
 
   /** The caller must hold the lock of the home folder. */
