@@ -160,7 +160,7 @@ export class SharedSettings {
         await this.#clock.sleep(ROLL_CALL_PAUSE_MS);
         await state.refresh();
       }
-      if (this.#row.isLeftOver && !state.hasFailed) await state.update(NAME, withoutLeftOverPairs);
+      if (this.#row.isLeftOver && !state.hasFailed) await this.#reset();
     } catch (error) {
       this.#log.write('warn', 'redis_sharing_failed', { message: String(error) });
     }
@@ -168,7 +168,22 @@ export class SharedSettings {
     this.#adoptAtStart();
   }
 
-  /** Warns if stored values override the flags, because an operator who has restarted all gateways expects the flags to apply. */
+  /** Deletes the stored values, unless another gateway has objected or has deleted them first. */
+  async #reset(): Promise<void> {
+    let pairs: readonly SettingChange[] = [];
+    await this.#state.update(NAME, (value) => {
+      const row = decodeRow(value);
+      pairs = row.isLeftOver ? row.pairs : [];
+      return row.isLeftOver && encodeJson(nextRow(row, [], row.gateways));
+    });
+    if (pairs.length > 0)
+      this.#log.write('info', 'redis_settings_reset', { settings: namesOf(pairs) });
+  }
+
+  /**
+   * Warns if stored values override the flags, because an operator who restarts a gateway expects its flags to apply. The list does not
+   * show whether its gateways run or have crashed, so a restart beside running gateways warns too.
+   */
   #adoptAtStart(): void {
     const { pairs, gateways, hasUnlisted = false } = this.#row;
     const before = pairs.map(([name]) => this.#valueOf(name));
@@ -176,10 +191,10 @@ export class SharedSettings {
     const kept = pairs.filter(([name], i) => this.#valueOf(name) !== before[i]);
     if (kept.length === 0) return;
     this.#log.write('warn', 'redis_settings_kept', {
-      settings: kept.map(([name]) => name).join(', '),
+      settings: namesOf(kept),
       gateways: Object.keys(gateways).join(', '),
       hasUnlisted,
-      hint: 'These gateways have not recorded an exit, so the values of CONFIG SET override the flags. CONFIG UNSET returns to the flags',
+      hint: 'Values of CONFIG SET override the flags until all of these gateways have stopped cleanly. CONFIG UNSET returns to the flags',
     });
   }
 
@@ -212,9 +227,8 @@ interface SettingsHost {
   readonly runId: string;
 }
 
-function withoutLeftOverPairs(value: Uint8Array | undefined): Uint8Array | undefined {
-  const row = decodeRow(value);
-  return row.isLeftOver && encodeJson(nextRow(row, [], row.gateways));
+function namesOf(pairs: readonly SettingChange[]): string {
+  return pairs.map(([name]) => name).join(', ');
 }
 
 function without(
