@@ -177,7 +177,7 @@ export class SharedSettings {
       return row.isLeftOver && encodeJson(nextRow(row, [], row.gateways));
     });
     if (pairs.length > 0)
-      this.#log.write('info', 'redis_settings_reset', { settings: namesOf(pairs) });
+      this.#log.write('warn', 'redis_settings_reset', { settings: namesOf(pairs) });
   }
 
   /**

@@ -18,8 +18,6 @@ export class GroupWorld extends SplitWorld {
   readonly links = new Map<number, GatewayLink>();
   /** The events that the gateways have logged as warnings. */
   readonly warnings: string[] = [];
-  /** The events of the other levels. */
-  readonly events: string[] = [];
 
   /** Starts the cluster and the gateways 1 to `count`. Returns a client of each. */
   async startAll(count: number): Promise<Peer[]> {
@@ -40,9 +38,7 @@ export class GroupWorld extends SplitWorld {
     const link = new GatewayLink(env, cluster);
     const gateway = new Gateway({
       ...env,
-      log: {
-        write: (level, event) => (level === 'warn' ? this.warnings : this.events).push(event),
-      },
+      log: { write: (level, event) => level === 'warn' && this.warnings.push(event) },
       backend,
       group: { link, cursors: backend.cursors, listener: () => listener },
       commands: DATA_COMMANDS,

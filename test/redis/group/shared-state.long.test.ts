@@ -99,9 +99,9 @@ describe('CONFIG SET on a cluster', () => {
     expect([await restart(1), await restart(2)]).toEqual(['[timeout 500]', '[timeout 500]']);
     await world.world.run(100);
     for (const n of [1, 2]) await world.stopGateway(n);
-    expect(world.events).not.toContain('redis_settings_reset');
+    expect(world.warnings).not.toContain('redis_settings_reset');
     expect(await Promise.all([restart(1), restart(2)])).toEqual(['[timeout 70]', '[timeout 70]']);
-    expect(world.events.filter((event) => event === 'redis_settings_reset')).toHaveLength(1);
+    expect(world.warnings.filter((event) => event === 'redis_settings_reset')).toHaveLength(1);
   });
 
   it('survives the crash of the only gateway, which then warns', async () => {
