@@ -46,6 +46,13 @@ export function withinSlice<T>(
   }
 }
 
+/** Returns the time that the current slice has left, or Infinity outside a slice. It serves code that reads the clock itself. */
+export function sliceLeftMs(): number {
+  if (slice === undefined) return Infinity;
+  const nowMs = slice.clock.monotonicMs();
+  return (slice.endMs ??= nowMs + slice.ms) - nowMs;
+}
+
 /** Charges work to the current time slice, if there is one. @throws the error of that slice when its time is used up */
 export function spend(steps: number): void {
   stepsLeft -= steps;

@@ -62,7 +62,9 @@ describe('on a cluster', () => {
         };
       }),
     );
-    const peers = new Peers(env, backend, () => env.clock.sleep(1), { scriptMsMax: 400 });
+    const peers = new Peers(isInStore ? gateway.env : env, backend, () => env.clock.sleep(1), {
+      scriptMsMax: 400,
+    });
     if (isInStore) backend.shareThread(peers.gateway.config);
     return { peers, client: peers.connect(), counts, calls: reached.calls };
   }
@@ -117,6 +119,42 @@ describe('on a cluster', () => {
     expect(await client.ask(...transaction)).toMatch(/QUEUED, ERR command stopped.* 400 ms/);
     await client.ask('CONFIG SET nokv-script-time-limit 5000');
     expect(await client.ask(...transaction)).toMatch(/QUEUED, \[1 1 2000]$/);
+  });
+
+  it('inside a store, a script and a later command of its transaction share that limit', async () => {
+    const { client } = await connect(true, true);
+    await client.ask(`SET k ${as(2000)}`);
+    gateway.time.stepMs = 2;
+    const script = `EVAL ${"redis.call('PING');".repeat(180)} 0`;
+    const pinned = (...commands: string[]) =>
+      client.ask('MULTI', 'OBJECT REFCOUNT k', ...commands, 'EXEC');
+    for (const alone of [script, 'LCS k k LEN'])
+      expect(await pinned(alone)).not.toContain('stopped');
+    expect(await pinned(script, 'LCS k k LEN')).toContain('stopped');
+    expect(await pinned('LCS k k LEN', script)).toContain('stopped');
+  });
+
+  it.each([
+    ['KEYS', `*${as(2000)}b`],
+    ['PUBSUB CHANNELS', `*${as(2000)}b`],
+    ['CONFIG GET', `*[${'~'.repeat(10_000)}]`],
+    ['COMMAND LIST FILTERBY PATTERN', `*[${'~'.repeat(1000)}]`],
+  ])('inside a store, the pattern of %s has that limit too', async (name, pattern) => {
+    const { peers, client } = await connect(true, true);
+    await client.ask(`SET ${as(4000)} v`);
+    await peers.after(`SUBSCRIBE ${as(4000)}`);
+    expect(await client.ask(`${name} ${pattern}`)).toBe('[]');
+    gateway.time.stepMs = 20;
+    expect(await client.ask(`${name} ${pattern}`)).toBe(TOO_SLOW);
+  });
+
+  it('inside a store, the thread rests between the slow keys of KEYS', async () => {
+    const { client } = await connect(true, true);
+    await client.ask(`MSET ${as(2000)} v ${as(2001)} v ${as(2002)} v`);
+    const sleptMs = gateway.time.sleptMs;
+    gateway.time.stepMs = 20;
+    expect(await client.ask(`KEYS *${as(1000)}b`)).toBe('[]');
+    expect(gateway.time.sleptMs - sleptMs).toBeGreaterThan(200);
   });
 
   it('inside a store, the thread rests between the long runs of different clients', async () => {

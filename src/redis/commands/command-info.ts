@@ -4,7 +4,7 @@ import type { CommandCaller, SessionCommand } from '../session/client.js';
 import type { CommandSpec } from '../command.js';
 import type { TableEntry } from '../command-table.js';
 import { SYNTAX_ERROR } from '../protocol/error-text.js';
-import { MatchBudget } from '../protocol/glob-pattern.js';
+import { MatchBudget, withinMatchTime } from '../protocol/glob-pattern.js';
 import { RedisError, type Reply, ReplyMap, ReplySet, SimpleString } from '../protocol/reply.js';
 import { helpReply, type Subcommands, subcommand, word } from './arguments.js';
 import { keySpecsOf, keysWithFlags, type KeySpec } from './key-access.js';
@@ -97,7 +97,9 @@ function list(client: CommandCaller, args: readonly Buffer[]): Reply {
     switch (word(args[3])) {
       case 'PATTERN': {
         const [pattern, budget] = [Buffer.from(text), new MatchBudget()];
-        names = names.filter((name) => budget.matches(pattern, Buffer.from(name)));
+        names = withinMatchTime(client.server, () =>
+          names.filter((name) => budget.matches(pattern, Buffer.from(name))),
+        );
         break;
       }
       case 'ACLCAT':

@@ -1,14 +1,15 @@
 /** CONFIG: the settings of config.ts. */
 import type { SettingChange } from '../config.js';
 import type { Client, SessionCommand } from '../session/client.js';
+import { withinMatchTime } from '../protocol/glob-pattern.js';
 import { OK, RedisError, type Reply, ReplyMap } from '../protocol/reply.js';
 import { helpReply, type Subcommands, subcommand } from './arguments.js';
 import { sessionCommand } from './session-command.js';
 
 type Run = (client: Client, args: readonly Buffer[]) => Reply | Promise<Reply>;
 
-function get(client: Client, args: readonly Buffer[]): Reply {
-  return new ReplyMap(client.server.config.matching(args.slice(2)));
+function get({ server }: Client, args: readonly Buffer[]): Reply {
+  return new ReplyMap(withinMatchTime(server, () => server.config.matching(args.slice(2))));
 }
 
 function set(client: Client, args: readonly Buffer[]): Reply | Promise<Reply> {

@@ -1,7 +1,7 @@
 /** The SUBSCRIBE family, PUBSUB and MONITOR. PUBLISH is a data command, see publish.ts. */
 import type { CommandCaller, Client, SessionCommand } from '../session/client.js';
 import { shown } from '../protocol/error-text.js';
-import { MatchBudget } from '../protocol/glob-pattern.js';
+import { MatchBudget, withinMatchTime } from '../protocol/glob-pattern.js';
 import type { TopicKind } from '../push/channels.js';
 import { OK, Pushes, RedisError, type Reply } from '../protocol/reply.js';
 import { helpReply, type Subcommands, subcommand } from './arguments.js';
@@ -67,7 +67,8 @@ function listChannels(kind: TopicKind): Question {
     const names = Array.from(server.broker.channels.topics(kind).values(), ({ name }) => name);
     const budget = new MatchBudget();
     budget.divideAmong(names.length);
-    return pattern === undefined ? names : names.filter((name) => budget.matches(pattern, name));
+    if (pattern === undefined) return names;
+    return withinMatchTime(server, () => names.filter((name) => budget.matches(pattern, name)));
   };
 }
 

@@ -6,7 +6,8 @@
  * That product can still mean hours. The steps are therefore charged to the time slice. Where a slow match cannot move to a worker thread,
  * a MatchBudget ends it instead.
  */
-import { spend } from '../time-slice.js';
+import type { Clock } from '../../base/env.js';
+import { SLICE_MS, sliceLeftMs, spend, withinSlice } from '../time-slice.js';
 import { RedisError } from './reply.js';
 
 export const SLOW_PATTERN = new RedisError('ERR the pattern takes too long to match');
@@ -89,6 +90,18 @@ export function withMatchBudget<T>(given: MatchBudget | undefined, work: () => T
   } finally {
     budget = outer;
   }
+}
+
+/**
+ * Runs matches with the time limit of scripts, unless a time slice covers them already. Inside a store, a whole budget can take longer
+ * than the election timeout. @throws SLOW_PATTERN
+ */
+export function withinMatchTime<T>(
+  host: { readonly clock: Clock; readonly config: { readonly scriptMsMax: number } },
+  work: () => T,
+): T {
+  if (sliceLeftMs() < Infinity) return work();
+  return withinSlice(host.clock, Math.max(host.config.scriptMsMax, SLICE_MS), SLOW_PATTERN, work);
 }
 
 /** @throws as `spend`; SLOW_PATTERN within `withMatchBudget` */

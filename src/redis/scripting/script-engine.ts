@@ -7,6 +7,7 @@ import { OVERSIZED } from '../oversized.js';
 import { ownArguments } from '../protocol/own-arguments.js';
 import { AbortedError, RedisError, type Reply } from '../protocol/reply.js';
 import { MicrosecondCounter } from '../protocol/time-replies.js';
+import { sliceLeftMs } from '../time-slice.js';
 import type { FunctionCall, LibraryCode, LoadedLibrary } from './functions/library.js';
 import { Interpreter, type InterpreterKind } from './interpreter.js';
 import type { Invocation } from './invocation.js';
@@ -182,7 +183,8 @@ export class ScriptEngine implements RunHost {
     const { firstBudgetMs } = this.slow;
     const sliceMs = Math.min(keyspace.sliceMs ?? Infinity, firstBudgetMs);
     const budgetMs = resumed?.budgetMs ?? sliceMs;
-    this.#deadlineMs = keyspace.scriptDeadlineMs ??= this.server.clock.monotonicMs() + budgetMs;
+    this.#deadlineMs = keyspace.scriptDeadlineMs ??=
+      this.server.clock.monotonicMs() + Math.min(budgetMs, sliceLeftMs());
     try {
       return work(interpreter);
     } catch (error) {

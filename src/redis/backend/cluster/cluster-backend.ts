@@ -308,11 +308,11 @@ export class ClusterBackend implements Backend {
     const empty = new Uint8Array(0);
     const reads = await this.#read(empty, onSnapshot, await this.#host.snapshots.next());
     if (db === 0 && reads.rows.get('') !== undefined && !visit(empty)) return;
-    const { clock, reader } = this.#host;
+    const { clock, reader, thread } = this.#host;
     let endMs = clock.monotonicMs() + SLICE_MS;
     // A pattern can take seconds for one page of long keys, so the visit yields the thread after each time slice.
     await reader.visit(spansOf(db), undefined, Infinity, reads, ({ key }) => {
-      const isWanted = visit(key);
+      const isWanted = thread === undefined ? visit(key) : thread.match(() => visit(key));
       if (clock.monotonicMs() <= endMs) return isWanted;
       return clock.nextTurn().then(() => {
         endMs = clock.monotonicMs() + SLICE_MS;

@@ -4,6 +4,7 @@
  */
 import type { Clock } from '../../../base/env.js';
 import { Postponed } from '../../postponed.js';
+import { withinMatchTime } from '../../protocol/glob-pattern.js';
 import { AbortedError, RedisError } from '../../protocol/reply.js';
 import { SLICE_MS, withinSlice } from '../../time-slice.js';
 
@@ -51,6 +52,16 @@ export class SharedThread {
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - startMs > SLICE_MS)
       this.#restEndMs = nowMs + Math.min(nowMs - startMs, REST_MS_MAX);
+  }
+
+  /** Runs the match of one key as a round of its own, after any rest. `work` must catch SLOW_PATTERN. */
+  match(work: () => boolean): boolean | Promise<boolean> {
+    const { restMs } = this;
+    if (restMs > 0) return this.#clock.sleep(restMs).then(() => this.match(work));
+    const startMs = this.#clock.monotonicMs();
+    const result = withinMatchTime({ clock: this.#clock, config: this.#limits }, work);
+    this.onRound(startMs);
+    return result;
   }
 
   /** The run gets one slice more than a script, so that Lua code ends by its own rules (slow-scripts.ts). @throws Overrun */
