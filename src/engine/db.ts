@@ -20,7 +20,7 @@ import type { Core } from './core.js';
 import type { RecoveryReport } from './recovery/recovery-report.js';
 import { openFor } from './recovery/recovery.js';
 import { overlayOf } from './region/lock-overlay.js';
-import { countInDoubt, type DecidedLocks, decideLocks } from './region/stored-locks.js';
+import { type DecidedLocks, decideLocks, locksInDoubt } from './region/stored-locks.js';
 import { LOST_RANGES_KEY, mustHaveNoLostRanges } from './region/lost-ranges-row.js';
 import type { RowCache } from './cache/row-cache.js';
 import { collectGarbage } from './background/collect-garbage.js';
@@ -43,6 +43,7 @@ import type { RowQuery } from './iterators/flat-cursor.js';
 import { MergingCursor } from './iterators/merging.js';
 import { FAMILY_DEFAULT, KeyBuffer } from './key.js';
 import type { LoggedMemtable } from './write/logged-memtable.js';
+import { LocksInDoubt } from './read/locks-in-doubt.js';
 import { openFlat, openVisible, rowQueryOf } from './read/open-visible.js';
 import { ReusedRows } from './read/reused-row.js';
 import { TurningCursor } from './read/turning-cursor.js';
@@ -131,6 +132,7 @@ export class Db {
   readonly #openedMs: number;
   /** The visible sequence number of a read-only database. `refresh` advances it. */
   #followedSeq: number;
+  #inDoubt: LocksInDoubt | undefined;
 
   /** Do not call this directly. Use `openDb`. */
   constructor(env: Env, workdir: string, options: Options, core: Core) {
@@ -162,13 +164,7 @@ export class Db {
       this.#background = undefined;
       this.#compaction = undefined;
       this.ingester = undefined;
-      const locks = this.#completeStore();
-      const transactions = locks === undefined ? 0 : countInDoubt(locks);
-      if (transactions > 0)
-        env.log.write('warn', 'reads omit transactions that only another store can decide', {
-          workdir,
-          transactions,
-        });
+      this.#completeStore();
       return;
     }
     const retention = new RetentionSource(env, this.#snapshots, () => this.#visibleSeq());
@@ -395,7 +391,7 @@ export class Db {
     checkNames(options, NAMES.scan);
     const plan = scanPlanOf(options);
     const open = plan.isReverse ? openVisible : openFlat;
-    const { cursor, hold } = this.#openCursor<EntryCursor>('scan', open, options);
+    const { cursor, hold } = this.#openCursor<EntryCursor>('scan', open, this.#narrowScan(options));
     const { valueLog } = this.parts;
     const reused = options.reuse === true ? new ReusedRows(this.#rowMemory) : undefined;
     return new Scan(
@@ -558,10 +554,17 @@ export class Db {
    * Makes the rows of a cluster store readable like those of an embedded database. A reader would miss the rows that the store has lost,
    * or see older versions, and it would see only a part of a transaction that still has locks. @throws CorruptionError
    */
-  #completeStore(): DecidedLocks | undefined {
-    if (!this.#core.isStoreReader) return undefined;
+  #completeStore(): void {
+    if (!this.#core.isStoreReader) return;
     mustHaveNoLostRanges(this.get(LOST_RANGES_KEY, { columnFamily: SYSTEM_FAMILY }), this.workdir);
-    return this.#showCommittedLocks();
+    const locks = locksInDoubt(this.#showCommittedLocks());
+    this.#inDoubt = locks.length === 0 ? undefined : new LocksInDoubt(this.workdir, locks);
+    this.#refreshState();
+  }
+
+  #narrowScan(options: ScanOptions): ScanOptions {
+    const inDoubt = (options.snapshot?.state ?? this.#state)?.inDoubt;
+    return inDoubt?.narrow(options, (part) => this.scan(part)) ?? options;
   }
 
   #showCommittedLocks(): DecidedLocks {
@@ -752,6 +755,7 @@ export class Db {
       flush: () => this.#flushAll(this.#queue ?? this.#mustWrite('flush')),
       untrack: () => this.#queue?.untrack(),
       showCommittedLocks: () => this.#showCommittedLocks(),
+      narrowScan: (options) => this.#narrowScan(options),
     };
   }
 
@@ -798,7 +802,7 @@ export class Db {
   #refreshState(): void {
     const state = this.#state;
     if (state === undefined) return;
-    this.#state = new ReadState(state.active, this.#sealed, this.#core.tree.current);
+    this.#state = new ReadState(state.active, this.#sealed, this.#core.tree.current, this.#inDoubt);
     this.#sharedReads?.publish(this.#state);
   }
 

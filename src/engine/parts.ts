@@ -7,6 +7,7 @@ import type { Core } from './core.js';
 import type { OracleHost } from './txn/oracle.js';
 import type { Hold } from './read/read-view.js';
 import type { SnapshotRegistry } from './read/snapshot.js';
+import type { ScanOptions } from './requests.js';
 import type { Tree } from './tree.js';
 import type { WriteQueue } from './write/write-queue.js';
 import type { DecidedLocks } from './region/stored-locks.js';
@@ -30,4 +31,6 @@ export interface DbParts extends OracleHost {
   flush(): Promise<void>;
   /** Adds the committed writes in a store's locks to what a read-only database shows, until its next refresh. */
   showCommittedLocks(): DecidedLocks;
+  /** Returns options for the same rows. If the scan's limit ends it before a key in doubt (read/locks-in-doubt.ts), so do their bounds. */
+  narrowScan(options: ScanOptions): ScanOptions;
 }

@@ -103,6 +103,7 @@ export async function exportTables(
     state: snapshot?.state ?? source.state,
     seqMax: snapshot?.seq ?? source.seqMax,
   };
+  for (const one of ranges) pinned.state.inDoubt?.checkRange(one);
   const outputs = new ExternalOutputs(source.env, plan);
   const runs: ExportRun[] = [];
   try {

@@ -22,6 +22,7 @@ export function rowQueryOf(options: ScanOptions, seqMax: number, nowMs: number):
 
 /** Opens the general cursor, which moves in both directions. @throws CorruptionError, IoError */
 export function openVisible(state: ReadState, query: RowQuery): VisibleCursor {
+  state.inDoubt?.checkRange(query);
   const { lower, upper, seqMax, versionMax, nowMs, limit } = query;
   const merge = new MergingCursor(openSources(state, new ScanSpan(lower, upper), limit));
   const tombstones = state.rangeTombstones();
@@ -30,6 +31,7 @@ export function openVisible(state: ReadState, query: RowQuery): VisibleCursor {
 
 /** Opens the flat cursor, which is faster but moves only forward. @throws CorruptionError, IoError */
 export function openFlat(state: ReadState, query: RowQuery): FlatCursor {
+  state.inDoubt?.checkRange(query);
   const { lower, upper, limit } = query;
   const { entries, l0Seeks } = state.tree;
   const runs = runsFor(state.tree, new ScanSpan(lower, upper));

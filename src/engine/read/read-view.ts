@@ -27,6 +27,7 @@ import { LookupResult } from '../sst/lookup-result.js';
 import type { TombstoneSet } from '../range-tombstones.js';
 import type { TombstoneRun } from '../tombstone-run.js';
 import type { Level, OpenTable, TreeVersion } from '../tree-version.js';
+import type { LocksInDoubt } from './locks-in-doubt.js';
 import { ValueMemory } from './value-memory.js';
 import { ValueScratch } from './value-scratch.js';
 import { VALUE_RECORD_HEADER_BYTES } from '../vlog/format.js';
@@ -45,12 +46,20 @@ export class ReadState {
   /** Sealed memtables, newest first. */
   readonly sealed: readonly LoggedMemtable[];
   readonly tree: TreeVersion;
+  /** The keys that reads must refuse. Only the read-only database of a store's workdir can have any. */
+  readonly inDoubt: LocksInDoubt | undefined;
   readonly #sources: readonly (LoggedMemtable | TreeVersion)[];
 
-  constructor(active: LoggedMemtable, sealed: readonly LoggedMemtable[], tree: TreeVersion) {
+  constructor(
+    active: LoggedMemtable,
+    sealed: readonly LoggedMemtable[],
+    tree: TreeVersion,
+    inDoubt?: LocksInDoubt,
+  ) {
     this.active = active;
     this.sealed = sealed;
     this.tree = tree;
+    this.inDoubt = inDoubt;
     this.#sources = [active, ...sealed, tree];
   }
 
@@ -383,6 +392,7 @@ export class PointReader {
     versionMax: number,
     atMs: number,
   ): LookupResult | undefined {
+    state.inDoubt?.checkKey(key);
     if (!this.#find(state, key, seqMax, versionMax)) return undefined;
     const entry = this.#best;
     if (entry.kind === KIND_DELETE || this.#isExpired(entry, atMs)) return undefined;

@@ -1,7 +1,7 @@
 /**
  * Decides the transactions that have locks in a store's workdir, from that workdir alone. A client is told of a commit as soon as the
  * commit record is written, so the other writes of an acknowledged transaction may exist only in locks. Whatever reads the rows of a store
- * without running the store must therefore add these writes.
+ * without running the store must therefore add these writes, and refuse the keys that it cannot decide (read/locks-in-doubt.ts).
  *
  * A transaction has committed if its commit record says so, or if the store has already turned another of its locks into a row.
  */
@@ -74,15 +74,15 @@ export function decideLocks(db: LockSource): DecidedLocks {
   return { all, writes, undecided: all.filter((lock) => !outcomes.has(ownerName(lock))) };
 }
 
-/** Counts the undecided transactions that another store may have committed, because their primary key is not locked in this one. */
-export function countInDoubt({ undecided }: DecidedLocks): number {
+/** Returns the undecided locks whose transactions another store may have committed, because their primary key is not locked here. */
+export function locksInDoubt({ undecided }: DecidedLocks): StoredLock[] {
   const owners = new Set(undecided.map(ownerName));
   for (const lock of undecided) {
     const isPrimary =
       lock.family === lock.primaryFamily && textOf(lock.key) === textOf(lock.primaryKey);
     if (isPrimary) owners.delete(ownerName(lock));
   }
-  return owners.size;
+  return undecided.filter((lock) => owners.has(ownerName(lock)));
 }
 
 function readLocks(db: LockSource): StoredLock[] {

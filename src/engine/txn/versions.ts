@@ -87,6 +87,7 @@ export function openVersions(
     limit,
   };
   const source = snapshot?.state ?? state;
+  source.inDoubt?.checkRange({ lower: plan.key, upper: keySuccessor(plan.key) });
   const cursor = new MergingCursor(
     openSources(source, new ScanSpan(plan.key, keySuccessor(plan.key))),
   );

@@ -52,7 +52,12 @@ export class DbRows implements RowStore {
   }
 
   *scan(range: RowRange): Generator<readonly StoredRow[], void, void> {
-    const { limit = Infinity, reverse = false, keysOnly = false, ...bounds } = range;
+    const {
+      limit = Infinity,
+      reverse = false,
+      keysOnly = false,
+      ...bounds
+    } = this.#db.parts.narrowScan(range);
     if (limit === 0) return;
     const iterator = this.#db.iterator(bounds);
     try {

@@ -1,12 +1,13 @@
 /** What an export reads from a simulated cluster, and from the workdir of one of its stores. */
-import { expect, it, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import type { RowPages } from '../../../src/api/row-store.js';
 import { Prng } from '../../../src/base/prng.js';
 import { reachCluster } from '../../../src/client/routing/reach-cluster.js';
-import { openDb } from '../../../src/engine/db.js';
+import { type Db, openDb } from '../../../src/engine/db.js';
 import { encodeHead } from '../../../src/redis/keyspace/head.js';
 import { SeedHooks } from '../../../src/sim/hooks.js';
 import { ClusterSnapshot } from '../../../src/tools/transfer/cluster-snapshot.js';
+import { DbRows } from '../../../src/tools/transfer/db-rows.js';
 import { StoreSnapshot } from '../../../src/tools/transfer/store-snapshot.js';
 import { halfCommitter } from '../../client/half-committer.js';
 import { text } from '../../client/intercept.js';
@@ -118,13 +119,33 @@ it('resolves the locks in the workdir of a store, and names what the store lacks
   expect(await rowsOf(snapshot.scan({ gte: 'b', limit: 2 }))).toBe('b=new h=new');
   expect(snapshot.gapsIn({ prefix: 'a' })).toMatchObject({ missingRanges: [], undecided: [] });
 
-  const write = vi.fn();
-  const reader = await world.settled(
-    openDb({ ...env, log: { write } }, '/store', { readOnly: true }),
-  );
-  expect(['h', 'j', 'k'].map((key) => text(reader.get(key)))).toEqual(['new', 'old', 'new']);
-  expect(write).toHaveBeenCalledWith('warn', expect.stringContaining('another store'), {
-    workdir: '/store',
-    transactions: 1,
-  });
+  await expectRefusals(await world.settled(openDb(env, '/store', { readOnly: true })));
 });
+
+/** Every other reader of that workdir refuses the keys "c" and "j", and only those. */
+async function expectRefusals(reader: Db): Promise<void> {
+  const refusal = { code: 'NOKV_KEY_LOCKED', hint: expect.stringContaining('--cluster') as string };
+  const rows = new DbRows(reader);
+  const reads: (() => unknown)[] = [
+    () => reader.get('j'),
+    () => reader.has('c'),
+    () => reader.getMany(['a', 'j']),
+    () => reader.getAsync('j'),
+    () => reader.versions('j'),
+    () => reader.scan({ reverse: true }),
+    () => reader.view((view) => view.get('j')),
+    () => reader.view((view) => [...view.scan()]),
+    () => reader.exportTables({ gte: 'h' }, '/tables'),
+    () => rows.get(Buffer.from('j')),
+    () => rowsOf(rows.scan({})),
+    () => rowsOf(rows.scan({ limit: 3 })),
+    () => rowsOf(rows.scan({ lte: 'p', reverse: true, limit: 3 })),
+  ];
+  for (const read of reads)
+    await expect(Promise.resolve().then(read), String(read)).rejects.toMatchObject(refusal);
+  expect(['h', 'k'].map((key) => text(reader.get(key)))).toEqual(['new', 'new']);
+  expect(await rowsOf(rows.scan({ gt: 'c', lt: 'j' }))).toBe('h=new');
+  expect(await rowsOf(rows.scan({ limit: 2 }))).toBe('a=new b=new');
+  expect(await rowsOf(rows.scan({ lte: 'p', reverse: true, limit: 2 }))).toBe('p=new k=new');
+  expect([...reader.scan({ limit: 2 })].map(({ key }) => text(key))).toEqual(['a', 'b']);
+}

@@ -1,0 +1,85 @@
+/**
+ * The locks in a store's workdir whose transactions only another store can decide (region/stored-locks.ts). Such a transaction may have
+ * been acknowledged, so neither the old row nor the locked write is known to be right, and a read-only database refuses to read the key.
+ */
+import { compareArrays } from '../../base/bytes.js';
+import { NokvError } from '../../base/errors.js';
+import { readableKey } from '../../base/escaped-text.js';
+import type { KeyRange } from '../compaction/drop-rules.js';
+import { encodeKey, type KeyBuffer, keySuccessor } from '../key.js';
+import { familyOf, rangeOf, type ScanOptions } from '../requests.js';
+
+interface Lock {
+  readonly family: number;
+  readonly key: Uint8Array;
+  readonly startTs: number;
+}
+
+const HINT =
+  'Read through the cluster (--cluster ADDR), which resolves the lock. If the cluster is lost, "nokv export --workdir DIR" writes ' +
+  'the earlier values, and lists the keys in doubt';
+
+export class LocksInDoubt {
+  readonly #workdir: string;
+  /** Sorted by encoded key. */
+  readonly #locks: readonly (Lock & { readonly encoded: Uint8Array })[];
+
+  constructor(workdir: string, locks: readonly Lock[]) {
+    this.#workdir = workdir;
+    this.#locks = locks
+      .map(({ family, key, startTs }) => ({
+        family,
+        key,
+        startTs,
+        encoded: encodeKey(family, key),
+      }))
+      .sort((a, b) => compareArrays(a.encoded, b.encoded));
+  }
+
+  /** @throws NokvError NOKV_KEY_LOCKED if the key is in doubt */
+  checkKey(key: KeyBuffer): void {
+    const lower = key.copy();
+    this.checkRange({ lower, upper: keySuccessor(lower) });
+  }
+
+  /** @throws NokvError NOKV_KEY_LOCKED if a key of this encoded range is in doubt */
+  checkRange(range: KeyRange): void {
+    const lock = this.#firstIn(range, false);
+    if (lock === undefined) return;
+    const [workdir, key] = [this.#workdir, readableKey(lock.key)];
+    throw new NokvError(
+      'NOKV_KEY_LOCKED',
+      `Cannot read the key ${key} in ${workdir}: only another store can tell whether the transaction that has locked it has committed`,
+      { hint: HINT, details: { workdir, key, startTs: lock.startTs } },
+    );
+  }
+
+  /**
+   * Returns bounds that exclude all keys in doubt, if the scan reaches its limit before the first of them. Otherwise it returns `options`.
+   */
+  narrow(options: ScanOptions, scan: (options: ScanOptions) => Iterable<unknown>): ScanOptions {
+    const { limit = Infinity, reverse = false } = options;
+    const lock = this.#firstIn(rangeOf(familyOf(options), options), reverse);
+    if (lock === undefined || limit === Infinity) return options;
+    const narrowed = { ...options, [reverse ? 'gt' : 'lt']: lock.key };
+    const rows = scan({ ...narrowed, keysOnly: true })[Symbol.iterator]();
+    let count = 0;
+    while (rows.next().done !== true) count++;
+    return count < limit ? options : narrowed;
+  }
+
+  #firstIn({ lower, upper }: KeyRange, isReverse: boolean): Lock | undefined {
+    const [from, to] = [this.#countBelow(lower), this.#countBelow(upper)];
+    return from < to ? this.#locks[isReverse ? to - 1 : from] : undefined;
+  }
+
+  #countBelow(bound: Uint8Array): number {
+    let [low, high] = [0, this.#locks.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (compareArrays(this.#locks[middle]?.encoded ?? bound, bound) < 0) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+}
