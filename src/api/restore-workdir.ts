@@ -65,8 +65,9 @@ export async function restoreWith(
     const pin = new RestorePin(env, store, destination, options.signal);
     let isShared = false;
     try {
-      await pin.add(source.backup.id);
-      return await restoreFrom(env, source, target, new RestoreMeter(env.clock, options), engine);
+      return await pin.holdDuring(source.backup.id, () =>
+        restoreFrom(env, source, target, new RestoreMeter(env.clock, options), engine),
+      );
     } catch (error) {
       // The restore that has locked the directory shares the pin.
       isShared = hasCode(error, 'NOKV_LOCKED');

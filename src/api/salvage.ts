@@ -1,8 +1,13 @@
 /** Salvages the readable rows of a corrupt workdir, as a stream or into a new database. The corrupt workdir is never modified. */
 import { CATALOG_KEY } from '../auth/catalog-codec.js';
 import type { Env } from '../base/env.js';
-import { NokvError } from '../base/errors.js';
+import { IoError, NokvError } from '../base/errors.js';
 import { MIB } from '../base/limits.js';
+import {
+  BUILD_DIRECTORY,
+  publishBuild,
+  restoreIntoDirectory,
+} from '../engine/backup/restore/restore-directory.js';
 import type { Core } from '../engine/core.js';
 import { Db } from '../engine/db.js';
 import { REDIS_EMPTY_KEY } from '../engine/digest/empty-key.js';
@@ -58,8 +63,6 @@ export interface RepairOptions {
   readonly keepDoubtful: boolean;
   readonly signal: AbortSignal;
   readonly onProgress: (rows: number) => void;
-  /** Called after a failure to remove the partly written `out`. */
-  readonly onFailure: () => Promise<void>;
   /** Recognizes the Redis values that need format 5. A workdir that has lost its manifest shows its format only by them. */
   readonly hasNewLayout?: (value: Uint8Array) => boolean;
 }
@@ -98,6 +101,8 @@ function systemRow(salvage: Salvage, key: Uint8Array): SalvagedRow[] {
 /**
  * Writes the readable rows into a new database at `out`. It has the format of the corrupt workdir, so that a repair does not prevent a
  * rollback, but at least FORMAT_VERSION_COMPATIBLE and the format that its rows need.
+ *
+ * The directory is filled as in a restore. It stays locked until a failure has been cleaned up, and becomes a database only at the end.
  * @throws the errors of `salvageRows`; NokvError NOKV_INVALID if `out` exists and is not empty
  */
 export async function repairWorkdir(
@@ -109,14 +114,16 @@ export async function repairWorkdir(
   const { salvage, format, close } = openSalvage(workdir, options.keepDoubtful);
   try {
     mustBeEmpty(env, out);
-    try {
+    await restoreIntoDirectory(env, out, async (directory) => {
+      const build = env.fs.join(directory, BUILD_DIRECTORY);
       const make = (core: Core): Db => new Db(env, core.workdir, core.options, core);
-      const db = await openFor(env, out, { errorIfExists: true }, make, [STANDALONE], format);
+      const db = await openFor(env, build, { errorIfExists: true }, make, [STANDALONE], format);
       await writeRows(salvage, db, options).finally(() => db.close());
-    } catch (error) {
-      await options.onFailure();
+      publishBuild(env.fs, directory);
+    }).catch((error: unknown) => {
+      removeIfEmpty(env, out);
       throw error;
-    }
+    });
     return { workdir, out, rows: salvage.rows, ...reportOf(salvage) };
   } finally {
     close();
@@ -187,6 +194,14 @@ function mustBeEmpty({ fs }: Env, out: string): void {
     hint: 'Name a directory that does not exist',
     details: { path: out },
   });
+}
+
+function removeIfEmpty({ fs }: Env, out: string): void {
+  try {
+    fs.removeDirectory(out);
+  } catch (error) {
+    if (!(error instanceof IoError)) throw error;
+  }
 }
 
 function reportOf({ doubtfulRows, lostValues, findings }: Salvage): SalvageReport {

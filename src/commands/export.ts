@@ -46,7 +46,7 @@ export default class Export extends BaseCommand<typeof Export> {
     'lacks.\n\n' +
     'With --out, the rows go to FILE.PID-RANDOM.partial, which is renamed once it is complete and synced. FILE.checksum then gets the ' +
     'row count and a checksum, which `nokv import` checks. A later export to FILE ' +
-    'removes the partial file of a killed process once that file is an hour old.\n\n' +
+    'removes the partial file of a killed process if it ran in the same container since the last boot; delete any other by hand.\n\n' +
     'With --collection or an encoding, the lines have the keys and values of the application; import them with the same flags. Such ' +
     'an export leaves out the collections within the database or collection, and warns of them. With ' +
     '--redis, each line has the type and content of a Redis key, for other programs to read; `nokv import` refuses such lines.\n\n' +

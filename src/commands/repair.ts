@@ -1,5 +1,4 @@
-import { readdir, rm, rmdir } from 'node:fs/promises';
-import { join, relative, resolve } from 'node:path';
+import { relative, resolve } from 'node:path';
 import { string } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
 import { BaseCommand } from '../cli/command/base-command.js';
@@ -8,7 +7,6 @@ import { formatCountOf } from '../cli/format/units.js';
 import { startProgress } from '../cli/io/progress.js';
 import { salvageError, salvageLines } from '../cli/reports/salvage-text.js';
 import { type RepairReport, repairWorkdir } from '../api/salvage.js';
-import { isStrayName } from '../base/stray-names.js';
 import { hasNewLayout } from '../redis/backend/embedded/import-check.js';
 
 export default class Repair extends BaseCommand<typeof Repair> {
@@ -52,8 +50,6 @@ export default class Repair extends BaseCommand<typeof Repair> {
         hasNewLayout,
         signal: this.signal,
         onProgress: (rows) => progress.update(rows),
-        // Remove the partial output, so that it cannot be mistaken for a complete database.
-        onFailure: () => removeOutput(out),
       });
     } finally {
       progress.stop();
@@ -64,15 +60,6 @@ export default class Repair extends BaseCommand<typeof Repair> {
     if (error !== undefined) this.failWith(error);
     return report;
   }
-}
-
-/** Keeps what the directory held before, such as the `lost+found` of a volume. The directory is removed only if it is then empty. */
-async function removeOutput(out: string): Promise<void> {
-  const names = await readdir(out).catch(() => []);
-  for (const name of names.filter((one) => !isStrayName(one))) {
-    await rm(join(out, name), { recursive: true, force: true });
-  }
-  await rmdir(out).catch(() => undefined);
 }
 
 /** @throws NokvError NOKV_INVALID if one directory is inside the other */

@@ -135,7 +135,6 @@ export async function repairAt(given: string): Promise<void> {
     keepDoubtful: false,
     signal: new AbortController().signal,
     onProgress: () => undefined,
-    onFailure: () => Promise.resolve(destroyAt(repaired)),
   });
   fs.rename(location, unusedPath(fs, `${location}.damaged`));
   fs.rename(repaired, location);

@@ -16,7 +16,6 @@ const OPTIONS = {
   keepDoubtful: false,
   signal: new AbortController().signal,
   onProgress: () => undefined,
-  onFailure: () => Promise.resolve(),
   hasNewLayout,
 };
 

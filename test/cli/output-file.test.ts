@@ -45,20 +45,22 @@ describe('OutputFile', () => {
   it('removes what a killed process left, and nothing else', async () => {
     const directory = temporaryDirectory();
     const gone = 2 ** 31 - 1; // higher than any process number
-    const [leftOver, lately, alive, other] = [
+    const running = await OutputFile.create(join(directory, 'rows'));
+    const [alive = ''] = readdirSync(directory);
+    const leftOver = alive.replace(`.${process.pid}-`, `.${gone}-`);
+    const kept = [
+      // These two writers may run on another machine or in another container.
+      `rows.${gone}-0000000000000000.partial`,
       `rows.${gone}-00000000.partial`,
-      `rows.${gone}-00000001.partial`,
-      `rows.${process.pid}-00000000.partial`,
-      `rows.2.${gone}-00000000.partial`,
+      leftOver.replace('rows.', 'rows.2.'),
     ];
-    for (const name of [leftOver, lately, alive, other]) {
-      writeFileSync(join(directory, name), 'x');
-      if (name !== lately) utimesSync(join(directory, name), 1, 1);
-    }
+    for (const name of [leftOver, ...kept]) writeFileSync(join(directory, name), 'x');
+    for (const name of [alive, ...kept]) utimesSync(join(directory, name), 1, 1);
     const file = await OutputFile.create(join(directory, 'rows'));
     await file.commit();
     await file.dispose();
-    expect(readdirSync(directory).sort()).toEqual(['rows', lately, alive, other].sort());
+    expect(readdirSync(directory).sort()).toEqual(['rows', alive, ...kept].sort());
+    await running.dispose();
   });
 
   it.runIf(hasFile('/dev/full'))('says which file could not be written', async () => {

@@ -90,8 +90,8 @@ export async function restoreIntoCluster(
       if (state.finishedId !== source.restoreId) throw notEmpty();
       return { ...restoredBackupOf(source, undefined), wasRestored: true };
     }
-    await pin.add(source.backup.id);
-    return restoredBackupOf(source, await new ClusterRestore(env, session, source, options).run());
+    const run = () => new ClusterRestore(env, session, source, options).run();
+    return restoredBackupOf(source, await pin.holdDuring(source.backup.id, run));
   } finally {
     // An unfinished restore can continue only from the same backup.
     if (session.state.value === 0) await pin.remove();

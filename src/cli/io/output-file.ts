@@ -3,17 +3,18 @@
  * partial name is unique, so of two concurrent exports the one that finishes last wins. A target that is not a regular file, such
  * as a pipe or /dev/null, is written directly.
  *
- * A killed process leaves its partial file behind. A later writer of FILE removes it.
+ * A killed process leaves its partial file behind. A later writer of FILE removes it only if the kernel shows that the process has ended.
+ * A pid is valid only in one pid namespace during one boot, so the first half of RANDOM is a hash of those.
  */
 import { createHash, randomBytes } from 'node:crypto';
 import { open, readdir, realpath, rename, rm, stat, type FileHandle } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
+import { ownPidSpace } from '../../env/lock/lock-record.js';
+import { createNodeHost } from '../../env/node-host.js';
 
 /** The number of characters to buffer before a write. */
 const BATCH_LENGTH = 512 * 1024;
-/** A partial file that has not been modified for this long counts as abandoned. */
-const ABANDONED_MS = 60 * 60 * 1000;
-const PARTIAL_NAME = /^\.(\d+)-[0-9a-f]{8}\.partial$/;
+const PARTIAL_NAME = /^\.(\d+)-([0-9a-f]{8})[0-9a-f]{8}\.partial$/;
 
 export class OutputFile {
   readonly #path: string;
@@ -39,8 +40,9 @@ export class OutputFile {
     if (found !== undefined && !found.isFile())
       return new OutputFile(path, undefined, await open(path, 'w'));
     const target = found === undefined ? path : await realpath(path);
-    await removeAbandonedFiles(target);
-    const partial = `${target}.${process.pid}-${randomBytes(4).toString('hex')}.partial`;
+    const space = pidSpaceId();
+    await removeAbandonedFiles(target, space);
+    const partial = `${target}.${process.pid}-${space}${randomBytes(4).toString('hex')}.partial`;
     return new OutputFile(target, partial, await open(partial, 'wx'));
   }
 
@@ -119,19 +121,23 @@ export class OutputFile {
   }
 }
 
-/**
- * Removes the partial files of dead processes. The pid alone is not enough, because the writer may run in another container; such
- * a writer has modified its file recently.
- */
-async function removeAbandonedFiles(target: string): Promise<void> {
+/** Returns eight hexadecimal digits that are equal for processes that can see each other's pids. */
+function pidSpaceId(): string {
+  const { name, bootId } = createNodeHost();
+  return createHash('sha256')
+    .update(`${name} ${bootId} ${ownPidSpace()}`)
+    .digest('hex')
+    .slice(0, 8);
+}
+
+/** Removes the partial files of dead processes. A file from another pid space stays, because its writer may be alive. */
+async function removeAbandonedFiles(target: string, space: string): Promise<void> {
   const directory = dirname(target);
   const base = basename(target);
   for (const name of await readdir(directory).catch(() => [])) {
-    const pid = name.startsWith(base) && PARTIAL_NAME.exec(name.slice(base.length))?.[1];
-    if (pid === undefined || pid === false || isAlive(Number(pid))) continue;
-    const path = join(directory, name);
-    const modifiedMs = (await stat(path).catch(() => undefined))?.mtimeMs ?? Infinity;
-    if (Date.now() - modifiedMs > ABANDONED_MS) await rm(path, { force: true });
+    const match = name.startsWith(base) ? PARTIAL_NAME.exec(name.slice(base.length)) : null;
+    if (match?.[2] === space && !isAlive(Number(match[1])))
+      await rm(join(directory, name), { force: true });
   }
 }
 

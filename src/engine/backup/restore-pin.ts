@@ -3,8 +3,8 @@
  *
  *   <backup id>-<expiry in wall ms>-<hash of the destination>.pin
  *
- * A pin outlives a killed restore, which the operator may run again, and expires after some days. A restore needs no write access to
- * the target, so it goes on without a pin if it cannot store one.
+ * A pin outlives a killed restore, which the operator may run again, and expires after some days. A running restore stores a new
+ * pin every day. A restore needs no write access to the target, so it goes on without a pin if it cannot store one.
  *
  * The expiry proves nothing, and no safety rests on it. A pin only postpones a deletion that `keep` has ordered. A restore checks each
  * object that it has planned to read, so without its pin it fails, and leaves no database that could be opened or served.
@@ -14,7 +14,8 @@ import { NokvError } from '../../base/errors.js';
 import type { ObjectStore } from '../../base/object-store.js';
 import { xxh64 } from '../../base/xxh64.js';
 
-const PIN_MS = 3 * 86_400_000;
+const RENEWAL_MS = 86_400_000;
+const PIN_MS = 3 * RENEWAL_MS;
 export const PIN_NAME = /^(\d{1,15})-(\d{1,16})-([0-9a-f]{8})\.pin$/;
 
 export class RestorePin {
@@ -38,11 +39,31 @@ export class RestorePin {
     this.#signal = signal;
   }
 
-  /** Pins a backup, and with it the change log from that backup on. @throws (rejects) the reason of the signal */
-  async add(id: number): Promise<void> {
+  /**
+   * Pins a backup, and with it the change log from that backup on, and renews the pin while `work` runs. The pin stays afterwards.
+   * @throws (rejects) the reason of the signal; the errors of `work`
+   */
+  async holdDuring<T>(id: number, work: () => Promise<T>): Promise<T> {
+    await this.#add(id);
+    this.#signal?.throwIfAborted();
+    let renewal: Promise<void> | undefined;
+    const renew = (): void => {
+      timer = this.#env.clock.setTimer(RENEWAL_MS, renew);
+      renewal = this.#add(id).catch(() => undefined);
+    };
+    let timer = this.#env.clock.setTimer(RENEWAL_MS, renew);
+    try {
+      return await work();
+    } finally {
+      timer.cancel();
+      // A renewal must not land after `remove`.
+      await renewal;
+    }
+  }
+
+  async #add(id: number): Promise<void> {
     const name = `${id}-${Math.floor(this.#env.clock.nowMs()) + PIN_MS}${this.#suffix}`;
     await this.#attempt(() => this.#store.put(name, new Uint8Array(0), this.#signal));
-    this.#signal?.throwIfAborted();
   }
 
   /** Removes the pins of this destination. An aborted restore leaves them to expire, because the target may be what it waited for. */

@@ -15,6 +15,8 @@ export function cutOffRestore(fs: Fs, workdir: string): CorruptionError | undefi
   if (!isCutOffRestore(fs, workdir)) return undefined;
   const where = { file: fs.join(workdir, CURRENT_NAME), offset: 0 };
   return new CorruptionError('the restore of a backup into this directory was interrupted', where, {
-    hint: 'Run "nokv backup restore" again: it starts over in this directory',
+    hint:
+      'Run "nokv backup restore" again: it starts over in this directory. ' +
+      'If it is the output of "nokv repair", delete it and repair again',
   });
 }

@@ -7,6 +7,7 @@ import { planRestoreAt } from '../../../../src/engine/backup/log/restore-plan.js
 import { WriteTimes } from '../../../../src/engine/backup/log/write-times.js';
 import { restoreWith } from '../../../../src/api/restore-workdir.js';
 import { pruneWith } from '../../../../src/engine/backup/prune-backups.js';
+import { pinnedIds, RestorePin } from '../../../../src/engine/backup/restore-pin.js';
 import { openTarget } from '../../../../src/engine/backup/target.js';
 import { REDIS_EMPTY_KEY } from '../../../../src/engine/digest/empty-key.js';
 import { TableWriter } from '../../../../src/engine/external/table-writer.js';
@@ -336,6 +337,23 @@ describe('db.followBackup', () => {
       expect(await pruneWith(one, TARGET, 1)).toMatchObject({ removed: [1] });
       expect(one.fs.list(TARGET).filter((name) => name.endsWith('.pin'))).toEqual([]);
     }
+  });
+
+  it('renews the pin of a restore that runs for days', async () => {
+    const env = envOn();
+    env.fs.makeDirectory(TARGET);
+    const store = await openTarget(env, TARGET);
+    const pin = new RestorePin(env, store, 'destination', undefined);
+    const pinned = async () => [...(await pinnedIds(store, env.clock.nowMs(), undefined))];
+    const passDays = async (): Promise<void> => {
+      for (let hour = 0; hour < 4 * 24; hour++) await env.clock.run(3_600_000);
+    };
+    await pin.holdDuring(1, async () => {
+      await passDays();
+      expect(await pinned()).toEqual([1]);
+    });
+    await passDays();
+    expect(await pinned()).toEqual([]);
   });
 
   it.each(['backup', 'log'])(

@@ -341,7 +341,6 @@ it('survive the migration of a workdir, its rollback, and a repair', async () =>
     keepDoubtful: false,
     signal,
     onProgress: vi.fn(),
-    onFailure: vi.fn(),
   });
   const repaired = new DbRows(await openDb(newEnv(), out, {}));
   expect(await exportOf(repaired).finally(() => repaired.close())).toEqual(lines);
