@@ -108,6 +108,8 @@ export class Applier {
   readonly #preparing = new Set<Peer>();
   /** The peers for which `drain` was called. */
   readonly #draining = new WeakSet<Peer>();
+  /** The draining peers that have met an unreadable piece. Their remaining entries stay in the log, for the peers that replace them. */
+  readonly #abandoned = new WeakSet<Peer>();
   /** The transient errors with which the current batch or a preparation keeps failing. */
   readonly #errors = new Map<unknown, NokvError>();
 
@@ -156,7 +158,7 @@ export class Applier {
     void this.#run();
   }
 
-  /** Like `flush`, for a peer that is about to be replaced or destroyed. Its entries no longer wait for an unreadable file. */
+  /** Like `flush`, for a peer that is about to be replaced or destroyed. At an unreadable piece, its entries are left unapplied. */
   drain(peer: Peer): void {
     this.#draining.add(peer);
     this.flush();
@@ -193,7 +195,7 @@ export class Applier {
       const { peer, message } = queued;
       // Nothing may be written for a replica after its `gone` metadata, which an earlier entry of this same batch may have set.
       const before = batch.regions.get(peer) ?? peer.region;
-      if (before.state === 'gone') continue;
+      if (before.state === 'gone' || this.#abandoned.has(peer)) continue;
       if (bytes > BATCH_BYTES || waiting.has(peer)) {
         left.push(queued);
         continue;
@@ -233,7 +235,8 @@ export class Applier {
       const entry = decodeRegionEntry(data, `entry ${index} of region ${peer.regionId}`);
       const ingest = entry.rangeVersion === peer.region.rangeVersion ? entry.ingest : undefined;
       const operations = await this.#operationsOf(peer, ingest, entry.version);
-      this.#prepared.set(peer, operations);
+      if (operations === undefined) this.#abandoned.add(peer);
+      else this.#prepared.set(peer, operations);
     } catch (error) {
       this.#isStopped = true;
       this.#host.onFailure(error);
@@ -242,23 +245,22 @@ export class Applier {
     this.flush();
   }
 
-  /** Repeats the preparation while it meets read errors. */
+  /** Repeats the preparation while a piece is unreadable. Returns undefined if the peer starts to drain meanwhile. */
   async #operationsOf(
     peer: Peer,
     ingest: Ingest | undefined,
     version: number,
-  ): Promise<readonly BatchOperation[]> {
+  ): Promise<readonly BatchOperation[] | undefined> {
     for (;;) {
       try {
         return await this.#retry(async () =>
-          ingest === undefined
-            ? []
-            : prepareIngest(this.#host, ingest, version, !this.#draining.has(peer)),
+          ingest === undefined ? [] : prepareIngest(this.#host, ingest, version),
         );
       } catch (error) {
         if (!(error instanceof UnreadablePieceError)) throw error;
         this.#host.onUnreadable(peer, error.cause);
       }
+      if (this.#draining.has(peer)) return undefined;
       await this.#host.clock.sleep(RETRY_MS);
       if (this.#isStopped) throw new ClosedError('apply an entry');
     }

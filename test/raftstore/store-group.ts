@@ -48,7 +48,7 @@ export class StoreGroup {
   readonly disks = new Map<number, MemFs>();
   readonly cutOff = new Set<number>();
   /** Is this lost on its way? */
-  isLost: (note: PeerMessage) => boolean = () => false;
+  isLost: (note: PeerMessage, to: number) => boolean = () => false;
   /** What the present life of each store has said. */
   readonly logs = new Map<number, RecordingLog>();
   /** Whom each store knows how to reach. */
@@ -124,7 +124,8 @@ export class StoreGroup {
       send: (to: number, note: PeerMessage): void => {
         if (this.#links.get(from)?.has(to) !== true) return;
         void this.clock.nextTurn().then(() => {
-          if (this.isLost(note) || this.cutOff.has(from) || this.cutOff.has(to) || life < 0) return;
+          if (this.isLost(note, to) || this.cutOff.has(from) || this.cutOff.has(to) || life < 0)
+            return;
           this.stores.get(to)?.store.receive(from, [note]);
         });
       },

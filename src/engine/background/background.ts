@@ -91,7 +91,7 @@ interface SealedMemtable {
   readonly sealedMs: number;
 }
 
-/** While a file stays in quarantine, writes stop only when L0 has this many times the usual limit. */
+/** While a file stays in quarantine, writes wait for a compaction only when L0 has this many times the usual limit. */
 const QUARANTINE_L0_FACTOR = 8;
 
 export class Background {
@@ -127,8 +127,8 @@ export class Background {
   #compactionFailure: NokvError | undefined;
   #isCompactionStopped: boolean;
   #isSalvaging = false;
-  /** The error of a file that stays in quarantine. Such a file can keep compaction from ever draining L0. */
-  #quarantineError: NokvError | undefined;
+  /** True while a file stays in quarantine. Such a file can keep compaction from ever draining L0. */
+  #keepsCorruptFile = false;
   /** True if writers are waiting for a flush to free disk space. */
   #isFlushAwaited: boolean;
   #slowdownDebtBytes: number;
@@ -198,9 +198,9 @@ export class Background {
   }
 
   /** A full L0 stalls no write during a salvage, because the salvage writes system rows before it can unblock compaction. */
-  setSalvaging(isSalvaging: boolean, quarantineError?: NokvError): void {
+  setSalvaging(isSalvaging: boolean, keepsCorruptFile = false): void {
     this.#isSalvaging = isSalvaging;
-    this.#quarantineError = quarantineError;
+    this.#keepsCorruptFile = keepsCorruptFile;
     this.#host.onPressureChanged();
     this.kick();
   }
@@ -242,7 +242,11 @@ export class Background {
     // Nothing would drain L0, so a stall would never end. A user who turns compaction off controls the size of L0.
     if (!autoCompaction || this.#isSalvaging) return NO_PRESSURE;
     // A quarantined table may keep L0 from draining until a snapshot replaces it, and the installation of that snapshot has to write.
-    if (this.#quarantineError !== undefined && runs < QUARANTINE_L0_FACTOR * l0StopTrigger)
+    // A stall therefore lasts only while a compaction runs.
+    if (
+      this.#keepsCorruptFile &&
+      (runs < QUARANTINE_L0_FACTOR * l0StopTrigger || !this.isCompacting)
+    )
       return NO_PRESSURE;
     if (runs >= l0StopTrigger)
       return { mode: 'stop', reason: `L0 tables ${runs}/${l0StopTrigger}`, permille: 1000 };
@@ -300,7 +304,7 @@ export class Background {
   /** Returns the error of the job that a stall is waiting for, or undefined if that job has not failed. */
   stuckBy(): NokvError | undefined {
     const isMemory = this.#sealed.length >= this.#options.memtableCount - 1;
-    return isMemory ? this.#flushFailure : (this.#compactionFailure ?? this.#quarantineError);
+    return isMemory ? this.#flushFailure : this.#compactionFailure;
   }
 
   /** Takes over a sealed memtable; it is flushed when its last write is visible. */
@@ -583,6 +587,7 @@ export class Background {
     }
     this.#compacting = undefined;
     this.#isCollecting = false;
+    if (this.#keepsCorruptFile) this.#host.onPressureChanged();
     this.kick();
   }
 

@@ -220,8 +220,8 @@ export class Salvager {
       parts.env.log.write('warn', 'cannot salvage a corrupt file, retrying', fields);
       this.#retryAfter(RETRY_MS, file);
     } finally {
-      const kept = [...this.#files.values()].find(({ unreadable }) => unreadable.length > 0);
-      background.setSalvaging(false, kept?.error);
+      const isKept = [...this.#files.values()].some(({ unreadable }) => unreadable.length > 0);
+      background.setSalvaging(false, isKept);
     }
   }
 

@@ -29,14 +29,14 @@ export class UnreadablePieceError extends Error {
  * Returns the writes that the entry's apply batch must add. All earlier entries of the region must be applied. The call may be repeated
  * after an error.
  *
- * A read error may pass, and may strike all replicas at once. With `mayWait`, such an error in a piece therefore loses no key.
- * @throws (rejects) the errors of a write; with `mayWait`, UnreadablePieceError
+ * A read error or a wrong checksum may pass, and may strike all replicas at once. Such an error in a piece therefore loses no key, and the
+ * entry must stay unapplied.
+ * @throws (rejects) the errors of a write; UnreadablePieceError
  */
 export async function prepareIngest(
   host: IngestHost,
   ingest: Ingest,
   version: number,
-  mayWait = false,
 ): Promise<readonly BatchOperation[]> {
   const { db } = host;
   if ('table' in ingest) {
@@ -44,34 +44,42 @@ export async function prepareIngest(
     return [];
   }
   const { family, first: key, expiresAt } = ingest;
-  try {
-    const value = await assemble(host, ingest);
-    return [{ kind: KIND_PUT, family, key, value, expiresAt, version }];
-  } catch (cause) {
-    const error = cause instanceof IoError ? unreadableFileOf(cause) : cause;
-    if (!(error instanceof CorruptionError)) throw cause;
-    if (cause instanceof IoError && mayWait) throw new UnreadablePieceError(error);
-    // The replica refuses to read the key, and fetches a Raft snapshot (repair/repair.ts).
-    const lower = encodeKey(FAMILY_DEFAULT, key);
-    db.lost.add([{ lower, upper: keySuccessor(lower) }], error, true);
-    await db.lost.save();
-    return [];
-  }
+  const value = await assemble(host, ingest);
+  if (value !== undefined) return [{ kind: KIND_PUT, family, key, value, expiresAt, version }];
+  // No retry brings the piece back. The replica refuses to read the key, and fetches a Raft snapshot (repair/repair.ts).
+  const lower = encodeKey(FAMILY_DEFAULT, key);
+  const place = { file: db.db.workdir, offset: 0 };
+  const error = new CorruptionError('a piece of a large value is missing', place);
+  db.lost.add([{ lower, upper: keySuccessor(lower) }], error, true);
+  await db.lost.save();
+  return [];
 }
 
-/** @throws (rejects) CorruptionError if a piece is corrupt, or if this replica has lagged so long that it has collected one as garbage */
-async function assemble({ clock, db }: IngestHost, ingest: ValueIngest): Promise<Uint8Array> {
+/**
+ * Returns undefined if a piece is missing, because this replica has lagged so long that it has collected the piece as garbage, or has
+ * given it up in a repair. @throws (rejects) UnreadablePieceError, IoError
+ */
+async function assemble(
+  { clock, db }: IngestHost,
+  ingest: ValueIngest,
+): Promise<Uint8Array | undefined> {
   const value = new Uint8Array(ingest.bytes);
   let at = 0;
   for (const version of ingest.pieces) {
-    const piece = db.readPiece(ingest.first, version);
-    if (piece === undefined) {
-      const place = { file: db.db.workdir, offset: 0 };
-      throw new CorruptionError('a piece of a large value is missing', place);
-    }
+    const piece = readPiece(db, ingest.first, version);
+    if (piece === undefined) return undefined;
     value.set(piece, at);
     at += piece.length;
     await clock.nextTurn();
   }
   return value;
+}
+
+function readPiece(db: ClusterDb, key: Uint8Array, version: number): Uint8Array | undefined {
+  try {
+    return db.readPiece(key, version);
+  } catch (cause) {
+    const error = cause instanceof IoError ? unreadableFileOf(cause) : cause;
+    throw error instanceof CorruptionError ? new UnreadablePieceError(error) : cause;
+  }
 }

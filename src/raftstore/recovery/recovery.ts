@@ -20,7 +20,7 @@ import type {
 import type { TransactionId } from '../../rpc/messages/txn.js';
 import { systemDelete, systemPut } from '../system-rows.js';
 import type { AddressBook } from '../cluster/address-book.js';
-import { prepareIngest } from '../ingest/apply-ingest.js';
+import { prepareIngest, UnreadablePieceError } from '../ingest/apply-ingest.js';
 import type { Destroyer } from '../lifecycle/destroy.js';
 import { regionPut } from '../lifecycle/initial-metadata.js';
 import { gapsBetween, type OrphanedDataCleaner } from '../lifecycle/orphaned-data.js';
@@ -112,7 +112,12 @@ export class Recovery {
     if (cluster.record.bannedStores.length === 0 || !cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4))
       throw new NokvError('NOKV_REFUSED', 'Cannot recover: no store has been banned');
     if (call.step === 'freeze') await this.#freeze(call.peerIds);
-    await this.#replayTails();
+    await this.#replayTails().catch((error: unknown) => {
+      if (!(error instanceof UnreadablePieceError)) throw error;
+      throw busy(
+        `store ${regions.store.storeId} cannot read a piece of a large value (${error.message})`,
+      );
+    });
     if (call.step === 'rebuild') await this.#rebuild(call);
     if (call.step === 'locks') return { transactions: this.#lockHolders() };
     if (call.step !== 'outcomes') return {};

@@ -3,7 +3,7 @@
  *
  * The proof for a region is a Raft snapshot that has arrived whole and passed verification after the file was quarantined. The leader
  * has read every row of the region from its own files to write it. A proof holds only while that leader is still in the same term, and
- * reports a healthy replica.
+ * reports a healthy replica. It also counts for the regions that were merged into the snapshot's, which have no leader any more.
  *
  * Two replicas therefore cannot drop a range on each other's word. Only leaders give proofs, so the two proofs would be of different terms,
  * and the replica that leads the later term can no longer use the earlier proof. The replica that gave the latest proof keeps its files.
@@ -18,6 +18,8 @@ import type { Regions } from '../regions.js';
 import type { SnapshotOrigin } from '../snapshot/install.js';
 
 interface Proof extends SnapshotOrigin {
+  /** The region of the snapshot. */
+  readonly regionId: number;
   readonly rangeVersion: number;
   /** The files that kept the snapshot from being installed. */
   readonly blockers: readonly QuarantinedFile[];
@@ -36,13 +38,15 @@ export class LossProofs {
 
   /** Records a verified snapshot from a leader. `blockers` are the files that have prevented its installation, if any. */
   add(
-    { regionId, rangeVersion }: RegionMeta,
+    { regionId, rangeVersion, merged }: RegionMeta,
     { store, term }: SnapshotOrigin,
     blockers: readonly QuarantinedFile[],
   ): void {
+    const proof = { regionId, store, term, rangeVersion, blockers };
     for (const file of this.#salvager.files.values()) {
       const proofs = this.#proofs.get(file) ?? new Map<number, Proof>();
-      this.#proofs.set(file, proofs.set(regionId, { store, term, rangeVersion, blockers }));
+      for (const source of merged) proofs.set(source.regionId, proof);
+      this.#proofs.set(file, proofs.set(regionId, proof));
     }
   }
 
@@ -69,10 +73,11 @@ export class LossProofs {
 
   #proofOf(file: QuarantinedFile, peer: Peer): Proof | undefined {
     const proof = this.#proofs.get(file)?.get(peer.regionId);
+    if (proof === undefined) return undefined;
+    const term = this.#regions.peers.get(proof.regionId)?.term;
     // A replica that has missed a split can only get a snapshot of a later epoch, whose installation gives up the other keys anyway.
-    if (proof?.term !== peer.term || proof.rangeVersion < peer.region.rangeVersion)
-      return undefined;
-    const handicap = this.#regions.fitness.handicapOf(proof.store, peer.regionId);
+    if (proof.term !== term || proof.rangeVersion < peer.region.rangeVersion) return undefined;
+    const handicap = this.#regions.fitness.handicapOf(proof.store, proof.regionId);
     return handicap !== undefined && (handicap & BAD_REPLICA) === 0 ? proof : undefined;
   }
 }

@@ -32,16 +32,21 @@ export function checkNotLost(lost: LostRanges, region: RegionMeta, call: Call): 
  * The replica keeps its log, and with it every entry that it has acknowledged. It has usually applied further during the transfer, so its
  * applied index goes back, as it may after a power loss, and it applies those entries again. That is safe only within one epoch, because
  * other replicas and stores have acted on a split, a merge or a configuration change.
+ *
+ * A snapshot above the applied index may have a later epoch. A replica that waits for an unreadable piece (ingest/apply-ingest.ts) cannot
+ * reach that epoch through its log.
  */
 export function isRepairedBy(
   db: Pick<ClusterDb, 'corruptionIn'>,
   { region, log }: { readonly region: RegionMeta; readonly log: RegionLog },
   snapshot: RegionMeta,
 ): boolean {
+  const isSameEpoch =
+    snapshot.rangeVersion === region.rangeVersion &&
+    snapshot.memberVersion === region.memberVersion;
   return (
     db.corruptionIn(region) !== undefined &&
-    snapshot.rangeVersion === region.rangeVersion &&
-    snapshot.memberVersion === region.memberVersion &&
+    (isSameEpoch || snapshot.applied > region.applied) &&
     region.dependsOn === undefined &&
     log.matches(snapshot.applied, snapshot.appliedTerm)
   );

@@ -87,11 +87,10 @@ it('gives a cluster of version 1 an identity and version 2 together with the ban
     });
 });
 
-it.each([
-  ['write', 'small'],
-  ['ingest', 'small'],
-  ['assemble', 'v'.repeat(4 * MIB + 1)],
-])('keeps the %s entry that only the log of the survivor has', async (kind, value) => {
+const LARGE = 'v'.repeat(4 * MIB + 1);
+
+/** Writes the key "a", and loses all stores but the leader just before it gets the call of this kind. */
+async function loseDuring(kind: string, value: string): Promise<LosingWorld> {
   const world = await new LosingWorld(2, [], { times }).start();
   await world.settled((await world.connect()).put('a', 'old'));
   const machine = world.machineAt('10.0.3.1');
@@ -119,6 +118,15 @@ it.each([
   await world.until(() => world.lost.length > 0, 10_000).finally(undo);
   await world.world.run(200);
   machine.die({ kind: 'kill' });
+  return world;
+}
+
+it.each([
+  ['write', 'small'],
+  ['ingest', 'small'],
+  ['assemble', LARGE],
+])('keeps the %s entry that only the log of the survivor has', async (kind, value) => {
+  const world = await loseDuring(kind, value);
   await world.recover();
   const [survivor = 0] = world.nodes.keys();
   world.kill(survivor, 1);
@@ -126,6 +134,20 @@ it.each([
   expect(text(await world.settled((await world.connectToSurvivor()).get('a'))) === value).toBe(
     true,
   );
+});
+
+it('fails while a piece of a large value is unreadable, and keeps the value when it is run again', async () => {
+  const world = await loseDuring('assemble', LARGE);
+  const [survivor = 0] = world.nodes.keys();
+  const { disk } = world.machineAt(`10.0.0.${survivor}`);
+  const fault = disk.injectFault({ op: 'read', path: '.vlog', errno: 'EIO', times: Infinity });
+  const [env, options] = [world.clientEnv(), { addresses: world.addresses, waitMs: 3000 }];
+  const plan = await world.settled(planRecovery(env, world.lost, options));
+  await expect(world.settled(applyRecovery(env, plan, options))).rejects.toThrow(/piece.*\.vlog/);
+  fault.cancel();
+  await world.settled(applyRecovery(env, plan, { addresses: world.addresses }));
+  const found = await world.settled((await world.connectToSurvivor()).get('a'));
+  expect(text(found) === LARGE).toBe(true);
 });
 
 it('serves the readable keys of a corrupt sole survivor, and keeps refusing the others', async () => {

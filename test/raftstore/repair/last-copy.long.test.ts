@@ -110,36 +110,112 @@ describe('a table whose footer is corrupt', () => {
     await world.untilRepaired(600);
     await world.close();
   });
+
+  it('is replaced although the store has missed two merges', async () => {
+    const limits = { keptBytes: 2000, keptBytesMax: 4000 };
+    const world = await new CorruptGroup(8, { limits }).start();
+    const { group } = world;
+    const splits = [await world.prepareSplit(1, 'a20', 3), await world.prepareSplit(2, 'x20', 4)];
+    for (const split of splits) await split();
+    await group.pass(2_000);
+    // Store 2 reports that it is ready for the merges, but gets no entry of their targets.
+    group.isLost = (message, to) =>
+      to === 2 && message.kind === 'raft' && message.envelope.regionId <= 2;
+    for (const into of [1, 2])
+      expect(
+        (await group.do({ kind: 'merge', into }, undefined, into + 2)).failure,
+      ).toBeUndefined();
+    await group.until(() => [3, 4].every((id) => world.peerOn(1, id) === undefined));
+    group.cutOff.add(2);
+    for (let i = 0; i < 30; i++)
+      for (const key of ['a', 'x']) expect(await world.write(key, '.'.repeat(300))).toBe('done');
+    await group.pass(2_000);
+    expect([3, 4].map((id) => world.peerOn(2, id)?.region.dependsOn?.regionId)).toEqual([1, 2]);
+    world.store(2).store.repair.onCorruption(world.corruptPart(2, 'footer'));
+    group.isLost = () => false;
+    group.cutOff.clear();
+    await world.untilRepaired(600);
+    expect([3, 4].map((id) => world.peerOn(2, id))).toEqual([undefined, undefined]);
+    await world.close();
+  });
+
+  it('is replaced however far L0 has grown while a proof was missing', async () => {
+    const triggers = { l0CompactionTrigger: 2, l0SlowdownTrigger: 2, l0StopTrigger: 3 };
+    const engine = {
+      autoCompaction: true,
+      tableBytes: 16 * 1024,
+      memtableBytes: 64 * 1024,
+      ...triggers,
+    };
+    const world = await new CorruptGroup(9, { engine }).start();
+    const { group } = world;
+    const { db, store } = world.store(2);
+    group.isLost = (message) => message.kind === 'repair' && message.note.regionId === 2;
+    store.repair.onCorruption(world.corruptPart(2, 'index'));
+    await group.until(() => world.count(2, 'snapshot deferred') === 1);
+    // Each write fills a memtable, whose table is too large for a merge within L0.
+    for (let i = 0; i < 32; i++) expect(await world.write('a', '.'.repeat(40_000))).toBe('done');
+    expect(store.failure).toBe('');
+    expect(db.reader.state.tree.runs.length).toBeGreaterThan(8 * triggers.l0StopTrigger);
+    group.isLost = () => false;
+    await world.untilRepaired(600);
+    await group.until(() => db.reader.state.tree.runs.length < 3);
+    await world.close();
+  });
 });
 
 describe('a large value whose pieces cannot be read', () => {
   const VALUE = 'piece'.repeat(100);
 
+  const failReads = (world: CorruptGroup, id: number): { cancel(): void } =>
+    world.disk(id).injectFault({ op: 'read', path: '.vlog', errno: 'EIO', times: Infinity });
+
+  function flipByte(world: CorruptGroup, id: number): { cancel(): void } {
+    const path = `/store/vlog/bucket-000/${world.disk(id).list('/store/vlog/bucket-000')[0]}`;
+    const offset = Buffer.from(world.disk(id).readFile(path)).indexOf(VALUE);
+    world.corrupt(id, path, offset);
+    return { cancel: () => void world.corrupt(id, path, offset) };
+  }
+
   /** Stores a piece in the value log, makes the segments of these stores unreadable, and asks the leader to assemble the value. */
-  async function assembleOn(failing: readonly number[]) {
+  async function assembleOn(failing: readonly number[], strike = failReads) {
     const world = await new CorruptGroup(7, { engine: { valueThreshold: 400 } }).start();
     const { group } = world;
     const key = bytes('big');
     const { result } = await group.do({ kind: 'piece', key, bytes: bytes(VALUE) }, group.name());
     const pieces = result?.kind === 'piece' ? [result.version] : [];
     await group.pass(500);
-    const faults = failing.map((id) =>
-      world.disk(id).injectFault({ op: 'read', path: '.vlog', errno: 'EIO', times: Infinity }),
-    );
+    const faults = failing.map((id) => strike(world, id));
     const call = { kind: 'assemble', family: FAMILY_DEFAULT, key, pieces, expiresAt: 0 } as const;
     void group.ask(world.store(1), call, group.name());
     await group.until(() => failing.every((id) => world.store(id).db.salvager.files.size > 0));
     return { world, faults };
   }
 
-  it('is assembled when the errors on all stores have ended', async () => {
-    const { world, faults } = await assembleOn(IDS);
+  it.each([
+    ['read errors', failReads],
+    ['wrong checksums', flipByte],
+  ])('is assembled when the %s on all stores have ended', async (_, strike) => {
+    const { world, faults } = await assembleOn(IDS, strike);
     await world.group.pass(1_000);
     await world.finish(world.store(3).close());
     await world.finish(world.group.start(3));
     for (const fault of faults) fault.cancel();
     await world.untilRepaired();
     expect(await world.readAtLeader('big')).toBe(VALUE);
+    await world.close();
+  });
+
+  it('comes with a snapshot although the region has split after its entry', async () => {
+    const { world } = await assembleOn([2], flipByte);
+    world.group.isLost = ({ kind }) => kind === 'repair';
+    const split = await world.prepareSplit(1, 'c', 3);
+    await split();
+    world.group.isLost = () => false;
+    await world.group.until(() => world.peerOn(2, 3) !== undefined, 600);
+    await world.untilRepaired(600);
+    await world.lead(1, 2);
+    expect([await world.leaderOf(1), await world.read('big')]).toEqual([2, VALUE]);
     await world.close();
   });
 
