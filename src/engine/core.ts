@@ -341,6 +341,7 @@ export class Core {
     const marks = this.logMarks();
     await this.valueLog.sync();
     await this.syncLogs(marks);
+    await this.tree.remover.sync();
     const seals = this.#unsyncedLogs.map((wal) => wal.seal());
     try {
       await this.tree.apply({

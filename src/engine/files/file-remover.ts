@@ -4,11 +4,14 @@
  */
 import type { Fs, Log } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
+import { syncDirectoryLater } from '../../base/sync-directory.js';
 
 export class FileRemover {
   readonly #fs: Fs;
   readonly #log: Log;
   readonly #pending: Set<Promise<void>>;
+  /** The directories in which files have been deleted. */
+  readonly #directories: Set<string>;
   removed: number;
   failed: number;
 
@@ -16,6 +19,7 @@ export class FileRemover {
     this.#fs = fs;
     this.#log = log;
     this.#pending = new Set();
+    this.#directories = new Set();
     this.removed = 0;
     this.failed = 0;
   }
@@ -27,6 +31,28 @@ export class FileRemover {
     this.#pending.add(removal);
   }
 
+  /** Deletes a file on this thread. @throws IoError */
+  removeNow(path: string): void {
+    this.#directories.add(this.#fs.join(path, '..'));
+    this.#fs.remove(path);
+  }
+
+  /**
+   * Makes all deletions durable. A clean close needs this, because the next open sets aside the unnamed files that it finds after one
+   * (recovery/orphans.ts). A failure costs only disk space, so it is logged.
+   */
+  async sync(): Promise<void> {
+    await this.drained();
+    for (const path of this.#directories) {
+      try {
+        await syncDirectoryLater(this.#fs, path);
+      } catch (error) {
+        if (!(error instanceof NokvError)) throw error;
+        this.#log.write('warn', 'deletions not synced', { path, message: error.message });
+      }
+    }
+  }
+
   /** Resolves when no deletion is in progress. The workdir may then be opened again. */
   async drained(): Promise<void> {
     while (this.#pending.size > 0) await Promise.all(this.#pending);
@@ -35,6 +61,7 @@ export class FileRemover {
   async #remove(path: string): Promise<void> {
     try {
       await this.#fs.removeLater(path);
+      this.#directories.add(this.#fs.join(path, '..'));
       this.removed++;
     } catch (error) {
       if (!(error instanceof NokvError)) throw error;

@@ -40,7 +40,7 @@ export function setAsideUnproven(
   { version, removed, isOtherBoot }: LoadedManifest,
   lastSeq: number,
 ): void {
-  // After a clean close, only a power loss leaves files behind, by undoing their deletion.
+  // A clean close syncs its deletions, but those of earlier releases did not, so a power loss may have undone them.
   const mayBeOfCrash = ({ fileNumber }: Orphan): boolean =>
     !version.isCleanClose || (isOtherBoot && fileNumber < version.nextFileNumber);
   const unexplained = orphans.filter(({ fileNumber }) => !removed.has(fileNumber));

@@ -400,7 +400,7 @@ async function repair(
     for (const file of orphansBeside(wals)) {
       // The file may have been set aside, or be a manifest that the edit has replaced.
       if (env.fs.stat(file.path) === undefined) continue;
-      env.fs.remove(file.path);
+      tree.remover.removeNow(file.path);
       report.orphansRemoved++;
     }
   };
