@@ -10,13 +10,14 @@ export interface Run {
   readonly stderr: string;
 }
 
-/** The environment of the tests without what changes the command line: colors, NODE_ENV, NOKV_*. */
+/** Variables that change the command line. Loading extra certificates also adds a tenth of a second to the start of each process. */
+const LEFT_OUT = /^(NOKV_|NODE_(ENV|EXTRA_CA_CERTS)$|VITEST|(FORCE|NO)_COLOR$|DEBUG$)/;
+
+/** Returns the environment for a spawned command. */
 export function cleanEnv(extra: Record<string, string> = {}): Record<string, string> {
   const env: Record<string, string> = {};
   for (const [name, value] of Object.entries(process.env)) {
-    if (value === undefined || /^(NOKV_|NODE_ENV$|VITEST|(FORCE|NO)_COLOR$|DEBUG$)/.test(name))
-      continue;
-    env[name] = value;
+    if (value !== undefined && !LEFT_OUT.test(name)) env[name] = value;
   }
   // Node warns of one beside the other.
   const color = extra['FORCE_COLOR'] === undefined ? { NO_COLOR: '1' } : {};

@@ -9,12 +9,19 @@ import { V8_FLAGS } from '../v8-flags.js';
 /** Only ends a driver that hangs. */
 export const DRIVER_TIMEOUT = { timeout: 900_000 };
 
+/** The drivers that may install packages. The registry may need the machine's extra certificates. */
+const INSTALLS = /\b(package|upgrade|compat)\.mjs$/;
+const extraCertificates = process.env['NODE_EXTRA_CA_CERTS'];
+
 /** Requires the exit status 0, which a driver withholds after a violation and after a run in which too little happened. */
 export async function runProgram(file: string, ...args: readonly string[]): Promise<string> {
   const flags = args[0] === 'sim' || file.includes('sim-bugs') ? V8_FLAGS : [];
   const child = spawn(process.execPath, [...flags, join(ROOT, file), ...args], {
     cwd: ROOT,
-    env: cleanEnv(),
+    env: {
+      ...cleanEnv(),
+      NODE_EXTRA_CA_CERTS: INSTALLS.test(file) ? extraCertificates : undefined,
+    },
     stdio: ['ignore', 'pipe', 'pipe'],
   });
   onTestFinished(() => void child.kill());
