@@ -74,7 +74,9 @@ function projectsOf(tier: 'quick' | 'long'): TestProjectInlineConfiguration[] {
       include: ISOLATED.filter((file) => file.includes('.long.') === (tier === 'long')),
     },
   ];
-  return kinds.map((kind) => ({ test: { ...shared, ...kind } }));
+  // A simulation of the long tier computes for half a minute on a slow core, even when it has that core to itself.
+  const timeouts = tier === 'long' ? { testTimeout: 300_000 } : {};
+  return kinds.map((kind) => ({ test: { ...shared, ...kind, ...timeouts } }));
 }
 
 export default defineConfig({
