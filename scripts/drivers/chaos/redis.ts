@@ -12,15 +12,20 @@ export const REDIS_CUT = 'redis/m';
 const WORKERS = 6;
 const GATEWAY = { name: 'gateway', isHasty: false };
 
+/** Returns whether the gateway that now listens on a port may be sent a command before it has answered the previous one. */
+export type MayPipeline = (port: number) => boolean;
+
 /** A connection that never sends a command twice. */
 export class RedisConnection {
   readonly #run: Run;
   readonly #port: number;
+  readonly #mayPipeline: MayPipeline;
   #redis: Redis | undefined;
 
-  constructor(run: Run, port: number) {
+  constructor(run: Run, port: number, mayPipeline: MayPipeline = () => true) {
     this.#run = run;
     this.#port = port;
+    this.#mayPipeline = mayPipeline;
   }
 
   /** Returns the open connection, or waits until the gateway accepts a new one. */
@@ -56,6 +61,22 @@ export class RedisConnection {
       }
     });
     return result;
+  }
+
+  /** Runs `work` for all items at once. They share this connection if the gateway may get pipelines, and otherwise have one each. */
+  async forAll<T, R>(
+    items: readonly T[],
+    work: (item: T, connection: RedisConnection) => Promise<R>,
+  ): Promise<R[]> {
+    // The connection is opened first, so that the items do not race to open it.
+    await this.open();
+    if (this.#mayPipeline(this.#port)) return Promise.all(items.map((item) => work(item, this)));
+    return Promise.all(
+      items.map((item) => {
+        const own = new RedisConnection(this.#run, this.#port);
+        return work(item, own).finally(() => own.close());
+      }),
+    );
   }
 
   close(): void {

@@ -131,30 +131,30 @@ export class RedisData {
   }
 
   write(gateway: RedisConnection): Promise<void> {
-    return this.#forAll(gateway, ({ type, key, numbers }) =>
-      send(gateway, [...type.add(key, numbers), ['PEXPIREAT', key, this.#expiresAt]]),
+    return this.#forAll(gateway, ({ type, key, numbers }, connection) =>
+      send(connection, [...type.add(key, numbers), ['PEXPIREAT', key, this.#expiresAt]]),
     );
   }
 
   /** Renames every key into another region, removes a third of its elements, and adds new ones. */
   change(gateway: RedisConnection, prefix: string): Promise<void> {
-    return this.#forAll(gateway, async (item) => {
+    return this.#forAll(gateway, async (item, connection) => {
       const { type, numbers } = item;
       const key = `${prefix}:${item.key}`;
       const removed = type.remove === undefined ? [] : numbers.slice(0, numbers.length / 3);
       const added = range(ADDED).map((i) => numbers.at(-1)! + 1 + i);
-      await send(gateway, [['RENAME', item.key, key]]);
-      await send(gateway, [...(type.remove?.(key, removed) ?? []), ...type.add(key, added)]);
+      await send(connection, [['RENAME', item.key, key]]);
+      await send(connection, [...(type.remove?.(key, removed) ?? []), ...type.add(key, added)]);
       item.key = key;
       item.numbers = [...numbers.slice(removed.length), ...added];
     });
   }
 
   verify(gateway: RedisConnection): Promise<void> {
-    return this.#forAll(gateway, async ({ type, key, numbers }) => {
-      await gateway.retry((redis) => type.check(redis, key, numbers));
+    return this.#forAll(gateway, async ({ type, key, numbers }, connection) => {
+      await connection.retry((redis) => type.check(redis, key, numbers));
       // The leader converts wall time to cluster time, so the stored expiry may differ a little from the requested one.
-      const expiresAt = await gateway.retry((redis) => redis.pexpiretime(key));
+      const expiresAt = await connection.retry((redis) => redis.pexpiretime(key));
       check(
         Math.abs(expiresAt - this.#expiresAt) < 1000,
         () => `${key} expires at ${expiresAt}, not at ${this.#expiresAt}`,
@@ -162,10 +162,13 @@ export class RedisData {
     });
   }
 
-  /** The keys share round trips, which are slow under load. The connection is opened first, so that they do not race to open it. */
-  async #forAll(gateway: RedisConnection, work: (item: Item) => Promise<void>): Promise<void> {
+  /** The keys share round trips, which are slow under load. The PING replaces a connection whose gateway has been restarted. */
+  async #forAll(
+    gateway: RedisConnection,
+    work: (item: Item, connection: RedisConnection) => Promise<void>,
+  ): Promise<void> {
     await gateway.retry((redis) => redis.ping());
-    await Promise.all(this.#items.map(work));
+    await gateway.forAll(this.#items, work);
   }
 }
 

@@ -2,7 +2,7 @@
 import { cpSync, readFileSync, renameSync, rmSync, statSync } from 'node:fs';
 import type { Settings, Table, Test } from '../chaos/harness.js';
 import { connectWith, type Db, Load } from '../chaos/load.js';
-import { RedisConnection } from '../chaos/redis.js';
+import { type MayPipeline, RedisConnection } from '../chaos/redis.js';
 import { startJournals } from '../chaos/redis-journals.js';
 import { check, checkEqual, type Run } from '../chaos/run.js';
 import { Testbed } from '../chaos/testbed.js';
@@ -36,6 +36,14 @@ export class UpgradeTest implements Test {
   #gateways!: readonly [RedisConnection, RedisConnection];
   /** The Redis data that is changed during the upgrade, from each stage so far. */
   readonly #redisData: RedisData[] = [];
+  /**
+   * A gateway of the old release can stop answering a connection for good if it waits 500 ms for PD in the middle of a pipeline. A command
+   * that turns out to need a second region is then queued behind the later commands of its connection, which wait for its reply.
+   */
+  readonly #mayPipeline: MayPipeline = (port) =>
+    this.#bed.cluster.gateways.some(
+      (node) => node.port === port && node.build === this.#builds.new,
+    );
 
   constructor(settings: UpgradeSettings) {
     this.#settings = settings;
@@ -109,7 +117,7 @@ export class UpgradeTest implements Test {
     const cuts = [...CUTS, ...LOCK_CUTS, DATA_CUT];
     this.#bed = await Testbed.start(run, home, this.#settings.port, cuts, this.#builds.old, 2);
     const [first, second] = this.#bed.cluster.gateways.map(
-      ({ port }) => new RedisConnection(run, port),
+      ({ port }) => new RedisConnection(run, port, this.#mayPipeline),
     );
     this.#gateways = [first!, second!];
     this.#data = new OldData(run, first!);
@@ -185,7 +193,7 @@ export class UpgradeTest implements Test {
     }
     this.#load = new Load(this.#bed.run, clients, this.#settings.pauseMs);
     const ports = this.#bed.cluster.gateways.map(({ port }) => port);
-    const verifyJournals = startJournals(this.#load, ports);
+    const verifyJournals = startJournals(this.#load, ports, this.#mayPipeline);
     // In the old release, a scan or count outside a transaction can miss a batch that was just acknowledged.
     const finish = await startWorkloads(this.#load, clients[0]!.db, ports[0]!, ['view']);
     return () => finish().then(verifyJournals);
