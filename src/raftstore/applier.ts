@@ -110,6 +110,8 @@ export class Applier {
   readonly #draining = new WeakSet<Peer>();
   /** The draining peers that have met an unreadable piece. Their remaining entries stay in the log, for the peers that replace them. */
   readonly #abandoned = new WeakSet<Peer>();
+  /** For each peer, the index up to which its entries do not wait for an unreadable piece. */
+  readonly #skipsUpTo = new WeakMap<Peer, number>();
   /** The transient errors with which the current batch or a preparation keeps failing. */
   readonly #errors = new Map<unknown, NokvError>();
 
@@ -162,6 +164,11 @@ export class Applier {
   drain(peer: Peer): void {
     this.#draining.add(peer);
     this.flush();
+  }
+
+  /** Lets the peer's entries up to `index` record a value with an unreadable piece as lost. A healthy leader must have applied them. */
+  skipUnreadable(peer: Peer, index: number): void {
+    this.#skipsUpTo.set(peer, index);
   }
 
   /** Drops the queue. A batch that is being written still completes. */
@@ -252,9 +259,10 @@ export class Applier {
     version: number,
   ): Promise<readonly BatchOperation[] | undefined> {
     for (;;) {
+      const mayLose = peer.region.applied < (this.#skipsUpTo.get(peer) ?? 0);
       try {
         return await this.#retry(async () =>
-          ingest === undefined ? [] : prepareIngest(this.#host, ingest, version),
+          ingest === undefined ? [] : prepareIngest(this.#host, ingest, version, mayLose),
         );
       } catch (error) {
         if (!(error instanceof UnreadablePieceError)) throw error;

@@ -30,13 +30,14 @@ export class UnreadablePieceError extends Error {
  * after an error.
  *
  * A read error or a wrong checksum may pass, and may strike all replicas at once. Such an error in a piece therefore loses no key, and the
- * entry must stay unapplied.
+ * entry must stay unapplied, unless `mayLose` says that another replica has proved that it got past the entry.
  * @throws (rejects) the errors of a write; UnreadablePieceError
  */
 export async function prepareIngest(
   host: IngestHost,
   ingest: Ingest,
   version: number,
+  mayLose = false,
 ): Promise<readonly BatchOperation[]> {
   const { db } = host;
   if ('table' in ingest) {
@@ -44,9 +45,12 @@ export async function prepareIngest(
     return [];
   }
   const { family, first: key, expiresAt } = ingest;
-  const value = await assemble(host, ingest);
+  const value = await assemble(host, ingest).catch((error: unknown) => {
+    if (mayLose && error instanceof UnreadablePieceError) return undefined;
+    throw error;
+  });
   if (value !== undefined) return [{ kind: KIND_PUT, family, key, value, expiresAt, version }];
-  // No retry brings the piece back. The replica refuses to read the key, and fetches a Raft snapshot (repair/repair.ts).
+  // The replica refuses to read the key, and fetches a Raft snapshot (repair/repair.ts).
   const lower = encodeKey(FAMILY_DEFAULT, key);
   const place = { file: db.db.workdir, offset: 0 };
   const error = new CorruptionError('a piece of a large value is missing', place);

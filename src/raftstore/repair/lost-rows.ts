@@ -34,7 +34,7 @@ export function checkNotLost(lost: LostRanges, region: RegionMeta, call: Call): 
  * other replicas and stores have acted on a split, a merge or a configuration change.
  *
  * A snapshot above the applied index may have a later epoch. A replica that waits for an unreadable piece (ingest/apply-ingest.ts) cannot
- * reach that epoch through its log.
+ * reach that epoch through its log. If keys were split off, the snapshot only ends that wait (snapshot/install.ts).
  */
 export function isRepairedBy(
   db: Pick<ClusterDb, 'corruptionIn'>,

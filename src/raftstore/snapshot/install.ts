@@ -13,6 +13,7 @@ import { ClosedError, NokvError } from '../../base/errors.js';
 import type { Failpoints } from '../../base/failpoints.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { LossRefusedError, type QuarantinedFile } from '../../engine/region/salvager.js';
+import { containsRange } from '../region/contains.js';
 import { assertAdvances } from '../region/invariants.js';
 import type { RegionMeta } from '../region/metadata.js';
 import type { Destroyer } from '../lifecycle/destroy.js';
@@ -39,6 +40,8 @@ export interface SnapshotInstallerHost {
   isRebuilding(): boolean;
   /** Resolves when the applier has no more entries of the peer. */
   drained(peer: Peer): Promise<void>;
+  /** Lets the peer apply its log up to `index`, even at the cost of large values whose pieces it cannot read. */
+  skipUnreadable(peer: Peer, index: number): void;
   /** Reports a verified snapshot. It is installed, unless there are `files`: corrupt ones with unreadable rows of other regions too. */
   onVerified(snapshot: RegionMeta, origin: SnapshotOrigin, files: readonly QuarantinedFile[]): void;
   /** Called after the peers have been restarted, whether or not the installation succeeded. */
@@ -90,6 +93,12 @@ export class SnapshotInstaller {
     // During the transfer the peer may have been removed, or may have caught up. Entries that it has acknowledged must not be dropped.
     if (!regions.isCurrent(peer) || regions.isFrozen(peer) || peer.coversSnapshot(snapshot))
       return 'no longer needed';
+    // The snapshot proves nothing about keys that were split off, so a replica whose log has the split must keep them by applying it.
+    const isReachable = peer.log.matches(snapshot.applied, snapshot.appliedTerm);
+    if (isReachable && peer.region.state === 'live' && !containsRange(snapshot, peer.region)) {
+      this.#host.skipUnreadable(peer, snapshot.applied);
+      return 'deferred';
+    }
     this.#checkRangeFree(snapshot);
     let region = { ...snapshot, peerId: peer.region.peerId, origin: snapshot.applied };
     this.#pause(peer);

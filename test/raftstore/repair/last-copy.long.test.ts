@@ -219,6 +219,25 @@ describe('a large value whose pieces cannot be read', () => {
     await world.close();
   });
 
+  it.each(['a15', 'c'])('does not cost the replica its half of a split at %s', async (splitKey) => {
+    const { world } = await assembleOn([2], flipByte);
+    const { group } = world;
+    group.isLost = ({ kind }) => kind === 'repair';
+    const split = await world.prepareSplit(1, splitKey, 3);
+    await split();
+    await group.pass(500);
+    // No snapshot of the new region arrives, as if its other replicas were corrupt.
+    group.isLost = (message) => message.kind === 'pull' && message.note.regionId === 3;
+    await group.until(() => world.peerOn(2, 3) !== undefined);
+    expect(world.isComplete(2)).toBe(true);
+    group.isLost = () => false;
+    await world.untilRepaired(600);
+    expect(world.store(2).db.reader.get(FAMILY_DEFAULT, bytes('big'), 0)).toHaveLength(
+      VALUE.length,
+    );
+    await world.close();
+  });
+
   it('is served by another replica at once, and comes with the snapshot of that replica', async () => {
     const { world, faults } = await assembleOn([1]);
     await world.group.until(() => [2, 3].some((id) => world.peerOn(id, 1)?.isLeader), 20);
