@@ -2,7 +2,7 @@
  * One `execute` call of a gateway: the commands of several clients for one region, and what becomes of them.
  *
  * A blocking pop must not take an element that arrives after its client has left, however long the call is delayed. Each attempt of a call
- * therefore leaves out the pops that have been withdrawn, and gives the others a deadline, for an attempt that is held up on its way. All
+ * therefore leaves out the pops that have been withdrawn, and gives the others a deadline, for an attempt that the network delays. All
  * attempts have one request id and the same lanes, so the stored output of an earlier attempt still fits the call.
  */
 import { NokvError, TimeoutError } from '../../../base/errors.js';
