@@ -1,4 +1,5 @@
 /** The types of batch operations. One batch may write to several collections. */
+import type { Unchecked } from '../base/unchecked.js';
 import type { Encoding, Given } from '../encoding/encoding.js';
 import type { AtomicInput } from '../engine/requests.js';
 import type { DeleteOptions, DeleteRangeOptions, Place, PutOptions } from './types.js';
@@ -18,12 +19,6 @@ type DeleteRange<K> = { readonly type: 'deleteRange'; readonly start: K; readonl
 type Operation<K, V> =
   Put<Given<K>, Given<V>> | Delete<Given<K>, V> | DeleteRange<Given<K>> | AtomicInput<Given<K>>;
 type AnyOperation = Operation<unknown, unknown>;
-/**
- * A value that only the call checks. With `unknown`, a program could not read the key or value of any `BatchInput`, because these are
- * members of its union.
- */
-// eslint-disable-next-line @typescript-eslint/no-explicit-any -- see above
-export type Unchecked = any;
 type UncheckedOperation = Operation<Unchecked, Unchecked>;
 
 /** An operation on the database or collection whose `batch` is called. */

@@ -1,6 +1,6 @@
 /** The options of the cluster client. They are those of the embedded database, without the features that a cluster lacks. */
-import type { Unchecked } from '../api/operations.js';
 import { typeError } from '../base/errors.js';
+import type { Unchecked } from '../base/unchecked.js';
 import type { RangeOptions } from '../engine/key-range.js';
 import {
   type BatchInput,

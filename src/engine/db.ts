@@ -44,6 +44,7 @@ import { MergingCursor } from './iterators/merging.js';
 import { FAMILY_DEFAULT, KeyBuffer } from './key.js';
 import type { LoggedMemtable } from './write/logged-memtable.js';
 import { LocksInDoubt } from './read/locks-in-doubt.js';
+import { narrowScan } from './read/narrow-scan.js';
 import { openFlat, openVisible, rowQueryOf } from './read/open-visible.js';
 import { ReusedRows } from './read/reused-row.js';
 import { TurningCursor } from './read/turning-cursor.js';
@@ -564,7 +565,7 @@ export class Db {
 
   #narrowScan(options: ScanOptions): ScanOptions {
     const inDoubt = (options.snapshot?.state ?? this.#state)?.inDoubt;
-    return inDoubt?.narrow(options, (part) => this.scan(part)) ?? options;
+    return inDoubt === undefined ? options : narrowScan(inDoubt, options, this.scan.bind(this));
   }
 
   #showCommittedLocks(): DecidedLocks {

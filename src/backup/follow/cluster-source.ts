@@ -49,7 +49,7 @@ import { Surveyor } from './surveyor.js';
 
 export interface ClusterSourceParts extends ReachedCluster {
   readonly env: Env;
-  /** The owner of the markers that this source writes (rpc/messages/log-marker.ts). */
+  /** The owner of the markers that this source writes (log-marker.ts). */
   readonly owner: string;
   /** It must be bound to the same cluster as `calls`. */
   readonly session: AdminSession;

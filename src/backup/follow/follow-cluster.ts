@@ -15,7 +15,7 @@ import {
   CLUSTER_VERSION_OF_PROTOCOL_4,
   type ClusterRecord,
 } from '../../rpc/messages/cluster-record.js';
-import { ANY_READER } from '../../rpc/messages/log-marker.js';
+import { ANY_READER } from './log-marker.js';
 import { connectAndBackUp } from '../backup-cluster.js';
 import { ClusterSource } from './cluster-source.js';
 import { restoreRunning } from './era.js';

@@ -18,7 +18,7 @@ import type { ReachedCluster } from '../../client/routing/reach-cluster.js';
 import { FAMILY_NOTES } from '../../engine/key.js';
 import { containsKey } from '../../raftstore/region/contains.js';
 import type { FoundValue } from '../../rpc/messages/kv.js';
-import { markerCounter, markerKey, markerPut } from '../../rpc/messages/log-marker.js';
+import { markerCounter, markerKey, markerPut } from './log-marker.js';
 import { RestartWitness } from '../restart-witness.js';
 import type { MarkerState } from './era.js';
 import type { ResolvedRange } from './survey-answers.js';

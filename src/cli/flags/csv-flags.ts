@@ -2,9 +2,8 @@
 import { option, string } from '@oclif/core/flags';
 import type { InferredFlags } from '@oclif/core/interfaces';
 import { NokvError } from '../../base/errors.js';
+import type { CsvOptions, ObjectFields } from '../../base/import-format.js';
 import { textChunks } from '../../base/text.js';
-import type { CsvOptions } from '../../tools/transfer/csv/columns.js';
-import type { ObjectFields } from '../../tools/transfer/object-line.js';
 import type { Source } from '../io/source.js';
 
 /** The number of leading bytes that tell JSON objects from CSV. */

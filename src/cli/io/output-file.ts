@@ -7,10 +7,19 @@
  * A pid is valid only in one pid namespace during one boot, so the first half of RANDOM is a hash of those.
  */
 import { createHash, randomBytes } from 'node:crypto';
-import { open, readdir, realpath, rename, rm, stat, type FileHandle } from 'node:fs/promises';
+import {
+  open,
+  readdir,
+  readFile,
+  readlink,
+  realpath,
+  rename,
+  rm,
+  stat,
+  type FileHandle,
+} from 'node:fs/promises';
+import { hostname } from 'node:os';
 import { basename, dirname, join } from 'node:path';
-import { ownPidSpace } from '../../env/lock/lock-record.js';
-import { createNodeHost } from '../../env/node-host.js';
 
 /** The number of characters to buffer before a write. */
 const BATCH_LENGTH = 512 * 1024;
@@ -40,7 +49,7 @@ export class OutputFile {
     if (found !== undefined && !found.isFile())
       return new OutputFile(path, undefined, await open(path, 'w'));
     const target = found === undefined ? path : await realpath(path);
-    const space = pidSpaceId();
+    const space = await pidSpaceId();
     await removeAbandonedFiles(target, space);
     const partial = `${target}.${process.pid}-${space}${randomBytes(4).toString('hex')}.partial`;
     return new OutputFile(target, partial, await open(partial, 'wx'));
@@ -122,10 +131,11 @@ export class OutputFile {
 }
 
 /** Returns eight hexadecimal digits that are equal for processes that can see each other's pids. */
-function pidSpaceId(): string {
-  const { name, bootId } = createNodeHost();
+async function pidSpaceId(): Promise<string> {
+  const bootId = await readFile('/proc/sys/kernel/random/boot_id', 'latin1').catch(() => '');
+  const namespace = await readlink('/proc/self/ns/pid').catch(() => '');
   return createHash('sha256')
-    .update(`${name} ${bootId} ${ownPidSpace()}`)
+    .update(`${hostname()} ${bootId} ${namespace}`)
     .digest('hex')
     .slice(0, 8);
 }

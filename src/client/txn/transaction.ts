@@ -37,7 +37,7 @@ import {
 } from '../../engine/requests.js';
 import { conflictOn } from '../../engine/shown-key.js';
 import { type Attempted, refusedCommit } from '../../engine/txn/attempts.js';
-import { EXPIRY_UNKNOWN, ExpiringReads } from '../../engine/txn/expiring-reads.js';
+import { EXPIRY_UNKNOWN, ExpiringReads } from '../../base/expiring-reads.js';
 import type { Ticket } from '../../engine/txn/wait-lines.js';
 import type { Call, Result } from '../../rpc/messages/calls.js';
 import {

@@ -7,7 +7,6 @@ import { NokvError } from '../../base/errors.js';
 import { readableKey } from '../../base/escaped-text.js';
 import type { KeyRange } from '../compaction/drop-rules.js';
 import { encodeKey, type KeyBuffer, keySuccessor } from '../key.js';
-import { familyOf, rangeOf, type ScanOptions } from '../requests.js';
 
 interface Lock {
   readonly family: number;
@@ -44,7 +43,7 @@ export class LocksInDoubt {
 
   /** @throws NokvError NOKV_KEY_LOCKED if a key of this encoded range is in doubt */
   checkRange(range: KeyRange): void {
-    const lock = this.#firstIn(range, false);
+    const lock = this.firstIn(range, false);
     if (lock === undefined) return;
     const [workdir, key] = [this.#workdir, readableKey(lock.key)];
     throw new NokvError(
@@ -54,21 +53,8 @@ export class LocksInDoubt {
     );
   }
 
-  /**
-   * Returns bounds that exclude all keys in doubt, if the scan reaches its limit before the first of them. Otherwise it returns `options`.
-   */
-  narrow(options: ScanOptions, scan: (options: ScanOptions) => Iterable<unknown>): ScanOptions {
-    const { limit = Infinity, reverse = false } = options;
-    const lock = this.#firstIn(rangeOf(familyOf(options), options), reverse);
-    if (lock === undefined || limit === Infinity) return options;
-    const narrowed = { ...options, [reverse ? 'gt' : 'lt']: lock.key };
-    const rows = scan({ ...narrowed, keysOnly: true })[Symbol.iterator]();
-    let count = 0;
-    while (rows.next().done !== true) count++;
-    return count < limit ? options : narrowed;
-  }
-
-  #firstIn({ lower, upper }: KeyRange, isReverse: boolean): Lock | undefined {
+  /** Returns the lock that a scan of this encoded range would meet first. */
+  firstIn({ lower, upper }: KeyRange, isReverse: boolean): Lock | undefined {
     const [from, to] = [this.#countBelow(lower), this.#countBelow(upper)];
     return from < to ? this.#locks[isReverse ? to - 1 : from] : undefined;
   }

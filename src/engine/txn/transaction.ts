@@ -64,7 +64,7 @@ import type { ValueMemory } from '../read/value-memory.js';
 import { LookupResult } from '../sst/lookup-result.js';
 import type { ValueLogReader } from '../vlog/reader.js';
 import { refusedCommit } from './attempts.js';
-import { EXPIRY_UNKNOWN, ExpiringReads } from './expiring-reads.js';
+import { EXPIRY_UNKNOWN, ExpiringReads } from '../../base/expiring-reads.js';
 import { keyText, type PendingWrite, type Savepoint, WriteSet } from './write-set.js';
 import { ReadSet } from './read-set.js';
 import { TxnCursor } from './txn-cursor.js';

@@ -17,7 +17,7 @@ import { KIND_PUT, NO_EXPIRY } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { keySuccessor } from '../key.js';
 import { EMPTY } from '../requests.js';
-import type { ExpiringReads } from './expiring-reads.js';
+import type { ExpiringReads } from '../../base/expiring-reads.js';
 import { type KeySpan, spanOf } from './key-spans.js';
 import type { ReadSet, ReadSpan } from './read-set.js';
 import { keyText, lowerBound, type PendingWrite } from './write-set.js';

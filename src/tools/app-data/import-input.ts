@@ -1,8 +1,8 @@
 /** The reading side of an import: it turns a JSON Lines or CSV source into the stored rows of a collection. */
 import { crc32Of } from '../../base/crc32.js';
 import { hasCode } from '../../base/errors.js';
-import type { CsvOptions } from '../transfer/csv/columns.js';
-import { type ObjectFields, objectParser } from '../transfer/object-line.js';
+import type { CsvOptions, ObjectFields } from '../../base/import-format.js';
+import { objectParser } from '../transfer/object-line.js';
 import type { ImportOptions } from '../transfer/import.js';
 import { type ParsedLine, parseLine } from '../transfer/parse-line.js';
 import type { EncodingFlags, RowCodec } from './app-view.js';

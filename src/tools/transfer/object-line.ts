@@ -3,15 +3,9 @@
  * the whole object or one field. Both are taken from the text of the line, so that every number keeps its digits.
  */
 import { NokvError } from '../../base/errors.js';
+import type { ObjectFields } from '../../base/import-format.js';
 import { compactJson, membersOf } from './json-text.js';
 import { checkedRow, type JsonParts, parseObject, type parseRow, shown } from './row-line.js';
-
-export interface ObjectFields {
-  /** Several fields make a tuple. */
-  readonly keyFields: readonly string[];
-  /** Default: the whole object is the value. */
-  readonly valueField?: string | undefined;
-}
 
 /** Returns a replacement for `parseRow`. @throws NokvError NOKV_INVALID for a tuple without a key encoding */
 export function objectParser(

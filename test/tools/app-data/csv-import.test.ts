@@ -5,8 +5,7 @@ import type { RowWrite } from '../../../src/api/row-store.js';
 import type { EncodingFlags } from '../../../src/tools/app-data/app-view.js';
 import { openRowCodec } from '../../../src/tools/app-data/open-view.js';
 import { openImportInput } from '../../../src/tools/app-data/import-input.js';
-import type { CsvOptions } from '../../../src/tools/transfer/csv/columns.js';
-import type { ObjectFields } from '../../../src/tools/transfer/object-line.js';
+import type { CsvOptions, ObjectFields } from '../../../src/base/import-format.js';
 import { problemOfSize } from '../../../src/tools/transfer/json-text.js';
 import { importLines } from '../../../src/tools/transfer/import.js';
 

@@ -5,6 +5,7 @@
 import { parseBoolean } from '../../../base/boolean-text.js';
 import { closestName } from '../../../base/closest-name.js';
 import { NokvError } from '../../../base/errors.js';
+import type { ColumnType, CsvOptions } from '../../../base/import-format.js';
 import { compactJson, problemOfSize } from '../json-text.js';
 import type { JsonParts } from '../row-line.js';
 
@@ -16,22 +17,6 @@ const SHOWN_LENGTH = 40;
 const NUMBER = /^-?(0|[1-9]\d*)(\.\d+)?(e[+-]?\d+)?$/i;
 /** Matches a number such as 1.234. Its point separates thousands in the countries whose spreadsheets put semicolons between cells. */
 const MAYBE_THOUSANDS = /^-?[1-9]\d{0,2}\.\d{3}$/;
-
-export type ColumnType = 'text' | 'number' | 'boolean' | 'json';
-
-export interface CsvOptions {
-  /** Several columns make a tuple. Default: DEFAULT_KEY_COLUMN. */
-  readonly keyColumns?: readonly string[] | undefined;
-  /** Default: "value" if the file has the columns of a JSON Lines row. Otherwise the value is an object of all columns. */
-  readonly valueColumn?: string | undefined;
-  /** The names of the columns of a file without a header. */
-  readonly columns?: readonly string[] | undefined;
-  readonly types?: readonly (readonly [column: string, type: ColumnType])[] | undefined;
-  readonly decimal?: 'point' | 'comma' | undefined;
-  /** One ASCII character. Default: that of the file's sep= line or header. */
-  readonly delimiter?: string | undefined;
-  readonly charset?: string | undefined;
-}
 
 /** A clause that says why a record is not a row. */
 export class BadRecord extends Error {}

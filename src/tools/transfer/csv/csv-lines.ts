@@ -12,7 +12,8 @@ import type { LineReader } from '../line-reader.js';
 import { type ParsedLine, parseLine } from '../parse-line.js';
 import type { JsonParts } from '../row-line.js';
 import { CellDecoder, openCsvBytes, readAhead, resumed, UTF8_BOM } from './charset.js';
-import { BadRecord, Columns, type CsvOptions } from './columns.js';
+import type { CsvOptions } from '../../../base/import-format.js';
+import { BadRecord, Columns } from './columns.js';
 import { findLayout, HEAD_BYTES } from './layout.js';
 import { type CsvRecord, readRecords } from './records.js';
 

@@ -1,5 +1,5 @@
 /**
- * The row with which a backup follower proves that a cluster has not been rolled back (backup/follow/history-marker.ts).
+ * The row with which a backup follower proves that a cluster has not been rolled back (history-marker.ts).
  *
  *   id     16 random hexadecimal digits, "/" and the owner
  *   key    "backup/log/", the first 4 of those digits, "/" and the owner, in the notes family
@@ -8,7 +8,7 @@
  * A user who may only read all keys may write the rows that have that user as their owner, so their number and size are bounded.
  */
 import { FAMILY_NOTES } from '../../engine/key.js';
-import type { PutOperation, RowOperation } from './kv.js';
+import type { PutOperation, RowOperation } from '../../rpc/messages/kv.js';
 
 /** The owner for a follower that does not know its user's name, because only its certificate has it. No user can have this name. */
 export const ANY_READER = '*';
