@@ -19,11 +19,15 @@ const DISK_HANGS = refused('NOKV_IO', `Cannot accept the request: ${DISK_SILENT}
   isRetryable: true,
 });
 
-/** True if the store may repeat the disk write that failed with this error. After a failed sync, the contents of the disk are unknown. */
+/**
+ * True if the store may repeat the disk write that failed with this error. After a failed sync, the contents of the disk are unknown.
+ * A failed read leaves them known. A stalled write gets such an error when the flush that it waits for cannot read its new table back.
+ */
 export function isTransient(error: unknown): error is NokvError {
   if (!(error instanceof NokvError)) return false;
   if (lacksDescriptors(error)) return true;
   const { op } = error.details;
+  if (op === 'read' && error.code === 'NOKV_IO') return true;
   return error.retryable && op !== 'sync' && op !== 'syncdir';
 }
 
