@@ -328,7 +328,11 @@ export class Applier {
         this.#errors.delete(write);
         return result;
       } catch (error) {
-        if (!isTransient(error) || this.#isStopped) throw error;
+        if (!isTransient(error) || this.#isStopped) {
+          // The applier can outlive this error, as when a piece is unreadable, so an earlier error must not keep the store stalled.
+          this.#errors.delete(write);
+          throw error;
+        }
         if (this.stuckBy === undefined) {
           log.write('warn', 'cannot apply committed entries, retrying', { message: error.message });
         }

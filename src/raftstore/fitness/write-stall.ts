@@ -5,6 +5,7 @@
  */
 import type { Env } from '../../base/env.js';
 import { lacksDescriptors, NokvError } from '../../base/errors.js';
+import { unreadableFileOf } from '../../engine/inspect/bad-sectors.js';
 import type { RaftLog } from '../../raft/log/raft-log.js';
 import { refused, type Reply } from '../responses.js';
 import type { Alarms } from '../status/alarms.js';
@@ -21,13 +22,13 @@ const DISK_HANGS = refused('NOKV_IO', `Cannot accept the request: ${DISK_SILENT}
 
 /**
  * True if the store may repeat the disk write that failed with this error. After a failed sync, the contents of the disk are unknown.
- * A failed read leaves them known. A stalled write gets such an error when the flush that it waits for cannot read its new table back.
+ * A stalled write gets the read error of a table if the flush that it waits for cannot read its output back. That flush is repeated.
  */
 export function isTransient(error: unknown): error is NokvError {
   if (!(error instanceof NokvError)) return false;
   if (lacksDescriptors(error)) return true;
   const { op } = error.details;
-  if (op === 'read' && error.code === 'NOKV_IO') return true;
+  if (op === 'read' && unreadableFileOf(error) !== undefined) return true;
   return error.retryable && op !== 'sync' && op !== 'syncdir';
 }
 

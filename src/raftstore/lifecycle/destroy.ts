@@ -21,6 +21,7 @@ import type { Env } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
 import type { RaftLog } from '../../raft/log/raft-log.js';
 import type { PeerMessage, RemovalMessage } from '../../rpc/messages/peer.js';
+import { isTransient } from '../fitness/write-stall.js';
 import type { Peer, RaftTimes } from '../peer.js';
 import { WAITS_TO_BE_ADDED } from '../region/bootstrap-agreement.js';
 import { drawPeerId, type RegionMeta } from '../region/metadata.js';
@@ -155,7 +156,7 @@ export class Destroyer {
         return true;
       } catch (error) {
         env.log.write('warn', warning, { message: String(error) });
-        if (!(error instanceof NokvError) || !error.retryable) return false;
+        if (!mayRetry(error)) return false;
         await env.clock.sleep(RETRY_MS);
       }
     }
@@ -218,10 +219,13 @@ export class Destroyer {
         .then(() => regions.cluster.serialize(() => regions.deleteMetadata(regionId)))
         .catch((error: unknown) => {
           // After any other error, the next start of the store deletes the metadata.
-          const isTransient = error instanceof NokvError && error.retryable;
-          if (isTransient && !hasCode(error, 'NOKV_CLOSED'))
+          if (mayRetry(error) && !hasCode(error, 'NOKV_CLOSED'))
             this.#dropRecords.set(regionId, record);
         });
     }
   }
 }
+
+/** The store survives every transient error, so a removal must outlast those too. */
+const mayRetry = (error: unknown): boolean =>
+  isTransient(error) || (error instanceof NokvError && error.retryable);

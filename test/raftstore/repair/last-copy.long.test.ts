@@ -206,6 +206,17 @@ describe('a large value whose pieces cannot be read', () => {
     await world.close();
   });
 
+  it('leaves no stall behind if a lack of descriptors precedes the read errors', async () => {
+    const { world, faults } = await assembleOn(IDS, (struck, id) => {
+      struck.disk(id).injectFault({ op: 'read', path: '.vlog', errno: 'EMFILE', times: 2 });
+      return failReads(struck, id);
+    });
+    for (const fault of faults) fault.cancel();
+    await world.untilRepaired();
+    expect(await world.write('a', 'later')).toBe('done');
+    await world.close();
+  });
+
   it('comes with a snapshot although the region has split after its entry', async () => {
     const { world } = await assembleOn([2], flipByte);
     world.group.isLost = ({ kind }) => kind === 'repair';
