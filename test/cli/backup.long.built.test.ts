@@ -107,6 +107,10 @@ it('answers mistakes with their exit statuses', () => {
 });
 
 it('a copy of the directory in use, which does not open, says what to do instead', async () => {
+  // A running writer could delete a file between the listing and its copy. The killed one leaves the directory as it was in use.
+  const exited = once(writer, 'exit');
+  writer.kill('SIGKILL');
+  await exited;
   const copy = join(base, 'copy');
   cpSync(workdir, copy, { recursive: true, filter: (path) => !/\.sst$|LOCK\.socket/.test(path) });
   const opened = open(copy);
