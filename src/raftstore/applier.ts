@@ -29,7 +29,7 @@ import type { Durability } from '../engine/options.js';
 import type { LogPosition } from '../log/record-log.js';
 import { decodeEntryChange, type Entry, ENTRY_NORMAL, type Message } from '../raft/core/index.js';
 import { systemPut } from './system-rows.js';
-import { prepareIngest, UnreadablePieceError } from './ingest/apply-ingest.js';
+import { hasValueOf, prepareIngest, UnreadablePieceError } from './ingest/apply-ingest.js';
 import { applyConfChange } from './region/conf-change.js';
 import { applyMergeStep } from './region/merge.js';
 import { decodeRegionEntry, hasIngest, hasOnlyRows, type RegionEntry } from './region/entry.js';
@@ -110,8 +110,10 @@ export class Applier {
   readonly #draining = new WeakSet<Peer>();
   /** The draining peers that have met an unreadable piece. Their remaining entries stay in the log, for the peers that replace them. */
   readonly #abandoned = new WeakSet<Peer>();
-  /** For each peer, the index up to which its entries do not wait for an unreadable piece. */
-  readonly #skipsUpTo = new WeakMap<Peer, number>();
+  /** For each peer whose next entry waits for an unreadable piece, the key of that value. */
+  readonly #pieceWaits = new WeakMap<Peer, Uint8Array>();
+  /** For each peer, the latest snapshot that was passed to `skipUnreadable`. */
+  readonly #proofs = new WeakMap<Peer, RegionMeta>();
   /** The transient errors with which the current batch or a preparation keeps failing. */
   readonly #errors = new Map<unknown, NokvError>();
 
@@ -166,9 +168,14 @@ export class Applier {
     this.flush();
   }
 
-  /** Lets the peer's entries up to `index` record a value with an unreadable piece as lost. A healthy leader must have applied them. */
-  skipUnreadable(peer: Peer, index: number): void {
-    this.#skipsUpTo.set(peer, index);
+  /** Returns the key of the large value whose unreadable piece keeps the peer from applying its next entry, if there is one. */
+  pieceWaitOf(peer: Peer): Uint8Array | undefined {
+    return this.#pieceWaits.get(peer);
+  }
+
+  /** Lets the peer record values with an unreadable piece as lost, if this verified snapshot has them. */
+  skipUnreadable(peer: Peer, snapshot: RegionMeta): void {
+    this.#proofs.set(peer, snapshot);
   }
 
   /** Drops the queue. A batch that is being written still completes. */
@@ -258,14 +265,19 @@ export class Applier {
     ingest: Ingest | undefined,
     version: number,
   ): Promise<readonly BatchOperation[] | undefined> {
+    if (ingest === undefined) return [];
     for (;;) {
-      const mayLose = peer.region.applied < (this.#skipsUpTo.get(peer) ?? 0);
+      const proof = this.#proofs.get(peer);
+      const mayLose = proof !== undefined && hasValueOf(proof, peer.region, ingest.first);
       try {
-        return await this.#retry(async () =>
-          ingest === undefined ? [] : prepareIngest(this.#host, ingest, version, mayLose),
-        );
+        const prepare = (): Promise<readonly BatchOperation[]> =>
+          prepareIngest(this.#host, ingest, version, mayLose);
+        const operations = await this.#retry(prepare);
+        this.#pieceWaits.delete(peer);
+        return operations;
       } catch (error) {
         if (!(error instanceof UnreadablePieceError)) throw error;
+        this.#pieceWaits.set(peer, ingest.first);
         this.#host.onUnreadable(peer, error.cause);
       }
       if (this.#draining.has(peer)) return undefined;

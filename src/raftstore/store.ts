@@ -350,8 +350,9 @@ export class Store implements StoreService {
       isRunning: () => !this.#isClosed && this.#failure === '',
       isRebuilding: () => this.#recovery.isRebuilding,
       drained: (peer) => this.#drained(peer),
-      skipUnreadable: (peer, index) => {
-        this.#applier.skipUnreadable(peer, index);
+      pieceWaitOf: (peer) => this.#applier.pieceWaitOf(peer),
+      skipUnreadable: (peer, snapshot) => {
+        this.#applier.skipUnreadable(peer, snapshot);
       },
       onVerified: (snapshot, origin, files) => {
         this.repair.proofs.add(snapshot, origin, files);

@@ -11,7 +11,9 @@ import { KIND_PUT } from '../../engine/entry.js';
 import { unreadableFileOf } from '../../engine/inspect/bad-sectors.js';
 import { encodeKey, FAMILY_DEFAULT, keySuccessor } from '../../engine/key.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
+import { containsKey } from '../region/contains.js';
 import type { Ingest, ValueIngest } from '../region/ingest.js';
+import type { RegionMeta } from '../region/metadata.js';
 
 export interface IngestHost {
   readonly clock: Clock;
@@ -26,11 +28,23 @@ export class UnreadablePieceError extends Error {
 }
 
 /**
+ * True if a snapshot includes the effect on `key` of the entry that follows the applied index of `replica`. The snapshot of another region
+ * does so if that region has received the key in a later split or merge.
+ */
+export function hasValueOf(snapshot: RegionMeta, replica: RegionMeta, key: Uint8Array): boolean {
+  const isLater =
+    snapshot.regionId === replica.regionId
+      ? snapshot.applied > replica.applied
+      : snapshot.rangeVersion > replica.rangeVersion;
+  return isLater && containsKey(snapshot, key);
+}
+
+/**
  * Returns the writes that the entry's apply batch must add. All earlier entries of the region must be applied. The call may be repeated
  * after an error.
  *
  * A read error or a wrong checksum may pass, and may strike all replicas at once. Such an error in a piece therefore loses no key, and the
- * entry must stay unapplied, unless `mayLose` says that another replica has proved that it got past the entry.
+ * entry must stay unapplied, unless `mayLose` says that another replica has proved that it has the value.
  * @throws (rejects) the errors of a write; UnreadablePieceError
  */
 export async function prepareIngest(

@@ -13,6 +13,7 @@ import { ClosedError, NokvError } from '../../base/errors.js';
 import type { Failpoints } from '../../base/failpoints.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { LossRefusedError, type QuarantinedFile } from '../../engine/region/salvager.js';
+import { hasValueOf } from '../ingest/apply-ingest.js';
 import { containsRange } from '../region/contains.js';
 import { assertAdvances } from '../region/invariants.js';
 import type { RegionMeta } from '../region/metadata.js';
@@ -40,8 +41,9 @@ export interface SnapshotInstallerHost {
   isRebuilding(): boolean;
   /** Resolves when the applier has no more entries of the peer. */
   drained(peer: Peer): Promise<void>;
-  /** Lets the peer apply its log up to `index`, even at the cost of large values whose pieces it cannot read. */
-  skipUnreadable(peer: Peer, index: number): void;
+  /** See `Applier.pieceWaitOf` and `Applier.skipUnreadable`. */
+  pieceWaitOf(peer: Peer): Uint8Array | undefined;
+  skipUnreadable(peer: Peer, snapshot: RegionMeta): void;
   /** Reports a verified snapshot. It is installed, unless there are `files`: corrupt ones with unreadable rows of other regions too. */
   onVerified(snapshot: RegionMeta, origin: SnapshotOrigin, files: readonly QuarantinedFile[]): void;
   /** Called after the peers have been restarted, whether or not the installation succeeded. */
@@ -71,8 +73,27 @@ export class SnapshotInstaller {
     return this.#paused.size > 0;
   }
 
+  /** True if the transfer of a snapshot for this peer would serve a purpose now. */
+  canUse(peer: Peer, snapshot: RegionMeta): boolean {
+    if (this.#waitEndedBy(snapshot) !== undefined) return true;
+    return this.#isRangeFree(snapshot) && !this.#dropsPieces(peer, snapshot);
+  }
+
+  /** Returns the peer that waits for an unreadable piece of a large value which the snapshot has. It may be of another region. */
+  #waitEndedBy(snapshot: RegionMeta): Peer | undefined {
+    return [...this.#host.regions.peers.values()].find((peer) => {
+      const key = this.#host.pieceWaitOf(peer);
+      return key !== undefined && hasValueOf(snapshot, peer.region, key);
+    });
+  }
+
+  /** True if the peer waits for an unreadable piece, and the snapshot lacks a part of its range, which may hold the only pieces. */
+  #dropsPieces(peer: Peer, snapshot: RegionMeta): boolean {
+    return this.#host.pieceWaitOf(peer) !== undefined && !containsRange(snapshot, peer.region);
+  }
+
   /** True if the range of a snapshot overlaps neither another region nor orphaned data that is being deleted. */
-  isRangeFree(snapshot: RegionMeta): boolean {
+  #isRangeFree(snapshot: RegionMeta): boolean {
     const { regions, orphanedData, isRebuilding } = this.#host;
     if (isRebuilding()) return false;
     return regions.findOverlap(snapshot) === undefined && !orphanedData.isDeleting(snapshot);
@@ -93,12 +114,15 @@ export class SnapshotInstaller {
     // During the transfer the peer may have been removed, or may have caught up. Entries that it has acknowledged must not be dropped.
     if (!regions.isCurrent(peer) || regions.isFrozen(peer) || peer.coversSnapshot(snapshot))
       return 'no longer needed';
-    // The snapshot proves nothing about keys that were split off, so a replica whose log has the split must keep them by applying it.
-    const isReachable = peer.log.matches(snapshot.applied, snapshot.appliedTerm);
-    if (isReachable && peer.region.state === 'live' && !containsRange(snapshot, peer.region)) {
-      this.#host.skipUnreadable(peer, snapshot.applied);
+    const waiting = this.#waitEndedBy(snapshot);
+    if (waiting !== undefined && !(waiting === peer && containsRange(snapshot, peer.region))) {
+      this.#host.skipUnreadable(waiting, snapshot);
       return 'deferred';
     }
+    // The snapshot proves nothing about keys that were split off, so a replica whose log has the split must keep them by applying it.
+    const isReachable = peer.log.matches(snapshot.applied, snapshot.appliedTerm);
+    if (isReachable && peer.region.state === 'live' && !containsRange(snapshot, peer.region))
+      return 'deferred';
     this.#checkRangeFree(snapshot);
     let region = { ...snapshot, peerId: peer.region.peerId, origin: snapshot.applied };
     this.#pause(peer);
@@ -106,6 +130,7 @@ export class SnapshotInstaller {
     let isInstalled = false;
     try {
       await drained(peer);
+      if (this.#dropsPieces(peer, snapshot)) return 'deferred';
       if (snapshot.applied > peer.region.applied) assertAdvances(peer.region, region);
       // This is a repair, and the replica keeps its log (repair/lost-rows.ts). The entries just applied may have changed its epoch.
       else if (peer.coversSnapshot(snapshot)) return 'no longer needed';
@@ -170,7 +195,7 @@ export class SnapshotInstaller {
       throw new NokvError('NOKV_BUSY', 'Cannot install the snapshot: a replica is restarting', {
         retryable: true,
       });
-    if (this.isRangeFree(snapshot)) return;
+    if (this.#isRangeFree(snapshot)) return;
     const owner = this.#host.regions.findOverlap(snapshot)?.regionId;
     const why = owner === undefined ? 'are being deleted' : `still belong to region ${owner}`;
     const message = `Cannot install the snapshot: its keys ${why}`;

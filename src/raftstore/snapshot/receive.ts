@@ -129,10 +129,12 @@ export class SnapshotReceiver {
     this.#beginNext();
   }
 
-  /** Starts the first queued offer whose range overlaps neither another region on this store nor data that is being deleted. */
+  /** Starts the first queued offer that the installer can use. */
   #beginNext(): void {
     if (this.#incoming !== undefined) return;
-    const next = this.#waiting.find(({ region }) => this.#host.installer.isRangeFree(region));
+    const next = this.#waiting.find(({ peer, region }) =>
+      this.#host.installer.canUse(peer, region),
+    );
     if (next === undefined) return;
     this.#waiting = this.#waiting.filter((one) => one !== next);
     next.silentTicks = 0;
@@ -195,7 +197,7 @@ export class SnapshotReceiver {
     keepPeer(queued);
     if (++queued.ticks < RETRY_TICKS) return;
     queued.ticks = 0;
-    if (this.#host.installer.isRangeFree(queued.region))
+    if (this.#host.installer.canUse(queued.peer, queued.region))
       this.#send(queued, KEEPALIVE_OFFSET, false);
   }
 

@@ -38,6 +38,8 @@ const SILENT_TICKS = 100;
 const BACKOFF_TICKS = 20;
 /** The pause after an export for which the disk had too little free space. */
 const DISK_FULL_BACKOFF_TICKS = 300;
+/** The time that a prompted leader has to ask for its snapshot, before the leader of the previous one may ask again. */
+const PROMPT_TICKS = 5;
 const NO_DATA = new Uint8Array(0);
 
 interface Offer {
@@ -77,6 +79,9 @@ export class SnapshotSender {
   #exporting: Promise<void> | undefined;
   /** The leaders that asked for a snapshot while the sender was busy, in the order in which they first asked. */
   readonly #waiting: Set<Peer>;
+  /** The region of the latest offer, and the ticks for which it must leave the sender to a leader that has waited. */
+  #lastRegionId = 0;
+  #yieldTicks = 0;
   /** The bytes that the rate limit allows until the next tick. The last chunk may make the number negative. */
   #allowedBytes: number;
 
@@ -104,11 +109,13 @@ export class SnapshotSender {
       this.#host.regions.schedule(peer);
       return;
     }
-    if (this.#isBusy) {
+    // A follower may decline a snapshot until it has that of another region, so one leader must not take every turn.
+    if (this.#isBusy || (this.#yieldTicks > 0 && peer.regionId === this.#lastRegionId)) {
       this.#waiting.add(peer);
       return;
     }
     this.#waiting.delete(peer);
+    [this.#lastRegionId, this.#yieldTicks] = [peer.regionId, 0];
     const region = peer.region;
     const ticket = 1 + this.#host.env.random.u32();
     const offer: Offer = {
@@ -203,6 +210,7 @@ export class SnapshotSender {
 
   tick(): void {
     if (this.#backoffTicks > 0) this.#backoffTicks--;
+    if (this.#yieldTicks > 0) this.#yieldTicks--;
     if (this.#offer !== undefined && ++this.#offer.silentTicks > SILENT_TICKS) this.#end(false);
     const { snapshotRate = SNAPSHOT_RATE, times } = this.#host.options;
     this.#allowedBytes = Math.min(0, this.#allowedBytes) + (snapshotRate * times.tickMs) / 1000;
@@ -221,6 +229,7 @@ export class SnapshotSender {
     for (const peer of this.#waiting) {
       this.#waiting.delete(peer);
       if (!peer.isLeader) continue;
+      if (peer.regionId !== this.#lastRegionId) this.#yieldTicks = PROMPT_TICKS;
       this.#prompt(peer);
       return;
     }

@@ -179,7 +179,8 @@ describe('a large value whose pieces cannot be read', () => {
 
   /** Stores a piece in the value log, makes the segments of these stores unreadable, and asks the leader to assemble the value. */
   async function assembleOn(failing: readonly number[], strike = failReads) {
-    const world = await new CorruptGroup(7, { engine: { valueThreshold: 400 } }).start();
+    const limits = { keptBytes: 2000, keptBytesMax: 4000 };
+    const world = await new CorruptGroup(7, { engine: { valueThreshold: 400 }, limits }).start();
     const { group } = world;
     const key = bytes('big');
     const { result } = await group.do({ kind: 'piece', key, bytes: bytes(VALUE) }, group.name());
@@ -230,11 +231,11 @@ describe('a large value whose pieces cannot be read', () => {
     await world.close();
   });
 
-  it.each(['a15', 'c'])('does not cost the replica its half of a split at %s', async (splitKey) => {
+  it('does not cost the replica the other half of a split', async () => {
     const { world } = await assembleOn([2], flipByte);
     const { group } = world;
     group.isLost = ({ kind }) => kind === 'repair';
-    const split = await world.prepareSplit(1, splitKey, 3);
+    const split = await world.prepareSplit(1, 'c', 3);
     await split();
     await group.pass(500);
     // No snapshot of the new region arrives, as if its other replicas were corrupt.
@@ -242,6 +243,34 @@ describe('a large value whose pieces cannot be read', () => {
     await group.until(() => world.peerOn(2, 3) !== undefined);
     expect(world.isComplete(2)).toBe(true);
     group.isLost = () => false;
+    await world.untilRepaired(600);
+    expect(world.store(2).db.reader.get(FAMILY_DEFAULT, bytes('big'), 0)).toHaveLength(
+      VALUE.length,
+    );
+    await world.close();
+  });
+
+  it.each([
+    ['has the split', 0],
+    ['ends before the snapshot', 30],
+  ])('stays until the half with its key has a proof, if the log %s', async (_, missed) => {
+    const { world } = await assembleOn([2], flipByte);
+    const { group } = world;
+    group.isLost = ({ kind }) => kind === 'repair' || kind === 'pull';
+    const split = await world.prepareSplit(1, 'a15', 3);
+    if (missed > 0) group.cutOff.add(2);
+    await split();
+    for (let i = 0; i < missed; i++) expect(await world.write('a', '.'.repeat(300))).toBe('done');
+    await group.pass(2_000);
+    const { applied, rangeVersion } = world.peerOn(2, 1)!.region;
+    // Only the snapshots of the half without the key arrive.
+    group.isLost = (message) => message.kind === 'pull' && message.note.regionId === 3;
+    group.cutOff.clear();
+    await group.pass(20_000);
+    expect(world.peerOn(2, 1)?.region).toMatchObject({ applied, rangeVersion });
+    expect(world.store(2).db.lost.isEmpty).toBe(true);
+    group.isLost = () => false;
+    await group.until(() => world.peerOn(2, 3) !== undefined, 900);
     await world.untilRepaired(600);
     expect(world.store(2).db.reader.get(FAMILY_DEFAULT, bytes('big'), 0)).toHaveLength(
       VALUE.length,
