@@ -8,7 +8,7 @@ export type Promised =
   | 'outcomes'
   /** A read shows one instant between its call and its result: every acknowledged write, and no expired row. */
   | 'fresh-reads'
-  /** The commands of one Redis client, and the writes to an embedded database, take effect in the order in which they were issued. */
+  /** The commands of one Redis client, and the writes of one client or embedded database, take effect in the order of their calls. */
   | 'client-order'
   /** A Redis message is delivered only if its transaction has committed, and at most once. */
   | 'messages'
@@ -38,7 +38,7 @@ export type Promised =
   | 'access'
   /** A peer id is never reused. */
   | 'ids-once'
-  /** Writes and reads work again when the faults are over, and soon after a lasting fault of one node. */
+  /** No call starves on a healthy cluster. Calls work again when the faults are over, and soon after a lasting fault of one node. */
   | 'progress'
   /** A store starts from any disk that a crash leaves, and does not fail by itself. */
   | 'store-runs'

@@ -12,6 +12,8 @@ export interface LinkOptions {
   readonly bytesPerUs: number;
   /** The number of packets per thousand that are lost and retransmitted. */
   readonly lossPerMille: number;
+  /** True if no packet takes longer than the latency, the jitter and the bandwidth explain. */
+  readonly isSteady?: boolean;
 }
 
 /** The first retransmission timeout, as on Linux. It doubles with each attempt. */
@@ -57,9 +59,10 @@ export class Link {
 
   /** Draws the time that `bytes` bytes take to cross the link. */
   travelUs(bytes: number): number {
-    const { delayUs, jitterUs, bytesPerUs, lossPerMille } = this.options;
+    const { delayUs, jitterUs, bytesPerUs, lossPerMille, isSteady = false } = this.options;
     let us = delayUs + this.#random.below(jitterUs + 1) + Math.floor(bytes / bytesPerUs);
-    if (this.#random.below(SLOW_ONE_IN) === 0) us *= 1 + this.#random.below(SLOW_FACTOR);
+    if (!isSteady && this.#random.below(SLOW_ONE_IN) === 0)
+      us *= 1 + this.#random.below(SLOW_FACTOR);
     if (lossPerMille > 0 && this.#random.below(1000) < lossPerMille) {
       us += RETRANSMIT_US << this.#random.below(3);
     }

@@ -4,6 +4,8 @@ import { ATOMIC } from './atomic/atomic.js';
 import { BACKUP } from './backup/backup.js';
 import { ROLLBACK } from './backup/rollback.js';
 import { LOCKS } from './locks/locks.js';
+import { ORDER } from './order.js';
+import { PROGRESS } from './progress/progress.js';
 import { RECOVER } from './recover.js';
 import { REDIS } from './redis/redis.js';
 import type { Scenario } from './scenario.js';
@@ -16,6 +18,8 @@ export const SCENARIOS: ReadonlyMap<string, Scenario> = new Map([
   ['atomic', ATOMIC],
   ['backup', BACKUP],
   ['locks', LOCKS],
+  ['order', ORDER],
+  ['progress', PROGRESS],
   ['recover', RECOVER],
   ['redis', REDIS],
   ['rollback', ROLLBACK],

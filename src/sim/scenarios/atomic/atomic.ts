@@ -55,7 +55,7 @@ function drawAtomicPlan(random: Prng, { stormMs }: SeedOptions): Plan {
 }
 
 async function script(run: ScenarioRun, site: Site): Promise<void> {
-  const { cluster, plan, counts } = run;
+  const { cluster, counts } = run;
   const { env, random } = site;
   await insist(env, () => site.client.batch(['a', 'z'].map((key) => ({ type: 'del', key }))));
   cluster.settle();
@@ -78,7 +78,17 @@ async function script(run: ScenarioRun, site: Site): Promise<void> {
   const workers = clients.flatMap((db) =>
     Array.from({ length: WORKERS_PER_CLIENT }, () => work(db).catch(fail)),
   );
-  const first = random.below(STRIKES.length);
+  await strikeInTurn(site);
+  storm.isOver = true;
+  await Promise.all(workers);
+  for (const workload of [counters, offers]) await insist(env, () => workload.check(site.client));
+  await runEmbedded(env, run.world.random('embedded'));
+}
+
+/** Strikes one fault after another, as many as the plan's storm allows. */
+export async function strikeInTurn(site: Site): Promise<void> {
+  const { cluster, plan } = site.run;
+  const first = site.random.below(STRIKES.length);
   for (let i = 0; i < Math.ceil(plan.stormMs / STRIKE_MS); i++) {
     const leader = await site.gatherLeaders();
     await site.sleep(CALM_MS);
@@ -86,8 +96,4 @@ async function script(run: ScenarioRun, site: Site): Promise<void> {
     cluster.net.healAll();
     await site.sleep(CALM_MS);
   }
-  storm.isOver = true;
-  await Promise.all(workers);
-  for (const workload of [counters, offers]) await insist(env, () => workload.check(site.client));
-  await runEmbedded(env, run.world.random('embedded'));
 }

@@ -1,0 +1,71 @@
+/** The checks of the scenario `progress` that are not pairs of calls on a cluster. Each seed ends with one of them. */
+import { hasCode } from '../../../base/errors.js';
+import type { Prng } from '../../../base/prng.js';
+import { openDb } from '../../../engine/db.js';
+import { SeedHooks } from '../../hooks.js';
+import { ENGINE } from '../../nokv/rows.js';
+import { Violation } from '../../violation.js';
+import { VALUE } from './calls.js';
+import type { Side } from './side.js';
+
+/** The side has a round trip of DRILL_ROUND_TRIP_MS. @throws (rejects) Violation */
+type Drill = (side: Side, random: Prng) => Promise<void>;
+
+export const DRILL_ROUND_TRIP_MS = 50;
+const LEASE_MS = 1000;
+/** With so few calls in flight, a small burst already fills the client's backlog for longer than a lease. */
+const RUNNING_CALLS = 2;
+const BURST = (2 * LEASE_MS * RUNNING_CALLS) / DRILL_ROUND_TRIP_MS;
+
+const readWhileHolding: Drill = async (side, random) => {
+  const simulation = new SeedHooks({ runningCallsMax: RUNNING_CALLS }, random);
+  const { db } = await side.connect({ ...side.env, simulation });
+  const lock = await db.lock('drill', { ttlMs: LEASE_MS });
+  await Promise.all(Array.from({ length: BURST }, (_, i) => db.get(`drill/${i}`)));
+  if (!lock.isHeld) throw new Violation('progress', 'a holder loses its lock to its own reads');
+  await lock.unlock();
+};
+
+/** Closes a client after each round trip of an acquisition in turn, until one acquisition has finished before the close. */
+const closeWhileAcquiring: Drill = async (side, random) => {
+  const { db: other } = await side.connect();
+  for (let ms = random.below(DRILL_ROUND_TRIP_MS); ; ms += DRILL_ROUND_TRIP_MS) {
+    const { db } = await side.connect();
+    const name = `drill/${ms}`;
+    const acquiring = db.lock(name).catch((error: unknown) => {
+      if (!hasCode(error, 'NOKV_CLOSED')) throw error;
+    });
+    await side.env.clock.sleep(ms);
+    await db.close();
+    if ((await acquiring) !== undefined) return;
+    if ((await other.election(name).leader()) !== undefined)
+      throw new Violation('progress', `a close after ${ms} ms leaves a lock that no client holds`);
+  }
+};
+
+const awaitInEmbeddedTransaction: Drill = async ({ env }, random) => {
+  const db = await openDb(env, '/embedded', ENGINE);
+  const state = { isOver: false };
+  const write = async (): Promise<void> => {
+    while (!state.isOver) await Promise.all([db.put('hot', VALUE), env.clock.sleep(2)]);
+  };
+  const writing = write();
+  await db
+    .transaction(async (txn) => {
+      txn.put('hot', txn.get('hot') ?? VALUE);
+      await env.clock.sleep(5 + random.below(20));
+    })
+    .catch((error: unknown) => {
+      const what = `an embedded transaction beside plain writes fails: ${String(error)}`;
+      throw new Violation('progress', what);
+    });
+  state.isOver = true;
+  await writing;
+  await db.close();
+};
+
+export const DRILLS: readonly Drill[] = [
+  readWhileHolding,
+  closeWhileAcquiring,
+  awaitInEmbeddedTransaction,
+];

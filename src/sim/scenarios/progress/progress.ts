@@ -1,0 +1,143 @@
+/**
+ * The scenario `progress`. On a cluster without faults, many clients repeat one kind of call, the load, while another client makes calls
+ * of other kinds, the probes. Every call must succeed with its default timeout and retries, and so must every call of the load.
+ */
+import type { Prng } from '../../../base/prng.js';
+import { pick } from '../../pick.js';
+import { drawPlan, type Plan } from '../../plan.js';
+import { Violation, violationOf } from '../../violation.js';
+import { startCluster } from '../backup/restores.js';
+import type { Scenario, ScenarioRun } from '../scenario.js';
+import { type Caller, type CallKind, CALLS } from './calls.js';
+import { DRILL_ROUND_TRIP_MS, DRILLS } from './drills.js';
+import { type Layout, pairsOf } from './pairs.js';
+import { CUTS, ROWS, Side } from './side.js';
+
+const SCRIPT_MS = 600_000;
+/** This limit catches the calls that have no timeout, or that repeat their requests after one, such as `lock` and an ingest. */
+const CALL_MS_MAX = 30_000;
+/** A probe must not wait for a load on separate rows. The longest probe needs about 20 round trips. */
+const SEPARATE_MS_MAX = 2500;
+/** Clients that use the same rows take turns. With many more, their queue alone would outlast the timeout at the longest round trip. */
+const HOT_CLIENTS = 6;
+const CONSUMERS = 12;
+/** The load goes on until it has made this many calls for each of its clients. */
+const CALLS_PER_CLIENT_MIN = 5;
+
+export const PROGRESS: Scenario = {
+  mustCount: ['operations'],
+  drawPlan: drawProgressPlan,
+  async run(run) {
+    const machine = run.newMachine('script');
+    await startCluster(run, machine);
+    await run.call(machine, SCRIPT_MS, () => script(run));
+  },
+};
+
+function drawProgressPlan(random: Prng): Plan {
+  return {
+    ...drawPlan(random, [], 0),
+    // Calls wait at the leader, so most seeds save the CPU time of the followers.
+    ...{ stores: pick(random, 1, 1, 1, 3), pdMembers: 1, cuts: CUTS },
+    ...{ wallOffsetMsMax: 0, driftPpmMax: 0, syncUs: pick(random, 200, 1000) },
+    link: { delayUs: 200, jitterUs: 100, bytesPerUs: 100, lossPerMille: 0, isSteady: true },
+  };
+}
+
+async function script(run: ScenarioRun): Promise<void> {
+  const { world } = run;
+  const random = world.random('progress');
+  const { load, layout, probes } = pairsOf(world.seed);
+  const isSeparate = layout === 'separate rows';
+  const loadMs = pick(random, 10, 25, 50, 50);
+  const probeMs = pick(random, loadMs, Math.min(50, 2 * loadMs), loadMs / 5);
+  const beside = `beside a load of ${load} (${layout}; round trips of ${probeMs} and ${loadMs} ms)`;
+  const probing = new Side(run, 'probe', 'a', probeMs);
+  const loading = new Side(run, 'load', isSeparate ? 'b' : 'a', loadMs);
+  const client = await probing.connect();
+  const flushed = isSeparate ? 1 : 0;
+  await CALLS.batch({ ...client, ...probing.rows(2, flushed) });
+  const callers = await loadCallers(loading, load, layout, random);
+  const stop = await startLoad(run, callers, load, loadMs, `one call ${beside}`);
+  for (const probe of probes) {
+    for (const regions of [1, 2] as const) {
+      const caller = { ...client, ...probing.rows(regions, flushed) };
+      const what = `${probe} in ${regions === 1 ? 'one region' : 'two regions'} ${beside}`;
+      await mustSucceed(run, caller, probe, what, isSeparate ? SEPARATE_MS_MAX : CALL_MS_MAX);
+    }
+  }
+  await stop();
+  await DRILLS[world.seed % DRILLS.length]?.(
+    new Side(run, 'drill', 'a', DRILL_ROUND_TRIP_MS),
+    random,
+  );
+}
+
+function loadCallers(side: Side, load: CallKind, layout: Layout, random: Prng): Promise<Caller[]> {
+  const isSeparate = layout === 'separate rows';
+  const isHot = layout === 'hot rows' || (isSeparate && random.chance(1, 2));
+  const regions =
+    layout === 'one region' ? 1 : layout === 'two regions' ? 2 : pick(random, 1, 2, 2);
+  // The consumers of a queue share its head in every layout, and FLUSHDB has no rows of its own either.
+  const isShared = load === 'queue consumer' || load === 'FLUSHDB';
+  const length = isHot ? HOT_CLIENTS : isShared ? CONSUMERS : ROWS;
+  return Promise.all(
+    Array.from({ length }, async (_, i) => ({
+      ...(await side.connect()),
+      ...side.rows(regions, isSeparate ? 2 : 0, isHot ? undefined : i),
+    })),
+  );
+}
+
+/** Resolves once the load is steady, to a function that ends it. The pauses between calls keep the clients out of step. */
+async function startLoad(
+  run: ScenarioRun,
+  callers: readonly Caller[],
+  load: CallKind,
+  pauseMsMax: number,
+  what: string,
+): Promise<() => Promise<unknown>> {
+  const random = run.world.random('load');
+  const state = { calls: 0, isOver: false };
+  const call = async (caller: Caller): Promise<void> => {
+    await caller.env.clock.sleep(random.below(pauseMsMax));
+    await mustSucceed(run, caller, load, what, CALL_MS_MAX);
+    state.calls++;
+  };
+  const firstCalls = callers.map(call);
+  const loops = callers.map(async (caller, i) => {
+    await firstCalls[i];
+    while (!state.isOver || state.calls < CALLS_PER_CLIENT_MIN * callers.length) await call(caller);
+  });
+  const done = Promise.all(loops).catch((error: unknown) =>
+    run.cluster.fail(violationOf(error, 'progress', what)),
+  );
+  await Promise.race(firstCalls);
+  return () => {
+    state.isOver = true;
+    return done;
+  };
+}
+
+/** @throws Violation */
+async function mustSucceed(
+  { cluster, counts, world }: ScenarioRun,
+  caller: Caller,
+  kind: CallKind,
+  what: string,
+  limitMs: number,
+): Promise<void> {
+  const startUs = world.nowUs;
+  const timer = caller.env.clock.setTimer(limitMs, () =>
+    cluster.fail(new Violation('progress', `${what} takes more than ${limitMs} ms`)),
+  );
+  try {
+    await CALLS[kind](caller);
+    counts.operations++;
+  } catch (error) {
+    const ms = Math.round((world.nowUs - startUs) / 1000);
+    throw new Violation('progress', `${what} fails after ${ms} ms: ${String(error)}`);
+  } finally {
+    timer.cancel();
+  }
+}
