@@ -2,6 +2,7 @@
 import { KIB, MIB } from '../base/limits.js';
 import type { Call, Failure } from './messages/calls.js';
 import { isBulkCall } from './messages/ingest.js';
+import type { Condition } from './messages/kv.js';
 
 /** The work of a request without any payload, as an equivalent number of bytes. */
 const REQUEST_COST = KIB;
@@ -17,6 +18,18 @@ export const CLIENT_COST_MAX = 12 * MIB;
 /** The `details.queue` of a NOKV_BUSY with which a node reports overload. Other causes, such as a leader transfer, have none. */
 export const OVERLOADED_QUEUE = 'requests';
 
+/** The byte of the column family `lock` (engine/key.ts). */
+const FAMILY_LOCK = 0x20;
+
+/** A transaction holds locks or reservations while it waits for these calls. `settle` includes commits, rollbacks and heartbeats. */
+const TRANSACTION_STEPS: ReadonlySet<Call['kind']> = new Set([
+  'timestamp',
+  'region-timestamp',
+  'settle',
+  'validate',
+  'reserve',
+]);
+
 /** `bytes` is the size of the call's payload. */
 export function costOf(call: Call, bytes: number): number {
   if (call.kind === 'scan') return bytes + SCAN_COST;
@@ -25,17 +38,39 @@ export function costOf(call: Call, bytes: number): number {
   return bytes + REQUEST_COST + KEY_COST * keys;
 }
 
+/**
+ * True for the calls that keep a lock, a reservation or a snapshot alive, or that end one. Other calls may be waiting for that end, so
+ * these calls never wait in a queue of the client, and a node admits them beyond its budgets. They need no flow control, because only
+ * a caller that holds something sends them.
+ */
+export function isKeepAlive(call: Call): boolean {
+  if (call.kind === 'write' || call.kind === 'lock')
+    return call.holder !== undefined || isOnLease(call.conditions[0]);
+  // A read of no keys renews a hold on a snapshot (client/history-hold.ts).
+  if (call.kind === 'get') return call.keys.length === 0;
+  return TRANSACTION_STEPS.has(call.kind);
+}
+
+/**
+ * A renewal or a release of a lock begins with a condition on the lease row, whose key ends in `ff 'l'` (locks/lock-rows.ts). An
+ * acquisition does not. Recognizing the row needs no field in the request, so it also works for the clients of earlier releases.
+ */
+function isOnLease(condition: Condition | undefined): boolean {
+  if (condition?.family !== FAMILY_LOCK) return false;
+  return condition.key.at(-2) === 0xff && condition.key.at(-1) === 0x6c;
+}
+
 /** True for the calls that bring a node new work. Admission control may delay or refuse them. */
 export function isNewWork(call: Call): boolean {
   const { kind } = call;
-  return (
+  const isWork =
     kind === 'get' ||
     kind === 'write' ||
     kind === 'scan' ||
     kind === 'lock' ||
     kind === 'execute' ||
-    isBulkCall(call)
-  );
+    isBulkCall(call);
+  return isWork && !isKeepAlive(call);
 }
 
 export const isOverload = ({ code, details }: Failure): boolean =>

@@ -58,6 +58,13 @@ describe('admission control', () => {
     expect(admission.admit({ ...write, call: COMMIT }, MIB, 1, 5000)).toBeDefined();
   });
 
+  it("admits the write of a reservation's holder, for which the admitted writes may be waiting", () => {
+    const admission = new Admission({ host: HOST }, {});
+    fill(admission);
+    const call = { ...write.call, holder: 7 };
+    expect(admission.admit({ ...write, call }, 100, 1, 5000)).toBeDefined();
+  });
+
   it('does not let a stuck region block the others', () => {
     const admission = new Admission({ host: HOST }, {});
     fill(admission);

@@ -5,7 +5,8 @@
  * A call goes through these states:
  *
  *   waiting  No running slot is free (running-slots.ts), or the window of the call's region is full (congestion-window.ts). The call
- *            waits in a backlog, which refuses it with BusyError if it cannot be sent in time (backlog.ts).
+ *            waits in a backlog, which refuses it with BusyError if it cannot be sent in time (backlog.ts). A call that keeps
+ *            something alive (`isKeepAlive`) skips this state, and is never refused.
  *   sent     A request is in flight on a connection.
  *   idle     The call waits for a connection, or for its backoff after a retryable failure.
  *
@@ -35,7 +36,7 @@ import {
   VERSION_OF_INGEST,
   VERSION_OF_UPDATES,
 } from '../../rpc/format.js';
-import { isNewWork, isOverload } from '../../rpc/request-cost.js';
+import { isKeepAlive, isNewWork, isOverload } from '../../rpc/request-cost.js';
 import type { IsStuck, Nodes } from './nodes.js';
 import { type CallOwner, type CallPlan, PendingCall, WriteAttempts } from './pending-call.js';
 import { noRoute } from './routes.js';
@@ -158,13 +159,7 @@ export class CallQueue implements CallOwner {
       reject(new ClosedError(name, 'client'));
       return undefined;
     }
-    // A transaction holds locks or reservations while it waits for these calls, so they are never refused and never queue behind others.
-    const isExempt =
-      call.kind === 'timestamp' ||
-      call.kind === 'region-timestamp' ||
-      call.kind === 'settle' ||
-      call.kind === 'validate' ||
-      call.kind === 'reserve';
+    const isExempt = isKeepAlive(call);
     const isFull =
       this.#calls.size >= CALLS_MAX || (this.#bytes > 0 && this.#bytes + bytes > CALLS_BYTES_MAX);
     if (isFull && !isExempt) {

@@ -5,8 +5,8 @@
  * - Writes and reads each have a budget. When it is used up, a request is admitted only if its region has less than an equal share.
  *   A region that cannot make progress therefore does not block the others.
  * - A write that is resent after a lost response is exempt from the budget, because only its result ends the client's doubt.
- * - All requests count against limits on memory. The steps that finish a transaction, and the calls that run the cluster, may exceed
- *   these limits by as much again.
+ * - All requests count against limits on memory. The calls that keep something alive (`isKeepAlive`), and those that run the cluster,
+ *   are exempt from the budgets, and may exceed these limits by as much again.
  *
  * Raft messages are not requests, and are never refused.
  */
