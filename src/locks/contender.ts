@@ -33,8 +33,8 @@ export class Contender {
   #place: QueuePlace | undefined;
   /** The monotonic time at which the queue row must be written again. */
   #enqueueMs = Number.NEGATIVE_INFINITY;
-  /** True if a write of the holder row has succeeded, or may have succeeded although it reported an error. */
-  #mayHold = false;
+  /** The claims whose write is in flight, has succeeded, or may have succeeded although it reported an error. */
+  readonly #claims = new Set<Holder>();
 
   constructor(rows: LockRows) {
     this.#rows = rows;
@@ -66,13 +66,13 @@ export class Contender {
     }
     const ticket = Math.max(holder.ticket, this.#place?.ticket ?? 0);
     const claim = { token: this.#tokenAfter(holder), ticket, owner: this.#owner, value };
-    const [sentMs, mayHaveHeld] = [this.#nowMs(), this.#mayHold];
-    this.#mayHold = true;
+    const sentMs = this.#nowMs();
+    this.#claims.add(claim);
     if (await this.#rows.take(state, claim, ttlMs, this.#place)) {
       this.#place = undefined;
       return { holder: claim, sentMs };
     }
-    this.#mayHold = mayHaveHeld;
+    this.#claims.delete(claim);
     return { holder, ahead: undefined };
   }
 
@@ -98,23 +98,19 @@ export class Contender {
     this.#enqueueMs = sentMs + ttlMs / 4;
   }
 
-  /** Removes the queue row. Never rejects, because a row that cannot be removed expires. */
-  async leaveQueue(): Promise<void> {
-    const place = this.#place;
-    this.#place = undefined;
-    if (place !== undefined) await this.#rows.dequeue(place).catch(() => undefined);
-  }
-
-  /** Removes the queue row and the lease of this contender, so that other waiters need not wait for their expiry. Never rejects. */
+  /**
+   * Removes the queue row and the lease of this contender, so that other waiters need not wait for their expiry. Never rejects, because a
+   * row that cannot be removed expires.
+   *
+   * All writes start synchronously, so `close` can call this method just before the store rejects new writes. The store orders them after
+   * an acquisition that is still in flight. The release of a claim that has not succeeded has no effect.
+   */
   async withdraw(): Promise<void> {
-    await Promise.allSettled([this.leaveQueue(), this.#releaseIfHeld()]);
-  }
-
-  /** Only the holder row tells which of this contender's writes have succeeded. */
-  async #releaseIfHeld(): Promise<void> {
-    if (!this.#mayHold) return;
-    const { holder } = await this.#rows.read();
-    if (holder.owner === this.#owner) await this.#rows.release(holder);
+    const writes = Array.from(this.#claims, (claim) => this.#rows.release(claim));
+    if (this.#place !== undefined) writes.push(this.#rows.dequeue(this.#place));
+    this.#claims.clear();
+    this.#place = undefined;
+    await Promise.allSettled(writes);
   }
 
   #nowMs(): number {

@@ -33,9 +33,8 @@ export class LockElection<Txn> implements Election<Txn> {
   }
 
   async campaign(value: string, options?: LockOptions): Promise<Leadership<Txn>> {
-    const request = requestOf(checkValue(value), options);
-    const grant = await waitForGrant(this.#rows, request);
-    return new HeldLeadership(this.#rows, grant, request.ttlMs);
+    const [rows, request] = [this.#rows, requestOf(checkValue(value), options)];
+    return waitForGrant(rows, request, (grant) => new HeldLeadership(rows, grant, request.ttlMs));
   }
 
   async leader(): Promise<Leader | undefined> {

@@ -54,7 +54,7 @@ export class LocalEvents {
   readonly #emitAbort = ({ target }: Event): void => this.emit(target as AbortSignal);
 
   /**
-   * Aborts the signals of the held locks, and starts the writes that remove the waiters from their queues. A database or client calls this
+   * Aborts the signals of the held locks, and starts the writes that withdraw the unfinished acquisitions. A database or client calls this
    * method before it rejects new writes. Held locks are not released, because their work may still be running.
    */
   close(): void {

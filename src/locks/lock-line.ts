@@ -18,33 +18,45 @@ export interface LockRequest extends LockTerms {
   readonly signal: AbortSignal | undefined;
 }
 
+/**
+ * Turns a grant into the caller's lock. It runs synchronously at the handover, so that at every instant either the line or the caller
+ * is responsible for the lease. If it throws, the line gives the lease back.
+ */
+type Hold<L> = (grant: Grant) => L;
+
 interface Call extends LockRequest {
   /** True for `tryLock`, which makes one attempt. */
   readonly isTry: boolean;
   /** The position among all calls that have joined the line, from 1. */
   readonly number: number;
+  /** Resolves the call to its lock, or without a grant to undefined. @throws the errors of `Hold` */
   readonly resolve: (grant: Grant | undefined) => void;
   readonly reject: (reason: unknown) => void;
   readonly removeListener: (() => void) | undefined;
 }
 
 /** Waits for the lock. @throws (rejects) the reason of the signal; errors that are not transient */
-export async function waitForGrant(rows: LockRows, request: LockRequest): Promise<Grant> {
+export async function waitForGrant<L>(
+  rows: LockRows,
+  request: LockRequest,
+  hold: Hold<L>,
+): Promise<L> {
   request.signal?.throwIfAborted();
-  return (await lineOf(rows).join(request, false)) as Grant;
+  return (await lineOf(rows).join(request, hold, false)) as L;
 }
 
 /** Resolves to undefined if the lock has a holder or waiters. @throws (rejects) the reason of the signal; the errors of the store */
-export async function tryForGrant(
+export async function tryForGrant<L>(
   rows: LockRows,
   request: LockRequest,
-): Promise<Grant | undefined> {
+  hold: Hold<L>,
+): Promise<L | undefined> {
   request.signal?.throwIfAborted();
   const line = lineOf(rows);
-  const grant = line.isEmpty ? await line.join(request, true) : undefined;
+  const lock = line.isEmpty ? await line.join(request, hold, true) : undefined;
   // A refusal may need no I/O. A caller that repeats `tryLock` in a loop would then block the event loop, and with it the holder.
-  if (grant === undefined) await rows.host.env.clock.nextTurn();
-  return grant;
+  if (lock === undefined) await rows.host.env.clock.nextTurn();
+  return lock;
 }
 
 function lineOf(rows: LockRows): LockLine {
@@ -81,8 +93,9 @@ class LockLine {
   }
 
   /** Requires that the signal has not aborted yet. */
-  join(request: LockRequest, isTry: boolean): Promise<Grant | undefined> {
-    return new Promise((resolve, reject) => {
+  join<L>(request: LockRequest, hold: Hold<L>, isTry: boolean): Promise<L | undefined> {
+    return new Promise((resolveLock, reject) => {
+      const resolve = (grant: Grant | undefined): void => resolveLock(grant && hold(grant));
       const { signal } = request;
       const removeListener =
         signal && this.#rows.events.onAbort(signal, () => this.#fail(call, signal.reason));
@@ -95,7 +108,7 @@ class LockLine {
   }
 
   async #run(): Promise<void> {
-    const removeListener = this.#rows.events.on(CLOSING, () => void this.#contender.leaveQueue());
+    const removeListener = this.#rows.events.on(CLOSING, () => void this.#contender.withdraw());
     while (!this.isEmpty) {
       for (let call = this.#first; call !== undefined; call = this.#first) await this.#serve(call);
       await this.#contender.withdraw();
@@ -135,12 +148,18 @@ class LockLine {
     const call = this.#first;
     if (call === undefined || call.number > joined) return;
     if (call.ttlMs !== terms.ttlMs || call.value !== terms.value) return;
-    this.#contender = new Contender(this.#rows);
-    this.#resolve(call, grant);
+    try {
+      this.#resolve(call, grant);
+      this.#contender = new Contender(this.#rows);
+    } catch (error) {
+      this.#fail(call, error);
+    }
   }
 
   #resolve(call: Call, grant: Grant | undefined): void {
-    if (this.#remove(call)) call.resolve(grant);
+    if (!this.#calls.has(call)) return;
+    call.resolve(grant);
+    this.#remove(call);
   }
 
   /** The last call is rejected only after the rows have been removed, because its caller may exit or call `tryLock` next. */

@@ -8,6 +8,8 @@
  * Invariant: the token changes only by a compare-and-swap of the holder row that increases it, and that writes the lease row in the same
  * batch. So a token has one owner, and a lease row proves that its owner still has the newest token. This needs no clock. Expiry only
  * decides when the next compare-and-swap is tried, and the queue only decides which waiter tries it.
+ *
+ * The first condition of a holder's write is on the lease row. That gives the write priority on a cluster (rpc/request-cost.ts).
  */
 import type { Watch } from '../base/change.js';
 import {

@@ -18,7 +18,7 @@ export async function acquireLock<Txn>(
   options?: LockOptions,
 ): Promise<Lock<Txn>> {
   const [rows, request] = [new LockRows(host, name), requestOf('', options)];
-  return new HeldLock(rows, await waitForGrant(rows, request), request.ttlMs);
+  return waitForGrant(rows, request, (grant) => new HeldLock(rows, grant, request.ttlMs));
 }
 
 export async function tryAcquireLock<Txn>(
@@ -27,8 +27,7 @@ export async function tryAcquireLock<Txn>(
   options?: LockOptions,
 ): Promise<Lock<Txn> | undefined> {
   const [rows, request] = [new LockRows(host, name), requestOf('', options)];
-  const grant = await tryForGrant(rows, request);
-  return grant && new HeldLock(rows, grant, request.ttlMs);
+  return tryForGrant(rows, request, (grant) => new HeldLock(rows, grant, request.ttlMs));
 }
 
 /** @throws TypeError, RangeError */

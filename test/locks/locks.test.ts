@@ -242,6 +242,51 @@ it('serves clients in turn, keeps the place of a call that aborts, and frees tha
   expect(served).toEqual(['b1', 'a', 'b2']);
 });
 
+describe('close during an acquisition', () => {
+  /** Closes the database `turns` microtasks after the write has started or ended. Resolves to true if the caller got the lock. */
+  async function acquire(db: Site['bytes'], isWritten: boolean, turns: number): Promise<boolean> {
+    const { take } = LockRows.prototype;
+    let closing: Promise<void> | undefined;
+    const close = async (): Promise<void> => {
+      for (let i = 0; i < turns; i++) await Promise.resolve();
+      await db.close();
+    };
+    const spy = vi.spyOn(LockRows.prototype, 'take');
+    spy.mockImplementationOnce(async function (this: LockRows, ...args) {
+      const taking = take.apply(this, args);
+      if (isWritten) await taking;
+      closing = close();
+      return taking;
+    });
+    const [result] = await Promise.allSettled([db.lock(`job ${isWritten} ${turns}`)]);
+    await closing;
+    spy.mockRestore();
+    return result.status === 'fulfilled';
+  }
+
+  it.each(['an embedded database', 'a cluster'])('leaves no lock on %s', async (kind) => {
+    const split = kind === 'a cluster' ? await new SplitWorld(1, [], {}, [1]).start() : undefined;
+    const world = split ?? new SimulatedWorld(1);
+    const machine = world.machineAt('10.0.3.1');
+    machine.start();
+    const open = (): Promise<Db> => {
+      if (split !== undefined) return split.connect() as unknown as Promise<Db>;
+      machine.die({ kind: 'kill' });
+      return world.settled(openDb(machine.start().env, '/db', ENGINE));
+    };
+    const results = new Set<boolean>();
+    for (let turns = -1; turns < 16; turns++) {
+      const isHeld = await world.settled(acquire(await open(), turns >= 0, turns));
+      const other = await open();
+      const leader = await world.settled(other.election(`job ${turns >= 0} ${turns}`).leader());
+      expect(leader !== undefined, `after ${turns} microtasks`).toBe(isHeld);
+      await world.settled(other.close());
+      results.add(isHeld);
+    }
+    expect([...results]).toEqual([false, true]);
+  });
+});
+
 it('stops waiting when the cluster refuses the login', async () => {
   const world = await new SplitWorld(2, []).start();
   const client = await world.connect({ timeoutMs: 100 });
