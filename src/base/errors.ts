@@ -321,7 +321,7 @@ export type ConflictDetails = {
   readonly startTs: number;
   /** The sequence number or version of the conflicting write. 0 if the reason is `condition`. */
   readonly conflictTs: number;
-  /** The whole key in hexadecimal, if a region has refused a prewrite because another transaction has reserved that key. @internal */
+  /** The whole key in hexadecimal, if a write has failed because another call has reserved or locked that key. @internal */
   readonly reservedKey?: string;
 };
 

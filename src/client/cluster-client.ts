@@ -15,7 +15,7 @@
 import { checkCallbacks, checkObject } from '../base/arguments.js';
 import { detach } from '../base/bytes.js';
 import type { Env } from '../base/env.js';
-import { ClosedError, NokvError, rangeError, typeError } from '../base/errors.js';
+import { ClosedError, NokvError, rangeError, TimeoutError, typeError } from '../base/errors.js';
 import { type AtomicOperator, KEEP_EXPIRY } from '../base/row-update.js';
 import { encodeKey, KeyBuffer } from '../engine/key.js';
 import {
@@ -56,7 +56,7 @@ import {
 } from '../rpc/messages/kv.js';
 import type { NodeStatus } from '../rpc/messages/status.js';
 import { checkBody, retriesOf, runAttempts } from '../engine/txn/attempts.js';
-import { WaitLines } from '../engine/txn/wait-lines.js';
+import { type Ticket, WaitLines } from '../engine/txn/wait-lines.js';
 import { type ClusterCalls, resultOf } from './routing/cluster-calls.js';
 import {
   type AsOf,
@@ -149,7 +149,7 @@ export class ClusterClient {
     this.#lines = new WaitLines(env.clock);
     this.#host = {
       env,
-      run: (name, call, bytes, afterWait) => calls.run(name, call, bytes, afterWait),
+      run: (name, call, bytes, contention) => calls.run(name, call, bytes, contention),
       keyBytes: (family, key) => this.#keyBytes(family, key),
       read: (name, family, keys, at) => this.#readAt(name, family, keys, at),
       readFirst: (name, family, keys) => this.#readFirst(name, family, keys),
@@ -579,17 +579,22 @@ export class ClusterClient {
     const plan = { retries: retriesOf(retries), commit: {} };
     const [calls, { clock, random }] = [this.#calls, this.#env];
     const contention = new Contention({ calls, clock, random });
+    let retriesLeft = plan.retries;
     const source = {
       lines: this.#lines,
       begin: () => {
         const transaction = this.begin(begin);
-        if (plan.retries > 0) transaction.attempt = new ManagedAttempt(contention, clock);
+        contention.mayRerun = retriesLeft-- > 0;
+        if (plan.retries > 0) transaction.attempt = new ManagedAttempt(contention, calls);
         return transaction;
       },
-      beforeRetry: () =>
-        contention.shouldReserve
-          ? contention.reserve(calls.nowMs() + WAIT_TIMEOUTS_MAX * calls.timeoutMs)
-          : undefined,
+      beforeRetry: async (_retry: number, ticket: Ticket) => {
+        if (!contention.shouldReserve) return;
+        const failure = await contention.reserve(
+          calls.nowMs() + WAIT_TIMEOUTS_MAX * calls.timeoutMs,
+        );
+        if (failure instanceof TimeoutError) ticket.dissolveLines();
+      },
     };
     return runAttempts(this.#env, source, fn, plan);
   }

@@ -30,3 +30,9 @@ export function conflictOn(
 export function unmetCondition(key: Uint8Array | string): ConflictError {
   return conflictOn(key, { reason: 'condition', startTs: 0, conflictTs: 0 });
 }
+
+/** A region's refusal of a write that needs a reserved key and must not wait for it. Its client rolls back, and then joins the queue. */
+export function reservedConflict(key: Uint8Array, startTs: number): ConflictError {
+  const reservedKey = Buffer.from(key).toString('hex');
+  return conflictOn(key, { reservedKey, reason: 'write', startTs, conflictTs: 0 });
+}

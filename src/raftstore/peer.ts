@@ -65,12 +65,11 @@ import { ReadQueue } from './read/read-queue.js';
 import { regionTime } from './time/region-time.js';
 import {
   type AdminProposer,
-  isForWriteQueue,
   PENDING_BYTES_MAX,
   PENDING_REQUESTS_MAX,
-  type PendingRequest,
   WriteQueue,
 } from './write/write-queue.js';
+import { isForWriteQueue, type PendingRequest } from './write/write-requests.js';
 import { txnLimitsOf } from './txn/limits.js';
 import { SafePoint } from './txn/safe-point.js';
 import type { SafePointFloor } from './txn/safe-point-floor.js';

@@ -29,7 +29,7 @@ const edit = (file: string, search: string, replace: string): Edit => ({
 
 /** A store that has not heard from PD since its start takes the timestamps of a primary commit for future ones. */
 const REFUSE_VALID_TIMESTAMPS = edit(
-  'raftstore/write/write-queue.ts',
+  'raftstore/write/request-evaluator.ts',
   'timestamps?.isIssued(timestamp, order.nowMs()) === false',
   "call.step === 'commit' && Buffer.compare(call.key, call.transaction.primary.key) === 0 && " +
     'timestamps?.isPlausible(timestamp, 0) === false',
@@ -131,7 +131,7 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     breaks: ['outcomes'],
     edits: [
       edit(
-        'raftstore/write/write-queue.ts',
+        'raftstore/write/request-evaluator.ts',
         'const first = deduplication.find(client, number);',
         "const first = write.request.call.kind === 'write' && hasAtomicOperation(write.request.call) " +
           '? undefined : deduplication.find(client, number);',
@@ -191,9 +191,9 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     breaks: ['transactions', 'outcomes', 'fresh-reads'],
     edits: [
       edit(
-        'client/routing/cluster-calls.ts',
-        "await this.#refresh('commit', endMs, error);",
-        "sent.isInDoubt = false; await this.#refresh('commit', endMs, error);",
+        'client/routing/region-calls.ts',
+        "await this.refresh('commit', endMs, error);",
+        "sent.isInDoubt = false; await this.refresh('commit', endMs, error);",
       ),
       edit(
         'client/txn/two-phase-commit.ts',
@@ -262,7 +262,7 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     breaks: ['fresh-reads', 'outcomes'],
     edits: [
       edit(
-        'client/routing/cluster-calls.ts',
+        'client/routing/region-calls.ts',
         'const takesSnapshot = ',
         'const takesSnapshot = false && ',
       ),

@@ -5,6 +5,7 @@
 import type { Promised } from '../../src/sim/violation.js';
 import type { Edit, KnownBug } from './known-bugs.js';
 
+const REQUEST_EVALUATOR = 'raftstore/write/request-evaluator.ts';
 const WRITE_QUEUE = 'raftstore/write/write-queue.ts';
 const WRITE_ROWS = 'raftstore/execute/write-rows.ts';
 const READ_ROWS = 'raftstore/execute/read-rows.ts';
@@ -57,7 +58,7 @@ export const LEADER_RULES: readonly KnownBug[] = [
     '',
   ]),
   without('2: a reply does not wait for its entry', WRONG_WRITES, [
-    WRITE_QUEUE,
+    REQUEST_EVALUATOR,
     'rows.finish();',
     'rows.finish(); write.resolve(reply);',
   ]),
@@ -81,7 +82,7 @@ export const LEADER_RULES: readonly KnownBug[] = [
     '4: a repeated call is evaluated again',
     [...WRONG_WRITES, 'transactions'],
     [
-      WRITE_QUEUE,
+      REQUEST_EVALUATOR,
       'if (first !== undefined) {',
       "if (first !== undefined && write.request.call.kind !== 'execute') {",
     ],
@@ -124,8 +125,8 @@ export const LEADER_RULES: readonly KnownBug[] = [
     ['progress'],
     [
       'client/txn/contention.ts',
-      'const CONFLICTS_BEFORE_RESERVING = 2;',
-      'const CONFLICTS_BEFORE_RESERVING = Infinity;',
+      'return this.#hasLost && this.#host.calls.mayExecute;',
+      'return false;',
     ],
   ),
   inDrill(

@@ -1,16 +1,15 @@
 /**
- * Keeps a transaction, or a batch of the Redis gateway, from starving against a busy key. After its second conflict, it reserves the rows
- * that it has read before it reads them again, so that other writers wait at the leader until it has committed. A large write does so
- * after its first conflict, because each attempt is costly, and it renews its lease until it has ended.
+ * The place of one call in the leaders' queues (docs/internals/waiting.md), through all its attempts. After an attempt has lost to a lock,
+ * a reservation or a conflict, the call reserves all that this attempt has touched. Other writers then wait until it has committed.
  */
 import type { Clock, Random } from '../../base/env.js';
 import type { Unchanged } from '../../rpc/messages/kv.js';
 import { LEASE_MS_MAX, newHolder, type RowKey } from '../../rpc/messages/txn.js';
-import type { ReserveRequest } from './reserve-rows.js';
+import { asRead, rangeAsRead, type Reserved, type ReserveRequest } from './reserve-rows.js';
+import type { Write } from './split-write.js';
 
-const CONFLICTS_BEFORE_RESERVING = 2;
-/** A transaction reserves this many of its first and last reads, and in addition all those that have caused a conflict. */
-const READS_MAX = 10_000;
+/** A call reserves this many of its first and last reads and as many writes, and in addition all rows on which it has lost. */
+const ROWS_MAX = 10_000;
 /** A lease lasts this long, plus a multiple of the time that the last attempt took. It matters only if the client dies or stalls. */
 const LEASE_MS_MIN = 500;
 const LEASE_FACTOR = 3;
@@ -21,7 +20,7 @@ export const WAIT_TIMEOUTS_MAX = 10;
 export interface ReservingCalls {
   readonly mayExecute: boolean;
   readonly timeoutMs: number;
-  reserve(request: ReserveRequest, endMs: number): Promise<() => void>;
+  reserve(request: ReserveRequest, endMs: number): Promise<Reserved>;
 }
 
 export interface ContentionHost {
@@ -33,61 +32,70 @@ export interface ContentionHost {
 export class Contention {
   /** The holder id of the current reservation, if there is one. */
   holder: number | undefined = undefined;
-  /** The rows that the transaction writes. A user who may not write all rows that it has read reserves only these. */
-  written: readonly RowKey[] = [];
+  /** True if the caller reads again after a conflict. A write that loses a row which it has read then fails at once, instead of queuing. */
+  mayRerun = true;
   readonly #host: ContentionHost;
-  #conflicts = 0;
-  #reads: readonly Unchanged[] = [];
-  readonly #changed: Unchanged[] = [];
-  #attemptMs = 0;
+  /** The monotonic time at which the call began. Every wait states this age, so the call keeps its place. */
+  readonly #sinceMs: number;
+  #hasLost = false;
+  #rows: readonly Unchanged[] = [];
+  #written: readonly RowKey[] = [];
+  readonly #lostOn: Unchanged[] = [];
+  #leaseMs = 0;
   #isLarge = false;
-  /** The monotonic time of the first wait. A later wait keeps this age, and so its place in the queue. */
-  #sinceMs: number | undefined = undefined;
-  #release: (() => void) | undefined = undefined;
+  #reserved: Reserved | undefined = undefined;
 
-  constructor(host: ContentionHost) {
+  constructor(host: ContentionHost, sinceMs = host.clock.monotonicMs()) {
     this.#host = host;
+    this.#sinceMs = sinceMs;
   }
 
-  /** Records an attempt that has failed after `attemptMs`. `changed` is the read that has caused the conflict, if it is known. */
-  onConflict(
-    reads: readonly Unchanged[],
-    changed: Unchanged | undefined,
-    attemptMs: number,
-    isLarge: boolean,
-  ): void {
-    this.#conflicts += isLarge ? CONFLICTS_BEFORE_RESERVING : 1;
+  /**
+   * Records an attempt that has failed after `attemptMs`. `lostOn` has the rows that have caused the failure, as far as they are known. The
+   * lease of a large write is renewed until the write has ended.
+   */
+  onConflict(write: Write, lostOn: readonly Unchanged[], attemptMs: number, isLarge = false): void {
+    const { unchanged = [], clears = [], operations } = write;
+    this.#hasLost = true;
     this.#isLarge = isLarge;
-    this.#reads =
-      reads.length <= READS_MAX
-        ? reads
-        : [...reads.slice(0, READS_MAX / 2), ...reads.slice(-READS_MAX / 2)];
-    if (changed !== undefined) this.#changed.push(changed);
-    this.#attemptMs = attemptMs;
+    this.#written = endsOf(operations);
+    this.#rows = [...clears.map(rangeAsRead), ...endsOf(unchanged), ...this.#written.map(asRead)];
+    this.#lostOn.push(...lostOn);
+    // A turn may have been lost because its lease ended during the wait for a later region, so each lease is twice as long as the last.
+    const leaseMs = Math.max(2 * this.#leaseMs, LEASE_MS_MIN + LEASE_FACTOR * attemptMs);
+    this.#leaseMs = isLarge ? LEASE_MS_MAX : Math.min(LEASE_MS_MAX, Math.ceil(leaseMs));
   }
 
   get shouldReserve(): boolean {
-    return this.#conflicts >= CONFLICTS_BEFORE_RESERVING && this.#host.calls.mayExecute;
+    return this.#hasLost && this.#host.calls.mayExecute;
   }
 
-  /** Waits for the transaction's turn, at most until the monotonic time `endMs`. It never rejects. */
-  async reserve(endMs: number): Promise<void> {
-    const { calls, clock, random } = this.#host;
-    const holder = newHolder(random);
-    const leaseMs = this.#isLarge
-      ? LEASE_MS_MAX
-      : Math.min(LEASE_MS_MAX, Math.ceil(LEASE_MS_MIN + LEASE_FACTOR * this.#attemptMs));
-    const reads = [...this.#changed, ...this.#reads];
-    const sinceMs = (this.#sinceMs ??= clock.monotonicMs());
-    const [written, isRenewed] = [this.written, this.#isLarge];
-    const request = { holder, leaseMs, reads, sinceMs, written, isRenewed };
-    this.#release = await calls.reserve(request, endMs);
-    this.holder = holder;
+  /** Waits for the call's turn, at most until the monotonic time `endMs`. Resolves to the `failure` of `Reserved`. */
+  async reserve(endMs: number): Promise<unknown> {
+    // A call that kept some rows while it waits for others could close a cycle of waits.
+    this.release();
+    const { calls, random } = this.#host;
+    const request = {
+      holder: newHolder(random),
+      leaseMs: this.#leaseMs,
+      reads: [...this.#lostOn, ...this.#rows],
+      sinceMs: this.#sinceMs,
+      written: this.#written,
+      isRenewed: this.#isLarge,
+    };
+    this.#reserved = await calls.reserve(request, endMs);
+    this.holder = request.holder;
+    return this.#reserved.failure;
   }
 
   release(): void {
-    this.#release?.();
-    this.#release = undefined;
+    this.#reserved?.release();
+    this.#reserved = undefined;
     this.holder = undefined;
   }
+}
+
+function endsOf<T>(rows: readonly T[]): readonly T[] {
+  if (rows.length <= ROWS_MAX) return rows;
+  return [...rows.slice(0, ROWS_MAX / 2), ...rows.slice(-ROWS_MAX / 2)];
 }

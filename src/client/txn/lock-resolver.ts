@@ -5,7 +5,7 @@
  * 1. It checks the transaction's status in the region of the primary key. That region rolls the transaction back if its locks have
  *    expired.
  * 2. If the transaction has committed or rolled back, it applies the same decision in the region where it met the lock.
- * 3. If the transaction is still open, the caller backs off and tries again.
+ * 3. If the transaction is still open, the caller waits (docs/internals/waiting.md).
  *
  * Calls that meet the same lock at the same time share one resolution. For a user who may not write all keys, the node does steps 1 and 2
  * before it responds (node/access/lock-delegate.ts).
@@ -92,6 +92,22 @@ export class LockResolver {
     if (lock === undefined) throw error;
     if (await this.resolve(lock, endMs)) pause.mustHaveTime(error as Error);
     else await pause.wait(error as Error);
+  }
+
+  /**
+   * Like `beforeRetry`, for a write that can queue instead of backing off. The write may try again at once only after its first lock, and
+   * only if that was left over from a decided transaction. Such a lock is common without any contention.
+   * @throws (rejects) `error` if the write has to queue; TimeoutError at the deadline
+   */
+  async resolveOrThrow(
+    error: unknown,
+    isFirst: boolean,
+    pause: RetryPause,
+    endMs: number,
+  ): Promise<void> {
+    const lock = lockOf(error);
+    if (lock === undefined || !isFirst || !(await this.resolve(lock, endMs))) throw error;
+    pause.mustHaveTime(error as Error);
   }
 
   /**

@@ -1,52 +1,68 @@
 /**
- * The commit of one attempt of a managed transaction on a cluster. After a conflict, the retry waits in this client's line for its keys
- * (engine/txn/wait-lines.ts). After a second conflict, the rival is another client or a plain write, so the retry also waits in the
- * leaders' queues (contention.ts).
+ * The commit of one attempt of a managed transaction on a cluster. After a conflict, the retry waits for its turn in the leaders' queues
+ * (contention.ts). The retries of one client first line up by key (engine/txn/wait-lines.ts), so only the oldest of them is in those queues.
  */
-import type { Clock } from '../../base/env.js';
 import { ConflictError } from '../../base/errors.js';
 import { conflictOn } from '../../engine/shown-key.js';
 import { CONTENDED_KEYS_MAX, type Ticket } from '../../engine/txn/wait-lines.js';
+import { containsKey, overlaps, partIn, type Range } from '../../raftstore/region/contains.js';
 import type { Result } from '../../rpc/messages/calls.js';
-import { isAtomicOperation, type Unchanged, type WriteCall } from '../../rpc/messages/kv.js';
+import {
+  isAtomicOperation,
+  type RowRange,
+  type Unchanged,
+  type WriteCall,
+} from '../../rpc/messages/kv.js';
 import type { Contention } from './contention.js';
-import { asRead } from './reserve-rows.js';
+import { rangeAsRead } from './reserve-rows.js';
 import { rowName } from './write-buffer.js';
+import { contendedKey, readsOf } from './write-turn.js';
 
 const NO_KEY = new Uint8Array(0);
+/** An attempt remembers the bounds of this many scans. */
+const SCANS_MAX = 100;
 
-/** Sends a commit. If it has to wait for other commits, `afterWait` is called before it is sent, and may throw. */
-export type SendCommit = (call: WriteCall, afterWait: (() => void) | undefined) => Promise<Result>;
+/** The part of ClusterCalls that an attempt needs. */
+export interface AttemptCalls {
+  nowMs(): number;
+  rangeOf(key: Uint8Array | undefined): Range | undefined;
+}
 
 export class ManagedAttempt {
   readonly #contention: Contention;
-  readonly #clock: Pick<Clock, 'monotonicMs'>;
+  readonly #calls: AttemptCalls;
   readonly #startedMs: number;
-  /** A yield says nothing about other clients, so it does not count towards a reservation. */
-  #hasYielded = false;
+  readonly #scans: RowRange[] = [];
 
-  constructor(contention: Contention, clock: Pick<Clock, 'monotonicMs'>) {
+  constructor(contention: Contention, calls: AttemptCalls) {
     this.#contention = contention;
-    this.#clock = clock;
-    this.#startedMs = clock.monotonicMs();
+    this.#calls = calls;
+    this.#startedMs = calls.nowMs();
+  }
+
+  /** Records the bounds of a scan. The read set has only the part that the scan has covered. */
+  onScan(range: RowRange): void {
+    if (this.#scans.length < SCANS_MAX) this.#scans.push(range);
   }
 
   /** @throws (rejects) ConflictError if the commit has to yield; the errors of `send` */
-  async commit(ticket: Ticket, given: WriteCall, send: SendCommit): Promise<Result> {
-    const { holder } = this.#contention;
-    const call = holder === undefined ? given : { holder, ...given };
+  async commit(
+    ticket: Ticket,
+    call: WriteCall,
+    send: (contention: Contention) => Promise<Result>,
+  ): Promise<Result> {
     // A write without a read set cannot conflict.
-    if ((call.unchanged ?? []).length === 0) return send(call, undefined);
+    if ((call.unchanged ?? []).length === 0) return send(this.#contention);
+    // The transaction to which a holder would yield may be waiting for that holder's reservation.
+    if (this.#contention.holder === undefined) checkTurn(ticket, call);
     try {
-      this.#checkTurn(ticket, call);
-      const result = await send(call, () => this.#checkTurn(ticket, call));
+      const result = await send(this.#contention);
       const changed = result.kind === 'write' ? call.unchanged?.[result.unmet] : undefined;
       if (changed !== undefined) this.#onConflict(ticket, call, changed);
       return result;
     } catch (error) {
-      // A prewrite that meets a reservation is refused with such an error.
-      const isLost = error instanceof ConflictError && error.details['reason'] !== 'history';
-      if (isLost && !this.#hasYielded) this.#onConflict(ticket, call, undefined);
+      const key = error instanceof ConflictError ? contendedKey(error) : undefined;
+      if (key !== undefined) this.#onConflict(ticket, call, readsOf(call, key)[0]);
       throw error;
     }
   }
@@ -56,20 +72,6 @@ export class ManagedAttempt {
     this.#contention.release();
   }
 
-  /** @throws ConflictError if the commit would overtake a transaction of this client that has waited for one of its keys */
-  #checkTurn(ticket: Ticket, call: WriteCall): void {
-    if (!ticket.mayHaveToYield) return;
-    const held = call.operations.find(
-      (one) => !isAtomicOperation(one) && ticket.mustYield(rowName(one.family, one.key)),
-    );
-    if (held === undefined) return;
-    this.#hasYielded = true;
-    ticket.want(rowName(held.family, held.key));
-    wantWrittenKeys(ticket, call);
-    const startTs = call.unchanged?.[0]?.since ?? 0;
-    throw conflictOn(held.key, { reason: 'write', startTs, conflictTs: 0 });
-  }
-
   #onConflict(ticket: Ticket, call: WriteCall, changed: Unchanged | undefined): void {
     wantWrittenKeys(ticket, call);
     if (changed !== undefined) {
@@ -77,12 +79,41 @@ export class ManagedAttempt {
       // Transactions that scan one range and insert different keys into it meet in the line of its lower bound.
       ticket.want(rowName(family, 'key' in rows ? rows.key : (rows.start ?? NO_KEY)));
     }
-    // A holder whose write had to wait for another reservation could deadlock until its lease ends, so it reserves all that it writes.
-    const atomic = call.operations.filter(isAtomicOperation).map(asRead);
-    this.#contention.written = call.operations.slice(0, CONTENDED_KEYS_MAX);
-    const attemptMs = this.#clock.monotonicMs() - this.#startedMs;
-    this.#contention.onConflict([...(call.unchanged ?? []), ...atomic], changed, attemptMs, false);
+    const lostOn = changed === undefined ? [] : [changed, ...this.#scansAround(changed)];
+    this.#contention.onConflict(call, lostOn, this.#calls.nowMs() - this.#startedMs);
   }
+
+  /**
+   * Returns the bounds of the scans that have found a changed row, within the regions of that read. The next attempt may find other rows
+   * there, as a consumer does when the head of its queue has moved.
+   */
+  #scansAround({ family, rows }: Unchanged): Unchanged[] {
+    const isKey = 'key' in rows;
+    const [first, last] = isKey ? [rows.key, rows.key] : [rows.start, rows.end];
+    const regions = {
+      start: this.#calls.rangeOf(first)?.start,
+      end: last && this.#calls.rangeOf(last)?.end,
+    };
+    return this.#scans
+      .filter(
+        (scan) =>
+          scan.family === family && (isKey ? containsKey(scan, rows.key) : overlaps(scan, rows)),
+      )
+      .map(({ start, end }) => rangeAsRead({ family, ...partIn(regions, start, end) }));
+  }
+}
+
+/** @throws ConflictError if the commit would overtake a transaction of this client that has waited for one of its keys */
+function checkTurn(ticket: Ticket, call: WriteCall): void {
+  if (!ticket.mayHaveToYield) return;
+  const held = call.operations.find(
+    (one) => !isAtomicOperation(one) && ticket.mustYield(rowName(one.family, one.key)),
+  );
+  if (held === undefined) return;
+  ticket.want(rowName(held.family, held.key));
+  wantWrittenKeys(ticket, call);
+  const startTs = call.unchanged?.[0]?.since ?? 0;
+  throw conflictOn(held.key, { reason: 'write', startTs, conflictTs: 0 });
 }
 
 function wantWrittenKeys(ticket: Ticket, { operations }: WriteCall): void {

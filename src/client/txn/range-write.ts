@@ -1,8 +1,7 @@
 /**
- * The steps that surround an application's write with range deletes. routing/cluster-calls.ts runs them as parts of one call, with one
- * deadline and one request id. See docs/internals/cluster-transactions.md.
+ * The checks that precede an application's write with range deletes. They are parts of that call, and share its deadline.
+ * See docs/internals/cluster-transactions.md.
  */
-import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import { FAMILY_DEFAULT } from '../../engine/key.js';
@@ -18,8 +17,9 @@ import {
   type ScanCall,
   type WriteCall,
 } from '../../rpc/messages/kv.js';
-import { newHolder, type ReserveCall, type RowKey } from '../../rpc/messages/txn.js';
-import { lockOf } from './lock-resolver.js';
+import type { RowKey } from '../../rpc/messages/txn.js';
+import type { RegionCalls } from '../routing/region-calls.js';
+import { snapshotAt } from '../routing/results.js';
 
 export interface RangeWrite extends WriteCall {
   /**
@@ -30,18 +30,11 @@ export interface RangeWrite extends WriteCall {
 }
 
 export interface RangeWriteHost {
-  readonly env: Pick<Env, 'random' | 'simulation'>;
-  /** The name of the call in error messages. */
+  readonly regions: RegionCalls;
+  /** The name of the call in error messages, and its deadline. */
   readonly name: string;
-  /** True if the stores lock deleted ranges. Without those locks, a range delete across regions is not atomic. */
-  hasRangeLocks(): boolean;
-  /** Runs `read` at a timestamp from PD, and again at a later one if a region cannot serve it. */
-  atSnapshot<T>(read: (at: ReadSnapshot) => Promise<T>): Promise<T>;
+  readonly endMs: number;
   read(call: GetCall | ScanCall): Promise<Result>;
-  /** @throws (rejects) NokvError NOKV_KEY_LOCKED if `failsOnLock(call)` */
-  write(call: RangeWrite): Promise<Result>;
-  /** See `ClusterCalls.reserve`. */
-  reserve(call: Pick<ReserveCall, 'holder' | 'leaseMs' | 'reads'>): Promise<() => void>;
 }
 
 /**
@@ -50,46 +43,17 @@ export interface RangeWriteHost {
  */
 const REGION_LIMITS_MAX = 4;
 const PAGE_ROWS = 10_000;
-/** The reservation has to last only until the prewrite, whose range lock then takes over. */
-const LEASE_MS = 2_000;
-const RESERVED_KEYS_MAX = 10_000;
 
 /** Returns the fields of a write that deletes these ranges. */
 export const withRanges = (clears: readonly RowRange[]): Pick<RangeWrite, 'clears' | 'ranges'> => {
   return { clears, ranges: clears.length === 0 ? undefined : 'new' };
 };
 
-/** True if a write reports the first lock that it meets to `writeRanges`, instead of waiting for it. */
-export const failsOnLock = ({ ranges, holder }: Pick<RangeWrite, 'ranges' | 'holder'>): boolean =>
-  ranges !== undefined && holder === undefined;
-
-/**
- * Runs a write with range deletes. A region accepts it only at an instant when its ranges contain no lock, which never comes while
- * transactions overlap there. After meeting a lock, the write therefore reserves its ranges, so that no new locks appear in them.
- * @throws (rejects) NokvError NOKV_REFUSED before cluster version 2; the errors of `ClusterCalls.run`
- */
-export async function writeRanges(host: RangeWriteHost, call: RangeWrite): Promise<Result> {
-  if (!host.hasRangeLocks()) await checkUpgraded(host);
-  try {
-    return await host.write(call);
-  } catch (error) {
-    if (lockOf(error) === undefined) throw error;
-  }
-  // A holder that had to wait for another reservation could deadlock until its lease ends, so it also reserves the keys that it writes.
-  const keys = call.operations.slice(0, RESERVED_KEYS_MAX);
-  const reads = [
-    ...(call.clears ?? []).map(({ family, ...rows }) => ({ family, rows, since: 0, expiresAt: 0 })),
-    ...keys.map(({ family, key }) => ({ family, rows: { key }, since: 0, expiresAt: 0 })),
-  ];
-  const holder = newHolder(host.env.random);
-  const release = await host.reserve({ holder, leaseMs: LEASE_MS, reads });
-  return host.write({ ...call, holder }).finally(release);
-}
-
-async function checkUpgraded(host: RangeWriteHost): Promise<void> {
+/** Without range locks, a range delete across regions is not atomic. @throws (rejects) NokvError NOKV_REFUSED before cluster version 2 */
+export async function checkUpgraded(host: RangeWriteHost): Promise<void> {
   // A node sends a changed cluster version before any response. A client that has connected to a starting cluster learns it here.
   await host.read({ kind: 'get', family: FAMILY_DEFAULT, keys: [], bytesMax: 0, at: undefined });
-  if (host.hasRangeLocks()) return;
+  if (host.regions.mayReserve) return;
   throw new NokvError('NOKV_REFUSED', `Cannot ${host.name}: range deletes need cluster version 2`, {
     hint: 'Upgrade all nodes and run nokv cluster upgrade, or use db.clear()',
   });
@@ -114,7 +78,10 @@ export async function surveyRanges(
   const isCounted = regions > REGION_LIMITS_MAX;
   const surveyed = { ...call, ranges: 'surveyed' } as const;
   if (!isCounted && operations.length > 0) return surveyed;
-  const first = await host.atSnapshot((at) => firstRow(host, clears, at, isCounted));
+  const { name, endMs } = host;
+  const survey = async (): Promise<RowKey | undefined> =>
+    firstRow(host, clears, snapshotAt(await host.regions.timestamps.next(0, endMs)), isCounted);
+  const first = await host.regions.retry(name, endMs, survey, true);
   if (operations.length > 0) return surveyed;
   if (first === undefined) return { ...call, ...withRanges([]) };
   return { ...surveyed, operations: [{ type: 'del', ...first }] };
@@ -127,7 +94,8 @@ async function firstRow(
   at: ReadSnapshot,
   isCounted: boolean,
 ): Promise<RowKey | undefined> {
-  const regionRows = host.env.simulation?.knob('clearRowsMax', CLEAR_ROWS_MAX) ?? CLEAR_ROWS_MAX;
+  const regionRows =
+    host.regions.env.simulation?.knob('clearRowsMax', CLEAR_ROWS_MAX) ?? CLEAR_ROWS_MAX;
   const [rowsMax, bytesMax] = [REGION_LIMITS_MAX * regionRows, REGION_LIMITS_MAX * CLEAR_BYTES_MAX];
   const scan = { kind: 'scan', bytesMax: MIB, isKeysOnly: true, isReverse: false, at } as const;
   let first: RowKey | undefined;

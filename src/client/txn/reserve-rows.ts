@@ -2,31 +2,23 @@
  * The client's side of reservations (raftstore/write/reservations.ts). A reservation is only advice, so this file ignores failures: the
  * caller then goes on without its turn, and its own calls report an outage.
  */
-import type { Clock } from '../../base/env.js';
+import { compareArrays } from '../../base/bytes.js';
 import { hasCode, TimeoutError } from '../../base/errors.js';
 import { containsKey } from '../../raftstore/region/contains.js';
 import type { Result } from '../../rpc/messages/calls.js';
-import type { Unchanged } from '../../rpc/messages/kv.js';
+import type { RowRange, Unchanged } from '../../rpc/messages/kv.js';
 import { type ReserveCall, type RowKey, STILL_WAITING } from '../../rpc/messages/txn.js';
+import type { RegionCalls } from '../routing/region-calls.js';
 import type { Route } from '../routing/routes.js';
-import type { Write, WritePart } from './split-write.js';
+import { splitWrite, type WritePart } from './split-write.js';
 
 /** The interval between the renewals of a reservation, and the number of reads that each of them names. */
 const RENEW_MS = 500;
 const RENEWED_READS_MAX = 100;
-
-export interface ReserveHost {
-  readonly clock: Pick<Clock, 'monotonicMs' | 'sleep'>;
-  split(write: Write): readonly WritePart[] | undefined;
-  isClosed(): boolean;
-  /** Sends a call, and sends it again after any lock that it meets has ended. It takes at most the client's `timeoutMs`. */
-  send(call: ReserveCall, route: Route, endMs: number): Promise<Result>;
-  /** Like `send`, but rejects when the call meets a lock. */
-  sendOnce(call: ReserveCall, route: Route, endMs: number): Promise<Result>;
-}
+const FIRST_KEY = new Uint8Array(0);
 
 export interface ReserveRequest extends Pick<ReserveCall, 'holder' | 'leaseMs' | 'reads'> {
-  /** The monotonic time at which the transaction first waited for a turn. */
+  /** The monotonic time at which the application's call began. */
   readonly sinceMs: number;
   /** These rows are reserved instead of `reads` if the user may not write all of those. */
   readonly written: readonly RowKey[];
@@ -34,50 +26,69 @@ export interface ReserveRequest extends Pick<ReserveCall, 'holder' | 'leaseMs' |
   readonly isRenewed: boolean;
 }
 
+export interface Reserved {
+  /** An error by which the turn has not come in some region, or undefined. */
+  readonly failure: unknown;
+  release(): void;
+}
+
 /** Names a row in a reservation, which ignores the other fields of a read. */
 export function asRead({ family, key }: RowKey): Unchanged {
   return { family, rows: { key }, since: 0, expiresAt: 0 };
 }
 
-/**
- * Waits in the leaders' queues until the rows are reserved, or until the monotonic time `endMs`. Resolves to a function that ends the
- * reservation, and never rejects.
- */
+export function rangeAsRead({ family, start, end }: RowRange): Unchanged {
+  return { family, rows: { start, end }, since: 0, expiresAt: 0 };
+}
+
+/** Waits in the leaders' queues until the rows are reserved and free of locks, or until the monotonic time `endMs`. It never rejects. */
 export async function reserveRows(
-  host: ReserveHost,
+  regions: RegionCalls,
   request: ReserveRequest,
   endMs: number,
-): Promise<() => void> {
+): Promise<Reserved> {
   const write = { conditions: [], unchanged: request.reads, operations: [] };
-  // All clients reserve regions in the same order, so that they do not wait for each other in a cycle.
-  const parts = (host.split(write) ?? []).toSorted((a, b) => a.route.regionId - b.route.regionId);
+  // All clients reserve regions in key order, so that they do not wait for each other in a cycle.
+  const parts = (splitWrite(regions.routes, write) ?? []).toSorted((a, b) =>
+    compareArrays(a.route.start ?? FIRST_KEY, b.route.start ?? FIRST_KEY),
+  );
+  let failure: unknown;
   for (const { route, unchanged } of parts) {
-    let failure = await waitForTurn(host, request, route, unchanged, endMs);
-    if (hasCode(failure, 'NOKV_DENIED')) {
+    let error = await waitForTurn(regions, request, route, unchanged, endMs);
+    if (hasCode(error, 'NOKV_DENIED')) {
       const written = request.written.filter(({ key }) => containsKey(route, key)).map(asRead);
-      if (written.length > 0) failure = await waitForTurn(host, request, route, written, endMs);
+      if (written.length > 0) error = await waitForTurn(regions, request, route, written, endMs);
     }
-    if (failure instanceof TimeoutError) break;
+    failure = error ?? failure;
+    if (error instanceof TimeoutError) break;
   }
   const release = (): void => {
-    const untilMs = host.clock.monotonicMs() + request.leaseMs;
+    const untilMs = regions.nowMs() + request.leaseMs;
     for (const { route } of parts)
-      host.send(callOf(host, request, []), route, untilMs).catch(() => undefined);
+      sendOnce(regions, callOf(regions, request, []), route, untilMs).catch(() => undefined);
   };
-  return request.isRenewed ? renewUntilReleased(host, request, parts, release) : release;
+  if (!request.isRenewed) return { failure, release };
+  return { failure, release: renewUntilReleased(regions, request, parts, release) };
 }
 
 /** Repeats the call for as long as the leader reports a line. Resolves to the error of the last call, if it has failed. */
 async function waitForTurn(
-  host: ReserveHost,
+  regions: RegionCalls,
   request: ReserveRequest,
   route: Route,
   reads: readonly Unchanged[],
   endMs: number,
 ): Promise<unknown> {
   try {
-    while (host.clock.monotonicMs() < endMs) {
-      const result = await host.send(callOf(host, request, reads), route, endMs);
+    while (regions.nowMs() < endMs) {
+      const untilMs = Math.min(endMs, regions.nextEndMs());
+      const result = await regions.send(
+        'reserve',
+        callOf(regions, request, reads),
+        0,
+        route,
+        untilMs,
+      );
       if (result.kind !== 'write' || result.unmet !== STILL_WAITING) break;
     }
     return undefined;
@@ -88,7 +99,7 @@ async function waitForTurn(
 
 /** Returns a function that stops the renewals and then calls `release`. */
 function renewUntilReleased(
-  host: ReserveHost,
+  regions: RegionCalls,
   request: ReserveRequest,
   parts: readonly WritePart[],
   release: () => void,
@@ -96,13 +107,13 @@ function renewUntilReleased(
   const state = { isOver: false, renewing: Promise.resolve() as Promise<unknown> };
   // A renewal names only the first reads, which it reserves again at a new leader. It is refused once the holder has locked them.
   const renew = ({ route, unchanged }: WritePart): Promise<Result> => {
-    const call = callOf(host, request, unchanged.slice(0, RENEWED_READS_MAX));
-    return host.sendOnce(call, route, host.clock.monotonicMs() + request.leaseMs);
+    const call = callOf(regions, request, unchanged.slice(0, RENEWED_READS_MAX));
+    return sendOnce(regions, call, route, regions.nowMs() + request.leaseMs);
   };
   void (async () => {
     for (;;) {
-      await host.clock.sleep(RENEW_MS);
-      if (state.isOver || host.isClosed()) return;
+      await regions.env.clock.sleep(RENEW_MS);
+      if (state.isOver || regions.queue.isClosed) return;
       await (state.renewing = Promise.allSettled(parts.map(renew)));
     }
   })();
@@ -113,11 +124,19 @@ function renewUntilReleased(
   };
 }
 
+/** Unlike `RegionCalls.send`, this rejects when the call meets a lock. */
+const sendOnce = (
+  { queue }: RegionCalls,
+  call: ReserveCall,
+  route: Route,
+  endMs: number,
+): Promise<Result> => queue.run('reserve', call, 0, route.regionId, endMs);
+
 function callOf(
-  { clock }: ReserveHost,
+  regions: RegionCalls,
   { holder, leaseMs, sinceMs }: ReserveRequest,
   reads: readonly Unchanged[],
 ): ReserveCall {
-  const waitedMs = Math.round(clock.monotonicMs() - sinceMs);
+  const waitedMs = Math.round(regions.nowMs() - sinceMs);
   return { kind: 'reserve', holder, leaseMs, waitedMs, reads };
 }

@@ -52,6 +52,7 @@ import {
 import { ClusterScan, ownValue, type ScanPlan } from '../cluster-scan.js';
 import { isEmptyRange, type KeyRange, keyRangeOf, rangeToClear } from '../../engine/key-range.js';
 import { atomicPutOf, entryOf, GET_ENTRY, rowAfter } from '../updates.js';
+import type { Contention } from './contention.js';
 import type { ManagedAttempt } from './managed-attempt.js';
 import { type ClusterSavepoint, rowName, WriteBuffer } from './write-buffer.js';
 import { withRanges } from './range-write.js';
@@ -106,7 +107,7 @@ export interface ReadValues {
 export interface TransactionHost {
   readonly env: Pick<Env, 'clock' | 'log' | 'simulation'>;
   /** See `ClusterCalls.run`. */
-  run(name: string, call: Call, bytes: number, afterWait?: () => void): Promise<Result>;
+  run(name: string, call: Call, bytes: number, contention?: Contention): Promise<Result>;
   /** Validates a key and returns a copy of its bytes. @throws the embedded database's errors for an invalid key */
   keyBytes(family: number, key: Key): Uint8Array;
   /** Reads keys at a snapshot. */
@@ -421,6 +422,7 @@ export class ClusterTransaction implements Attempted<object> {
     const plan = { ...range, family, isReverse: reverse, isKeysOnly: keysOnly, limit };
     const own = this.#writes.within(family, range);
     this.#noteRead(own);
+    this.attempt?.onScan({ family, ...range });
     const scan = new TransactionScan({
       plan,
       own,
@@ -585,8 +587,8 @@ export class ClusterTransaction implements Attempted<object> {
   #send(call: WriteCall, bytes: number): Promise<Result> {
     const [host, ticket] = [this.#host, this.#ticket];
     if (this.attempt === undefined || ticket === undefined) return host.run('commit', call, bytes);
-    return this.attempt.commit(ticket, call, (own, afterWait) =>
-      host.run('commit', own, bytes, afterWait),
+    return this.attempt.commit(ticket, call, (contention) =>
+      host.run('commit', call, bytes, contention),
     );
   }
 

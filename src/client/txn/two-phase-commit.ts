@@ -8,7 +8,8 @@
  * 5. The client commits the secondary locks in the background. Any call that meets a remaining lock resolves it.
  *
  * Heartbeats keep the locks from expiring meanwhile. An attempt that fails before step 4 is rolled back, primary key first. If it
- * failed because of another transaction's lock or a slow PD, a new attempt starts with a new startTs.
+ * failed because of a slow PD or expired locks, a new attempt starts with a new startTs. After a lock or a reservation, the caller first
+ * waits for its turn (write-turn.ts).
  *
  * Secondary locks follow only the record at the primary key, both here and in lock-resolver.ts. Once a commit request may have
  * reached the primary's region, this client rolls nothing back unless that region reports a rollback.
@@ -29,8 +30,8 @@ import {
   type SendTxnStep,
 } from './lock-resolver.js';
 import { type RetryEnv, RetryPause } from '../routing/retry-pause.js';
-import { failsOnLock } from './range-write.js';
 import type { Write, WritePart } from './split-write.js';
+import { contendedKey } from './write-turn.js';
 
 export interface TwoPhaseHost {
   readonly env: RetryEnv & Pick<Env, 'failpoints'>;
@@ -76,7 +77,7 @@ export type Attempt = { readonly unmet: number } | { readonly retryAfter: Error 
 /**
  * Commits a write across regions. Returns -1 if it has committed, and otherwise the index of the first condition or read that
  * does not hold. `startTs` is an unused timestamp that no other client has, or 0 to request a new one.
- * @throws (rejects) an error for which `isContended` is true, so that the caller can wait in line; ConflictError if a region refuses
+ * @throws (rejects) with `mayQueue`, an error that has a `contendedKey`; ConflictError if a region refuses
  * the snapshot of the reads; TimeoutError, whose outcome may be `unknown`
  */
 export async function twoPhaseCommit(
@@ -85,11 +86,11 @@ export async function twoPhaseCommit(
   parts: readonly WritePart[],
   endMs: number,
   startTs: number,
-  isContended: (error: unknown) => boolean = () => false,
+  mayQueue = false,
 ): Promise<number> {
   const { primary, locking } = choosePrimary(parts);
   return commitWithRetries(host, endMs, startTs, (start, commitTsMs) => {
-    const plan = { write, parts, locking, commitTsMs, isContended };
+    const plan = { write, parts, locking, commitTsMs, mayQueue };
     return new Commit(host, { startTs: start, primary }, plan, () => endMs);
   });
 }
@@ -141,8 +142,8 @@ export interface CommitPlan {
   readonly locking: readonly WritePart[];
   /** How long the attempt waits for its commitTs. */
   readonly commitTsMs: number;
-  /** True for an error after which no new attempt starts, because the caller first waits for its turn (commit-line.ts). */
-  readonly isContended?: (error: unknown) => boolean;
+  /** If true, a lock or a reservation ends the commit, because the caller waits for its turn. Otherwise the commit backs off. */
+  readonly mayQueue?: boolean;
 }
 
 /** One attempt to commit, with its own startTs. large-commit.ts overrides the protected steps. */
@@ -187,10 +188,10 @@ export class Commit {
    * startTs. A write that depends on reads must read again, which only its caller can do.
    */
   #canRetryAfter(error: unknown): error is Error {
-    if (this.#plan.isContended?.(error) === true) return false;
+    if (this.#plan.mayQueue === true && contendedKey(error) !== undefined) return false;
     const { startTs, unchanged = [] } = this.#plan.write;
     const isBlind = startTs === undefined && unchanged.length === 0;
-    if (lockOf(error) !== undefined) return !failsOnLock(this.#plan.write);
+    if (lockOf(error) !== undefined) return true;
     return error instanceof ConflictError && isBlind;
   }
 
@@ -252,19 +253,22 @@ export class Commit {
   }
 
   /**
-   * Prewrites one region. To prevent deadlocks, it waits only for the locks of younger transactions.
-   * @throws (rejects) NokvError NOKV_KEY_LOCKED for the lock of an older transaction that is still open
+   * Prewrites one region. A commit that can queue waits for no lock. Any other waits only for the locks of younger transactions, which
+   * prevents deadlocks.
+   * @throws (rejects) NokvError NOKV_KEY_LOCKED for a lock for which it does not wait
    */
   protected async prewrite(part: WritePart): Promise<PrewriteResponse> {
     const [host, endMs] = [this.#host, this.#endMs];
     const pause = new RetryPause(host.env, 'commit', endMs);
-    for (;;) {
+    for (let isFirst = true; ; isFirst = false) {
       try {
         return await host.prewrite(this.#id, part, this.#plan.write, endMs);
       } catch (error) {
         const lock = lockOf(error);
-        if (lock === undefined || failsOnLock(this.#plan.write)) throw error;
-        if (await host.locks.resolve(lock, endMs)) pause.mustHaveTime(error as Error);
+        if (lock === undefined) throw error;
+        if (this.#plan.mayQueue === true)
+          await host.locks.resolveOrThrow(error, isFirst, pause, endMs);
+        else if (await host.locks.resolve(lock, endMs)) pause.mustHaveTime(error as Error);
         else if (lock.transaction.startTs < this.#id.startTs) throw error;
         else await pause.wait(error as Error);
       }

@@ -24,7 +24,8 @@ import { rowName } from '../row-name.js';
 import { shiftExpiry } from '../time/wall-times.js';
 import { keyLocked, type LockView } from '../txn/lock-view.js';
 import type { Proposals } from '../write/proposals.js';
-import type { Reservation, Reservations } from '../write/reservations.js';
+import type { Needs, Reservations } from '../write/reservations.js';
+import { rowSetOf } from '../write/row-set.js';
 import { changeOf, checkWrite, type EntryDraft, isLive } from '../write/write-evaluator.js';
 import { CallRows, type ExecutionHost } from './call-rows.js';
 import { RESERVED, UNAVAILABLE } from './evaluator.js';
@@ -34,7 +35,7 @@ export interface WriteRowsParts {
   readonly reader: RegionReader;
   readonly proposals: Proposals;
   readonly locks: LockView;
-  readonly reservations: Pick<Reservations<unknown>, 'on'>;
+  readonly reservations: Pick<Reservations<unknown>, 'isEmpty' | 'blocksWrite'>;
   readonly space: DiskSpace;
   readonly draft: EntryDraft;
 }
@@ -55,8 +56,8 @@ function timeOf({ timeMs, version }: EntryDraft): number {
 
 export class WriteRows extends CallRows {
   readonly isReadOnly = false;
-  /** The first reservation that has stopped a command. */
-  blocker: Reservation | undefined;
+  /** The rows of the first command that a reservation has stopped. */
+  blocked: Needs | undefined;
   readonly #parts: WriteRowsParts;
   readonly #timeMs: number;
   /** The last change of each row, by `rowName`. */
@@ -65,7 +66,7 @@ export class WriteRows extends CallRows {
 
   constructor(host: ExecutionHost, parts: WriteRowsParts) {
     super(host, parts.region, timeOf(parts.draft));
-    this.blocker = undefined;
+    this.blocked = undefined;
     this.#parts = parts;
     this.#timeMs = timeOf(parts.draft);
     this.#changes = new Map();
@@ -133,9 +134,9 @@ export class WriteRows extends CallRows {
       this.#changes.size + operations.length > WRITE_OPERATIONS_MAX;
     if (isFull) throw UNAVAILABLE;
     for (const { family, key } of operations) this.mustHold(family, key);
-    const blocker = reservations.on(operations, 0);
-    if (blocker !== undefined) {
-      this.blocker ??= blocker;
+    const needs = reservations.isEmpty ? undefined : { rows: rowSetOf(operations), holder: 0 };
+    if (needs !== undefined && reservations.blocksWrite(needs)) {
+      this.blocked ??= needs;
       throw RESERVED;
     }
     for (const { family, key } of operations) this.#mustNotBeLocked(family, key);

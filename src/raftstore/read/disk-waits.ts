@@ -6,7 +6,7 @@
 import type { SimulationHooks } from '../../base/simulation.js';
 import { type AsyncRead, REQUEST } from '../../engine/async/async-read.js';
 import type { DiskReads } from '../../engine/async/disk-reads.js';
-import type { PendingRequest } from '../write/write-queue.js';
+import type { PendingRequest } from '../write/write-requests.js';
 
 export class DiskWaits {
   readonly #reads: DiskReads;

@@ -69,7 +69,7 @@ import {
   type RegionReader,
   TIME_UNKNOWN,
 } from './region-reader.js';
-import type { PendingRequest } from '../write/write-queue.js';
+import type { PendingRequest } from '../write/write-requests.js';
 
 export interface ReadQueueHost {
   readonly db: ClusterDb;

@@ -13,10 +13,8 @@ export function containsKey({ start, end }: Range, key: Uint8Array): boolean {
 }
 
 export function containsRange(region: Range, { start, end }: Range): boolean {
-  const isBefore =
-    region.start !== undefined && (start === undefined || isLess(start, region.start));
-  const isBehind = region.end !== undefined && (end === undefined || isLess(region.end, end));
-  return !isBefore && !isBehind;
+  const part = partIn(region, start, end);
+  return part.start === start && part.end === end;
 }
 
 export function containsRead(
@@ -31,6 +29,19 @@ export function containsRead(
 /** True if the two ranges have a key in common. */
 export function overlaps(a: Range, b: Range): boolean {
   return startsBeforeEnd(a, b) && startsBeforeEnd(b, a);
+}
+
+/** Returns the part of a key range that lies within a region. A bound that the region does not move is returned as the same array. */
+export function partIn(
+  region: Range | undefined,
+  start: Uint8Array | undefined,
+  end: Uint8Array | undefined,
+): Range {
+  if (region === undefined) return { start, end };
+  const isBefore =
+    region.start !== undefined && (start === undefined || isLess(start, region.start));
+  const isBehind = region.end !== undefined && (end === undefined || isLess(region.end, end));
+  return { start: isBefore ? region.start : start, end: isBehind ? region.end : end };
 }
 
 const startsBeforeEnd = ({ start }: Range, { end }: Range): boolean =>

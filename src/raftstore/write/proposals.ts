@@ -26,7 +26,7 @@ export interface Proposal {
   /** The encoded entry. The Raft core hands back the same array, which is how `place` recognizes the proposal. */
   readonly data: Uint8Array;
   readonly entry: RegionEntry;
-  readonly waiters: readonly Waiter[];
+  readonly waiters: Waiter[];
   readonly changes: TransactionChanges;
   /** The `rowName` of each operation, as far as it has been needed. */
   readonly names: string[];

@@ -1,206 +1,219 @@
 /**
- * The wait queue of a leader for hot keys. An optimistic transaction that keeps conflicting reserves the rows that it reads. Until it
- * has written or its lease has ended, other writes to those rows wait here, and so do other reservations.
+ * The queue of a leader that decides which call goes next on contended rows. docs/internals/waiting.md explains why no call starves.
  *
- * - When a reservation ends, the writes continue first. A write therefore waits for the holders of its rows, and not for a whole line.
- * - The other reservations follow, oldest first. A caller states its age, so it keeps its place across requests and leaders.
- * - A request for several rows keeps younger reservations off all of them. It would otherwise starve between two busy rows.
+ * A call that has met a lock or a conflict reserves its rows and ranges. Until it has written, released them or outlasted its lease, the
+ * other writes and reservations of those rows wait here.
+ *
+ * - Waiting reservations are granted oldest first. A caller states its age, so it keeps its place across requests and leaders.
+ * - A waiting request keeps younger reservations off all its rows. It would otherwise starve between two busy rows.
+ * - A waiting write counts as older than every reservation. It therefore waits for the current holders only, and not for a whole line.
  *
  * A reservation is only advice. It exists in the leader's memory, a leader change or a split loses it, and the commit of its holder is
- * validated like any other. See docs/internals/leader-execution.md.
+ * validated like any other.
  */
-import type { ConflictError } from '../../base/errors.js';
-import { conflictOn } from '../../engine/shown-key.js';
-import type { RowRange } from '../../rpc/messages/kv.js';
+import { LEASE_MS_MAX, type ReserveCall } from '../../rpc/messages/txn.js';
 import {
-  LEASE_MS_MAX,
-  type PrewriteCall,
-  type ReserveCall,
-  type RowKey,
-} from '../../rpc/messages/txn.js';
-import { containsKey, overlaps } from '../region/contains.js';
+  isSameSpan,
+  meets,
+  meetsSpan,
+  type RowSet,
+  rowSetOf,
+  type Span,
+  spanOf,
+} from './row-set.js';
 import { rowName } from '../row-name.js';
 
-export interface Reservation {
+interface Reservation {
   readonly holder: number;
+  readonly rows: RowSet;
   /** The end of the lease on the monotonic clock. */
   untilMs: number;
-  /** The reserved rows, by `rowName`. */
-  readonly rows: Map<string, RowKey>;
-  readonly ranges: RowRange[];
+  /** False from the hand-over until the leader evaluates the holder's request again. The writes that have waited pass meanwhile. */
+  isAnswered: boolean;
 }
 
-interface Waiter<Request> {
+/** What a write needs. */
+export interface Needs {
+  readonly rows: RowSet;
+  /** The id of the caller's own reservation, or 0. */
+  readonly holder: number;
+  /** An ingest cannot name its reservation, so it takes one of exactly this span for its own. */
+  readonly ownSpan?: Span;
+}
+
+interface Waiter<Request> extends Needs {
   readonly request: Request;
-  readonly blocker: Reservation;
-  /** The monotonic time at which the caller began to wait, or WRITE_SINCE_MS. */
+  /** The monotonic time at which the call began, or WRITE_SINCE_MS. */
   readonly sinceMs: number;
-  /** The `rowName` of the rows that this request keeps from younger reservations. */
-  readonly claims: readonly string[];
+  /** The lease that a reservation asks for. Undefined for a write. */
+  readonly leaseMs: number | undefined;
+  /** The reservation that has stopped the request last. While that lasts, the rows need not be compared again. */
+  blocker: Reservation | undefined;
 }
 
-/** A waiting write counts as older than every reservation. */
 const WRITE_SINCE_MS = Number.MIN_SAFE_INTEGER;
-/** A waiting request claims at most this many of its rows. */
-const CLAIMS_MAX = 100;
 /** Beyond these limits a region grants reservations without recording them. Each write is compared with every range. */
 const ROWS_MAX = 100_000;
 const RANGES_MAX = 256;
 
-const covers = (range: RowRange, { family, key }: RowKey): boolean =>
-  range.family === family && containsKey(range, key);
-
 export class Reservations<Request> {
   readonly #byHolder = new Map<number, Reservation>();
   readonly #byRow = new Map<string, Reservation>();
-  #ranges: { readonly range: RowRange; readonly owner: Reservation }[] = [];
-  /** The waiting requests, in the order of their arrival. */
+  #spans: { readonly span: Span; readonly owner: Reservation }[] = [];
+  /** Oldest first. */
   #queue: Waiter<Request>[] = [];
-  /** The oldest waiter that claims a row, by `rowName`. */
-  readonly #claims = new Map<string, Waiter<Request>>();
 
   get isEmpty(): boolean {
-    return this.#byHolder.size === 0;
+    return this.#byHolder.size === 0 && this.#queue.length === 0;
   }
 
   get waiting(): Request[] {
     return this.#queue.map(({ request }) => request);
   }
 
-  /** Returns a reservation on one of the rows, other than that of the holder `own`. */
-  on(rows: readonly RowKey[], own: number): Reservation | undefined {
-    if (this.isEmpty) return undefined;
-    for (const row of rows) {
-      const found = this.#byRow.get(rowName(row.family, row.key));
-      if (found !== undefined && found.holder !== own) return found;
-      for (const { range, owner } of this.#ranges)
-        if (owner.holder !== own && covers(range, row)) return owner;
-    }
-    return undefined;
+  /** True if a plain write has to wait. */
+  blocksWrite(needs: Needs): boolean {
+    return this.#blockerOf(needs, true) !== undefined;
   }
 
-  #inRange(range: RowRange, own: number): Reservation | undefined {
-    return [...this.#byHolder.values()].find(
-      ({ holder, rows, ranges }) =>
-        holder !== own &&
-        (ranges.some((one) => one.family === range.family && overlaps(one, range)) ||
-          [...rows.values()].some((row) => covers(range, row))),
-    );
+  /** True if a prewrite has to be refused. Its locks would outlast a hand-over, so it does not pass between two holders. */
+  blocksPrewrite(needs: Needs): boolean {
+    return this.#blockerOf(needs, false) !== undefined;
   }
 
-  /** Returns the reservation for which an older request waits, if that request claims one of the rows. */
-  #beforeOlder(rows: readonly RowKey[], sinceMs: number): Reservation | undefined {
-    if (this.#claims.size === 0) return undefined;
-    for (const { family, key } of rows) {
-      const waiter = this.#claims.get(rowName(family, key));
-      if (waiter !== undefined && waiter.sinceMs < sinceMs) return waiter.blocker;
+  #blockerOf({ rows, holder, ownSpan }: Needs, isWrite: boolean): Reservation | undefined {
+    const blocks = (other: Reservation): boolean =>
+      other.holder !== holder &&
+      (other.isAnswered || !isWrite) &&
+      (ownSpan === undefined || !isOnly(other.rows, ownSpan));
+    for (const name of rows.names) {
+      const owner = this.#byRow.get(name);
+      if (owner !== undefined && blocks(owner)) return owner;
     }
-    return undefined;
+    const byRange = this.#spans.find(({ span, owner }) => blocks(owner) && meetsSpan(rows, span));
+    if (byRange !== undefined || rows.spans.length === 0) return byRange?.owner;
+    return [...this.#byHolder.values()].find((other) => blocks(other) && meets(rows, other.rows));
+  }
+
+  /** Queues a write for which `blocksWrite` is true. */
+  wait(request: Request, needs: Needs): void {
+    const blocker = undefined;
+    this.#enqueue({ request, sinceMs: WRITE_SINCE_MS, leaseMs: undefined, blocker, ...needs });
   }
 
   /**
    * Reserves all rows of the call and returns true, or queues its request and returns false. A repeated call renews the lease. `sinceMs`
-   * is the monotonic time at which the caller began to wait.
+   * is the monotonic time at which the caller's call began.
    */
   reserve(request: Request, call: ReserveCall, sinceMs: number, nowMs: number): boolean {
-    const { holder, reads } = call;
-    const [keys, ranges]: [RowKey[], RowRange[]] = [[], []];
-    for (const { family, rows } of reads) {
-      if ('key' in rows) keys.push({ family, key: rows.key });
-      else if (this.#ranges.length + ranges.length < RANGES_MAX) ranges.push({ family, ...rows });
+    const { holder, leaseMs } = call;
+    const waiter = { request, holder, rows: rowsOf(call), sinceMs, leaseMs, blocker: undefined };
+    if (this.#mustWait(waiter, this.#queue)) {
+      this.#enqueue(waiter);
+      return false;
     }
-    let blocker = this.on(keys, holder);
-    for (const range of ranges) blocker ??= this.#inRange(range, holder);
-    if (!this.#byHolder.has(holder)) blocker ??= this.#beforeOlder(keys, sinceMs);
-    if (blocker === undefined) this.#grant(call, keys, ranges, nowMs);
-    else this.wait(request, blocker, keys, sinceMs);
-    return blocker === undefined;
+    this.#grant(waiter, nowMs).isAnswered = true;
+    return true;
   }
 
-  #grant(
-    { holder, leaseMs }: ReserveCall,
-    keys: readonly RowKey[],
-    ranges: readonly RowRange[],
-    nowMs: number,
-  ): void {
-    // The keys are views of a network buffer, which may be large.
-    const copy = (key: Uint8Array | undefined): Uint8Array | undefined =>
-      key && new Uint8Array(key);
-    const owner: Reservation = this.#byHolder.get(holder) ?? {
-      ...{ holder, untilMs: 0 },
-      ...{ rows: new Map(), ranges: [] },
+  #enqueue(waiter: Waiter<Request>): void {
+    const place = this.#queue.findLastIndex(({ sinceMs }) => sinceMs <= waiter.sinceMs) + 1;
+    this.#queue.splice(place, 0, waiter);
+  }
+
+  /** True if a holder is in the way, or if the request is a new reservation and an older one of `others` needs one of its rows. */
+  #mustWait(waiter: Waiter<Request>, others: readonly Waiter<Request>[]): boolean {
+    const { blocker, holder, rows, sinceMs } = waiter;
+    if (blocker !== undefined && this.#byHolder.get(blocker.holder) === blocker) return true;
+    const isWrite = waiter.leaseMs === undefined;
+    waiter.blocker = this.#blockerOf(waiter, isWrite);
+    if (waiter.blocker !== undefined) return true;
+    if (isWrite || this.#byHolder.has(holder)) return false;
+    return others.some((other) => other.sinceMs < sinceMs && meets(other.rows, rows));
+  }
+
+  #grant({ holder, rows, leaseMs = 0 }: Waiter<Request>, nowMs: number): Reservation {
+    const owner = this.#byHolder.get(holder) ?? {
+      holder,
+      rows: rowSetOf([]),
+      untilMs: 0,
+      isAnswered: false,
     };
     owner.untilMs = nowMs + Math.min(leaseMs, LEASE_MS_MAX);
     this.#byHolder.set(holder, owner);
-    for (const { family, key } of keys.slice(0, Math.max(0, ROWS_MAX - this.#byRow.size))) {
-      const name = rowName(family, key);
-      owner.rows.set(name, { family, key: new Uint8Array(key) });
+    for (const name of rows.names) {
+      if (this.#byRow.size >= ROWS_MAX) break;
+      owner.rows.names.add(name);
       this.#byRow.set(name, owner);
     }
-    for (const { family, start, end } of ranges) {
-      const range = { family, start: copy(start), end: copy(end) };
-      owner.ranges.push(range);
-      this.#ranges.push({ range, owner });
+    for (const span of rows.spans) {
+      if (this.#spans.length >= RANGES_MAX) break;
+      if (owner.rows.spans.some((held) => isSameSpan(held, span))) continue;
+      owner.rows.spans.push(span);
+      this.#spans.push({ span, owner });
     }
+    return owner;
   }
 
-  /** Queues a request that needs `rows` until `blocker` ends. A write has no `sinceMs`. */
-  wait(
-    request: Request,
-    blocker: Reservation,
-    rows: readonly RowKey[],
-    sinceMs = WRITE_SINCE_MS,
-  ): void {
-    // A single row needs no claim, because whatever blocks this request also blocks the younger ones.
-    const claimed = rows.length > 1 ? rows.slice(0, CLAIMS_MAX) : [];
-    const claims = claimed.map(({ family, key }) => rowName(family, key));
-    const waiter = { request, blocker, sinceMs, claims };
-    this.#queue.push(waiter);
-    for (const name of claims) {
-      if (sinceMs < (this.#claims.get(name)?.sinceMs ?? Infinity)) this.#claims.set(name, waiter);
-    }
-  }
-
-  /** Ends the reservation of a holder, if it has one, and returns the requests that have waited for it, in their order. */
-  release(holder: number): Request[] {
+  /** Ends the reservation of a holder, if it has one. Returns the requests whose turn has come, in their order. */
+  release(holder: number, nowMs: number): Request[] {
     const ended = this.#byHolder.get(holder);
     if (ended === undefined) return [];
-    this.#byHolder.delete(holder);
-    for (const name of ended.rows.keys()) this.#byRow.delete(name);
-    this.#ranges = this.#ranges.filter(({ owner }) => owner !== ended);
-    const freed = this.#remove(({ blocker }) => blocker === ended);
-    return freed.sort((a, b) => a.sinceMs - b.sinceMs).map(({ request }) => request);
+    this.#end(ended);
+    return this.#advance(nowMs);
   }
 
-  /** Like `release`, for all reservations whose lease has ended by a monotonic time. */
+  /** Like `release`, for all reservations whose lease has ended. It also lets the requests go on that `removeIf` has unblocked. */
   expire(nowMs: number): Request[] {
-    const ended = [...this.#byHolder.values()].filter(({ untilMs }) => untilMs <= nowMs);
-    return ended.flatMap(({ holder }) => this.release(holder));
+    for (const one of this.#byHolder.values()) if (one.untilMs <= nowMs) this.#end(one);
+    return this.#advance(nowMs);
+  }
+
+  #end(ended: Reservation): void {
+    this.#byHolder.delete(ended.holder);
+    for (const name of ended.rows.names) this.#byRow.delete(name);
+    if (ended.rows.spans.length > 0)
+      this.#spans = this.#spans.filter(({ owner }) => owner !== ended);
+  }
+
+  /** Hands the free rows over to the oldest waiters at once, so that no request that arrives before their evaluation can take them. */
+  #advance(nowMs: number): Request[] {
+    const [due, kept]: [Request[], Waiter<Request>[]] = [[], []];
+    for (const waiter of this.#queue) {
+      if (this.#mustWait(waiter, kept)) {
+        kept.push(waiter);
+        continue;
+      }
+      if (waiter.leaseMs !== undefined) this.#grant(waiter, nowMs);
+      due.push(waiter.request);
+    }
+    this.#queue = kept;
+    return due;
   }
 
   /** Removes and returns the waiting requests for which `isOver` is true. */
   removeIf(isOver: (request: Request) => boolean): Request[] {
-    return this.#remove(({ request }) => isOver(request)).map(({ request }) => request);
-  }
-
-  #remove(isOver: (waiter: Waiter<Request>) => boolean): Waiter<Request>[] {
-    const [removed, kept]: [Waiter<Request>[], Waiter<Request>[]] = [[], []];
-    for (const waiter of this.#queue) (isOver(waiter) ? removed : kept).push(waiter);
+    const [over, kept]: [Waiter<Request>[], Waiter<Request>[]] = [[], []];
+    for (const waiter of this.#queue) (isOver(waiter.request) ? over : kept).push(waiter);
     this.#queue = kept;
-    for (const waiter of removed) {
-      for (const name of waiter.claims) {
-        if (this.#claims.get(name) === waiter) this.#claims.delete(name);
-      }
-    }
-    return removed;
+    return over.map(({ request }) => request);
+  }
+
+  /** Forgets all reservations and waiting requests. */
+  clear(): void {
+    this.#queue = [];
+    this.expire(Infinity);
   }
 }
 
-/**
- * The error for a prewrite of a reserved key. A prewrite must not wait, because the holder may be waiting for its locks in another
- * region. The client finds the key in `details.reservedKey`, and can wait in line once it has rolled back.
- */
-export function reservedConflict({ transaction }: PrewriteCall, { key }: RowKey): ConflictError {
-  const base = { reason: 'write', startTs: transaction.startTs, conflictTs: 0 } as const;
-  return conflictOn(key, { reservedKey: Buffer.from(key).toString('hex'), ...base });
+function rowsOf({ reads }: ReserveCall): RowSet {
+  const { names, spans } = rowSetOf([]);
+  for (const { family, rows } of reads) {
+    if ('key' in rows) names.add(rowName(family, rows.key));
+    else if (spans.length < RANGES_MAX) spans.push(spanOf({ family, ...rows }));
+  }
+  return { names, spans };
 }
+
+const isOnly = ({ names, spans }: RowSet, span: Span): boolean =>
+  names.size === 0 && spans.every((one) => isSameSpan(one, span));

@@ -5,8 +5,8 @@
  * 2. In a cluster with several regions, all writes of one turn wait for one timestamp request to PD (timestamp-assignment.ts). The
  *    steps of a transaction carry their own timestamps and normally skip this stage.
  * 3. The leader looks up the request id (deduplication.ts), and answers a repeated request with the first result.
- * 4. The leader evaluates the request into plain row changes (write-evaluator.ts, or the files in txn/, execute/ and ingest/). It adds
- *    them to a draft entry, which many requests share. A write to a reserved row waits instead (reservations.ts), and returns to stage 2.
+ * 4. The leader evaluates the request into plain row changes (request-evaluator.ts), and adds them to a draft entry, which many
+ *    requests share. A write to a reserved row waits instead (reservations.ts), and returns to stage 2.
  * 5. The leader proposes the entry to Raft and tracks it (proposals.ts), so that later requests are evaluated on top of it.
  * 6. `onApplied` responds when the entry has been applied on this store, or has been overwritten by another leader.
  *
@@ -14,97 +14,36 @@
  * reads on followers and changefeeds rely on this promise, which is known elsewhere as a closed timestamp.
  */
 import { assert, AssertionError } from '../../base/assert.js';
-import type { Clock } from '../../base/env.js';
-import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import { isUpdateRefusal } from '../../base/row-update.js';
-import type { SimulationHooks } from '../../base/simulation.js';
-import { FAMILY_ELEMENTS } from '../../engine/key.js';
-import type { ClusterDb } from '../../engine/region/cluster-db.js';
-import type { Call, Request, Result } from '../../rpc/messages/calls.js';
-import {
-  type ExecuteCall,
-  INPUT_BYTES_MAX,
-  STORED_OUTPUT_BYTES_MAX,
-} from '../../rpc/messages/execute.js';
-import { type BulkCall, isBulkCall } from '../../rpc/messages/ingest.js';
-import { hasAtomicOperation } from '../../rpc/messages/kv.js';
-import {
-  type PrewriteCall,
-  type ReserveCall,
-  type ResolveCall,
-  type RowKey,
-  STILL_WAITING,
-} from '../../rpc/messages/txn.js';
 import type { Entry } from '../../raft/core/index.js';
-import type { ExecutionHost } from '../execute/call-rows.js';
-import { WriteRows } from '../execute/write-rows.js';
-import type { DiskSpace } from '../fitness/disk-space.js';
-import {
-  addIngest,
-  addPiece,
-  admitBulkCall,
-  checkBulkCall,
-  checkNoIngestInFlight,
-} from '../ingest/evaluate-ingest.js';
-import type { RegionReader } from '../read/region-reader.js';
+import type { Call } from '../../rpc/messages/calls.js';
+import { isBulkCall } from '../../rpc/messages/ingest.js';
+import { STILL_WAITING } from '../../rpc/messages/txn.js';
+import { mergingError } from '../region-checks.js';
 import type { RegionEntry } from '../region/entry.js';
 import type { RegionMeta } from '../region/metadata.js';
-import { checkNotLost } from '../repair/lost-rows.js';
 import {
   EXPIRED,
-  FORGOTTEN,
-  found,
-  NO_RESPONSE_ROOM,
   NOT_LEADER,
   OVERLOADED,
   refused,
   refusedFor,
-  STALE_ATTEMPT,
   type Reply,
   written,
 } from '../responses.js';
-import type { DeduplicationTable } from './deduplication.js';
-import type { Proposal, Proposals, Waiter } from './proposals.js';
-import { type Reservation, Reservations, reservedConflict } from './reservations.js';
-import {
-  mergingError,
-  checkEpoch,
-  checkRangeInRegion,
-  checkKeyInRegion,
-  checkReadSetInRegion,
-} from '../region-checks.js';
-import type { TimestampAssigner } from './timestamp-assignment.js';
 import type { StoreTimestamps } from '../time/store-timestamps.js';
-import type { TrafficMeter } from '../status/traffic-meter.js';
-import { checkTxnStatus } from '../txn/check-txn-status.js';
-import { commit } from '../txn/commit.js';
-import { heartbeat } from '../txn/heartbeat.js';
-import type { TxnLimits } from '../txn/limits.js';
-import type { LockView } from '../txn/lock-view.js';
-import { prewrite, timestampRefused } from '../txn/prewrite.js';
-import type { TxnContext } from '../txn/resolve-lock.js';
-import { rollback } from '../txn/rollback.js';
+import type { Proposal, Waiter } from './proposals.js';
+import { type EvaluatorHost, RequestEvaluator } from './request-evaluator.js';
+import { Reservations } from './reservations.js';
+import { EntryDraft } from './write-evaluator.js';
 import {
-  checkTransaction,
-  checkWrite,
-  EntryDraft,
-  type Write,
-  type WriteEvaluator,
-} from './write-evaluator.js';
-
-/** A request whose client is waiting for the response. */
-export interface PendingRequest {
-  readonly request: Request;
-  /** The deadline of the request on the monotonic clock. */
-  readonly untilMs: number;
-  readonly isGone: () => boolean;
-  readonly resolve: (reply: Reply) => void;
-}
-
-interface PendingWrite extends PendingRequest {
-  readonly bytes: number;
-}
+  checkCommand,
+  type PendingRequest,
+  type PendingWrite,
+  timestampsOf,
+  versionFloorOf,
+} from './write-requests.js';
 
 /** A batch of writes that share one timestamp request to PD. */
 interface TimestampBatch {
@@ -116,25 +55,9 @@ interface TimestampBatch {
   timestamp: number;
 }
 
-export interface WriteQueueHost {
-  readonly row: RegionMeta;
-  /** The source of timestamps from PD. It is undefined if the region assigns its own versions. */
-  readonly timestamps: StoreTimestamps | undefined;
+export interface WriteQueueHost extends EvaluatorHost {
   /** The term in which this peer leads, or 0 if it is not the leader. */
   readonly term: number;
-  readonly proposals: Proposals;
-  readonly deduplication: DeduplicationTable;
-  readonly traffic: TrafficMeter;
-  readonly order: TimestampAssigner;
-  readonly writes: WriteEvaluator;
-  readonly locks: LockView;
-  readonly txnLimits: TxnLimits;
-  readonly reader: RegionReader;
-  readonly execution: ExecutionHost;
-  readonly clock: Pick<Clock, 'monotonicMs'>;
-  readonly db: ClusterDb;
-  readonly simulation: SimulationHooks | undefined;
-  readonly space: DiskSpace;
   /** Proposes an entry to the Raft core. Returns the encoded entry, or the refusal. */
   propose(entry: RegionEntry): Uint8Array | Reply;
   /** Schedules a turn of the store for this peer. */
@@ -171,6 +94,7 @@ export class WriteQueue implements AdminProposer {
   readonly #host: WriteQueueHost;
   #waiting: PendingWrite[];
   readonly #reservations = new Reservations<PendingWrite>();
+  readonly #evaluator: RequestEvaluator;
   /** The size of all writes in `#waiting`, `#batches` and `#reservations`. */
   #bytes: number;
   /** The batches that have requested a timestamp and are not proposed yet, oldest first. */
@@ -184,6 +108,9 @@ export class WriteQueue implements AdminProposer {
 
   constructor(host: WriteQueueHost) {
     this.#host = host;
+    this.#evaluator = new RequestEvaluator(host, this.#reservations, (holder) =>
+      this.#release(holder),
+    );
     this.#waiting = [];
     this.#bytes = 0;
     this.#batches = [];
@@ -233,6 +160,10 @@ export class WriteQueue implements AdminProposer {
     this.#resume(this.#reservations.expire(nowMs));
   }
 
+  #release(holder: number): void {
+    this.#resume(this.#reservations.release(holder, this.#host.clock.monotonicMs()));
+  }
+
   /** Queues writes that have waited for a reservation. They go first, and need a new timestamp. */
   #resume(writes: readonly PendingWrite[]): void {
     if (writes.length === 0) return;
@@ -243,7 +174,7 @@ export class WriteQueue implements AdminProposer {
   take(pending: PendingRequest): void {
     const { call } = pending.request;
     if (call.kind === 'reserve' && call.reads.length === 0) {
-      this.#resume(this.#reservations.release(call.holder));
+      this.#release(call.holder);
       pending.resolve(written(-1));
       return;
     }
@@ -348,14 +279,21 @@ export class WriteQueue implements AdminProposer {
 
   /**
    * Proposes the steps of transactions ahead of the queue. They carry timestamps from PD already, so the region only has to
-   * observe those.
+   * observe those. A reservation needs no timestamp either, but it must not overtake the writes that pass between two holders.
    */
   #proposeTxnSteps(): void {
     const { order, timestamps } = this.#host;
     if (!order.isSyncedWithPd || order.isLocalOrder) return;
-    const steps = this.#waiting.filter(isTxnStep);
+    let isWriteAhead = this.#batches.some(({ writes }) => writes.length > 0);
+    const [steps, others]: [PendingWrite[], PendingWrite[]] = [[], []];
+    for (const write of this.#waiting) {
+      const isStep: boolean =
+        isTxnStep(write) || (!isWriteAhead && write.request.call.kind === 'reserve');
+      isWriteAhead ||= !isStep;
+      (isStep ? steps : others).push(write);
+    }
     if (steps.length === 0) return;
-    this.#waiting = this.#waiting.filter((write) => !isTxnStep(write));
+    this.#waiting = others;
     for (const { request } of steps) {
       for (const timestamp of timestampsOf(request.call)) {
         if (timestamps?.isPlausible(timestamp, order.nowMs()) === true) order.observe(timestamp);
@@ -391,13 +329,13 @@ export class WriteQueue implements AdminProposer {
   /** Evaluates and proposes writes in at most `entriesMax` entries. Returns the writes that did not fit. */
   #proposeAll(writes: readonly PendingWrite[], entriesMax: number): readonly PendingWrite[] {
     if (writes.length === 0) return writes;
-    const { order } = this.#host;
+    const [{ order }, evaluator] = [this.#host, this.#evaluator];
     let draft = this.newDraft();
     let waiters: Waiter[] = [];
     let entries = 0;
     for (const [i, write] of writes.entries()) {
       const { call } = write.request;
-      if (isAbandoned(write) || this.#deduplicate(write) || this.#refuseTimestamps(write)) {
+      if (isAbandoned(write) || evaluator.deduplicate(write) || evaluator.refuseTimestamps(write)) {
         this.#bytes -= write.bytes;
         continue;
       }
@@ -412,8 +350,9 @@ export class WriteQueue implements AdminProposer {
       }
       this.#bytes -= write.bytes;
       try {
-        const waiter = this.#evaluate(write, draft);
-        if (waiter !== undefined) waiters.push(waiter);
+        const waiter = evaluator.evaluate(write, draft);
+        if (waiter === 'queued') this.#bytes += write.bytes;
+        else if (waiter !== undefined) waiters.push(waiter);
       } catch (error) {
         // The draft may hold a part of the write, so it must not be proposed.
         if (error instanceof AssertionError) throw error;
@@ -426,180 +365,6 @@ export class WriteQueue implements AdminProposer {
     }
     if (waiters.length > 0) this.#proposeEntry(draft, waiters);
     return [];
-  }
-
-  /** Answers a command whose timestamps the region cannot accept, before they can move its versions. Returns true if it did. */
-  #refuseTimestamps({ request: { call }, resolve }: PendingWrite): boolean {
-    const { order, timestamps } = this.#host;
-    try {
-      for (const timestamp of timestampsOf(call)) {
-        if (call.kind !== 'settle' && order.refuses(timestamp)) throw timestampRefused(timestamp);
-        if (timestamps?.isIssued(timestamp, order.nowMs()) === false)
-          throw timestampRefused(timestamp);
-      }
-      return false;
-    } catch (error) {
-      resolve(refusedFor(error));
-      return true;
-    }
-  }
-
-  /**
-   * Evaluates a request and adds its row changes to the draft. Returns undefined if the request does not wait for this entry.
-   * @throws the refusal of the request, in which case the draft is unchanged
-   */
-  #evaluate(write: PendingWrite, draft: EntryDraft): Waiter | undefined {
-    const { row: region, db, locks, writes, proposals } = this.#host;
-    const { untilMs, resolve, request } = write;
-    const { call } = request;
-    if (isBulkCall(call)) return this.#evaluateBulk(write, call, draft);
-    if (call.kind === 'execute') return this.#execute(write, call, draft);
-    if (call.kind === 'reserve') return this.#reserve(write, call, draft);
-    if (call.kind === 'region-timestamp') return this.#issueTimestamp(write, draft);
-    if (call.kind === 'write' || call.kind === 'lock') {
-      mustHoldAll(region, call);
-      checkNoIngestInFlight(proposals, call);
-      const { operations, holder = 0 } = call;
-      const blocker = this.#reservations.on(operations, holder);
-      if (blocker !== undefined && call.kind === 'lock') {
-        const row = operations.find((one) => this.#reservations.on([one], holder) === blocker);
-        throw reservedConflict(call, row as RowKey);
-      }
-      if (blocker !== undefined) return this.#waitFor(blocker, write, operations);
-    }
-    this.#host.space.admit(region, call, write.bytes);
-    checkNotLost(db.lost, region, call);
-    if (call.kind === 'lock' || call.kind === 'settle') {
-      const { txnLimits: limits } = this.#host;
-      const result = evaluateTxnStep({ db, locks, writes, region, draft, limits }, call);
-      return { client: 0, number: 0, unmet: -1, untilMs, reply: found(result), resolve };
-    }
-    if (call.kind !== 'write')
-      throw new NokvError('NOKV_INVALID', 'Cannot write: the request is not a write');
-    const [first] = call.operations;
-    this.#host.traffic.keys.record(first?.key, first?.family === FAMILY_ELEMENTS);
-    const unmet = writes.evaluate(call, draft, region);
-    if (call.holder !== undefined) this.#resume(this.#reservations.release(call.holder));
-    if (unmet >= 0 || call.operations.length !== 1 || !hasAtomicOperation(call))
-      return this.#waiterOf(write, draft, unmet);
-    const value = draft.operations.at(-1)?.value;
-    return this.#waiterOf(write, draft, unmet, found({ kind: 'write', unmet, value }), value);
-  }
-
-  /** The timestamp is the version of an entry that closes it, so no leader issues it again or writes at it. */
-  #issueTimestamp({ untilMs, resolve }: PendingWrite, draft: EntryDraft): Waiter | undefined {
-    if (this.#host.timestamps !== undefined) {
-      resolve(found({ kind: 'numbers', first: 0 }));
-      return undefined;
-    }
-    draft.isTimestamp = true;
-    const reply = found({ kind: 'numbers', first: draft.version });
-    return { client: 0, number: 0, unmet: -1, untilMs, reply, resolve };
-  }
-
-  #waitFor(blocker: Reservation, write: PendingWrite, rows: readonly RowKey[]): undefined {
-    this.#reservations.wait(write, blocker, rows);
-    this.#bytes += write.bytes;
-  }
-
-  /** The response waits for the draft, so that the holder's reads see all writes that came before its turn. */
-  #reserve(write: PendingWrite, call: ReserveCall, draft: EntryDraft): Waiter | undefined {
-    const { row: region, writes, clock } = this.#host;
-    checkReadSetInRegion(region, call.reads);
-    const { untilMs, resolve, request } = write;
-    const sinceMs = untilMs - request.leftMs - call.waitedMs;
-    if (!this.#reservations.reserve(write, call, sinceMs, clock.monotonicMs())) {
-      this.#bytes += write.bytes;
-      return undefined;
-    }
-    writes.checkLocks({ conditions: [], unchanged: call.reads, operations: [] }, draft, 0);
-    return { client: 0, number: 0, unmet: -1, untilMs, reply: written(-1), resolve };
-  }
-
-  #execute(write: PendingWrite, call: ExecuteCall, draft: EntryDraft): Waiter | undefined {
-    const { row: region, db, reader, proposals, locks, space, execution } = this.#host;
-    const { rangeVersion, requestId, room } = write.request;
-    // The range may have changed while the call waited.
-    checkEpoch(region, rangeVersion);
-    checkNotLost(db.lost, region, call);
-    if (room?.isFull === true) {
-      write.resolve(NO_RESPONSE_ROOM);
-      return undefined;
-    }
-    this.#host.simulation?.reach('commands run at the leader');
-    const parts = { region, reader, proposals, locks, space, draft };
-    const rows = new WriteRows(execution, { reservations: this.#reservations, ...parts });
-    const { output, storedOutput, state } = rows.evaluate(call);
-    const reply = found({ kind: 'execute', output });
-    if (state === 'blocked' && rows.blocker !== undefined)
-      return this.#waitFor(rows.blocker, write, []);
-    // A delayed attempt must not run the commands that a repeated one has declined, so that decision needs an entry too.
-    if (state !== 'decided' && requestId?.isRepeated !== true) {
-      write.resolve(reply);
-      return undefined;
-    }
-    rows.finish();
-    const stored = storedOutput.length > STORED_OUTPUT_BYTES_MAX ? undefined : storedOutput;
-    draft.bytes += stored?.length ?? 0;
-    return this.#waiterOf(write, draft, -1, reply, stored);
-  }
-
-  #evaluateBulk(write: PendingWrite, call: BulkCall, draft: EntryDraft): Waiter {
-    const { row: region, db, locks, writes, proposals, space } = this.#host;
-    const context = { db, locks, writes, region, draft, limits: this.#host.txnLimits };
-    const bytes = admitBulkCall(context, call, proposals);
-    space.admit(region, call, bytes);
-    if (call.kind !== 'piece') {
-      addIngest(context, call, bytes);
-      return this.#waiterOf(write, draft, -1);
-    }
-    addPiece(context, call);
-    const reply = found({ kind: 'piece', version: draft.version });
-    const { untilMs, resolve } = write;
-    return { client: 0, number: 0, unmet: -1, untilMs, reply, resolve };
-  }
-
-  /** Records the result of a write under its request id. */
-  #waiterOf(
-    { untilMs, resolve, request }: PendingWrite,
-    draft: EntryDraft,
-    unmet: number,
-    reply = written(unmet),
-    output?: Uint8Array,
-  ): Waiter {
-    const { requestId } = request;
-    const [client, number] = [requestId?.client ?? 0, requestId?.number ?? 0];
-    if (requestId !== undefined) draft.commands.push({ client, number, unmet, output });
-    const waiter = { client, number, unmet, untilMs, reply, resolve };
-    this.#host.proposals.remember(waiter);
-    return waiter;
-  }
-
-  /** Handles a write that may have been sent before. Returns false if the write is certainly new and has to be evaluated. */
-  #deduplicate(write: PendingWrite): boolean {
-    const { requestId } = write.request;
-    if (requestId === undefined) return false;
-    const { deduplication, proposals } = this.#host;
-    const { client, number } = requestId;
-    const first = deduplication.find(client, number);
-    if (first !== undefined) {
-      write.resolve(repeatedReply(write.request.call, first));
-      return true;
-    }
-    const same = proposals.find(client, number);
-    if (same !== undefined) {
-      // The first attempt is still in flight. Both attempts get its result, because the client may be waiting for either.
-      const { resolve } = same;
-      same.resolve = (reply) => {
-        resolve?.(reply);
-        write.resolve(reply);
-      };
-      return true;
-    }
-    if (deduplication.covers(requestId.sentMs)) return false;
-    this.#host.simulation?.reach('request id has expired');
-    write.resolve(requestId.isRepeated ? FORGOTTEN : STALE_ATTEMPT);
-    return true;
   }
 
   /** Starts an empty entry with the next version and the current region time. */
@@ -658,7 +423,7 @@ export class WriteQueue implements AdminProposer {
 
   #proposeEntry(
     draft: EntryDraft,
-    waiters: readonly Waiter[],
+    waiters: Waiter[],
     more: Partial<Pick<RegionEntry, 'safePoint' | 'keepFrom' | 'closed' | 'split' | 'merge'>> = {},
   ): void {
     const { proposals, order, row: region } = this.#host;
@@ -736,7 +501,7 @@ export class WriteQueue implements AdminProposer {
   /** Refuses all writes that have not been proposed, by default because the leadership has ended. */
   refuseAll(reply = NOT_LEADER): void {
     for (const { resolve } of this.#all()) resolve(reply);
-    this.#reservations.expire(Infinity);
+    this.#reservations.clear();
     this.#waiting = [];
     this.#batches = [];
     this.#wantsTimestamp = false;
@@ -778,88 +543,8 @@ function isAbandoned({ isGone, resolve }: PendingWrite): boolean {
   return true;
 }
 
-/** True for the calls that go through this queue. All others are reads. */
-export function isForWriteQueue(call: Call): boolean {
-  const { kind } = call;
-  if (kind === 'execute') return !call.isReadOnly;
-  const isTxnCall =
-    kind === 'lock' || kind === 'settle' || kind === 'reserve' || kind === 'region-timestamp';
-  return kind === 'write' || isTxnCall || isBulkCall(call);
-}
-
-/** The reply to a request whose first attempt had this result in the deduplication table. */
-function repeatedReply({ kind }: Call, first: number | Uint8Array): Reply {
-  const output = typeof first === 'number' ? undefined : first;
-  if (kind === 'execute') return found({ kind, output });
-  return typeof first === 'number'
-    ? written(first)
-    : found({ kind: 'write', unmet: -1, value: first });
-}
-
-function evaluateTxnStep(given: TxnContext, call: PrewriteCall | ResolveCall): Result {
-  if (call.kind === 'lock') return prewrite(given, call);
-  const context = { ...given, firstKey: call.key };
-  checkKeyInRegion(context.region, call.key);
-  switch (call.step) {
-    case 'commit':
-      return commit(context, call);
-    case 'roll-back':
-      return rollback(context, call);
-    case 'ask':
-      return checkTxnStatus(context, call);
-    case 'extend':
-      return heartbeat(context, call);
-  }
-}
-
-/** Validates a request, so that every replica can apply its entry, and returns its size. @throws NokvError NOKV_INVALID */
-function checkCommand({ call, requestId, rangeVersion }: Request): number {
-  if (call.kind === 'execute') {
-    const { length } = call.input;
-    if (length <= INPUT_BYTES_MAX && requestId !== undefined && rangeVersion !== 0) return length;
-    const needs = `a request id, an epoch version, and at most ${INPUT_BYTES_MAX} bytes of input`;
-    throw new NokvError('NOKV_INVALID', `Cannot execute: the call needs ${needs}`);
-  }
-  if (call.kind === 'reserve') {
-    if (call.holder === 0) throw new NokvError('NOKV_INVALID', 'Cannot reserve: the holder is 0');
-    return checkWrite({ conditions: [], unchanged: call.reads, operations: [] });
-  }
-  if (isBulkCall(call)) return checkBulkCall(call);
-  if (call.kind === 'lock' || call.kind === 'settle') checkTransaction(call.transaction);
-  if (call.kind === 'write' || call.kind === 'lock') return checkWrite(call);
-  const isBad = call.kind === 'settle' && (call.step === 'commit') !== call.commitTs > 0;
-  if (isBad)
-    throw new NokvError(
-      'NOKV_INVALID',
-      'Cannot resolve the transaction: a commit needs a commit timestamp, and no other step may have one',
-    );
-  return 0;
-}
-
-/** The timestamp at which the transaction of a write has read, or 0 for a blind write. */
-const readTsOf = (call: Call): number =>
-  call.kind === 'write' || call.kind === 'lock' ? (call.startTs ?? 0) : 0;
-
-function timestampsOf(call: Call): readonly number[] {
-  const all =
-    call.kind === 'lock' ? [call.transaction.startTs, readTsOf(call)] : [versionFloorOf(call)];
-  return all.filter((timestamp) => timestamp > 0);
-}
-
 const isTxnStep = ({ request: { call } }: PendingWrite): boolean =>
   call.kind === 'lock' || call.kind === 'settle';
-
-/** The timestamp that the version of the request's entry must exceed: commitTs for a commit, and otherwise the read timestamp. */
-const versionFloorOf = (call: Call): number =>
-  call.kind === 'settle' ? call.commitTs : readTsOf(call);
-
-/** @throws NokvError NOKV_EPOCH unless all rows of a write lie in the region */
-function mustHoldAll(region: RegionMeta, write: Write): void {
-  if (region.start === undefined && region.end === undefined) return;
-  for (const { key } of [...write.conditions, ...write.operations]) checkKeyInRegion(region, key);
-  checkReadSetInRegion(region, write.unchanged ?? []);
-  for (const range of write.clears ?? []) checkRangeInRegion(region, range);
-}
 
 function isFull({ bytes, ingest, isTimestamp }: EntryDraft, call: Call): boolean {
   if (isTimestamp || call.kind === 'region-timestamp') return true;

@@ -1,5 +1,6 @@
 /** The calls with which a client loads tables into a cluster (docs/internals/cluster-ingest.md). ingest-codec.ts encodes them. */
 import { MIB } from '../../base/limits.js';
+import type { RowRange } from './kv.js';
 
 /** The limit on the table or the piece of one call, in bytes. */
 export const INGEST_BYTES_MAX = 16 * MIB;
@@ -58,4 +59,10 @@ export function isBulkCall(call: { readonly kind: string }): call is BulkCall {
 /** The first and the last key that a call writes. */
 export function keysOfBulkCall(call: BulkCall): readonly [first: Uint8Array, last: Uint8Array] {
   return call.kind === 'ingest' ? [call.first, call.last] : [call.key, call.key];
+}
+
+/** The range from the first to the last key that a call writes. */
+export function rangeOfBulkCall(call: IngestCall | AssembleCall): RowRange {
+  const [start, last] = keysOfBulkCall(call);
+  return { family: call.family, start, end: Buffer.concat([last, Uint8Array.of(0)]) };
 }

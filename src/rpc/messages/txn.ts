@@ -104,9 +104,9 @@ export interface ReserveCall {
   readonly holder: number;
   /** The reservation ends by itself after this time. */
   readonly leaseMs: number;
-  /** The time since the transaction first waited for a turn. It decides the place in the queue. */
+  /** The age of the application's call. It decides the place in the queue. */
   readonly waitedMs: number;
-  /** The read set of the attempt that failed. Only its rows matter. An empty one ends the holder's reservation. */
+  /** The rows and ranges to reserve, in the form of a read set. An empty one ends the holder's reservation. */
   readonly reads: readonly Unchanged[];
 }
 

@@ -36,6 +36,16 @@ function reserve(holder: number, keys: string, leaseMs = 1000, waitedMs = 0): Ca
   return { kind: 'reserve', holder, leaseMs, waitedMs, reads };
 }
 
+const rangeOf = (start: string, end: string) => ({
+  start: Buffer.from(start),
+  end: Buffer.from(end),
+});
+
+function reserveRange(holder: number, start: string, end: string, waitedMs = 0): Call {
+  const reads = [{ family, rows: rangeOf(start, end), since: 0, expiresAt: 0 }];
+  return { kind: 'reserve', holder, leaseMs: 1000, waitedMs, reads };
+}
+
 function textOf({ result, failure }: RpcResponse): string {
   if (result?.kind !== 'execute') return failure?.code ?? 'done';
   return result.output === undefined ? 'lost' : Buffer.from(result.output).toString();
@@ -156,15 +166,81 @@ describe('a reservation', () => {
 
   it('covers ranges, and refuses a prewrite instead of holding it', async () => {
     const { group, send, take } = await started();
-    const rows = { start: Buffer.from('a'), end: Buffer.from('c') };
-    send('range', { ...reserve(1, ''), reads: [{ family, rows, since: 0, expiresAt: 0 }] } as Call);
+    send('range', reserveRange(1, 'a', 'c'));
     send('inside', reserve(2, 'b'));
     send('outside', putCall('c', '0'));
     expect(await take()).toBe('range done, outside done');
     const [peer] = (group.leader() as OpenedStore).store.peers;
-    const transaction = { startTs: peer?.region.maxVersion, primary: { family, key: rows.start } };
+    const transaction = {
+      startTs: peer?.region.maxVersion,
+      primary: { family, key: Buffer.from('a') },
+    };
     send('prewrite', { ...putCall('a', '0'), kind: 'lock', transaction } as Call);
     expect(await take()).toBe('prewrite NOKV_CONFLICT');
+  });
+
+  it('of a range keeps younger ones off its rows while it waits', async () => {
+    const { send, take } = await started();
+    send('a', reserve(1, 'a'));
+    send('range', reserveRange(2, 'a', 'c', 500));
+    send('young', reserve(3, 'b'));
+    expect(await take()).toBe('a done');
+    send('release', reserve(1, ''));
+    expect(await take()).toBe('release done, range done');
+    send('release', reserve(2, ''));
+    expect(await take()).toBe('release done, young done');
+  });
+
+  it('is handed over before a later request can take its rows, and needs no log entry', async () => {
+    const { group, send, take } = await started();
+    const [peer] = (group.leader() as OpenedStore).store.peers;
+    const applied = peer?.region.applied;
+    send('first', reserve(1, 'a'));
+    send('second', reserve(2, 'a'));
+    expect(await take()).toBe('first done');
+    send('release', reserve(1, ''));
+    send('late', reserve(3, 'a', 1000, 5000));
+    expect([await take(), peer?.region.applied]).toEqual(['release done, second done', applied]);
+  });
+
+  it('holds up a range delete, and refuses the commit of another holder', async () => {
+    const { group, send, take } = await started();
+    send('b', reserve(1, 'b'));
+    send('x', reserve(2, 'x'));
+    send('clear', { ...putCall('z', '0'), clears: [{ family, ...rangeOf('a', 'c') }] } as Call);
+    const [peer] = (group.leader() as OpenedStore).store.peers;
+    const read = { family, rows: { key: Buffer.from('x') }, since: peer?.region.maxVersion };
+    const unchanged = [{ ...read, expiresAt: 0 }];
+    send('commit', { ...putCall('b', '0'), unchanged, holder: 2 } as Call);
+    expect(await take()).toBe('b done, x done, commit NOKV_CONFLICT');
+    send('release', reserve(1, ''));
+    expect(await take()).toBe('release done, clear done');
+  });
+
+  it('holds up an ingest, unless it covers exactly the keys of that ingest', async () => {
+    const { send, take } = await started();
+    const key = Buffer.from('a');
+    const ingest = { kind: 'assemble', family, key, pieces: [], expiresAt: 0 } as const;
+    send('row', reserve(1, 'a'));
+    send('ingest', ingest);
+    expect(await take()).toBe('row done');
+    send('range', reserveRange(2, 'a', 'a\0'));
+    send('release', reserve(1, ''));
+    expect(await take()).toBe('release done, ingest done, range done');
+    send('own ingest', ingest);
+    expect(await take()).toBe('own ingest done');
+  });
+
+  it('lets the transaction whose locks it waits for prewrite further rows', async () => {
+    const { group, send, take } = await started();
+    const [peer] = (group.leader() as OpenedStore).store.peers;
+    const primary = { family, key: Buffer.from('a') };
+    const lock = { kind: 'lock', transaction: { startTs: peer?.region.maxVersion, primary } };
+    send('first batch', { ...putCall('a', '0'), ...lock } as Call);
+    expect(await take()).toBe('first batch done');
+    send('both', reserve(1, 'ab'));
+    send('second batch', { ...putCall('b', '0'), ...lock } as Call);
+    expect(await take()).toBe('both NOKV_KEY_LOCKED, second batch done');
   });
 });
 

@@ -256,10 +256,10 @@ export class Batch {
     }
     const watcher = write.watchers[unmet];
     if (watcher === undefined) {
-      const { unchanged: reads = [] } = write.call;
+      const changed = write.call.unchanged?.[unmet];
       this.#contention.onConflict(
-        reads,
-        reads[unmet],
+        write.call,
+        changed === undefined ? [] : [changed],
         this.#host.clock.monotonicMs() - startMs,
         this.#isLarge,
       );
@@ -290,8 +290,7 @@ export class Batch {
   async #write({ call }: BatchWrite, cleared: number): Promise<number> {
     const { onWritten } = this.#host;
     try {
-      const { holder } = this.#contention;
-      const unmet = await this.#send({ ...call, holder }).catch((error: unknown) => {
+      const unmet = await this.#send(call).catch((error: unknown) => {
         if (isReserved(error)) return Infinity;
         if (!isTooMuchToClear(error)) throw error;
         this.#contention.release();
@@ -312,9 +311,9 @@ export class Batch {
     const bytes = bytesOf(call);
     const isLarge = operations.length + unchanged.length > largeRows || bytes > WRITE_BYTES_MAX;
     if (!isLarge || !calls.mayExecute || clears.length > 0 || operations.length === 0)
-      return resultOf('write', await calls.run('write', call, bytes)).unmet;
+      return resultOf('write', await calls.run('write', call, bytes, this.#contention)).unmet;
     this.#isLarge = true;
-    return calls.writeLarge(call);
+    return calls.writeLarge({ holder: this.#contention.holder, ...call });
   }
 
   #reply(outcomes: readonly Outcome[]): void {

@@ -1,0 +1,130 @@
+/**
+ * Divides a read among the regions that hold its keys. A read within one region goes to that region as it is. Otherwise it takes one
+ * timestamp from PD. A get then reads the regions in parallel, and a scan reads them in key order until its page is full.
+ */
+import { partIn } from '../../raftstore/region/contains.js';
+import type { Result } from '../../rpc/messages/calls.js';
+import type { FoundValue, GetCall, ScanCall } from '../../rpc/messages/kv.js';
+import type { RegionCalls } from './region-calls.js';
+import { resultOf, type ResultOf, snapshotAt } from './results.js';
+import type { Route } from './routes.js';
+
+export class ClusterReads {
+  readonly #regions: RegionCalls;
+
+  constructor(regions: RegionCalls) {
+    this.#regions = regions;
+  }
+
+  /** @throws (rejects) NokvError NOKV_CHANGED if the read leaves the range of its snapshot; the errors of `ClusterCalls.run` */
+  async read(
+    name: string,
+    call: GetCall | ScanCall,
+    bytes: number,
+    endMs: number,
+  ): Promise<Result> {
+    this.#regions.scopes.mustCover(call);
+    const attempt = (): Promise<Result> =>
+      call.kind === 'get' ? this.#get(name, call, bytes, endMs) : this.#scan(name, call, endMs);
+    return await this.#regions.retry(name, endMs, attempt, call.at === undefined);
+  }
+
+  async #get(name: string, call: GetCall, bytes: number, endMs: number): Promise<Result> {
+    const { routes } = this.#regions;
+    const sendToOne = (route: Route | undefined): Promise<Result> =>
+      this.#regions.send(
+        name,
+        { ...call, at: this.#regions.scopes.bindToRegion(call.at, route) },
+        bytes,
+        route,
+        endMs,
+      );
+    if (!routes.isSplit) return sendToOne(routes.list[0]);
+    const groups = new Map<Route | undefined, Uint8Array[]>();
+    const regions: (Route | undefined)[] = [];
+    for (const key of call.keys) {
+      const route = routes.find(key) ?? (await this.#regions.routeOf(name, key, endMs));
+      regions.push(route);
+      const keys = groups.get(route);
+      if (keys === undefined) groups.set(route, [key]);
+      else keys.push(key);
+    }
+    if (groups.size <= 1) {
+      return sendToOne(regions[0] ?? routes.byId(call.at?.regionId ?? 0) ?? routes.list[0]);
+    }
+    const at = call.at ?? snapshotAt(await this.#regions.timestamps.next(0, endMs));
+    // Each list is reversed, so that its next value is the last one.
+    const found = new Map<Route | undefined, (FoundValue | undefined)[]>();
+    let nowMs = 0;
+    const reading = [...groups].map(async ([route, keys]) => {
+      const keyBytes = keys.reduce((sum, key) => sum + key.length, 0);
+      const response = await this.#regions.send(
+        name,
+        { ...call, keys, at },
+        keyBytes,
+        route,
+        endMs,
+      );
+      const result = resultOf('get', response);
+      found.set(route, [...result.values].reverse());
+      nowMs = Math.max(nowMs, result.nowMs);
+    });
+    await Promise.all(reading);
+    // A region returns only the leading values if they exceed the size limit. The result ends at the first missing value.
+    const values: (FoundValue | undefined)[] = [];
+    for (const route of regions) {
+      const next = found.get(route) ?? [];
+      if (next.length === 0) break;
+      values.push(next.pop());
+    }
+    return { kind: 'get', values, at, nowMs };
+  }
+
+  async #scan(name: string, call: ScanCall, endMs: number): Promise<Result> {
+    const rows: ResultOf<'scan'>['rows'][number][] = [];
+    let { start, end, at } = call;
+    let bytes = 0;
+    for (;;) {
+      const route = await this.#routeOfScan(name, { ...call, start, end }, endMs);
+      const part = partIn(route, start, end);
+      const isWhole = part.start === start && part.end === end;
+      if (!isWhole) {
+        at ??= snapshotAt(await this.#regions.timestamps.next(0, endMs));
+        this.#regions.scopes.markSpanning(at);
+      }
+      const limits = {
+        rowsMax: call.rowsMax - rows.length,
+        bytesMax: call.bytesMax - bytes,
+        at: this.#regions.scopes.bindToRegion(at, route),
+      };
+      const response = await this.#regions.send(
+        name,
+        { ...call, ...part, ...limits },
+        0,
+        route,
+        endMs,
+      );
+      const page = resultOf('scan', response);
+      for (const row of page.rows) {
+        rows.push(row);
+        bytes += row.key.length + row.value.length;
+      }
+      const isEnd = page.isEnd && isWhole;
+      const isFull = rows.length >= call.rowsMax || bytes >= call.bytesMax;
+      if (!page.isEnd || isEnd || isFull) return { ...page, rows, isEnd, at: at ?? page.at };
+      if (call.isReverse) end = part.start;
+      else start = part.end;
+    }
+  }
+
+  async #routeOfScan(name: string, { start, end, isReverse }: ScanCall, endMs: number) {
+    if (!isReverse) return this.#regions.routeOf(name, start, endMs);
+    const { routes } = this.#regions;
+    if (routes.list.length === 0) return undefined;
+    for (;;) {
+      const route = routes.findBelow(end);
+      if (route !== undefined) return route;
+      await this.#regions.refresh(name, endMs);
+    }
+  }
+}

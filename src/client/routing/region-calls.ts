@@ -1,0 +1,246 @@
+/**
+ * The middle layer of routing and retries: sends a call to the region that holds its keys. call-queue.ts, the layer below, finds the
+ * region's leader and handles failovers. Three kinds of refusal are handled here, each until the deadline of the call:
+ *
+ * - A stale epoch means that a region was split or merged. The client refreshes its routes and divides the call again.
+ * - A lock belongs to another transaction. The client resolves it (txn/lock-resolver.ts). docs/internals/waiting.md says what follows.
+ * - A region can no longer serve a snapshot. If the caller did not choose the snapshot, the read starts again with a new one.
+ */
+import type { Env } from '../../base/env.js';
+import { TimeoutError } from '../../base/errors.js';
+import type { Call, Result } from '../../rpc/messages/calls.js';
+import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../rpc/messages/cluster-record.js';
+import { isBulkCall } from '../../rpc/messages/ingest.js';
+import type { GetCall, ReadSnapshot, ScanCall } from '../../rpc/messages/kv.js';
+import type { ResolveCall } from '../../rpc/messages/txn.js';
+import { SnapshotScopes } from '../snapshot-scopes.js';
+import { lockOf, LockResolver } from '../txn/lock-resolver.js';
+import type { CallQueue } from './call-queue.js';
+import type { Nodes } from './nodes.js';
+import { WriteAttempts } from './pending-call.js';
+import {
+  isSnapshotUnavailable,
+  isStaleEpoch,
+  resultOf,
+  type ResultOf,
+  snapshotAt,
+} from './results.js';
+import { RetryPause } from './retry-pause.js';
+import { noRoute, type Route, type Routes } from './routes.js';
+import { Timestamps } from './timestamps.js';
+
+/** The longest wait for the nodes' responses when the routes are refreshed. */
+const REFRESH_MS = 50;
+/** A read that has met a lock gives PD this long. The read does not wait for the answer, but `close` does. */
+const READ_TS_MS = 1_000;
+
+export class RegionCalls {
+  readonly env: Env;
+  readonly queue: CallQueue;
+  readonly timestamps: Timestamps;
+  readonly scopes = new SnapshotScopes();
+  readonly locks = new LockResolver((key, step, endMs) => this.sendTxnStep(key, step, endMs));
+  /** Counts the attempts of reads and writes that have met the lock of a transaction. */
+  locksMet = 0;
+  readonly #nodes: Nodes;
+  /** The latest wall time that a leader has reported, and the monotonic time at which it arrived. */
+  #reportedMs = 0;
+  #reportedAtMs = 0;
+
+  constructor(env: Env, queue: CallQueue, nodes: Nodes) {
+    this.env = env;
+    this.queue = queue;
+    this.#nodes = nodes;
+    this.timestamps = new Timestamps(
+      env.clock,
+      async (call, endMs) => resultOf('numbers', await queue.run('begin', call, 0, 0, endMs)).first,
+    );
+  }
+
+  get routes(): Routes {
+    return this.#nodes.routes;
+  }
+
+  /** True if the cluster version allows reservations, and the stores lock the ranges that a prewrite clears. */
+  get mayReserve(): boolean {
+    return this.#nodes.record.version >= CLUSTER_VERSION_OF_PROTOCOL_4;
+  }
+
+  nowMs(): number {
+    return this.env.clock.monotonicMs();
+  }
+
+  /** Returns the deadline of a call that starts now. */
+  nextEndMs(): number {
+    return this.nowMs() + this.queue.timeoutMs;
+  }
+
+  /**
+   * An estimate of the cluster's wall time in milliseconds: the latest report plus the time since. It is 0 before the first
+   * report.
+   */
+  get clusterMs(): number {
+    return this.#reportedMs === 0
+      ? 0
+      : Math.floor(this.#reportedMs + this.nowMs() - this.#reportedAtMs);
+  }
+
+  #recordTime(result: Result): void {
+    if (!('nowMs' in result) || result.nowMs <= this.clusterMs) return;
+    this.#reportedMs = result.nowMs;
+    this.#reportedAtMs = this.nowMs();
+  }
+
+  /** Forgets `clusterMs` until the next read reports it. */
+  forgetTime(): void {
+    this.#reportedMs = 0;
+  }
+
+  /** Repeats `attempt` if a region's range has changed. With `isOwnSnapshot`, it also does so if a region rejects the snapshot. */
+  async retry<T>(
+    name: string,
+    endMs: number,
+    attempt: () => Promise<T>,
+    isOwnSnapshot = false,
+  ): Promise<T> {
+    let pause: RetryPause | undefined;
+    for (;;) {
+      try {
+        return await attempt();
+      } catch (error) {
+        pause ??= new RetryPause(this.env, name, endMs);
+        if (isOwnSnapshot && isSnapshotUnavailable(error)) await pause.wait(error as Error);
+        else if (isStaleEpoch(error)) await this.refresh(name, endMs, error);
+        else throw error;
+      }
+    }
+  }
+
+  /**
+   * Reloads the routes from the nodes.
+   * @throws (rejects) TimeoutError with outcome `none` at the deadline. For a write in doubt, `WriteAttempts.failure` corrects
+   * the outcome.
+   */
+  async refresh(name: string, endMs: number, cause?: unknown): Promise<void> {
+    // The reload starts even if the deadline is near. A client with a short timeout would otherwise keep its stale routes forever.
+    await this.reloadRoutes(Math.min(REFRESH_MS, Math.max(0, endMs - this.nowMs())));
+    if (this.nowMs() >= endMs || this.env.simulation?.buggify('deadline at retry') === true) {
+      const message = `Cannot ${name}: no node reports a region that contains the key`;
+      throw new TimeoutError(message, {
+        outcome: 'none',
+        cause,
+        hint: 'Check the regions with nokv regions',
+      });
+    }
+  }
+
+  reloadRoutes(waitMs = REFRESH_MS): Promise<void> {
+    return Promise.race([this.#nodes.refresh(), this.env.clock.sleep(waitMs)]);
+  }
+
+  /**
+   * Sends a call to the leader of one region, and sends it again after a lock that it meets has ended. Without a route, the store finds
+   * the region. A read that takes a new snapshot sends the epoch of its route, so that the range of the snapshot is known. Without a route
+   * that range is unknown, so the result is discarded, and the read starts again with new routes.
+   *
+   * Locks may follow each other without a gap. A read that meets one therefore continues at a timestamp as soon as PD has issued it, and
+   * ignores the locks of later transactions.
+   * @throws (rejects) NokvError NOKV_KEY_LOCKED if a write has to queue (txn/write-turn.ts); the errors of `CallQueue.run`
+   */
+  async send(
+    name: string,
+    call: Call,
+    bytes: number,
+    route: Route | undefined,
+    endMs: number,
+    write = new WriteAttempts(),
+  ): Promise<Result> {
+    const takesSnapshot = 'at' in call && call.at === undefined;
+    const [regionId, epoch] = [
+      route?.regionId ?? 0,
+      takesSnapshot ? (route?.rangeVersion ?? 0) : 0,
+    ];
+    let pause: RetryPause | undefined;
+    let readTs: LaterSnapshot | undefined;
+    for (;;) {
+      try {
+        const result = await this.queue.run(name, call, bytes, regionId, endMs, write, epoch);
+        this.#recordTime(result);
+        if (!takesSnapshot || !('at' in result)) return result;
+        if (route === undefined) throw noRoute(name);
+        this.scopes.add(result.at, route);
+        return result;
+      } catch (error) {
+        if (lockOf(error) === undefined) throw error;
+        this.locksMet++;
+        const isFirst = pause === undefined;
+        pause ??= new RetryPause(this.env, name, endMs);
+        if (takesSnapshot && isRead(call) && this.routes.isSplit && readTs?.hasFailed !== false)
+          readTs = this.#requestSnapshot(endMs);
+        if (this.mayReserve && (call.kind === 'write' || isBulkCall(call)))
+          await this.locks.resolveOrThrow(error, isFirst, pause, endMs);
+        else await this.locks.beforeRetry(error, pause, endMs);
+      }
+      if (readTs?.at !== undefined && isRead(call))
+        return this.send(name, { ...call, at: readTs.at }, bytes, route, endMs);
+    }
+  }
+
+  #requestSnapshot(endMs: number): LaterSnapshot {
+    const later: LaterSnapshot = { at: undefined, hasFailed: false };
+    this.timestamps.next(0, Math.min(endMs, this.nowMs() + READ_TS_MS)).then(
+      (timestamp) => (later.at = snapshotAt(timestamp)),
+      () => (later.hasFailed = true),
+    );
+    return later;
+  }
+
+  /**
+   * Returns the route of a key, and refreshes the routes until one is found. Returns undefined if the client knows no region yet;
+   * the store that receives the call then finds the region.
+   */
+  async routeOf(
+    name: string,
+    key: Uint8Array | undefined,
+    endMs: number,
+  ): Promise<Route | undefined> {
+    const { routes } = this.#nodes;
+    if (routes.list.length === 0) return undefined;
+    for (;;) {
+      const route = routes.find(key);
+      if (route !== undefined) return route;
+      await this.refresh(name, endMs);
+    }
+  }
+
+  /** Sends a commit, rollback, status check or heartbeat to the region that contains `key`, and follows splits and merges. */
+  async sendTxnStep(
+    key: Uint8Array,
+    step: Omit<ResolveCall, 'kind' | 'key'>,
+    endMs: number,
+    sent = new WriteAttempts(),
+  ): Promise<ResultOf<'settle'>> {
+    const call = { kind: 'settle', key, ...step } as const;
+    for (;;) {
+      const regionId = (await this.routeOf('commit', key, endMs))?.regionId ?? 0;
+      try {
+        return resultOf('settle', await this.queue.run('commit', call, 0, regionId, endMs, sent));
+      } catch (error) {
+        if (!isStaleEpoch(error)) throw error;
+        if (sent.isInDoubt && step.step === 'commit') {
+          this.env.simulation?.reach('commit in doubt meets a new epoch');
+        }
+        await this.refresh('commit', endMs, error);
+      }
+    }
+  }
+}
+
+/** A snapshot that has been requested from PD. */
+interface LaterSnapshot {
+  at: ReadSnapshot | undefined;
+  hasFailed: boolean;
+}
+
+const isRead = (call: Call): call is GetCall | ScanCall =>
+  call.kind === 'get' || call.kind === 'scan';

@@ -1,0 +1,261 @@
+/**
+ * Divides a write among the regions that hold its keys. A write within one region goes to that region as it is, and any other runs a
+ * two-phase commit (two-phase-commit.ts). A write that meets a lock or a reservation waits for its turn (write-turn.ts).
+ *
+ * A write keeps its request id through all retries, so the client never forgets that an earlier attempt is in doubt.
+ */
+import { TimeoutError } from '../../base/errors.js';
+import { containsKey } from '../../raftstore/region/contains.js';
+import type { Result } from '../../rpc/messages/calls.js';
+import { type BulkCall, keysOfBulkCall, rangeOfBulkCall } from '../../rpc/messages/ingest.js';
+import type { TransactionId } from '../../rpc/messages/txn.js';
+import type { ClusterReads } from '../routing/cluster-reads.js';
+import { WriteAttempts } from '../routing/pending-call.js';
+import type { RegionCalls } from '../routing/region-calls.js';
+import { isStaleEpoch, resultOf, type ResultOf } from '../routing/results.js';
+import type { Route } from '../routing/routes.js';
+import type { Contention, ContentionHost } from './contention.js';
+import { largeCommit, type LargeWrite } from './large-commit.js';
+import {
+  checkUpgraded,
+  type RangeWrite,
+  type RangeWriteHost,
+  surveyRanges,
+} from './range-write.js';
+import { splitWrite, type Write, type WritePart } from './split-write.js';
+import { twoPhaseCommit, type TwoPhaseHost } from './two-phase-commit.js';
+import { writeAtTurn } from './write-turn.js';
+
+export class ClusterWrites {
+  readonly #regions: RegionCalls;
+  readonly #reads: ClusterReads;
+  readonly #turns: ContentionHost;
+  readonly #twoPhase: TwoPhaseHost;
+
+  constructor(regions: RegionCalls, reads: ClusterReads, calls: ContentionHost['calls']) {
+    const { env, queue, locks } = regions;
+    this.#regions = regions;
+    this.#reads = reads;
+    this.#turns = { calls, clock: env.clock, random: env.random };
+    this.#twoPhase = {
+      env,
+      locks,
+      sendTxnStep: (key, step, endMs) => regions.sendTxnStep(key, step, endMs),
+      hasRangeLocks: () => regions.mayReserve,
+      commitPrimary: (id, commitTs, endMs) => this.#commitPrimary(id, commitTs, endMs),
+      timestamp: (above, endMs) => regions.timestamps.next(above, endMs),
+      prewrite: async (transaction, part, { startTs = 0, holder }, endMs) => {
+        const { conditions, unchanged, clears, operations, route } = part;
+        const write = {
+          conditions,
+          unchanged,
+          clears,
+          operations,
+          ...(startTs > 0 ? { startTs } : {}),
+          ...(holder === undefined ? {} : { holder }),
+        };
+        const call = { kind: 'lock', transaction, ...write } as const;
+        return resultOf('lock', await queue.run('commit', call, 0, route.regionId, endMs));
+      },
+      validate: async (part, unchanged, startTs, version, endMs) => {
+        const call = { kind: 'validate', unchanged, startTs, commitTs: version } as const;
+        const result = await queue.run('commit', call, 0, part.route.regionId, endMs);
+        return resultOf('write', result).unmet;
+      },
+    };
+  }
+
+  /** See `ClusterCalls.run`. */
+  async write(
+    name: string,
+    call: RangeWrite,
+    bytes: number,
+    endMs: number,
+    contention?: Contention,
+  ): Promise<Result> {
+    const regions = this.#regions;
+    const sent = new WriteAttempts();
+    const attempt = (holder: number | undefined, untilMs: number): Promise<Result> => {
+      const own = holder === undefined ? call : { holder, ...call };
+      return regions.retry(name, untilMs, () => this.#write(name, own, bytes, untilMs, sent));
+    };
+    try {
+      if (call.ranges !== undefined && !regions.mayReserve)
+        await checkUpgraded(this.#rangeHost(name, endMs));
+      return await writeAtTurn(
+        regions.env,
+        this.#turns,
+        { name, write: call, endMs, sent, contention },
+        attempt,
+      );
+    } catch (error) {
+      throw sent.failure(error);
+    }
+  }
+
+  #rangeHost(name: string, endMs: number): RangeWriteHost {
+    const regions = this.#regions;
+    return { name, endMs, regions, read: (call) => this.#reads.read(name, call, 0, endMs) };
+  }
+
+  /**
+   * Writes in one phase if all keys are in one region, and with a two-phase commit otherwise. `sent` describes the earlier
+   * attempts. A region that has taken over the keys in a split or merge also knows their request id, so it can deduplicate the
+   * write.
+   */
+  async #write(
+    name: string,
+    call: RangeWrite,
+    bytes: number,
+    endMs: number,
+    sent: WriteAttempts,
+  ): Promise<Result> {
+    const { routes } = this.#regions;
+    const sendToOne = (route: Route | undefined): Promise<Result> =>
+      this.#regions.send(name, call, bytes, route, endMs, sent);
+    if (!routes.isSplit) return sendToOne(routes.list[0]);
+    let parts = splitWrite(routes, call);
+    while (parts === undefined) {
+      await this.#regions.refresh(name, endMs);
+      parts = splitWrite(routes, call);
+    }
+    const [first] = parts;
+    if (first === undefined) return { kind: 'write', unmet: -1 };
+    if (parts.length === 1) return sendToOne(first.route);
+    if (sent.isInDoubt) {
+      const message = `Cannot ${name}: its region was split while the outcome of the write was unknown`;
+      throw new TimeoutError(message, { outcome: 'unknown' });
+    }
+    if (call.ranges === 'new') {
+      const host = this.#rangeHost(name, endMs);
+      return this.#write(name, await surveyRanges(host, call, parts.length), bytes, endMs, sent);
+    }
+    if (call.operations.length === 0) {
+      const cleared = parts.find(({ clears }) => clears.length > 0)?.clears[0];
+      if (cleared === undefined) return this.#checkParts(name, parts, endMs);
+      // A two-phase commit needs a primary key. Deleting the first key of a cleared range changes nothing about the write.
+      const key = cleared.start ?? new Uint8Array(0);
+      const operations = [{ type: 'del', family: cleared.family, key } as const];
+      return this.#write(name, { ...call, operations }, bytes, endMs, sent);
+    }
+    // A startTs identifies one commit attempt, so the timestamp of the reads serves only once. TTLs count from startTs, so
+    // a write with a TTL needs a current one. 0 requests a new timestamp.
+    const hasTtl = call.operations.some((one) => one.type === 'put' && one.ttlMs > 0);
+    const start = sent.hasUsedReadTs || hasTtl ? 0 : (call.startTs ?? 0);
+    sent.hasUsedReadTs = true;
+    const mayQueue = this.#regions.mayReserve;
+    const unmet = await twoPhaseCommit(this.#twoPhase, call, parts, endMs, start, mayQueue);
+    return { kind: 'write', unmet };
+  }
+
+  /**
+   * Checks the conditions and the read set of a write that has no operations. A row that is unchanged now has been unchanged at
+   * every time since it was read, so the order in which the regions respond does not matter.
+   */
+  async #checkParts(name: string, parts: readonly WritePart[], endMs: number): Promise<Result> {
+    const checks = parts.map(async ({ conditions, unchanged, route, indexes }) => {
+      const call = { kind: 'write', conditions, unchanged, operations: [] } as const;
+      const { unmet } = resultOf('write', await this.#regions.send(name, call, 0, route, endMs));
+      return unmet < 0 ? -1 : (indexes[unmet] as number);
+    });
+    return { kind: 'write', unmet: (await Promise.all(checks)).find((place) => place >= 0) ?? -1 };
+  }
+
+  /**
+   * Commits the primary key. One `WriteAttempts` covers all attempts, whichever region holds the primary key by then, so the
+   * client never forgets that the commit is in doubt.
+   */
+  async #commitPrimary(
+    transaction: TransactionId,
+    commitTs: number,
+    endMs: number,
+  ): Promise<ResultOf<'settle'>> {
+    const step = { transaction, step: 'commit', commitTs, isExpired: false } as const;
+    const sent = new WriteAttempts();
+    try {
+      return await this.#regions.sendTxnStep(transaction.primary.key, step, endMs, sent);
+    } catch (error) {
+      throw sent.failure(error);
+    } finally {
+      if (sent.isInDoubt) this.#regions.env.simulation?.reach('commit in doubt');
+    }
+  }
+
+  /** See `ClusterCalls.writeBulk`. */
+  writeBulk(call: BulkCall, bytes: number, sent: WriteAttempts): Promise<Result | undefined> {
+    const [regions, name] = [this.#regions, 'ingest'];
+    const [first, last] = keysOfBulkCall(call);
+    const attempt = (_: number | undefined, endMs: number): Promise<Result | undefined> =>
+      regions.retry(name, endMs, async () => {
+        const route = await regions.routeOf(name, first, endMs);
+        if (route !== undefined && !containsKey(route, last)) return undefined;
+        return regions.send(name, call, bytes, route, endMs, sent);
+      });
+    const clears = call.kind === 'piece' ? [] : [rangeOfBulkCall(call)];
+    const write = { conditions: [], operations: [], clears };
+    return writeAtTurn(
+      regions.env,
+      this.#turns,
+      { name, write, endMs: regions.nextEndMs(), sent },
+      attempt,
+    );
+  }
+
+  /** See `ClusterCalls.writeLarge`. */
+  writeLarge(write: LargeWrite): Promise<number> {
+    const regions = this.#regions;
+    return largeCommit(
+      {
+        ...this.#twoPhase,
+        timestamp: (above, endMs) => this.#anyTimestamp(above, endMs),
+        nextEndMs: () => regions.nextEndMs(),
+        regionOf: (key) => regions.routes.find(key)?.regionId ?? 0,
+        forEachPart: (batch, send) => this.#forEachPart(batch, send),
+      },
+      write,
+    );
+  }
+
+  /** Returns a timestamp from the cluster's only region if that assigns its own versions, and otherwise from PD. */
+  async #anyTimestamp(above: number, endMs: number): Promise<number> {
+    for (
+      let cause: unknown;
+      !this.#regions.routes.isSplit;
+      await this.#regions.refresh('commit', endMs, cause)
+    ) {
+      const regionId = this.#regions.routes.list[0]?.regionId ?? 0;
+      try {
+        const call = { kind: 'region-timestamp' } as const;
+        const { first } = resultOf(
+          'numbers',
+          await this.#regions.queue.run('commit', call, 0, regionId, endMs),
+        );
+        if (first > 0) return first;
+        break;
+      } catch (error) {
+        if (!isStaleEpoch(error)) throw error;
+        cause = error;
+      }
+    }
+    return this.#regions.timestamps.next(above, endMs);
+  }
+
+  /** See `LargeCommitHost.forEachPart`. */
+  async #forEachPart(write: Write, send: (part: WritePart) => Promise<number>): Promise<number> {
+    const endMs = this.#regions.nextEndMs();
+    for (let cause: unknown; ; await this.#regions.refresh('commit', endMs, cause)) {
+      const parts = splitWrite(this.#regions.routes, write);
+      if (parts === undefined) continue;
+      try {
+        for (const part of parts) {
+          const unmet = await send(part);
+          if (unmet >= 0) return unmet;
+        }
+        return -1;
+      } catch (error) {
+        if (!isStaleEpoch(error)) throw error;
+        cause = error;
+      }
+    }
+  }
+}

@@ -1,0 +1,333 @@
+/**
+ * Stages 3 and 4 of a leader's write queue (write-queue.ts): answers a repeated request, and evaluates a new one into the row changes of a
+ * draft entry. A request that needs a reserved row joins the queue of reservations.ts instead.
+ */
+import type { Clock } from '../../base/env.js';
+import { NokvError } from '../../base/errors.js';
+import type { SimulationHooks } from '../../base/simulation.js';
+import { FAMILY_ELEMENTS } from '../../engine/key.js';
+import type { ClusterDb } from '../../engine/region/cluster-db.js';
+import { reservedConflict } from '../../engine/shown-key.js';
+import type { Call, Result } from '../../rpc/messages/calls.js';
+import { type ExecuteCall, STORED_OUTPUT_BYTES_MAX } from '../../rpc/messages/execute.js';
+import { type BulkCall, isBulkCall, rangeOfBulkCall } from '../../rpc/messages/ingest.js';
+import { hasAtomicOperation, type WriteCall } from '../../rpc/messages/kv.js';
+import type { PrewriteCall, ReserveCall, ResolveCall, RowKey } from '../../rpc/messages/txn.js';
+import type { ExecutionHost } from '../execute/call-rows.js';
+import { WriteRows } from '../execute/write-rows.js';
+import type { DiskSpace } from '../fitness/disk-space.js';
+import {
+  addIngest,
+  addPiece,
+  admitBulkCall,
+  checkNoIngestInFlight,
+} from '../ingest/evaluate-ingest.js';
+import type { RegionReader } from '../read/region-reader.js';
+import {
+  checkEpoch,
+  checkKeyInRegion,
+  checkRangeInRegion,
+  checkReadSetInRegion,
+} from '../region-checks.js';
+import type { RegionMeta } from '../region/metadata.js';
+import { checkNotLost } from '../repair/lost-rows.js';
+import {
+  FORGOTTEN,
+  found,
+  NO_RESPONSE_ROOM,
+  refusedFor,
+  type Reply,
+  STALE_ATTEMPT,
+  written,
+} from '../responses.js';
+import type { TrafficMeter } from '../status/traffic-meter.js';
+import type { StoreTimestamps } from '../time/store-timestamps.js';
+import { checkTxnStatus } from '../txn/check-txn-status.js';
+import { commit } from '../txn/commit.js';
+import { heartbeat } from '../txn/heartbeat.js';
+import type { TxnLimits } from '../txn/limits.js';
+import type { LockView } from '../txn/lock-view.js';
+import { prewrite, timestampRefused } from '../txn/prewrite.js';
+import type { TxnContext } from '../txn/resolve-lock.js';
+import { rollback } from '../txn/rollback.js';
+import type { DeduplicationTable } from './deduplication.js';
+import type { Proposals, Waiter } from './proposals.js';
+import type { Reservations } from './reservations.js';
+import { rowSetOf, spanOf } from './row-set.js';
+import type { TimestampAssigner } from './timestamp-assignment.js';
+import type { EntryDraft, Write, WriteEvaluator } from './write-evaluator.js';
+import { type PendingWrite, timestampsOf } from './write-requests.js';
+
+export interface EvaluatorHost {
+  readonly row: RegionMeta;
+  /** The source of timestamps from PD. It is undefined if the region assigns its own versions. */
+  readonly timestamps: StoreTimestamps | undefined;
+  readonly proposals: Proposals;
+  readonly deduplication: DeduplicationTable;
+  readonly traffic: TrafficMeter;
+  readonly order: TimestampAssigner;
+  readonly writes: WriteEvaluator;
+  readonly locks: LockView;
+  readonly txnLimits: TxnLimits;
+  readonly reader: RegionReader;
+  readonly execution: ExecutionHost;
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+  readonly db: ClusterDb;
+  readonly simulation: SimulationHooks | undefined;
+  readonly space: DiskSpace;
+}
+
+/** A request waits for the draft's entry, is `queued` behind a reservation, or needs nothing more from the write queue. */
+export type Evaluation = Waiter | 'queued' | undefined;
+
+export class RequestEvaluator {
+  readonly #host: EvaluatorHost;
+  readonly #reservations: Reservations<PendingWrite>;
+  readonly #release: (holder: number) => void;
+
+  /** `release` ends a reservation, and resumes the requests that have waited for it. */
+  constructor(
+    host: EvaluatorHost,
+    reservations: Reservations<PendingWrite>,
+    release: (holder: number) => void,
+  ) {
+    this.#host = host;
+    this.#reservations = reservations;
+    this.#release = release;
+  }
+
+  /** Answers a command whose timestamps the region cannot accept, before they can move its versions. Returns true if it did. */
+  refuseTimestamps({ request: { call }, resolve }: PendingWrite): boolean {
+    const { order, timestamps } = this.#host;
+    try {
+      for (const timestamp of timestampsOf(call)) {
+        if (call.kind !== 'settle' && order.refuses(timestamp)) throw timestampRefused(timestamp);
+        if (timestamps?.isIssued(timestamp, order.nowMs()) === false)
+          throw timestampRefused(timestamp);
+      }
+      return false;
+    } catch (error) {
+      resolve(refusedFor(error));
+      return true;
+    }
+  }
+
+  /**
+   * Evaluates a request and adds its row changes to the draft.
+   * @throws the refusal of the request, in which case the draft is unchanged
+   */
+  evaluate(write: PendingWrite, draft: EntryDraft): Evaluation {
+    const { row: region, db, locks, writes, proposals } = this.#host;
+    const { untilMs, resolve, request } = write;
+    const { call } = request;
+    if (isBulkCall(call)) return this.#evaluateBulk(write, call, draft);
+    if (call.kind === 'execute') return this.#execute(write, call, draft);
+    if (call.kind === 'reserve') return this.#reserve(write, call, draft);
+    if (call.kind === 'region-timestamp') return this.#issueTimestamp(write, draft);
+    if (call.kind === 'write' || call.kind === 'lock') {
+      mustHoldAll(region, call);
+      checkNoIngestInFlight(proposals, call);
+      if (!this.#reservations.isEmpty && this.#mustWait(write, call, draft)) return 'queued';
+    }
+    this.#host.space.admit(region, call, write.bytes);
+    checkNotLost(db.lost, region, call);
+    if (call.kind === 'lock' || call.kind === 'settle') {
+      const { txnLimits: limits } = this.#host;
+      const result = evaluateTxnStep({ db, locks, writes, region, draft, limits }, call);
+      return { client: 0, number: 0, unmet: -1, untilMs, reply: found(result), resolve };
+    }
+    if (call.kind !== 'write')
+      throw new NokvError('NOKV_INVALID', 'Cannot write: the request is not a write');
+    const [first] = call.operations;
+    this.#host.traffic.keys.record(first?.key, first?.family === FAMILY_ELEMENTS);
+    const unmet = writes.evaluate(call, draft, region);
+    if (call.holder !== undefined) this.#release(call.holder);
+    if (unmet >= 0 || call.operations.length !== 1 || !hasAtomicOperation(call))
+      return this.#waiterOf(write, draft, unmet);
+    const value = draft.operations.at(-1)?.value;
+    return this.#waiterOf(write, draft, unmet, found({ kind: 'write', unmet, value }), value);
+  }
+
+  /** The timestamp is the version of an entry that closes it, so no leader issues it again or writes at it. */
+  #issueTimestamp({ untilMs, resolve }: PendingWrite, draft: EntryDraft): Waiter | undefined {
+    if (this.#host.timestamps !== undefined) {
+      resolve(found({ kind: 'numbers', first: 0 }));
+      return undefined;
+    }
+    draft.isTimestamp = true;
+    const reply = found({ kind: 'numbers', first: draft.version });
+    return { client: 0, number: 0, unmet: -1, untilMs, reply, resolve };
+  }
+
+  /** Queues a write that needs a reserved row, and returns true if it did. @throws ConflictError if the write must not wait */
+  #mustWait(write: PendingWrite, call: WriteCall | PrewriteCall, draft: EntryDraft): boolean {
+    const reservations = this.#reservations;
+    const { operations, clears, unchanged = [], holder = 0 } = call;
+    const needs = { rows: rowSetOf(operations, clears), holder };
+    if (call.kind === 'lock') {
+      if (!reservations.blocksPrewrite(needs)) return false;
+      // The reservation may be waiting for this transaction's locks to end, so a large transaction goes on with its later batches.
+      const [lock] = this.#host.locks.of(call.transaction.startTs, draft.changes, []);
+      if (lock !== undefined) return false;
+    } else if (!reservations.blocksWrite(needs)) {
+      return false;
+    } else if (holder === 0 || unchanged.length === 0) {
+      reservations.wait(write, needs);
+      return true;
+    }
+    // A prewrite may hold locks elsewhere, and a transaction at its turn holds other rows. A wait could therefore close a cycle.
+    const isReserved = (row: RowKey): boolean =>
+      reservations.blocksPrewrite({ rows: rowSetOf([row]), holder });
+    const key = operations.find(isReserved)?.key ?? clears?.[0]?.start ?? new Uint8Array(0);
+    throw reservedConflict(
+      key,
+      call.kind === 'lock' ? call.transaction.startTs : (call.startTs ?? 0),
+    );
+  }
+
+  /** The response waits for the entries before it, so that the holder's reads see all writes that came before its turn. */
+  #reserve(write: PendingWrite, call: ReserveCall, draft: EntryDraft): Evaluation {
+    const { row: region, writes, clock, proposals } = this.#host;
+    checkReadSetInRegion(region, call.reads);
+    const { untilMs, resolve, request } = write;
+    const sinceMs = untilMs - request.leftMs - call.waitedMs;
+    if (!this.#reservations.reserve(write, call, sinceMs, clock.monotonicMs())) return 'queued';
+    // The rows count as written too, because only a write meets the lock of a deleted range.
+    const operations = call.reads.flatMap(({ family, rows }) =>
+      'key' in rows ? [{ type: 'del', family, key: rows.key } as const] : [],
+    );
+    writes.checkLocks({ conditions: [], unchanged: call.reads, operations }, draft, 0);
+    const waiter = { client: 0, number: 0, unmet: -1, untilMs, reply: written(-1), resolve };
+    if (draft.operations.length > 0) return waiter;
+    if (proposals.newest === undefined) resolve(waiter.reply);
+    else proposals.newest.waiters.push(waiter);
+    return undefined;
+  }
+
+  #execute(write: PendingWrite, call: ExecuteCall, draft: EntryDraft): Evaluation {
+    const { row: region, db, reader, proposals, locks, space, execution } = this.#host;
+    const { rangeVersion, requestId, room } = write.request;
+    // The range may have changed while the call waited.
+    checkEpoch(region, rangeVersion);
+    checkNotLost(db.lost, region, call);
+    if (room?.isFull === true) {
+      write.resolve(NO_RESPONSE_ROOM);
+      return undefined;
+    }
+    this.#host.simulation?.reach('commands run at the leader');
+    const parts = { region, reader, proposals, locks, space, draft };
+    const rows = new WriteRows(execution, { reservations: this.#reservations, ...parts });
+    const { output, storedOutput, state } = rows.evaluate(call);
+    const reply = found({ kind: 'execute', output });
+    if (state === 'blocked' && rows.blocked !== undefined) {
+      this.#reservations.wait(write, rows.blocked);
+      return 'queued';
+    }
+    // A delayed attempt must not run the commands that a repeated one has declined, so that decision needs an entry too.
+    if (state !== 'decided' && requestId?.isRepeated !== true) {
+      write.resolve(reply);
+      return undefined;
+    }
+    rows.finish();
+    const stored = storedOutput.length > STORED_OUTPUT_BYTES_MAX ? undefined : storedOutput;
+    draft.bytes += stored?.length ?? 0;
+    return this.#waiterOf(write, draft, -1, reply, stored);
+  }
+
+  #evaluateBulk(write: PendingWrite, call: BulkCall, draft: EntryDraft): Evaluation {
+    const { row: region, db, locks, writes, proposals, space } = this.#host;
+    const context = { db, locks, writes, region, draft, limits: this.#host.txnLimits };
+    const bytes = admitBulkCall(context, call, proposals);
+    space.admit(region, call, bytes);
+    if (call.kind !== 'piece') {
+      const ownSpan = spanOf(rangeOfBulkCall(call));
+      const needs = { rows: { names: new Set<string>(), spans: [ownSpan] }, holder: 0, ownSpan };
+      if (this.#reservations.blocksWrite(needs)) {
+        this.#reservations.wait(write, needs);
+        return 'queued';
+      }
+      addIngest(context, call, bytes);
+      return this.#waiterOf(write, draft, -1);
+    }
+    addPiece(context, call);
+    const reply = found({ kind: 'piece', version: draft.version });
+    const { untilMs, resolve } = write;
+    return { client: 0, number: 0, unmet: -1, untilMs, reply, resolve };
+  }
+
+  /** Records the result of a write under its request id. */
+  #waiterOf(
+    { untilMs, resolve, request }: PendingWrite,
+    draft: EntryDraft,
+    unmet: number,
+    reply = written(unmet),
+    output?: Uint8Array,
+  ): Waiter {
+    const { requestId } = request;
+    const [client, number] = [requestId?.client ?? 0, requestId?.number ?? 0];
+    if (requestId !== undefined) draft.commands.push({ client, number, unmet, output });
+    const waiter = { client, number, unmet, untilMs, reply, resolve };
+    this.#host.proposals.remember(waiter);
+    return waiter;
+  }
+
+  /** Handles a write that may have been sent before. Returns false if the write is certainly new and has to be evaluated. */
+  deduplicate(write: PendingWrite): boolean {
+    const { requestId } = write.request;
+    if (requestId === undefined) return false;
+    const { deduplication, proposals } = this.#host;
+    const { client, number } = requestId;
+    const first = deduplication.find(client, number);
+    if (first !== undefined) {
+      write.resolve(repeatedReply(write.request.call, first));
+      return true;
+    }
+    const same = proposals.find(client, number);
+    if (same !== undefined) {
+      // The first attempt is still in flight. Both attempts get its result, because the client may be waiting for either.
+      const { resolve } = same;
+      same.resolve = (reply) => {
+        resolve?.(reply);
+        write.resolve(reply);
+      };
+      return true;
+    }
+    if (deduplication.covers(requestId.sentMs)) return false;
+    this.#host.simulation?.reach('request id has expired');
+    write.resolve(requestId.isRepeated ? FORGOTTEN : STALE_ATTEMPT);
+    return true;
+  }
+}
+
+/** The reply to a request whose first attempt had this result in the deduplication table. */
+function repeatedReply({ kind }: Call, first: number | Uint8Array): Reply {
+  const output = typeof first === 'number' ? undefined : first;
+  if (kind === 'execute') return found({ kind, output });
+  return typeof first === 'number'
+    ? written(first)
+    : found({ kind: 'write', unmet: -1, value: first });
+}
+
+function evaluateTxnStep(given: TxnContext, call: PrewriteCall | ResolveCall): Result {
+  if (call.kind === 'lock') return prewrite(given, call);
+  const context = { ...given, firstKey: call.key };
+  checkKeyInRegion(context.region, call.key);
+  switch (call.step) {
+    case 'commit':
+      return commit(context, call);
+    case 'roll-back':
+      return rollback(context, call);
+    case 'ask':
+      return checkTxnStatus(context, call);
+    case 'extend':
+      return heartbeat(context, call);
+  }
+}
+
+/** @throws NokvError NOKV_EPOCH unless all rows of a write lie in the region */
+function mustHoldAll(region: RegionMeta, write: Write): void {
+  if (region.start === undefined && region.end === undefined) return;
+  for (const { key } of [...write.conditions, ...write.operations]) checkKeyInRegion(region, key);
+  checkReadSetInRegion(region, write.unchanged ?? []);
+  for (const range of write.clears ?? []) checkRangeInRegion(region, range);
+}

@@ -1,0 +1,68 @@
+/** The requests that go through a leader's write queue: which they are, what makes one valid, and which timestamps it carries. */
+import { NokvError } from '../../base/errors.js';
+import type { Call, Request } from '../../rpc/messages/calls.js';
+import { INPUT_BYTES_MAX } from '../../rpc/messages/execute.js';
+import { isBulkCall } from '../../rpc/messages/ingest.js';
+import { checkBulkCall } from '../ingest/evaluate-ingest.js';
+import type { Reply } from '../responses.js';
+import { checkTransaction, checkWrite } from './write-evaluator.js';
+
+/** A request whose client is waiting for the response. */
+export interface PendingRequest {
+  readonly request: Request;
+  /** The deadline of the request on the monotonic clock. */
+  readonly untilMs: number;
+  readonly isGone: () => boolean;
+  readonly resolve: (reply: Reply) => void;
+}
+
+export interface PendingWrite extends PendingRequest {
+  readonly bytes: number;
+}
+
+/** True for the calls that go through this queue. All others are reads. */
+export function isForWriteQueue(call: Call): boolean {
+  const { kind } = call;
+  if (kind === 'execute') return !call.isReadOnly;
+  const isTxnCall =
+    kind === 'lock' || kind === 'settle' || kind === 'reserve' || kind === 'region-timestamp';
+  return kind === 'write' || isTxnCall || isBulkCall(call);
+}
+
+/** Validates a request, so that every replica can apply its entry, and returns its size. @throws NokvError NOKV_INVALID */
+export function checkCommand({ call, requestId, rangeVersion }: Request): number {
+  if (call.kind === 'execute') {
+    const { length } = call.input;
+    if (length <= INPUT_BYTES_MAX && requestId !== undefined && rangeVersion !== 0) return length;
+    const needs = `a request id, an epoch version, and at most ${INPUT_BYTES_MAX} bytes of input`;
+    throw new NokvError('NOKV_INVALID', `Cannot execute: the call needs ${needs}`);
+  }
+  if (call.kind === 'reserve') {
+    if (call.holder === 0) throw new NokvError('NOKV_INVALID', 'Cannot reserve: the holder is 0');
+    return checkWrite({ conditions: [], unchanged: call.reads, operations: [] });
+  }
+  if (isBulkCall(call)) return checkBulkCall(call);
+  if (call.kind === 'lock' || call.kind === 'settle') checkTransaction(call.transaction);
+  if (call.kind === 'write' || call.kind === 'lock') return checkWrite(call);
+  const isBad = call.kind === 'settle' && (call.step === 'commit') !== call.commitTs > 0;
+  if (isBad)
+    throw new NokvError(
+      'NOKV_INVALID',
+      'Cannot resolve the transaction: a commit needs a commit timestamp, and no other step may have one',
+    );
+  return 0;
+}
+
+/** The timestamp at which the transaction of a write has read, or 0 for a blind write. */
+const readTsOf = (call: Call): number =>
+  call.kind === 'write' || call.kind === 'lock' ? (call.startTs ?? 0) : 0;
+
+export function timestampsOf(call: Call): readonly number[] {
+  const all =
+    call.kind === 'lock' ? [call.transaction.startTs, readTsOf(call)] : [versionFloorOf(call)];
+  return all.filter((timestamp) => timestamp > 0);
+}
+
+/** The timestamp that the version of the request's entry must exceed: commitTs for a commit, and otherwise the read timestamp. */
+export const versionFloorOf = (call: Call): number =>
+  call.kind === 'settle' ? call.commitTs : readTsOf(call);
