@@ -44,7 +44,7 @@ type Method = Exclude<keyof ClusterClient, Local | Alias | 'close' | symbol>;
 /** Every row holds a number, so that `add` and INCR accept what any other call has written. */
 export const VALUE = '1';
 const ROWS_MAX = 1000;
-const JOBS = 24;
+const JOBS = 100;
 
 const READ_AND_WRITE = `for _, key in ipairs(ARGV) do redis.call('SET', key, redis.call('GET', key) or 1) end`;
 const SCAN_AND_WRITE = `

@@ -8,28 +8,48 @@ import { CALL_KINDS, type CallKind } from './calls.js';
 export const LAYOUTS = ['two regions', 'one region', 'hot rows', 'separate rows'] as const;
 export type Layout = (typeof LAYOUTS)[number];
 
+/** The round trips between the load and the cluster. Short ones outpace a backoff, and long ones keep locks for long. */
+const ROUND_TRIPS_MS = [50, 1, 50, 10] as const;
 /** The probes are divided among this many seeds, which keeps each seed short. */
 const PROBE_GROUPS = 4;
 
 export interface Pairs {
   readonly load: CallKind;
   readonly layout: Layout;
+  readonly roundTripMs: (typeof ROUND_TRIPS_MS)[number];
   readonly probes: readonly CallKind[];
 }
 
+/** Each load meets every round trip within one cycle through all pairs, and each pair does so within four cycles. */
 export function pairsOf(seed: number): Pairs {
-  const round = Math.floor(seed / CALL_KINDS.length);
-  const group = Math.floor(round / LAYOUTS.length) % PROBE_GROUPS;
+  let rest = seed;
+  const digit = (base: number): number => {
+    const value = rest % base;
+    rest = Math.floor(rest / base);
+    return value;
+  };
+  const load = digit(CALL_KINDS.length);
+  const layout = digit(LAYOUTS.length);
+  const group = digit(PROBE_GROUPS);
+  const trip = (load + layout + group + rest) % ROUND_TRIPS_MS.length;
   return {
-    load: CALL_KINDS[seed % CALL_KINDS.length] as CallKind,
-    layout: LAYOUTS[round % LAYOUTS.length] as Layout,
+    load: CALL_KINDS[load] as CallKind,
+    layout: LAYOUTS[layout] as Layout,
+    roundTripMs: ROUND_TRIPS_MS[trip] as Pairs['roundTripMs'],
     probes: CALL_KINDS.filter((_, i) => i % PROBE_GROUPS === group),
   };
 }
 
 /** Returns the first seed that runs this pair. The number changes whenever a kind of call is added, so tests name the pair instead. */
-export function seedOfPair(load: CallKind, layout: Layout, probe: CallKind): number {
-  const group = CALL_KINDS.indexOf(probe) % PROBE_GROUPS;
-  const round = group * LAYOUTS.length + LAYOUTS.indexOf(layout);
-  return round * CALL_KINDS.length + CALL_KINDS.indexOf(load);
+export function seedOfPair(
+  load: CallKind,
+  layout: Layout,
+  probe: CallKind,
+  roundTripMs: Pairs['roundTripMs'] = 50,
+): number {
+  for (let seed = 0; ; seed++) {
+    const one = pairsOf(seed);
+    const hasLoad = one.load === load && one.layout === layout && one.roundTripMs === roundTripMs;
+    if (hasLoad && one.probes.includes(probe)) return seed;
+  }
 }

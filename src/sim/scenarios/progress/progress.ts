@@ -16,13 +16,24 @@ import { CUTS, ROWS, Side } from './side.js';
 const SCRIPT_MS = 600_000;
 /** This limit catches the calls that have no timeout, or that repeat their requests after one, such as `lock` and an ingest. */
 const CALL_MS_MAX = 30_000;
-/** A probe must not wait for a load on separate rows. The longest probe needs about 20 round trips. */
-const SEPARATE_MS_MAX = 2500;
+/** A probe must not wait for a load on separate rows. It may take this multiple of its time without the load, plus the slack. */
+const SEPARATE_FACTOR = 2;
+const SEPARATE_SLACK_MS = 200;
 /** Clients that use the same rows take turns. With many more, their queue alone would outlast the timeout at the longest round trip. */
 const HOT_CLIENTS = 6;
 const CONSUMERS = 12;
-/** The load goes on until it has made this many calls for each of its clients. */
-const CALLS_PER_CLIENT_MIN = 5;
+/** The clients start within about the time of one commit, so that their locks leave no common gap. */
+const START_ROUND_TRIPS = 5;
+/** The load goes on until it has made this many calls. */
+const LOAD_CALLS_MIN = 120;
+
+interface Trial {
+  readonly kind: CallKind;
+  readonly caller: Caller;
+  /** Describes the call in a violation. */
+  readonly what: string;
+  limitMs: number;
+}
 
 export const PROGRESS: Scenario = {
   mustCount: ['operations'],
@@ -47,25 +58,30 @@ function drawProgressPlan(random: Prng): Plan {
 async function script(run: ScenarioRun): Promise<void> {
   const { world } = run;
   const random = world.random('progress');
-  const { load, layout, probes } = pairsOf(world.seed);
+  const { load, layout, probes, roundTripMs: loadMs } = pairsOf(world.seed);
   const isSeparate = layout === 'separate rows';
-  const loadMs = pick(random, 10, 25, 50, 50);
-  const probeMs = pick(random, loadMs, Math.min(50, 2 * loadMs), loadMs / 5);
+  const probeMs = pick(random, loadMs, Math.min(50, 2 * loadMs), Math.ceil(loadMs / 5));
   const beside = `beside a load of ${load} (${layout}; round trips of ${probeMs} and ${loadMs} ms)`;
   const probing = new Side(run, 'probe', 'a', probeMs);
   const loading = new Side(run, 'load', isSeparate ? 'b' : 'a', loadMs);
   const client = await probing.connect();
   const flushed = isSeparate ? 1 : 0;
   await CALLS.batch({ ...client, ...probing.rows(2, flushed) });
+  const trials = probes.flatMap((kind) =>
+    ([1, 2] as const).map((regions): Trial => ({
+      kind,
+      caller: { ...client, ...probing.rows(regions, flushed) },
+      what: `${kind} in ${regions === 1 ? 'one region' : 'two regions'}`,
+      limitMs: CALL_MS_MAX,
+    })),
+  );
+  for (const trial of isSeparate ? trials : []) {
+    const aloneMs = await mustSucceed(run, { ...trial, what: `${trial.what} without a load` });
+    trial.limitMs = SEPARATE_FACTOR * aloneMs + SEPARATE_SLACK_MS;
+  }
   const callers = await loadCallers(loading, load, layout, random);
   const stop = await startLoad(run, callers, load, loadMs, `one call ${beside}`);
-  for (const probe of probes) {
-    for (const regions of [1, 2] as const) {
-      const caller = { ...client, ...probing.rows(regions, flushed) };
-      const what = `${probe} in ${regions === 1 ? 'one region' : 'two regions'} ${beside}`;
-      await mustSucceed(run, caller, probe, what, isSeparate ? SEPARATE_MS_MAX : CALL_MS_MAX);
-    }
-  }
+  for (const trial of trials) await mustSucceed(run, { ...trial, what: `${trial.what} ${beside}` });
   await stop();
   await DRILLS[world.seed % DRILLS.length]?.(
     new Side(run, 'drill', 'a', DRILL_ROUND_TRIP_MS),
@@ -94,49 +110,47 @@ async function startLoad(
   run: ScenarioRun,
   callers: readonly Caller[],
   load: CallKind,
-  pauseMsMax: number,
+  roundTripMs: number,
   what: string,
 ): Promise<() => Promise<unknown>> {
   const random = run.world.random('load');
   const state = { calls: 0, isOver: false };
-  const call = async (caller: Caller): Promise<void> => {
-    await caller.env.clock.sleep(random.below(pauseMsMax));
-    await mustSucceed(run, caller, load, what, CALL_MS_MAX);
+  const call = async (caller: Caller, roundTrips = 1): Promise<void> => {
+    await caller.env.clock.sleep(random.below(roundTrips * roundTripMs));
+    await mustSucceed(run, { kind: load, caller, what, limitMs: CALL_MS_MAX });
     state.calls++;
   };
-  const firstCalls = callers.map(call);
+  const firstCalls = callers.map((caller) => call(caller, START_ROUND_TRIPS));
   const loops = callers.map(async (caller, i) => {
     await firstCalls[i];
-    while (!state.isOver || state.calls < CALLS_PER_CLIENT_MIN * callers.length) await call(caller);
+    while (!state.isOver || state.calls < LOAD_CALLS_MIN) await call(caller);
   });
   const done = Promise.all(loops).catch((error: unknown) =>
     run.cluster.fail(violationOf(error, 'progress', what)),
   );
-  await Promise.race(firstCalls);
+  await Promise.all(firstCalls);
   return () => {
     state.isOver = true;
     return done;
   };
 }
 
-/** @throws Violation */
+/** Makes one call, and returns its duration in milliseconds. @throws Violation */
 async function mustSucceed(
   { cluster, counts, world }: ScenarioRun,
-  caller: Caller,
-  kind: CallKind,
-  what: string,
-  limitMs: number,
-): Promise<void> {
+  { kind, caller, what, limitMs }: Trial,
+): Promise<number> {
   const startUs = world.nowUs;
+  const tookMs = (): number => Math.round((world.nowUs - startUs) / 1000);
   const timer = caller.env.clock.setTimer(limitMs, () =>
     cluster.fail(new Violation('progress', `${what} takes more than ${limitMs} ms`)),
   );
   try {
     await CALLS[kind](caller);
     counts.operations++;
+    return tookMs();
   } catch (error) {
-    const ms = Math.round((world.nowUs - startUs) / 1000);
-    throw new Violation('progress', `${what} fails after ${ms} ms: ${String(error)}`);
+    throw new Violation('progress', `${what} fails after ${tookMs()} ms: ${String(error)}`);
   } finally {
     timer.cancel();
   }
