@@ -13,6 +13,8 @@
  *   counter          `add` on one counter. A run fails unless the counter is exact afterwards
  *   counter-txn      the same with a transaction that reads the counter and writes it
  *   burst            1,000 such transactions at once, over --clients connections. One that is not done after 60 s counts as refused
+ *   burst-2          the same with two counters in two regions. It needs --without-etcd, like the next one
+ *   queue            --clients consumers take 5,000 jobs, each with a transaction that scans the first row and deletes it
  *
  * Needs `go`, and `etcd` on the PATH or where --etcd says. It comes as package etcd-server of Debian, as etcd of conda-forge, and from
  * https://github.com/etcd-io/etcd/releases; --without-etcd measures nokv alone. CPU is that of all servers, the control plane included.
@@ -38,7 +40,7 @@ import { nokv } from '../lib/nokv.mjs';
 import { orUsage } from '../lib/usage.mjs';
 
 const OPERATIONS = ['put', 'get', 'transfer-0', 'transfer-100'];
-const HOT_OPERATIONS = ['counter', 'counter-txn', 'burst'];
+const HOT_OPERATIONS = ['counter', 'counter-txn', 'burst', 'burst-2', 'queue'];
 
 const flags = orUsage(import.meta.url, () => {
   const { values } = parseArgs({
@@ -61,6 +63,8 @@ const flags = orUsage(import.meta.url, () => {
     .split(',')
     .find((one) => ![...OPERATIONS, ...HOT_OPERATIONS].includes(one));
   if (unknown !== undefined) throw new RangeError(`there is no operation "${unknown}"`);
+  if (/burst-2|queue/.test(values.operations) && !values['without-etcd'])
+    throw new RangeError('burst-2 and queue need --without-etcd');
   return values.overload === undefined
     ? values
     : { ...values, operations: 'put', 'without-etcd': true };
@@ -166,7 +170,7 @@ async function untilReady(load) {
   for (let attempt = 1; ; attempt++) {
     try {
       for (const operation of operations)
-        load(operation === 'burst' ? 'counter-txn' : operation, 4, 1);
+        load(/^(burst|queue)/.test(operation) ? 'counter-txn' : operation, 4, 1);
       return;
     } catch (error) {
       if (attempt === 20) throw error;
