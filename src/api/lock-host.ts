@@ -1,4 +1,5 @@
 /** Connects locks and elections (src/locks) to an embedded database. */
+import { writeRenewal } from '../engine/atomic-writes.js';
 import type { Db as EngineDb } from '../engine/db.js';
 import type { Transaction } from '../engine/txn/transaction.js';
 import type { LockHost } from '../locks/host.js';
@@ -15,6 +16,7 @@ export function lockHostOf<Txn>(
     // Every database of the API is an EncodedDb, which this file cannot import without a cycle.
     events: (db as EngineDb & { readonly lockEvents: LocalEvents }).lockEvents,
     store: db,
+    writeRenewal: (writes) => writeRenewal(db.parts, writes),
     prefix,
     transaction: (fn, options) => db.transaction((rows) => fn(rows, viewOf(rows)), options),
   };

@@ -7,7 +7,9 @@ import type { DbParts } from './parts.js';
 import {
   type AtomicOptions,
   atomicOperation,
+  type BatchInput,
   checkNames,
+  checkOperations,
   durabilityOf,
   type Key,
   NAMES,
@@ -27,11 +29,13 @@ export async function writeResolved(
   operations: readonly BatchOperation[],
   calledMs: number,
   durability: Durability,
+  reservationAge?: number,
 ): Promise<readonly BatchOperation[]> {
   let stored = operations;
   let earlierWrites: Promise<void> | undefined;
   try {
     await parts.mustWrite(call).writeBatch(operations, parts.key, durability, {
+      reservationAge,
       resolve: (given, pending) => {
         try {
           return (stored = resolveBatch(parts, given, pending, calledMs));
@@ -46,6 +50,22 @@ export async function writeResolved(
     throw error;
   }
   return stored;
+}
+
+/**
+ * Like a conditional `Db.batch`, for the renewal of a lock. It goes ahead of the stalled writes, as if it held the oldest reservation,
+ * because the lock could otherwise expire while a transaction holds up the queue.
+ */
+export async function writeRenewal(parts: DbParts, writes: readonly BatchInput[]): Promise<void> {
+  const nowMs = parts.env.clock.nowMs();
+  await writeResolved(
+    parts,
+    'batch',
+    checkOperations(writes, nowMs),
+    nowMs,
+    parts.options.durability,
+    0,
+  );
 }
 
 /** Implements `Db.add`, `Db.min` and `Db.max`. */

@@ -90,9 +90,9 @@ export interface PendingGroups<Group> {
 
 /** Validates a batch once there is room for it, immediately before its first entry is encoded. */
 export interface BatchGuard<Group> {
-  /** True if the batch belongs to the caller that holds the write queue. It is then placed ahead of the waiting writes. */
-  readonly holdsQueue?: boolean;
-  /** No other write is encoded between this call and the batch. @throws the error with which the batch is rejected */
+  /** If set, the batch goes ahead of the stalled writes, and waits only for reservations that are older than this (write-waiters.ts). */
+  readonly reservationAge?: number | undefined;
+  /** No other write is encoded between the last call of this and the batch. @throws the error with which the batch is rejected */
   validate?(): void;
   /** Called after `validate`. Checks the conditions, and returns the operations with their updates resolved. @throws like `validate` */
   readonly resolve?:

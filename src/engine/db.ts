@@ -593,6 +593,8 @@ export class Db {
   }
 
   async #flushAll(queue: WriteQueue): Promise<void> {
+    const blocked = queue.untilUnblocked();
+    if (blocked !== undefined) await blocked;
     queue.commitNow();
     const refusal = queue.refusal();
     if (refusal !== undefined) throw refusal;

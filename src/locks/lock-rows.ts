@@ -157,7 +157,8 @@ export class LockRows<Txn = unknown> {
 
   /** Extends the lease. Returns false if the holder has lost it. */
   renew(holder: Holder, ttlMs: number): Promise<boolean> {
-    return this.#writeIf([{ ifValue: leaseOf(holder), ...this.#putLease(holder, ttlMs) }]);
+    const renewal = { ifValue: leaseOf(holder), ...this.#putLease(holder, ttlMs) };
+    return this.#writeIf([renewal], undefined, this.host.writeRenewal);
   }
 
   /** Like `renew`, and also stores the holder's new value. */
@@ -192,9 +193,13 @@ export class LockRows<Txn = unknown> {
     return isWritten;
   }
 
-  async #writeIf(writes: readonly LockWrite[], options?: WriteOptions): Promise<boolean> {
+  async #writeIf(
+    writes: readonly LockWrite[],
+    options?: WriteOptions,
+    write?: LockHost['writeRenewal'],
+  ): Promise<boolean> {
     try {
-      await this.host.store.batch(writes, options);
+      await (write?.(writes) ?? this.host.store.batch(writes, options));
       return true;
     } catch (error) {
       if (error instanceof ConflictError && error.details['reason'] === 'condition') return false;

@@ -13,6 +13,7 @@ import { openSources } from '../read/sources.js';
 import { type KeySpan, mergeSpans, spanOf } from './key-spans.js';
 import type { ReadSet } from './read-set.js';
 import type { RecentWrite, RecentWrites } from './recent-writes.js';
+import type { Footprint } from './reservation.js';
 import { CONTENDED_KEYS_MAX, type Ticket } from './wait-lines.js';
 import { keyText, type WriteSet } from './write-set.js';
 
@@ -40,11 +41,11 @@ export function findConflict(
   return inRange === undefined ? undefined : conflictWith('range', sinceSeq, inRange);
 }
 
-/** Returns a conflict if the commit would overtake a transaction that has waited for one of its keys (wait-lines.ts). */
+/** Returns a conflict if the commit would overtake a transaction that has waited for one of its keys or ranges (wait-lines.ts). */
 export function findYield(
   ticket: Ticket | undefined,
   sinceSeq: number,
-  writes: WriteSet,
+  { writes, scanned }: Footprint,
 ): ConflictError | undefined {
   if (ticket?.mayHaveToYield !== true) return undefined;
   for (const write of writes.points()) {
@@ -52,17 +53,25 @@ export function findYield(
     ticket.want(write.text);
     return conflict('write', sinceSeq, write.key, undefined);
   }
+  for (const range of scanned) {
+    const key = ticket.mustYield(lineOf(range.origin)) ? writes.writeIn(range) : undefined;
+    if (key !== undefined) return conflict('write', sinceSeq, key, undefined);
+  }
   return undefined;
 }
 
-/** After a conflict, makes the retry wait for the keys that the transaction writes, and for those of its reads that have changed. */
+/**
+ * After a conflict, makes the retry wait for the keys that the transaction writes, and for those of its reads that have changed.
+ * Transactions that scan from one position and write into that range meet in the line of the position, whichever rows they find.
+ */
 export function wantContendedKeys(
   ticket: Ticket,
   recent: RecentWrites,
   sinceSeq: number,
-  writes: WriteSet,
-  reads: ReadSet | undefined,
+  { writes, reads, scanned }: Footprint,
 ): void {
+  for (const range of scanned)
+    if (writes.writeIn(range) !== undefined) ticket.want(lineOf(range.origin));
   const written = [...writes.points()].filter((write) => writes.isExclusive(write));
   for (const { text } of written.slice(0, CONTENDED_KEYS_MAX)) ticket.want(text);
   let changed = 0;
@@ -73,12 +82,14 @@ export function wantContendedKeys(
   }
   for (const spans of [writes.deleted, reads?.spans() ?? []]) {
     const found = recent.findInSpans(spans, sinceSeq);
-    if (found !== undefined) ticket.want(keyText(found.key, 0, found.key.length));
-    // Transactions that scan one range and insert different keys into it meet in the line of its lower bound.
+    if (found !== undefined) ticket.want(lineOf(found.key));
+    // Transactions that lose to different keys of one range meet in the line of its lower bound.
     const span = found && spanOf(spans, found.key, 0, found.key.length);
-    if (span !== undefined) ticket.want(keyText(span.lower, 0, span.lower.length));
+    if (span !== undefined) ticket.want(lineOf(span.lower));
   }
 }
+
+const lineOf = (key: Uint8Array): string => keyText(key, 0, key.length);
 
 /**
  * The additional check for a transaction with a `readVersion`. An entry in its snapshot with a higher version is a commit that

@@ -39,8 +39,10 @@ import { checkNames, checkVersion } from '../requests.js';
 import type { Snapshot } from '../read/snapshot.js';
 import { resolveBatch } from '../write/resolve-batch.js';
 import type { WriteGroup, WriteTracker } from '../write/write-group.js';
+import type { ReservedKeys } from '../write/write-waiters.js';
 import { findConflict, findNewerVersion, findYield, wantContendedKeys } from './conflicts.js';
 import { RecentWrites } from './recent-writes.js';
+import type { Reservation } from './reservation.js';
 import {
   type Isolation,
   Transaction,
@@ -48,7 +50,7 @@ import {
   type TransactionParts,
   type TransactionSettings,
 } from './transaction.js';
-import { type Ticket, WaitLines } from './wait-lines.js';
+import { WaitLines } from './wait-lines.js';
 
 export interface BeginOptions {
   /** A read-only transaction rejects writes, needs no validation and never conflicts. Default false. */
@@ -82,7 +84,8 @@ export interface CommitQueue {
   ): Promise<void>;
   track(tracker: WriteTracker): void;
   untilVisible(): Promise<void>;
-  hold(): Promise<() => void>;
+  reserve(keys: ReservedKeys): Promise<void>;
+  release(keys: ReservedKeys): void;
 }
 
 /** What the database does for the oracle. */
@@ -117,8 +120,8 @@ export class Oracle implements TransactionHost {
   /** The transactions that will be validated, oldest first. Their snapshots are therefore in ascending order. */
   readonly #watching: Set<Transaction>;
   readonly #recent: RecentWrites;
-  /** The ticket of the transaction for which `pauseWrites` holds the write queue. */
-  #pausedFor: Ticket | undefined = undefined;
+  /** The reservations that have been requested and not released, each with the queue that enforces it. */
+  readonly #reserved = new Map<Reservation, CommitQueue>();
 
   constructor(host: OracleHost) {
     this.counters = {
@@ -160,8 +163,10 @@ export class Oracle implements TransactionHost {
 
   write(transaction: Transaction, version: number, durability: Durability): Promise<void> {
     const queue = this.#host.mustWrite('commit');
-    return queue.writeBatch(transaction.operations(version), this.#host.key, durability, {
-      holdsQueue: transaction.ticket !== undefined && transaction.ticket === this.#pausedFor,
+    const { reservation } = transaction;
+    const isReserved = reservation?.attempt === transaction;
+    const written = queue.writeBatch(transaction.operations(version), this.#host.key, durability, {
+      reservationAge: isReserved ? reservation.age : undefined,
       validate: () => this.validate(transaction),
       resolve: transaction.writes.hasUpdates
         ? (operations, pending) =>
@@ -172,6 +177,9 @@ export class Oracle implements TransactionHost {
         this.unpin(transaction);
       },
     });
+    // The commit is now ahead of every write that the reservation has stalled, so those writes can share its group.
+    if (isReserved) this.release(reservation);
+    return written;
   }
 
   /** Resolves when everything written so far is visible. @throws ClosedError, ReadOnlyError */
@@ -180,22 +188,32 @@ export class Oracle implements TransactionHost {
   }
 
   /**
-   * Like `untilVisible`, but all later writes wait until the next turn of the event loop after that, except for the commit of this
-   * ticket. A transaction that waits for no I/O thus commits without a rival. The pause does not wait for a slower transaction, because
-   * writes keep their order, so it stalls the writes of all keys.
+   * Like `untilVisible`, but first puts the reservation in force, so that the next snapshot of its keys stays current. The caller must
+   * then call `release`, also if this rejects.
    */
-  async pauseWrites(ticket: Ticket): Promise<void> {
+  async reserve(reservation: Reservation): Promise<void> {
     const queue = this.#host.mustWrite('transaction');
-    const resume = await queue.hold();
-    try {
-      await queue.untilVisible();
-      this.#pausedFor = ticket;
-    } finally {
-      void this.#host.env.clock.nextTurn().then(() => {
-        this.#pausedFor = undefined;
-        resume();
-      });
-    }
+    reservation.age ||= this.lines.nextAge();
+    this.#reserved.set(reservation, queue);
+    await queue.reserve(reservation);
+    await queue.untilVisible();
+  }
+
+  /** Begins an attempt of a managed transaction. @throws like `begin` */
+  beginAttempt(options: BeginOptions, reservation: Reservation): Transaction {
+    const transaction = this.begin(options);
+    transaction.reservation = reservation;
+    reservation.begin(transaction, this.#reserved.has(reservation), this.lines.clock.monotonicMs());
+    return transaction;
+  }
+
+  /** Ends a reservation. Does nothing if it is not in force. */
+  release(reservation: Reservation): void {
+    const queue = this.#reserved.get(reservation);
+    if (queue === undefined) return;
+    this.#reserved.delete(reservation);
+    reservation.end(this.lines.clock.monotonicMs());
+    queue.release(reservation);
   }
 
   /** Checks a transaction for conflicts. It must not have been unpinned yet. @throws ConflictError */
@@ -207,9 +225,10 @@ export class Oracle implements TransactionHost {
     let conflict = findConflict(this.#recent, snapshot.seq, writes, reads);
     if (conflict === undefined && readVersion !== undefined && state !== undefined)
       conflict = findNewerVersion(state, snapshot.seq, readVersion, writes, reads);
-    conflict ??= findYield(ticket, snapshot.seq, writes);
+    conflict ??= findYield(ticket, snapshot.seq, transaction);
     if (conflict === undefined) return;
-    if (ticket !== undefined) wantContendedKeys(ticket, this.#recent, snapshot.seq, writes, reads);
+    if (ticket !== undefined) wantContendedKeys(ticket, this.#recent, snapshot.seq, transaction);
+    transaction.reservation?.remember(transaction, this.lines.clock.monotonicMs());
     this.counters.conflicts++;
     throw conflict;
   }
@@ -229,6 +248,7 @@ export class Oracle implements TransactionHost {
   ended(transaction: Transaction, end: TransactionEnd): void {
     this.#open.get(transaction)?.cancel();
     this.#open.delete(transaction);
+    if (transaction.reservation?.attempt === transaction) this.release(transaction.reservation);
     if (end === 'committed') this.counters.committed++;
     else if (end === 'failed') this.counters.failed++;
     else if (end === 'expired') this.counters.expired++;

@@ -86,6 +86,10 @@ export class ReadSet {
     this.#spanBytes += bytes;
   }
 
+  hasPoint(text: string): boolean {
+    return this.#points.has(text);
+  }
+
   points(): Iterable<[text: string, hash: number]> {
     return this.#points;
   }

@@ -4,8 +4,8 @@ import type { Durability } from '../options.js';
 import { checkNames, durabilityOf } from '../requests.js';
 import { type AttemptsEnv, checkBody, retriesOf, runAttempts } from './attempts.js';
 import type { BeginOptions, Oracle } from './oracle.js';
+import { Reservation } from './reservation.js';
 import type { Transaction } from './transaction.js';
-import type { Ticket } from './wait-lines.js';
 
 export interface UpdateOptions extends Omit<BeginOptions, 'readOnly'> {
   /** The durability of the commit. Default: the database's `durability` option. */
@@ -63,13 +63,21 @@ export async function runTransaction<T>(
     commit: durability === undefined ? {} : { durability },
   };
   durabilityOf(plan.commit, 'os');
+  const reservation = new Reservation();
   const source = {
     lines: oracle.lines,
-    begin: () => oracle.begin(begin),
-    // A retry must not start from a snapshot that precedes the write that it has just lost to. After a second conflict, the rival is
-    // usually a plain write, which does not wait in line.
-    beforeRetry: (retry: number, ticket: Ticket) =>
-      retry === 1 ? oracle.untilVisible() : oracle.pauseWrites(ticket),
+    begin: () => oracle.beginAttempt(begin, reservation),
+    // A retry must not start from a snapshot that precedes the write that it has just lost to.
+    beforeRetry: (retry: number) => {
+      // A reservation can stall other writes, so the first retry relies on its turn alone. A function that has outlasted a lease
+      // probably awaits a write that its own reservation stalls, and would do so again. The last attempt has nothing else to try.
+      const reserves = retry === plan.retries || (retry > 1 && !reservation.hasOverrun);
+      return reserves ? oracle.reserve(reservation) : oracle.untilVisible();
+    },
   };
-  return runAttempts(env, source, fn, plan);
+  try {
+    return await runAttempts(env, source, fn, plan);
+  } finally {
+    oracle.release(reservation);
+  }
 }

@@ -67,6 +67,7 @@ import { refusedCommit } from './attempts.js';
 import { EXPIRY_UNKNOWN, ExpiringReads } from '../../base/expiring-reads.js';
 import { keyText, type PendingWrite, type Savepoint, WriteSet } from './write-set.js';
 import { ReadSet } from './read-set.js';
+import type { Reservation, ScannedRange } from './reservation.js';
 import { TxnCursor } from './txn-cursor.js';
 import type { Ticket } from './wait-lines.js';
 
@@ -142,6 +143,10 @@ export class Transaction {
   readonly reads: ReadSet | undefined;
   /** Set by the retry loop, which will await `conclude`, so a failed commit must not cause an unhandled rejection. @internal */
   ticket: Ticket | undefined;
+  /** Shared by all attempts of a managed transaction. Undefined for any other transaction. @internal */
+  reservation: Reservation | undefined = undefined;
+  /** The ranges of a managed transaction's first scans, at every isolation level. @internal */
+  readonly scanned: ScannedRange[] = [];
   readonly #parts: TransactionParts;
   readonly #host: TransactionHost;
   readonly #versionMax: number;
@@ -599,6 +604,7 @@ export class Transaction {
       deleted: this.writes.deleted,
       nowMs: this.snapshot.createdMs,
       reads: this.reads,
+      scanned: this.ticket === undefined ? undefined : this.scanned,
       expiringReads: this.#expiringReads,
     });
     return { cursor, hold: new Hold(state, cursor, this.#holds) };

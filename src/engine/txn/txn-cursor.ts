@@ -12,7 +12,7 @@
  * The cursor owns the row cursor and closes it. Its buffers are valid until the next move.
  */
 import { assert } from '../../base/assert.js';
-import { compareArrays, compareBytes } from '../../base/bytes.js';
+import { compareArrays, compareBytes, detach } from '../../base/bytes.js';
 import { KIND_PUT, NO_EXPIRY } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { keySuccessor } from '../key.js';
@@ -20,6 +20,7 @@ import { EMPTY } from '../requests.js';
 import type { ExpiringReads } from '../../base/expiring-reads.js';
 import { type KeySpan, spanOf } from './key-spans.js';
 import type { ReadSet, ReadSpan } from './read-set.js';
+import type { ScannedRange } from './reservation.js';
 import { keyText, lowerBound, type PendingWrite } from './write-set.js';
 
 /** How a move affects the row cursor. */
@@ -27,6 +28,8 @@ const STAY = 0;
 const STEP = 1;
 const SEEK = 2;
 const SEEK_BEFORE = 3;
+/** A transaction records the ranges of at most this many seeks in `scanned`. */
+const SCANNED_MAX = 100;
 
 export interface TxnCursorOptions {
   /** The half-open range of encoded keys, the same as that of the row cursor. The bounds are not copied. */
@@ -40,6 +43,8 @@ export interface TxnCursorOptions {
   readonly nowMs: number;
   /** The read set, or undefined if reads are not recorded. */
   readonly reads: ReadSet | undefined;
+  /** Receives the range of each seek, for wait lines and reservations. Undefined if the transaction is not retried. */
+  readonly scanned: ScannedRange[] | undefined;
   /** Records the stored rows with an expiry time that the cursor shows. Undefined in a read-only transaction. */
   readonly expiringReads: ExpiringReads | undefined;
 }
@@ -101,8 +106,7 @@ export class TxnCursor implements EntryCursor {
     let target = key.subarray(start, start + length);
     if (compareArrays(target, lower) < 0) target = lower;
     if (compareArrays(target, upper) > 0) target = upper;
-    this.#begin(target);
-    this.#isForward = true;
+    this.#begin(target, true);
     this.#at = Math.max(this.#from, lowerBound(this.#own, keyText(target, 0, target.length)));
     this.#move(SEEK, target);
   }
@@ -112,8 +116,7 @@ export class TxnCursor implements EntryCursor {
     let target = key.subarray(start, start + length);
     if (compareArrays(target, lower) < 0) target = lower;
     if (compareArrays(target, upper) > 0) target = upper;
-    this.#begin(target);
-    this.#isForward = false;
+    this.#begin(target, false);
     this.#at = Math.min(this.#to, lowerBound(this.#own, keyText(target, 0, target.length))) - 1;
     this.#move(SEEK_BEFORE, target);
   }
@@ -291,12 +294,21 @@ export class TxnCursor implements EntryCursor {
   }
 
   /** Ends the current read span and starts a new one at the target of a seek. `target` is copied. */
-  #begin(target: Uint8Array): void {
+  #begin(target: Uint8Array, isForward: boolean): void {
     this.#widen();
     this.#endSpan();
-    const { reads } = this.#options;
+    this.#isForward = isForward;
+    const { lower, upper, reads, scanned } = this.#options;
+    if (reads === undefined && scanned === undefined) return;
+    const bound = detach(target, 0, target.length);
+    if (scanned !== undefined && scanned.length < SCANNED_MAX) {
+      scanned.push({
+        origin: bound,
+        lower: isForward ? bound : lower,
+        upper: isForward ? upper : bound,
+      });
+    }
     if (reads === undefined) return;
-    const bound = target.slice();
     const span = { lower: bound, upper: bound, isGrowing: true };
     reads.addSpan(span);
     this.#span = span;

@@ -13,11 +13,14 @@ import type { Clock } from '../../base/env.js';
 
 /** One conflict makes a transaction wait for at most this many of the keys that it has written, and as many that it has read. */
 export const CONTENDED_KEYS_MAX = 100;
-/** A lease lasts this long, plus a multiple of the time that the function took in its first attempt. */
+/** A lease lasts this long, plus a multiple of the time that the function took in an earlier attempt. */
 const LEASE_MS_MIN = 500;
 const LEASE_FACTOR = 3;
 /** The interval at which leases are checked while a ticket waits. */
 const POLL_MS = 50;
+
+/** Returns the lease of a function that has taken `attemptMs` in an earlier attempt. */
+export const leaseMsFor = (attemptMs: number): number => LEASE_MS_MIN + LEASE_FACTOR * attemptMs;
 
 interface Turn {
   readonly age: number;
@@ -175,8 +178,7 @@ export class Ticket {
 
   /** Called when the function has ended. The turn then lasts until `leave`, because a commit ends by itself, even on a slow disk. */
   stopLease(): void {
-    this.#leaseMs ||=
-      LEASE_MS_MIN + LEASE_FACTOR * (this.#lines.clock.monotonicMs() - this.#startedMs);
+    this.#leaseMs ||= leaseMsFor(this.#lines.clock.monotonicMs() - this.#startedMs);
     if (this.#turn !== undefined) this.#turn.untilMs = Infinity;
   }
 

@@ -13,7 +13,7 @@
  *
  * Invariant: if #sorted is defined, it holds exactly the writes of #points, in key order.
  */
-import { detach } from '../../base/bytes.js';
+import { compareArrays, detach } from '../../base/bytes.js';
 import { TransactionTooLargeError } from '../../base/errors.js';
 import { BATCH_BYTES_MAX, BATCH_ENTRIES_MAX } from '../../base/limits.js';
 import { isNumberUpdate, type RowUpdate } from '../../base/row-update.js';
@@ -21,7 +21,14 @@ import { entrySize, KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE, NO_EXPIRY } from '
 import { type KeyBuffer, userKeyOf } from '../key.js';
 import { EMPTY } from '../requests.js';
 import type { BatchOperation } from '../batch.js';
-import { addSpan, type KeySpan, type SpanChange, spanOf, withoutChange } from './key-spans.js';
+import {
+  addSpan,
+  type KeySpan,
+  firstBehind,
+  type SpanChange,
+  spanOf,
+  withoutChange,
+} from './key-spans.js';
 
 /** One write of a key. */
 export interface PendingWrite {
@@ -150,6 +157,15 @@ export class WriteSet {
   /** True if a concurrent write of the key is a conflict. An atomic operation has none, unless its result has been read. */
   isExclusive({ update, text }: PendingWrite): boolean {
     return !isNumberUpdate(update) || this.#readUpdates?.has(text) === true;
+  }
+
+  /** Returns a key of the range that the transaction writes, or else the start of a range delete that overlaps it, or undefined. */
+  writeIn({ lower, upper }: KeySpan): Uint8Array | undefined {
+    const sorted = this.#inOrder();
+    const first = sorted[lowerBound(sorted, keyText(lower, 0, lower.length))];
+    if (first !== undefined && compareArrays(first.key, upper) < 0) return first.key;
+    const deleted = this.#deleted[firstBehind(this.#deleted, lower)];
+    return deleted && compareArrays(deleted.lower, upper) < 0 ? deleted.lower : undefined;
   }
 
   /** True if the key is in a range that this transaction deleted. An own write of the key takes precedence over that. */

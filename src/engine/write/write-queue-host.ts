@@ -44,10 +44,12 @@ export interface WriteQueueHost {
   delayMs(bytes: number): number;
 }
 
-/** A write that waits for room; it owns copies of its keys and values. */
+/** A stalled write. It owns copies of its keys and values. */
 export interface Waiter {
   readonly bytes: number;
-  /** Tries to add the write to a group. Returns undefined if there is still no room. */
+  /** The `reservationAge` of the batch (batch.ts), or Infinity for an ordinary write. The queue is sorted by it. */
+  readonly age: number;
+  /** Tries to add the write to a group. Returns undefined if it still has to wait. */
   readonly place: () => Promise<void> | undefined;
   readonly resolve: (done: Promise<void>) => void;
   readonly reject: (error: unknown) => void;

@@ -35,7 +35,14 @@ import {
 } from '../batch.js';
 import type { RowCache } from '../cache/row-cache.js';
 import type { KeyRange } from '../compaction/drop-rules.js';
-import { entryBytes, entrySize, KIND_PUT, KIND_VALUE_POINTER, putEntryHeader } from '../entry.js';
+import {
+  entryBytes,
+  entrySize,
+  KIND_PUT,
+  KIND_RANGE_DELETE,
+  KIND_VALUE_POINTER,
+  putEntryHeader,
+} from '../entry.js';
 import type { HotWrites } from '../hot/hot-writes.js';
 import type { KeyBuffer } from '../key.js';
 import type { LoggedMemtable } from './logged-memtable.js';
@@ -51,7 +58,7 @@ import { WAL_BATCH } from '../wal/format.js';
 import type { WalWriter } from '../wal/writer.js';
 import { BATCH_HEADER_BYTES, WriteGroup, type WriteTracker } from './write-group.js';
 import { newWriteCounters, type WriteCounters, type WriteQueueHost } from './write-queue-host.js';
-import { WriteWaiters } from './write-waiters.js';
+import { type ReservedKeys, WriteWaiters } from './write-waiters.js';
 
 /** A group is written as soon as it holds this much. */
 const GROUP_BYTES_MAX = 4 * MIB;
@@ -136,7 +143,7 @@ export class WriteQueue {
     this.#commitSoon = () => this.#commitUnlessNaming();
   }
 
-  /** Writes queued for room, not yet in a group. */
+  /** The number of stalled writes, which are not in a group yet. */
   get waiting(): number {
     return this.#waiters.count;
   }
@@ -190,20 +197,26 @@ export class WriteQueue {
       const growth = UPDATE_GROWTH_BYTES * operations.filter(hasUpdate).length;
       size = { logBytes: size.logBytes + growth, valueBytes: size.valueBytes };
     }
-    if (this.#waiters.count === 0 || guard?.holdsQueue === true) {
+    if (this.#waiters.count === 0) {
       const done = this.#placeBatch(operations, size, key, durability, guard);
       if (done !== undefined) return done;
     }
     // A value may come from a `get` with `reuse: true`, which any other task of the application can overwrite during the wait.
     const own = operations.map(ownedOperation);
-    return this.#waiters.add(size.logBytes, () =>
-      this.#placeBatch(own, size, key, durability, guard),
+    return this.#waiters.add(
+      size.logBytes,
+      () => this.#placeBatch(own, size, key, durability, guard),
+      guard?.reservationAge,
     );
   }
 
-  /** Resolves when everything acknowledged so far is durable. */
+  /** Resolves when all earlier writes are durable, except those that wait for room or for an ingest. */
   sync(): Promise<void> {
     this.#checkFailure();
+    return this.untilUnblocked()?.then(() => this.#syncPlaced()) ?? this.#syncPlaced();
+  }
+
+  #syncPlaced(): Promise<void> {
     return this.#naming?.then(() => this.#syncAll()) ?? this.#syncAll();
   }
 
@@ -244,6 +257,25 @@ export class WriteQueue {
   hold(): Promise<() => void> {
     this.#checkFailure();
     return this.#waiters.hold();
+  }
+
+  /**
+   * Reserves keys. The promise resolves once the reservation is in force, and every earlier write has its sequence number. Writes of
+   * these keys then stall until `release` or the end of the lease. It can reject like any stalled write.
+   */
+  reserve(keys: ReservedKeys): Promise<void> {
+    this.#checkFailure();
+    return this.#waiters.reserve(keys);
+  }
+
+  /** Ends a reservation, unless its lease has ended it, and retries the stalled writes. */
+  release(keys: ReservedKeys): void {
+    this.#waiters.release(keys);
+  }
+
+  /** Resolves when the writes that now wait for a reservation have left the queue. Returns undefined if there are none. */
+  untilUnblocked(): Promise<void> | undefined {
+    return this.#waiters.isBlocked ? this.#waiters.passed() : undefined;
   }
 
   /**
@@ -359,7 +391,7 @@ export class WriteQueue {
 
   /**
    * Adds one entry to the open group and returns the group's promise. Returns undefined if the memtables or the disk have no
-   * room. The write then stalls in `#waiters`, which calls this method again later.
+   * room, or if the key is reserved. The write then stalls in `#waiters`, which calls this method again later.
    */
   #placeOne(
     kind: number,
@@ -370,6 +402,7 @@ export class WriteQueue {
     version: number,
     durability: Durability,
   ): Promise<void> | undefined {
+    if (this.#waiters.hasReservations && this.#blocksKey(key)) return undefined;
     this.#hot?.admit(key);
     const isSeparated = kind === KIND_PUT && this.#host.isSeparated(family, key, value.length);
     const stored = isSeparated ? pointerSizeMax(value.length) : value.length;
@@ -393,6 +426,8 @@ export class WriteQueue {
     durability: Durability,
     guard: BatchGuard<WriteGroup> | undefined,
   ): Promise<void> | undefined {
+    if (this.#waiters.hasReservations && this.#blocksBatch(operations, key, guard))
+      return undefined;
     const isDelete = operations.every(({ kind }) => kind !== KIND_PUT);
     try {
       this.#hot?.admitAll(operations, key);
@@ -426,6 +461,33 @@ export class WriteQueue {
     if (durability === 'disk') group.needsSync = true;
     if (group.memtable.cursor - group.recordStart >= GROUP_BYTES_MAX) this.#commitUnlessNaming();
     return group.promise;
+  }
+
+  /** Returns true if a write of the key has to wait for a reservation, and then marks the queue as blocked. */
+  #blocksKey(key: KeyBuffer): boolean {
+    if (!this.#waiters.isReserved((reserved) => reserved.coversKey(key))) return false;
+    this.#waiters.block();
+    return true;
+  }
+
+  /** Like `#blocksKey`, but for a batch. @throws the error of the guard's validation */
+  #blocksBatch(
+    operations: readonly BatchOperation[],
+    key: KeyBuffer,
+    guard: BatchGuard<WriteGroup> | undefined,
+  ): boolean {
+    const covers = (reserved: ReservedKeys): boolean =>
+      operations.some((operation) => {
+        key.encode(operation.family, operation.key);
+        return operation.kind === KIND_RANGE_DELETE
+          ? reserved.coversRange(key.copy(), operation.value)
+          : reserved.coversKey(key);
+      });
+    if (!this.#waiters.isReserved(covers, guard?.reservationAge)) return false;
+    // A commit that will fail anyway must not hold up the writes behind it.
+    guard?.validate?.();
+    this.#waiters.block();
+    return true;
   }
 
   #encodeOperation(group: WriteGroup, operation: BatchOperation, key: KeyBuffer): void {

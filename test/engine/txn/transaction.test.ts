@@ -3,6 +3,7 @@ import { ConflictError, hasCode, NokvError } from '../../../src/base/errors.js';
 import type { Db } from '../../../src/engine/db.js';
 import type { Isolation, RollbackReason } from '../../../src/engine/txn/transaction.js';
 import type { SimEnv } from '../../../src/sim/env/sim-env.js';
+import { patiently } from '../../crash/patience.js';
 import { openSim, rowsOf, text, TINY } from '../db-fixture.js';
 
 let db: Db;
@@ -543,12 +544,7 @@ describe('Db.transaction, update and view', () => {
       },
       { retries: 3 },
     );
-    const outcome = conflictOf(run);
-    for (let i = 0; i < 50 && attempts < 4; i++) {
-      await env.clock.nextTurn();
-      env.clock.advance(200);
-    }
-    await outcome;
+    await conflictOf(patiently(env.clock, 'the transaction', run));
     expect(attempts).toBe(4);
     await expect(db.transaction(() => 1, { retries: -1 })).rejects.toThrow(RangeError);
   });

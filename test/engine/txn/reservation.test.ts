@@ -1,0 +1,376 @@
+/** Managed transactions that await I/O reserve their keys against writers that do not wait in line. All times are simulated. */
+import { describe, expect, it } from 'vitest';
+import { Prng } from '../../../src/base/prng.js';
+import type { Db } from '../../../src/engine/db.js';
+import { TableWriter } from '../../../src/engine/external/table-writer.js';
+import type { Transaction } from '../../../src/engine/txn/transaction.js';
+import { patiently } from '../../crash/patience.js';
+import {
+  killAndReopen,
+  type OpenedDb,
+  openSim,
+  reopen,
+  rowsOf,
+  text,
+  TINY,
+} from '../db-fixture.js';
+
+const IO_MS = 100;
+const turn = (): Promise<void> => new Promise(setImmediate);
+const times = <T>(count: number, run: (i: number) => Promise<T>): Promise<T[]> =>
+  Promise.all(Array.from({ length: count }, (_, i) => run(i)));
+const numberAt = (reads: Db | Transaction, key: string): number =>
+  Number(text(reads.get(key)) ?? 0);
+const jobKey = (i: number): string => `job:${String(i).padStart(3, '0')}`;
+
+/** Runs `work` while `write` is called every 10 ms, and returns the longest time that a write took. */
+async function beside(
+  { env: { clock } }: OpenedDb,
+  write: () => Promise<unknown>,
+  work: () => Promise<unknown>,
+): Promise<number> {
+  let [isDone, longestMs] = [false, 0];
+  const writing = async (): Promise<void> => {
+    while (!isDone) {
+      await clock.sleep(10);
+      const startMs = clock.monotonicMs();
+      await write();
+      longestMs = Math.max(longestMs, clock.monotonicMs() - startMs);
+    }
+  };
+  const working = work().finally(() => (isDone = true));
+  await patiently(clock, 'the work', Promise.all([writing(), working]));
+  return longestMs;
+}
+
+interface Holder {
+  /** Lets the function return, and resolves after the commit. */
+  finish(): Promise<void>;
+}
+
+/** Makes a transaction lose once on `key`, and resolves while its last attempt holds the reservation. `body` runs in both attempts. */
+async function hold(
+  db: Db,
+  key: string,
+  body: (txn: Transaction, isRetry: boolean) => unknown = (txn) => txn.put(key, 'holder'),
+): Promise<Holder> {
+  let [attempts, proceed, onHolding] = [0, (): void => undefined, (): void => undefined];
+  const holding = new Promise<void>((resolve) => (onHolding = resolve));
+  const fn = async (txn: Transaction): Promise<void> => {
+    txn.get(key);
+    body(txn, attempts > 0);
+    if (attempts++ === 0) return db.put(key, 'rival');
+    onHolding();
+    await new Promise<void>((resolve) => (proceed = resolve));
+  };
+  const running = db.transaction(fn, { retries: 1 });
+  await holding;
+  return { finish: () => (proceed(), running) };
+}
+
+async function isPending(promise: Promise<unknown>): Promise<boolean> {
+  return Promise.race([promise.then(() => false), turn().then(() => true)]);
+}
+
+describe.each(['os', 'disk'] as const)('with durability %s', (durability) => {
+  it('commits slow transactions on a counter, and lets plain writes pass between them', async () => {
+    const opened = await openSim({ durability });
+    const { db, env } = opened;
+    let added = 0;
+    const slow = async (txn: Transaction): Promise<void> => {
+      const seen = numberAt(txn, 'n');
+      await env.clock.sleep(IO_MS);
+      txn.put('n', String(seen + 1));
+    };
+    const longestMs = await beside(
+      opened,
+      () => db.add('n', 1).then(() => added++),
+      () => times(8, () => db.transaction(slow, { retries: 2 })),
+    );
+    expect(numberAt(db, 'n')).toBe(added + 8);
+    expect(longestMs).toBeLessThanOrEqual(IO_MS);
+  });
+
+  it.each([
+    ['serializable', false],
+    ['serializable', true],
+    ['snapshot', false],
+  ] as const)(
+    'gives each job to one of twelve %s consumers within one retry (reverse: %s)',
+    async (isolation, reverse) => {
+      const { db, env } = await openSim({ durability });
+      await times(60, (i) => db.put(jobKey(i), ''));
+      let attemptsMost = 0;
+      const consume = async (): Promise<string | undefined> => {
+        let attempts = 0;
+        const take = async (txn: Transaction): Promise<string | undefined> => {
+          attemptsMost = Math.max(attemptsMost, ++attempts);
+          const [job] = txn.scan({ prefix: 'job:', limit: 1, reverse });
+          await env.clock.sleep(IO_MS);
+          if (job !== undefined) txn.del(job.key);
+          return text(job?.key);
+        };
+        return db.transaction(take, { isolation });
+      };
+      const taken: string[] = [];
+      const consuming = times(12, async () => {
+        for (let job = await consume(); job !== undefined; job = await consume()) taken.push(job);
+      });
+      await patiently(env.clock, 'the consumers', consuming);
+      expect(taken.sort()).toEqual(Array.from({ length: 60 }, (_, i) => jobKey(i)));
+      expect(attemptsMost).toBe(2);
+    },
+  );
+});
+
+it.each(['serializable', 'snapshot'] as const)(
+  'covers the head of a queue that plain deletes keep moving, with isolation %s',
+  async (isolation) => {
+    const opened = await openSim();
+    const { db, env } = opened;
+    await times(500, (i) => db.put(jobKey(i), ''));
+    const take = async (txn: Transaction): Promise<void> => {
+      await env.clock.sleep(IO_MS);
+      for (const { key } of txn.scan({ prefix: 'job:', limit: 1 })) txn.del(key);
+      txn.put('taken', 'yes');
+    };
+    let head = 0;
+    await beside(
+      opened,
+      () => db.del(jobKey(head++)),
+      () => db.transaction(take, { isolation, retries: 2 }),
+    );
+    expect(text(db.get('taken'))).toBe('yes');
+  },
+);
+
+it('commits a transaction that is much slower than its first attempt', async () => {
+  const opened = await openSim();
+  const { db, env } = opened;
+  let attempts = 0;
+  const slowing = async (txn: Transaction): Promise<void> => {
+    txn.put('k', 'slow');
+    await env.clock.sleep(attempts++ === 0 ? IO_MS : 2000);
+  };
+  await beside(
+    opened,
+    () => db.put('k', 'plain'),
+    () => db.transaction(slowing),
+  );
+  expect(attempts).toBe(3);
+});
+
+it('commits holders whose atomic operations change what the other has read', async () => {
+  const opened = await openSim();
+  const { db, env } = opened;
+  const cross = (read: string, added: string, ms: number) => async (txn: Transaction) => {
+    txn.get(read);
+    txn.get('noise');
+    await env.clock.sleep(ms);
+    txn.add(added, 1);
+  };
+  await beside(
+    opened,
+    () => db.put('noise', ''),
+    () => times(6, (i) => db.transaction(i % 2 ? cross('a', 'b', 100) : cross('b', 'a', 200))),
+  );
+  expect(['a', 'b'].map((key) => numberAt(db, key))).toEqual([3, 3]);
+});
+
+it.each([1, 2, 3, 4])(
+  'keeps order and makes progress while memtables fill up (seed %i)',
+  async (seed) => {
+    const opened = await openSim({ ...TINY, durability: seed % 2 ? 'os' : 'disk' });
+    const { db, env } = opened;
+    const random = new Prng(seed);
+    const counters = ['c0', 'c1', 'c2', 'c3'];
+    const pick = (): string => counters[random.below(counters.length)] as string;
+    let [added, calls] = [0, 0];
+    const writes: Promise<unknown>[] = [];
+    // No write is awaited, and each condition holds only if the previous write of `last` has taken effect.
+    const burst = async (): Promise<void> => {
+      for (let i = 0; i < 10; i++, added++) {
+        const ifValue = calls === 0 ? undefined : String(calls);
+        writes.push(db.add(pick(), 1), db.put('last', String(++calls), { ifValue }));
+        writes.push(db.put(`filler:${random.below(50)}`, 'x'.repeat(900)));
+      }
+      if (random.chance(1, 10)) writes.push(random.chance(1, 2) ? db.sync() : db.flush());
+      await Promise.resolve();
+    };
+    const slow = async (txn: Transaction): Promise<void> => {
+      const key = pick();
+      const seen = numberAt(txn, key);
+      await env.clock.sleep(IO_MS + random.below(IO_MS));
+      txn.put(key, String(seen + 1));
+    };
+    await beside(opened, burst, () => times(12, () => db.transaction(slow)));
+    await patiently(env.clock, 'the writes', Promise.all(writes));
+    expect(counters.reduce((sum, key) => sum + numberAt(db, key), 0)).toBe(added + 12);
+    expect(numberAt(db, 'last')).toBe(calls);
+  },
+);
+
+describe('a reservation', () => {
+  it('holds up neither writes nor transactions on other keys', async () => {
+    const { db } = await openSim();
+    const [first, second] = [await hold(db, 'k'), await hold(db, 'l')];
+    await db.put('a', '1');
+    await db.deleteRange('b', 'k');
+    await db.transaction((txn) => txn.put('m', '1'));
+    await db.sync();
+    await second.finish();
+    await first.finish();
+    expect(rowsOf(db.scan())).toEqual(['a=1', 'k=holder', 'l=holder', 'm=1']);
+  });
+
+  const writes: Record<string, (db: Db, key: string) => Promise<unknown>> = {
+    put: (db, key) => db.put(key, '1'),
+    del: (db, key) => db.del(key),
+    'conditional put': (db, key) => db.put(key, '1', { ifAbsent: true }),
+    add: (db, key) => db.add(key, 1),
+    batch: (db, key) => db.batch(['a', key].map((one) => ({ type: 'del', key: one }))),
+    deleteRange: (db, key) => db.deleteRange(key, `${key}!`),
+    update: (db, key) => db.update((txn) => txn.add(key, 1)),
+  };
+  const touches: Record<string, (txn: Transaction) => unknown> = {
+    reads: (txn) => txn.get('x:1'),
+    scans: (txn) => [...txn.scan({ prefix: 'x:' })],
+    writes: (txn) => txn.del('x:1'),
+    clears: (txn) => txn.clear({ prefix: 'x:' }),
+  };
+  it.each(Object.entries(writes))(
+    'stalls a %s of what any attempt has touched',
+    async (_, write) => {
+      for (const [name, touch] of Object.entries(touches)) {
+        for (const inRetry of [false, true]) {
+          const { db } = await openSim();
+          const holder = await hold(db, 'k', (txn, isRetry) => {
+            txn.put('k', 'holder');
+            if (isRetry === inRetry) touch(txn);
+          });
+          const written = write(db, 'x:1');
+          expect(await isPending(written), `${name}, in the retry: ${inRetry}`).toBe(true);
+          await holder.finish();
+          await written;
+        }
+      }
+    },
+  );
+
+  it('keeps the order of writes that are not awaited, also across keys and after a crash', async () => {
+    const opened = await openSim();
+    const { db } = opened;
+    const holder = await hold(db, 'k');
+    const written = Promise.all([
+      db.put('k', 'first', { ifValue: 'holder' }),
+      db.put('other', 'second'),
+      db.put('k', 'third', { ifValue: 'first' }),
+    ]);
+    await turn();
+    expect(rowsOf(db.scan())).toEqual(['k=rival']);
+    await holder.finish();
+    await written;
+    const { db: after } = await killAndReopen(opened);
+    expect(rowsOf(after.scan())).toEqual(['k=third', 'other=second']);
+  });
+
+  const barriers: Record<string, (db: Db) => Promise<void>> = {
+    sync: (db) => db.sync(),
+    flush: (db) => db.flush(),
+    settle: (db) => db.settle(),
+    'an empty batch': (db) => db.batch([], { durability: 'disk' }),
+  };
+  it.each(Object.entries(barriers))('makes %s wait for a stalled write', async (_, barrier) => {
+    const { db } = await openSim();
+    const holder = await hold(db, 'k');
+    void db.put('k', 'plain');
+    const seen = barrier(db).then(() => text(db.get('k')));
+    expect(await isPending(seen)).toBe(true);
+    await holder.finish();
+    expect(await seen).toBe('plain');
+  });
+
+  it('ends with a commit that only syncs', async () => {
+    const { db } = await openSim();
+    let attempt: Transaction | undefined;
+    const holder = await hold(db, 'k', (txn, isRetry) => {
+      if (isRetry) attempt = txn;
+      else txn.put('k', 'holder');
+    });
+    const written = db.put('k', 'plain');
+    await attempt?.commit({ durability: 'disk' });
+    await Promise.all([written, holder.finish()]);
+    expect(text(db.get('k'))).toBe('plain');
+  });
+
+  it('ends at close, which stores the stalled writes', async () => {
+    const opened = await openSim();
+    const holder = await hold(opened.db, 'k');
+    const written = opened.db.put('k', 'plain');
+    await opened.db.close();
+    await written;
+    await expect(holder.finish()).rejects.toMatchObject({ code: 'NOKV_TXN_DONE' });
+    expect(text((await reopen(opened)).db.get('k'))).toBe('plain');
+  });
+
+  it('keeps an ingest behind a stalled write', async () => {
+    const { db, env } = await openSim();
+    const writer = new TableWriter(env, '/in', {});
+    writer.put('x', 'ingested');
+    const files = (await writer.finish()).map(({ file }) => file);
+    const holder = await hold(db, 'k');
+    const written = Promise.all([db.put('k', 'plain'), db.put('x', 'plain'), db.ingest(files)]);
+    while (db.stats().write.queue_depth < 3) await turn();
+    await holder.finish();
+    await written;
+    expect(rowsOf(db.scan())).toEqual(['k=plain', 'x=ingested']);
+  });
+
+  it('ends with its lease if the holder hangs, whose commit is then validated', async () => {
+    const { db, env } = await openSim();
+    const holder = await hold(db, 'k');
+    const startMs = env.clock.monotonicMs();
+    await patiently(env.clock, 'the write', db.put('k', 'plain'));
+    expect(env.clock.monotonicMs() - startMs).toBe(500);
+    await expect(holder.finish()).rejects.toMatchObject({ code: 'NOKV_CONFLICT' });
+    expect(text(db.get('k'))).toBe('plain');
+  });
+
+  it('stalls a write for five seconds at most', async () => {
+    const opened = await openSim();
+    const { db, env } = opened;
+    const slow = async (txn: Transaction): Promise<void> => {
+      txn.put('k', 'slow');
+      await env.clock.sleep(8000);
+    };
+    const longestMs = await beside(
+      opened,
+      () => db.put('k', 'plain'),
+      () =>
+        expect(db.transaction(slow, { retries: 1 })).rejects.toMatchObject({
+          code: 'NOKV_CONFLICT',
+        }),
+    );
+    expect(longestMs).toBeGreaterThan(4000);
+    expect(longestMs).toBeLessThanOrEqual(5000);
+  });
+});
+
+describe('a function that awaits a write of its own key', () => {
+  const inner: Record<string, (db: Db) => Promise<unknown>> = {
+    put: (db) => db.put('k', 'inner'),
+    transaction: (db) => db.transaction((txn) => txn.put('k', 'inner')),
+  };
+  it.each(Object.entries(inner))('fails with a conflict if that is a %s', async (_, write) => {
+    const { db, env } = await openSim();
+    const running = db.transaction(async (txn) => {
+      txn.put('k', 'outer');
+      await write(db);
+    });
+    await expect(patiently(env.clock, 'the transaction', running)).rejects.toMatchObject({
+      code: 'NOKV_CONFLICT',
+    });
+    expect(text(db.get('k'))).toBe('inner');
+    expect(db.stats().write.stall_count).toBeLessThanOrEqual(2);
+  });
+});

@@ -1,0 +1,26 @@
+/** A transaction that reserves a hot key stalls the write queue of an embedded database. Renewals must not wait in that queue. */
+import { expect, it } from 'vitest';
+import { openDb } from '../../src/api/open.js';
+import { ENGINE, SimulatedWorld } from '../simulated-world.js';
+
+it('keeps a lock whose lease is shorter than a reservation', async () => {
+  const world = new SimulatedWorld(1);
+  const db = await world.settled(openDb(world.clientEnv(), '/db', ENGINE));
+  const play = async (): Promise<void> => {
+    const lock = await db.lock('job', { ttlMs: 300 });
+    const writes: Promise<void>[] = [];
+    await db.transaction(
+      async (txn) => {
+        txn.put('k', 'slow');
+        writes.push(db.put('k', 'plain'));
+        await world.nap(1000);
+      },
+      { retries: 1 },
+    );
+    await Promise.all(writes);
+    expect(db.stats().write.stall_ms).toBeCloseTo(1000);
+    expect(lock.signal.aborted).toBe(false);
+    expect(await db.tryLock('job')).toBeUndefined();
+  };
+  await world.settled(play());
+});
