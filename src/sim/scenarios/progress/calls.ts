@@ -69,9 +69,8 @@ const CLIENT_CALLS: Record<Method, Call> = {
     await db.getMany(keys, { snapshot });
     snapshot.close();
   },
-  async watch({ env, db, key, range }) {
+  async watch({ db, key, range }) {
     const watch = db.watch(range);
-    while (watch.token === undefined) await env.clock.sleep(5);
     await db.put(key, VALUE);
     await watch.next();
     await watch.return();

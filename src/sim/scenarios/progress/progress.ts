@@ -21,7 +21,8 @@ const SEPARATE_FACTOR = 2;
 const SEPARATE_SLACK_MS = 200;
 /** Clients that use the same rows take turns. With many more, their queue alone would outlast the timeout at the longest round trip. */
 const HOT_CLIENTS = 6;
-const CONSUMERS = 12;
+/** These loads have fewer clients than rows. The first two take turns in every layout, and an ingest costs the stores much CPU time. */
+const CLIENTS: Partial<Record<CallKind, number>> = { 'queue consumer': 12, FLUSHDB: 12, ingest: 3 };
 /** The clients start within about the time of one commit, so that their locks leave no common gap. */
 const START_ROUND_TRIPS = 5;
 /** The load goes on until it has made this many calls. */
@@ -94,9 +95,7 @@ function loadCallers(side: Side, load: CallKind, layout: Layout, random: Prng): 
   const isHot = layout === 'hot rows' || (isSeparate && random.chance(1, 2));
   const regions =
     layout === 'one region' ? 1 : layout === 'two regions' ? 2 : pick(random, 1, 2, 2);
-  // The consumers of a queue share its head in every layout, and FLUSHDB has no rows of its own either.
-  const isShared = load === 'queue consumer' || load === 'FLUSHDB';
-  const length = isHot ? HOT_CLIENTS : isShared ? CONSUMERS : ROWS;
+  const length = Math.min(CLIENTS[load] ?? ROWS, isHot ? HOT_CLIENTS : ROWS);
   return Promise.all(
     Array.from({ length }, async (_, i) => ({
       ...(await side.connect()),
