@@ -39,9 +39,10 @@ export interface Relay {
   watch(row: Uint8Array, onChange: () => void): StopListening;
   /**
    * Reports every write of a key from now on; an undefined value means a delete. `onGap` is called when writes may have been
-   * missed.
+   * missed. With `isUrgent`, a write does not wait for a slow transaction on other keys. It may then be reported twice and out of order,
+   * but the last report of a key is that of its newest write.
    */
-  watchKeys(onWrite: KeyListener, onGap: () => void): StopListening;
+  watchKeys(onWrite: KeyListener, onGap: () => void, isUrgent?: boolean): StopListening;
   /** Reports the row key of each key that expires from now on. */
   watchExpiry(onExpired: (row: Uint8Array) => void): StopListening;
 }

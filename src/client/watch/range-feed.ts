@@ -23,7 +23,8 @@ import {
   OLDEST_KEPT,
 } from '../../rpc/messages/changes.js';
 import type { Caller } from '../../rpc/net/caller.js';
-import { noRoute } from '../routing/routes.js';
+import { noRoute, type Routes } from '../routing/routes.js';
+import { lockOf } from '../txn/lock-resolver.js';
 import type { Watcher, WatchCalls } from './watch-calls.js';
 
 export interface FeedRange {
@@ -40,13 +41,13 @@ export interface ChangeBatch {
 }
 
 /** A part of the watched range, with the position up to which its changes have been delivered. */
-interface Part {
+export interface Part {
   readonly start: Uint8Array | undefined;
   readonly end: Uint8Array | undefined;
   readonly after: ChangePosition;
 }
 
-interface RegionPart extends Part {
+export interface RegionPart extends Part {
   readonly regionId: number;
 }
 
@@ -127,7 +128,7 @@ export class RangeFeed {
     const nowhere = { version: 0, key: undefined };
     for (;;) {
       try {
-        const regions = this.#cut([{ start, end, after: nowhere }]);
+        const regions = cutAtRegions(this.#calls.nodes.routes, [{ start, end, after: nowhere }]);
         const fetch = (upTo: number): Promise<ChangesResult[]> =>
           this.#fetchBeginnings(regions, { sinceMs, upTo }, clocks);
         const answers = await fetch(0);
@@ -178,42 +179,23 @@ export class RangeFeed {
 
   /**
    * Yields the batches of the feed. A batch may be empty. After an error, `recover` resolves the blocking lock or refreshes the
-   * routes, and the feed continues from its position.
+   * routes, and the feed continues from its position. `onLock` is called each time that a lock holds the feed up.
    * @throws (rejects) errors that a retry cannot fix
    */
-  async *batches(): AsyncGenerator<ChangeBatch, never, void> {
+  async *batches(
+    onLock?: (parts: readonly Part[], startTs: number) => void,
+  ): AsyncGenerator<ChangeBatch, never, void> {
     for (;;) {
       try {
-        const parts = this.#cut(this.#parts);
+        const parts = cutAtRegions(this.#calls.nodes.routes, this.#parts);
         if (parts.length === 1) yield await this.#follow(parts[0] as RegionPart);
         else yield* this.#round(parts);
       } catch (error) {
+        const lock = lockOf(error);
+        if (lock !== undefined) onLock?.(this.#parts, lock.transaction.startTs);
         await this.#recover(error);
       }
     }
-  }
-
-  /**
-   * Cuts the parts at the region boundaries. While no routes are known, the parts get region id 0, which lets the store find the
-   * region.
-   * @throws NokvError NOKV_EPOCH if the cached routes have a gap
-   */
-  #cut(parts: readonly Part[]): RegionPart[] {
-    const { routes } = this.#calls.nodes;
-    if (routes.list.length === 0) return parts.map((part) => ({ ...part, regionId: 0 }));
-    return parts.flatMap(({ start, end, after }) => {
-      const found: RegionPart[] = [];
-      for (let from = start; ;) {
-        const route = routes.find(from);
-        if (route === undefined) throw noRoute('watch');
-        const isLast =
-          route.end === undefined || (end !== undefined && compareArrays(route.end, end) >= 0);
-        const { regionId } = route;
-        found.push({ regionId, start: from, end: isLast ? end : route.end, after });
-        if (isLast) return found;
-        from = route.end;
-      }
-    });
   }
 
   /**
@@ -351,6 +333,28 @@ export class RangeFeed {
         this.#onPollEnd();
       });
   }
+}
+
+/**
+ * Cuts the parts at the region boundaries. While no routes are known, the parts get region id 0, which lets the store find the
+ * region.
+ * @throws NokvError NOKV_EPOCH if the cached routes have a gap
+ */
+export function cutAtRegions(routes: Routes, parts: readonly Part[]): RegionPart[] {
+  if (routes.list.length === 0) return parts.map((part) => ({ ...part, regionId: 0 }));
+  return parts.flatMap(({ start, end, after }) => {
+    const found: RegionPart[] = [];
+    for (let from = start; ;) {
+      const route = routes.find(from);
+      if (route === undefined) throw noRoute('watch');
+      const isLast =
+        route.end === undefined || (end !== undefined && compareArrays(route.end, end) >= 0);
+      const { regionId } = route;
+      found.push({ regionId, start: from, end: isLast ? end : route.end, after });
+      if (isLast) return found;
+      from = route.end;
+    }
+  });
 }
 
 const isGuess = ({ to, closed }: ChangesResult): boolean => closed === 0 && to.version > 0;

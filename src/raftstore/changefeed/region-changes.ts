@@ -10,13 +10,21 @@
  * A response is final up to its resolved version (`closed`), because every later entry has a higher version than all applied ones,
  * whichever peer leads. Only the commit of a transaction across regions can write below that. The resolved version therefore stays
  * below the startTs of every lock in the range. If a lock stays for long, the watcher gets NOKV_KEY_LOCKED and resolves it.
+ *
+ * A request with PASS_LOCKS continues past such a lock instead (client/watch/lock-bypass.ts). Its response is not final. It is served only
+ * from memory, because the result of a catch-up scan is kept for other watchers, and must be complete.
  */
 import type { Clock, Timer } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import { ROW_FAMILIES } from '../../engine/key.js';
 import type { LostRanges } from '../../engine/region/lost-ranges.js';
-import { type ChangePosition, type ChangesCall, OLDEST_KEPT } from '../../rpc/messages/changes.js';
+import {
+  type ChangePosition,
+  type ChangesCall,
+  OLDEST_KEPT,
+  PASS_LOCKS,
+} from '../../rpc/messages/changes.js';
 import type { RowRange } from '../../rpc/messages/kv.js';
 import type { RegionLog } from '../../raft/log/region-log.js';
 import type { RegionEntry } from '../region/entry.js';
@@ -81,6 +89,9 @@ interface Watcher {
   lockedBy: number;
   /** The monotonic time at which the watcher is told about that lock. */
   lockedMs: number;
+  readonly mayPassLocks: boolean;
+  /** The watcher no longer waits for the transactions up to this startTs. */
+  passedTs: number;
 }
 
 /** How much of the Raft log is read into the cache when the first watcher arrives. */
@@ -143,8 +154,10 @@ export class RegionChanges {
         return;
       }
       const dueMs = Math.min(pending.untilMs, nowMs + Math.min(call.waitMs, WAIT_MS_MAX));
-      const none = { isTouched: true, lockedBy: 0, lockedMs: Infinity };
-      this.#tryToAnswer({ pending, call, after, dueMs, ...none });
+      const none = { isTouched: true, lockedBy: 0, lockedMs: Infinity, passedTs: 0 };
+      const mayPassLocks = call.upTo === PASS_LOCKS;
+      const own = mayPassLocks ? { ...call, upTo: 0 } : call;
+      this.#tryToAnswer({ pending, call: own, after, dueMs, mayPassLocks, ...none });
     } catch (error) {
       pending.resolve(refusedFor(error));
     }
@@ -245,7 +258,7 @@ export class RegionChanges {
         this.#waitFor(watcher);
         return;
       }
-      const lock = this.#host.peer.locks.oldestIn(call);
+      const lock = this.#host.peer.locks.oldestIn(call, watcher.passedTs);
       const closed = Math.min(region.maxVersion, (lock?.start ?? Infinity) - 1);
       if (closed < call.upTo) this.#waitForLock(watcher, lock as HeldLock);
       // The watcher's position was final when it was given out, so the resolved version never falls below it.
@@ -280,9 +293,12 @@ export class RegionChanges {
   }
 
   /** Returns the changes up to `upTo`, or a prefix of them. Returns undefined if they first have to be read from the engine. */
-  #find({ call, after }: Watcher, upTo: number): FoundChanges | undefined {
+  #find({ call, after, mayPassLocks }: Watcher, upTo: number): FoundChanges | undefined {
     const above = aboveOf(after);
-    return this.findRecent(call, above, upTo) ?? this.#host.stored.find(call, above, upTo);
+    const recent = this.findRecent(call, above, upTo);
+    if (recent !== undefined) return recent;
+    if (mayPassLocks) return this.findRecent(call, (this.#recent as RecentChanges).from, upTo);
+    return this.#host.stored.find(call, above, upTo);
   }
 
   /** Returns the changes with versions in (above, upTo], or undefined if the cache does not reach back that far. */
@@ -372,11 +388,13 @@ export class RegionChanges {
 
   /**
    * Ends the wait of a watcher with the lock that holds it back, with a retryable error if its version is still open, or with a
-   * page.
+   * page. A watcher that may pass the lock goes on instead.
    */
   #endWaiting(watcher: Watcher): void {
-    const lock = watcher.lockedBy === 0 ? undefined : this.#host.peer.locks.oldestIn(watcher.call);
-    if (lock?.start === watcher.lockedBy) {
+    if (watcher.mayPassLocks) watcher.passedTs = Math.max(watcher.passedTs, watcher.lockedBy);
+    const { call, lockedBy, passedTs } = watcher;
+    const lock = lockedBy === 0 ? undefined : this.#host.peer.locks.oldestIn(call, passedTs);
+    if (lock?.start === lockedBy) {
       this.#end(watcher, refusedFor(keyLocked(lock, this.#host.nowMs())));
     } else if (goalOf(watcher) > this.#row.maxVersion) this.#end(watcher, OVERLOADED);
     else this.#tryToAnswer(watcher);

@@ -167,10 +167,11 @@ export class LockTable {
     }
   }
 
-  /** Returns a lock of the oldest transaction that has one in the range. */
-  oldestIn(range: RowRange): HeldLock | undefined {
+  /** Returns a lock of the oldest transaction that has one in the range, and whose startTs is greater than `above`. */
+  oldestIn(range: RowRange, above = 0): HeldLock | undefined {
     let oldest: HeldLock | undefined;
     for (const [start, { groups }] of this.#byStart) {
+      if (start <= above) continue;
       if (oldest === undefined || start < oldest.start) oldest = firstIn(groups, range) ?? oldest;
     }
     return oldest;

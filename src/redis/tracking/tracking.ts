@@ -166,6 +166,7 @@ export class Tracking {
         this.#recent.addGap();
         this.#invalidateAll();
       },
+      true,
     );
   }
 

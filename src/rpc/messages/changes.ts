@@ -26,7 +26,7 @@ export interface ChangesCall {
   readonly sinceMs: number;
   /**
    * Requests all changes up to this version. The region then accepts no more writes at or below it. 0 requests whatever exists.
-   * A call without a position has 0 or OLDEST_KEPT here.
+   * A call without a position has 0 or OLDEST_KEPT here, and a call with a position may have PASS_LOCKS.
    */
   readonly upTo: number;
   /** The long-poll timeout: if no change arrives within this time, the response is empty. */
@@ -60,6 +60,11 @@ export interface ChangesResult {
 
 /** A call without a position sets `upTo` to this value to ask for the oldest version that the region keeps. */
 export const OLDEST_KEPT = 1;
+/**
+ * A call with a position sets `upTo` to this value to ask for whatever exists, also beyond the locks of slow transactions. The response is
+ * then not final, and may lack changes. An older store takes the value for a version that has passed, and responds without changes.
+ */
+export const PASS_LOCKS = 1;
 
 /** The bytes that a change counts for in a response, in addition to its key and value. */
 export const CHANGE_COST = 16;

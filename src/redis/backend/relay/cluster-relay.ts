@@ -78,13 +78,14 @@ export class ClusterRelay implements Relay {
     return this.#watches.add(row, onChange);
   }
 
-  watchKeys(onWrite: KeyListener, onGap: () => void): StopListening {
+  watchKeys(onWrite: KeyListener, onGap: () => void, isUrgent = false): StopListening {
     const onRow = ({ key, value, expiresAt }: ChangedRow): void =>
       onWrite(key, value && { bytes: value, expiresAt });
     const emptyKey = new Uint8Array(0);
     const followers = [
       ...KEY_SPANS.map(
-        (span) => new Follower(this.#host, { family: FAMILY_DEFAULT, ...span }, { onRow, onGap }),
+        (span) =>
+          new Follower(this.#host, { family: FAMILY_DEFAULT, ...span }, { onRow, onGap, isUrgent }),
       ),
       new Follower(this.#host, rangeOfRow(emptyKey), {
         onRow: (row) => onRow({ ...row, key: emptyKey }),

@@ -3,7 +3,8 @@ import type { Clock, Log, Timer } from '../../../base/env.js';
 import { ClosedError } from '../../../base/errors.js';
 import type { ClusterCalls } from '../../../client/routing/cluster-calls.js';
 import type { PendingCall } from '../../../client/routing/pending-call.js';
-import { type FeedRange, RangeFeed } from '../../../client/watch/range-feed.js';
+import { LockBypass } from '../../../client/watch/lock-bypass.js';
+import { type FeedRange, type Part, RangeFeed } from '../../../client/watch/range-feed.js';
 import type { Watcher, WatchCalls } from '../../../client/watch/watch-calls.js';
 import type { ChangedRow } from '../../../rpc/messages/changes.js';
 
@@ -25,6 +26,8 @@ export interface RowListener {
   onGap(): void;
   /** Called at each start of the feed. Changes are delivered only after it has resolved. */
   prepare?(): Promise<void>;
+  /** If true, the listener also gets changes early, and so out of order, while a slow transaction holds up the feed. */
+  readonly isUrgent?: boolean;
 }
 
 export class Follower implements Watcher {
@@ -35,6 +38,7 @@ export class Follower implements Watcher {
   readonly #listener: RowListener;
   #restart: Timer | undefined;
   #hasFailed: boolean;
+  #bypass: LockBypass | undefined = undefined;
 
   /** The listener receives every change that is written after this call. */
   constructor(host: RelayHost, range: FeedRange, listener: RowListener) {
@@ -51,6 +55,7 @@ export class Follower implements Watcher {
   stop(): void {
     this.isStopped = true;
     this.#restart?.cancel();
+    this.#bypass?.stop();
     this.#host.watchCalls.leave(this);
   }
 
@@ -60,6 +65,7 @@ export class Follower implements Watcher {
       if (this.isStopped || error instanceof ClosedError) return;
       if (!this.#hasFailed) log.write('warn', 'redis_watch_failed', { message: String(error) });
       this.#hasFailed = true;
+      this.#bypass?.stop();
       watchCalls.leave(this);
       this.#restart = clock.setTimer(RESTART_MS, () => {
         this.#start();
@@ -74,11 +80,20 @@ export class Follower implements Watcher {
     const feed = new RangeFeed(watchCalls, this, this.#range);
     await feed.beginNow(watchCalls.nowMs);
     await this.#listener.prepare?.();
-    const batches = feed.batches();
+    const batches = feed.batches((parts, startTs) => this.#onLock(parts, startTs));
     while (!this.isStopped) {
-      const { rows } = (await batches.next()).value;
+      const { rows, to } = (await batches.next()).value;
+      this.#bypass?.onFeedMoved(to);
       this.#hasFailed = false;
       for (const row of rows) if (!this.isStopped) this.#listener.onRow(row);
     }
+  }
+
+  #onLock(parts: readonly Part[], startTs: number): void {
+    const listener = this.#listener;
+    if (listener.isUrgent !== true || this.isStopped || this.#bypass?.isStopped === false) return;
+    const onRow = (row: ChangedRow): void => listener.onRow(row);
+    this.#bypass = new LockBypass(this.#host.watchCalls, this.#range.family, onRow);
+    this.#bypass.start(parts, startTs);
   }
 }

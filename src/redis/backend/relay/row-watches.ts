@@ -83,6 +83,7 @@ export class RowWatches {
     const follower = new Follower(this.#host, range, {
       onRow: ({ key }) => listeners.get(watchName(key))?.(),
       onGap: () => listeners.forEach((onChange) => onChange()),
+      isUrgent: true,
     });
     const watch = { name, follower, listeners, linger: undefined };
     this.#watches.set(name, watch);

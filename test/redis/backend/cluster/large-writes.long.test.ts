@@ -5,6 +5,7 @@ import { Commit } from '../../../../src/client/txn/two-phase-commit.js';
 import { createNodeEnv } from '../../../../src/env/node-env.js';
 import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
 import type { GatewayConfigInput } from '../../../../src/redis/config.js';
+import type { KeyListener } from '../../../../src/redis/relay.js';
 import { inlineWorkers } from '../../../../src/sim/nokv/gateway.js';
 import { patch } from '../../../patch.js';
 import { Peers } from '../../push/peers.js';
@@ -126,6 +127,49 @@ describe.each([
     expect(await client.read(4)).toMatch(/\[OK nil\]$/);
     expect(await waiting.read()).toMatch(reply);
     expect(await waiting.read(4)).toMatch(/\[2 nil\]$/);
+  });
+
+  it('invalidates other keys while a large write holds its locks, and its own keys afterwards', async () => {
+    const [{ client }, { peers }] = [await gateway(), await gateway()];
+    const other = new Peers(env, (await cluster.reach()).backend, peers.step).connect();
+    const cache = await peers.after('HELLO 3', 'CLIENT TRACKING ON', 'MGET a0 a5x q z');
+    const { isLocked, goOn } = pauseCommit();
+    client.send('MULTI', `MSET ${words(120, (i) => `a${i} ${i}`)}`, LOCALLY, 'EXEC');
+    await isLocked;
+    for (const write of ['SET a5x 1', 'SET q 1', 'MSET b 1 z 1']) {
+      await other.ask(write);
+      expect(await cache.read()).toBe(`>[invalidate [${write.split(' ').at(-2)}]]`);
+    }
+    goOn();
+    expect(await cache.read()).toBe('>[invalidate [a0]]');
+  });
+
+  it('gives an ordered feed no change beyond a lock that an urgent feed has passed', async () => {
+    const { client, backend, peers } = await gateway();
+    const [ordered, urgent]: [string[], string[]] = [[], []];
+    for (const keys of [ordered, urgent]) {
+      // A feed may begin early enough to report the deletes of the preceding flush.
+      const onWrite: KeyListener = (row, value) => {
+        if (value !== undefined) keys.push(Buffer.from(row).toString());
+      };
+      backend.relay.watchKeys(onWrite, () => keys.push('gap'), keys === urgent);
+    }
+    const { isLocked, goOn } = pauseCommit();
+    client.send('MULTI', `MSET ${words(120, (i) => `a${i} ${i}`)}`, LOCALLY, 'EXEC');
+    await isLocked;
+    await peers.after('SET b 1');
+    while (!urgent.includes('b')) await peers.step();
+    expect(ordered).not.toContain('b');
+    goOn();
+    while (!ordered.includes('a99') || !urgent.includes('a99')) await peers.step();
+    const all = [
+      'b',
+      ...words(120, (i) => `a${i}`)
+        .split(' ')
+        .sort(),
+    ];
+    expect(ordered.slice(ordered.indexOf('b'))).toEqual(all);
+    expect(new Set(urgent)).toEqual(new Set(ordered));
   });
 
   it('needs no worker for a read that can run in steps', async () => {
