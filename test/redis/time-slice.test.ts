@@ -47,9 +47,9 @@ describe('on a cluster', () => {
     const inline = inlineWorkers(env, reached);
     const counts = { moved: 0, batches: 0 };
     const workers: Workers = {
-      run: (input) => {
+      run: (input, isSlow) => {
         counts.moved++;
-        return inline.run(input);
+        return inline.run(input, isSlow);
       },
     };
     const backend = new ClusterBackend(gateway.env, reached, hasWorker ? { workers } : {});

@@ -15,11 +15,10 @@ import { SCRIPT_TOOLS } from '../../env/script-tools.js';
 import { ModuleThread, serveCalls } from '../../env/workers/module-thread.js';
 import { CommandWorker } from '../../redis/backend/worker/command-worker.js';
 import type { Workers } from '../../redis/backend/worker/worker-call.js';
+import { WorkerSlots } from '../../redis/backend/worker/worker-slots.js';
 import { partlyDone } from '../../redis/partly-done.js';
 import { type ClusterRecord, pinnedTo } from '../../rpc/messages/cluster-record.js';
 
-/** Further commands wait for a thread. Each command may use a third of the memory. */
-const THREADS_MAX = 2;
 const IDLE_MS = 30_000;
 
 /** The record binds the thread to the gateway's cluster. Each command carries the TLS texts, because the gateway may have reloaded them. */
@@ -35,29 +34,22 @@ export class WorkerThreads implements Workers {
   readonly #threads = new Set<ModuleThread>();
   /** The idle threads, each with the timer that ends it. */
   readonly #idle = new Map<ModuleThread, Timer>();
-  /** The commands that wait for a thread, oldest first. */
-  readonly #waiting: (() => void)[] = [];
-  #running = 0;
+  readonly #slots: WorkerSlots;
   #isClosed = false;
 
   constructor(env: Pick<Env, 'clock' | 'log'>, nodes: Nodes, options: ConnectOptions) {
     this.#env = env;
     this.#nodes = nodes;
     this.#options = options;
+    this.#slots = new WorkerSlots(env.clock);
   }
 
-  async run(input: Uint8Array): Promise<Uint8Array | undefined> {
-    if (this.#running < THREADS_MAX) this.#running++;
-    else await new Promise<void>((resolve) => this.#waiting.push(resolve));
-    try {
+  run(input: Uint8Array, isSlow: boolean): Promise<Uint8Array | undefined> {
+    return this.#slots.run(isSlow, async () => {
       if (this.#isClosed) throw new ClosedError('write', 'client');
       const thread = this.#takeIdle() ?? (await this.#start());
       return thread && (await this.#runOn(thread, input));
-    } finally {
-      const next = this.#waiting.shift();
-      if (next === undefined) this.#running--;
-      else next();
-    }
+    });
   }
 
   async #runOn(thread: ModuleThread, input: Uint8Array): Promise<Uint8Array> {

@@ -88,13 +88,14 @@ export class RemoteClosures implements RemoteOrigin {
     // MONITOR shows the commands of scripts and transactions while they run. Any other command has been shown already.
     const isMonitored = this.#host.monitors.isUsed;
     if (isMonitored && hasInnerCommands(program)) return undefined;
-    let [isForLeader, isForWorker, argumentCount] = [!isMonitored, true, 0];
+    let [isForLeader, isForWorker, hasScript, argumentCount] = [!isMonitored, true, false, 0];
     for (const {
       entry: { command },
       args,
     } of program.steps) {
       argumentCount += args.length;
       if (command.kind === 'session') continue;
+      hasScript ||= isScript(command);
       isForLeader &&= mayRunAtLeader(command);
       isForWorker &&= isScript(command) ? this.workerScriptMsMax > 0 : mayRunInWorker(command);
     }
@@ -102,6 +103,7 @@ export class RemoteClosures implements RemoteOrigin {
       origin: this,
       isForLeader,
       isForWorker,
+      hasScript,
       argumentCount: program.isStepwise === true ? 0 : argumentCount,
       isWithdrawn: program.isWithdrawn,
       describe: (bytesMax = PROGRAM_BYTES_MAX) =>

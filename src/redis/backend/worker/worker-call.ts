@@ -13,10 +13,10 @@ import { ValueReader, ValueWriter } from '../leader/value-codec.js';
 export interface Workers {
   /**
    * Passes an encoded WorkerInput to a CommandWorker, and returns its output, which is three encoded values: one of the END codes, the
-   * WorkerTotals, and the value of that code. It resolves to undefined if no worker can be started.
-   * @throws (rejects) the NokvError of the command; one with the outcome `unknown` if the worker has died
+   * WorkerTotals, and the value of that code. It resolves to undefined if no worker can be started. For `isSlow`, see worker-slots.ts.
+   * @throws (rejects) the NokvError of the command; one with the outcome `unknown` if the worker has died; BusyError
    */
-  run(input: Uint8Array): Promise<Uint8Array | undefined>;
+  run(input: Uint8Array, isSlow: boolean): Promise<Uint8Array | undefined>;
 }
 
 export type WorkerInput = readonly [
@@ -64,7 +64,8 @@ export async function runInWorker(
     keys,
     [...(watched ?? [])],
   ] satisfies WorkerInput);
-  const output = await workers.run(writer.bytes.subarray(0, writer.length));
+  const isSlow = run.hasScript || request.isReadOnly;
+  const output = await workers.run(writer.bytes.subarray(0, writer.length), isSlow);
   if (output === undefined) return STAYS;
   const reader = new ValueReader(output);
   const end = reader.value();

@@ -109,6 +109,16 @@ describe.each([
     expect(moves).toHaveBeenCalledTimes(1);
   });
 
+  it('tells the workers that a script is slow, and that a large write is not', async () => {
+    const { client, peers, moves } = await gateway();
+    const script = "for/i=1,200/do/redis.call('SET','k'..i,i)end".replaceAll('/', '\t');
+    await client.ask(`EVAL ${script} 0`);
+    // MONITOR keeps the write from running at the leader.
+    await peers.after('MONITOR');
+    await client.ask(`MSET ${words(120, (i) => `k${i}`)}`);
+    expect(moves.mock.calls.map(([, isSlow]) => isSlow)).toEqual([true, false]);
+  });
+
   it.each([
     ['WATCH a0', /^OK$/],
     ['DBSIZE', /^(1|121)$/],
