@@ -2,12 +2,17 @@
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
 import { NO_EXPIRY, type Stamp } from '../../backend.js';
 import { databasesIn, hasDatabase, spansOf } from '../../keyspace/row-keys.js';
-import type { RowOperation, RowRange, Unchanged, WriteCall } from '../../../rpc/messages/kv.js';
+import type {
+  ReadSnapshot,
+  RowOperation,
+  RowRange,
+  Unchanged,
+  WriteCall,
+} from '../../../rpc/messages/kv.js';
 import type { Change, Changes } from './changes.js';
 import { familyIn, rowKeyIn } from './cluster-reader.js';
-import type { Dependencies } from './cluster-view.js';
+import type { Decision } from './decision.js';
 import type { Job } from './request.js';
-import type { SnapshotReads } from './snapshot-reads.js';
 
 export interface BatchWrite {
   readonly call: WriteCall;
@@ -15,9 +20,10 @@ export interface BatchWrite {
   readonly watchers: readonly Job[];
 }
 
+/** `keysAt` is the latest snapshot at which the key sets were found to be as the commands have seen them (key-sets.ts). */
 export function writeOf(
-  { changes, dependencies }: { readonly changes: Changes; readonly dependencies: Dependencies },
-  reads: SnapshotReads,
+  { changes, dependencies, reads }: Decision,
+  keysAt: ReadSnapshot | undefined,
   watching: readonly Job[],
 ): BatchWrite {
   const unchanged: Unchanged[] = [];
@@ -33,10 +39,10 @@ export function writeOf(
     const expiresAt = reads.rows.get(name)?.expiresAt ?? NO_EXPIRY;
     unchanged.push({ family: familyIn(key), rows: { key: rowKeyIn(key) }, since, expiresAt });
   }
-  for (const { family, ...rows } of rangesOf(dependencies.databases)) {
-    unchanged.push({ family, rows, since, expiresAt: NO_EXPIRY });
+  for (const { family, ...rows } of dependencies.keySets?.ranges() ?? []) {
+    unchanged.push({ family, rows, since: keysAt?.version ?? 0, expiresAt: NO_EXPIRY });
   }
-  const start = reads.at?.regionId === 0 ? { startTs: since } : {};
+  const start = keysAt?.regionId === 0 ? { startTs: keysAt.version } : {};
   const call = { kind: 'write', conditions: [], unchanged, ...start, ...changed(changes) } as const;
   return { call, watchers };
 }

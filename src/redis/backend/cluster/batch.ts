@@ -4,8 +4,10 @@
  * 1. The command closures run one after another against rows of one snapshot (decision.ts). If a closure needs a row that has not
  *    been fetched, the batch fetches the missing rows and runs that closure again.
  * 2. One write commits the changes of all commands, on the condition that the rows that they have read are unchanged.
- * 3. If the condition holds, the commands get their replies. Otherwise the batch runs again at a new snapshot, and after
- *    the second conflict with a reservation (contention.ts).
+ * 3. If the condition holds, the commands get their replies. Otherwise the batch runs again at a new snapshot, after it has
+ *    reserved what it has touched (contention.ts).
+ *
+ * A write to a key that was only listed or counted is no reason to run the closures again (key-sets.ts).
  *
  * A batch ends before a job that turns out to be slow, even if that is its first job.
  *
@@ -13,7 +15,7 @@
  */
 import { ConflictError, NokvError } from '../../../base/errors.js';
 import { resultOf } from '../../../client/routing/cluster-calls.js';
-import { WRITE_BYTES_MAX, type WriteCall } from '../../../rpc/messages/kv.js';
+import { type ReadSnapshot, WRITE_BYTES_MAX, type WriteCall } from '../../../rpc/messages/kv.js';
 import { CHANGED } from '../../backend.js';
 import { isOwnershipRow } from '../../keyspace/ownership.js';
 import { isTooMuchToClear } from './clear-steps.js';
@@ -61,7 +63,10 @@ export class Batch {
   #isCrossRegion: boolean;
   /** True once the batch has read or written more than `largeRows` rows. */
   #isLarge = false;
+  #conflicts = 0;
   #isFetching = false;
+  /** The decision of the last attempt, if it depends on key sets, and none of the rows that it has read is known to have changed. */
+  #doubted: Decision | undefined = undefined;
   /**
    * True if the batch has stopped because its jobs need a snapshot from PD, and PD is unavailable. The jobs are then stranded:
    * they have had no effect, and region-queues.ts dispatches them again.
@@ -137,10 +142,16 @@ export class Batch {
   async #attempt(): Promise<void> {
     const startMs = this.#host.clock.monotonicMs();
     try {
+      const doubted = this.#doubted;
+      this.#doubted = undefined;
+      const keysAt = doubted && (await this.#listAgain(doubted));
+      if (doubted !== undefined && keysAt !== undefined)
+        return await this.#commit(doubted, keysAt, startMs);
       const decision = await this.#decide();
       this.#left = [...this.#jobs.slice(decision.outcomes.length), ...this.#left];
-      this.#jobs = this.#jobs.slice(0, decision.outcomes.length);
-      await this.#commit(decision, startMs);
+      // Read-only jobs that precede the first change do not depend on the write, and get their replies now.
+      this.#reply(decision.outcomes.slice(0, decision.firstWaiting));
+      await this.#commit(decision, decision.reads.at, startMs);
     } catch (error) {
       if (!needsNewSnapshot(error)) throw error;
       // The snapshot was valid in only one region, or a region can no longer serve it. The retry takes one from PD.
@@ -148,6 +159,15 @@ export class Batch {
     } finally {
       this.#contention.release();
     }
+  }
+
+  /** Returns a new snapshot if it has the key sets on which a decision depends. */
+  async #listAgain({ dependencies }: Decision): Promise<ReadSnapshot | undefined> {
+    const { reader, calls, snapshots } = this.#host;
+    const at = calls.isSplit ? await snapshots.next() : undefined;
+    const reads = reader.begin();
+    if (at !== undefined) reads.begin(at, at.timeMs);
+    return (await dependencies.keySets?.areSameAt(reader, reads)) === true ? reads.at : undefined;
   }
 
   #backOff(attempt: number): Promise<void> {
@@ -222,10 +242,12 @@ export class Batch {
    * Writes the changes and sends the replies. The jobs that must run again remain in `#jobs`. If a WATCHed key has changed, the
    * job that watches it gets CHANGED, and only the others run again.
    */
-  async #commit(decision: Decision, startMs: number): Promise<void> {
-    const { outcomes, changes, reads, firstWaiting } = decision;
-    // Read-only jobs that precede the first change do not depend on the write, and get their replies now.
-    this.#reply(outcomes.slice(0, firstWaiting));
+  async #commit(
+    decision: Decision,
+    keysAt: ReadSnapshot | undefined,
+    startMs: number,
+  ): Promise<void> {
+    const { outcomes, changes, firstWaiting } = decision;
     const waiting = outcomes.slice(firstWaiting);
     this.#jobs = waiting.map(({ job }) => job);
     if (waiting.length === 0) return;
@@ -239,7 +261,7 @@ export class Batch {
     }
     const write = writeOf(
       decision,
-      reads,
+      keysAt,
       watches.map(({ job }) => job),
     );
     let unmet: number;
@@ -257,6 +279,10 @@ export class Batch {
     const watcher = write.watchers[unmet];
     if (watcher === undefined) {
       const changed = write.call.unchanged?.[unmet];
+      const isRowChanged = changed !== undefined && 'key' in changed.rows;
+      if (!isRowChanged && decision.dependencies.keySets !== undefined) this.#doubted = decision;
+      // The first attempt of a slow command may outlast the time for conflicts, which therefore begins only now.
+      if (this.#conflicts++ === 0) this.#endMs = this.#host.clock.monotonicMs() + CONFLICTS_MS_MAX;
       this.#contention.onConflict(
         write.call,
         changed === undefined ? [] : [changed],

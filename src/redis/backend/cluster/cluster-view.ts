@@ -27,6 +27,7 @@ import { SLICE_MS, spendOnRow } from '../../time-slice.js';
 import { countLeading, nameAfter } from '../sorted-names.js';
 import { checkChanges, ONE_ENTRY, type WriteLimits } from './command-limits.js';
 import { type Change, Changes } from './changes.js';
+import { KeySets } from './key-sets.js';
 import { MISSING, type SnapshotReads, type Wants } from './snapshot-reads.js';
 
 /** The latest expiry time that can be stored. */
@@ -35,18 +36,13 @@ const EMPTY_KEY = new Uint8Array(0);
 
 /** The read set of a closure or a batch: the rows on which its result depends. */
 export class Dependencies {
-  readonly rows: Map<string, Uint8Array>;
-  /** A bit mask of the databases on whose whole key set the result depends. */
-  databases: number;
+  readonly rows = new Map<string, Uint8Array>();
+  /** Undefined unless keys were listed or counted, which few closures do. */
+  keySets: KeySets | undefined = undefined;
 
-  constructor() {
-    this.rows = new Map();
-    this.databases = 0;
-  }
-
-  add({ rows, databases }: Dependencies): void {
+  add({ rows, keySets }: Dependencies): void {
     for (const [name, key] of rows) this.rows.set(name, key);
-    this.databases |= databases;
+    if (keySets !== undefined) (this.keySets ??= new KeySets()).add(keySets);
   }
 }
 
@@ -290,11 +286,14 @@ export class ClusterView implements KeyspaceView {
   }
 
   #storedCounts(db: number): KeyCounts {
-    this.dependencies.databases |= 1 << db;
+    const keySets = (this.dependencies.keySets ??= new KeySets());
     const counts = this.#reads.counts.get(db);
-    if (counts !== undefined) return counts;
-    this.#wants.counts.add(db);
-    throw MISSING;
+    if (counts === undefined) {
+      this.#wants.counts.add(db);
+      throw MISSING;
+    }
+    keySets.addCounts(db, counts);
+    return counts;
   }
 
   #allChanges(db: number): { isCleared: boolean; byName: Map<string, Change> } {
@@ -335,7 +334,7 @@ export class ClusterView implements KeyspaceView {
   }
 
   *#storedAfter(db: number, after: Uint8Array | undefined): Iterable<Uint8Array> {
-    this.dependencies.databases |= 1 << db;
+    const keySets = (this.dependencies.keySets ??= new KeySets());
     if (db === 0 && after === undefined && this.#stored('', EMPTY_KEY) !== undefined)
       yield EMPTY_KEY;
     const run = this.#reads.runAfter(db, after);
@@ -344,10 +343,15 @@ export class ClusterView implements KeyspaceView {
       keys,
       (key) => after !== undefined && compareArrays(key, after) <= 0,
     );
-    for (let i = first; i < keys.length; i++) yield keys[i] as Uint8Array;
-    if (run.isEnd) return;
-    this.#wants.runs.add(run);
-    throw MISSING;
+    for (let i = first; i < keys.length; i++) {
+      keySets.addListing(run, i + 1);
+      yield keys[i] as Uint8Array;
+    }
+    if (!run.isEnd) {
+      this.#wants.runs.add(run);
+      throw MISSING;
+    }
+    keySets.addListing(run, Infinity);
   }
 
   randomKey(db: number, random: () => number): Uint8Array | undefined {

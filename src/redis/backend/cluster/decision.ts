@@ -304,7 +304,7 @@ export class Decision {
   #leavesRegion({ regionId }: Job, { wanted, changes, dependencies }: ClusterView): boolean {
     const { calls } = this.#host;
     if (!calls.isSplit || regionId === SEVERAL_REGIONS) return false;
-    if (changes.cleared !== 0 || dependencies.databases !== 0) return true;
+    if (changes.cleared !== 0 || dependencies.keySets !== undefined) return true;
     const isOutside = (key: Uint8Array): boolean => calls.regionOf(rowKeyIn(key)) !== regionId;
     for (const { key } of changes.byName.values()) if (isOutside(key)) return true;
     return wanted.some(isOutside);

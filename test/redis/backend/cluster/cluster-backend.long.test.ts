@@ -1,5 +1,5 @@
 /** The gateway's store on a cluster: several gateways at once, and what each promises. */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import type { KeyspaceView, Stamp, View } from '../../../../src/redis/backend.js';
 import { ALL_KEYS, CHANGED, watchName } from '../../../../src/redis/backend.js';
 import type { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
@@ -214,6 +214,69 @@ describe.each([
     const seen = await backend.updateUnchanged(new Map(), body, ALL_KEYS);
     expect(seen).toEqual([3, 2, ['ab', 'b', 'c'], 1, ['d']]);
     expect(await keysOf(backend)).toEqual(['d']);
+  });
+
+  /** Runs `read` in a closure that stores its result. `change` runs at another gateway before the first commit. */
+  async function readBeside(
+    read: (view: KeyspaceView) => string,
+    change: (view: View) => unknown,
+  ): Promise<{ result: string; reruns: number }> {
+    const there = await cluster.serve();
+    for (const key of ['a', 'd', 'l', 'z']) await set(there, key, '1');
+    const { backend, cluster: reached } = await cluster.reach();
+    const run = reached.calls.run.bind(reached.calls);
+    let [writes, reruns] = [0, 0];
+    vi.spyOn(reached.calls, 'run').mockImplementation(async (name, call, ...rest) => {
+      if (call.kind === 'write' && writes++ === 0) await there.update([], change);
+      return run(name, call, ...rest);
+    });
+    const closure = (view: KeyspaceView): string => {
+      const found = read(view);
+      if (writes > 0) reruns++;
+      view.set(bytes('result'), bytes(found), 0);
+      return found;
+    };
+    const result = (await backend.updateUnchanged(new Map(), closure, ALL_KEYS)) as string;
+    expect(await get(there, 'result')).toBe(result);
+    return { result, reruns };
+  }
+
+  const all = (view: KeyspaceView): string =>
+    Array.from(view.keysAfter(0, undefined), text).join('');
+  const twoAfterA = (view: KeyspaceView): string => {
+    const [first, second] = view.keysAfter(0, bytes('a'));
+    return `${text(first)}${text(second)}`;
+  };
+  const count = (view: KeyspaceView): string => `${view.size(0)} ${view.expiring(0)}`;
+  const valueOfD = (view: KeyspaceView): string =>
+    `${all(view)}${text(view.get(bytes('d'))?.bytes)}`;
+  const put =
+    (key: string, ttlMs = 0) =>
+    (view: View) =>
+      view.set(bytes(key), bytes('2'), ttlMs && view.nowMs + ttlMs);
+  const remove = (key: string) => (view: View) => view.delete(bytes(key));
+
+  it.each([
+    ['a listing', 'an update', all, put('d'), 'adlz'],
+    ['a page', 'an update', twoAfterA, put('l'), 'dl'],
+    ['a page', 'an insert after it', twoAfterA, put('m'), 'dl'],
+    ['a page', 'a delete before it', twoAfterA, remove('a'), 'dl'],
+    ['a count', 'an update', count, put('z'), '4 0'],
+  ])('%s does not run again after %s', async (_read, _change, read, change, result) => {
+    expect(await readBeside(read, change)).toEqual({ result, reruns: 0 });
+  });
+
+  it.each([
+    ['a listing', 'an insert', all, put('e'), 'adelz'],
+    ['a listing', 'an insert at its end', all, put('zz'), 'adlzzz'],
+    ['a listing', 'a delete at its end', all, remove('z'), 'adl'],
+    ['a listing', 'an update of a value that was read', valueOfD, put('d'), 'adlz2'],
+    ['a page', 'an insert', twoAfterA, put('b'), 'bd'],
+    ['a page', 'a delete of its last key', twoAfterA, remove('l'), 'dz'],
+    ['a count', 'an insert', count, put('e'), '5 0'],
+    ['a count', 'a new expiry', count, put('d', 600_000), '4 1'],
+  ])('%s runs again after %s', async (_read, _change, read, change, result) => {
+    expect((await readBeside(read, change)).result).toBe(result);
   });
 
   it('deletes more keys than one write can, and draws one of many', async () => {
