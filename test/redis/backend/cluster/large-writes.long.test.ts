@@ -129,14 +129,15 @@ describe.each([
     const { isLocked, goOn } = pauseCommit();
     client.send('MULTI', `MSET ${words(120, (i) => `a${i} ${i}`)}`, LOCALLY, 'EXEC');
     await isLocked;
-    waiting.send(command, 'MULTI', 'INCR other', LOCALLY, 'EXEC');
+    // WATCH may take effect before the large write or after it, so the transaction must not depend on it.
+    waiting.send(command, 'UNWATCH', 'MULTI', 'INCR other', LOCALLY, 'EXEC');
     await peers.step();
     expect(await other.ask('MULTI', 'INCR other', LOCALLY, 'EXEC')).toMatch(/\[1 nil\]$/);
     expect(waiting.take()).toBeUndefined();
     goOn();
     expect(await client.read(4)).toMatch(/\[OK nil\]$/);
     expect(await waiting.read()).toMatch(reply);
-    expect(await waiting.read(4)).toMatch(/\[2 nil\]$/);
+    expect(await waiting.read(5)).toMatch(/\[2 nil\]$/);
   });
 
   it('invalidates other keys while a large write holds its locks, and its own keys afterwards', async () => {
