@@ -12,7 +12,7 @@ import { mergeRegions, splitRegions } from '../../workloads/splitter.js';
 import type { Scenario, ScenarioRun } from '../scenario.js';
 import { BackupHost, insist } from './backup-host.js';
 import { checkTarget, CLOCK_SLACK_MS, drawBackupPlan } from './backup.js';
-import { readRows, Receipts } from './receipts.js';
+import { readRows, Receipts, type Rows } from './receipts.js';
 import { drawDeath, restoreWorkdir, startCluster, STEP_MS_MAX } from './restores.js';
 
 /** A rollback takes back acknowledged transfers, so the audit requires only that the rows match their receipts. */
@@ -91,6 +91,33 @@ async function work(
     if (machine !== host.machine) machine.die({ kind: 'kill' });
 }
 
+/**
+ * Returns the rows of the cluster once the log has caught up with them. The last request of a killed client may take effect after a first
+ * read, so the rows must be the same before and after the wait.
+ */
+async function rowsOnceLogged(
+  run: ScenarioRun,
+  receipts: Receipts,
+  host: BackupHost,
+): Promise<Rows> {
+  let before: Rows | undefined;
+  for (let round = 1; ; round++) {
+    const rows = await run.call(run.newMachine(`auditor-${round}`), STEP_MS_MAX, (env) =>
+      insist(env, async () =>
+        readRows(new ClusterRows(await connectWithEnv(env, run.cluster.addresses), 1)),
+      ),
+    );
+    if (before !== undefined && String([...before]) === String([...rows])) return rows;
+    before = rows;
+    const calmMs = receipts.nowMs + CLOCK_SLACK_MS;
+    await run.until(
+      'the log does not catch up',
+      CATCH_UP_MS_MAX,
+      () => host.checkpointMs >= calmMs,
+    );
+  }
+}
+
 /** @throws Violation */
 async function checkRestores(
   run: ScenarioRun,
@@ -98,13 +125,7 @@ async function checkRestores(
   host: BackupHost,
   random: Prng,
 ): Promise<void> {
-  const live = await run.call(run.newMachine('auditor'), STEP_MS_MAX, (env) =>
-    insist(env, async () =>
-      readRows(new ClusterRows(await connectWithEnv(env, run.cluster.addresses), 1)),
-    ),
-  );
-  const calmMs = receipts.nowMs + CLOCK_SLACK_MS;
-  await run.until('the log does not catch up', CATCH_UP_MS_MAX, () => host.checkpointMs >= calmMs);
+  const live = await rowsOnceLogged(run, receipts, host);
   host.machine.die(drawDeath(random));
   const windows = await checkTarget(run, host);
   const latest = await restoreWorkdir(run, host.machine, { at: 'latest' });
