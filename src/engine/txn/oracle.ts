@@ -178,7 +178,7 @@ export class Oracle implements TransactionHost {
       },
     });
     // The commit is now ahead of every write that the reservation has stalled, so those writes can share its group.
-    if (isReserved) this.release(reservation);
+    if (isReserved) this.#release(reservation);
     return written;
   }
 
@@ -189,26 +189,37 @@ export class Oracle implements TransactionHost {
 
   /**
    * Like `untilVisible`, but first puts the reservation in force, so that the next snapshot of its keys stays current. The caller must
-   * then call `release`, also if this rejects.
+   * then call `beginAttempt`. The reservation ends with that attempt.
    */
   async reserve(reservation: Reservation): Promise<void> {
     const queue = this.#host.mustWrite('transaction');
     reservation.age ||= this.lines.nextAge();
     this.#reserved.set(reservation, queue);
-    await queue.reserve(reservation);
-    await queue.untilVisible();
+    try {
+      await queue.reserve(reservation);
+      await queue.untilVisible();
+    } catch (error) {
+      this.#release(reservation);
+      throw error;
+    }
   }
 
   /** Begins an attempt of a managed transaction. @throws like `begin` */
   beginAttempt(options: BeginOptions, reservation: Reservation): Transaction {
-    const transaction = this.begin(options);
-    transaction.reservation = reservation;
-    reservation.begin(transaction, this.#reserved.has(reservation), this.lines.clock.monotonicMs());
-    return transaction;
+    try {
+      const transaction = this.begin(options);
+      transaction.reservation = reservation;
+      const isInForce = reservation.age > 0 && this.#reserved.has(reservation);
+      reservation.begin(transaction, isInForce, this.lines.clock.monotonicMs());
+      return transaction;
+    } catch (error) {
+      this.#release(reservation);
+      throw error;
+    }
   }
 
   /** Ends a reservation. Does nothing if it is not in force. */
-  release(reservation: Reservation): void {
+  #release(reservation: Reservation): void {
     const queue = this.#reserved.get(reservation);
     if (queue === undefined) return;
     this.#reserved.delete(reservation);
@@ -248,7 +259,7 @@ export class Oracle implements TransactionHost {
   ended(transaction: Transaction, end: TransactionEnd): void {
     this.#open.get(transaction)?.cancel();
     this.#open.delete(transaction);
-    if (transaction.reservation?.attempt === transaction) this.release(transaction.reservation);
+    if (transaction.reservation?.attempt === transaction) this.#release(transaction.reservation);
     if (end === 'committed') this.counters.committed++;
     else if (end === 'failed') this.counters.failed++;
     else if (end === 'expired') this.counters.expired++;

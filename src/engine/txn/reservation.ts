@@ -41,8 +41,8 @@ export class Reservation implements ReservedKeys {
   hasOverrun = false;
   /** The attempt that runs under this reservation. Undefined while nothing is reserved. */
   attempt: Footprint | undefined = undefined;
-  /** Encoded keys as latin-1 strings. */
-  readonly #keys = new Set<string>();
+  /** Encoded keys as latin-1 strings. Undefined before the first conflict, which most transactions never have. */
+  #keys: Set<string> | undefined = undefined;
   /** Sorted and disjoint. */
   #spans: readonly KeySpan[] = [];
   #startedMs = 0;
@@ -67,8 +67,9 @@ export class Reservation implements ReservedKeys {
   /** Adds the dependencies of an attempt that has had a conflict. */
   remember({ writes, reads, scanned }: Footprint, nowMs: number): void {
     this.#attemptMs = Math.max(this.#attemptMs, nowMs - this.#startedMs);
+    const keys = (this.#keys ??= new Set());
     const add = (text: string): void => {
-      if (this.#keys.size < REMEMBERED_MAX) this.#keys.add(text);
+      if (keys.size < REMEMBERED_MAX) keys.add(text);
     };
     for (const write of writes.points()) if (writes.isExclusive(write)) add(write.text);
     for (const [text] of reads?.points() ?? []) add(text);
@@ -80,7 +81,8 @@ export class Reservation implements ReservedKeys {
 
   coversKey({ bytes, length }: KeyBuffer): boolean {
     const text = keyText(bytes, 0, length);
-    if (this.#keys.has(text) || spanOf(this.#spans, bytes, 0, length) !== undefined) return true;
+    if (this.#keys?.has(text) === true || spanOf(this.#spans, bytes, 0, length) !== undefined)
+      return true;
     if (this.attempt === undefined) return false;
     const { writes, reads, scanned } = this.attempt;
     const own = writes.get(text);
@@ -95,7 +97,7 @@ export class Reservation implements ReservedKeys {
     const range = { lower, upper };
     const [from, to] = [keyText(lower, 0, lower.length), keyText(upper, 0, upper.length)];
     if (meetsSpans(this.#spans, range)) return true;
-    for (const text of this.#keys) if (text >= from && text < to) return true;
+    for (const text of this.#keys ?? []) if (text >= from && text < to) return true;
     if (this.attempt === undefined) return false;
     const { writes, reads, scanned } = this.attempt;
     if (writes.writeIn(range) !== undefined) return true;

@@ -75,9 +75,5 @@ export async function runTransaction<T>(
       return reserves ? oracle.reserve(reservation) : oracle.untilVisible();
     },
   };
-  try {
-    return await runAttempts(env, source, fn, plan);
-  } finally {
-    oracle.release(reservation);
-  }
+  return runAttempts(env, source, fn, plan);
 }
