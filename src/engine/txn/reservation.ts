@@ -5,7 +5,7 @@
  * A reservation covers what the failed attempts have read and written, and what the running attempt has touched so far. A scan counts
  * up to its bound and not only up to its last row, because the next attempt may find other rows, such as a new head of a queue.
  *
- * A reservation is only advice, and the commit is validated as usual. See docs/internals/atomic-operations.md.
+ * A reservation is only advice, and the commit is validated as usual. See docs/internals/waiting.md.
  */
 import { compareArrays } from '../../base/bytes.js';
 import type { KeyBuffer } from '../key.js';

@@ -1,6 +1,6 @@
 /**
  * The wait queues for hot keys within one process. A managed transaction (attempts.ts) that has had a conflict waits for its turn on its
- * keys, and then runs again without a rival. Embedded and cluster transactions share this code. See docs/internals/atomic-operations.md.
+ * keys, and then runs again without a rival. Embedded and cluster transactions share this code. See docs/internals/waiting.md.
  *
  * A turn is only advice, and every commit is validated as usual. These rules keep the lines moving:
  *
