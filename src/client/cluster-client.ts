@@ -79,6 +79,7 @@ import { deletedRange, separateRanges } from './range-deletes.js';
 import { ClusterWatch, type ClusterWatchOptions } from './watch/cluster-watch.js';
 import { keyRangeOf } from '../engine/key-range.js';
 import type { Nodes } from './routing/nodes.js';
+import { APPLIED } from './routing/shared-request.js';
 import { RetryPause } from './routing/retry-pause.js';
 import { clearedRange, clearRange, countRows, estimateRows } from './ranges.js';
 import {
@@ -401,8 +402,10 @@ export class ClusterClient {
   async clear(range: ClusterRange = {}, options: WriteOptions = {}): Promise<void> {
     const calls = this.#calls;
     const whole = clearedRange(range, options);
-    const send = (): Promise<void> => clearRange(calls, whole, calls.hasRangeLocks);
-    await calls.track(calls.order.run('clear', { operations: [], clears: [whole] }, 0, true, send));
+    const call = { kind: 'write', conditions: [], clears: [whole], operations: [] } as const;
+    const send = (): Promise<Result> =>
+      clearRange(calls, whole, calls.hasRangeLocks).then(() => APPLIED);
+    await calls.track(calls.order.run('clear', call, 0, send));
   }
 
   /**

@@ -54,7 +54,12 @@ export class ClusterCalls {
     this.#writes = new ClusterWrites(this.#regions, this.#reads, this);
     this.timestamps = this.#regions.timestamps;
     this.scopes = this.#regions.scopes;
-    this.order = new WriteOrder(env.clock, queue.timeoutMs);
+    this.order = new WriteOrder({
+      clock: env.clock,
+      timeoutMs: queue.timeoutMs,
+      isSingleStep: (call) => isSingleStep(nodes.routes, call),
+      send: (name, call, bytes, endMs) => this.#writes.write(name, call, bytes, endMs),
+    });
   }
 
   nowMs(): number {
@@ -143,9 +148,7 @@ export class ClusterCalls {
    */
   writeInOrder(name: string, call: WriteCall, bytes: number): Promise<Result> {
     if (this.#isClosed) return Promise.reject(new ClosedError(name, 'client'));
-    const isMultiStep = !isSingleStep(this.#nodes.routes, call);
-    const send = (endMs: number): Promise<Result> => this.#start(name, call, bytes, endMs);
-    return this.#watch(this.order.run(name, call, bytes, isMultiStep, send));
+    return this.#watch(this.order.run(name, call, bytes));
   }
 
   #start(

@@ -1,179 +1,133 @@
 /**
  * Makes the overlapping plain writes of one client take effect in the order of their calls, although the caller awaits none of them.
  *
- * A single-step write is one request to one region. Such requests reach the leader in the order in which they start, so they need not
- * wait for each other, and the leader can batch them. A multi-step write (a two-phase commit, a range delete or `clear`) takes effect
- * several round trips after its start. A write therefore waits for each earlier write with which it shares a key:
+ * Invariant: for each key, at most one request is in progress. A write waits until every earlier write with which it shares a key has
+ * settled. Its retries therefore cannot be overtaken, whatever happens to routes, leaders and connections.
  *
- * - until that write has settled, if either of the two is a multi-step write;
- * - otherwise only until that write has started.
+ * A hot key would get one write per round trip. So when a write starts, it takes along the writes that wait only for it and for each
+ * other, as far as one request can serve them (shared-request.ts).
  *
- * A write waits only for earlier plain writes, and transactions never wait here, so there is no cycle. The keys of a write are indexed
- * only once a multi-step write is pending. docs/reference/open-and-connect.md lists what remains unordered.
+ * A write waits only for earlier plain writes, and transactions never wait here, so there is no cycle.
+ * docs/reference/open-and-connect.md lists what remains unordered.
  */
 import type { Clock } from '../../base/env.js';
 import { TimeoutError } from '../../base/errors.js';
-import type { RowRange } from '../../rpc/messages/kv.js';
-import type { RowKey } from '../../rpc/messages/txn.js';
+import type { Result } from '../../rpc/messages/calls.js';
+import type { RowRange, WriteCall } from '../../rpc/messages/kv.js';
+import { isKeepAlive } from '../../rpc/request-cost.js';
 import { rowName } from '../txn/write-buffer.js';
 import { CALLS_BYTES_MAX, CALLS_MAX, tooMany } from './call-queue.js';
+import {
+  PlainWrite,
+  type SharedRequest,
+  sharedRequestOf,
+  type SharingHost,
+} from './shared-request.js';
 
-/** The rows that a write changes. */
-export interface WrittenRows {
-  readonly operations: readonly RowKey[];
-  readonly clears?: readonly RowRange[] | undefined;
+/** Sends a write, and retries it until the monotonic time `endMs`. It must not throw synchronously. */
+export type SendWrite = (
+  name: string,
+  call: WriteCall,
+  bytes: number,
+  endMs: number,
+) => Promise<Result>;
+
+export interface OrderHost extends SharingHost {
+  readonly clock: Pick<Clock, 'monotonicMs' | 'nowMs' | 'nextTurn'>;
+  readonly timeoutMs: number;
+  readonly send: SendWrite;
 }
 
-class Write {
-  readonly rows: WrittenRows;
-  readonly isMultiStep: boolean;
+/** Writes share a request only if their deadlines differ by at most this share of the timeout. The request has the latest of them. */
+const DEADLINE_SHARE = 1 / 100;
+const NO_KEY = new Uint8Array(0);
+
+class Write extends PlainWrite {
   /** The deadline on the monotonic clock. */
-  endMs: number;
-  /** The names of the keys, once they are indexed. */
-  names: readonly string[] | undefined = undefined;
-  /** The number of events that this write still waits for. */
+  endMs = 0;
+  /** Replaces the host's `send` for this write. */
+  send: SendWrite | undefined = undefined;
+  /** The number of earlier writes that this one still waits for. */
   awaited = 0;
-  /** Starts this write. It is set only while the write waits. */
-  start: (() => void) | undefined = undefined;
-  /** The later writes that wait until this one has started, and until it has settled. */
-  afterStart: Set<Write> | undefined = undefined;
-  afterEnd: Set<Write> | undefined = undefined;
+  hasWaited = false;
+  /** The later writes that wait for this one, in the order of their calls. */
+  followers: Write[] | undefined = undefined;
 
-  constructor(rows: WrittenRows, isMultiStep: boolean, endMs: number) {
-    this.rows = rows;
-    this.isMultiStep = isMultiStep;
-    this.endMs = endMs;
-  }
-
-  /** Makes this write wait for an earlier, unsettled one, as far as that is necessary. */
+  /** Makes this write, which must be the newest, wait for an earlier one. */
   follow(earlier: Write | undefined): void {
-    if (earlier === undefined || earlier === this) return;
-    const needsEnd = this.isMultiStep || earlier.isMultiStep;
-    if (!needsEnd && earlier.start === undefined) return;
-    const waiting = needsEnd
-      ? (earlier.afterEnd ??= new Set())
-      : (earlier.afterStart ??= new Set());
-    if (!waiting.has(this)) this.awaited++;
-    waiting.add(this);
+    if (earlier === undefined || earlier === this || earlier.followers?.at(-1) === this) return;
+    (earlier.followers ??= []).push(this);
+    this.awaited++;
+    this.hasWaited = true;
   }
 }
 
-/** The unsettled writes of one key: the latest multi-step write, and the single-step writes since. That write waits for all older ones. */
-interface Line {
-  readonly writes: Set<Write>;
-  readonly multiStep: Write | undefined;
-  last: Write;
-}
-
-/** The names in [start, end), and the latest unsettled write that deletes them. */
+/** The names in [start, end), and the latest write that deletes them. */
 interface Span {
   readonly start: string;
   readonly end: string;
   readonly write: Write;
 }
 
-const NO_KEY = new Uint8Array(0);
-
 export class WriteOrder {
-  readonly #clock: Pick<Clock, 'monotonicMs'>;
-  readonly #timeoutMs: number;
-  /** The running single-step writes that began while no multi-step write was pending. */
-  readonly #unindexed = new Set<Write>();
-  readonly #lines = new Map<string, Line>();
+  readonly #host: OrderHost;
+  /** The latest write of each key, by `rowName`. A write that waits for it also waits for all older ones. */
+  readonly #latest = new Map<string, Write>();
   /** Sorted and disjoint. */
   #spans: Span[] = [];
-  #multiSteps = 0;
-  #waiting = 0;
-  #waitingBytes = 0;
+  /** The writes whose turn has come. They start in a microtask, so that the writes of one synchronous burst can share a request. */
+  #ready: Write[] = [];
+  /** The number and the size of the writes that wait or run. */
+  #count = 0;
+  #bytes = 0;
 
-  constructor(clock: Pick<Clock, 'monotonicMs'>, timeoutMs: number) {
-    this.#clock = clock;
-    this.#timeoutMs = timeoutMs;
+  constructor(host: OrderHost) {
+    this.#host = host;
   }
 
   /**
-   * Calls `send` at the write's turn, with its deadline. `send` must not throw, and must start a single-step write synchronously.
+   * Sends a write at its turn. With `send`, that function runs at the turn instead, and `call` only names the rows that it changes.
    *
    * The timeout starts again whenever a write ahead settles without a timeout. A long line therefore does not time out while it moves,
    * and during an outage its writes do not each wait for a timeout of their own, one after another.
    * @throws (rejects) the errors of `send`; BusyError if too many writes wait; TimeoutError if the turn comes after the deadline
    */
-  run<T>(
-    name: string,
-    rows: WrittenRows,
-    bytes: number,
-    isMultiStep: boolean,
-    send: (endMs: number) => Promise<T>,
-  ): Promise<T> {
+  run(name: string, call: WriteCall, bytes: number, send?: SendWrite): Promise<Result> {
     const isFull =
-      this.#waiting >= CALLS_MAX ||
-      (this.#waitingBytes > 0 && this.#waitingBytes + bytes > CALLS_BYTES_MAX);
-    if (isFull) return Promise.reject(tooMany(this.#waiting));
-    const write = new Write(rows, isMultiStep, this.#nextEndMs());
-    if (isMultiStep && this.#multiSteps++ === 0) {
-      for (const running of this.#unindexed) this.#index(running);
-      this.#unindexed.clear();
-    }
-    if (this.#multiSteps === 0) this.#unindexed.add(write);
-    else this.#index(write);
-    const result = write.awaited === 0 ? send(write.endMs) : this.#wait(name, write, bytes, send);
-    result.then(
-      () => this.#end(write, false),
-      (error: unknown) => this.#end(write, error instanceof TimeoutError),
-    );
-    return result;
+      this.#count >= CALLS_MAX || (this.#bytes > 0 && this.#bytes + bytes > CALLS_BYTES_MAX);
+    if (isKeepAlive(call)) {
+      // The renewal of a lock changes only an expiry, so it needs no order. A release must follow the acquisition that it undoes.
+      if (call.operations.length === 1 && name === 'batch')
+        return this.#host.send(name, call, bytes, this.#nextEndMs());
+    } else if (isFull) return Promise.reject(tooMany(this.#count));
+    const write = new Write(name, call, bytes);
+    write.endMs = this.#nextEndMs();
+    write.send = send;
+    this.#count++;
+    this.#bytes += bytes;
+    for (const range of call.clears ?? []) this.#indexRange(write, range);
+    for (const row of write.rows) this.#indexKey(write, row);
+    if (write.awaited === 0) this.#makeReady(write);
+    return write.result;
   }
 
-  #wait<T>(
-    name: string,
-    write: Write,
-    bytes: number,
-    send: (endMs: number) => Promise<T>,
-  ): Promise<T> {
-    this.#waiting++;
-    this.#waitingBytes += bytes;
-    return new Promise((resolve, reject) => {
-      write.start = () => {
-        write.start = undefined;
-        this.#waiting--;
-        this.#waitingBytes -= bytes;
-        if (this.#clock.monotonicMs() < write.endMs) send(write.endMs).then(resolve, reject);
-        else reject(this.#tooLate(name));
-      };
-    });
+  #indexKey(write: Write, row: string): void {
+    // An entry of `#latest` is newer than any span that covers it.
+    const span = this.#spans[this.#spanIndex(row)];
+    write.follow(this.#latest.get(row) ?? (span && span.start <= row ? span.write : undefined));
+    this.#latest.set(row, write);
   }
 
-  /** Records the keys and ranges of a write, and makes it wait for the writes that are recorded there already. */
-  #index(write: Write): void {
-    for (const range of write.rows.clears ?? []) this.#indexRange(write, range);
-    write.names = write.rows.operations.map(({ family, key }) => rowName(family, key));
-    for (const name of write.names) {
-      const span = this.#spans[this.#spanIndex(name)];
-      if (span !== undefined && span.start <= name) write.follow(span.write);
-      const line = this.#lines.get(name);
-      if (line === undefined || write.isMultiStep) {
-        for (const earlier of line?.writes ?? []) write.follow(earlier);
-        const multiStep = write.isMultiStep ? write : undefined;
-        this.#lines.set(name, { writes: new Set([write]), multiStep, last: write });
-        continue;
-      }
-      if (line.multiStep !== undefined && line.writes.has(line.multiStep))
-        write.follow(line.multiStep);
-      if (!line.last.isMultiStep) write.follow(line.last);
-      line.writes.add((line.last = write));
-    }
-  }
-
-  /** The write replaces the lines and spans within its range, because a later write that waits for it also waits for those. */
+  /** The write replaces the keys and spans within its range, because a later write that waits for it also waits for their writes. */
   #indexRange(write: Write, range: RowRange): void {
     const { family } = range;
     const start = rowName(family, range.start ?? NO_KEY);
     const end = range.end === undefined ? rowName(family + 1, NO_KEY) : rowName(family, range.end);
     if (start >= end) return;
-    for (const [name, line] of this.#lines) {
-      if (name < start || name >= end) continue;
-      for (const earlier of line.writes) write.follow(earlier);
-      this.#lines.delete(name);
+    for (const [row, earlier] of this.#latest) {
+      if (row < start || row >= end) continue;
+      write.follow(earlier);
+      this.#latest.delete(row);
     }
     const first = this.#spanIndex(start);
     const pieces: Span[] = [{ start, end, write }];
@@ -191,49 +145,104 @@ export class WriteOrder {
   }
 
   /** Returns the index of the first span that ends after this name. */
-  #spanIndex(name: string): number {
-    let [low, high] = [0, this.#spans.length];
+  #spanIndex(row: string): number {
+    let low = 0;
+    let high = this.#spans.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if ((this.#spans[middle] as Span).end > name) high = middle;
+      if ((this.#spans[middle] as Span).end > row) high = middle;
       else low = middle + 1;
     }
     return low;
   }
 
-  #end(write: Write, isTimeout: boolean): void {
-    if (write.names === undefined) {
-      this.#unindexed.delete(write);
+  #makeReady(write: Write): void {
+    if (this.#ready.push(write) === 1) void Promise.resolve().then(this.#startReady);
+  }
+
+  readonly #startReady = (): void => {
+    // The list grows during the loop, because a write that is too late releases its followers at once.
+    for (const write of this.#ready) this.#start(write);
+    this.#ready = [];
+  };
+
+  #start(first: Write): void {
+    const writes = [first];
+    if (first.hasWaited && this.#host.clock.monotonicMs() >= first.endMs) {
+      first.reject(this.#tooLate(first.name));
+      this.#end(writes, true);
       return;
     }
-    for (const name of write.names) {
-      const writes = this.#lines.get(name)?.writes;
-      if (writes?.delete(write) === true && writes.size === 0) this.#lines.delete(name);
-    }
-    if ((write.rows.clears?.length ?? 0) > 0)
-      this.#spans = this.#spans.filter((span) => span.write !== write);
-    if (write.isMultiStep) this.#multiSteps--;
-    const ready: Write[] = [];
-    const release = (waiting: Set<Write> | undefined, endMs: number): void => {
-      for (const later of waiting ?? []) {
-        later.endMs = Math.max(later.endMs, endMs);
-        if (--later.awaited === 0) ready.push(later);
+    const shared = this.#share(writes);
+    const request = shared ?? first;
+    const endMs = writes.reduce((ms, write) => Math.max(ms, write.endMs), 0);
+    (first.send ?? this.#host.send)(first.name, request.call, request.bytes, endMs).then(
+      (result) => {
+        request.resolve(result);
+        this.#endSoon(writes, false);
+      },
+      (error: unknown) => {
+        request.reject(error);
+        this.#endSoon(writes, error instanceof TimeoutError);
+      },
+    );
+  }
+
+  /** Appends to `writes` the followers that can share the request of its only write. Returns that request, or undefined if none can. */
+  #share(writes: Write[]): SharedRequest | undefined {
+    const first = writes[0] as Write;
+    const request = first.followers && sharedRequestOf(first, this.#host);
+    if (request === undefined) return undefined;
+    const latestMs = first.endMs + DEADLINE_SHARE * this.#host.timeoutMs;
+    /** For each follower that waits for several writes, the number of them that are in the request. */
+    const counts = new Map<Write, number>();
+    for (const { followers = [] } of writes) {
+      for (const later of followers) {
+        const count = (counts.get(later) ?? 0) + 1;
+        if (count < later.awaited) counts.set(later, count);
+        else if (later.endMs <= latestMs && request.add(later)) writes.push(later);
       }
-    };
-    release(write.afterEnd, isTimeout ? 0 : this.#nextEndMs());
-    // The list grows during the loop. Recursion could overflow the stack, because each write of a hot key releases the next one.
-    for (const next of ready) {
-      next.start?.();
-      release(next.afterStart, next.endMs);
+    }
+    return writes.length > 1 ? request : undefined;
+  }
+
+  /**
+   * On a hot key, the next request starts only in the next turn of the event loop, so that the callers which have just been answered can
+   * join it. They would otherwise form two groups that take turns, and each would wait for two round trips.
+   */
+  #endSoon(writes: readonly Write[], isTimeout: boolean): void {
+    if (writes[0]?.followers === undefined) this.#end(writes, isTimeout);
+    else void this.#host.clock.nextTurn().then(() => this.#end(writes, isTimeout));
+  }
+
+  /** Removes the writes that a request has settled, which are always its leading ones. The others get another turn. */
+  #end(writes: readonly Write[], isTimeout: boolean): void {
+    const first = writes[0] as Write;
+    const endMs = isTimeout || first.followers === undefined ? 0 : this.#nextEndMs();
+    if (!first.isSettled) {
+      first.endMs = Math.max(first.endMs, endMs);
+      this.#makeReady(first);
+    }
+    for (const write of writes) {
+      if (!write.isSettled) break;
+      this.#count--;
+      this.#bytes -= write.bytes;
+      for (const row of write.rows) if (this.#latest.get(row) === write) this.#latest.delete(row);
+      if ((write.call.clears?.length ?? 0) > 0)
+        this.#spans = this.#spans.filter((span) => span.write !== write);
+      for (const later of write.followers ?? []) {
+        later.endMs = Math.max(later.endMs, endMs);
+        if (--later.awaited === 0 && !later.isSettled) this.#makeReady(later);
+      }
     }
   }
 
   #nextEndMs(): number {
-    return this.#clock.monotonicMs() + this.#timeoutMs;
+    return this.#host.clock.monotonicMs() + this.#host.timeoutMs;
   }
 
   #tooLate(name: string): TimeoutError {
-    const timeoutMs = this.#timeoutMs;
+    const { timeoutMs } = this.#host;
     const message = `Cannot ${name} within ${timeoutMs} ms: an earlier write of the same keys has timed out`;
     return new TimeoutError(message, { outcome: 'none', details: { call: name, timeoutMs } });
   }

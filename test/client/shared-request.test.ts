@@ -1,0 +1,164 @@
+/** Writes of one key that are not awaited: their order, their own results and errors, and the number of requests that they take. */
+import { expect, it } from 'vitest';
+import type { NokvError } from '../../src/base/errors.js';
+import { Prng } from '../../src/base/prng.js';
+import type { ClusterClient } from '../../src/client/cluster-client.js';
+import type { WriteCall } from '../../src/rpc/messages/kv.js';
+import { inDoubt, intercept, refusal, text } from './intercept.js';
+import { SplitWorld } from './split-world.js';
+
+async function start(cuts: readonly string[] = []) {
+  const world = await new SplitWorld(1, cuts, {}, [1]).start();
+  const db = await world.connect();
+  await world.settled(db.put('ready', ''));
+  const requests: WriteCall[] = [];
+  intercept((call, handle) => {
+    if (call.kind === 'write') requests.push(call);
+    return handle();
+  });
+  /** Resolves to the result or the error code of each call. */
+  const results = (calls: readonly Promise<unknown>[]): Promise<unknown[]> =>
+    world.settled(
+      Promise.all(calls.map((call) => call.catch((error: unknown) => (error as NokvError).code))),
+    );
+  const get = async (key: string): Promise<unknown> => text(await world.settled(db.get(key)));
+  return { world, db, requests, results, get };
+}
+
+const times = <T>(length: number, call: (i: number) => T): T[] =>
+  Array.from({ length }, (_, i) => call(i));
+
+it('keeps the order for a client that has no route to the key yet', async () => {
+  const { world, results, get } = await start(Array.from('bcdefghijklmnopqrstu'));
+  const fresh = await world.connect();
+  expect(await results([fresh.add('z', 1), fresh.put('z', '100')])).toEqual([1, undefined]);
+  expect(await get('z')).toBe('100');
+});
+
+it('keeps the order if the store refuses the earlier write at first', async () => {
+  const { db, results, get } = await start();
+  let attempts = 0;
+  intercept((_call, handle) =>
+    attempts++ === 0 ? refusal('NOKV_BUSY', { isRetryable: true }) : handle(),
+  );
+  expect(await results([db.add('k', 1), db.put('k', '100')])).toEqual([1, undefined]);
+  expect(await get('k')).toBe('100');
+});
+
+it('gives any burst the results that its writes have when each is awaited', async () => {
+  const { world, db, results, get } = await start();
+  const random = new Prng(5);
+  const draw = (): ((key: string) => Promise<unknown>) => {
+    const n = [1, 2, -3, 7, Number.MAX_SAFE_INTEGER][random.below(5)] as number;
+    const ifValue = String(1 + random.below(2));
+    const calls: ((key: string) => Promise<unknown>)[] = [
+      (key) => db.put(key, n === 7 ? 'text' : String(n % 100)),
+      (key) => db.put(key, String(n % 100), { keepExpiry: true }),
+      (key) => db.put(key, String(n % 100), { ifValue }),
+      (key) => db.put(key, '1', { ifAbsent: true }),
+      (key) => db.del(key),
+      (key) => db.add(key, Math.abs(n)),
+      (key) => db.add(key, 1),
+      (key) => db.min(key, n),
+      (key) => db.max(key, n),
+      (key) => db.batch([{ type: 'add', key, value: n }]),
+      (key) => db.batch([{ type: 'put', key, value: '2', ifValue }]),
+    ];
+    return calls[random.below(calls.length)] as (typeof calls)[0];
+  };
+  for (let round = 0; round < 60; round++) {
+    const kinds = times(3, draw);
+    const burst = times(8, () => kinds[random.below(3)] as (typeof kinds)[0]);
+    const awaited: unknown[] = [];
+    for (const call of burst) awaited.push(...(await results([call('a')])));
+    expect(await results(burst.map((call) => call('b'))), `round ${round}`).toEqual(awaited);
+    expect(await get('b')).toBe(await get('a'));
+  }
+  await world.settled(db.close());
+});
+
+it.each<[string, (db: ClusterClient, i: number) => Promise<unknown>]>([
+  ['put', (db, i) => db.put('k', String(i))],
+  ['add', (db, i) => db.add('k', i % 2 === 0 ? 5 : -3)],
+  [
+    'batch',
+    (db, i) =>
+      db.batch([
+        { type: 'put', key: `order ${i}`, value: '', ifAbsent: true },
+        { type: 'add', key: 'k', value: 1 },
+      ]),
+  ],
+])('serves all callers of %s on one key with one request per round trip', async (_name, call) => {
+  const { db, requests, results } = await start();
+  let calls = 0;
+  const loop = async (caller: number): Promise<void> => {
+    for (let round = 0; round < 10; round++) {
+      await call(db, calls++);
+      for (let i = 0; i < caller; i++) await Promise.resolve();
+    }
+  };
+  expect(new Set(await results(times(20, loop)))).toEqual(new Set([undefined]));
+  expect(requests).toHaveLength(10);
+});
+
+it('answers rivals with the same condition together', async () => {
+  const { db, requests, results } = await start();
+  const codes = await results(times(20, (i) => db.put('k', String(i), { ifAbsent: true })));
+  expect(codes).toEqual([undefined, ...times(19, () => 'NOKV_CONFLICT')]);
+  expect(requests).toHaveLength(2);
+});
+
+it('fails only the batch whose condition or operation fails', async () => {
+  const { world, db, results, get } = await start();
+  await world.settled(db.put('text', 'text'));
+  const count = { type: 'add', key: 'k', value: 1 } as const;
+  for (const [bad, code] of [
+    [{ type: 'del', key: 'text', ifValue: 'other' }, 'NOKV_CONFLICT'],
+    [{ type: 'add', key: 'text', value: 1 }, 'NOKV_ENCODING'],
+  ] as const) {
+    const batches = times(5, (i) => db.batch(i === 2 ? [count, bad] : [count]));
+    expect(await results(batches)).toEqual(times(5, (i) => (i === 2 ? code : undefined)));
+  }
+  expect(await get('k')).toBe('8');
+});
+
+it('lets a delete succeed beside a put that the store refuses', async () => {
+  const { db, results } = await start();
+  intercept((call, handle) => {
+    const isPut = call.kind === 'write' && call.operations[0]?.type === 'put';
+    return isPut ? refusal('NOKV_NO_SPACE') : handle();
+  });
+  expect(await results([db.del('k'), db.put('k', '')])).toEqual([undefined, 'NOKV_NO_SPACE']);
+});
+
+it('adds fractions one at a time, so that they round as usual', async () => {
+  const { db, results } = await start();
+  expect(await results([db.add('k', 0.1), db.add('k', 0.2)])).toEqual([0.1, 0.1 + 0.2]);
+});
+
+it('applies a shared request once, also if its response is lost', async () => {
+  const { db, results, get } = await start();
+  let attempts = 0;
+  intercept((_call, handle) => (attempts++ === 0 ? handle().then(inDoubt) : handle()));
+  expect(await results(times(3, () => db.add('k', 2)))).toEqual([2, 4, 6]);
+  expect(await get('k')).toBe('6');
+});
+
+it('keeps the expiry that the writes would leave one after another', async () => {
+  const { world, db, results } = await start();
+  const nowMs = world.clientEnv().clock.nowMs();
+  const [past, soon, late] = [1, nowMs + 100_000, nowMs + 200_000];
+  await results([
+    db.add('a', 1, { expiresAt: soon }),
+    db.add('a', 1, { expiresAt: late }),
+    db.put('b', '1', { expiresAt: soon }),
+    db.put('b', '2', { expiresAt: late, keepExpiry: true }),
+    db.put('c', '1', { expiresAt: soon }),
+    db.put('c', '2'),
+    db.put('d', '1', { expiresAt: past }),
+    db.add('d', 2, { expiresAt: late }),
+  ]);
+  const entries = await world.settled(Promise.all(Array.from('abcd', (key) => db.getEntry(key))));
+  expect(entries.map((entry) => text(entry?.value))).toEqual(['2', '2', '2', '2']);
+  expect(entries.map((entry) => entry?.expiresAt)).toEqual([soon, soon, 0, late]);
+});
