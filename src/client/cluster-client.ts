@@ -2,8 +2,10 @@
  * The public client of a cluster. It has the method names, options and errors of the embedded database (engine/db.ts), so code
  * that uses `await` and `for await` runs on both.
  *
- * This file validates arguments, copies the caller's buffers and turns each method into RPC calls. The layers below it are:
+ * This file declares the methods and checks their options. The layers below it are:
  *
+ *   row-reader.ts             turns reads into calls: chooses their snapshot, and pages through keys and rows
+ *   row-writer.ts             turns plain writes into calls: validates their operations, and copies the caller's buffers
  *   routing/write-order.ts    keeps overlapping writes in the order of their calls
  *   routing/cluster-calls.ts  routes a call to its regions, resolves locks, and retries after splits and merges
  *   routing/call-queue.ts     sends a call to one region's leader, and retries after failovers
@@ -15,51 +17,30 @@
 import { checkCallbacks, checkObject } from '../base/arguments.js';
 import { detach } from '../base/bytes.js';
 import type { Env } from '../base/env.js';
-import { ClosedError, NokvError, rangeError, TimeoutError, typeError } from '../base/errors.js';
-import { type AtomicOperator, KEEP_EXPIRY } from '../base/row-update.js';
-import { encodeKey, KeyBuffer } from '../engine/key.js';
+import { ClosedError, rangeError, TimeoutError, typeError } from '../base/errors.js';
+import { KeyBuffer } from '../engine/key.js';
 import {
   type AtomicOptions,
   type BatchInput,
   checkKeys,
-  checkOperations,
-  conditionOf,
   durabilityOf,
   familyOf,
-  isAtomic,
-  isLimit,
-  keepsExpiry,
   type Key,
-  NAMES,
   type RowEntry,
   type Value,
-  valueBytes,
   type WriteOptions,
 } from '../engine/requests.js';
-import { shownKey, unmetCondition } from '../engine/shown-key.js';
 import { LockElection } from '../locks/election.js';
 import type { LockHost } from '../locks/host.js';
 import { LocalEvents } from '../locks/local-events.js';
 import { acquireLock, tryAcquireLock } from '../locks/lock.js';
 import type { Election, Lock, LockOptions } from '../locks/types.js';
-import type { Result } from '../rpc/messages/calls.js';
-import {
-  type Condition,
-  type FoundValue,
-  type RangeEstimate,
-  type ReadSnapshot,
-  type RowOperation,
-  type RowRange,
-  type ScanCall,
-  WRITE_BYTES_MAX,
-  WRITE_OPERATIONS_MAX,
-} from '../rpc/messages/kv.js';
+import type { RangeEstimate } from '../rpc/messages/kv.js';
 import type { NodeStatus } from '../rpc/messages/status.js';
 import { checkBody, retriesOf, runAttempts } from '../engine/txn/attempts.js';
 import { type Ticket, WaitLines } from '../engine/txn/wait-lines.js';
 import { type ClusterCalls, resultOf } from './routing/cluster-calls.js';
 import {
-  type AsOf,
   checkOptions,
   type ClusterCountOptions,
   type ClusterCountRange,
@@ -70,28 +51,25 @@ import {
   type ClusterRange,
   type ClusterReadOptions,
   type ClusterScanOptions,
-  noVersions,
+  type KeyBytes,
+  names,
 } from './options.js';
-import { ClusterScan, ownValue } from './cluster-scan.js';
+import { type ClusterScan, ownValue } from './cluster-scan.js';
 import { ClusterSnapshot } from './cluster-snapshot.js';
 import { holdHistory } from './history-hold.js';
-import { deletedRange, separateRanges } from './range-deletes.js';
 import { ClusterWatch, type ClusterWatchOptions } from './watch/cluster-watch.js';
-import { keyRangeOf } from '../engine/key-range.js';
 import type { Nodes } from './routing/nodes.js';
-import { APPLIED } from './routing/shared-request.js';
-import { RetryPause } from './routing/retry-pause.js';
-import { clearedRange, clearRange, countRows, estimateRows } from './ranges.js';
+import { clearedRange, countRows, estimateRows } from './ranges.js';
 import {
   type ClusterBeginOptions,
   ClusterTransaction,
-  type ReadValues,
   type TransactionHost,
 } from './txn/transaction.js';
 import { Contention, WAIT_TIMEOUTS_MAX } from './txn/contention.js';
 import { ManagedAttempt } from './txn/managed-attempt.js';
-import { withRanges } from './txn/range-write.js';
-import { atomicPutOf, entryOf, GET_ENTRY, resultNumber } from './updates.js';
+import { READ_NAMES, RowReader } from './row-reader.js';
+import { RowWriter } from './row-writer.js';
+import { entryOf, GET_ENTRY } from './updates.js';
 import { WatchCalls } from './watch/watch-calls.js';
 
 export interface ClusterTransactionOptions
@@ -100,12 +78,6 @@ export interface ClusterTransactionOptions
   readonly retries?: number;
 }
 
-const names = (text: string): ReadonlySet<string> => new Set(text.split(' '));
-const READ_NAMES = names('columnFamily snapshot asOf staleMs');
-const GET_NAMES = names('columnFamily snapshot asOf staleMs reuse');
-const SCAN_NAMES = names(
-  'columnFamily gte gt lte lt prefix reverse limit keysOnly reuse snapshot asOf staleMs',
-);
 const COUNT_RANGE_NAMES = names('columnFamily gte gt lte lt prefix snapshot asOf staleMs');
 const COUNT_NAMES = names('signal');
 const PUT_NAMES = names(
@@ -115,13 +87,6 @@ const DELETE_NAMES = names('durability columnFamily ifAbsent ifValue ifVersion')
 const DELETE_RANGE_NAMES = names('durability columnFamily');
 const WRITE_NAMES = names('durability');
 const BEGIN_NAMES = names('readOnly isolation timeoutMs detectConflicts');
-
-const STALE_MS_MIN = 100;
-const STALE_MS_MAX = 600_000;
-/** The limit on the values in one response, in bytes. */
-const PAGE_BYTES = 4 * 1024 * 1024;
-/** The limit on the keys in one request, in bytes. A larger read is split into several requests at one snapshot. */
-const KEYS_BYTES_MAX = 4 * 1024 * 1024;
 
 /**
  * A client of a cluster, created by `connect`. Reads are linearizable unless they set `asOf` or `staleMs`. A write is
@@ -134,7 +99,8 @@ export class ClusterClient {
   readonly #env: Env;
   readonly #calls: ClusterCalls;
   readonly #nodes: Nodes;
-  readonly #key: KeyBuffer;
+  readonly #reader: RowReader;
+  readonly #writer: RowWriter;
   /** The operations that this client provides to its transactions. */
   readonly #host: TransactionHost;
   readonly #lines: WaitLines;
@@ -146,14 +112,20 @@ export class ClusterClient {
     this.#env = env;
     this.#calls = calls;
     this.#nodes = nodes;
-    this.#key = new KeyBuffer();
+    const buffer = new KeyBuffer();
+    const keyBytes: KeyBytes = (family, key) => {
+      buffer.encode(family, key);
+      return typeof key === 'string' ? Buffer.from(key, 'utf8') : detach(key, 0, key.length);
+    };
+    this.#reader = new RowReader(env, calls, keyBytes);
+    this.#writer = new RowWriter(env.clock, calls, keyBytes);
     this.#lines = new WaitLines(env.clock);
     this.#host = {
       env,
       run: (name, call, bytes, contention) => calls.run(name, call, bytes, contention),
-      keyBytes: (family, key) => this.#keyBytes(family, key),
-      read: (name, family, keys, at) => this.#readAt(name, family, keys, at),
-      readFirst: (name, family, keys) => this.#readFirst(name, family, keys),
+      keyBytes,
+      read: (name, family, keys, at) => this.#reader.readAt(name, family, keys, at),
+      readFirst: (name, family, keys) => this.#reader.readFirst(name, family, keys),
       hold: (reader, { version, regionId }) => {
         if (regionId === 0) calls.timestamps.hold(reader, version);
       },
@@ -168,13 +140,13 @@ export class ClusterClient {
    * @throws (rejects) TimeoutError, BusyError, ClosedError; TypeError or RangeError for an invalid key or option
    */
   async get(key: Key, options: ClusterGetOptions = {}): Promise<Uint8Array | undefined> {
-    const [found] = await this.#read('get', [key], options);
+    const [found] = await this.#reader.read('get', [key], options);
     return found === undefined ? undefined : ownValue(found.value);
   }
 
   /** Like `get`, but also returns the version and the expiry time of the row. */
   async getEntry(key: Key, options: ClusterReadOptions = {}): Promise<RowEntry | undefined> {
-    return entryOf((await this.#read(GET_ENTRY, [key], options))[0]);
+    return entryOf((await this.#reader.read(GET_ENTRY, [key], options))[0]);
   }
 
   /**
@@ -185,39 +157,8 @@ export class ClusterClient {
     keys: readonly Key[],
     options: ClusterReadOptions = {},
   ): Promise<(Uint8Array | undefined)[]> {
-    const found = await this.#read('getMany', checkKeys(keys), options);
+    const found = await this.#reader.read('getMany', checkKeys(keys), options);
     return found.map((one) => (one === undefined ? undefined : ownValue(one.value)));
-  }
-
-  async #read(
-    name: string,
-    given: readonly Key[],
-    options: ClusterReadOptions,
-  ): Promise<readonly (FoundValue | undefined)[]> {
-    checkOptions(options, name === 'get' ? GET_NAMES : READ_NAMES);
-    const family = familyOf(options);
-    const keys = given.map((key) => this.#keyBytes(family, key));
-    const held = this.#heldBy(options);
-    if (keys.length === 0) return [];
-    if (held !== undefined) {
-      return (await held.awaitRead(this.#readAt(name, family, keys, held.at))).values;
-    }
-    const at = this.#snapshotOf(options);
-    const isPaged = keysWithin(keys, 0).length < keys.length;
-    try {
-      if (at !== undefined) {
-        const past = isPaged
-          ? this.#readPastPages(name, family, keys, at)
-          : this.#readAt(name, family, keys, at);
-        return (await past).values;
-      }
-    } catch (error) {
-      if (!isRegionBehind(options, error)) throw error;
-    }
-    const reading = isPaged
-      ? this.#readFirst(name, family, keys)
-      : this.#readAt(name, family, keys, undefined);
-    return (await reading).values;
   }
 
   /**
@@ -231,102 +172,13 @@ export class ClusterClient {
     return new ClusterSnapshot(this.#calls, hold);
   }
 
-  /** Returns the snapshot that the options name, if any. @throws TypeError, RangeError, ClosedError */
-  #heldBy({ snapshot, asOf, staleMs }: AsOf): ClusterSnapshot | undefined {
-    if (snapshot === undefined) return undefined;
-    if (asOf === undefined && staleMs === undefined) {
-      return ClusterSnapshot.check(snapshot, this.#calls);
-    }
-    throw typeError('Cannot read: give only one of snapshot, asOf and staleMs');
-  }
-
-  /**
-   * Returns the past snapshot that the options request, or undefined for the latest state. Its version is 0, which asks the
-   * region to resolve the wall time.
-   * @throws RangeError, TypeError
-   */
-  #snapshotOf({ asOf, staleMs }: AsOf): ReadSnapshot | undefined {
-    if (staleMs !== undefined) {
-      if (asOf !== undefined) throw typeError('Cannot read: give asOf or staleMs, not both');
-      if (!Number.isInteger(staleMs) || staleMs < STALE_MS_MIN || staleMs > STALE_MS_MAX) {
-        const range = `${STALE_MS_MIN} to ${STALE_MS_MAX}`;
-        throw rangeError(`Cannot read: staleMs must be an integer from ${range}`);
-      }
-      const nowMs = this.#calls.clusterMs;
-      // The client learns the cluster time from read responses. Until it has one, it reads the latest state.
-      return nowMs === 0 ? undefined : { version: 0, timeMs: nowMs - staleMs, regionId: 0 };
-    }
-    if (asOf === undefined) return undefined;
-    if (Number.isSafeInteger(asOf) && asOf > 0) return { version: 0, timeMs: asOf, regionId: 0 };
-    throw rangeError('Cannot read: asOf must be wall time in milliseconds');
-  }
-
-  /**
-   * Takes a snapshot of the present that is valid for all keys, and reads `keys` at it. If the cluster has a single region, that
-   * region names the snapshot, which saves a request to PD. The read starts again if the region turns out to have been split.
-   */
-  async #readFirst(name: string, family: number, keys: readonly Uint8Array[]): Promise<ReadValues> {
-    for (;;) {
-      const given = await this.#calls.snapshot();
-      if (given !== undefined) return this.#readAt(name, family, keys, given);
-      const first = await this.#readAt(name, family, keysWithin(keys, 0), undefined);
-      if (!this.#calls.scopes.isWhole(first.at)) continue;
-      const rest = await this.#readAt(name, family, keys.slice(first.values.length), first.at);
-      return { values: first.values.concat(rest.values), at: first.at };
-    }
-  }
-
-  /**
-   * Reads keys that need several requests at a wall time. Each request may lie in one region although the read spans several. If that
-   * turns out only during the read, because the cached routes were old, the read starts again.
-   */
-  async #readPastPages(
-    name: string,
-    family: number,
-    keys: readonly Uint8Array[],
-    at: ReadSnapshot,
-  ): Promise<ReadValues> {
-    const isInOneRegion = (): boolean =>
-      new Set(keys.map((key) => this.#calls.regionOf(key))).size === 1;
-    if (isInOneRegion()) {
-      const read = await this.#readAt(name, family, keys, at);
-      if (isInOneRegion()) return read;
-    }
-    this.#calls.scopes.markSpanning(at);
-    return this.#readAt(name, family, keys, at);
-  }
-
-  /**
-   * Reads all keys at one snapshot, in as many requests as needed. If `given` is undefined, the first response names the
-   * snapshot.
-   */
-  async #readAt(
-    name: string,
-    family: number,
-    keys: readonly Uint8Array[],
-    given: ReadSnapshot | undefined,
-  ): Promise<ReadValues> {
-    const values: (FoundValue | undefined)[] = [];
-    let at = given;
-    while (at === undefined || values.length < keys.length) {
-      const page = keysWithin(keys, values.length);
-      const bytes = page.reduce((sum, key) => sum + key.length, 0);
-      const get = { kind: 'get', family, keys: page, bytesMax: PAGE_BYTES, at } as const;
-      const call = name === GET_ENTRY ? { withVersions: true, ...get } : get;
-      const result = resultOf('get', await this.#calls.run(name, call, bytes));
-      for (const value of result.values) values.push(value);
-      at ??= result.at;
-    }
-    return { values, at };
-  }
-
   /**
    * Returns true if the key exists. The value is not transferred.
    * @throws (rejects) the errors of `get`
    */
   async has(key: Key, options: ClusterReadOptions = {}): Promise<boolean> {
     checkOptions(options, READ_NAMES);
-    this.#keyBytes(familyOf(options), key);
+    this.#host.keyBytes(familyOf(options), key);
     const scan = this.scan({ ...options, gte: key, lte: key, keysOnly: true, limit: 1 });
     return (await scan.next()) !== undefined;
   }
@@ -337,41 +189,7 @@ export class ClusterClient {
    * @throws TypeError or RangeError for invalid options; ClosedError
    */
   scan(options: ClusterScanOptions = {}): ClusterScan {
-    checkOptions(options, SCAN_NAMES);
-    const family = familyOf(options);
-    const limit = options.limit ?? Number.POSITIVE_INFINITY;
-    if (!isLimit(limit)) throw rangeError('Cannot scan: limit must be an integer from 0');
-    if (this.#calls.isClosed) throw new ClosedError('scan', 'client');
-    const { reverse: isReverse = false, keysOnly: isKeysOnly = false } = options;
-    const plan = { ...keyRangeOf(options), family, isReverse, isKeysOnly, limit };
-    const held = this.#heldBy(options);
-    if (held !== undefined) {
-      const read = (call: ScanCall): Promise<Result> =>
-        held.awaitRead(this.#calls.run('scan', call, 0));
-      return new ClusterScan(read, plan, held.at, this.#env.simulation);
-    }
-    let pages = 0;
-    const run = (call: ScanCall): Promise<Result> => this.#scanPage(call, options, pages++ === 0);
-    return new ClusterScan(run, plan, this.#snapshotOf(options), this.#env.simulation);
-  }
-
-  /**
-   * Fetches one page of a scan. If a region lags behind the time of a `staleMs` scan, the first page falls back to the latest state. A
-   * later page must stay at the snapshot of the earlier ones, so it waits until the region has reached that time.
-   */
-  async #scanPage(call: ScanCall, options: AsOf, isFirst: boolean): Promise<Result> {
-    const endMs = this.#calls.nowMs() + this.#calls.timeoutMs;
-    let pause: RetryPause | undefined;
-    for (;;) {
-      try {
-        return await this.#calls.run('scan', call, 0);
-      } catch (error) {
-        if (!isRegionBehind(options, error)) throw error;
-        if (isFirst) return this.#calls.run('scan', { ...call, at: undefined }, 0);
-        pause ??= new RetryPause(this.#env, 'scan', endMs);
-        await pause.wait(error as Error);
-      }
-    }
+    return this.#reader.scan(options);
   }
 
   /**
@@ -400,12 +218,7 @@ export class ClusterClient {
    * part of the range has been deleted
    */
   async clear(range: ClusterRange = {}, options: WriteOptions = {}): Promise<void> {
-    const calls = this.#calls;
-    const whole = clearedRange(range, options);
-    const call = { kind: 'write', conditions: [], clears: [whole], operations: [] } as const;
-    const send = (): Promise<Result> =>
-      clearRange(calls, whole, calls.hasRangeLocks).then(() => APPLIED);
-    await calls.track(calls.order.run('clear', call, 0, send));
+    await this.#writer.clear(clearedRange(range, options));
   }
 
   /**
@@ -428,7 +241,7 @@ export class ClusterClient {
     checkOptions(options, PUT_NAMES);
     durabilityOf(options, 'disk');
     const { durability: _, ...rest } = options;
-    await this.#write('put', [{ ...rest, type: 'put', key, value }]);
+    await this.#writer.write('put', [{ ...rest, type: 'put', key, value }]);
   }
 
   /**
@@ -438,32 +251,17 @@ export class ClusterClient {
    * version 2; the errors of `put`
    */
   add(key: Key, operand: number, options?: AtomicOptions): Promise<number> {
-    return this.#atomic('add', key, operand, options);
+    return this.#writer.atomic('add', key, operand, options);
   }
 
   /** Like `add`, but stores the smaller of the number and the operand. */
   min(key: Key, operand: number, options?: AtomicOptions): Promise<number> {
-    return this.#atomic('min', key, operand, options);
+    return this.#writer.atomic('min', key, operand, options);
   }
 
   /** Like `add`, but stores the larger of the number and the operand. */
   max(key: Key, operand: number, options?: AtomicOptions): Promise<number> {
-    return this.#atomic('max', key, operand, options);
-  }
-
-  async #atomic(
-    type: AtomicOperator,
-    key: Key,
-    value: number,
-    options: AtomicOptions = {},
-  ): Promise<number> {
-    checkOptions(options, NAMES.atomic);
-    durabilityOf(options, 'disk');
-    const own = this.#keyBytes(familyOf(options), key);
-    const put = atomicPutOf({ type, key, value, ...options }, own, this.#env.clock.nowMs());
-    const call = { kind: 'write', conditions: [], operations: [put] } as const;
-    const result = resultOf('write', await this.#calls.writeInOrder(type, call, sizeOf([put], [])));
-    return resultNumber(type, put, result.value);
+    return this.#writer.atomic('max', key, operand, options);
   }
 
   /**
@@ -474,7 +272,7 @@ export class ClusterClient {
     checkOptions(options, DELETE_NAMES);
     durabilityOf(options, 'disk');
     const { durability: _, ...rest } = options;
-    await this.#write('del', [{ ...rest, type: 'del', key }]);
+    await this.#writer.write('del', [{ ...rest, type: 'del', key }]);
   }
 
   /**
@@ -486,7 +284,7 @@ export class ClusterClient {
     checkOptions(options, DELETE_RANGE_NAMES);
     durabilityOf(options, 'disk');
     const { durability: _, ...rest } = options;
-    await this.#write('deleteRange', [{ ...rest, type: 'deleteRange', start, end }]);
+    await this.#writer.write('deleteRange', [{ ...rest, type: 'deleteRange', start, end }]);
   }
 
   /**
@@ -496,56 +294,7 @@ export class ClusterClient {
   async batch(operations: readonly BatchInput[], options: WriteOptions = {}): Promise<void> {
     checkOptions(options, WRITE_NAMES);
     durabilityOf(options, 'disk');
-    await this.#write('batch', operations);
-  }
-
-  async #write(name: string, given: readonly BatchInput[]): Promise<void> {
-    checkOperations(given, this.#env.clock.nowMs());
-    const conditions: Condition[] = [];
-    const steps = given.map((operation) => this.#operation(operation, conditions));
-    if (steps.length === 0) return;
-    const { operations, deleted } = separateRanges(steps);
-    const bytes = sizeOf(operations, conditions) + deleted.bytes;
-    if (bytes > WRITE_BYTES_MAX) {
-      const [large] = operations.filter((one) => sizeOf([one], []) > WRITE_BYTES_MAX);
-      const whose = large === undefined ? '' : `${shownKey(encodeKey(large.family, large.key))}: `;
-      throw tooLarge(`${whose}${bytes} bytes exceed ${WRITE_BYTES_MAX}`);
-    }
-    if (operations.length + conditions.length > WRITE_OPERATIONS_MAX) {
-      throw tooLarge(`more than ${WRITE_OPERATIONS_MAX} operations`);
-    }
-    const call = { kind: 'write', conditions, operations, ...withRanges(deleted.list) } as const;
-    const { unmet } = resultOf('write', await this.#calls.writeInOrder(name, call, bytes));
-    const condition = conditions[unmet];
-    if (condition !== undefined) throw unmetCondition(condition.key);
-  }
-
-  /** Converts an operation to its wire form. If it has a condition, the condition is appended to `conditions`. */
-  #operation(given: BatchInput, conditions: Condition[]): RowOperation | RowRange {
-    const family = familyOf(given);
-    if (isAtomic(given))
-      return atomicPutOf(given, this.#keyBytes(family, given.key), this.#env.clock.nowMs());
-    if (given.version !== undefined) throw noVersions('version');
-    if (given.type === 'deleteRange') return deletedRange(family, given.start, given.end);
-    const key = this.#keyBytes(family, given.key);
-    const condition = conditionOf(given);
-    if (condition !== undefined) {
-      const { value, version } = condition;
-      const copy = value === undefined ? undefined : detach(value, 0, value.length);
-      conditions.push({ family, key, value: copy, version });
-    }
-    if (given.type === 'del') return { type: 'del', family, key };
-    const value = valueBytes(given.value);
-    const { ttlMs = 0, expiresAt = 0 } = given;
-    const update = keepsExpiry(given) ? KEEP_EXPIRY : undefined;
-    const own = detach(value, 0, value.length);
-    return { type: 'put', family, key, value: own, ttlMs, expiresAt, update };
-  }
-
-  /** Validates a key and returns a copy of its bytes. @throws the embedded database's errors for an invalid key */
-  #keyBytes(family: number, key: Key): Uint8Array {
-    this.#key.encode(family, key);
-    return typeof key === 'string' ? Buffer.from(key, 'utf8') : detach(key, 0, key.length);
+    await this.#writer.write('batch', operations);
   }
 
   /**
@@ -716,36 +465,4 @@ function beginOptionsOf(
     throw rangeError('Cannot begin: timeoutMs must be an integer from 0, below 2^31');
   }
   return { readOnly, isolation, timeoutMs, detectConflicts };
-}
-
-/**
- * True if a `staleMs` read has failed because a region's time lags behind. The client computes the time of such a read from the latest
- * cluster time that it has received. The region rejects that as a time in the future, although the caller has named no time, so the
- * error must not reach the caller.
- */
-function isRegionBehind({ staleMs }: AsOf, error: unknown): boolean {
-  return staleMs !== undefined && error instanceof NokvError && error.code === 'NOKV_INVALID';
-}
-
-function tooLarge(reason: string): NokvError {
-  return new NokvError('NOKV_INVALID', `Cannot write: ${reason}`, {
-    hint: 'A cluster has a lower limit per write than an embedded database. Split the write into smaller ones',
-  });
-}
-
-/** Returns as many keys from index `first` on as fit into one request. */
-function keysWithin(keys: readonly Uint8Array[], first: number): readonly Uint8Array[] {
-  let [end, bytes] = [first, 0];
-  while (end < keys.length && bytes < KEYS_BYTES_MAX)
-    bytes += (keys[end++] as Uint8Array).length + 8;
-  return first === 0 && end === keys.length ? keys : keys.slice(first, end);
-}
-
-function sizeOf(operations: readonly RowOperation[], conditions: readonly Condition[]): number {
-  let bytes = 0;
-  for (const { key, value } of conditions) bytes += key.length + (value?.length ?? 0);
-  for (const operation of operations) {
-    bytes += operation.key.length + (operation.type === 'put' ? operation.value.length : 0);
-  }
-  return bytes;
 }

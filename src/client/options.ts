@@ -8,6 +8,7 @@ import {
   type DeleteOptions,
   type DeleteRangeOptions,
   type GetOptions,
+  type Key,
   type PutOptions,
   type ReadOptions,
   type ScanOptions,
@@ -44,6 +45,12 @@ export type ClusterDeleteOptions = Omit<DeleteOptions, 'version'>;
 export type ClusterDeleteRangeOptions = Omit<DeleteRangeOptions, 'version'>;
 /** A put or a delete in a batch. `DatabaseOperation` also includes range deletes. */
 export type ClusterBatchInput = Extract<BatchInput, { readonly type: 'put' | 'del' }>;
+
+/** Validates a key and returns a copy of its bytes. @throws the embedded database's errors for an invalid key */
+export type KeyBytes = (family: number, key: Key) => Uint8Array;
+
+/** Returns the option names of a list that is separated by spaces. */
+export const names = (text: string): ReadonlySet<string> => new Set(text.split(' '));
 
 /** Like `checkNames`, but gives the reason why a cluster has no options for custom versions. @throws TypeError */
 export function checkOptions(options: object, names: ReadonlySet<string>): void {

@@ -1,0 +1,131 @@
+/** Turns the plain writes of a `ClusterClient` into calls. It validates their operations, and copies the caller's buffers. */
+import { detach } from '../base/bytes.js';
+import type { Clock } from '../base/env.js';
+import { NokvError } from '../base/errors.js';
+import { type AtomicOperator, KEEP_EXPIRY } from '../base/row-update.js';
+import { encodeKey } from '../engine/key.js';
+import {
+  type AtomicOptions,
+  type BatchInput,
+  checkOperations,
+  conditionOf,
+  durabilityOf,
+  familyOf,
+  isAtomic,
+  keepsExpiry,
+  type Key,
+  NAMES,
+  valueBytes,
+} from '../engine/requests.js';
+import { shownKey, unmetCondition } from '../engine/shown-key.js';
+import type { Result } from '../rpc/messages/calls.js';
+import {
+  type Condition,
+  type RowOperation,
+  type RowRange,
+  WRITE_BYTES_MAX,
+  WRITE_OPERATIONS_MAX,
+} from '../rpc/messages/kv.js';
+import { type ClusterCalls, resultOf } from './routing/cluster-calls.js';
+import { checkOptions, type KeyBytes, noVersions } from './options.js';
+import { deletedRange, separateRanges } from './range-deletes.js';
+import { APPLIED } from './routing/shared-request.js';
+import { clearRange } from './ranges.js';
+import { withRanges } from './txn/range-write.js';
+import { atomicPutOf, resultNumber } from './updates.js';
+
+export class RowWriter {
+  readonly #clock: Pick<Clock, 'nowMs'>;
+  readonly #calls: ClusterCalls;
+  readonly #keyBytes: KeyBytes;
+
+  constructor(clock: Pick<Clock, 'nowMs'>, calls: ClusterCalls, keyBytes: KeyBytes) {
+    this.#clock = clock;
+    this.#calls = calls;
+    this.#keyBytes = keyBytes;
+  }
+
+  /** Implements `add`, `min` and `max`, and resolves to the new number. */
+  async atomic(
+    type: AtomicOperator,
+    key: Key,
+    value: number,
+    options: AtomicOptions = {},
+  ): Promise<number> {
+    checkOptions(options, NAMES.atomic);
+    durabilityOf(options, 'disk');
+    const own = this.#keyBytes(familyOf(options), key);
+    const put = atomicPutOf({ type, key, value, ...options }, own, this.#clock.nowMs());
+    const call = { kind: 'write', conditions: [], operations: [put] } as const;
+    const result = resultOf('write', await this.#calls.writeInOrder(type, call, sizeOf([put], [])));
+    return resultNumber(type, put, result.value);
+  }
+
+  /** Runs the steps of `clear` at its turn in the order of writes. */
+  async clear(whole: RowRange): Promise<void> {
+    const calls = this.#calls;
+    const call = { kind: 'write', conditions: [], clears: [whole], operations: [] } as const;
+    const send = (): Promise<Result> =>
+      clearRange(calls, whole, calls.hasRangeLocks).then(() => APPLIED);
+    await calls.track(calls.order.run('clear', call, 0, send));
+  }
+
+  /** Implements `put`, `del`, `deleteRange` and `batch`. `name` says which. */
+  async write(name: string, given: readonly BatchInput[]): Promise<void> {
+    checkOperations(given, this.#clock.nowMs());
+    const conditions: Condition[] = [];
+    const steps = given.map((operation) => this.#operation(operation, conditions));
+    if (steps.length === 0) return;
+    const { operations, deleted } = separateRanges(steps);
+    const bytes = sizeOf(operations, conditions) + deleted.bytes;
+    if (bytes > WRITE_BYTES_MAX) {
+      const [large] = operations.filter((one) => sizeOf([one], []) > WRITE_BYTES_MAX);
+      const whose = large === undefined ? '' : `${shownKey(encodeKey(large.family, large.key))}: `;
+      throw tooLarge(`${whose}${bytes} bytes exceed ${WRITE_BYTES_MAX}`);
+    }
+    if (operations.length + conditions.length > WRITE_OPERATIONS_MAX) {
+      throw tooLarge(`more than ${WRITE_OPERATIONS_MAX} operations`);
+    }
+    const call = { kind: 'write', conditions, operations, ...withRanges(deleted.list) } as const;
+    const { unmet } = resultOf('write', await this.#calls.writeInOrder(name, call, bytes));
+    const condition = conditions[unmet];
+    if (condition !== undefined) throw unmetCondition(condition.key);
+  }
+
+  /** Converts an operation to its wire form. If it has a condition, the condition is appended to `conditions`. */
+  #operation(given: BatchInput, conditions: Condition[]): RowOperation | RowRange {
+    const family = familyOf(given);
+    if (isAtomic(given))
+      return atomicPutOf(given, this.#keyBytes(family, given.key), this.#clock.nowMs());
+    if (given.version !== undefined) throw noVersions('version');
+    if (given.type === 'deleteRange') return deletedRange(family, given.start, given.end);
+    const key = this.#keyBytes(family, given.key);
+    const condition = conditionOf(given);
+    if (condition !== undefined) {
+      const { value, version } = condition;
+      const copy = value === undefined ? undefined : detach(value, 0, value.length);
+      conditions.push({ family, key, value: copy, version });
+    }
+    if (given.type === 'del') return { type: 'del', family, key };
+    const value = valueBytes(given.value);
+    const { ttlMs = 0, expiresAt = 0 } = given;
+    const update = keepsExpiry(given) ? KEEP_EXPIRY : undefined;
+    const own = detach(value, 0, value.length);
+    return { type: 'put', family, key, value: own, ttlMs, expiresAt, update };
+  }
+}
+
+function tooLarge(reason: string): NokvError {
+  return new NokvError('NOKV_INVALID', `Cannot write: ${reason}`, {
+    hint: 'A cluster has a lower limit per write than an embedded database. Split the write into smaller ones',
+  });
+}
+
+function sizeOf(operations: readonly RowOperation[], conditions: readonly Condition[]): number {
+  let bytes = 0;
+  for (const { key, value } of conditions) bytes += key.length + (value?.length ?? 0);
+  for (const operation of operations) {
+    bytes += operation.key.length + (operation.type === 'put' ? operation.value.length : 0);
+  }
+  return bytes;
+}
