@@ -167,7 +167,7 @@ export class SizeMeter {
       const id = keyId(row);
       this.#reading.set(id, row);
       try {
-        // Each key has a caller of its own, so that a cluster reads it in the queue of its region.
+        // Each key has a caller of its own, so that a cluster reads it in the batch of its region.
         const size = await this.#backend.update([row], (view) => readSize(view, row), {});
         if (!this.#reading.delete(id)) return;
         if (size === undefined) this.sample.delete(id);

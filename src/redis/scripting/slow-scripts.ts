@@ -26,7 +26,7 @@ export interface SlowScriptsHost {
   readonly config: GatewayConfig;
 }
 
-/** What FUNCTION STATS reports while a function is paused. It cannot read the store, because the function holds up its queue. */
+/** What FUNCTION STATS reports while a function is paused. It cannot read the store, because the function may hold up later commands. */
 export interface SlowCall {
   readonly name: string;
   readonly args: readonly Buffer[];

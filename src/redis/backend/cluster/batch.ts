@@ -9,7 +9,7 @@
  *
  * A write to a key that was only listed or counted is no reason to run the closures again (key-sets.ts).
  *
- * A batch ends before a job that turns out to be slow, even if that is its first job.
+ * A batch ends before a job that turns out to be slow, even if that is its first job. It gives the remaining jobs back to their callers.
  *
  * A batch runs again only if its write is known to have had no effect. An error with the outcome `unknown` is passed to its jobs.
  */
@@ -23,7 +23,7 @@ import { type SharedSnapshots, needsNewSnapshot, PdUnavailable } from './shared-
 import type { ClusterView } from './cluster-view.js';
 import { Contention } from '../../../client/txn/contention.js';
 import { Decision, type DecisionHost, type Outcome } from './decision.js';
-import { type Job, SEVERAL_REGIONS } from './request.js';
+import { giveBack, type Job, SEVERAL_REGIONS } from './request.js';
 import { flushInSteps } from './large-flush.js';
 import { ReadAhead } from './read-ahead.js';
 import { Wants } from './snapshot-reads.js';
@@ -50,10 +50,7 @@ export interface BatchHost extends DecisionHost {
 
 export class Batch {
   readonly #host: BatchHost;
-  readonly #onSnapshot: () => void;
   #jobs: readonly Job[];
-  /** The jobs that did not fit into this batch's write. */
-  #left: readonly Job[];
   /** The keys that earlier attempts have needed. A retry fetches them all in advance. */
   readonly #known: Map<string, Uint8Array>;
   readonly #contention: Contention;
@@ -67,38 +64,26 @@ export class Batch {
   #isFetching = false;
   /** The decision of the last attempt, if it depends on key sets, and none of the rows that it has read is known to have changed. */
   #doubted: Decision | undefined = undefined;
-  /**
-   * True if the batch has stopped because its jobs need a snapshot from PD, and PD is unavailable. The jobs are then stranded:
-   * they have had no effect, and region-queues.ts dispatches them again.
-   */
-  isStranded: boolean;
 
-  /**
-   * `onSnapshot` is called once the snapshot of the reads is fixed. From then on, later commands may write without affecting
-   * those reads. Only a command over all keys passes it, because its batch runs as a task, concurrently with later batches.
-   */
-  constructor(host: BatchHost, jobs: readonly Job[], onSnapshot = (): void => undefined) {
+  constructor(host: BatchHost, jobs: readonly Job[]) {
     this.#host = host;
-    this.#onSnapshot = onSnapshot;
-    // No other job must share the delay of a slow one.
-    const count = jobs[0]?.slowness === undefined ? jobs.length : 1;
-    this.#jobs = jobs.slice(0, count);
-    this.#left = jobs.slice(count);
+    this.#jobs = jobs;
     this.#known = new Map();
     this.#contention = new Contention(host);
     this.#endMs = host.clock.monotonicMs() + CONFLICTS_MS_MAX;
     // The steps of a large read cannot change their snapshot, and may reach any region.
     this.#isCrossRegion = jobs[0]?.slowness === 'large read' && !host.snapshots.isUnavailable;
-    this.isStranded = false;
   }
 
   /**
-   * Completes the leading jobs and returns the remaining ones. It completes at least one, unless `isStranded` is set or the first is
+   * Completes the leading jobs and gives the others back. It completes at least one, unless PD is unavailable or the first is
    * oversized. It never rejects. While it runs, the batch counts in `reader.batches`, by which the running batches divide the memory
    * budget for reads.
    */
-  async run(): Promise<readonly Job[]> {
+  async run(): Promise<void> {
     const { clock, reader } = this.#host;
+    // No other job must share the delay of a slow one.
+    if (this.#jobs[0]?.slowness !== undefined) this.#keepFirst(1);
     reader.batches++;
     try {
       for (let attempt = 0; this.#jobs.length > 0; attempt++) {
@@ -110,27 +95,21 @@ export class Batch {
           this.#endMs = clock.monotonicMs() + CONFLICTS_MS_MAX;
       }
     } catch (error) {
-      if (error instanceof PdUnavailable) {
-        this.isStranded = true;
-        return [...this.#jobs, ...this.#left];
-      }
+      if (error instanceof PdUnavailable) this.#keepFirst(0);
       for (const job of this.#jobs) job.reject(error);
     } finally {
       reader.batches--;
     }
-    return this.#left;
   }
 
-  /** The jobs that the batch has yet to complete or return. */
+  /** The jobs that the batch has yet to complete or give back. */
   get jobs(): readonly Job[] {
     return this.#jobs;
   }
 
-  /** Returns the jobs that did not fit into the write, in place of `run`. */
-  takeLeft(): readonly Job[] {
-    const left = this.#left;
-    this.#left = [];
-    return left;
+  #keepFirst(count: number): void {
+    giveBack(this.#jobs.slice(count));
+    this.#jobs = this.#jobs.slice(0, count);
   }
 
   /** Gives up `jobs` and returns true if the batch is waiting for a read. They have then had no effect. */
@@ -148,7 +127,7 @@ export class Batch {
       if (doubted !== undefined && keysAt !== undefined)
         return await this.#commit(doubted, keysAt, startMs);
       const decision = await this.#decide();
-      this.#left = [...this.#jobs.slice(decision.outcomes.length), ...this.#left];
+      this.#keepFirst(decision.outcomes.length);
       // Read-only jobs that precede the first change do not depend on the write, and get their replies now.
       this.#reply(decision.outcomes.slice(0, decision.firstWaiting));
       await this.#commit(decision, decision.reads.at, startMs);
@@ -164,9 +143,7 @@ export class Batch {
   /** Returns a new snapshot if it has the key sets on which a decision depends. */
   async #listAgain({ dependencies }: Decision): Promise<ReadSnapshot | undefined> {
     const { reader, calls, snapshots } = this.#host;
-    const at = calls.isSplit ? await snapshots.next() : undefined;
-    const reads = reader.begin();
-    if (at !== undefined) reads.begin(at, at.timeMs);
+    const reads = reader.begin(calls.isSplit ? await snapshots.next() : undefined);
     return (await dependencies.keySets?.areSameAt(reader, reads)) === true ? reads.at : undefined;
   }
 
@@ -180,17 +157,16 @@ export class Batch {
    * `needed` keys regardless of the memory budget, so that the first job always makes progress.
    *
    * In a cluster with several regions (`isSplit`), a closure may touch a row outside its job's region. `advance` then marks the
-   * job as cross-region (`Job.widen`), and the decision starts over at a snapshot from PD.
+   * job as cross-region, and the decision starts over at a snapshot from PD.
    */
   async #decide(): Promise<Decision> {
     const { reader, calls, clock, thread } = this.#host;
-    const reads = reader.begin(this.#onSnapshot);
+    const reads = reader.begin();
     const isCrossRegion = calls.isSplit && (this.#isCrossRegion || !areInOneRegion(this.#jobs));
     const at = isCrossRegion ? await this.#host.snapshots.next() : undefined;
     let ahead: ReadAhead | undefined;
     const fetch = async (wants: Wants, needed: number): Promise<void> => {
-      // The snapshot is announced only at the first fetch. A batch that only writes must not announce one, because later commands
-      // could then overtake its write.
+      // A batch that only writes has no snapshot, so that its commit may take a new startTs for each attempt.
       if (at !== undefined && reads.at === undefined) reads.begin(at, at.timeMs);
       this.#isFetching = true;
       try {

@@ -5,15 +5,13 @@
  * A command arrives as a closure that reads and writes keys synchronously through a view. Most commands run at the leader of their
  * region instead (../leader/lanes.ts). The others, and all commands below cluster version 2, take the general path:
  *
- *   request.ts         The closure and its declared keys become a job.
- *   region-queues.ts   The job joins the queue of its region, or the common queue if it spans regions.
- *   region-queue.ts    Each queue runs one batch at a time, while the next batch fills.
- *   batch.ts           The batch runs its closures at one snapshot, and commits their changes in one conditional write.
+ *   request.ts    The closure and its declared keys become a job.
+ *   scheduler.ts  The job waits for the earlier commands of its client, and then joins a batch.
+ *   batch.ts      The batch runs its closures at one snapshot, and commits their changes in one conditional write.
  *
  * A closure that turns out to be large or slow moves to a worker thread (../worker), which runs it on a general path of its own.
  *
- * WATCH and commands over all keys run as tasks outside the batches. A task starts when the batches before it are done, and later
- * commands wait only until its snapshot is fixed. See docs/internals/redis-storage.md.
+ * WATCH and KEYS have no closure, and run as tasks beside the batches. See docs/internals/redis-storage.md.
  */
 import { AMPLE_MEMORY } from '../../../base/memory-size.js';
 import type { Env } from '../../../base/env.js';
@@ -36,16 +34,23 @@ import type { RemoteRun } from '../../remote/remote-run.js';
 import { ScanCursors } from '../../scan-cursors.js';
 import { SLICE_MS } from '../../time-slice.js';
 import { ApproximateCounts } from './approximate-counts.js';
-import { Batch, type BatchHost } from './batch.js';
+import type { BatchHost } from './batch.js';
 import { stampOf } from './batch-write.js';
 import { clearRows } from './clear-steps.js';
 import { LARGE_WRITE_ROWS, largeWriteLimitsOf, readLimitsOf } from './command-limits.js';
 import { ClusterReader } from './cluster-reader.js';
 import type { ClusterView } from './cluster-view.js';
-import { SharedSnapshots, needsNewSnapshot, PdUnavailable } from './shared-snapshots.js';
+import { SharedSnapshots, needsNewSnapshot } from './shared-snapshots.js';
 import { SharedThread, type ThreadLimits } from './shared-thread.js';
-import { Caller, Job, SEVERAL_REGIONS, type CommandRequest } from './request.js';
-import { RegionQueues, regionOf } from './region-queues.js';
+import {
+  type CommandRequest,
+  Job,
+  regionOf,
+  type Request,
+  SEVERAL_REGIONS,
+  Task,
+} from './request.js';
+import { Scheduler } from './scheduler.js';
 import { type SnapshotReads, Wants } from './snapshot-reads.js';
 import { Lanes } from '../leader/lanes.js';
 import { runInWorker, type Workers } from '../worker/worker-call.js';
@@ -75,13 +80,11 @@ export class ClusterBackend implements Backend {
   clears: number;
   readonly #host: BatchHost;
   readonly #counts: ApproximateCounts;
-  readonly #queues: RegionQueues;
+  readonly #scheduler: Scheduler;
   readonly #lanes: Lanes;
   readonly #workers: Workers | undefined;
   readonly #hints: HintWriter;
   readonly #routes: Routes;
-  /** The ordering state of each client, by the object that identifies the client. */
-  readonly #callers: WeakMap<object, Caller>;
 
   /** The caller remains responsible for closing `cluster` and the workers. */
   constructor(env: Env, cluster: ReachedCluster, { workers, cursors }: ClusterBackendOptions = {}) {
@@ -117,14 +120,13 @@ export class ClusterBackend implements Backend {
       },
     };
     this.#counts = new ApproximateCounts(clock, this.#host.reader);
-    this.#queues = new RegionQueues(this.#host);
+    this.#scheduler = new Scheduler(this.#host);
     this.#lanes = new Lanes(env, {
       calls,
       hints,
       lookups: this.lookups,
       onWritten: this.#host.onWritten,
     });
-    this.#callers = new WeakMap();
   }
 
   /** Declares that this thread also runs Raft. It is called before the first command. */
@@ -146,27 +148,14 @@ export class ClusterBackend implements Backend {
   update<T>(
     keys: readonly Uint8Array[] | typeof ALL_KEYS,
     closure: (view: KeyspaceView) => T,
-    caller?: object,
+    caller: object = this,
     run?: RemoteRun<T>,
   ): Promise<T> {
-    if (keys === ALL_KEYS)
-      return this.#lanes.submit(caller ?? this, () => this.#updateAll(closure, caller));
-    return this.#submit({ keys, closure, watched: undefined }, false, caller, run) as Promise<T>;
-  }
-
-  #updateAll<T>(closure: (view: KeyspaceView) => T, caller: object | undefined): Promise<T> {
-    return new Promise((resolve, reject) => {
-      const request = { keys: [], closure, watched: undefined };
-      const end = resolve as (result: unknown) => void;
-      const known = caller === undefined ? new Caller() : this.#callerOf(caller);
-      const job = new Job(request, known, SEVERAL_REGIONS, end, reject);
-      const run = async (onSnapshot: () => void): Promise<void> => {
-        const left = await new Batch(this.#host, [job], onSnapshot).run();
-        if (left.length > 0) this.#queues.push(task);
-      };
-      const task = { caller: known, regionId: SEVERAL_REGIONS, run, reject: job.reject.bind(job) };
-      this.#queues.push(task);
-    });
+    if (keys !== ALL_KEYS)
+      return this.#submit({ keys, closure, watched: undefined }, false, caller, run) as Promise<T>;
+    const job = new Job({ keys: [], closure, watched: undefined }, SEVERAL_REGIONS);
+    job.isAlone = true;
+    return this.#runAlone(job, caller) as Promise<T>;
   }
 
   updateUnchanged<T>(
@@ -203,74 +192,35 @@ export class ClusterBackend implements Backend {
     caller: object,
     run?: RemoteRun<unknown>,
   ): Promise<unknown> {
-    const known = this.#callerOf(caller);
-    const regionId = isOnAll ? SEVERAL_REGIONS : regionOf(request, this.#host.calls);
-    return new Promise((resolve, reject) => {
-      const job = new Job(request, known, regionId, resolve, reject);
-      const [workers, { calls, largeRows, thread }] = [this.#workers, this.#host];
-      const mayMove = calls.mayExecute || thread !== undefined;
-      if (workers !== undefined && run?.isForWorker === true && mayMove) {
-        job.move = () => runInWorker(workers, this, request, run);
-        job.isOversized = calls.mayExecute && run.argumentCount > largeRows;
-      }
-      this.#queues.push(job);
-    });
-  }
-
-  #callerOf(client: object): Caller {
-    let known = this.#callers.get(client);
-    if (known === undefined) {
-      known = new Caller();
-      this.#callers.set(client, known);
+    const [workers, { calls, largeRows, thread }] = [this.#workers, this.#host];
+    const job = new Job(request, isOnAll ? SEVERAL_REGIONS : regionOf(request, calls));
+    const mayMove = calls.mayExecute || thread !== undefined;
+    if (workers !== undefined && run?.isForWorker === true && mayMove) {
+      job.move = () => runInWorker(workers, this, request, run);
+      job.isOversized = calls.mayExecute && run.argumentCount > largeRows;
     }
-    return known;
+    return this.#scheduler.submit(caller, job);
   }
 
-  /** Runs a read as a task after the earlier commands of its client. */
-  #runAlone<T>(
-    read: (onSnapshot: () => void) => Promise<T>,
-    regionId: number,
-    client: object | undefined,
-  ): Promise<T> {
-    return this.#lanes.submit(client ?? this, () => this.#runTask(read, regionId, client));
-  }
-
-  /** A task starts after the earlier commands of the general path. Later ones wait only until its snapshot is fixed. */
-  #runTask<T>(
-    read: (onSnapshot: () => void) => Promise<T>,
-    regionId: number,
-    client: object | undefined,
-  ): Promise<T> {
-    const caller = client === undefined ? new Caller() : this.#callerOf(client);
-    caller.onJob(regionId);
-    return new Promise<T>((resolve, reject) => {
-      const fail = (error: unknown): void => {
-        if (error instanceof PdUnavailable) this.#queues.push(task);
-        else reject(error);
-      };
-      const run = (onSnapshot: () => void): Promise<void> => read(onSnapshot).then(resolve, fail);
-      const task = { caller, regionId, run, reject };
-      this.#queues.push(task);
-    }).finally(() => caller.onAnswer());
+  /** Runs a request that shares no batch, after the earlier commands of its client. */
+  #runAlone(request: Request, caller: object = this): Promise<unknown> {
+    return this.#lanes.submit(caller, () => this.#scheduler.submit(caller, request));
   }
 
   stamp(key: Uint8Array, caller?: object): Promise<Stamp> {
-    return this.#runAlone(
-      async () => {
-        const reads = await this.#read(key);
-        const found = reads.rows.get(watchName(key));
-        return stampOf(reads.at?.version ?? 0, found?.expiresAt ?? NO_EXPIRY);
-      },
-      regionOf({ keys: [key], watched: undefined }, this.#host.calls),
-      caller,
-    );
+    const regionId = regionOf({ keys: [key], watched: undefined }, this.#host.calls);
+    const task = new Task(regionId, async () => {
+      const reads = await this.#read(key);
+      const found = reads.rows.get(watchName(key));
+      return stampOf(reads.at?.version ?? 0, found?.expiresAt ?? NO_EXPIRY);
+    });
+    return this.#runAlone(task, caller) as Promise<Stamp>;
   }
 
   /** Reads one key at `at`. By default the response names a snapshot, which is then valid only in the key's region. */
-  async #read(key: Uint8Array, onSnapshot?: () => void, at?: ReadSnapshot): Promise<SnapshotReads> {
+  async #read(key: Uint8Array, at?: ReadSnapshot): Promise<SnapshotReads> {
     const { reader } = this.#host;
-    const [reads, wants] = [reader.begin(onSnapshot), new Wants()];
-    if (at !== undefined) reads.begin(at, at.timeMs);
+    const [reads, wants] = [reader.begin(at), new Wants()];
     wants.keys.set(watchName(key), key);
     await reader.fetch(wants, reads, 1);
     return reads;
@@ -283,11 +233,11 @@ export class ClusterBackend implements Backend {
     caller?: object,
   ): Promise<void> {
     const { clock } = this.#host;
-    const read = async (onSnapshot: () => void): Promise<void> => {
+    const read = async (): Promise<void> => {
       const endMs = clock.monotonicMs() + RETRY_MS_MAX;
       for (;;) {
         try {
-          await this.#visitAll(db, visit, onSnapshot);
+          await this.#visitAll(db, visit);
           return;
         } catch (error) {
           // If a region cannot serve the snapshot, the visit starts again at a new one.
@@ -297,16 +247,12 @@ export class ClusterBackend implements Backend {
         }
       }
     };
-    return this.#runAlone(read, SEVERAL_REGIONS, caller);
+    return this.#runAlone(new Task(SEVERAL_REGIONS, read), caller) as Promise<void>;
   }
 
-  async #visitAll(
-    db: number,
-    visit: (key: Uint8Array) => boolean,
-    onSnapshot: () => void,
-  ): Promise<void> {
+  async #visitAll(db: number, visit: (key: Uint8Array) => boolean): Promise<void> {
     const empty = new Uint8Array(0);
-    const reads = await this.#read(empty, onSnapshot, await this.#host.snapshots.next());
+    const reads = await this.#read(empty, await this.#host.snapshots.next());
     if (db === 0 && reads.rows.get('') !== undefined && !visit(empty)) return;
     const { clock, reader, thread } = this.#host;
     let endMs = clock.monotonicMs() + SLICE_MS;
@@ -349,7 +295,6 @@ export class ClusterBackend implements Backend {
 
   async close(): Promise<void> {
     await this.#lanes.close();
-    await this.#queues.close();
     await this.#hints.drain();
     await this.relay.close();
   }

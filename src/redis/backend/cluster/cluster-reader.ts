@@ -11,7 +11,7 @@ import { NO_EXPIRY } from '../../backend.js';
 import { type RowSpan, spansOf } from '../../keyspace/row-keys.js';
 import { LEAD_MS_MAX } from '../../../raftstore/time/node-clocks.js';
 import type { Result } from '../../../rpc/messages/calls.js';
-import type { FoundRow, FoundValue, ScanCall } from '../../../rpc/messages/kv.js';
+import type { FoundRow, FoundValue, ReadSnapshot, ScanCall } from '../../../rpc/messages/kv.js';
 import { EMPTY_KEY } from '../embedded/layout.js';
 import { READ_BYTES_MAX } from './command-limits.js';
 import { drawKey } from './draw-key.js';
@@ -66,15 +66,14 @@ export class ClusterReader {
   }
 
   /**
-   * Returns an empty set of reads. Its current time is an estimate if a leader has reported its time recently, and unknown
-   * otherwise.
+   * Returns an empty set of reads at a timestamp from PD. Without one, the first response names the snapshot. Until then, the current time
+   * is an estimate if a leader has reported its time recently, and unknown otherwise.
    */
-  begin(onSnapshot = (): void => undefined): SnapshotReads {
+  begin(at?: ReadSnapshot): SnapshotReads {
     const sinceMs = this.#calls.nowMs() - this.#reportedAtMs;
-    return new SnapshotReads(
-      sinceMs < TIME_MS ? this.#reportedMs + Math.floor(sinceMs) : 0,
-      onSnapshot,
-    );
+    const reads = new SnapshotReads(sinceMs < TIME_MS ? this.#reportedMs + Math.floor(sinceMs) : 0);
+    if (at !== undefined) reads.begin(at, at.timeMs);
+    return reads;
   }
 
   /**

@@ -26,7 +26,7 @@ export class ClusterSnapshot implements Snapshot {
   readonly #view: ClusterView;
 
   constructor(host: SnapshotHost, at: ReadSnapshot, nowMs: number) {
-    const reads = new SnapshotReads(nowMs, () => undefined);
+    const reads = new SnapshotReads(nowMs);
     reads.begin(at, nowMs);
     reads.hasAnswer = true;
     this.#host = host;

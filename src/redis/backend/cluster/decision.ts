@@ -270,7 +270,7 @@ export class Decision {
       else if (error instanceof Postponed) job.postponed = error;
       else if (error !== MISSING && !view.hasMissed) return { job, view, result: undefined, error };
     } finally {
-      if (this.#leavesRegion(job, view)) job.widen();
+      if (this.#leavesRegion(job, view)) job.regionId = SEVERAL_REGIONS;
     }
     if (job.isOversized) return undefined;
     if (guesses > 0) this.#noteStall(view, wants);

@@ -1,6 +1,8 @@
-/** The entries of the region queues: jobs, which run in batches, and tasks, which run alone. Each belongs to a caller. */
+/** The requests of the general path: jobs, which run in batches, and tasks, which run alone. Each belongs to a caller. */
+import type { ClusterCalls } from '../../../client/routing/cluster-calls.js';
 import type { KeyspaceView, Stamp } from '../../backend.js';
 import type { Postponed } from '../../postponed.js';
+import { rowKeyIn } from './cluster-reader.js';
 
 /** A region id that stands for several regions, or for an unknown one. */
 export const SEVERAL_REGIONS = 0;
@@ -8,49 +10,46 @@ export const SEVERAL_REGIONS = 0;
 /** The result of a command that a worker thread cannot run. */
 export const STAYS = Symbol('stays');
 
-/** A client whose commands must take effect in the order in which they arrive. */
+/** A client, whose requests take effect in the order of their arrival. Its waiting requests start only while none is running. */
 export class Caller {
-  /** The region of all the client's unanswered commands, or SEVERAL_REGIONS. */
-  regionId: number;
-  /** The number of unanswered commands. */
-  #waiting: number;
-  /** While the client is held (see region-queues.ts), its commands that cannot start yet. Otherwise undefined. */
-  held: QueueEntry[] | undefined;
-  /** While a command of the client runs outside the queues (see `RegionQueues.#park`), its later commands. Otherwise undefined. */
-  parked: QueueEntry[] | undefined = undefined;
-  #onAnswer: () => void;
+  waiting: Request[] = [];
+  /** The number of requests that have started, and have neither ended nor been given back. */
+  #running = 0;
+  readonly #onReady: (caller: Caller) => void;
 
-  constructor(regionId = SEVERAL_REGIONS) {
-    this.regionId = regionId;
-    this.#waiting = 0;
-    this.held = undefined;
-    this.#onAnswer = () => undefined;
+  /** `onReady` is called when the next request may start. */
+  constructor(onReady: (caller: Caller) => void) {
+    this.#onReady = onReady;
   }
 
-  onJob(regionId: number): void {
-    if (this.#waiting++ === 0) this.regionId = regionId;
-    else if (this.regionId !== regionId) this.regionId = SEVERAL_REGIONS;
+  add(request: Request): void {
+    if (this.waiting.push(request) === 1 && this.#running === 0) this.#onReady(this);
   }
 
-  onAnswer(): void {
-    this.#waiting--;
-    this.#onAnswer();
+  /** Takes the first `count` waiting requests. Requires that none is running. */
+  start(count: number): Request[] {
+    this.#running = count;
+    return this.waiting.splice(0, count);
   }
 
-  /** Puts commands that had started, but had no effect, before the held ones. Requires that the client is held. */
-  holdInFront(entries: readonly QueueEntry[]): void {
-    const { held = [] } = this;
-    for (const entry of [...entries, ...held.splice(0)]) held.push(entry);
-    this.#onAnswer();
+  /** Called when `count` running requests have ended or are waiting again. */
+  onStopped(count: number): void {
+    this.#running -= count;
+    if (this.#running === 0 && this.waiting.length > 0) this.#onReady(this);
   }
+}
 
-  /** Resolves when all commands except the held ones have been answered. */
-  async untilAnswered(): Promise<void> {
-    while (this.#waiting > (this.held?.length ?? 0)) {
-      await new Promise<void>((resolve) => {
-        this.#onAnswer = resolve;
-      });
-    }
+/** Lets requests that have had no effect wait again. They must be the last running requests of their callers, in their order. */
+export function giveBack(requests: readonly Request[]): void {
+  const byCaller = new Map<Caller, Request[]>();
+  for (const request of requests) {
+    const own = byCaller.get(request.caller);
+    if (own === undefined) byCaller.set(request.caller, [request]);
+    else own.push(request);
+  }
+  for (const [caller, own] of byCaller) {
+    caller.waiting = own.concat(caller.waiting);
+    caller.onStopped(own.length);
   }
 }
 
@@ -63,30 +62,58 @@ export interface CommandRequest {
   readonly watched: ReadonlyMap<string, Stamp> | undefined;
 }
 
-/** A read, possibly a long one, that runs outside the batches. */
-export interface Task {
-  readonly caller: Caller;
-  /** The region that the task reads, or SEVERAL_REGIONS. */
-  readonly regionId: number;
-  /** Runs the task. It calls `onSnapshot` once its snapshot is fixed, which lets later commands write. It never rejects. */
-  readonly run: (onSnapshot: () => void) => Promise<void>;
-  /** Fails the task instead of running it. */
-  readonly reject: (error: unknown) => void;
+export type Request = Job | Task;
+
+abstract class BaseRequest {
+  caller!: Caller;
+  /** The position of the request among all that the gateway has received. */
+  arrival = 0;
+  #resolve!: (result: unknown) => void;
+  #reject!: (error: unknown) => void;
+
+  /** `regionId` is the region of the request's keys. It becomes SEVERAL_REGIONS if a closure turns out to need other regions. */
+  constructor(public regionId: number) {}
+
+  /** Queues the request at its caller, and returns its result. Exactly one of `resolve` and `reject` must then be called, once. */
+  join(this: Request, caller: Caller, arrival: number): Promise<unknown> {
+    [this.caller, this.arrival] = [caller, arrival];
+    return new Promise((resolve, reject) => {
+      [this.#resolve, this.#reject] = [resolve, reject];
+      caller.add(this);
+    });
+  }
+
+  resolve(result: unknown): void {
+    this.#resolve(result);
+    this.caller.onStopped(1);
+  }
+
+  reject(error: unknown): void {
+    this.#reject(error);
+    this.caller.onStopped(1);
+  }
 }
 
-export type QueueEntry = Job | Task;
+/** A read, possibly a long one, that has no closure. If it rejects with PdUnavailable, it runs again when PD responds. */
+export class Task extends BaseRequest {
+  constructor(
+    regionId: number,
+    readonly read: () => Promise<unknown>,
+  ) {
+    super(regionId);
+  }
+}
 
-export class Job implements CommandRequest {
+export class Job extends BaseRequest implements CommandRequest {
   readonly keys: readonly Uint8Array[];
   readonly closure: (view: KeyspaceView) => unknown;
   readonly watched: ReadonlyMap<string, Stamp> | undefined;
-  readonly caller: Caller;
-  /** The region of the job's keys, or SEVERAL_REGIONS. */
-  regionId: number;
   /** The random numbers that the closure has drawn. Every run gets the same ones, so that it needs the same rows. */
-  readonly drawn: number[];
+  readonly drawn: number[] = [];
   /** Set if the closure has used up its time slice. After a pause, it runs again as the first job of a batch. */
-  postponed: Postponed | undefined;
+  postponed: Postponed | undefined = undefined;
+  /** True for a command over all keys, which shares no batch because it may take long. */
+  isAlone = false;
   /** Runs the command in a worker thread, if that is possible. It resolves to STAYS if the command has had no effect there. */
   move: (() => Promise<unknown>) | undefined = undefined;
   /** True if the job has to be moved. */
@@ -94,44 +121,33 @@ export class Job implements CommandRequest {
   /** The number of runs that have reached the time limit of a shared thread. */
   overruns = 0;
   /** Set when the job turns out to be a large read, or to be slow for another reason. It then gets a batch of its own. */
-  slowness: 'large read' | 'other' | undefined;
-  readonly #resolve: (result: unknown) => void;
-  readonly #reject: (error: unknown) => void;
+  slowness: 'large read' | 'other' | undefined = undefined;
 
-  /** Exactly one of `resolve` and `reject` must be called, once. */
-  constructor(
-    { keys, closure, watched }: CommandRequest,
-    caller: Caller,
-    regionId: number,
-    resolve: (result: unknown) => void,
-    reject: (error: unknown) => void,
-  ) {
+  constructor({ keys, closure, watched }: CommandRequest, regionId: number) {
+    super(regionId);
     this.keys = keys;
     this.closure = closure;
     this.watched = watched;
-    this.caller = caller;
-    this.regionId = regionId;
-    this.drawn = [];
-    this.postponed = undefined;
-    this.slowness = undefined;
-    this.#resolve = resolve;
-    this.#reject = reject;
-    caller.onJob(regionId);
-  }
-
-  /** Marks the job as cross-region, because its closure has turned out to need other regions. */
-  widen(): void {
-    this.regionId = SEVERAL_REGIONS;
-    this.caller.regionId = SEVERAL_REGIONS;
-  }
-
-  resolve(result: unknown): void {
-    this.#resolve(result);
-    this.caller.onAnswer();
-  }
-
-  reject(error: unknown): void {
-    this.#reject(error);
-    this.caller.onAnswer();
   }
 }
+
+/** Returns the region that contains all declared and watched keys according to the cached routes, or SEVERAL_REGIONS. */
+export function regionOf(
+  { keys, watched }: Omit<CommandRequest, 'closure'>,
+  calls: ClusterCalls,
+): number {
+  const names = watched === undefined ? [] : Array.from(watched.keys(), keyOfName);
+  let found: number | undefined;
+  for (const list of [keys, names]) {
+    for (const key of list) {
+      const regionId = calls.regionOf(rowKeyIn(key));
+      if (regionId !== (found ??= regionId)) return SEVERAL_REGIONS;
+    }
+  }
+  // A command without keys can run in the batch of any region.
+  return found ?? calls.regionOf(rowKeyIn(NO_KEY));
+}
+
+const NO_KEY = new Uint8Array(0);
+/** Converts a key of the `watched` map, which has one latin1 character per byte, back to bytes. */
+const keyOfName = (name: string): Uint8Array => Buffer.from(name, 'latin1');

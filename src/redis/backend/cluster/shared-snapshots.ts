@@ -1,6 +1,6 @@
 /**
  * Provides snapshots that are valid in all regions, for batches that read several regions. They are timestamps from PD, so this
- * class also tracks whether PD is available. While it is not, region-queues.ts keeps single-region commands running.
+ * class also tracks whether PD is available. While it is not, scheduler.ts keeps single-region commands running.
  */
 import { hasCode, type NokvError } from '../../../base/errors.js';
 import { type ClusterCalls, isSnapshotUnavailable } from '../../../client/routing/cluster-calls.js';

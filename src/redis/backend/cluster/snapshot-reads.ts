@@ -42,12 +42,9 @@ export class SnapshotReads {
   bytes: number;
   /** True once a store has answered one of these reads. */
   hasAnswer: boolean;
-  readonly #onSnapshot: () => void;
   #at: ReadSnapshot | undefined;
 
-  /** `onSnapshot` is called once the snapshot is fixed. */
-  constructor(nowMs: number, onSnapshot: () => void) {
-    this.#onSnapshot = onSnapshot;
+  constructor(nowMs: number) {
     this.#at = undefined;
     this.nowMs = nowMs;
     this.rows = new Map();
@@ -87,7 +84,6 @@ export class SnapshotReads {
   begin(at: ReadSnapshot, nowMs: number): void {
     this.#at = at;
     this.nowMs = nowMs;
-    this.#onSnapshot();
   }
 }
 

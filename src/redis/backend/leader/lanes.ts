@@ -3,7 +3,7 @@
  *
  * A command whose keys lie in one region runs at that region's leader. In each turn of the event loop, the commands of all clients form
  * one `execute` call per region, and a second one for the clients that only read. Everything else takes the general path, which is
- * optimistic (../cluster/region-queues.ts).
+ * optimistic (../cluster/scheduler.ts).
  *
  * A client has commands in at most one call, or on the general path, at a time. Its later commands wait in its lane. So no retry, leader
  * change, lock or change of path can reorder them, and the leader needs no state about clients.
@@ -12,8 +12,7 @@ import type { Env } from '../../../base/env.js';
 import { RetryPause } from '../../../client/routing/retry-pause.js';
 import type { RemoteRequest } from '../../remote/remote-run.js';
 import { rowKeyIn } from '../cluster/cluster-reader.js';
-import { regionOf } from '../cluster/region-queues.js';
-import { SEVERAL_REGIONS } from '../cluster/request.js';
+import { regionOf, SEVERAL_REGIONS } from '../cluster/request.js';
 import { STOP_ABANDONED, STOP_NO_SCRIPT, STOP_RESERVED } from './call-format.js';
 import { Lane, type RemoteCommand, type Step } from './lane.js';
 import {

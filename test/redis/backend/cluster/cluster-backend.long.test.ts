@@ -1,5 +1,6 @@
 /** The gateway's store on a cluster: several gateways at once, and what each promises. */
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { Contention } from '../../../../src/client/txn/contention.js';
 import type { KeyspaceView, Stamp, View } from '../../../../src/redis/backend.js';
 import { ALL_KEYS, CHANGED, watchName } from '../../../../src/redis/backend.js';
 import type { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
@@ -61,6 +62,35 @@ describe.each([
     );
     expect(new Set(answers).size).toBe(1000);
     expect(await get(all[0] as ClusterBackend, 'n')).toBe('1000');
+  });
+
+  it('without reservations, the commands of one gateway never conflict with each other', async () => {
+    await cluster.serve();
+    const { backend, cluster: reached } = await cluster.reach();
+    vi.spyOn(reached.calls, 'mayExecute', 'get').mockReturnValue(false);
+    const conflicts = vi.spyOn(Contention.prototype, 'onConflict');
+    onTestFinished(() => conflicts.mockRestore());
+    const clients = [['a'], ['z'], ['a', 'z'], ['a'], ['z', 'd']].map(async (keys) => {
+      const client = {};
+      const closure = (view: View): void => keys.forEach((key) => increment(view, key));
+      for (let i = 0; i < 10; i++) await backend.update(keys.map(bytes), closure, client);
+    });
+    await Promise.all(clients);
+    expect([await get(backend, 'a'), await get(backend, 'z')]).toEqual(['30', '30']);
+    expect(conflicts).not.toHaveBeenCalled();
+  });
+
+  it('a command that needs a batch of its own is not passed forever by later ones', async () => {
+    const backend = await cluster.serve();
+    const state = { isOver: false };
+    const others = ['a', 'b'].map(async (key) => {
+      const client = {};
+      while (!state.isOver)
+        await backend.update([bytes(key)], (view) => increment(view, key), client);
+    });
+    const slow = backend.update([bytes('a')], (view) => (view as KeyspaceView).size(1), {});
+    expect(await slow.finally(() => (state.isOver = true))).toBe(0);
+    await Promise.all(others);
   });
 
   it('of 50 that write an absent key, at three gateways, one wins', async () => {

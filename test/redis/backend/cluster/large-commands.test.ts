@@ -36,7 +36,7 @@ class Store {
 
   /** Runs commands as one body. Returns the words of their replies. */
   ask(...lines: string[]): string[] {
-    const reads = new SnapshotReads(1000 * (1 + this.rows.size), () => undefined);
+    const reads = new SnapshotReads(1000 * (1 + this.rows.size));
     const parts = { reads, before: new Changes(), cursors: new ScanCursors(0), random: () => 0 };
     for (;;) {
       const wants = new Wants();

@@ -11,6 +11,19 @@ import { Caller, Job } from '../../../../src/redis/backend/cluster/request.js';
 
 const FULL_PAGE = { value: new Uint8Array(4 * MIB), expiresAt: NO_EXPIRY };
 
+/** Returns a client with one waiting job for each closure. */
+function callerOf(closures: readonly Job['closure'][], answer: (result: unknown) => void): Caller {
+  const caller = new Caller(() => undefined);
+  for (const closure of closures)
+    new Job({ keys: [], closure, watched: undefined }, 1).join(caller, 0).then(answer, answer);
+  return caller;
+}
+
+function runBatch(host: object, caller: Caller): Promise<void> {
+  const jobs = caller.start(caller.waiting.length).filter((request) => request instanceof Job);
+  return new Batch(host as BatchHost, jobs).run();
+}
+
 /** One job for each count of rows. Returns their answers, and how often the first one ran. */
 async function read(...counts: number[]): Promise<{ answers: unknown[]; runs: number }> {
   const page = { kind: 'get', values: [FULL_PAGE], at: { version: 1 }, nowMs: 1 };
@@ -27,22 +40,17 @@ async function read(...counts: number[]): Promise<{ answers: unknown[]; runs: nu
   const answers: unknown[] = [];
   const answer = (result: unknown): void => void answers.push(result);
   let runs = 0;
-  let jobs: readonly Job[] = counts.map((length, position) => {
+  const closures = counts.map((length, position) => {
     const rows = Array.from({ length }, (_, i) => Buffer.from(`${position} ${i}`));
     const body = (view: View): number => {
       if (position === 0) runs++;
       view.prefetch?.(rows);
       return rows.filter((row) => view.getRow(row) !== undefined).length;
     };
-    return new Job(
-      { keys: [], closure: body, watched: undefined },
-      new Caller(),
-      1,
-      answer,
-      answer,
-    );
+    return body;
   });
-  while (jobs.length > 0) jobs = await new Batch(host as unknown as BatchHost, jobs).run();
+  const caller = callerOf(closures, answer);
+  while (caller.waiting.length > 0) await runBatch(host, caller);
   return { answers, runs };
 }
 
@@ -66,9 +74,7 @@ it('ends a batch whose commands have assembled much, although they read no rows'
     onAnswered: () => undefined,
   };
   const closure = (view: View): void => view.onAssembled?.(512 * MIB);
-  const ignore = (): void => undefined;
-  const jobs = [1, 2, 3].map(
-    () => new Job({ keys: [], closure, watched: undefined }, new Caller(), 1, ignore, ignore),
-  );
-  expect(await new Batch(host as unknown as BatchHost, jobs).run()).toHaveLength(2);
+  const caller = callerOf([closure, closure, closure], () => undefined);
+  await runBatch(host, caller);
+  expect(caller.waiting).toHaveLength(2);
 });

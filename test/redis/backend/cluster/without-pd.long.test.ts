@@ -88,15 +88,14 @@ it.each([
   const stranding = new Promise<void>((resolve) => (isStranded = resolve));
   const undo = patch(Batch.prototype, 'run', (run) => {
     return async function (this: Batch) {
-      // The later command arrives, and its client is held, while the first one is running.
+      // The later command arrives while the first one is running.
       await nextTurn();
       later ??= backend
         .update(keys.map(bytes), () => undefined, client)
         .then(() => ends.push('later'));
       for (let turns = 0; turns < 3; turns++) await nextTurn();
-      const left = await run.call(this);
-      if (this.isStranded) isStranded();
-      return left;
+      await run.call(this);
+      isStranded();
     };
   });
   onTestFinished(undo);
@@ -108,7 +107,7 @@ it.each([
   expect(ends).toEqual(['first', 'later']);
 });
 
-it('a command does not overtake an earlier one that is still in the common queue', async () => {
+it('a command does not overtake an earlier one that is still in a batch across regions', async () => {
   const backend = await cluster.serve();
   await cluster.stopPd();
   let resume = (): void => undefined;
@@ -148,31 +147,17 @@ it('WATCH and a command over all keys stay behind the held commands of their cli
   expect(await backend.updateUnchanged(watched, () => 'done')).toBe('done');
 });
 
-/** Pauses each of the next `count` batches until its function in the returned list is called. Every batch that starts adds one. */
-function pauseBatches(count: number): (() => void)[] {
-  const started: (() => void)[] = [];
-  const undo = patch(Batch.prototype, 'run', (run) => {
-    return async function (this: Batch) {
-      await new Promise<void>((resume) => {
-        if (started.push(resume) > count) resume();
-      });
-      return run.call(this);
-    };
-  });
-  onTestFinished(undo);
-  return started;
-}
-
-/** The next dispatch finds PD unavailable, and all later ones find it available. */
-function missPdOnce(): void {
-  const spy = vi.spyOn(SharedSnapshots.prototype, 'isUnavailable', 'get').mockReturnValueOnce(true);
+/** PD counts as unavailable until the returned function is called, although it responds. */
+function missPd(): () => void {
+  const spy = vi.spyOn(SharedSnapshots.prototype, 'isUnavailable', 'get').mockReturnValue(true);
   onTestFinished(() => spy.mockRestore());
+  return () => spy.mockRestore();
 }
 
 it.each(['keys', 'randomkey'])('%s stays behind the held commands of its client', async (name) => {
   const backend = await cluster.serve();
   const client = { isClosed: false };
-  missPdOnce();
+  const findPd = missPd();
   const read = (): Promise<unknown> =>
     backend.update([bytes('a')], (view) => view.get(bytes('a')), client);
   // The regions alternate, so each of these commands waits for the reply to the one before it.
@@ -182,6 +167,7 @@ it.each(['keys', 'randomkey'])('%s stays behind the held commands of its client'
   ]);
   earlier.push(increment(backend, 'd', client));
   await nextTurn();
+  findPd();
   const command = KEYSPACE_COMMANDS.find((one) => one.name === name) as KeyspaceCommand;
   const args = [Buffer.from(name), Buffer.from('*')];
   const found = await command.runSlowly?.(backend, 0, args, () => 0.5, client);
@@ -194,29 +180,28 @@ it.each(['keys', 'randomkey'])('%s stays behind the held commands of its client'
   ).toBe('d');
 });
 
-it('a client that is released while the region queues drain does not overtake its own command', async () => {
+it('a client does not overtake its own command when PD returns', async () => {
   const backend = await cluster.serve();
-  // The queues are drained in the order of their creation.
-  for (const key of ['b', 'e', 'y']) await increment(backend, key);
-  const started = pauseBatches(3);
+  let resume = (): void => undefined;
+  const paused = new Promise<void>((resolve) => (resume = resolve));
+  let batches = 0;
+  const undo = patch(Batch.prototype, 'run', (run) => {
+    return async function (this: Batch) {
+      if (++batches === 2) await paused;
+      return run.call(this);
+    };
+  });
+  onTestFinished(undo);
   const client = {};
-  missPdOnce();
-  const others = [increment(backend, 'y', {}), increment(backend, 'd', client)];
-  const first = increment(backend, 'a', client);
-  while (started.length < 2) await nextTurn();
-  const both = backend.update([bytes('e'), bytes('y')], () => undefined, {});
-  await nextTurn();
-  // The client's last held command enters a queue that has been found idle, and the client is released.
-  started[1]?.();
-  while (started.length < 3) await nextTurn();
+  const findPd = missPd();
+  const earlier = [increment(backend, 'd', client), increment(backend, 'a', client)];
+  while (batches < 2) await nextTurn();
+  findPd();
   const second = increment(backend, 'a', client);
-  started[0]?.();
-  await Promise.all(others);
-  await nextTurn();
-  // If the second command has started too early, it finishes first.
-  if (started.length > 3) await second;
-  started[2]?.();
-  expect(await Promise.all([first, second, both])).toEqual([1, 2, undefined]);
+  // This batch spans regions, and would take the second command along if that were free to start.
+  await backend.update([bytes('e'), bytes('y')], () => undefined, {});
+  resume();
+  expect(await Promise.all([...earlier, second])).toEqual([1, 1, 2]);
 });
 
 it('a command across regions completes when PD is slow but answers', async () => {

@@ -1,0 +1,184 @@
+/**
+ * Decides when the commands of the general path start, and which of them share a batch.
+ *
+ * - Order: a client starts its waiting commands only when its earlier ones have ended (`Caller`). Nothing else keeps that order.
+ * - Batching: each region has one batch in flight, so that the commands of one gateway do not conflict with each other. The commands that
+ *   arrive meanwhile form the next batch, oldest client first. If any of them spans regions, they all form one batch, which starts when no
+ *   other is in flight.
+ * - Isolation: a batch that is slow stops counting as in flight, and only its own clients wait for it. While PD is unavailable, only the
+ *   clients whose next command spans regions wait for PD.
+ *
+ * Tasks, commands over all keys and commands that move to a worker thread run beside the batches.
+ */
+import { Batch, type BatchHost } from './batch.js';
+import { Caller, giveBack, Job, type Request, SEVERAL_REGIONS, STAYS, Task } from './request.js';
+import { PdUnavailable } from './shared-snapshots.js';
+
+/** A batch takes no further client beyond this many jobs, and no more than these of one client. */
+const BATCH_JOBS_MAX = 10_000;
+/** Later batches wait this long for a batch. */
+const PATIENCE_MS = 100;
+/** At cluster version 1 they wait for as long as PD is available, which is checked at this interval. */
+const PD_CHECK_MS = 1_000;
+/** A batch that waits for a lock is divided into at most this many, so that most of its clients get past the lock. */
+const PARTS_MAX = 64;
+
+/** The leading jobs of a client that can join a batch. */
+interface Offer {
+  readonly caller: Caller;
+  readonly count: number;
+  /** The region of all these jobs, or SEVERAL_REGIONS. */
+  readonly regionId: number;
+}
+
+export class Scheduler {
+  readonly #host: BatchHost;
+  readonly #callers = new WeakMap<object, Caller>();
+  /** The clients that have waiting commands and no running one. */
+  readonly #ready = new Set<Caller>();
+  /** The regions that have a batch in flight. SEVERAL_REGIONS stands for all of them. */
+  readonly #busy = new Set<number>();
+  #arrivals = 0;
+  #isDue = false;
+
+  constructor(host: BatchHost) {
+    this.#host = host;
+  }
+
+  /** Runs a request after the earlier ones of `client`. */
+  submit(client: object, request: Request): Promise<unknown> {
+    let caller = this.#callers.get(client);
+    if (caller === undefined) this.#callers.set(client, (caller = new Caller(this.#onReady)));
+    return request.join(caller, this.#arrivals++);
+  }
+
+  readonly #onReady = (caller: Caller): void => {
+    this.#ready.add(caller);
+    this.#wake();
+  };
+
+  /** Waiting for the next turn of the event loop collects this turn's commands into one batch. */
+  #wake(): void {
+    if (this.#isDue || this.#ready.size === 0) return;
+    this.#isDue = true;
+    void this.#host.clock.nextTurn().then(() => {
+      this.#isDue = false;
+      for (const caller of this.#ready) this.#startAlone(caller);
+      if (!this.#busy.has(SEVERAL_REGIONS)) this.#startBatches();
+    });
+  }
+
+  #start(caller: Caller, count: number): Request[] {
+    this.#ready.delete(caller);
+    return caller.start(count);
+  }
+
+  /** Starts the next request of a client if it cannot join a batch. */
+  #startAlone(caller: Caller): void {
+    const { snapshots } = this.#host;
+    const request = caller.waiting[0] as Request;
+    const lacksPd = snapshots.isUnavailable && request.regionId === SEVERAL_REGIONS;
+    if (!lacksPd && mayShare(request)) return;
+    this.#start(caller, 1);
+    const work = lacksPd
+      ? snapshots.untilAvailable().then(() => giveBack([request]))
+      : this.#runAlone(request);
+    work.catch((error: unknown) => {
+      if (error instanceof PdUnavailable) giveBack([request]);
+      else request.reject(error);
+    });
+  }
+
+  async #runAlone(request: Request): Promise<void> {
+    if (request instanceof Task) return request.resolve(await request.read());
+    const { move, isOversized } = request;
+    if (!isOversized) return new Batch(this.#host, [request]).run();
+    [request.move, request.isOversized] = [undefined, false];
+    const result = move === undefined ? STAYS : await move();
+    if (result === STAYS) giveBack([request]);
+    else request.resolve(result);
+  }
+
+  #startBatches(): void {
+    const { isUnavailable } = this.#host.snapshots;
+    const offers = [...this.#ready]
+      .sort((a, b) => (a.waiting[0] as Request).arrival - (b.waiting[0] as Request).arrival)
+      .map((caller) => offerOf(caller, isUnavailable));
+    const isJoint = offers.some(({ regionId }) => regionId === SEVERAL_REGIONS);
+    if (isJoint && this.#busy.size > 0) return;
+    const batches = new Map<number, Job[]>();
+    for (const { caller, count, regionId: own } of offers) {
+      const regionId = isJoint ? SEVERAL_REGIONS : own;
+      const jobs = batches.get(regionId) ?? [];
+      if (this.#busy.has(regionId) || jobs.length >= BATCH_JOBS_MAX) continue;
+      for (const job of this.#start(caller, count)) if (job instanceof Job) jobs.push(job);
+      batches.set(regionId, jobs);
+    }
+    for (const [regionId, jobs] of batches) {
+      this.#busy.add(regionId);
+      void this.#runPatiently(jobs).then(() => {
+        this.#busy.delete(regionId);
+        this.#wake();
+      });
+    }
+  }
+
+  /** Runs a batch, and resolves when later batches need not wait for it any longer. */
+  async #runPatiently(jobs: readonly Job[]): Promise<void> {
+    const { calls, snapshots } = this.#host;
+    const { locksMet } = calls;
+    const batch = new Batch(this.#host, jobs);
+    const running = batch.run();
+    // Without reservations, a slow batch would lose every conflict to the later ones.
+    while (!calls.mayExecute) {
+      if (await this.#endsWithin(PD_CHECK_MS, running)) return;
+      await Promise.race([running, snapshots.next().catch(() => undefined)]);
+      if (snapshots.isUnavailable) return;
+    }
+    if ((await this.#endsWithin(PATIENCE_MS, running)) || calls.locksMet === locksMet) return;
+    const parts = partsOf(batch.jobs);
+    if (parts.length > 1 && batch.withdraw())
+      for (const part of parts) void new Batch(this.#host, part).run();
+  }
+
+  #endsWithin(ms: number, work: Promise<void>): Promise<boolean> {
+    return new Promise((resolve) => {
+      const timer = this.#host.clock.setTimer(ms, () => resolve(false));
+      void work.then(() => {
+        timer.cancel();
+        resolve(true);
+      });
+    });
+  }
+}
+
+function mayShare(request: Request): boolean {
+  return request instanceof Job && !request.isOversized && !request.isAlone;
+}
+
+/** With `isOneRegion`, the offer ends where the client's pipeline changes its region, so that it needs no snapshot from PD. */
+function offerOf(caller: Caller, isOneRegion: boolean): Offer {
+  let { regionId } = caller.waiting[0] as Request;
+  let count = 0;
+  for (const request of caller.waiting) {
+    if (count === BATCH_JOBS_MAX || !mayShare(request)) break;
+    if (request.regionId !== regionId) {
+      if (isOneRegion) break;
+      regionId = SEVERAL_REGIONS;
+    }
+    count++;
+  }
+  return { caller, count, regionId };
+}
+
+/** Divides jobs by their client. */
+function partsOf(jobs: readonly Job[]): Job[][] {
+  const parts: Job[][] = [];
+  const byCaller = new Map<Caller, Job[]>();
+  for (const job of jobs) {
+    const part = byCaller.get(job.caller) ?? (parts[byCaller.size % PARTS_MAX] ??= []);
+    byCaller.set(job.caller, part);
+    part.push(job);
+  }
+  return parts;
+}
