@@ -6,7 +6,8 @@
  *   npm run test:sim-bugs -- --seed 21           begin with another seed than 1
  *   npm run test:sim-bugs -- --no-baseline       do not first check that the seeds pass without a bug
  *
- * The bugs go into a temporary bundle; the source stays as it is. Exit status 1 when a bug is not found within 20 seeds.
+ * The bugs go into a temporary bundle; the source stays as it is. Exit status 1 when a bug is not found within 20 seeds,
+ * or by the seed that its entry names.
  */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -36,7 +37,7 @@ orUsage(import.meta.url, () => {
 const root = fileURLToPath(new URL('../..', import.meta.url));
 
 /** Runs the seeds of a scenario on the source with these edits. Returns the first failure, or undefined. */
-async function firstFailure({ scenario, stormMs = STORM_MS }, edits) {
+async function firstFailure({ scenario, seed, stormMs = STORM_MS }, edits) {
   const withBug = {
     name: 'with-bug',
     setup(builder) {
@@ -55,7 +56,8 @@ async function firstFailure({ scenario, stormMs = STORM_MS }, edits) {
     const format = { bundle: true, platform: 'node', format: 'esm', target: 'node20' };
     await build({ stdin, outfile, ...format, plugins: [withBug], logLevel: 'error' });
     const { runSeeds, FAULT_KINDS } = await import(pathToFileURL(outfile).href);
-    const settings = { scenario, seed: Number(flags.seed), seeds: SEEDS, stormMs };
+    const seeds = seed === undefined ? SEEDS : 1;
+    const settings = { scenario, seed: seed ?? Number(flags.seed), seeds, stormMs };
     return (await runSeeds({ ...settings, faults: FAULT_KINDS })).failure;
   } finally {
     rmSync(dir, { recursive: true, force: true });
@@ -65,7 +67,7 @@ async function firstFailure({ scenario, stormMs = STORM_MS }, edits) {
 const describe = ({ seed, promise, message }) =>
   `seed ${seed} breaks "${promise}": ${message.split('\n')[0].slice(0, 200)}`;
 
-const kinds = new Map(bugs.map((bug) => [`${bug.scenario} ${bug.stormMs}`, bug]));
+const kinds = new Map(bugs.map((bug) => [`${bug.scenario} ${bug.stormMs} ${bug.seed}`, bug]));
 for (const kind of flags['no-baseline'] ? [] : kinds.values()) {
   const baseline = await firstFailure(kind, []);
   if (baseline === undefined) continue;
@@ -78,7 +80,7 @@ for (const bug of bugs) {
   const failure = await firstFailure(bug, edits);
   const isFound = failure !== undefined && breaks.includes(failure.promise);
   if (isFound) found++;
-  const result = failure === undefined ? `all ${SEEDS} seeds pass` : describe(failure);
+  const result = failure === undefined ? 'all seeds pass' : describe(failure);
   console.log(`${isFound ? 'found ' : 'MISSED'} ${name}\n       ${result}`);
 }
 console.log(`${found} of ${bugs.length} bugs were found within ${SEEDS} seeds`);

@@ -1,6 +1,7 @@
 /** Bugs that releases have had, each as the edits that put it back. `npm run test:sim-bugs` requires that the simulator finds them. */
 import type { Promised } from '../../src/sim/violation.js';
 import { LEADER_RULES } from './leader-rules.js';
+import { STARVATION_BUGS } from './starvation-bugs.js';
 
 export interface Edit {
   /** Relative to the root of the repository. */
@@ -19,6 +20,8 @@ export interface KnownBug {
   readonly edits: readonly Edit[];
   /** The duration of the faults in each seed, if it need not be the default. */
   readonly stormMs?: number;
+  /** The seed that must find the bug. Default: any of the driver's seeds. */
+  readonly seed?: number | undefined;
 }
 
 const edit = (file: string, search: string, replace: string): Edit => ({
@@ -54,6 +57,7 @@ const TRUST_PD = edit(
 
 export const KNOWN_BUGS: readonly KnownBug[] = [
   ...LEADER_RULES,
+  ...STARVATION_BUGS,
   {
     name: 'gateway: a restart takes silence for the exit of all gateways',
     scenario: 'redis',

@@ -76,7 +76,9 @@ async function script(run: ScenarioRun): Promise<void> {
       limitMs: CALL_MS_MAX,
     })),
   );
-  for (const trial of isSeparate ? trials : []) {
+  for (const trial of trials) {
+    // SCAN lists every key of the database, so no rows are separate from it.
+    if (!isSeparate || [load, trial.kind].includes('script with SCAN')) continue;
     const aloneMs = await mustSucceed(run, { ...trial, what: `${trial.what} without a load` });
     trial.limitMs = SEPARATE_FACTOR * aloneMs + SEPARATE_SLACK_MS;
   }

@@ -1,0 +1,67 @@
+/** The entries of known-bugs.ts that starve a call or change the order of writes. */
+import { seedOfPair } from '../../src/sim/scenarios/progress/pairs.js';
+import type { KnownBug } from './known-bugs.js';
+
+function starves(name: string, edit: [string, string, string], seed?: number): KnownBug {
+  const [file, search, replace] = edit;
+  return {
+    ...{ name: `progress: ${name}`, scenario: 'progress', seed },
+    ...{ breaks: ['progress'], edits: [{ file: `src/${file}`, search, replace }] },
+  };
+}
+
+const NEVER_RESERVE: [string, string, string] = [
+  'client/txn/write-turn.ts',
+  '(await contention.reserve(lastMs)) === undefined',
+  'false',
+];
+
+export const STARVATION_BUGS: readonly KnownBug[] = [
+  starves(
+    'a read waits for an instant without any lock',
+    ['client/routing/region-calls.ts', 'readTs = this.#requestSnapshot(endMs);', ';'],
+    seedOfPair('batch', 'two regions', 'count'),
+  ),
+  starves(
+    'a batch waits for an instant without any lock',
+    NEVER_RESERVE,
+    seedOfPair('batch', 'two regions', 'batch'),
+  ),
+  starves(
+    'clear waits for an instant without any lock',
+    NEVER_RESERVE,
+    seedOfPair('batch', 'two regions', 'clear'),
+  ),
+  starves(
+    'a queue consumer reserves rows, but not the range in which the head moves',
+    ['client/txn/contention.ts', '[...this.#lostOn, ...this.#rows]', "[...this.#lostOn, ...this.#rows].filter(({ rows }) => 'key' in rows)"],
+    seedOfPair('queue consumer', 'one region', 'get', 1),
+  ),
+  starves('the renewal of a lock waits behind reads', [
+    'rpc/request-cost.ts',
+    ' || isOnLease(call.conditions[0])',
+    '',
+  ]),
+  starves('close leaves a lock that no client holds', [
+    'locks/lock-line.ts',
+    'void this.#contender.withdraw()',
+    'undefined',
+  ]),
+  starves('an embedded transaction loses all retries to plain writes', [
+    'engine/txn/run.ts',
+    'oracle.reserve(reservation)',
+    'oracle.untilVisible()',
+  ]),
+  {
+    name: 'order: a write does not wait for an earlier write of one key',
+    scenario: 'order',
+    breaks: ['client-order'],
+    edits: [
+      {
+        file: 'src/client/routing/write-order.ts',
+        search: 'this.#latest.set(row, write);',
+        replace: 'if (write.rows.length > 1) this.#latest.set(row, write);',
+      },
+    ],
+  },
+];
