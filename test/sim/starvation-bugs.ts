@@ -34,7 +34,11 @@ export const STARVATION_BUGS: readonly KnownBug[] = [
   ),
   starves(
     'a queue consumer reserves rows, but not the range in which the head moves',
-    ['client/txn/contention.ts', '[...this.#lostOn, ...this.#rows]', "[...this.#lostOn, ...this.#rows].filter(({ rows }) => 'key' in rows)"],
+    [
+      'client/txn/contention.ts',
+      '[...this.#lostOn, ...this.#rows]',
+      "[...this.#lostOn, ...this.#rows].filter(({ rows }) => 'key' in rows)",
+    ],
     seedOfPair('queue consumer', 'one region', 'get', 1),
   ),
   starves('the renewal of a lock waits behind reads', [
