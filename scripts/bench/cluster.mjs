@@ -16,6 +16,12 @@
  *   burst-2          the same with two counters in two regions. It needs --without-etcd, like the next one
  *   queue            --clients consumers take 5,000 jobs, each with a transaction that scans the first row and deletes it
  *
+ * These need --without-etcd too. --clients callers share one connection, and --latency-ms N delays its responses. With --baseline DIR,
+ * the built client of another checkout takes turns with this one.
+ *
+ *   pipeline-put, pipeline-add   all callers write one key
+ *   pipeline-keys                each caller puts a key of its own
+ *
  * Needs `go`, and `etcd` on the PATH or where --etcd says. It comes as package etcd-server of Debian, as etcd of conda-forge, and from
  * https://github.com/etcd-io/etcd/releases; --without-etcd measures nokv alone. CPU is that of all servers, the control plane included.
  *
@@ -32,7 +38,7 @@
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { register } from 'tsx/esm/api';
@@ -41,6 +47,7 @@ import { orUsage } from '../lib/usage.mjs';
 
 const OPERATIONS = ['put', 'get', 'transfer-0', 'transfer-100'];
 const HOT_OPERATIONS = ['counter', 'counter-txn', 'burst', 'burst-2', 'queue'];
+const PIPELINES = ['pipeline-put', 'pipeline-add', 'pipeline-keys'];
 
 const flags = orUsage(import.meta.url, () => {
   const { values } = parseArgs({
@@ -54,6 +61,8 @@ const flags = orUsage(import.meta.url, () => {
       rounds: { type: 'string', default: '3' },
       etcd: { type: 'string', default: 'etcd' },
       'without-etcd': { type: 'boolean', default: false },
+      'latency-ms': { type: 'string', default: '0' },
+      baseline: { type: 'string' },
       overload: { type: 'string' },
       'value-bytes': { type: 'string', default: '65536' },
       json: { type: 'boolean', default: false },
@@ -61,10 +70,13 @@ const flags = orUsage(import.meta.url, () => {
   });
   const unknown = values.operations
     .split(',')
-    .find((one) => ![...OPERATIONS, ...HOT_OPERATIONS].includes(one));
+    .find((one) => ![...OPERATIONS, ...HOT_OPERATIONS, ...PIPELINES].includes(one));
   if (unknown !== undefined) throw new RangeError(`there is no operation "${unknown}"`);
-  if (/burst-2|queue/.test(values.operations) && !values['without-etcd'])
-    throw new RangeError('burst-2 and queue need --without-etcd');
+  if (/burst-2|queue|pipeline/.test(values.operations) && !values['without-etcd'])
+    throw new RangeError('burst-2, queue and the pipelines need --without-etcd');
+  const isPipelined = values.operations.split(',').every((one) => PIPELINES.includes(one));
+  if (!isPipelined && (values.baseline !== undefined || values['latency-ms'] !== '0'))
+    throw new RangeError('--baseline and --latency-ms apply only to the pipelines');
   return values.overload === undefined
     ? values
     : { ...values, operations: 'put', 'without-etcd': true };
@@ -118,10 +130,12 @@ async function startNokv() {
   if (cluster.problem !== undefined) throw new Error(cluster.problem);
   const pids = cluster.nodes.map((node) => node.process.pid);
   const addresses = cluster.addresses.join(',');
-  const load = (operation, clients, seconds) => {
+  const load = (operation, clients, seconds, ...checkout) => {
     const connections = connectionsOf(clients);
-    const script = HOT_OPERATIONS.includes(operation) ? 'nokv-hot-key' : 'nokv-load';
+    const other = HOT_OPERATIONS.includes(operation) ? 'nokv-hot-key' : 'nokv-load';
+    const script = PIPELINES.includes(operation) ? 'nokv-pipeline' : other;
     const args = [addresses, operation, clients, seconds, connections, regions].map(String);
+    if (script === 'nokv-pipeline') args.push(flags['latency-ms'], ...checkout);
     return run(process.execPath, [join(HERE, `cluster/${script}.mjs`), ...args]);
   };
   await untilReady(load);
@@ -234,7 +248,7 @@ function show(row) {
     console.log(JSON.stringify(row));
     return;
   }
-  for (const name of ['nokv', 'etcd']) {
+  for (const name of ['nokv', 'etcd', 'base']) {
     if (row[name] === undefined) continue;
     const { per_second, p50_ms, p99_ms, cpu_us, conflicts, refused } = row[name];
     print([
@@ -280,8 +294,12 @@ async function showOverload() {
 
 async function compare(servers) {
   if (!flags['without-etcd']) servers.push(await startEtcd());
+  if (flags.baseline !== undefined) {
+    const [{ pids, load }] = servers;
+    servers.push({ name: 'base', pids, load: (...args) => load(...args, resolve(flags.baseline)) });
+  }
   if (!flags.json) {
-    if (servers.length > 1) console.log(`${versionOf(flags.etcd, '--version')}\n`);
+    if (!flags['without-etcd']) console.log(`${versionOf(flags.etcd, '--version')}\n`);
     print(COLUMNS);
   }
   for (const operation of operations) {
