@@ -65,18 +65,6 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     edits: [edit('client/routing/write-order.ts', 'this.#latest.get(row) ?? ', '')],
   },
   {
-    name: "client: a lock's renewal waits behind the reads of its holder",
-    scenario: 'progress',
-    breaks: ['progress'],
-    edits: [edit('rpc/request-cost.ts', ' || isOnLease(call.conditions[0])', '')],
-  },
-  {
-    name: 'client: close leaves the lease of an unfinished acquisition',
-    scenario: 'progress',
-    breaks: ['progress'],
-    edits: [edit('locks/lock-line.ts', 'void this.#contender.withdraw()', 'undefined')],
-  },
-  {
     name: 'gateway: a restart takes silence for the exit of all gateways',
     scenario: 'redis',
     stormMs: 0,

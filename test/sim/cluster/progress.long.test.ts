@@ -11,7 +11,7 @@ it.each<Parameters<typeof seedOfPair>>([
   ['batch', 'two regions', 'count', 50],
   ['batch', 'two regions', 'clear', 50],
   ['queue consumer', 'one region', 'get', 1],
-  ['transaction', 'separate rows', 'put', 50],
+  ['clear', 'separate rows', 'put', 50],
 ])('a load of %s (%s) does not starve %s', async (...pair) => {
   const { failure, counts } = await runSeeds({ ...SETTINGS, seed: seedOfPair(...pair) });
   expect(failure).toBeUndefined();
