@@ -17,7 +17,7 @@
 import { checkCallbacks, checkObject } from '../base/arguments.js';
 import { detach } from '../base/bytes.js';
 import type { Env } from '../base/env.js';
-import { ClosedError, rangeError, TimeoutError, typeError } from '../base/errors.js';
+import { ClosedError, rangeError, typeError } from '../base/errors.js';
 import { KeyBuffer } from '../engine/key.js';
 import {
   type AtomicOptions,
@@ -342,10 +342,8 @@ export class ClusterClient {
       },
       beforeRetry: async (_retry: number, ticket: Ticket) => {
         if (!contention.shouldReserve) return;
-        const failure = await contention.reserve(
-          calls.nowMs() + WAIT_TIMEOUTS_MAX * calls.timeoutMs,
-        );
-        if (failure instanceof TimeoutError) ticket.dissolveLines();
+        const endMs = calls.nowMs() + WAIT_TIMEOUTS_MAX * calls.timeoutMs;
+        if (!(await contention.reserve(endMs))) ticket.dissolveLines();
       },
     };
     return runAttempts(this.#env, source, fn, plan);

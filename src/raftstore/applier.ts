@@ -173,7 +173,7 @@ export class Applier {
     return this.#pieceWaits.get(peer);
   }
 
-  /** Lets the peer record values with an unreadable piece as lost, if this verified snapshot has them. */
+  /** Lets the peer record values with an unreadable piece as lost, if a leader has read them for this snapshot. */
   skipUnreadable(peer: Peer, snapshot: RegionMeta): void {
     this.#proofs.set(peer, snapshot);
   }

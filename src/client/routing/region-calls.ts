@@ -12,7 +12,7 @@ import type { Call, Result } from '../../rpc/messages/calls.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../rpc/messages/cluster-record.js';
 import { isBulkCall } from '../../rpc/messages/ingest.js';
 import type { GetCall, ReadSnapshot, ScanCall } from '../../rpc/messages/kv.js';
-import type { ResolveCall } from '../../rpc/messages/txn.js';
+import { newHolder, type ResolveCall } from '../../rpc/messages/txn.js';
 import { SnapshotScopes } from '../snapshot-scopes.js';
 import { lockOf, LockResolver } from '../txn/lock-resolver.js';
 import type { CallQueue } from './call-queue.js';
@@ -144,17 +144,18 @@ export class RegionCalls {
    * that range is unknown, so the result is discarded, and the read starts again with new routes.
    *
    * Locks may follow each other without a gap. A read that meets one therefore continues at a timestamp as soon as PD has issued it, and
-   * ignores the locks of later transactions.
+   * ignores the locks of later transactions. A plain write names a holder, so that the leader keeps new locks off its rows.
    * @throws (rejects) NokvError NOKV_KEY_LOCKED if a write has to queue (txn/write-turn.ts); the errors of `CallQueue.run`
    */
   async send(
     name: string,
-    call: Call,
+    given: Call,
     bytes: number,
     route: Route | undefined,
     endMs: number,
     write = new WriteAttempts(),
   ): Promise<Result> {
+    let call = given;
     const takesSnapshot = 'at' in call && call.at === undefined;
     const [regionId, epoch] = [
       route?.regionId ?? 0,
@@ -177,7 +178,9 @@ export class RegionCalls {
         pause ??= new RetryPause(this.env, name, endMs);
         if (takesSnapshot && isRead(call) && this.routes.isSplit && readTs?.hasFailed !== false)
           readTs = this.#requestSnapshot(endMs);
-        if (this.mayReserve && (call.kind === 'write' || isBulkCall(call)))
+        if (this.mayReserve && call.kind === 'write' && !needsTurn(call))
+          call = { holder: newHolder(this.env.random), ...call };
+        if (this.mayReserve && needsTurn(call))
           await this.locks.resolveOrThrow(error, isFirst, pause, endMs);
         else await this.locks.beforeRetry(error, pause, endMs);
       }
@@ -240,6 +243,12 @@ export class RegionCalls {
 interface LaterSnapshot {
   at: ReadSnapshot | undefined;
   hasFailed: boolean;
+}
+
+/** True for a write that depends on more than its own keys. Plain writes need no turns, so all that wait for one lock pass together. */
+function needsTurn(call: Call): boolean {
+  if (call.kind !== 'write') return isBulkCall(call);
+  return (call.unchanged?.length ?? 0) + (call.clears?.length ?? 0) > 0;
 }
 
 const isRead = (call: Call): call is GetCall | ScanCall =>

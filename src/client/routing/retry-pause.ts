@@ -44,8 +44,13 @@ export class RetryPause {
    */
   mustHaveTime(cause: Error): void {
     if (!this.isOver && this.#env.simulation?.buggify('deadline at retry') !== true) return;
+    throw this.timeout(cause);
+  }
+
+  /** Returns the error of `mustHaveTime`. */
+  timeout(cause: Error): TimeoutError {
     const message = `Cannot ${this.#name} in time: ${cause.message}`;
-    throw new TimeoutError(message, { outcome: 'none', cause });
+    return new TimeoutError(message, { outcome: 'none', cause });
   }
 
   /** Pauses, and then checks the deadline. @throws (rejects) the error of `mustHaveTime` */

@@ -24,19 +24,19 @@ import {
 } from './range-write.js';
 import { splitWrite, type Write, type WritePart } from './split-write.js';
 import { twoPhaseCommit, type TwoPhaseHost } from './two-phase-commit.js';
-import { writeAtTurn } from './write-turn.js';
+import { WriteTurns } from './write-turn.js';
 
 export class ClusterWrites {
   readonly #regions: RegionCalls;
   readonly #reads: ClusterReads;
-  readonly #turns: ContentionHost;
+  readonly #turns: WriteTurns;
   readonly #twoPhase: TwoPhaseHost;
 
   constructor(regions: RegionCalls, reads: ClusterReads, calls: ContentionHost['calls']) {
     const { env, queue, locks } = regions;
     this.#regions = regions;
     this.#reads = reads;
-    this.#turns = { calls, clock: env.clock, random: env.random };
+    this.#turns = new WriteTurns(env, { calls, clock: env.clock, random: env.random });
     this.#twoPhase = {
       env,
       locks,
@@ -82,12 +82,7 @@ export class ClusterWrites {
     try {
       if (call.ranges !== undefined && !regions.mayReserve)
         await checkUpgraded(this.#rangeHost(name, endMs));
-      return await writeAtTurn(
-        regions.env,
-        this.#turns,
-        { name, write: call, endMs, sent, contention },
-        attempt,
-      );
+      return await this.#turns.run({ name, write: call, endMs, sent, contention }, attempt);
     } catch (error) {
       throw sent.failure(error);
     }
@@ -193,12 +188,7 @@ export class ClusterWrites {
       });
     const clears = call.kind === 'piece' ? [] : [rangeOfBulkCall(call)];
     const write = { conditions: [], operations: [], clears };
-    return writeAtTurn(
-      regions.env,
-      this.#turns,
-      { name, write, endMs: regions.nextEndMs(), sent },
-      attempt,
-    );
+    return this.#turns.run({ name, write, endMs: regions.nextEndMs(), sent }, attempt);
   }
 
   /** See `ClusterCalls.writeLarge`. */

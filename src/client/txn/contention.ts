@@ -4,7 +4,7 @@
  */
 import type { Clock, Random } from '../../base/env.js';
 import type { Unchanged } from '../../rpc/messages/kv.js';
-import { LEASE_MS_MAX, newHolder, type RowKey } from '../../rpc/messages/txn.js';
+import { LEASE_MS_MAX, newHolder } from '../../rpc/messages/txn.js';
 import { asRead, rangeAsRead, type Reserved, type ReserveRequest } from './reserve-rows.js';
 import type { Write } from './split-write.js';
 
@@ -39,7 +39,7 @@ export class Contention {
   readonly #sinceMs: number;
   #hasLost = false;
   #rows: readonly Unchanged[] = [];
-  #written: readonly RowKey[] = [];
+  #written: readonly Unchanged[] = [];
   readonly #lostOn: Unchanged[] = [];
   #leaseMs = 0;
   #isLarge = false;
@@ -58,8 +58,8 @@ export class Contention {
     const { unchanged = [], clears = [], operations } = write;
     this.#hasLost = true;
     this.#isLarge = isLarge;
-    this.#written = endsOf(operations);
-    this.#rows = [...clears.map(rangeAsRead), ...endsOf(unchanged), ...this.#written.map(asRead)];
+    this.#written = [...clears.map(rangeAsRead), ...endsOf(operations).map(asRead)];
+    this.#rows = [...endsOf(unchanged), ...this.#written];
     this.#lostOn.push(...lostOn);
     // A turn may have been lost because its lease ended during the wait for a later region, so each lease is twice as long as the last.
     const leaseMs = Math.max(2 * this.#leaseMs, LEASE_MS_MIN + LEASE_FACTOR * attemptMs);
@@ -70,8 +70,8 @@ export class Contention {
     return this.#hasLost && this.#host.calls.mayExecute;
   }
 
-  /** Waits for the call's turn, at most until the monotonic time `endMs`. Resolves to the `failure` of `Reserved`. */
-  async reserve(endMs: number): Promise<unknown> {
+  /** Waits for the call's turn, at most until the monotonic time `endMs`. Resolves to false after a timeout, and never rejects. */
+  async reserve(endMs: number): Promise<boolean> {
     // A call that kept some rows while it waits for others could close a cycle of waits.
     this.release();
     const { calls, random } = this.#host;
@@ -85,7 +85,7 @@ export class Contention {
     };
     this.#reserved = await calls.reserve(request, endMs);
     this.holder = request.holder;
-    return this.#reserved.failure;
+    return !this.#reserved.hasTimedOut;
   }
 
   release(): void {

@@ -4,7 +4,6 @@
  */
 import { compareArrays } from '../../base/bytes.js';
 import { hasCode, TimeoutError } from '../../base/errors.js';
-import { containsKey } from '../../raftstore/region/contains.js';
 import type { Result } from '../../rpc/messages/calls.js';
 import type { RowRange, Unchanged } from '../../rpc/messages/kv.js';
 import { type ReserveCall, type RowKey, STILL_WAITING } from '../../rpc/messages/txn.js';
@@ -21,14 +20,14 @@ export interface ReserveRequest extends Pick<ReserveCall, 'holder' | 'leaseMs' |
   /** The monotonic time at which the application's call began. */
   readonly sinceMs: number;
   /** These rows are reserved instead of `reads` if the user may not write all of those. */
-  readonly written: readonly RowKey[];
+  readonly written: readonly Unchanged[];
   /** If true, the lease is renewed until the reservation is released. */
   readonly isRenewed: boolean;
 }
 
 export interface Reserved {
-  /** An error by which the turn has not come in some region, or undefined. */
-  readonly failure: unknown;
+  /** True if a request has timed out, because of an outage or a lock that lasts. After other failures the caller just has no turn. */
+  readonly hasTimedOut: boolean;
   release(): void;
 }
 
@@ -47,29 +46,32 @@ export async function reserveRows(
   request: ReserveRequest,
   endMs: number,
 ): Promise<Reserved> {
-  const write = { conditions: [], unchanged: request.reads, operations: [] };
   // All clients reserve regions in key order, so that they do not wait for each other in a cycle.
-  const parts = (splitWrite(regions.routes, write) ?? []).toSorted((a, b) =>
+  const parts = split(regions, request.reads).toSorted((a, b) =>
     compareArrays(a.route.start ?? FIRST_KEY, b.route.start ?? FIRST_KEY),
   );
-  let failure: unknown;
+  let hasTimedOut = false;
   for (const { route, unchanged } of parts) {
     let error = await waitForTurn(regions, request, route, unchanged, endMs);
     if (hasCode(error, 'NOKV_DENIED')) {
-      const written = request.written.filter(({ key }) => containsKey(route, key)).map(asRead);
+      const written =
+        split(regions, request.written).find((part) => part.route === route)?.unchanged ?? [];
       if (written.length > 0) error = await waitForTurn(regions, request, route, written, endMs);
     }
-    failure = error ?? failure;
-    if (error instanceof TimeoutError) break;
+    hasTimedOut = error instanceof TimeoutError;
+    if (hasTimedOut) break;
   }
   const release = (): void => {
     const untilMs = regions.nowMs() + request.leaseMs;
     for (const { route } of parts)
       sendOnce(regions, callOf(regions, request, []), route, untilMs).catch(() => undefined);
   };
-  if (!request.isRenewed) return { failure, release };
-  return { failure, release: renewUntilReleased(regions, request, parts, release) };
+  if (!request.isRenewed) return { hasTimedOut, release };
+  return { hasTimedOut, release: renewUntilReleased(regions, request, parts, release) };
 }
+
+const split = ({ routes }: RegionCalls, unchanged: readonly Unchanged[]): readonly WritePart[] =>
+  splitWrite(routes, { conditions: [], unchanged, operations: [] }) ?? [];
 
 /** Repeats the call for as long as the leader reports a line. Resolves to the error of the last call, if it has failed. */
 async function waitForTurn(

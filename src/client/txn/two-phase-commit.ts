@@ -77,7 +77,7 @@ export type Attempt = { readonly unmet: number } | { readonly retryAfter: Error 
 /**
  * Commits a write across regions. Returns -1 if it has committed, and otherwise the index of the first condition or read that
  * does not hold. `startTs` is an unused timestamp that no other client has, or 0 to request a new one.
- * @throws (rejects) with `mayQueue`, an error that has a `contendedKey`; ConflictError if a region refuses
+ * @throws (rejects) an error that has a `contendedKey`; ConflictError if a region refuses
  * the snapshot of the reads; TimeoutError, whose outcome may be `unknown`
  */
 export async function twoPhaseCommit(
@@ -142,7 +142,7 @@ export interface CommitPlan {
   readonly locking: readonly WritePart[];
   /** How long the attempt waits for its commitTs. */
   readonly commitTsMs: number;
-  /** If true, a lock or a reservation ends the commit, because the caller waits for its turn. Otherwise the commit backs off. */
+  /** If true, a lock ends the commit, because the caller waits for its turn. Otherwise the commit backs off. A reservation always ends it. */
   readonly mayQueue?: boolean;
 }
 
@@ -188,11 +188,10 @@ export class Commit {
    * startTs. A write that depends on reads must read again, which only its caller can do.
    */
   #canRetryAfter(error: unknown): error is Error {
-    if (this.#plan.mayQueue === true && contendedKey(error) !== undefined) return false;
     const { startTs, unchanged = [] } = this.#plan.write;
     const isBlind = startTs === undefined && unchanged.length === 0;
-    if (lockOf(error) !== undefined) return true;
-    return error instanceof ConflictError && isBlind;
+    if (lockOf(error) !== undefined) return this.#plan.mayQueue !== true;
+    return error instanceof ConflictError && isBlind && contendedKey(error) === undefined;
   }
 
   /** Runs all steps before the commit point. Returns the commitTs, or the reason why the attempt ends here. */

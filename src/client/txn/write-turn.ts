@@ -1,11 +1,12 @@
 /**
- * The one loop in which a write waits for other calls (docs/internals/waiting.md). Plain writes, batches, commits, range deletes and
- * ingests all run in it. An attempt that meets a lock or a reservation has had no effect. The write then waits for its turn in the
+ * The one loop in which a write waits for its turn (docs/internals/waiting.md). Batches across regions, commits, range deletes and
+ * ingests all need it. An attempt that meets a lock or a reservation has had no effect. The write then waits for its turn in the
  * leaders' queues, and tries again.
  */
 import { compareArrays } from '../../base/bytes.js';
-import { ConflictError } from '../../base/errors.js';
+import { ConflictError, TimeoutError } from '../../base/errors.js';
 import { reservedConflict } from '../../engine/shown-key.js';
+import { Ticket, WaitLines } from '../../engine/txn/wait-lines.js';
 import { containsKey } from '../../raftstore/region/contains.js';
 import { hasAtomicOperation, type Unchanged } from '../../rpc/messages/kv.js';
 import type { WriteAttempts } from '../routing/pending-call.js';
@@ -14,6 +15,7 @@ import { Contention, type ContentionHost, WAIT_TIMEOUTS_MAX } from './contention
 import { lockOf } from './lock-resolver.js';
 import { asRead } from './reserve-rows.js';
 import type { Write } from './split-write.js';
+import { rowName } from './write-buffer.js';
 
 export interface TurnPlan {
   /** The name of the call in error messages. */
@@ -24,6 +26,9 @@ export interface TurnPlan {
   /** The place in the queues of a caller that may run again after a conflict. That caller also ends the last reservation. */
   readonly contention?: Contention | undefined;
 }
+
+/** Sends the write with the id of its reservation, if it has one. */
+export type Attempt<T> = (holder: number | undefined, endMs: number) => Promise<T>;
 
 /** Returns the key whose lock or reservation has caused an error, or undefined for any other error. */
 export function contendedKey(error: unknown): Uint8Array | undefined {
@@ -38,47 +43,92 @@ export function readsOf({ unchanged = [] }: Write, key: Uint8Array): Unchanged[]
   );
 }
 
-/**
- * Runs `attempt` until it ends in another way than by a lock or a reservation. Managed transactions and atomic operations are made for long
- * lines, so they get a new deadline at each turn. Any other write keeps its deadline.
- * @throws (rejects) ConflictError if the caller should read again; TimeoutError if the turn does not come in time; the errors of `attempt`
- */
-export async function writeAtTurn<T>(
-  env: RetryEnv,
-  host: ContentionHost,
-  plan: TurnPlan,
-  attempt: (holder: number | undefined, endMs: number) => Promise<T>,
-): Promise<T> {
-  const { calls, clock } = host;
-  const { name, write, sent } = plan;
-  const sinceMs = clock.monotonicMs();
-  let { contention, endMs } = plan;
-  let pause: RetryPause | undefined;
-  try {
-    for (let startMs = sinceMs; ; startMs = clock.monotonicMs()) {
+export class WriteTurns {
+  readonly #env: RetryEnv;
+  readonly #host: ContentionHost;
+  /** The lines of this client's patient writes. They are not those of its transactions, because a commit may hold a turn there. */
+  readonly #lines: WaitLines;
+
+  constructor(env: RetryEnv, host: ContentionHost) {
+    this.#env = env;
+    this.#host = host;
+    this.#lines = new WaitLines(host.clock);
+  }
+
+  /**
+   * Runs `attempt` until it ends in another way than by a lock or a reservation.
+   * @throws (rejects) ConflictError if the caller should read again; TimeoutError if the turn does not come in time; the errors of `attempt`
+   */
+  async run<T>(plan: TurnPlan, attempt: Attempt<T>): Promise<T> {
+    const sinceMs = this.#host.clock.monotonicMs();
+    try {
+      return await attempt(plan.contention?.holder, plan.endMs);
+    } catch (error) {
+      const key = this.#keyToWaitFor(plan, error);
+      const contention = plan.contention ?? new Contention(this.#host, sinceMs);
+      const ticket = new Ticket(this.#lines);
       try {
-        return await attempt(contention?.holder, endMs);
-      } catch (error) {
-        const key = contendedKey(error);
-        if (key === undefined || !calls.mayExecute) throw error;
-        // The rival is about to change a row that the caller has read, so a turn for this write would be wasted.
-        const [read] = plan.contention?.mayRerun === true ? readsOf(write, key) : [];
-        if (read !== undefined && !sent.isInDoubt) throw reservedConflict(key, read.since);
-        const isPatient = plan.contention !== undefined || hasAtomicOperation(write);
-        const lastMs = isPatient ? sinceMs + WAIT_TIMEOUTS_MAX * calls.timeoutMs : endMs;
-        const lostOn = write.operations.find((one) => compareArrays(one.key, key) === 0);
-        contention ??= new Contention(host, sinceMs);
-        contention.onConflict(write, lostOn ? [asRead(lostOn)] : [], clock.monotonicMs() - startMs);
-        contention.release();
-        // A reservation has no effect if the routes are stale or a leader is at its limits, so the further rounds back off.
-        await pause?.wait(error as Error);
-        pause ??= new RetryPause(env, name, lastMs);
-        const isGranted = (await contention.reserve(lastMs)) === undefined;
-        if (isGranted && isPatient) endMs = clock.monotonicMs() + calls.timeoutMs;
-        else new RetryPause(env, name, endMs).mustHaveTime(error as Error);
+        this.#onLoss(plan, contention, key, sinceMs);
+        if (isPatient(plan)) ticket.want(rowName(0, key));
+        await ticket.waitForTurn();
+        return await this.#repeat(plan, contention, error, attempt);
+      } catch (failure) {
+        if (failure instanceof TimeoutError) ticket.dissolveLines();
+        throw failure;
+      } finally {
+        if (plan.contention === undefined) contention.release();
+        ticket.leave();
       }
     }
-  } finally {
-    if (plan.contention === undefined) contention?.release();
+  }
+
+  /** Reserves and tries again, after an attempt has failed with `lost`. */
+  async #repeat<T>(
+    plan: TurnPlan,
+    contention: Contention,
+    lost: unknown,
+    attempt: Attempt<T>,
+  ): Promise<T> {
+    const { calls, clock } = this.#host;
+    const after = (timeouts: number): number =>
+      isPatient(plan) ? clock.monotonicMs() + timeouts * calls.timeoutMs : plan.endMs;
+    const lastMs = after(WAIT_TIMEOUTS_MAX);
+    const pause = new RetryPause(this.#env, plan.name, lastMs);
+    for (let error = lost as Error; ;) {
+      if (!(await contention.reserve(lastMs))) throw pause.timeout(error);
+      pause.mustHaveTime(error);
+      const startMs = clock.monotonicMs();
+      try {
+        return await attempt(contention.holder, after(1));
+      } catch (cause) {
+        this.#onLoss(plan, contention, this.#keyToWaitFor(plan, cause), startMs);
+        error = cause as Error;
+      }
+      // A reservation has no effect if the routes are stale or a leader is at its limits, so the further rounds back off.
+      await pause.wait(error);
+    }
+  }
+
+  /** @throws `error` unless the write should wait for its turn; ConflictError if the caller should read again instead */
+  #keyToWaitFor({ write, sent, contention }: TurnPlan, error: unknown): Uint8Array {
+    const key = contendedKey(error);
+    if (key === undefined || !this.#host.calls.mayExecute) throw error;
+    // The rival is about to change a row that the caller has read, so a turn for this write would be wasted.
+    const [read] = contention?.mayRerun === true ? readsOf(write, key) : [];
+    if (read !== undefined && !sent.isInDoubt) throw reservedConflict(key, read.since);
+    return key;
+  }
+
+  #onLoss({ write }: TurnPlan, contention: Contention, key: Uint8Array, startMs: number): void {
+    const lostOn = write.operations.filter((one) => compareArrays(one.key, key) === 0);
+    contention.onConflict(write, lostOn.map(asRead), this.#host.clock.monotonicMs() - startMs);
+    contention.release();
   }
 }
+
+/**
+ * True for the writes that are made for long lines: those of managed transactions and Redis commands, and atomic operations. They first
+ * line up within their client, and get a new deadline at each turn. Any other write keeps its deadline.
+ */
+const isPatient = ({ contention, write }: TurnPlan): boolean =>
+  contention !== undefined || hasAtomicOperation(write);

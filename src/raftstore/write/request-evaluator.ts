@@ -3,7 +3,7 @@
  * draft entry. A request that needs a reserved row joins the queue of reservations.ts instead.
  */
 import type { Clock } from '../../base/env.js';
-import { NokvError } from '../../base/errors.js';
+import { hasCode, NokvError } from '../../base/errors.js';
 import type { SimulationHooks } from '../../base/simulation.js';
 import { FAMILY_ELEMENTS } from '../../engine/key.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
@@ -140,12 +140,29 @@ export class RequestEvaluator {
       throw new NokvError('NOKV_INVALID', 'Cannot write: the request is not a write');
     const [first] = call.operations;
     this.#host.traffic.keys.record(first?.key, first?.family === FAMILY_ELEMENTS);
-    const unmet = writes.evaluate(call, draft, region);
-    if (call.holder !== undefined) this.#release(call.holder);
+    const unmet =
+      call.holder === undefined
+        ? writes.evaluate(call, draft, region)
+        : this.#evaluateAtTurn(call, call.holder, draft);
     if (unmet >= 0 || call.operations.length !== 1 || !hasAtomicOperation(call))
       return this.#waiterOf(write, draft, unmet);
     const value = draft.operations.at(-1)?.value;
     return this.#waiterOf(write, draft, unmet, found({ kind: 'write', unmet, value }), value);
+  }
+
+  /** Evaluates a write that names a holder. That ends its reservation or its claim, unless the write has to wait for a lock. */
+  #evaluateAtTurn(call: WriteCall, holder: number, draft: EntryDraft): number {
+    const { row: region, writes, clock } = this.#host;
+    try {
+      const unmet = writes.evaluate(call, draft, region);
+      this.#release(holder);
+      return unmet;
+    } catch (error) {
+      const rows = rowSetOf(call.operations, call.clears);
+      if (hasCode(error, 'NOKV_KEY_LOCKED'))
+        this.#reservations.claim({ holder, rows }, clock.monotonicMs());
+      throw error;
+    }
   }
 
   /** The timestamp is the version of an entry that closes it, so no leader issues it again or writes at it. */
@@ -197,6 +214,7 @@ export class RequestEvaluator {
       'key' in rows ? [{ type: 'del', family, key: rows.key } as const] : [],
     );
     writes.checkLocks({ conditions: [], unchanged: call.reads, operations }, draft, 0);
+    this.#reservations.answer(call.holder);
     const waiter = { client: 0, number: 0, unmet: -1, untilMs, reply: written(-1), resolve };
     if (draft.operations.length > 0) return waiter;
     if (proposals.newest === undefined) resolve(waiter.reply);

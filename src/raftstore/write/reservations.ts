@@ -7,12 +7,14 @@
  * - Waiting reservations are granted oldest first. A caller states its age, so it keeps its place across requests and leaders.
  * - A waiting request keeps younger reservations off all its rows. It would otherwise starve between two busy rows.
  * - A waiting write counts as older than every reservation. It therefore waits for the current holders only, and not for a whole line.
+ * - A plain write that waits for a lock needs no turn of its own. It only *claims* its rows, which keeps new locks off them.
  *
  * A reservation is only advice. It exists in the leader's memory, a leader change or a split loses it, and the commit of its holder is
  * validated like any other.
  */
 import { LEASE_MS_MAX, type ReserveCall } from '../../rpc/messages/txn.js';
 import {
+  addAll,
   isSameSpan,
   meets,
   meetsSpan,
@@ -28,7 +30,7 @@ interface Reservation {
   readonly rows: RowSet;
   /** The end of the lease on the monotonic clock. */
   untilMs: number;
-  /** False from the hand-over until the leader evaluates the holder's request again. The writes that have waited pass meanwhile. */
+  /** False until the holder is told that its turn has come. Plain writes pass until then, also while the holder waits for locks. */
   isAnswered: boolean;
 }
 
@@ -52,6 +54,8 @@ interface Waiter<Request> extends Needs {
 }
 
 const WRITE_SINCE_MS = Number.MIN_SAFE_INTEGER;
+/** A claim outlasts the time in which a client checks a lock and sends its write again. */
+const CLAIM_MS = 1_000;
 /** Beyond these limits a region grants reservations without recording them. Each write is compared with every range. */
 const ROWS_MAX = 100_000;
 const RANGES_MAX = 256;
@@ -62,9 +66,11 @@ export class Reservations<Request> {
   #spans: { readonly span: Span; readonly owner: Reservation }[] = [];
   /** Oldest first. */
   #queue: Waiter<Request>[] = [];
+  /** The claims by holder id. Several of them may have the same rows. */
+  readonly #claims = new Map<number, Pick<Reservation, 'rows' | 'untilMs'>>();
 
   get isEmpty(): boolean {
-    return this.#byHolder.size === 0 && this.#queue.length === 0;
+    return this.#byHolder.size + this.#queue.length + this.#claims.size === 0;
   }
 
   get waiting(): Request[] {
@@ -78,7 +84,21 @@ export class Reservations<Request> {
 
   /** True if a prewrite has to be refused. Its locks would outlast a hand-over, so it does not pass between two holders. */
   blocksPrewrite(needs: Needs): boolean {
-    return this.#blockerOf(needs, false) !== undefined;
+    if (this.#blockerOf(needs, false) !== undefined) return true;
+    // A holder has waited for its turn, and the writes that claim its rows pass after it.
+    if (this.#byHolder.has(needs.holder)) return false;
+    for (const { rows } of this.#claims.values()) if (meets(rows, needs.rows)) return true;
+    return false;
+  }
+
+  /** Keeps new locks off the rows of a write that has met a lock, until its client sends it again. */
+  claim({ holder, rows }: Needs, nowMs: number): void {
+    this.#claims.set(holder, { rows, untilMs: nowMs + CLAIM_MS });
+  }
+
+  /** Begins the turn of a holder for which `reserve` has returned true. */
+  answer(holder: number): void {
+    (this.#byHolder.get(holder) as Reservation).isAnswered = true;
   }
 
   #blockerOf({ rows, holder, ownSpan }: Needs, isWrite: boolean): Reservation | undefined {
@@ -108,11 +128,13 @@ export class Reservations<Request> {
   reserve(request: Request, call: ReserveCall, sinceMs: number, nowMs: number): boolean {
     const { holder, leaseMs } = call;
     const waiter = { request, holder, rows: rowsOf(call), sinceMs, leaseMs, blocker: undefined };
-    if (this.#mustWait(waiter, this.#queue)) {
+    const isWanted = (): boolean =>
+      this.#queue.some((other) => other.sinceMs < sinceMs && meets(other.rows, waiter.rows));
+    if (this.#mustWait(waiter, isWanted)) {
       this.#enqueue(waiter);
       return false;
     }
-    this.#grant(waiter, nowMs).isAnswered = true;
+    this.#grant(waiter, nowMs);
     return true;
   }
 
@@ -121,18 +143,17 @@ export class Reservations<Request> {
     this.#queue.splice(place, 0, waiter);
   }
 
-  /** True if a holder is in the way, or if the request is a new reservation and an older one of `others` needs one of its rows. */
-  #mustWait(waiter: Waiter<Request>, others: readonly Waiter<Request>[]): boolean {
-    const { blocker, holder, rows, sinceMs } = waiter;
+  /** True if a holder is in the way, or if the request is a new reservation and `isWanted` says that an older one needs its rows. */
+  #mustWait(waiter: Waiter<Request>, isWanted: () => boolean): boolean {
+    const { blocker, holder } = waiter;
     if (blocker !== undefined && this.#byHolder.get(blocker.holder) === blocker) return true;
     const isWrite = waiter.leaseMs === undefined;
     waiter.blocker = this.#blockerOf(waiter, isWrite);
     if (waiter.blocker !== undefined) return true;
-    if (isWrite || this.#byHolder.has(holder)) return false;
-    return others.some((other) => other.sinceMs < sinceMs && meets(other.rows, rows));
+    return !isWrite && !this.#byHolder.has(holder) && isWanted();
   }
 
-  #grant({ holder, rows, leaseMs = 0 }: Waiter<Request>, nowMs: number): Reservation {
+  #grant({ holder, rows, leaseMs = 0 }: Waiter<Request>, nowMs: number): void {
     const owner = this.#byHolder.get(holder) ?? {
       holder,
       rows: rowSetOf([]),
@@ -152,11 +173,11 @@ export class Reservations<Request> {
       owner.rows.spans.push(span);
       this.#spans.push({ span, owner });
     }
-    return owner;
   }
 
-  /** Ends the reservation of a holder, if it has one. Returns the requests whose turn has come, in their order. */
+  /** Ends the reservation or the claim of a holder, if it has one. Returns the requests whose turn has come, in their order. */
   release(holder: number, nowMs: number): Request[] {
+    this.#claims.delete(holder);
     const ended = this.#byHolder.get(holder);
     if (ended === undefined) return [];
     this.#end(ended);
@@ -165,6 +186,8 @@ export class Reservations<Request> {
 
   /** Like `release`, for all reservations whose lease has ended. It also lets the requests go on that `removeIf` has unblocked. */
   expire(nowMs: number): Request[] {
+    for (const [holder, { untilMs }] of this.#claims)
+      if (untilMs <= nowMs) this.#claims.delete(holder);
     for (const one of this.#byHolder.values()) if (one.untilMs <= nowMs) this.#end(one);
     return this.#advance(nowMs);
   }
@@ -179,8 +202,15 @@ export class Reservations<Request> {
   /** Hands the free rows over to the oldest waiters at once, so that no request that arrives before their evaluation can take them. */
   #advance(nowMs: number): Request[] {
     const [due, kept]: [Request[], Waiter<Request>[]] = [[], []];
+    // The rows of the first `added` waiters that stay. The set is completed only when it is needed, which is rare.
+    const wanted = rowSetOf([]);
+    let added = 0;
+    const isWanted = (rows: RowSet): boolean => {
+      for (; added < kept.length; added++) addAll(wanted, (kept[added] as Waiter<Request>).rows);
+      return meets(wanted, rows);
+    };
     for (const waiter of this.#queue) {
-      if (this.#mustWait(waiter, kept)) {
+      if (this.#mustWait(waiter, () => isWanted(waiter.rows))) {
         kept.push(waiter);
         continue;
       }

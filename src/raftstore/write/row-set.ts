@@ -28,6 +28,12 @@ export function rowSetOf(keys: readonly RowKey[], ranges: readonly RowRange[] = 
   return { names, spans: ranges.map(spanOf) };
 }
 
+export function addAll(set: RowSet, { names, spans }: RowSet): void {
+  for (const name of names) set.names.add(name);
+  for (const span of spans)
+    if (!set.spans.some((one) => isSameSpan(one, span))) set.spans.push(span);
+}
+
 export const isSameSpan = (a: Span, b: Span): boolean => a.start === b.start && a.end === b.end;
 
 /** True if the set has a row or a part of a range within the span. */

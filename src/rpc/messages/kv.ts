@@ -103,7 +103,10 @@ export interface WriteCall {
   readonly operations: readonly RowOperation[];
   /** The startTs of the transaction, if it has read at a timestamp from PD. */
   readonly startTs?: number | undefined;
-  /** The reservation that the client holds (`ReserveCall`). A successful write ends it, but a prewrite does not. */
+  /**
+   * The reservation that the client holds (`ReserveCall`). A successful write ends it, but a prewrite does not. If a write with a holder
+   * meets a lock, the leader keeps new locks off its rows for a while. A plain write names a random holder just for that.
+   */
   readonly holder?: number | undefined;
 }
 
