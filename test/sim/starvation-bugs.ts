@@ -12,7 +12,7 @@ function starves(name: string, edit: [string, string, string], seed?: number): K
 
 const NEVER_RESERVE: [string, string, string] = [
   'client/txn/write-turn.ts',
-  '(await contention.reserve(lastMs)) === undefined',
+  '!(await contention.reserve(lastMs))',
   'false',
 ];
 
@@ -24,8 +24,17 @@ export const STARVATION_BUGS: readonly KnownBug[] = [
   ),
   starves(
     'a batch waits for an instant without any lock',
-    NEVER_RESERVE,
+    [
+      'client/routing/region-calls.ts',
+      'call = { holder: newHolder(this.env.random), ...call };',
+      ';',
+    ],
     seedOfPair('batch', 'two regions', 'batch'),
+  ),
+  starves(
+    'a Redis command at the leader waits for an instant without any lock',
+    ['redis/backend/leader/lanes.ts', ' && !isContended', ''],
+    seedOfPair('transaction', 'two regions', 'MSET'),
   ),
   starves(
     'clear waits for an instant without any lock',

@@ -1,6 +1,6 @@
 /**
  * The commit of one attempt of a managed transaction on a cluster. After a conflict, the retry waits for its turn in the leaders' queues
- * (contention.ts). The retries of one client first line up by key (engine/txn/wait-lines.ts), so only the oldest of them is in those queues.
+ * (contention.ts). The retries of one client first line up by key (engine/txn/wait-lines.ts), so only the oldest of them queues there.
  */
 import { ConflictError } from '../../base/errors.js';
 import { conflictOn } from '../../engine/shown-key.js';

@@ -142,7 +142,7 @@ export interface CommitPlan {
   readonly locking: readonly WritePart[];
   /** How long the attempt waits for its commitTs. */
   readonly commitTsMs: number;
-  /** If true, a lock ends the commit, because the caller waits for its turn. Otherwise the commit backs off. A reservation always ends it. */
+  /** If true, a lock ends the commit, as a reservation always does, and the caller waits for its turn. Otherwise it backs off. */
   readonly mayQueue?: boolean;
 }
 

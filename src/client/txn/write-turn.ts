@@ -57,7 +57,7 @@ export class WriteTurns {
 
   /**
    * Runs `attempt` until it ends in another way than by a lock or a reservation.
-   * @throws (rejects) ConflictError if the caller should read again; TimeoutError if the turn does not come in time; the errors of `attempt`
+   * @throws (rejects) ConflictError if the caller should read again; TimeoutError if the turn comes too late; the errors of `attempt`
    */
   async run<T>(plan: TurnPlan, attempt: Attempt<T>): Promise<T> {
     const sinceMs = this.#host.clock.monotonicMs();

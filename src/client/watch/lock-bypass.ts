@@ -1,6 +1,6 @@
 /**
  * Delivers the changes of a range early while the lock of a slow transaction holds up its feed (range-feed.ts). It serves consumers that
- * need a change soon, and tolerate repeated and reordered changes, such as the invalidation of a cache. `watch` and backups must not use it.
+ * need a change soon, and tolerate repeated and reordered changes, such as cache invalidation. `watch` and backups must not use it.
  *
  * The bypass polls each region on its own, from the position of the feed, and asks the leader to pass old locks. It may miss changes, so
  * the feed still delivers every change afterwards. A change is delivered early only while the feed has not reached it. The last delivery

@@ -10,6 +10,7 @@ it.each<Parameters<typeof seedOfPair>>([
   ['batch', 'two regions', 'ingest', 50],
   ['batch', 'two regions', 'count', 50],
   ['batch', 'two regions', 'clear', 50],
+  ['transaction', 'two regions', 'MSET', 50],
   ['queue consumer', 'one region', 'get', 1],
   ['clear', 'separate rows', 'put', 50],
 ])('a load of %s (%s) does not starve %s', async (...pair) => {

@@ -32,6 +32,8 @@ export class Lane {
   hasFallenBack = false;
   /** Set while the leader keeps returning the next command. It has the deadline of these attempts. */
   pause: RetryPause | undefined = undefined;
+  /** The startTs of the transaction whose lock has stopped the next command, or undefined. */
+  lockedBy: number | undefined = undefined;
 
   /** True if the next command may start. */
   get isReady(): boolean {

@@ -131,7 +131,7 @@ export class Lanes {
   }
 
   #sendToGeneral(lane: Lane, count: number): void {
-    lane.pause = undefined;
+    [lane.pause, lane.lockedBy] = [undefined, undefined];
     for (const { runGeneral, resolve, reject } of lane.waiting.splice(0, count))
       this.#runGeneral(lane, runGeneral).then(resolve, reject);
   }
@@ -154,11 +154,15 @@ export class Lanes {
 
   /** Puts the commands that have not run back into their lane. */
   #goOn(result: PartResult): void {
-    const { lane, left, hasProgressed, stop } = result;
+    const { lane, left, hasProgressed, stop, lock } = result;
     lane.sendsScripts = stop === STOP_NO_SCRIPT;
     lane.mayWait = stop === STOP_RESERVED;
-    if (hasProgressed) [lane.pause, lane.hasFallenBack] = [undefined, false];
-    if (left.length > 0 && stop !== STOP_ABANDONED) {
+    if (hasProgressed)
+      [lane.pause, lane.lockedBy, lane.hasFallenBack] = [undefined, undefined, false];
+    // Locks may follow each other without a gap. After a second transaction, the command takes the general path, where it can queue.
+    const startTs = lock?.transaction.startTs;
+    const isContended = startTs !== undefined && startTs !== (lane.lockedBy ??= startTs);
+    if (left.length > 0 && stop !== STOP_ABANDONED && !isContended) {
       this.#track(this.#retry(result));
       return;
     }
@@ -184,7 +188,7 @@ export class Lanes {
       pause.mustHaveTime(lock === undefined ? NOT_STARTED : LOCKED);
       lane.waiting = [...left, ...lane.waiting];
     } catch (error) {
-      lane.pause = undefined;
+      [lane.pause, lane.lockedBy] = [undefined, undefined];
       for (const step of left) step.reject(error);
     }
     lane.isAtLeader = false;
