@@ -1,17 +1,9 @@
 /** The strings by which rows and transactions are found in a Map. */
+import { rowName } from '../base/row-name.js';
 import type { TransactionId } from '../rpc/messages/txn.js';
 import type { LockRecord } from '../engine/region/transaction-rows.js';
 
-/** Most keys fit this buffer, from which one call makes the string. Appending characters would allocate a string for each. */
-const scratch = Buffer.allocUnsafeSlow(256);
-
-/** Encodes a column family and a key as a string with one character per byte, for use as the key of a Map. */
-export function rowName(family: number, key: Uint8Array): string {
-  const bytes = key.length < scratch.length ? scratch : Buffer.allocUnsafe(1 + key.length);
-  bytes[0] = family;
-  bytes.set(key, 1);
-  return bytes.toString('latin1', 0, 1 + key.length);
-}
+export { rowName };
 
 /** Names a transaction in a Map. The primary key is part of the name, because a client can send the startTs of another client. */
 export function transactionName({ startTs, primary }: TransactionId): string {

@@ -14,9 +14,9 @@ import { BusyError, hasCode, NokvError, TimeoutError } from '../../base/errors.j
 import { MIB } from '../../base/limits.js';
 import { isNumberUpdate, type NumberUpdate, type RowUpdate } from '../../base/row-update.js';
 import { decodeNumber, encodeNumber } from '../../base/stored-number.js';
+import { rowName } from '../../base/row-name.js';
 import type { Result } from '../../rpc/messages/calls.js';
 import type { Condition, RowOperation, WriteCall, WriteResult } from '../../rpc/messages/kv.js';
-import { rowName } from '../txn/write-buffer.js';
 import { combinedWrite } from '../updates.js';
 
 /** The limits on a request that joins batches. They are far below those of a single batch. */

@@ -12,10 +12,10 @@
  */
 import type { Clock } from '../../base/env.js';
 import { TimeoutError } from '../../base/errors.js';
+import { rowName } from '../../base/row-name.js';
 import type { Result } from '../../rpc/messages/calls.js';
 import type { RowRange, WriteCall } from '../../rpc/messages/kv.js';
 import { isKeepAlive } from '../../rpc/request-cost.js';
-import { rowName } from '../txn/write-buffer.js';
 import { CALLS_BYTES_MAX, CALLS_MAX, tooMany } from './call-queue.js';
 import {
   PlainWrite,

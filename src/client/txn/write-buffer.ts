@@ -1,6 +1,7 @@
 /** The write buffer of a transaction: the last write of each key, the deleted ranges, and an undo log for savepoints. */
 import { compareArrays } from '../../base/bytes.js';
 import { NokvError, TransactionTooLargeError } from '../../base/errors.js';
+import { rowName } from '../../base/row-name.js';
 import {
   CLEAR_RANGES_MAX,
   type RowOperation,
@@ -11,6 +12,8 @@ import {
 import type { KeyRange } from '../../engine/key-range.js';
 import { combinedWrite } from '../updates.js';
 import { RangeSet } from './range-set.js';
+
+export { rowName };
 
 interface Undo {
   readonly name: string;
@@ -131,11 +134,6 @@ export class WriteBuffer {
       }
     }
   }
-}
-
-/** Returns a string that identifies a row, for use as a map key. */
-export function rowName(family: number, key: Uint8Array): string {
-  return String.fromCharCode(family) + Buffer.from(key).toString('latin1');
 }
 
 function sizeOf(operation: RowOperation): number {
