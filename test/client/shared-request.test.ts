@@ -101,6 +101,26 @@ it.each<[string, (db: ClusterClient, i: number) => Promise<unknown>]>([
   expect(requests).toHaveLength(10);
 });
 
+it.each<[string, (db: ClusterClient, i: number) => Promise<number>, (i: number) => number]>([
+  ['max', (db, i) => db.max('k', i), (i) => i],
+  ['min', (db, i) => db.min('k', -1 - i), (i) => -1 - i],
+  ['add', (db) => db.add('k', 0.5), (i) => (i + 1) / 2],
+])(
+  'sends a backlog of %s that cannot share a request side by side',
+  async (_name, call, resultOf) => {
+    const { world, db, results, get } = await start();
+    const timed = async (count: number): Promise<number> => {
+      await world.settled(db.del('k'));
+      const startUs = world.world.nowUs;
+      const numbers = await results([...times(count, (i) => call(db, i)), db.put('k', '7')]);
+      expect([numbers, await get('k')]).toEqual([[...times(count, resultOf), undefined], '7']);
+      return world.world.nowUs - startUs;
+    };
+    // The times are simulated, so they count round trips.
+    expect(await timed(100)).toBeLessThan(5 * (await timed(1)));
+  },
+);
+
 it('answers rivals with the same condition together', async () => {
   const { db, requests, results } = await start();
   const codes = await results(times(20, (i) => db.put('k', String(i), { ifAbsent: true })));

@@ -5,7 +5,8 @@
  * settled. Its retries therefore cannot be overtaken, whatever happens to routes, leaders and connections.
  *
  * A hot key would get one write per round trip. So when a write starts, it takes along the writes that wait only for it and for each
- * other, as far as one request can serve them (shared-request.ts).
+ * other, as far as one request can serve them (shared-request.ts). The one exception to the invariant is a backlog of atomic
+ * operations that commute, but whose results one response cannot give, such as `max` with rising operands. These are sent side by side.
  *
  * A write waits only for earlier plain writes, and transactions never wait here, so there is no cycle.
  * docs/reference/open-and-connect.md lists what remains unordered.
@@ -18,6 +19,7 @@ import type { RowRange, WriteCall } from '../../rpc/messages/kv.js';
 import { isKeepAlive } from '../../rpc/request-cost.js';
 import { CALLS_BYTES_MAX, CALLS_MAX, tooMany } from './call-queue.js';
 import {
+  commutes,
   PlainWrite,
   type SharedRequest,
   sharedRequestOf,
@@ -40,6 +42,8 @@ export interface OrderHost extends SharingHost {
 
 /** Writes share a request only if their deadlines differ by at most this share of the timeout. The request has the latest of them. */
 const DEADLINE_SHARE = 1 / 100;
+/** This many waiting writes that commute are a backlog, which one write per round trip might never work off. */
+const BACKLOG_MIN = 8;
 const NO_KEY = new Uint8Array(0);
 
 class Write extends PlainWrite {
@@ -174,6 +178,11 @@ export class WriteOrder {
       return;
     }
     const shared = this.#share(writes);
+    const backlog = commutingWith(first);
+    if (backlog.length >= BACKLOG_MIN && backlog.length > writes.length) {
+      void this.#startSideBySide(backlog);
+      return;
+    }
     const request = shared ?? first;
     const endMs = writes.reduce((ms, write) => Math.max(ms, write.endMs), 0);
     (first.send ?? this.#host.send)(first.name, request.call, request.bytes, endMs).then(
@@ -186,6 +195,22 @@ export class WriteOrder {
         this.#endSoon(writes, error instanceof TimeoutError);
       },
     );
+  }
+
+  async #startSideBySide(writes: readonly Write[]): Promise<void> {
+    let [endMs, isTimeout] = [0, false];
+    const sending = writes.map(async (write) => {
+      // Each write inherits a restarted timeout from the one before it.
+      endMs = Math.max(endMs, write.endMs);
+      try {
+        write.resolve(await this.#host.send(write.name, write.call, write.bytes, endMs));
+      } catch (error) {
+        isTimeout ||= error instanceof TimeoutError;
+        write.reject(error);
+      }
+    });
+    await Promise.all(sending);
+    this.#endSoon(writes, isTimeout);
   }
 
   /** Appends to `writes` the followers that can share the request of its only write. Returns that request, or undefined if none can. */
@@ -246,4 +271,16 @@ export class WriteOrder {
     const message = `Cannot ${name} within ${timeoutMs} ms: an earlier write of the same keys has timed out`;
     return new TimeoutError(message, { outcome: 'none', details: { call: name, timeoutMs } });
   }
+}
+
+/** Returns a write and the writes after it, as far as they commute with it. A write of one key has at most one follower. */
+function commutingWith(first: Write): Write[] {
+  const writes = [first];
+  for (
+    let next = first.followers?.[0];
+    next !== undefined && commutes(first, next);
+    next = next.followers?.[0]
+  )
+    writes.push(next);
+  return writes;
 }
