@@ -293,6 +293,8 @@ export class ClusterView implements KeyspaceView {
       throw MISSING;
     }
     keySets.addCounts(db, counts);
+    // The count includes the empty key, which is stored outside the ranges of its database.
+    if (db === 0) this.#stored('', EMPTY_KEY);
     return counts;
   }
 

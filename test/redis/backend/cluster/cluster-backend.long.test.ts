@@ -304,6 +304,7 @@ describe.each([
     ['a page', 'an insert', twoAfterA, put('b'), 'bd'],
     ['a page', 'a delete of its last key', twoAfterA, remove('l'), 'dz'],
     ['a count', 'an insert', count, put('e'), '5 0'],
+    ['a count', 'an insert of the empty key', count, put(''), '5 0'],
     ['a count', 'a new expiry', count, put('d', 600_000), '4 1'],
   ])('%s runs again after %s', async (_read, _change, read, change, result) => {
     expect((await readBeside(read, change)).result).toBe(result);
