@@ -26,6 +26,7 @@ import {
 } from '../../rpc/messages/ingest.js';
 import { hasUpdate } from '../../rpc/messages/kv.js';
 import { checkKeyInRegion } from '../region-checks.js';
+import type { RegionEntry } from '../region/entry.js';
 import { type Ingest, spanHolds, spanMeets } from '../region/ingest.js';
 import { refused, refusedFor, type Reply } from '../responses.js';
 import { keyLocked } from '../txn/lock-view.js';
@@ -142,11 +143,11 @@ function checkNoLocks({ locks, draft }: TxnContext, span: KeySpan): void {
 }
 
 /**
- * Refuses a write whose evaluation reads keys into which an entry in flight ingests, because the leader does not know those rows until it
- * has applied them. The client sends the write again. @throws NokvError NOKV_BUSY
+ * Returns the last entry in flight that ingests into keys which the evaluation of a write reads. The write has to wait for that entry,
+ * because the leader does not know those rows until it has applied them.
  */
-export function checkNoIngestInFlight(proposals: Proposals, write: Write): void {
-  if (!proposals.hasIngests) return;
+export function ingestInFlight(proposals: Proposals, write: Write): RegionEntry | undefined {
+  if (!proposals.hasIngests) return undefined;
   const { conditions, unchanged = [], clears = [], operations } = write;
   const isRead = (span: KeySpan): boolean =>
     operations.some((one) => hasUpdate(one) && spanHolds(span, one.family, one.key)) ||
@@ -155,10 +156,7 @@ export function checkNoIngestInFlight(proposals: Proposals, write: Write): void 
     unchanged.some(({ family, rows }) =>
       'key' in rows ? spanHolds(span, family, rows.key) : spanMeets(span, { family, ...rows }),
     );
-  if (proposals.lastIngest(isRead) === undefined) return;
-  throw new NokvError('NOKV_BUSY', 'Cannot write now: a table is being ingested into these keys', {
-    retryable: true,
-  });
+  return proposals.lastIngest(isRead)?.entry;
 }
 
 function invalid(reason: string): NokvError {

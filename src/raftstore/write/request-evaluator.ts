@@ -6,6 +6,7 @@ import type { Clock } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
 import type { SimulationHooks } from '../../base/simulation.js';
 import { FAMILY_ELEMENTS } from '../../engine/key.js';
+import { keyAfter } from '../../engine/key-range.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { reservedConflict } from '../../engine/shown-key.js';
 import type { Call, Result } from '../../rpc/messages/calls.js';
@@ -16,12 +17,7 @@ import type { PrewriteCall, ReserveCall, ResolveCall, RowKey } from '../../rpc/m
 import type { ExecutionHost } from '../execute/call-rows.js';
 import { WriteRows } from '../execute/write-rows.js';
 import type { DiskSpace } from '../fitness/disk-space.js';
-import {
-  addIngest,
-  addPiece,
-  admitBulkCall,
-  checkNoIngestInFlight,
-} from '../ingest/evaluate-ingest.js';
+import { addIngest, addPiece, admitBulkCall, ingestInFlight } from '../ingest/evaluate-ingest.js';
 import type { RegionReader } from '../read/region-reader.js';
 import {
   checkEpoch,
@@ -29,6 +25,8 @@ import {
   checkRangeInRegion,
   checkReadSetInRegion,
 } from '../region-checks.js';
+import type { RegionEntry } from '../region/entry.js';
+import type { Ingest } from '../region/ingest.js';
 import type { RegionMeta } from '../region/metadata.js';
 import { checkNotLost } from '../repair/lost-rows.js';
 import {
@@ -52,8 +50,8 @@ import type { TxnContext } from '../txn/resolve-lock.js';
 import { rollback } from '../txn/rollback.js';
 import type { DeduplicationTable } from './deduplication.js';
 import type { Proposals, Waiter } from './proposals.js';
-import type { Reservations } from './reservations.js';
-import { rowSetOf, spanOf } from './row-set.js';
+import { type Reservations, rowsOf } from './reservations.js';
+import { addAll, rowSetOf, spanOf } from './row-set.js';
 import type { TimestampAssigner } from './timestamp-assignment.js';
 import type { EntryDraft, Write, WriteEvaluator } from './write-evaluator.js';
 import { type PendingWrite, timestampsOf } from './write-requests.js';
@@ -126,7 +124,8 @@ export class RequestEvaluator {
     if (call.kind === 'region-timestamp') return this.#issueTimestamp(write, draft);
     if (call.kind === 'write' || call.kind === 'lock') {
       mustHoldAll(region, call);
-      checkNoIngestInFlight(proposals, call);
+      const ingesting = ingestInFlight(proposals, call);
+      if (ingesting !== undefined) return this.#waitForIngest(write, call, ingesting);
       if (!this.#reservations.isEmpty && this.#mustWait(write, call, draft)) return 'queued';
     }
     this.#host.space.admit(region, call, write.bytes);
@@ -176,6 +175,24 @@ export class RequestEvaluator {
     return { client: 0, number: 0, unmet: -1, untilMs, reply, resolve };
   }
 
+  /** @throws ConflictError for a prewrite, which never waits */
+  #waitForIngest(
+    write: PendingWrite,
+    call: WriteCall | PrewriteCall,
+    entry: RegionEntry,
+  ): Evaluation {
+    const { family, first, last } = entry.ingest as Ingest;
+    if (call.kind === 'lock') throw reservedConflict(ownKeyOf(call), call.transaction.startTs);
+    const rows = rowSetOf(call.operations, [
+      { family, start: first, end: keyAfter(last) },
+      ...(call.clears ?? []),
+    ]);
+    addAll(rows, rowsOf(call.unchanged ?? []));
+    this.#reservations.holdForIngest(entry.version, rows, this.#host.clock.monotonicMs());
+    this.#reservations.wait(write, { rows, holder: call.holder ?? 0 });
+    return 'queued';
+  }
+
   /** Queues a write that needs a reserved row, and returns true if it did. @throws ConflictError if the write must not wait */
   #mustWait(write: PendingWrite, call: WriteCall | PrewriteCall, draft: EntryDraft): boolean {
     const reservations = this.#reservations;
@@ -195,7 +212,7 @@ export class RequestEvaluator {
     // A prewrite may hold locks elsewhere, and a transaction at its turn holds other rows. A wait could therefore close a cycle.
     const isReserved = (row: RowKey): boolean =>
       reservations.blocksPrewrite({ rows: rowSetOf([row]), holder });
-    const key = operations.find(isReserved)?.key ?? clears?.[0]?.start ?? new Uint8Array(0);
+    const key = operations.find(isReserved)?.key ?? ownKeyOf(call);
     throw reservedConflict(
       key,
       call.kind === 'lock' ? call.transaction.startTs : (call.startTs ?? 0),
@@ -316,6 +333,10 @@ export class RequestEvaluator {
     return true;
   }
 }
+
+/** Returns a key for the refusal of a write. It is one that the caller has named, because the caller may not read any other. */
+const ownKeyOf = ({ clears, operations }: Write): Uint8Array =>
+  clears?.[0]?.start ?? operations[0]?.key ?? new Uint8Array(0);
 
 /** The reply to a request whose first attempt had this result in the deduplication table. */
 function repeatedReply({ kind }: Call, first: number | Uint8Array): Reply {

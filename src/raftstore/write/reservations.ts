@@ -12,6 +12,7 @@
  * A reservation is only advice. It exists in the leader's memory, a leader change or a split loses it, and the commit of its holder is
  * validated like any other.
  */
+import type { Unchanged } from '../../rpc/messages/kv.js';
 import { LEASE_MS_MAX, type ReserveCall } from '../../rpc/messages/txn.js';
 import {
   addAll,
@@ -60,6 +61,9 @@ const CLAIM_MS = 1_000;
 const ROWS_MAX = 100_000;
 const RANGES_MAX = 256;
 
+/** The holder ids of clients are positive. */
+export const holderOfIngest = (version: number): number => -version;
+
 export class Reservations<Request> {
   readonly #byHolder = new Map<number, Reservation>();
   readonly #byRow = new Map<string, Reservation>();
@@ -96,6 +100,13 @@ export class Reservations<Request> {
     this.#claims.set(holder, { rows, untilMs: nowMs + CLAIM_MS });
   }
 
+  /** Makes the entry of an ingest the holder of a waiting write's rows, so that later ingests cannot pass that write. */
+  holdForIngest(version: number, rows: RowSet, nowMs: number): void {
+    const holder = holderOfIngest(version);
+    this.#grant({ holder, rows, leaseMs: LEASE_MS_MAX }, nowMs);
+    this.answer(holder);
+  }
+
   /** Begins the turn of a holder for which `reserve` has returned true. */
   answer(holder: number): void {
     (this.#byHolder.get(holder) as Reservation).isAnswered = true;
@@ -105,7 +116,7 @@ export class Reservations<Request> {
     const blocks = (other: Reservation): boolean =>
       other.holder !== holder &&
       (other.isAnswered || !isWrite) &&
-      (ownSpan === undefined || !isOnly(other.rows, ownSpan));
+      (ownSpan === undefined || other.holder < 0 || !isOnly(other.rows, ownSpan));
     for (const name of rows.names) {
       const owner = this.#byRow.get(name);
       if (owner !== undefined && blocks(owner)) return owner;
@@ -127,7 +138,14 @@ export class Reservations<Request> {
    */
   reserve(request: Request, call: ReserveCall, sinceMs: number, nowMs: number): boolean {
     const { holder, leaseMs } = call;
-    const waiter = { request, holder, rows: rowsOf(call), sinceMs, leaseMs, blocker: undefined };
+    const waiter = {
+      request,
+      holder,
+      rows: rowsOf(call.reads),
+      sinceMs,
+      leaseMs,
+      blocker: undefined,
+    };
     const isWanted = (): boolean =>
       this.#queue.some((other) => other.sinceMs < sinceMs && meets(other.rows, waiter.rows));
     if (this.#mustWait(waiter, isWanted)) {
@@ -153,7 +171,10 @@ export class Reservations<Request> {
     return !isWrite && !this.#byHolder.has(holder) && isWanted();
   }
 
-  #grant({ holder, rows, leaseMs = 0 }: Waiter<Request>, nowMs: number): void {
+  #grant(
+    { holder, rows, leaseMs = 0 }: Pick<Waiter<Request>, 'holder' | 'rows' | 'leaseMs'>,
+    nowMs: number,
+  ): void {
     const owner = this.#byHolder.get(holder) ?? {
       holder,
       rows: rowSetOf([]),
@@ -164,6 +185,7 @@ export class Reservations<Request> {
     this.#byHolder.set(holder, owner);
     for (const name of rows.names) {
       if (this.#byRow.size >= ROWS_MAX) break;
+      if (this.#byRow.has(name)) continue;
       owner.rows.names.add(name);
       this.#byRow.set(name, owner);
     }
@@ -236,7 +258,7 @@ export class Reservations<Request> {
   }
 }
 
-function rowsOf({ reads }: ReserveCall): RowSet {
+export function rowsOf(reads: readonly Unchanged[]): RowSet {
   const { names, spans } = rowSetOf([]);
   for (const { family, rows } of reads) {
     if ('key' in rows) names.add(rowName(family, rows.key));

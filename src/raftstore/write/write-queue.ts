@@ -35,7 +35,7 @@ import {
 import type { StoreTimestamps } from '../time/store-timestamps.js';
 import type { Proposal, Waiter } from './proposals.js';
 import { type EvaluatorHost, RequestEvaluator } from './request-evaluator.js';
-import { Reservations } from './reservations.js';
+import { holderOfIngest, Reservations } from './reservations.js';
 import { EntryDraft } from './write-evaluator.js';
 import {
   checkCommand,
@@ -489,6 +489,8 @@ export class WriteQueue implements AdminProposer {
       appliedTerm,
       termAt,
     )) {
+      if (proposal.entry.ingest !== undefined)
+        this.#release(holderOfIngest(proposal.entry.version));
       const isKept = proposal.entry.rangeVersion === rangeVersion;
       for (const { reply, resolve } of proposal.waiters) {
         if (!isApplied) resolve?.(NOT_LEADER);

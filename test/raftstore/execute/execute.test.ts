@@ -231,6 +231,18 @@ describe('a reservation', () => {
     expect(await take()).toBe('own ingest done');
   });
 
+  it('of an ingest in flight keeps later ingests behind a write that reads its rows', async () => {
+    const { send, take } = await started();
+    const key = Buffer.from('a');
+    const ingest = { kind: 'assemble', family, key, pieces: [], expiresAt: 0 } as const;
+    send('first', ingest);
+    send('swap', putCall('a', '1', 0, [{ family, key, value: NOTHING }]));
+    send('second', ingest);
+    expect([await take(), await take()].filter(Boolean).join(', ')).toBe(
+      'first done, swap done, second done',
+    );
+  });
+
   it('lets the transaction whose locks it waits for prewrite further rows', async () => {
     const { group, send, take } = await started();
     const [peer] = (group.leader() as OpenedStore).store.peers;

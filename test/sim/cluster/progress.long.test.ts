@@ -11,6 +11,7 @@ it.each<Parameters<typeof seedOfPair>>([
   ['batch', 'two regions', 'count', 50],
   ['batch', 'two regions', 'clear', 50],
   ['transaction', 'two regions', 'MSET', 50],
+  ['ingest', 'one region', 'update', 1],
   ['queue consumer', 'one region', 'get', 1],
   ['clear', 'separate rows', 'put', 50],
 ])('a load of %s (%s) does not starve %s', async (...pair) => {
