@@ -2,7 +2,8 @@
 import { KIB, MIB } from '../base/limits.js';
 import type { Call, Failure } from './messages/calls.js';
 import { isBulkCall } from './messages/ingest.js';
-import type { Condition } from './messages/kv.js';
+import { type Condition, isPlainWrite, type WriteCall } from './messages/kv.js';
+import type { PrewriteCall } from './messages/txn.js';
 
 /** The work of a request without any payload, as an equivalent number of bytes. */
 const REQUEST_COST = KIB;
@@ -45,11 +46,18 @@ export function costOf(call: Call, bytes: number): number {
  */
 export function isKeepAlive(call: Call): boolean {
   if (call.kind === 'write' || call.kind === 'lock')
-    return call.holder !== undefined || isOnLease(call.conditions[0]);
+    return isAtTurn(call) || isOnLease(call.conditions[0]);
   // A read of no keys renews a hold on a snapshot (client/history-hold.ts).
   if (call.kind === 'get') return call.keys.length === 0;
   return TRANSACTION_STEPS.has(call.kind);
 }
+
+/**
+ * True for the write of a reservation's holder. A plain write names a holder only to claim its rows after it has met a lock. One range lock
+ * can stop any number of plain writes, so they remain under flow control.
+ */
+const isAtTurn = (call: WriteCall | PrewriteCall): boolean =>
+  call.holder !== undefined && (call.kind === 'lock' || !isPlainWrite(call));
 
 /**
  * A renewal or a release of a lock begins with a condition on the lease row, whose key ends in `ff 'l'` (locks/lock-rows.ts). An

@@ -57,12 +57,17 @@ it('renews a hold on a snapshot behind a burst of reads', async () => {
 });
 
 it("sends the write of a reservation's holder past the writes that wait at the leader", async () => {
-  const { world, calls, db, resume } = await start();
+  const { world, env, calls, db, resume } = await start();
+  const hold = await world.settled(holdHistory(env, calls));
   const writes = burst((key) => db.put(key, ''));
   await world.settled(world.nap(10));
-  const operations = [{ type: 'del', family: FAMILY_DEFAULT, key: Buffer.from('a') }] as const;
-  const commit = calls.run('commit', { kind: 'write', conditions: [], operations, holder: 7 }, 1);
+  const [family, key] = [FAMILY_DEFAULT, Buffer.from('a')];
+  const operations = [{ type: 'del', family, key }] as const;
+  const unchanged = [{ family, rows: { key }, since: hold.at.version, expiresAt: 0 }];
+  const call = { kind: 'write', conditions: [], unchanged, operations, holder: 7 } as const;
+  const commit = calls.run('commit', call, 1);
   expect(await world.settled(commit, 100)).toMatchObject({ unmet: -1 });
+  hold.release();
   resume();
   await world.settled(writes);
 });

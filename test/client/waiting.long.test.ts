@@ -2,6 +2,7 @@
 import { expect, it } from 'vitest';
 import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import type { ClusterClient, ConnectOptions } from '../../src/client/index.js';
+import { RUNNING_MAX } from '../../src/client/routing/call-queue.js';
 import { credentialsOf, SecuredWorld } from '../node/access/secured-world.js';
 import { inDoubt, intercept, isCommitOf, text } from './intercept.js';
 import { SplitWorld } from './split-world.js';
@@ -68,6 +69,32 @@ it('passes the puts of many distant clients together when a lock ends', async ()
   await lockFor(world, 200);
   await world.settled(Promise.all(dbs.map((db) => db.put('a', '1'))));
   expect(text(await world.settled(dbs[0]!.get('a')))).toBe('1');
+});
+
+it('keeps the writes that have met a lock under flow control', async () => {
+  const world = await started(new SplitWorld(1, ['n'], {}, [1]));
+  const [db, other] = [await world.connect(), await world.connect()];
+  let [isLocked, repeated, repeatedMax] = [false, 0, 0];
+  intercept(async (call, handle) => {
+    if (!isLocked && call.kind === 'settle' && call.step === 'commit') {
+      isLocked = true;
+      await world.nap(300);
+    } else if (call.kind === 'write' && call.holder !== undefined) {
+      repeatedMax = Math.max(repeatedMax, ++repeated);
+      await world.nap(200);
+      repeated--;
+    }
+    return handle();
+  });
+  const deleting = other.batch([
+    { type: 'deleteRange', start: 'a', end: 'c' },
+    { type: 'put', key: 'z', value: '' },
+  ]);
+  await world.until(() => isLocked);
+  const puts = many(2 * RUNNING_MAX, (i) => db.put(`b${i}`, ''));
+  await world.settled(Promise.all([deleting, ...puts]));
+  expect(repeatedMax).toBeGreaterThan(0);
+  expect(repeatedMax).toBeLessThanOrEqual(RUNNING_MAX);
 });
 
 it('does not wait for dead writers one after another', async () => {

@@ -61,8 +61,11 @@ describe('admission control', () => {
   it("admits the write of a reservation's holder, for which the admitted writes may be waiting", () => {
     const admission = new Admission({ host: HOST }, {});
     fill(admission);
-    const call = { ...write.call, holder: 7 };
+    const claiming = { ...write.call, holder: 7 };
+    const unchanged = [{ family: 16, rows: { key: KEY }, since: 1, expiresAt: 0 }];
+    const call = { ...claiming, unchanged };
     expect(admission.admit({ ...write, call }, 100, 1, 5000)).toBeDefined();
+    expect(admission.admit({ ...write, call: claiming }, 100, 1, 1)).toBeUndefined();
   });
 
   it('does not let a stuck region block the others', () => {

@@ -11,7 +11,12 @@ import { TimeoutError } from '../../base/errors.js';
 import type { Call, Result } from '../../rpc/messages/calls.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../rpc/messages/cluster-record.js';
 import { isBulkCall } from '../../rpc/messages/ingest.js';
-import type { GetCall, ReadSnapshot, ScanCall } from '../../rpc/messages/kv.js';
+import {
+  type GetCall,
+  isPlainWrite,
+  type ReadSnapshot,
+  type ScanCall,
+} from '../../rpc/messages/kv.js';
 import { newHolder, type ResolveCall } from '../../rpc/messages/txn.js';
 import { SnapshotScopes } from '../snapshot-scopes.js';
 import { lockOf, LockResolver } from '../txn/lock-resolver.js';
@@ -246,10 +251,8 @@ interface LaterSnapshot {
 }
 
 /** True for a write that depends on more than its own keys. Plain writes need no turns, so all that wait for one lock pass together. */
-function needsTurn(call: Call): boolean {
-  if (call.kind !== 'write') return isBulkCall(call);
-  return (call.unchanged?.length ?? 0) + (call.clears?.length ?? 0) > 0;
-}
+const needsTurn = (call: Call): boolean =>
+  call.kind === 'write' ? !isPlainWrite(call) : isBulkCall(call);
 
 const isRead = (call: Call): call is GetCall | ScanCall =>
   call.kind === 'get' || call.kind === 'scan';

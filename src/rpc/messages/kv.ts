@@ -48,6 +48,10 @@ export const isAtomicOperation = (operation: RowOperation): boolean =>
 export const hasAtomicOperation = ({ operations }: Pick<WriteCall, 'operations'>): boolean =>
   operations.some(isAtomicOperation);
 
+/** True for a write that depends only on its own keys, because it has neither a read set nor a range. */
+export const isPlainWrite = ({ unchanged, clears }: WriteCall): boolean =>
+  (unchanged?.length ?? 0) + (clears?.length ?? 0) === 0;
+
 /** True if a write has an update or a condition on a version, which a store before cluster version 2 does not support. */
 export const usesUpdates = ({ conditions, operations }: Omit<WriteCall, 'kind'>): boolean =>
   operations.some(hasUpdate) || conditions.some(({ version }) => version !== undefined);
