@@ -156,6 +156,12 @@ it('adds fractions one at a time, so that they round as usual', async () => {
   expect(await results([db.add('k', 0.1), db.add('k', 0.2)])).toEqual([0.1, 0.1 + 0.2]);
 });
 
+it('returns the exact operand of a min or max that an add follows', async () => {
+  const { db, results } = await start();
+  const calls = [db.max('a', 0.2), db.add('a', 1), db.min('b', 0.1), db.add('b', 1)];
+  expect(await results(calls)).toEqual([0.2, 1.2, 0.1, 1.1]);
+});
+
 it('applies a shared request once, also if its response is lost', async () => {
   const { db, results, get } = await start();
   let attempts = 0;

@@ -167,12 +167,15 @@ const updateOf = (operation: RowOperation): RowUpdate | undefined =>
 
 /**
  * True if the number before `next` follows from the number after it. That holds for a `min` or `max` that cannot change what `pending`
- * has stored, and for an `add`. Fractions are not summed, because the sum would round differently.
+ * has stored, and for an `add` after an `add`. Fractions are not summed, because the sum would round differently, and the result of a
+ * `min` or `max` may be a fraction.
  */
 function isReversible(pending: NumberUpdate, next: RowUpdate | undefined): boolean {
   if (!isNumberUpdate(next) || next.floor > pending.floor || next.ceiling < pending.ceiling)
     return false;
-  return next.delta === 0 || (Number.isInteger(next.delta) && Number.isInteger(pending.delta));
+  if (next.delta === 0) return true;
+  const isSum = pending.floor === -Infinity && pending.ceiling === Infinity;
+  return isSum && Number.isInteger(next.delta) && Number.isInteger(pending.delta);
 }
 
 /** Returns the value that `part` has left, given the result of `whole`. Returns undefined if that is missing, or the number is inexact. */
