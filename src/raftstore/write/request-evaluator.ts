@@ -157,9 +157,8 @@ export class RequestEvaluator {
       this.#release(holder);
       return unmet;
     } catch (error) {
-      const rows = rowSetOf(call.operations, call.clears);
       if (hasCode(error, 'NOKV_KEY_LOCKED'))
-        this.#reservations.claim({ holder, rows }, clock.monotonicMs());
+        this.#reservations.claim({ holder, rows: rowSetOf(call.operations) }, clock.monotonicMs());
       throw error;
     }
   }

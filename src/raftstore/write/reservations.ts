@@ -57,7 +57,7 @@ interface Waiter<Request> extends Needs {
 const WRITE_SINCE_MS = Number.MIN_SAFE_INTEGER;
 /** A claim outlasts the time in which a client checks a lock and sends its write again. */
 const CLAIM_MS = 1_000;
-/** Beyond these limits a region grants reservations without recording them. Each write is compared with every range. */
+/** Beyond these limits a region grants reservations and claims without recording them. Each write is compared with every range. */
 const ROWS_MAX = 100_000;
 const RANGES_MAX = 256;
 
@@ -71,7 +71,10 @@ export class Reservations<Request> {
   /** Oldest first. */
   #queue: Waiter<Request>[] = [];
   /** The claims by holder id. Several of them may have the same rows. */
-  readonly #claims = new Map<number, Pick<Reservation, 'rows' | 'untilMs'>>();
+  readonly #claims = new Map<number, { readonly names: Set<string>; readonly untilMs: number }>();
+  /** The number of claims of each row, and the sum of these numbers. */
+  readonly #claimsByRow = new Map<string, number>();
+  #claimedRows = 0;
 
   get isEmpty(): boolean {
     return this.#byHolder.size + this.#queue.length + this.#claims.size === 0;
@@ -91,13 +94,34 @@ export class Reservations<Request> {
     if (this.#blockerOf(needs, false) !== undefined) return true;
     // A holder has waited for its turn, and the writes that claim its rows pass after it.
     if (this.#byHolder.has(needs.holder)) return false;
-    for (const { rows } of this.#claims.values()) if (meets(rows, needs.rows)) return true;
+    for (const name of needs.rows.names) if (this.#claimsByRow.has(name)) return true;
+    for (const { start, end } of needs.rows.spans)
+      for (const name of this.#claimsByRow.keys()) if (start <= name && name < end) return true;
     return false;
   }
 
-  /** Keeps new locks off the rows of a write that has met a lock, until its client sends it again. */
-  claim({ holder, rows }: Needs, nowMs: number): void {
-    this.#claims.set(holder, { rows, untilMs: nowMs + CLAIM_MS });
+  /** Keeps new locks off the keys of a write that has met a lock, until its client sends it again. Only a reservation covers ranges. */
+  claim({ holder, rows: { names } }: Needs, nowMs: number): void {
+    this.#endClaim(holder);
+    if (this.#claimedRows + names.size > ROWS_MAX) return;
+    this.#claims.set(holder, { names, untilMs: nowMs + CLAIM_MS });
+    this.#countClaims(names, 1);
+  }
+
+  #endClaim(holder: number): void {
+    const claim = this.#claims.get(holder);
+    if (claim === undefined) return;
+    this.#claims.delete(holder);
+    this.#countClaims(claim.names, -1);
+  }
+
+  #countClaims(names: Set<string>, change: 1 | -1): void {
+    this.#claimedRows += change * names.size;
+    for (const name of names) {
+      const count = (this.#claimsByRow.get(name) ?? 0) + change;
+      if (count > 0) this.#claimsByRow.set(name, count);
+      else this.#claimsByRow.delete(name);
+    }
   }
 
   /** Makes the entry of an ingest the holder of a waiting write's rows, so that later ingests cannot pass that write. */
@@ -199,7 +223,7 @@ export class Reservations<Request> {
 
   /** Ends the reservation or the claim of a holder, if it has one. Returns the requests whose turn has come, in their order. */
   release(holder: number, nowMs: number): Request[] {
-    this.#claims.delete(holder);
+    this.#endClaim(holder);
     const ended = this.#byHolder.get(holder);
     if (ended === undefined) return [];
     this.#end(ended);
@@ -208,8 +232,7 @@ export class Reservations<Request> {
 
   /** Like `release`, for all reservations whose lease has ended. It also lets the requests go on that `removeIf` has unblocked. */
   expire(nowMs: number): Request[] {
-    for (const [holder, { untilMs }] of this.#claims)
-      if (untilMs <= nowMs) this.#claims.delete(holder);
+    for (const [holder, { untilMs }] of this.#claims) if (untilMs <= nowMs) this.#endClaim(holder);
     for (const one of this.#byHolder.values()) if (one.untilMs <= nowMs) this.#end(one);
     return this.#advance(nowMs);
   }
