@@ -20,6 +20,7 @@ const ANY_TIME = { fromMs: -Infinity, toMs: Infinity };
 /** The follower pauses for up to ten minutes after gaps in quick succession. */
 const CATCH_UP_MS_MAX = STEP_MS_MAX + 600_000;
 const BACKUP_WAIT_MS = 8000;
+const AUDITS_MAX = 3;
 
 export const ROLLBACK: Scenario = {
   mustCount: ['transfers', 'restores', 'oldImages'],
@@ -92,30 +93,36 @@ async function work(
 }
 
 /**
- * Returns the rows of the cluster once the log has caught up with them. The last request of a killed client may take effect after a first
- * read, so the rows must be the same before and after the wait.
+ * Kills the backup host as soon as its log has caught up, and returns the rows of the cluster. The last request of a killed client may take
+ * effect after a first read, so the rows must be the same before and after the wait. @throws Violation
  */
 async function rowsOnceLogged(
   run: ScenarioRun,
   receipts: Receipts,
   host: BackupHost,
+  random: Prng,
 ): Promise<Rows> {
-  let before: Rows | undefined;
-  for (let round = 1; ; round++) {
-    const rows = await run.call(run.newMachine(`auditor-${round}`), STEP_MS_MAX, (env) =>
+  const read = (round: number): Promise<Rows> =>
+    run.call(run.newMachine(`auditor-${round}`), STEP_MS_MAX, (env) =>
       insist(env, async () =>
         readRows(new ClusterRows(await connectWithEnv(env, run.cluster.addresses), 1)),
       ),
     );
-    if (before !== undefined && String([...before]) === String([...rows])) return rows;
-    before = rows;
+  let before = await read(0);
+  for (let round = 1; round <= AUDITS_MAX; round++) {
     const calmMs = receipts.nowMs + CLOCK_SLACK_MS;
     await run.until(
       'the log does not catch up',
       CATCH_UP_MS_MAX,
       () => host.checkpointMs >= calmMs,
     );
+    host.machine.die(drawDeath(random));
+    const rows = await read(round);
+    if (String([...before]) === String([...rows])) return rows;
+    before = rows;
+    host.start();
   }
+  throw new Violation('restored-whole', 'the rows of a cluster without clients keep changing');
 }
 
 /** @throws Violation */
@@ -125,8 +132,7 @@ async function checkRestores(
   host: BackupHost,
   random: Prng,
 ): Promise<void> {
-  const live = await rowsOnceLogged(run, receipts, host);
-  host.machine.die(drawDeath(random));
+  const live = await rowsOnceLogged(run, receipts, host, random);
   const windows = await checkTarget(run, host);
   const latest = await restoreWorkdir(run, host.machine, { at: 'latest' });
   receipts.audit(latest, ANY_TIME, 'the end of the log');
