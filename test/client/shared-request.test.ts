@@ -121,6 +121,33 @@ it.each<[string, (db: ClusterClient, i: number) => Promise<number>, (i: number) 
   },
 );
 
+it.each([1, 10, 100])(
+  'works off a backlog of batches of which one in %d fails its condition',
+  async (every) => {
+    const { world, db, results, get } = await start();
+    const record = (i: number) =>
+      db.batch([
+        { type: 'put', key: `event ${i}`, value: '', ifAbsent: true },
+        { type: 'add', key: 'count', value: 1 },
+      ]);
+    await results(times(600 / every, (i) => record(i * every)));
+    const timed = async (calls: () => Promise<unknown>[]): Promise<number> => {
+      const startUs = world.world.nowUs;
+      await results(calls());
+      return world.world.nowUs - startUs;
+    };
+    const roundTripUs = await timed(() => [record(-1)]);
+    expect(await timed(() => times(600, record))).toBeLessThan(8 * roundTripUs);
+    expect(await get('count')).toBe('601');
+  },
+);
+
+it('keeps a long line in shared requests behind one write that cannot share', async () => {
+  const { db, requests, results } = await start();
+  await results([db.put('k', '0', { ifAbsent: true }), ...times(100, () => db.add('k', 1))]);
+  expect(requests).toHaveLength(2);
+});
+
 it('answers rivals with the same condition together', async () => {
   const { db, requests, results } = await start();
   const codes = await results(times(20, (i) => db.put('k', String(i), { ifAbsent: true })));

@@ -85,18 +85,6 @@ export function sharedRequestOf(first: PlainWrite, host: SharingHost): SharedReq
 const isOfOneKey = ({ name, call, isAlone }: PlainWrite): boolean =>
   !isAlone && name !== 'batch' && call.operations.length === 1;
 
-/** True for two calls of the same atomic operation that leave the same row in either order, apart from the rounding of a sum. */
-export function commutes(a: PlainWrite, b: PlainWrite): boolean {
-  const [one, other] = [a.call.operations[0], b.call.operations[0]];
-  if (a.name !== b.name || a.name === 'batch' || one?.type !== 'put' || other?.type !== 'put')
-    return false;
-  const isSameFormat =
-    isNumberUpdate(one.update) &&
-    isNumberUpdate(other.update) &&
-    one.update.format === other.update.format;
-  return isSameFormat && one.ttlMs === other.ttlMs && one.expiresAt === other.expiresAt;
-}
-
 /** Unconditional writes of one key, folded into the one operation that has the effect of all. */
 class FoldedWrites implements SharedRequest {
   readonly #writes: PlainWrite[];
@@ -267,8 +255,12 @@ class JoinedBatches implements SharedRequest {
     let conditions = 0;
     const failed = this.#writes.find(({ call }) => (conditions += call.conditions.length) > unmet);
     if (unmet < 0) for (const write of this.#writes) write.resolve(APPLIED);
-    else if (failed === this.#writes[0]) failed?.resolve(result);
-    else (failed as PlainWrite).isAlone = true;
+    else if (failed !== this.#writes[0]) (failed as PlainWrite).isAlone = true;
+    else {
+      failed?.resolve(result);
+      // A response names only one condition. If all of them fail, joining the rest again would settle one batch per round trip.
+      (this.#writes[1] as PlainWrite).isAlone = true;
+    }
   }
 
   reject(error: unknown): void {

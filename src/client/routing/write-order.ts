@@ -5,8 +5,8 @@
  * settled. Its retries therefore cannot be overtaken, whatever happens to routes, leaders and connections.
  *
  * A hot key would get one write per round trip. So when a write starts, it takes along the writes that wait only for it and for each
- * other, as far as one request can serve them (shared-request.ts). The one exception to the invariant is a backlog of atomic
- * operations that commute, but whose results one response cannot give, such as `max` with rising operands. These are sent side by side.
+ * other, as far as one request can serve them (shared-request.ts). The one exception to the invariant is a backlog of writes
+ * within one region that cannot share a request. These are sent side by side, so they keep their order only if none is held up.
  *
  * A write waits only for earlier plain writes, and transactions never wait here, so there is no cycle.
  * docs/reference/open-and-connect.md lists what remains unordered.
@@ -19,7 +19,6 @@ import type { RowRange, WriteCall } from '../../rpc/messages/kv.js';
 import { isKeepAlive } from '../../rpc/request-cost.js';
 import { CALLS_BYTES_MAX, CALLS_MAX, tooMany } from './call-queue.js';
 import {
-  commutes,
   PlainWrite,
   type SharedRequest,
   sharedRequestOf,
@@ -42,8 +41,8 @@ export interface OrderHost extends SharingHost {
 
 /** Writes share a request only if their deadlines differ by at most this share of the timeout. The request has the latest of them. */
 const DEADLINE_SHARE = 1 / 100;
-/** This many waiting writes that commute are a backlog, which one write per round trip might never work off. */
-const BACKLOG_MIN = 8;
+/** If more waiting writes than this cannot join a request, one write per round trip might never work them off. */
+const LEFT_BEHIND_MAX = 16;
 const NO_KEY = new Uint8Array(0);
 
 class Write extends PlainWrite {
@@ -54,6 +53,8 @@ class Write extends PlainWrite {
   /** The number of earlier writes that this one still waits for. */
   awaited = 0;
   hasWaited = false;
+  /** True if an earlier request has left this write behind in a backlog. */
+  wasLeftBehind = false;
   /** The later writes that wait for this one, in the order of their calls. */
   followers: Write[] | undefined = undefined;
 
@@ -171,19 +172,39 @@ export class WriteOrder {
   };
 
   #start(first: Write): void {
-    const writes = [first];
     if (first.hasWaited && this.#host.clock.monotonicMs() >= first.endMs) {
       first.reject(this.#tooLate(first.name));
-      this.#end(writes, true);
+      this.#end([first], true);
+    } else if (first.followers === undefined) this.#send(first, [first]);
+    else this.#startLine(first);
+  }
+
+  #startLine(first: Write): void {
+    const host = this.#host;
+    const shared = sharedRequestOf(first, host);
+    const latestMs = first.endMs + DEADLINE_SHARE * host.timeoutMs;
+    let refusals = 0;
+    const writes = gather(first, (later) => {
+      if (later.endMs > latestMs) return false;
+      if (shared?.add(later) === true) return true;
+      refusals++;
+      return false;
+    });
+    const isOneRequest = ({ send, call }: Write): boolean =>
+      send === undefined && host.isSingleStep(call);
+    const line = refusals > 0 && isOneRequest(first) ? gather(first, isOneRequest) : writes;
+    const isBacklog = line.length - writes.length > LEFT_BEHIND_MAX;
+    // One such request is no proof, because the writes that it leaves behind may all share the next one.
+    if (isBacklog && first.wasLeftBehind) {
+      void this.#startSideBySide(line);
       return;
     }
-    const shared = this.#share(writes);
-    const backlog = commutingWith(first);
-    if (backlog.length >= BACKLOG_MIN && backlog.length > writes.length) {
-      void this.#startSideBySide(backlog);
-      return;
-    }
-    const request = shared ?? first;
+    if (isBacklog) for (const later of line) later.wasLeftBehind = true;
+    this.#send(shared !== undefined && writes.length > 1 ? shared : first, writes);
+  }
+
+  #send(request: Omit<SharedRequest, 'add'>, writes: readonly Write[]): void {
+    const first = writes[0] as Write;
     const endMs = writes.reduce((ms, write) => Math.max(ms, write.endMs), 0);
     (first.send ?? this.#host.send)(first.name, request.call, request.bytes, endMs).then(
       (result) => {
@@ -211,24 +232,6 @@ export class WriteOrder {
     });
     await Promise.all(sending);
     this.#endSoon(writes, isTimeout);
-  }
-
-  /** Appends to `writes` the followers that can share the request of its only write. Returns that request, or undefined if none can. */
-  #share(writes: Write[]): SharedRequest | undefined {
-    const first = writes[0] as Write;
-    const request = first.followers && sharedRequestOf(first, this.#host);
-    if (request === undefined) return undefined;
-    const latestMs = first.endMs + DEADLINE_SHARE * this.#host.timeoutMs;
-    /** For each follower that waits for several writes, the number of them that are in the request. */
-    const counts = new Map<Write, number>();
-    for (const { followers = [] } of writes) {
-      for (const later of followers) {
-        const count = (counts.get(later) ?? 0) + 1;
-        if (count < later.awaited) counts.set(later, count);
-        else if (later.endMs <= latestMs && request.add(later)) writes.push(later);
-      }
-    }
-    return writes.length > 1 ? request : undefined;
   }
 
   /**
@@ -273,14 +276,17 @@ export class WriteOrder {
   }
 }
 
-/** Returns a write and the writes after it, as far as they commute with it. A write of one key has at most one follower. */
-function commutingWith(first: Write): Write[] {
+/** Returns a write and those of its followers that wait only for it and for each other, as far as `takes` accepts them. */
+function gather(first: Write, takes: (later: Write) => boolean): Write[] {
   const writes = [first];
-  for (
-    let next = first.followers?.[0];
-    next !== undefined && commutes(first, next);
-    next = next.followers?.[0]
-  )
-    writes.push(next);
+  /** For each follower that waits for several writes, the number of them that have been taken. */
+  const counts = new Map<Write, number>();
+  for (const { followers = [] } of writes) {
+    for (const later of followers) {
+      const count = (counts.get(later) ?? 0) + 1;
+      if (count < later.awaited) counts.set(later, count);
+      else if (takes(later)) writes.push(later);
+    }
+  }
   return writes;
 }
