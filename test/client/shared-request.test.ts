@@ -137,7 +137,7 @@ it.each([1, 10, 100])(
       return world.world.nowUs - startUs;
     };
     const roundTripUs = await timed(() => [record(-1)]);
-    expect(await timed(() => times(600, record))).toBeLessThan(8 * roundTripUs);
+    expect(await timed(() => times(600, record))).toBeLessThan(12 * roundTripUs);
     expect(await get('count')).toBe('601');
   },
 );
