@@ -26,7 +26,7 @@ export class ClusterReads {
     this.#regions.scopes.mustCover(call);
     const attempt = (): Promise<Result> =>
       call.kind === 'get' ? this.#get(name, call, bytes, endMs) : this.#scan(name, call, endMs);
-    return await this.#regions.retry(name, endMs, attempt, call.at === undefined);
+    return this.#regions.retry(name, endMs, attempt, call.at === undefined);
   }
 
   async #get(name: string, call: GetCall, bytes: number, endMs: number): Promise<Result> {
