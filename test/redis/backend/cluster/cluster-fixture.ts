@@ -101,10 +101,12 @@ export class OneNodeCluster {
 
   /** Another gateway, and no keys. */
   async serve(): Promise<ClusterBackend> {
-    const { backend } = await this.reach();
+    const { backend, cluster } = await this.reach();
     await backend.update(ALL_KEYS, (view) => {
       for (let db = 0; db < DATABASES; db++) view.clear(db);
     });
+    // A gateway that has connected before the region started has no route yet, and would run its first commands on the general path.
+    if (cluster.nodes.routes.list.length === 0) await cluster.nodes.refresh();
     return backend;
   }
 
