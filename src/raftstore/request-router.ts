@@ -257,7 +257,12 @@ export class RequestRouter {
         return;
       }
       const untilMs = clock.monotonicMs() + request.leftMs;
-      (peer as Peer).handle({ request, untilMs, isGone, resolve: countedIn(request, resolve) });
+      (peer as Peer).requests.handle({
+        request,
+        untilMs,
+        isGone,
+        resolve: countedIn(request, resolve),
+      });
       regions.schedule(peer as Peer);
     });
     if (peer !== undefined) reply = this.#checkDiskError(peer, request.call, reply);

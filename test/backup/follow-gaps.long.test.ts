@@ -52,7 +52,7 @@ describe('a write without PD, when the safe point advances before the follower r
     const { maxVersion } = leader.region;
     world.machineAt('10.0.0.1').jumpClock(behindMs);
     await world.settled(world.startPd());
-    const passed = behindMs > 0 ? maxVersion : leader.refused.from;
+    const passed = behindMs > 0 ? maxVersion : leader.requests.refused.from;
     await world.until(() => leader.safePoint > passed, 60_000);
     // The cache of recent changes does not reach back beyond a split.
     if (isSplit) await world.settled(world.admin().split(Buffer.from('t')));

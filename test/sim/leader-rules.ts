@@ -34,9 +34,9 @@ const inDrill = (...rule: Parameters<typeof without>): KnownBug => ({
 
 export const LEADER_RULES: readonly KnownBug[] = [
   without('1: a leader evaluates before it has applied an entry of its term', WRONG_WRITES, [
-    'raftstore/peer.ts',
-    'if (this.#region.appliedTerm === this.#term) {\n      this.#writes.propose();',
-    'if (this.#timestamps === undefined || this.#region.appliedTerm === this.#term) {\n      this.#writes.propose();',
+    'raftstore/peer-requests.ts',
+    'if (this.#peer.region.appliedTerm === this.#peer.term) {\n      this.#writes.propose();',
+    'if (this.timestamps === undefined || this.#peer.region.appliedTerm === this.#peer.term) {\n      this.#writes.propose();',
   ]),
   inDrill(
     '1: a leader evaluates without a timestamp from PD',

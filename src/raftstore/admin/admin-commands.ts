@@ -84,7 +84,7 @@ export class AdminCommands {
           this.#statusOf(peer.regionId)
         );
       case 'drop-history':
-        return peer.dropHistory() ?? this.status();
+        return peer.maintenance.dropHistory() ?? this.status();
     }
   }
 

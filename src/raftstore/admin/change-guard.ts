@@ -54,7 +54,7 @@ export class ChangeGuard {
    * one, a split or a merge is dropped without a hazard, as Raft drops it; its sender has to repeat it. Never rejects.
    */
   async propose(peer: Peer, planned: PlannedChange): Promise<Hazard | 'not-leader' | undefined> {
-    if (peer.isChangingRange) return undefined;
+    if (peer.requests.isChangingRange) return undefined;
     const { term, region } = peer;
     if (planned.joins !== 0 || planned.leaves !== 0) {
       const { clock, times } = this.#host;
@@ -62,7 +62,7 @@ export class ChangeGuard {
       const waitMs = (SILENT_ELECTIONS * times.electionTicks + 2) * times.tickMs;
       const endMs = clock.monotonicMs() + waitMs;
       const probe = peer.log.lastIndex() + 1;
-      peer.proposeSafePoint(0, 0);
+      peer.requests.proposeSafePoint(0, 0);
       this.#host.wake(peer);
       const report = planned.leaves === 0 ? NO_REPORT : await this.#fetchPdReport();
       for (;;) {
@@ -114,7 +114,7 @@ export class ChangeGuard {
 
 /** True if the change, which was planned for `row`, does not fit the region any more. */
 const hasMovedOn = (peer: Peer, region: Peer['region']): boolean =>
-  peer.isChangingRange ||
+  peer.requests.isChangingRange ||
   peer.region.memberVersion !== region.memberVersion ||
   peer.region.rangeVersion !== region.rangeVersion;
 

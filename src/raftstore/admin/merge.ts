@@ -98,7 +98,8 @@ export function prepareMerge(
 }
 
 /** Proposes one entry of a merge. Returns false if the peer is not the leader or cannot propose now; the next tick then tries again. */
-export function proposeMergeStep({ adminProposer }: Peer, merge: MergeStep): boolean {
+export function proposeMergeStep(leader: Peer, merge: MergeStep): boolean {
+  const { adminProposer } = leader.requests;
   if (adminProposer === undefined || adminProposer.isBlocked) return false;
   adminProposer.proposeRangeChange({ merge });
   // `proposeRangeChange` returns nothing. The entry is in flight, and `isChangingRange` true, only if the Raft core accepted it.

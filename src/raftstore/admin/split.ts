@@ -214,7 +214,8 @@ export function parentOfJoin(regions: Regions, { from }: JoinCall): RegionDepend
 
 /** Step 4: checks a `split` command at the leader, and proposes the split entry. Returns the refusal, if any. */
 export function proposeSplit(regions: Regions, leader: Peer, call: SplitCall): Reply | undefined {
-  const { region, adminProposer } = leader;
+  const { region } = leader;
+  const { adminProposer } = leader.requests;
   if (adminProposer === undefined) return NOT_LEADER;
   const { key, regionId } = call;
   const peers = new Map(call.peers.map(({ storeId, peerId }) => [storeId, peerId]));

@@ -80,7 +80,12 @@ export class HistoryReader {
       leader.changes.findRecent(part, above, last) ?? (await this.#scan(part, above, last, endMs));
     const { rows, to } = pageOf(changes, { bytesMax }, part.after, 0);
     const isEnd = to.key === undefined && to.version >= last;
-    return { rows, next: isEnd ? undefined : to, cutAt: changes.cutAt, unordered: leader.refused };
+    return {
+      rows,
+      next: isEnd ? undefined : to,
+      cutAt: changes.cutAt,
+      unordered: leader.requests.refused,
+    };
   }
 
   async #scan(

@@ -34,7 +34,7 @@ export async function survey(host: SurveyHost, { timestamp }: SurveyCall): Promi
   const resolved: ResolvedRegion[] = [];
   let waiting = [...regions.peers.values()]
     .filter((peer) => peer.isLeader)
-    .map((peer) => ({ peer, isPassed: peer.writeBarrier() }));
+    .map((peer) => ({ peer, isPassed: peer.requests.writeBarrier() }));
   for (;;) {
     const leaders = waiting.filter(({ peer }) => peer.isLeader && regions.isCurrent(peer));
     waiting = [];
@@ -67,7 +67,8 @@ export async function survey(host: SurveyHost, { timestamp }: SurveyCall): Promi
 
 /** Requires that the leader has applied its older writes. */
 function isResolved({ lost }: SurveyHost, leader: Peer, timestamp: number): boolean {
-  const { region, locks, refused } = leader;
+  const { region, locks } = leader;
+  const { refused } = leader.requests;
   // The target of a merge may already be writing the keys of its prepared source.
   if (!leader.leadsWithWholeLog || region.dependsOn !== undefined) return false;
   if (lost.errorIn(region) !== undefined) return false;
@@ -76,13 +77,13 @@ function isResolved({ lost }: SurveyHost, leader: Peer, timestamp: number): bool
   return locks.isEmpty || locks.oldest > timestamp;
 }
 
-function describe({ region, term, safePoint, refused, clock }: Peer): ResolvedRegion {
+function describe({ region, term, safePoint, requests, clock }: Peer): ResolvedRegion {
   const { regionId, rangeVersion, start, end, maxVersion, members } = region;
   return {
     ...{ regionId, rangeVersion, term, start, end, maxVersion, safePoint },
     voters: members.voters,
     votersOutgoing: members.votersOutgoing,
-    unordered: refused,
+    unordered: requests.refused,
     ownTimeMs: assignsOwnTimestamps(region) ? clock.nowMs() : 0,
   };
 }

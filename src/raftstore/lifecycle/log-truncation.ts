@@ -1,7 +1,7 @@
 /**
  * Raft log truncation: keeps the log of a store within the budget of log-budget.ts.
  *
- * 1. When a region's log grows long, its leader proposes `keepFrom`, the first index that some follower still lacks (peer.ts).
+ * 1. When a region's log grows long, its leader proposes `keepFrom`, the first index that some follower still lacks (peer-maintenance.ts).
  * 2. Each replica decides for itself how far to truncate. It keeps the entries from `keepFrom` on, unless the store exceeds its
  *    hard limit.
  * 3. The store syncs the engine first, because it may truncate only entries whose effects are durable there.

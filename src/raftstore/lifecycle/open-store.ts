@@ -37,7 +37,8 @@ import { initialRows } from './initial-metadata.js';
 import { refuseHalfSetAside } from './set-aside.js';
 import type { Regions } from '../regions.js';
 import { withRejoinHint } from '../repair/corrupt-store.js';
-import { Store, type StoreOptions } from '../store.js';
+import type { StoreOptions } from '../store-components.js';
+import { Store } from '../store.js';
 import { isStrayName } from '../../base/stray-names.js';
 
 export interface OpenStoreOptions extends StoreOptions {

@@ -103,7 +103,9 @@ export class LostReplicas {
     const present = new Set(status?.regions.map(({ peerId }) => peerId));
     const missing = status ? followers.filter(({ peerId }) => !present.has(peerId)) : [];
     // The other store destroys its replica of a merge source before this one does.
-    const lost = missing.filter(({ leader }) => leader.isLeader && !leader.isChangingRange);
+    const lost = missing.filter(
+      ({ leader }) => leader.isLeader && !leader.requests.isChangingRange,
+    );
     const replacements: LostReplica[] = [];
     for (const follower of nextToRepair(followers, lost)) {
       replacements.push(await this.#prepare(storeId, follower));

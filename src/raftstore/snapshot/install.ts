@@ -204,7 +204,7 @@ export class SnapshotInstaller {
 
   #pause(peer: Peer): void {
     this.#paused.add(peer);
-    peer.beginSnapshotInstall();
+    peer.requests.beginSnapshotInstall();
   }
 }
 

@@ -3,8 +3,8 @@
  * For the others, the store records it once, as the floor of all its replicas:
  *
  * 1. The store persists PD's safe point as its floor.
- * 2. A replica whose recorded safe point is below the floor serves nothing. If it leads, it first proposes the floor (peer.ts). The
- *    engine may therefore collect the history below the floor, and no old transaction gets a lock through this store.
+ * 2. A replica whose recorded safe point is below the floor serves nothing. If it leads, it first proposes the floor (peer-requests.ts).
+ *    The engine may therefore collect the history below the floor, and no old transaction gets a lock through this store.
  * 3. A hibernating follower confirms its floor to the leader, together with its term and last index (lifecycle/hibernate.ts).
  * 4. When all followers have confirmed, the leader reports the lowest floor to PD as the region's safe point. Whichever replica
  *    leads next is bound by rule 2, and the confirmations prove that no replica has a lock that the leader does not know.

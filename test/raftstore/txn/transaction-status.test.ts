@@ -2,7 +2,7 @@
 import { expect, it, vi } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { timestampOf, wallMsOf } from '../../../src/raftstore/region/timestamp.js';
-import { Peer } from '../../../src/raftstore/peer.js';
+import { PeerRequests } from '../../../src/raftstore/peer-requests.js';
 import type { RpcResponse } from '../../../src/rpc/messages/calls.js';
 import { bytes, TwoRegions } from '../two-regions.js';
 
@@ -141,8 +141,8 @@ it('refuses a snapshot that misses the writes of a leader between two terms of i
   } as const;
   const peer = two.peerOn(1, 1)!;
   let answer: Promise<RpcResponse> | undefined;
-  vi.spyOn(peer, 'onAppended').mockImplementation((entries) => {
-    Peer.prototype.onAppended.call(peer, entries);
+  vi.spyOn(peer.requests, 'onAppended').mockImplementation((entries) => {
+    PeerRequests.prototype.onAppended.call(peer.requests, entries);
     if (peer.isLeader) answer ??= two.group.ask(two.group.stores.get(1)!, get);
   });
   const { db } = two.group.stores.get(1)!.db;

@@ -59,7 +59,7 @@ it('followers apply a closed timestamp at once', async () => {
   const { group, leader, peers, deliver, lag } = await started();
   const peer = peers.find(({ isLeader }) => isLeader) as Peer;
   const { applied } = peer.region;
-  peer.adminProposer?.proposeRangeChange({ closed: peer.region.maxVersion + 1 });
+  peer.requests.adminProposer?.proposeRangeChange({ closed: peer.region.maxVersion + 1 });
   leader.store.regions.schedule(peer);
   await deliver();
   expect([peer.region.applied, lag(), group.leader()]).toEqual([applied + 1, 0, leader]);
