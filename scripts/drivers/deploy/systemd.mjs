@@ -42,13 +42,13 @@ async function replaceDisk(testbed, service) {
   await eventually(() => testbed.shell('nokv doctor'));
 }
 
-/** Adds a second store to a machine, as the sizing page says. */
+/** Adds a second store to a machine, as the page on scaling says. */
 async function addStoreTo(testbed, machine) {
-  const [entry] = /\{ "store_id": 4.*\}/.exec(read('docs/operations/sizing.md'));
+  const [entry] = /\{ "store_id": 4.*\}/.exec(read('docs/operations/balancing.md'));
   await testbed.shell(`${editTopology(`t.stores.push(${entry})`)}
     nokv cert create-node 10.0.0.1 --name store-4
     scp raft_config.json certs/node-store-4.* root@10.0.0.1:/etc/nokv/`);
-  await machine.shell(blocksOf('sizing.md', 'Cores')[0]);
+  await machine.shell(blocksOf('balancing.md', 'Cores')[0]);
   new Service(machine, 'store', 4).start();
   await untilStore(testbed, 4, ({ state, host }) => state === 'up' && host === machine.address);
 }

@@ -89,7 +89,7 @@ export async function addUsers(testbed) {
   for (const block of step('5. Add users')) await testbed.shell(block);
 }
 
-/** Adds a store on a new machine, as the table at the end of the page says, and waits until PD has moved a replica to it. */
+/** Adds a store on a new machine, as the list at the end of the page says, and waits until PD has moved a replica to it. */
 export async function addMachineWithStore(testbed, id) {
   const service = new Service(await testbed.addMachine(), 'store', id);
   const { address } = service.machine;
