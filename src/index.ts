@@ -103,7 +103,7 @@ export {
 export { loadOptions } from './api/open-workdir.js';
 /** Like `open`, but with a custom environment: the caller supplies the log, file system, clock and executor. */
 export { openDb as openWithEnv } from './api/open.js';
-/** Creates the environment that `open` uses, for example to replace its log. See docs/internals/env.md. */
+/** Creates the environment that `open` uses, for example to replace its log. See docs/internals/architecture.md. */
 export { createNodeEnv } from './env/node-env.js';
 export type { NodeEnvOptions } from './env/node-env.js';
 export type {

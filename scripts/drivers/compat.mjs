@@ -4,7 +4,10 @@
  *   npm run test:compat
  *
  * It takes each release from the git history. It compiles programs that it generates from the release's declarations, and runs the
- * release's own tests and examples. docs/internals/testing.md describes both parts.
+ * release's own tests and examples.
+ *
+ * A break is accepted only if another release conflicts with it, or if it concerns a private member. compat/releases.mjs and
+ * compat/known-programs.mjs give the reason for each, and the driver fails when one no longer occurs. Add each new release to the first.
  *
  *   --release COMMIT   checks only this release
  *   --only PART        runs only "types" or "tests"

@@ -1,10 +1,12 @@
 /**
  * Kills a writing process with SIGKILL, again and again, and checks after each kill that every acknowledged
- * write is there, that no batch is torn and that nothing else appears. docs/internals/testing.md, "Kills".
+ * write is there, that no batch is torn and that nothing else appears.
  *
  *   node scripts/drivers/crash.mjs [--cycles 200] [--seed S] [--durability os|disk] [--wal-mib N] [--workdir DIR]
  *                          [--json]
  *   node scripts/drivers/crash.mjs --workload bank [--cycles 200] [--seed S] [--durability os|disk] [--workdir DIR] [--json]
+ *
+ * --wal-mib kills when the WAL has that size, to measure the time of a reopen.
  *
  * Half of the kills come at any moment; the others are steered into the phase that was hit least, so
  * that each gets its share. With the bank, transactions are what is killed (crash/bank.mjs). Exit status 1 on a violation: the directory is kept and named.

@@ -3,6 +3,8 @@
  *
  *   npm run raft:replay -- test/raft/testdata
  *
+ * --rewrite stores the actual output in the scripts; review that diff like code. etcd's own scripts run too.
+ *
  * Folders are walked for *.txt. Exit status 1 on any difference, and when no script was found.
  */
 import { register } from 'tsx/esm/api';

@@ -9,7 +9,8 @@
  *   --pipeline   the most commands that nokv gets at once, by default about 50. A cluster runs short pipelines at the leader, and long ones
  *                mostly in the gateway, because they keep changing between regions and paths.
  *
- * The exit status is 1 when an answer differs.
+ * The exit status is 1 when an answer differs. A few seeds in ten thousand report a side effect of Redis that the gateway does not copy:
+ * its SORT changes the encoding of a sorted set, after which ZSCAN prints 17 digits, and its SORT refuses numbers as small as 5e-324.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,6 +1,7 @@
 /**
  * Runs Redis' own test suite against `nokv redis`, in its external mode, on a fresh workdir, and says whether
- * everything passes that must. docs/internals/redis-tests.md.
+ * everything passes that must. The units acl and acl-v2 need a workdir and leave users behind, so name them last. The unit tracking
+ * needs a workdir too, because a cluster may send extra invalidations.
  *
  *   npm run test:redis-suite -- --suite DIR [--cluster [--regions N] [--kill-every SECONDS]] [--unit NAME ...] [--without NAME ...]
  *                               [--appendfsync always|everysec|no] [--all | --quick] [--keep] [--verbose]

@@ -1,6 +1,6 @@
 /**
  * Overwrites every row again and again while snapshots are held and other processes follow read-only; then says
- * how much of the disk and of the memory that took. docs/internals/testing.md, "Soak".
+ * how much of the disk and of the memory that took.
  *
  *   node scripts/drivers/soak.mjs [--records 1000000] [--rounds 10] [--value-bytes 1000] [--value-log]
  *                         [--followers 2] [--durability os|disk] [--file-mib N] [--workdir DIR] [--json]

@@ -15,6 +15,9 @@
  *   --seed S                of what clients do
  *   --json                  one line, and no progress
  *
+ * A cluster that runs longer than its history window of ten minutes cannot be checked, and counts only in `unjudged_epochs`.
+ * With TMPDIR=/dev/shm, the run does not wait for a disk.
+ *
  * Exit status 1 on a violation: the directory is kept and named.
  */
 import { register } from 'tsx/esm/api';

@@ -3,7 +3,11 @@
  *
  *   npm run test:upgrade
  *
- * The first run builds that commit from the git history into .cache/builds. docs/internals/testing.md lists what the test shows.
+ * The first run builds that commit from the git history into .cache/builds. A shallow clone needs `git fetch --unshallow` or --old.
+ *
+ * New nodes first open the workdirs of a killed old cluster. Then the old cluster is upgraded node by node under the workloads of the chaos
+ * test, two nodes go back and forth, and the cluster version is raised. Every result must be exact. The load meets only orderly restarts
+ * and single kills, because the old release gives wrong results under lost replies and after a restart of all nodes.
  *
  *   --old DIR       a built checkout of the old release, to use instead
  *   --seed N        selects the operations and the order of the nodes, default 1

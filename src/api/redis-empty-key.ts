@@ -1,6 +1,6 @@
 /**
  * Adds the empty key of Redis database 0 to an export. Scans do not return that key, because it is stored in a hidden column
- * family (docs/internals/redis-storage.md). It is distinct from the plain empty key, and a database may have both.
+ * family (docs/internals/redis.md). It is distinct from the plain empty key, and a database may have both.
  */
 import { REDIS_EMPTY_KEY } from '../engine/digest/empty-key.js';
 import { isEmptyRange, keyRangeOf } from '../engine/key-range.js';

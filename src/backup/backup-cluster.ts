@@ -1,5 +1,5 @@
 /**
- * Takes a full backup of a cluster at one timestamp, while clients go on. docs/internals/cluster-backups.md explains the design.
+ * Takes a full backup of a cluster at one timestamp, while clients go on. docs/internals/backups.md explains the design.
  *
  * The tables go to a folder of their own, and the record is written last. A backup without its record does not exist, so a run
  * that is killed harms nothing, and the next run deletes its tables.

@@ -1,5 +1,5 @@
 /**
- * Ingests an external table into a cluster through Raft (docs/internals/cluster-ingest.md).
+ * Ingests an external table into a cluster through Raft (docs/internals/replication-safety.md).
  *
  * A table that lies within one region and fits one Raft entry is sent as it is. Any other table is cut into parts, at the borders of the
  * regions and by size, and a value that is too large for a part is sent in pieces. Each part and each large value is written atomically.

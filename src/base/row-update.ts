@@ -1,7 +1,7 @@
 /**
  * Updates: puts whose result depends on the newest row of their key, like the merge operators of RocksDB. They implement `add`, `min`,
  * `max` and the option `keepExpiry`. The embedded write queue and the leader of a region resolve an update into a plain put at the
- * instant at which they order it, so no log and no table holds one. This file is pure. See docs/internals/atomic-operations.md.
+ * instant at which they order it, so no log and no table holds one. This file is pure. See docs/internals/transactions.md.
  *
  * An update travels as a field of a put. If the key is absent, that put is stored as it is. Otherwise the row keeps its expiry time, and
  * `updatedValue` gives its new value.

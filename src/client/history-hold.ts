@@ -118,7 +118,7 @@ function renewAtPd(calls: ClusterCalls, { version: oldest }: ReadSnapshot): Prom
 }
 
 export class HistoryHold {
-  /** The cluster's time minus wall time when the hold was taken (docs/internals/time.md). */
+  /** The cluster's time minus wall time when the hold was taken (docs/internals/placement-driver.md). */
   readonly offsetMs: number;
   readonly #env: HoldEnv;
   readonly #calls: ClusterCalls;

@@ -1,6 +1,6 @@
 /**
  * Scans region by region. A region refuses a read that spans regions if it could not reach PD at that time, or both before and after it
- * (docs/internals/cluster-transactions.md). It still serves that wall time to a request that stays within the region. A transaction has
+ * (docs/internals/transactions.md). It still serves that wall time to a request that stays within the region. A transaction has
  * the same version in all regions, so such requests show it whole or not at all.
  */
 import { intersectRanges } from '../engine/key-range.js';

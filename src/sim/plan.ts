@@ -8,29 +8,30 @@ import { drawCuts } from './workloads/keys.js';
 import type { LinkOptions } from './net/link.js';
 import { pick } from './pick.js';
 
+/** The kinds of `nokv sim --faults`. A run that names at most FEW_KINDS of them switches none off. */
 export const FAULT_KINDS = [
-  'kill',
-  'power',
-  'freeze',
-  'cut',
-  'reset',
-  'slow',
-  'clock',
-  'sync',
-  'full',
-  'lose',
-  'members',
-  'migrate',
-  'pd',
-  'blackout',
-  'replies',
-  'knobs',
-  'api',
-  'leap',
-  'rebuild',
-  'lasting',
-  'image',
-  'corrupt',
+  'kill', // One store or all stores die, at any time or before any call that changes the disk.
+  'power', // The machines also lose their power, so unsynced data is lost, kept or torn.
+  'freeze', // A process stands still or gets little CPU time.
+  'cut', // Stores and clients are partitioned in one or both directions, or single links are cut.
+  'reset', // Connections break.
+  'slow', // Links are slow and lossy, or the syncs and reads of stores and PD are slow.
+  'clock', // The wall clock jumps. Clocks have offsets and drift even without this kind.
+  'sync', // A sync fails, and the machine reboots.
+  'full', // One or all disks are full for a while, or a store has no file descriptors.
+  'lose', // A disk is lost: one in a run, or one after another if an operator replaces them.
+  'members', // An operator transfers leadership, and removes, adds and replaces peers.
+  'migrate', // The cluster begins as an embedded database, whose migration is interrupted and sometimes rolled back.
+  'pd', // The cluster has several regions and a PD, which suffers faults too. Without this kind, every cluster has one region.
+  'blackout', // All nodes die while commits are in flight. The stores return first, and PD some seconds later.
+  'replies', // Replies to clients are lost, while a split moves the primary keys of their commits to a new region.
+  'knobs', // The seed draws its own constants (hooks.ts), and deadlines expire at random during retries.
+  'api', // The seed runs the workloads of api/ instead of the registers, the bank and the recorded transactions.
+  'leap', // The clock of one store or PD member is days ahead for a while. Not together with `members`.
+  'rebuild', // PD loses all its disks and starts again. Only in `api` seeds whose clocks are right.
+  'lasting', // The seed may end with a fault that never ends (check/service.ts).
+  'image', // Stores come back from older images of their disks, or with empty disks. Not together with `members`.
+  'corrupt', // Bytes flip in the tables and value-log segments of one store. Not with an operator or a lost disk.
 ] as const;
 export type FaultKind = (typeof FAULT_KINDS)[number];
 /** The faults that are aimed at commits in flight. */

@@ -1,4 +1,4 @@
-/** A copy of Redis' test suite for redis-suite.mjs, with the edits that a list of names cannot express. docs/internals/redis-tests.md. */
+/** A copy of Redis' test suite for redis-suite.mjs, with the edits that a list of names cannot express. */
 import { cpSync, existsSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 

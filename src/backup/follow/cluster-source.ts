@@ -1,6 +1,6 @@
 /**
  * The changes of a whole cluster, for the follow loop of the change log. The source advances in rounds: it takes a timestamp, surveys the
- * stores (surveyor.ts), plans what to read (round-plan.ts), and reads that (round-reader.ts). See docs/internals/cluster-follower.md.
+ * stores (surveyor.ts), plans what to read (round-plan.ts), and reads that (round-reader.ts). See docs/internals/backups.md.
  */
 import { unlessAborted } from '../../base/aborted.js';
 import { assert } from '../../base/assert.js';

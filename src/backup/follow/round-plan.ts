@@ -1,4 +1,4 @@
-/** Decides from a survey which changes the follower reads next. Pure. docs/internals/cluster-follower.md gives the reasons. */
+/** Decides from a survey which changes the follower reads next. Pure. docs/internals/backups.md gives the reasons. */
 import { NokvError } from '../../base/errors.js';
 import { EPOCH_MS, timestampOf, wallMsOf } from '../../raftstore/region/timestamp.js';
 import type { ResolvedRange } from './survey-answers.js';

@@ -1,6 +1,6 @@
 /**
  * Finds, for every key, a leader that has applied all writes up to a timestamp. It asks each store once, and again only while some
- * range is not resolved, so a store that is down delays nothing that has a quorum without it. See docs/internals/cluster-follower.md.
+ * range is not resolved, so a store that is down delays nothing that has a quorum without it. See docs/internals/backups.md.
  */
 import { NokvError } from '../../base/errors.js';
 import type { AdminSession } from '../../client/admin/admin-session.js';

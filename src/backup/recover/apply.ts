@@ -1,5 +1,5 @@
 /**
- * `nokv recover apply` (docs/internals/recovery.md). It bans the lost stores, and then repeats one round until regions serve all keys:
+ * `nokv recover apply` (docs/internals/repair.md). It bans the lost stores, and then repeats one round until regions serve all keys:
  *
  * 1. Survey the survivors, and find the ranges that no region serves.
  * 2. If a replica of such a range still runs, freeze it and begin again.

@@ -1,5 +1,5 @@
 /**
- * Restores a backup of either shape into an empty cluster. See docs/internals/restore.md.
+ * Restores a backup of either shape into an empty cluster. See docs/internals/backups.md.
  *
  *   1. Check that the cluster is empty, close the gate, and check again.
  *   2. Split and scatter the regions. Ingest the tables, and compare the digest of each one's range.

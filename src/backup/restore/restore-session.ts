@@ -1,6 +1,6 @@
 /**
  * The connection of one restore to its cluster, and the changes of the restore's state in the cluster record. That state closes the gate
- * of the stores (raftstore/cluster/restore-gate.ts), and tells a later run where to continue. See docs/internals/restore.md.
+ * of the stores (raftstore/cluster/restore-gate.ts), and tells a later run where to continue. See docs/internals/backups.md.
  */
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';

@@ -1,5 +1,5 @@
 /**
- * Compares and copies Redis collections that have element rows (docs/internals/redis-storage.md).
+ * Compares and copies Redis collections that have element rows (docs/internals/redis.md).
  *
  * A copy gets a new id, because the reaper may be deleting the rows of the old id, or a renamed key may still own them. Clients see the
  * copy only when its head is written, which is the last step. A copy that needs several writes is *staged*: its owner row names a

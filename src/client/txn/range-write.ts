@@ -1,6 +1,6 @@
 /**
  * The checks that precede an application's write with range deletes. They are parts of that call, and share its deadline.
- * See docs/internals/cluster-transactions.md.
+ * See docs/internals/transactions.md.
  */
 import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';

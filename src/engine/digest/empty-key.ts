@@ -1,5 +1,5 @@
 /**
- * Digests the empty Redis key. Its value is stored in a hidden column family (docs/internals/redis-storage.md), and moves to
+ * Digests the empty Redis key. Its value is stored in a hidden column family (docs/internals/redis.md), and moves to
  * another one when a database is migrated to a cluster. In either place, it counts as a row of the default family with an empty
  * key. Its version is not digested, because the move rewrites it.
  */

@@ -27,8 +27,8 @@
  * to and from LOCAL_APPEND_THREAD and LOCAL_APPLY_THREAD.
  *
  * Ids, indexes and terms are safe integers. Data, contexts, entries and snapshots are shared by
- * reference and must never be modified. The duties in full, with what goes wrong without
- * them: docs/internals/raft-core.md. Errors: RaftError and ProposalDroppedError of src/base/errors.ts.
+ * reference and must never be modified. raft-node.ts has the details of these steps, and
+ * docs/internals/raft-core.md the reasons. Errors: RaftError and ProposalDroppedError of src/base/errors.ts.
  */
 export { RaftNode, type Peer } from './raft-node.js';
 export type { RaftConfig } from './config.js';

@@ -1,6 +1,12 @@
 /**
  * A replica of one group, as its embedder sees it: messages and ticks in, Ready out. Synchronous and
- * without IO; not reentrant. docs/internals/raft-core.md lists the embedder's duties in their order.
+ * without IO; not reentrant. index.ts has the embedder's loop, and docs/internals/raft-core.md the duties on which safety rests.
+ *
+ * - Write the snapshot, entries and hard state of a Ready atomically. If that is impossible, write the entries before the hard state,
+ *   and never a snapshot without its hard state, because a restart checks the commit index against the log.
+ * - If a crash leaves the applied index above the stored commit index, raise the commit index to it before the next start.
+ * - Call `reportSnapshot` with the outcome of each MSG_SNAP, and of nothing else.
+ * - A bootstrapped peer has started once its first Ready is durable. After an earlier crash, bootstrap it again.
  *
  * Errors. A call that is refused (RaftError, ProposalDroppedError) has changed nothing that matters:
  * go on. A broken invariant, and whatever the storage throws, makes the replica fail (RaftError

@@ -1,4 +1,4 @@
-/** What a replica wants done: the output of the core. docs/internals/raft-core.md has the order of the duties. */
+/** What a replica wants done: the output of the core. index.ts has the order of the duties. */
 import type { Entry } from './entry.js';
 import type { Message } from './messages.js';
 import type { HardState, ReadState, Snapshot, SoftState } from './state.js';

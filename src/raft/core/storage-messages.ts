@@ -1,5 +1,10 @@
 /**
- * Storage work as messages to local threads, and what comes back.
+ * Storage work as messages to local threads, and what comes back. Each thread must do its work in order and lose none, but the two are
+ * independent of each other:
+ *
+ * - MSG_STORAGE_APPEND: persist `snapshot`, `entries`, and the hard state unless `term`, `vote` and `commit` are all 0. Then deliver
+ *   `responses` in order, using `step` for those to the peer itself. A message without responses needs no sync.
+ * - MSG_STORAGE_APPLY: apply `entries`, and then deliver `responses`. A snapshot can overtake these entries; skip those up to its index.
  *
  * Why an acknowledgement of appended entries names (index, term) of the end of the log, and our term:
  *

@@ -2,6 +2,9 @@
  * What the core reads back from stable storage. The embedder writes to it while handling a Ready; the
  * core never does. All calls are synchronous: an implementation keeps what they ask for in memory, or
  * reads it with blocking calls. Whatever a method throws makes the replica fail.
+ *
+ * The storage must reflect the last finished write, and may compact only applied entries. A snapshot must have its recipient in its
+ * configuration, or the recipient ignores it and the leader resends it forever. So take it at or after the last configuration change.
  */
 import type { Entry } from './entry.js';
 import type { ConfState, HardState, Snapshot } from './state.js';

@@ -4,7 +4,7 @@
  * A write that arrives after the survey gets a later timestamp from PD, and so does the commit of a later prewrite. A leader is therefore
  * resolved as soon as it has no older write in progress and no lock of an older transaction. It needs no Raft entry to promise that,
  * and a hibernating region stays asleep. The follower checks with the terms of the other replicas that the leader was not deposed.
- * docs/internals/cluster-follower.md has the whole argument.
+ * docs/internals/backups.md has the whole argument.
  */
 import type { Clock } from '../../base/env.js';
 import type { LostRanges } from '../../engine/region/lost-ranges.js';

@@ -1,6 +1,6 @@
 /**
  * Keeps ordinary clients away from the rows while a backup is being restored into the cluster. The cluster record names the one process
- * that the stores serve, and that process sends its number with every request. See docs/internals/restore.md.
+ * that the stores serve, and that process sends its number with every request. See docs/internals/backups.md.
  */
 import type { Call, Request } from '../../rpc/messages/calls.js';
 import { type RestoreState, restoreText } from '../../rpc/messages/restore-state.js';

@@ -1,5 +1,5 @@
 /**
- * A replica's side of an ingest: the slow work that precedes the apply batch of such an entry (docs/internals/cluster-ingest.md).
+ * A replica's side of an ingest: the slow work that precedes the apply batch of such an entry (docs/internals/replication-safety.md).
  *
  * A table goes into the engine before the applied index does. Its rows have a version above all that the region has applied, so no read
  * sees them early. After a crash in between, the replica ingests the table again, which only adds duplicates of the same versions.

@@ -1,6 +1,6 @@
 /**
- * The leader's side of an ingest (docs/internals/cluster-ingest.md): it validates the calls, so that every replica can apply their entries,
- * and evaluates them like blind writes.
+ * The leader's side of an ingest (docs/internals/replication-safety.md): it validates the calls, so that every replica can apply their
+ * entries, and evaluates them like blind writes.
  *
  * A value that is too large for an entry arrives in pieces. Each piece is one version of the row's own key in FAMILY_PIECES, so all pieces
  * stay with that key through splits, merges and Raft snapshots. They are readable until the safe point passes them.

@@ -1,5 +1,5 @@
 /**
- * A store's part in the recovery from a lost majority (docs/internals/recovery.md). `nokv recover apply` makes all decisions, and the
+ * A store's part in the recovery from a lost majority (docs/internals/repair.md). `nokv recover apply` makes all decisions, and the
  * store carries out its steps one at a time.
  *
  * A frozen replica takes no part in Raft, serves nothing and is never destroyed, also after a restart. What it has reported therefore stays

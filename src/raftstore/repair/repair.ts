@@ -1,5 +1,5 @@
 /**
- * Repairs corrupt replicas in place, without PD and without a configuration change (docs/internals/corruption-repair.md).
+ * Repairs corrupt replicas in place, without PD and without a configuration change (docs/internals/repair.md).
  *
  * 1. The engine quarantines a corrupt file, and finds the keys that it cannot read (engine/region/salvager.ts). The file stays in the tree.
  * 2. A replica is corrupt while it overlaps such keys or a lost range, or while a file on which it has failed is in quarantine. It keeps

@@ -1,6 +1,6 @@
 /**
  * The wall clocks of the other nodes as this node last heard them, and the time that they confirm. One wrong clock must not move the
- * cluster time, because that time can never go back. docs/internals/time.md
+ * cluster time, because that time can never go back. docs/internals/placement-driver.md
  *
  * The confirmed time of a group is the latest time that more than half of its clocks have reached. A reading is advanced by the monotonic
  * clock of this node, so network delay can only make it earlier than the remote clock.

@@ -1,6 +1,7 @@
 /**
  * Converts between the wall times of clients and the cluster time of a realigned cluster, which is ahead of them by a fixed offset. Stored
- * expiries and timestamps are always in cluster time, so nothing on disk changes and no expired row returns. Pure. docs/internals/time.md
+ * expiries and timestamps are always in cluster time, so nothing on disk changes and no expired row returns. Pure.
+ * See docs/internals/placement-driver.md.
  *
  * A read snapshot with a version is not converted in either direction: it comes from a store or from a timestamp, and clients
  * only send it back. The caller of a digest converts its time itself (client/admin).

@@ -1,6 +1,6 @@
 /**
  * Resolves the updates of a write or a prewrite (base/row-update.ts) into plain puts, so that entries and locks hold only results. See
- * docs/internals/atomic-operations.md.
+ * docs/internals/transactions.md.
  */
 import { updatedValue } from '../../base/row-update.js';
 import type { FoundValue, PutOperation, RowOperation } from '../../rpc/messages/kv.js';

@@ -1,5 +1,5 @@
 /**
- * Enforces maxmemory. The object exists only while a limit is set. See docs/internals/redis-cache.md.
+ * Enforces maxmemory. The object exists only while a limit is set. See docs/internals/redis.md.
  *
  * Eviction runs in the background while the data exceeds the limit. Commands that add data go on meanwhile, but they wait if eviction
  * falls behind. They are refused with OOM if the policy leaves nothing to evict.

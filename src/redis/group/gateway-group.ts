@@ -1,7 +1,7 @@
 /**
  * Makes the gateways of one cluster look like one server to a client whose connections reach several of them. It polls the shared
  * state, drives this gateway's health and its Sentinel by those polls, and fetches and stores what commands share. See
- * docs/internals/redis-gateway.md.
+ * docs/internals/redis.md.
  *
  * Scripts and cursors are caches, so a command never fails because they cannot be shared: SCAN and SCRIPT LOAD must work on a full disk.
  * Nor does a command wait for the shared rows once a poll has failed, because only their region may be down.

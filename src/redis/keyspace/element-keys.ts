@@ -1,6 +1,6 @@
 /**
  * The keys of the rows of a collection: section, id of the collection, tag, then a name or a number. See
- * docs/internals/redis-storage.md.
+ * docs/internals/redis.md.
  *
  *   id of a far collection     serial
  *   id of a local collection   place, PLACE_END, serial

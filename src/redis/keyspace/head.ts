@@ -5,7 +5,7 @@
  *
  * The id names the rows of the collection; a collection without rows has none. The body belongs to the type. A string
  * that begins with MARK is stored as the body of a head, so no client can forge one. A chunked string (chunked-string.ts) has a head
- * of the same type. See docs/internals/redis-storage.md.
+ * of the same type. See docs/internals/redis.md.
  */
 import { copyBytes } from '../../base/bytes.js';
 import { KIB } from '../../base/limits.js';

@@ -1,6 +1,6 @@
 /**
  * Records which key owns the rows of a collection. Deleting a key never touches these rows: the reaper (reaper.ts) deletes them
- * once their owner no longer refers to them. See docs/internals/redis-storage.md.
+ * once their owner no longer refers to them. See docs/internals/redis.md.
  *
  *   owner row       id -> 'k', row key of the owner; an empty value means that the rows were released
  *   due row         u64 time, id -> empty. It is only a hint that tells the reaper when to check the collection

@@ -1,6 +1,6 @@
 /**
  * The keys of the rows that hold Redis data. A key of database 0 is the row with the same bytes. Everything else lies
- * behind one reserved prefix. See docs/internals/redis-storage.md.
+ * behind one reserved prefix. See docs/internals/redis.md.
  *
  *   PREFIX 'A' + db, key        a key of database 1 to 15
  *   PREFIX 'e', id, tag, name   a row of a collection

@@ -1,6 +1,6 @@
 /**
  * A read that is too large for one turn of the event loop. It runs in short steps on one snapshot, and its reply is sent in parts.
- * See docs/internals/redis-large-reads.md.
+ * See docs/internals/redis.md.
  */
 import { MIB } from '../../base/limits.js';
 import type { Snapshot } from '../backend.js';

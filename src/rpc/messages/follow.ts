@@ -1,6 +1,6 @@
 /**
  * The calls with which `nokv backup follow` reads the changes of a whole cluster. Each call addresses a store and covers many regions,
- * and neither writes a Raft entry or wakes a region. See docs/internals/cluster-follower.md.
+ * and neither writes a Raft entry or wakes a region. See docs/internals/backups.md.
  */
 import type { ChangedRow, ChangePosition } from './changes.js';
 import type { StoreAddress } from './status.js';

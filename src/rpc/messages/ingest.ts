@@ -1,4 +1,4 @@
-/** The calls with which a client loads tables into a cluster (docs/internals/cluster-ingest.md). ingest-codec.ts encodes them. */
+/** The calls with which a client loads tables into a cluster (docs/internals/replication-safety.md). ingest-codec.ts encodes them. */
 import { MIB } from '../../base/limits.js';
 import type { RowRange } from './kv.js';
 

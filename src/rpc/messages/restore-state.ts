@@ -1,4 +1,4 @@
-/** The part of the cluster record that describes the restore of a backup into the cluster. See docs/internals/restore.md. */
+/** The part of the cluster record that describes the restore of a backup into the cluster. See docs/internals/backups.md. */
 import type { ByteReader } from '../../base/byte-reader.js';
 import { TEXT_TIME_MS_MAX, timeText } from '../../base/time-text.js';
 

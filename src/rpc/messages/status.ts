@@ -98,7 +98,7 @@ export interface StoreAddress {
   readonly address: string;
 }
 
-/** The clocks of a node, in milliseconds. See docs/internals/time.md. */
+/** The clocks of a node, in milliseconds. See docs/internals/placement-driver.md. */
 export interface NodeClock {
   readonly wallMs: number;
   /** Cluster time minus wall time, as an operator has accepted it; 0 unless the cluster was realigned. */

@@ -3,7 +3,7 @@
  * same time. No operator helps, and the next disk is hit only when the cluster has repaired itself.
  *
  * Until its loss is detected, a restored replica can vote as if it had never acknowledged its later entries. No protocol can survive that
- * together with a second fault (docs/internals/replication-safety.md). An image is therefore restored only after all other replicas have
+ * together with a second fault (docs/internals/repair.md). An image is therefore restored only after all other replicas have
  * everything that the store has acknowledged.
  */
 import { NokvError } from '../../base/errors.js';

@@ -1,6 +1,6 @@
 /**
  * Completes the Redis collections in an export. Their element, owner and due rows lie in other column families, or under a reserved
- * prefix that a key range usually does not cover (docs/internals/redis-storage.md). For a key range, memory grows by one id for each
+ * prefix that a key range usually does not cover (docs/internals/redis.md). For a key range, memory grows by one id for each
  * exported collection.
  */
 import type { RowPages, RowRange, RowSnapshot, StoredRow } from '../../api/row-store.js';

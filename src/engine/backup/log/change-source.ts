@@ -1,5 +1,5 @@
 /**
- * What the change log records, and what its follower needs from a database or a cluster. See docs/internals/change-log.md.
+ * What the change log records, and what its follower needs from a database or a cluster. See docs/internals/backups.md.
  *
  * Every transaction has a wall time and a sequence number. The time selects where a restore ends. The sequence number selects where it
  * begins: a restore skips the transactions whose sequence number is at most that of its full backup.

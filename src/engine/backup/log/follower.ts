@@ -1,7 +1,7 @@
 /**
  * The follow loop that a database and a cluster share. About once a second it stores the source's new changes as a chunk. Every error is
  * handled in the same way: the loop waits, reads the tip of the chain from the target, and resumes the source there. A gap in the source's
- * history ends the chain and begins a new one. See docs/internals/change-log.md.
+ * history ends the chain and begins a new one. See docs/internals/backups.md.
  */
 import { unlessAborted } from '../../../base/aborted.js';
 import type { Env } from '../../../base/env.js';

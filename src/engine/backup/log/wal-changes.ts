@@ -1,5 +1,5 @@
 /**
- * Reads a database's changes for the change log, from the WAL and the history that watchers use (docs/internals/changefeed.md). A
+ * Reads a database's changes for the change log, from the WAL and the history that watchers use (docs/internals/architecture.md). A
  * transaction here is one WAL record or one ingest. Of the system family, only the empty Redis key is logged.
  */
 import type { Change } from '../../../base/change.js';

@@ -11,7 +11,7 @@
  *
  * A closure that turns out to be large or slow moves to a worker thread (../worker), which runs it on a general path of its own.
  *
- * WATCH and KEYS have no closure, and run as tasks beside the batches. See docs/internals/redis-storage.md.
+ * WATCH and KEYS have no closure, and run as tasks beside the batches. See docs/internals/redis.md.
  */
 import { AMPLE_MEMORY } from '../../../base/memory-size.js';
 import type { Env } from '../../../base/env.js';

@@ -1,6 +1,6 @@
 /**
  * Fetches the rows, key listings and counts that command closures are missing. All fetches of a batch use one snapshot.
- * docs/internals/redis-storage.md describes how Redis keys map to rows.
+ * docs/internals/redis.md describes how Redis keys map to rows.
  */
 import { compareArrays } from '../../../base/bytes.js';
 import type { ClusterCalls } from '../../../client/routing/cluster-calls.js';

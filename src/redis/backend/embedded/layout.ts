@@ -1,6 +1,6 @@
 /**
  * The system rows of an embedded gateway. The rows of Redis keys are in the default family (see redis/keyspace/row-keys.ts and
- * docs/internals/redis-storage.md).
+ * docs/internals/redis.md).
  *
  *   key                                       value
  *   redis/empty                               the value of the empty key of database 0, with its expiry

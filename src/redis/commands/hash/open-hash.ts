@@ -1,4 +1,4 @@
-/** Opens hashes for commands, and deletes their expired fields. See docs/internals/redis-storage.md. */
+/** Opens hashes for commands, and deletes their expired fields. See docs/internals/redis.md. */
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { MemberTable } from '../../types/table/member-table.js';
 import { saveTable } from '../table/table-changes.js';

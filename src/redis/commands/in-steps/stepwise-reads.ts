@@ -1,4 +1,4 @@
-/** Gives the read commands that can be large their stepwise forms. See docs/internals/redis-large-reads.md. */
+/** Gives the read commands that can be large their stepwise forms. See docs/internals/redis.md. */
 import type { DataCommand } from '../../command.js';
 import type { StepwiseRead } from '../../large-reads/large-read.js';
 import { combineSets, combineSortedSets, sintercard, zintercard } from './algebra.js';
