@@ -6,7 +6,13 @@
  *
  * The data are Debian's package descriptions from the lists that apt keeps on this machine: once as rows of one package (about
  * 1 KB), and once as documents of 20 packages (about 17 KB). All engines use their default compression. The figures are medians of
- * alternating rounds. docs/internals/benchmark-method.md describes the steps.
+ * alternating rounds.
+ *
+ *   load               16 clients put the rows in random order, without syncs, into a write buffer of 64 MiB
+ *   load and compact   the same, until a full compaction has ended
+ *   disk / data        the size of the closed, compacted database per byte of keys and values, without Pebble's recycled logs
+ *   get, scan          one thread reads every row once as bytes, in random or key order, from a newly opened database in the page cache
+ *   borrowed           the same reads with reused memory
  *
  *   --file FILE     a package list to use instead, such as the file Packages of a Debian archive
  *   --packages N    uses only the first N packages

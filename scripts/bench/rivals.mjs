@@ -6,7 +6,10 @@
  *   npm run bench:rivals -- --reads borrowed --only scans,large --against ../older-checkout
  *
  * There is one table for owned reads, which are the default calls, and one for borrowed reads, which return reused memory. NoKV runs on
- * one thread; the Go engines use all cores. docs/internals/benchmark-method.md lists their settings.
+ * one thread; the Go engines use all cores. rivals/ycsb/main.go lists their settings.
+ *
+ * Every run has a process of its own. C runs directly after the load, and A after C. E, the small values and the large values each
+ * start from a new load.
  *
  *   --reads LIST        owned, borrowed; default both
  *   --only LIST         main (load, C, A), scans (E), large (C, 4 KiB), small (C, 64 B), mixed (B, D, F); default the first three

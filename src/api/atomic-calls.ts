@@ -1,4 +1,4 @@
-/** The public types of atomic operations, and of reads that return a row's version. See docs/guides/counters.md. */
+/** The public types of atomic operations, and of reads that return a row's version. See docs/guides/transactions.md. */
 import type { Given } from '../encoding/encoding.js';
 import type { As, Asked, CallEncodings } from '../encoding/types.js';
 import type { RowEntry } from '../engine/requests.js';

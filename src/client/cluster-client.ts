@@ -246,7 +246,7 @@ export class ClusterClient {
 
   /**
    * Adds to the number that a key holds, and resolves to the new number. The region's leader evaluates it exactly once. See
-   * docs/guides/counters.md.
+   * docs/guides/transactions.md.
    * @throws (rejects) NokvError NOKV_ENCODING if the key holds no number, NOKV_INVALID on overflow, or NOKV_REFUSED before cluster
    * version 2; the errors of `put`
    */

@@ -23,7 +23,7 @@ import type { RangeWrite } from './txn/range-write.js';
 type Calls = Pick<ClusterCalls, 'run'>;
 
 const CLEAR_NAMES: ReadonlySet<string> = new Set(['durability']);
-/** The scan that collects the keys for one atomic step of `clear`. docs/reference/client.md promises both limits. */
+/** The scan that collects the keys for one atomic step of `clear`. docs/reference/limits.md promises both limits. */
 const STEP = {
   kind: 'scan',
   rowsMax: 10_000,

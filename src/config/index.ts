@@ -1,6 +1,6 @@
 /**
  * The public API of `nokv/config`: reading and validating the topology of a cluster, with the checks of `nokv config validate`.
- * docs/reference/config.md documents it.
+ * docs/reference/client.md documents it.
  */
 import { NokvError } from '../base/errors.js';
 import {

@@ -329,7 +329,7 @@ export class Db {
   }
 
   /**
-   * Adds to the number that a key holds, and resolves to the new number. See docs/guides/counters.md.
+   * Adds to the number that a key holds, and resolves to the new number. See docs/guides/transactions.md.
    * @throws (rejects) NokvError NOKV_ENCODING if the key holds no number, or NOKV_INVALID on overflow; the errors of `put`
    */
   add(key: Key, operand: number, options?: AtomicOptions): Promise<number> {

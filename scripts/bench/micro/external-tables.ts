@@ -1,6 +1,6 @@
 /**
- * Building and ingesting external tables, of ROWS sorted rows (default 1 million; the figures in docs/guides/external-tables.md are of
- * 10 million) of 16 bytes of key and 16 bytes of value:
+ * Building and ingesting external tables, of ROWS sorted rows (default 1 million)
+ * of 16 bytes of key and 16 bytes of value:
  *
  *   ROWS=10000000 npm run bench:micro -- external-tables
  *

@@ -1,4 +1,11 @@
-/** The first form of scripts/bench/redis.mjs: redis-benchmark against a gateway on a workdir, in paired rounds with redis-server. */
+/**
+ * The first form of scripts/bench/redis.mjs: redis-benchmark against a gateway on a workdir, in paired rounds with redis-server.
+ *
+ * The servers take turns to go first. An extra first round creates the keys and lets V8 compile the gateway's code. A run starts when
+ * the previous server is idle, so that its flush or AOF rewrite does not slow down the other one. CPU time comes from INFO, and includes
+ * all threads and child processes, and the background work that follows the run. Each GET run follows a SET run, so the first read of
+ * a key misses NoKV's row cache, and shorter runs give lower ratios.
+ */
 import { setTimeout as pause } from 'node:timers/promises';
 import { mapValues, median, outputOf, printTable } from '../../lib/rounds.mjs';
 

@@ -3,6 +3,9 @@
  * memtables, filters, indexes and blocks. A row does not record where its entry is stored, so flush, compaction and value-log GC
  * do not invalidate it. The code that makes a write visible must remove the key.
  *
+ * Written rows do not enter the cache, because a load would then pay for touching new memory. A small row enters at its first
+ * miss, because waiting for a second one lowers the hit rate.
+ *
  *   index   buckets of 8 (hash, place) pairs, one cache line each; a full bucket evicts one of its rows
  *   place   1 + chunk << 16 | offset / 16; 0 is none
  *   chunks  consecutive rows, in order of insertion:

@@ -47,8 +47,8 @@ import type { StampJob } from './stamp-job.js';
 
 export interface IngestOptions {
   /**
-   * Moves the files instead of copying them: they are hard-linked if possible, and the sources are removed at the end. Default
-   * false.
+   * Moves the files instead of copying them: they are hard-linked if possible, and the sources are removed at the end. Of a
+   * symbolic link, only the link is removed. Default false.
    */
   readonly move?: boolean;
   /** Checks every checksum and the order of all entries first. Default true. */

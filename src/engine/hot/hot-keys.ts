@@ -1,6 +1,6 @@
 /**
  * Creates the hot-key trackers of a database, one for reads and one for writes, and reports their stats. See
- * docs/guides/hot-keys.md.
+ * docs/guides/tuning.md.
  */
 import type { Clock } from '../../base/env.js';
 import { shownKey } from '../shown-key.js';

@@ -4,6 +4,8 @@
  *
  * A scan pins its tables, memtables and value-log files until it is exhausted, is closed or fails. Unreadable data is never
  * skipped: the scan returns the rows before it and then throws.
+ *
+ * Without `reuse`, each value has a buffer of its own. If rows shared one, a caller that kept one value would keep them all.
  */
 import { rangeError } from '../../base/errors.js';
 import { checkNumeric } from '../../base/arguments.js';

@@ -1,7 +1,18 @@
 // Command ycsb runs the workloads of `nokv bench ycsb` in Pebble or Badger, with the same keys, values and operations.
 // It prints one line of JSON for the load and for each workload. With -rows, it runs the steps of `npm run bench:json` instead.
 //
-// `npm run bench:rivals` builds and runs it. docs/internals/benchmark-method.md lists the settings of the engines.
+// `npm run bench:rivals` builds and runs it. Each client is a goroutine with one operation in flight, so the engines use all cores.
+// The program waits for compactions between workloads. By default, a get copies into a reused buffer and a scan copies nothing.
+// With -keep, a get allocates its value, and a scan allocates each key and value.
+//
+// Pebble has 640 MiB of cache, which includes its 4 write buffers of 64 MiB, and Bloom filters with 10 bits per key on all levels.
+// It runs 1 or 2 compactions at a time, stops writes at 12 sublevels in L0, and keeps all values in its tables. pebble.go explains
+// its durability.
+//
+// Badger uses the page cache without a limit, and with compression also 512 MiB for blocks. It has 5 write buffers of 64 MiB, keeps
+// values from 2 KiB in its value log, and runs without SyncWrites and DetectConflicts.
+//
+// Both engines compress only JSON values, and then as they do by default. Their other settings are the defaults.
 package main
 
 import (

@@ -1,4 +1,4 @@
-/** The limits on what one command, transaction or script may read and write on a cluster. See docs/reference/redis.md. */
+/** The limits on what one command, transaction or script may read and write on a cluster. See docs/reference/limits.md. */
 import { KIB, MIB } from '../../../base/limits.js';
 import type { MemorySize } from '../../../base/memory-size.js';
 import type { AbortedError } from '../../protocol/reply.js';
