@@ -29,7 +29,6 @@ import {
 import { type ClusterCalls, resultOf } from './routing/cluster-calls.js';
 import { checkOptions, type KeyBytes, noVersions } from './options.js';
 import { deletedRange, separateRanges } from './range-deletes.js';
-import { APPLIED } from './routing/shared-request.js';
 import { clearRange } from './ranges.js';
 import { withRanges } from './txn/range-write.js';
 import { atomicPutOf, resultNumber } from './updates.js';
@@ -66,7 +65,7 @@ export class RowWriter {
     const calls = this.#calls;
     const call = { kind: 'write', conditions: [], clears: [whole], operations: [] } as const;
     const send = (): Promise<Result> =>
-      clearRange(calls, whole, calls.hasRangeLocks).then(() => APPLIED);
+      clearRange(calls, whole, calls.hasRangeLocks).then(() => ({ kind: 'write', unmet: -1 }));
     await calls.track(calls.order.run('clear', call, 0, send));
   }
 

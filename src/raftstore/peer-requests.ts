@@ -176,6 +176,7 @@ export class PeerRequests {
       clock: this.#host.env.clock,
       db: this.#host.db,
       space: this.#host.space,
+      cluster: this.#host.cluster,
       propose: (entry) => this.#peer.proposeEntry(entry),
       wake: () => {
         this.#peer.schedule();

@@ -1,6 +1,11 @@
 /** Constructors for the replies of a store, and the common rejections. A client decides what to do by error code and outcome. */
 import { NokvError, type NokvErrorCode } from '../base/errors.js';
-import type { Failure, Result, RpcResponse } from '../rpc/messages/calls.js';
+import {
+  type Failure,
+  OUT_OF_ORDER,
+  type Result,
+  type RpcResponse,
+} from '../rpc/messages/calls.js';
 import { RESPONSES_UNREAD } from '../rpc/request-cost.js';
 
 /** A response without the fields that the request router adds: the store's clock, the leader and the term. */
@@ -94,6 +99,14 @@ export const NO_RESPONSE_ROOM: Reply = {
   result: undefined,
   failure: RESPONSES_UNREAD,
 };
+
+export const OVERTAKING: Reply = { outcome: 'none', result: undefined, failure: OUT_OF_ORDER };
+
+/** The reply to a repeated write whose atomic operation was refused. The reason is not stored. */
+export const REFUSED_BEFORE = refused(
+  'NOKV_INVALID',
+  'Cannot write: an earlier attempt of the atomic operation was refused',
+);
 
 export const FORGOTTEN = refused(
   'NOKV_TIMEOUT',

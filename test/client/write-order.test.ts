@@ -1,11 +1,12 @@
-/** The waits of WriteOrder, with requests that the test settles. shared-request.test.ts checks results on a cluster. */
+/** The waits of WriteOrder, with requests that the test settles. pipelined-writes.test.ts checks results on a cluster. */
 import { setImmediate } from 'node:timers/promises';
 import { expect, it } from 'vitest';
-import { TimeoutError } from '../../src/base/errors.js';
-import { CALLS_BYTES_MAX } from '../../src/client/routing/call-queue.js';
-import { APPLIED } from '../../src/client/routing/shared-request.js';
+import { NokvError, TimeoutError } from '../../src/base/errors.js';
+import { CALLS_BYTES_MAX, RUNNING_MAX } from '../../src/client/routing/call-queue.js';
+import type { WriteAttempts } from '../../src/client/routing/pending-call.js';
 import { WriteOrder } from '../../src/client/routing/write-order.js';
 import { FAMILY_LOCK } from '../../src/engine/key.js';
+import { OUT_OF_ORDER, PREDECESSORS_MAX } from '../../src/rpc/messages/calls.js';
 import type { WriteCall } from '../../src/rpc/messages/kv.js';
 
 type Rows = Pick<WriteCall, 'operations' | 'clears'> & Partial<Pick<WriteCall, 'conditions'>>;
@@ -20,31 +21,37 @@ const range = (start: string, end?: string): Rows => ({
   ],
 });
 
+const OVERTAKEN = new NokvError('NOKV_REFUSED', '', { details: OUT_OF_ORDER.details });
+
 class Writes {
   nowMs = 0;
   readonly #ids = new Map<object, string>();
-  readonly #shareable = new Set<object>();
-  readonly #sent = new Map<string, { endMs: number; settle: (error?: Error) => void }>();
+  readonly #numbered: string[] = [];
+  readonly #sent = new Map<
+    string,
+    { endMs: number; attempts: WriteAttempts; settle: (error?: Error) => void }
+  >();
   readonly #order = new WriteOrder({
-    clock: { monotonicMs: () => this.nowMs, nowMs: () => 0, nextTurn: () => Promise.resolve() },
+    clock: { monotonicMs: () => this.nowMs },
     timeoutMs: 1000,
-    isSingleStep: (call) => this.#shareable.has(call),
-    send: (_name, call, _bytes, endMs) =>
+    send: (_name, call, _bytes, endMs, attempts) =>
       new Promise((resolve, reject) => {
-        const parts = [...(call.clears ?? []), ...call.operations];
-        const id = [...new Set(parts.map((part) => this.#ids.get(part)))].join('+');
-        this.#sent.set(id, {
-          endMs,
-          settle: (error) => (error ? reject(error) : resolve(APPLIED)),
-        });
+        const id = this.#ids.get(call)!;
+        const isOneRequest = id === id.toLowerCase();
+        if (!isOneRequest) attempts.checkNoPredecessors();
+        const settle = (error?: Error) =>
+          error ? reject(error) : resolve({ kind: 'write', unmet: -1 });
+        this.#sent.set(id, { endMs, attempts, settle });
+        if (!isOneRequest) return;
+        attempts.number ||= this.#numbered.push(id);
+        attempts.onQueued?.();
       }),
   });
 
-  /** Starts a batch. One with an id in capitals cannot share a request. Resolves to its result or its error. */
+  /** Starts a batch. One with an id in capitals takes several requests. Resolves to its result or its error. */
   call(id: string, rows: Rows, bytes = 0): Promise<unknown> {
     const call = { kind: 'write', conditions: [], ...rows } as const;
-    for (const part of [...(call.clears ?? []), ...call.operations]) this.#ids.set(part, id);
-    if (id === id.toLowerCase()) this.#shareable.add(call);
+    this.#ids.set(call, id);
     return this.#order.run('batch', call, bytes).catch((error: unknown) => error);
   }
 
@@ -53,40 +60,80 @@ class Writes {
     return this.running();
   }
 
-  /** Resolves to the unsettled requests in the order in which they were sent. A shared request is named like `a+b`. */
+  /** Resolves to the unsettled requests in the order in which they were sent. `c<a,b` names the predecessors `a` and `b`. */
   async running(): Promise<string> {
     await setImmediate();
-    return [...this.#sent.keys()].join(' ');
+    const shown = Array.from(this.#sent, ([id, { attempts }]) => {
+      const names = attempts.predecessors.map((number) => this.#numbered[number - 1]);
+      return names.length === 0 ? id : `${id}<${names.join()}`;
+    });
+    return shown.join(' ');
   }
 
   endMsOf(id: string): number | undefined {
     return this.#sent.get(id)?.endMs;
   }
 
-  settle(id: string, error?: Error): Promise<string> {
-    this.#sent.get(id)?.settle(error);
-    this.#sent.delete(id);
+  /** Settles one or more requests, whose ids are separated by spaces. */
+  settle(ids: string, error?: Error): Promise<string> {
+    for (const id of ids.split(' ')) {
+      this.#sent.get(id)!.settle(error);
+      this.#sent.delete(id);
+    }
+    return this.running();
+  }
+
+  /** Sends a write again, as after it has met a lock. */
+  repeat(id: string): Promise<string> {
+    this.#sent.get(id)!.attempts.onQueued?.();
     return this.running();
   }
 }
 
-it('has one request for each key in progress', async () => {
+it('sends a write behind its predecessors, unless one of them takes several requests', async () => {
   const writes = new Writes();
-  expect(await writes.callAll({ a: keys('k') })).toBe('a');
-  const calls = { b: keys('k'), C: keys('kz'), D: range('l', 'z'), e: keys('jk') };
-  const later = { f: keys('j'), g: keys('k'), h: keys('k', 1), i: keys('a') };
-  expect(await writes.callAll({ ...calls, ...later })).toBe('a D h i');
-  expect(await writes.settle('a')).toBe('D h i b');
-  expect(await writes.settle('b')).toBe('D h i C');
-  expect(await writes.settle('C')).toBe('D h i e+f+g');
+  const calls = { a: keys('k'), b: keys('k'), C: keys('kz'), D: range('l', 'z'), e: keys('jk') };
+  const later = { f: keys('j'), g: keys('jk'), h: keys('k', 1), i: keys('m') };
+  expect(await writes.callAll({ ...calls, ...later })).toBe('a b<a D h');
+  expect(await writes.settle('a')).toBe('b D h');
+  expect(await writes.settle('b')).toBe('D h C');
+  expect(await writes.settle('C')).toBe('D h e f<e g<f,e');
+  expect(await writes.settle('D')).toBe('h e f<e g<f,e i');
 });
 
-it('lets a write share a request only if it waits for no write outside it', async () => {
+it('sends the writes that have overtaken again behind the next attempt of their predecessor', async () => {
   const writes = new Writes();
-  const calls = { A: keys('x'), b: keys('jk'), c: keys('k'), d: keys('jk'), e: keys('kx') };
-  expect(await writes.callAll({ ...calls, f: keys('k') })).toBe('A b+c+d');
-  expect(await writes.settle('b+c+d')).toBe('A');
-  expect(await writes.settle('A')).toBe('e+f');
+  await writes.callAll({ a: keys('k'), b: keys('k'), c: keys('k') });
+  expect(await writes.settle('b c', OVERTAKEN)).toBe('a');
+  expect(await writes.callAll({ d: keys('k') })).toBe('a');
+  expect(await writes.repeat('a')).toBe('a b<a c<b d<c');
+  // The refusal of an attempt that began before the predecessor's last one proves nothing.
+  await writes.repeat('a');
+  expect(await writes.settle('b', OVERTAKEN)).toBe('a c<b d<c b<a');
+});
+
+it('keeps a write behind all earlier ones if the one between them fails', async () => {
+  const writes = new Writes();
+  await writes.callAll({ a: keys('k'), b: keys('k'), c: keys('k') });
+  expect(await writes.settle('b', new Error('refused'))).toBe('a c<b');
+  expect(await writes.settle('c', OVERTAKEN)).toBe('a');
+  expect(await writes.repeat('a')).toBe('a');
+  expect(await writes.settle('a')).toBe('c');
+});
+
+it('limits the writes that one attempt takes along, and the predecessors of a request', async () => {
+  const writes = new Writes();
+  for (let i = 0; i < RUNNING_MAX + 10; i++) void writes.call(`w${i}`, keys('k'));
+  expect((await writes.running()).split(' ')).toHaveLength(1 + RUNNING_MAX);
+  expect((await writes.settle('w0 w1 w2')).split(' ').at(-1)).toBe('w1026<w1025');
+
+  const wide = new Writes();
+  const names = Array.from({ length: PREDECESSORS_MAX + 1 }, (_, i) =>
+    String.fromCharCode(256 + i),
+  );
+  for (const [i, name] of names.entries()) void wide.call(`w${i}`, keys(name));
+  expect(await wide.callAll({ all: keys(names.join('')) })).not.toContain('all');
+  expect(await wide.settle('w0')).toContain('all<w1,w2,');
 });
 
 it('keeps the parts of a range that a later range does not cover', async () => {
@@ -114,16 +161,24 @@ it('restarts the timeout while the line moves, but not after a timeout', async (
   expect(writes.endMsOf('e')).toBe(6500);
 });
 
+it('passes a restarted timeout on to the writes that are sent early', async () => {
+  const writes = new Writes();
+  await writes.callAll({ A: keys('k'), b: keys('k'), c: keys('k') });
+  writes.nowMs = 5000;
+  expect(await writes.settle('A')).toBe('b c<b');
+  expect(writes.endMsOf('c')).toBe(6000);
+});
+
 it('gives each write its own deadline during an outage', async () => {
   const writes = new Writes();
-  for (const [id, ms] of Object.entries({ a: 0, b: 100, c: 105, d: 400, e: 700 })) {
+  for (const [id, ms] of Object.entries({ a: 0, b: 100, c: 400 })) {
     writes.nowMs = ms;
     await writes.callAll({ [id]: keys('k') });
   }
+  await writes.settle('b c', OVERTAKEN);
   writes.nowMs = 1000;
-  expect(await writes.settle('a', new TimeoutError('no answer'))).toBe('b+c');
-  expect(writes.endMsOf('b+c')).toBe(1105);
-  expect(await writes.settle('b+c')).toBe('d+e');
+  expect(await writes.settle('a', new TimeoutError('no answer'))).toBe('b c<b');
+  expect([writes.endMsOf('b'), writes.endMsOf('c')]).toEqual([1100, 1400]);
 });
 
 it('limits the waiting writes, and releases a long line at once', async () => {

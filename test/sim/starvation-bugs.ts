@@ -77,4 +77,28 @@ export const STARVATION_BUGS: readonly KnownBug[] = [
       },
     ],
   },
+  {
+    name: 'order: the leader ignores the predecessors of a write',
+    scenario: 'order',
+    breaks: ['client-order'],
+    edits: [
+      {
+        file: 'src/raftstore/write/request-evaluator.ts',
+        search: 'if (requestId?.predecessors === undefined) return true;',
+        replace: 'if (requestId?.predecessors?.length !== -1) return true;',
+      },
+    ],
+  },
+  {
+    name: 'order: a batch across regions starts before its predecessors have finished',
+    scenario: 'order',
+    breaks: ['client-order'],
+    edits: [
+      {
+        file: 'src/client/txn/cluster-writes.ts',
+        search: 'sent.checkNoPredecessors();',
+        replace: '',
+      },
+    ],
+  },
 ];

@@ -176,6 +176,7 @@ export class CallQueue implements CallOwner {
     if (isExempt) this.#send(pending);
     else this.#slots.admit(pending);
     if (!this.#isPolling) void this.#poll();
+    if (!pending.isSettled) write.onQueued?.();
     return pending;
   }
 

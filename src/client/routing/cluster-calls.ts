@@ -20,7 +20,6 @@ import type { Contention } from '../txn/contention.js';
 import type { LargeWrite } from '../txn/large-commit.js';
 import type { LockInfo } from '../txn/lock-resolver.js';
 import { type Reserved, type ReserveRequest, reserveRows } from '../txn/reserve-rows.js';
-import { isSingleStep } from '../txn/split-write.js';
 import type { CallQueue } from './call-queue.js';
 import { ClusterReads } from './cluster-reads.js';
 import type { Nodes } from './nodes.js';
@@ -57,8 +56,8 @@ export class ClusterCalls {
     this.order = new WriteOrder({
       clock: env.clock,
       timeoutMs: queue.timeoutMs,
-      isSingleStep: (call) => isSingleStep(nodes.routes, call),
-      send: (name, call, bytes, endMs) => this.#writes.write(name, call, bytes, endMs),
+      send: (name, call, bytes, endMs, sent) =>
+        this.#writes.write(name, call, bytes, endMs, undefined, sent),
     });
   }
 

@@ -1,6 +1,12 @@
 /** The state of an unsettled call: its request, the request id of a write, and the results of its earlier attempts. */
 import { NokvError, TimeoutError } from '../../base/errors.js';
-import type { Call, Request, Result, RpcResponse } from '../../rpc/messages/calls.js';
+import {
+  type Call,
+  OUT_OF_ORDER,
+  type Request,
+  type Result,
+  type RpcResponse,
+} from '../../rpc/messages/calls.js';
 import type { PrewriteCall } from '../../rpc/messages/txn.js';
 import { type Caller, WORST_DRIFT } from '../../rpc/net/caller.js';
 import type { PendingRequest, ClientConnection } from '../../rpc/net/client-connection.js';
@@ -14,6 +20,12 @@ export interface CallOwner {
   onConnectionLost(pending: PendingCall, reason: Error): void;
 }
 
+const NO_PREDECESSORS: readonly number[] = [];
+
+/** True if a write has had no effect because one of its predecessors must go first. write-order.ts then sends it again. */
+export const isOutOfOrder = (error: unknown): boolean =>
+  error instanceof NokvError && error.details['reason'] === OUT_OF_ORDER.details['reason'];
+
 /** The state that all attempts of one write share, whichever nodes and regions they are sent to. */
 export class WriteAttempts {
   /** The sequence number that forms the request id together with the client id. It is 0 until the write is first started. */
@@ -24,6 +36,16 @@ export class WriteAttempts {
   isInDoubt = false;
   /** True once a two-phase commit has used the timestamp of the write's reads as its startTs. */
   hasUsedReadTs = false;
+  /** The sequence numbers of the unfinished writes that must take effect before this one (write-order.ts). */
+  predecessors = NO_PREDECESSORS;
+  /** Called whenever the write has entered the call queue as a single request. */
+  onQueued: (() => void) | undefined = undefined;
+
+  /** Only a single request can name its predecessors. @throws the refusal that `isOutOfOrder` recognizes, if the write has any */
+  checkNoPredecessors(): void {
+    const { message, details } = OUT_OF_ORDER;
+    if (this.predecessors.length > 0) throw new NokvError('NOKV_REFUSED', message, { details });
+  }
 
   /**
    * Returns the error to report to the caller. Once an attempt is in doubt, no later failure proves that nothing was written. The
@@ -31,7 +53,7 @@ export class WriteAttempts {
    * a conflict there, and callers respond to a conflict by running the write again.
    */
   failure(error: unknown): unknown {
-    if (!this.isInDoubt || !(error instanceof NokvError)) return error;
+    if (!this.isInDoubt || !(error instanceof NokvError) || isOutOfOrder(error)) return error;
     if (error.outcome === 'unknown' && error.code === 'NOKV_TIMEOUT') return error;
     return new TimeoutError(`Cannot say whether it is written: ${error.message}`, {
       outcome: 'unknown',
@@ -140,6 +162,7 @@ export class PendingCall implements PendingRequest {
       // If this time were too late, a store that has evicted the id would apply the write a second time.
       sentMs: caller.nodeClockAt(write.firstSentMs, WORST_DRIFT),
       isRepeated: write.isInDoubt,
+      predecessors: write.predecessors,
     };
     return {
       leftMs: this.deadlineMs - nowMs,

@@ -1,12 +1,13 @@
 /**
  * Makes the overlapping plain writes of one client take effect in the order of their calls, although the caller awaits none of them.
  *
- * Invariant: for each key, at most one request is in progress. A write waits until every earlier write with which it shares a key has
- * settled. Its retries therefore cannot be overtaken, whatever happens to routes, leaders and connections.
+ * The *predecessors* of a write are the unfinished earlier writes with which it shares a key. A write that waited for all of them would
+ * cost a hot key one round trip each. It is therefore sent *early*, as soon as each predecessor is on its way as a single request. It names
+ * their request ids, and the leader evaluates it only after all of them (raftstore/write/request-evaluator.ts). So the order does not depend
+ * on routes, leaders or connections. Stores before protocol version 5 get no such ids, and keep only the order of arrival.
  *
- * A hot key would get one write per round trip. So when a write starts, it takes along the writes that wait only for it and for each
- * other, as far as one request can serve them (shared-request.ts). The one exception to the invariant is a backlog of writes
- * within one region that cannot share a request. These are sent side by side, so they keep their order only if none is held up.
+ * The leader refuses a write that has overtaken a predecessor, without an effect. That write is sent again when a predecessor is sent
+ * again or finishes. The followers of a write that waits for a lock thus arrive behind each of its attempts, and pass with it.
  *
  * A write waits only for earlier plain writes, and transactions never wait here, so there is no cycle.
  * docs/reference/open-and-connect.md lists what remains unordered.
@@ -14,16 +15,11 @@
 import type { Clock } from '../../base/env.js';
 import { TimeoutError } from '../../base/errors.js';
 import { rowName } from '../../base/row-name.js';
-import type { Result } from '../../rpc/messages/calls.js';
+import { PREDECESSORS_MAX, type Result } from '../../rpc/messages/calls.js';
 import type { RowRange, WriteCall } from '../../rpc/messages/kv.js';
 import { isKeepAlive } from '../../rpc/request-cost.js';
-import { CALLS_BYTES_MAX, CALLS_MAX, tooMany } from './call-queue.js';
-import {
-  PlainWrite,
-  type SharedRequest,
-  sharedRequestOf,
-  type SharingHost,
-} from './shared-request.js';
+import { CALLS_BYTES_MAX, CALLS_MAX, RUNNING_MAX, tooMany } from './call-queue.js';
+import { isOutOfOrder, WriteAttempts } from './pending-call.js';
 
 /** Sends a write, and retries it until the monotonic time `endMs`. It must not throw synchronously. */
 export type SendWrite = (
@@ -31,39 +27,93 @@ export type SendWrite = (
   call: WriteCall,
   bytes: number,
   endMs: number,
+  sent: WriteAttempts,
 ) => Promise<Result>;
 
-export interface OrderHost extends SharingHost {
-  readonly clock: Pick<Clock, 'monotonicMs' | 'nowMs' | 'nextTurn'>;
+export interface OrderHost {
+  readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly timeoutMs: number;
   readonly send: SendWrite;
 }
 
-/** Writes share a request only if their deadlines differ by at most this share of the timeout. The request has the latest of them. */
-const DEADLINE_SHARE = 1 / 100;
-/** If more waiting writes than this cannot join a request, one write per round trip might never work them off. */
-const LEFT_BEHIND_MAX = 16;
 const NO_KEY = new Uint8Array(0);
+const NO_WRITES: readonly Write[] = [];
 
-class Write extends PlainWrite {
+/** Limits the early writes behind one first write, because each of its attempts may send them all again. */
+class Pipeline {
+  room = RUNNING_MAX;
+  /** The writes that could be sent early if there were room. */
+  readonly stalled = new Set<Write>();
+}
+
+/** One call of `put`, `del`, `add`, `min`, `max`, `batch`, `deleteRange` or `clear`. `name` says which. */
+class Write {
+  readonly name: string;
+  readonly call: WriteCall;
+  readonly bytes: number;
+  /** The `rowName` of each operation. Every condition is on one of these rows. */
+  readonly rows: readonly string[];
+  readonly sent = new WriteAttempts();
+  readonly send: SendWrite;
+  /** A write that has settled finishes only after its predecessors, because its followers must still wait for those. */
+  state: 'waiting' | 'running' | 'settled' | 'finished' = 'waiting';
+  resolve!: (result: Result) => void;
+  reject!: (error: unknown) => void;
   /** The deadline on the monotonic clock. */
   endMs = 0;
-  /** Replaces the host's `send` for this write. */
-  send: SendWrite | undefined = undefined;
-  /** The number of earlier writes that this one still waits for. */
+  hasTimedOut = false;
+  /** False for a range delete, which takes several steps, and for the release of a lock, which overtakes other calls in the client. */
+  isPipelined = false;
+  /** True while a request that starts now would be behind this write's request. */
+  isOnItsWay = false;
+  /** False if nothing has happened to the predecessors since the last attempt began, so that another one would be refused again. */
+  hasChance = true;
+  /** It may still list finished writes while `awaited` exceeds PREDECESSORS_MAX. */
+  predecessors: Write[] | undefined = undefined;
+  /** The number of predecessors. */
   awaited = 0;
-  hasWaited = false;
-  /** True if an earlier request has left this write behind in a backlog. */
-  wasLeftBehind = false;
-  /** The later writes that wait for this one, in the order of their calls. */
+  /** The later writes that have this one as a predecessor, in the order of their calls. */
   followers: Write[] | undefined = undefined;
+  pipeline: Pipeline | undefined = undefined;
+  hasRoomInPipeline = false;
 
-  /** Makes this write, which must be the newest, wait for an earlier one. */
+  constructor(name: string, call: WriteCall, bytes: number, send: SendWrite) {
+    this.name = name;
+    this.call = call;
+    this.bytes = bytes;
+    this.rows = call.operations.map(({ family, key }) => rowName(family, key));
+    this.send = send;
+  }
+
+  /** Adds a predecessor to this write, which must be the newest. */
   follow(earlier: Write | undefined): void {
     if (earlier === undefined || earlier === this || earlier.followers?.at(-1) === this) return;
     (earlier.followers ??= []).push(this);
+    (this.predecessors ??= []).push(earlier);
     this.awaited++;
-    this.hasWaited = true;
+    this.pipeline ??= earlier.pipeline ??= new Pipeline();
+  }
+
+  /** Drops the finished predecessors from the list, and from the requests that have yet to be sent. */
+  updatePredecessors(): void {
+    if (this.predecessors === undefined || this.awaited > PREDECESSORS_MAX) return;
+    this.predecessors = this.predecessors.filter(({ state }) => state !== 'finished');
+    this.sent.predecessors = this.predecessors.map(({ sent }) => sent.number);
+  }
+
+  /** Returns true if the write may be sent although it has predecessors, and takes its room in the pipeline then. */
+  takeEarlyStart(): boolean {
+    if (!this.isPipelined || !this.hasChance || this.awaited > PREDECESSORS_MAX) return false;
+    if (this.predecessors?.every(({ isOnItsWay }) => isOnItsWay) !== true) return false;
+    if (this.hasRoomInPipeline) return true;
+    const pipeline = this.pipeline as Pipeline;
+    if (pipeline.room === 0) {
+      pipeline.stalled.add(this);
+      return false;
+    }
+    pipeline.room--;
+    this.hasRoomInPipeline = true;
+    return true;
   }
 }
 
@@ -76,13 +126,14 @@ interface Span {
 
 export class WriteOrder {
   readonly #host: OrderHost;
-  /** The latest write of each key, by `rowName`. A write that waits for it also waits for all older ones. */
+  /** The latest write of each key, by `rowName`. A write that follows it also follows all older ones. */
   readonly #latest = new Map<string, Write>();
   /** Sorted and disjoint. */
   #spans: Span[] = [];
-  /** The writes whose turn has come. They start in a microtask, so that the writes of one synchronous burst can share a request. */
-  #ready: Write[] = [];
-  /** The number and the size of the writes that wait or run. */
+  /** The writes that may be able to start or finish now. It is empty outside of `#advance`. */
+  #changed: Write[] = [];
+  #isAdvancing = false;
+  /** The number and the size of the unfinished writes. */
   #count = 0;
   #bytes = 0;
 
@@ -91,29 +142,34 @@ export class WriteOrder {
   }
 
   /**
-   * Sends a write at its turn. With `send`, that function runs at the turn instead, and `call` only names the rows that it changes.
+   * Sends a write in its order. With `send`, that function runs instead, and `call` only names the ranges that it deletes.
    *
-   * The timeout starts again whenever a write ahead settles without a timeout. A long line therefore does not time out while it moves,
-   * and during an outage its writes do not each wait for a timeout of their own, one after another.
+   * The timeout of a waiting write starts again whenever a write ahead settles without a timeout. A long line therefore does not time out
+   * while it moves, and during an outage its writes do not each wait for a timeout of their own, one after another.
    * @throws (rejects) the errors of `send`; BusyError if too many writes wait; TimeoutError if the turn comes after the deadline
    */
-  run(name: string, call: WriteCall, bytes: number, send?: SendWrite): Promise<Result> {
+  run(name: string, call: WriteCall, bytes: number, send = this.#host.send): Promise<Result> {
     const isFull =
       this.#count >= CALLS_MAX || (this.#bytes > 0 && this.#bytes + bytes > CALLS_BYTES_MAX);
-    if (isKeepAlive(call)) {
-      // The renewal of a lock changes only an expiry, so it needs no order. A release must follow the acquisition that it undoes.
-      if (call.operations.length === 1 && name === 'batch')
-        return this.#host.send(name, call, bytes, this.#nextEndMs());
-    } else if (isFull) return Promise.reject(tooMany(this.#count));
-    const write = new Write(name, call, bytes);
+    const isExempt = isKeepAlive(call);
+    // The renewal of a lock changes only an expiry, so it needs no order. A release must follow the acquisition that it undoes.
+    if (isExempt && call.operations.length === 1 && name === 'batch')
+      return send(name, call, bytes, this.#nextEndMs(), new WriteAttempts());
+    if (isFull && !isExempt) return Promise.reject(tooMany(this.#count));
+    const write = new Write(name, call, bytes, send);
     write.endMs = this.#nextEndMs();
-    write.send = send;
+    write.isPipelined = !isExempt && (call.clears?.length ?? 0) === 0;
+    if (write.isPipelined) write.sent.onQueued = () => this.#onQueued(write);
     this.#count++;
     this.#bytes += bytes;
     for (const range of call.clears ?? []) this.#indexRange(write, range);
     for (const row of write.rows) this.#indexKey(write, row);
-    if (write.awaited === 0) this.#makeReady(write);
-    return write.result;
+    return new Promise((resolve, reject) => {
+      write.resolve = resolve;
+      write.reject = reject;
+      if (write.awaited === 0) this.#send(write);
+      else this.#advance([write]);
+    });
   }
 
   #indexKey(write: Write, row: string): void {
@@ -161,108 +217,83 @@ export class WriteOrder {
     return low;
   }
 
-  #makeReady(write: Write): void {
-    if (this.#ready.push(write) === 1) void Promise.resolve().then(this.#startReady);
-  }
-
-  readonly #startReady = (): void => {
-    // The list grows during the loop, because a write that is too late releases its followers at once.
-    for (const write of this.#ready) this.#start(write);
-    this.#ready = [];
-  };
-
-  #start(first: Write): void {
-    if (first.hasWaited && this.#host.clock.monotonicMs() >= first.endMs) {
-      first.reject(this.#tooLate(first.name));
-      this.#end([first], true);
-    } else if (first.followers === undefined) this.#send(first, [first]);
-    else this.#startLine(first);
-  }
-
-  #startLine(first: Write): void {
-    const host = this.#host;
-    const shared = sharedRequestOf(first, host);
-    const latestMs = first.endMs + DEADLINE_SHARE * host.timeoutMs;
-    let refusals = 0;
-    const writes = gather(first, (later) => {
-      if (later.endMs > latestMs) return false;
-      if (shared?.add(later) === true) return true;
-      refusals++;
-      return false;
-    });
-    const isOneRequest = ({ send, call }: Write): boolean =>
-      send === undefined && host.isSingleStep(call);
-    const line = refusals > 0 && isOneRequest(first) ? gather(first, isOneRequest) : writes;
-    const isBacklog = line.length - writes.length > LEFT_BEHIND_MAX;
-    // One such request is no proof, because the writes that it leaves behind may all share the next one.
-    if (isBacklog && first.wasLeftBehind) {
-      void this.#startSideBySide(line);
-      return;
+  /** Starts or finishes the given writes as far as possible, and then those that depend on them. */
+  #advance(writes: readonly Write[]): void {
+    for (const write of writes) this.#changed.push(write);
+    if (this.#isAdvancing) return;
+    this.#isAdvancing = true;
+    // The list grows during the loop. Recursion could overflow the stack, because each write of a hot key starts the next one.
+    for (const write of this.#changed) {
+      if (write.state === 'waiting' && (write.awaited === 0 || write.takeEarlyStart()))
+        this.#start(write);
+      if (write.state === 'settled' && write.awaited === 0) this.#finish(write);
     }
-    if (isBacklog) for (const later of line) later.wasLeftBehind = true;
-    this.#send(shared !== undefined && writes.length > 1 ? shared : first, writes);
+    this.#changed = [];
+    this.#isAdvancing = false;
   }
 
-  #send(request: Omit<SharedRequest, 'add'>, writes: readonly Write[]): void {
-    const first = writes[0] as Write;
-    const endMs = writes.reduce((ms, write) => Math.max(ms, write.endMs), 0);
-    (first.send ?? this.#host.send)(first.name, request.call, request.bytes, endMs).then(
+  #start(write: Write): void {
+    write.pipeline?.stalled.delete(write);
+    write.updatePredecessors();
+    // The write inherits a timeout that has started again.
+    for (const { endMs } of write.predecessors ?? NO_WRITES)
+      write.endMs = Math.max(write.endMs, endMs);
+    if (this.#host.clock.monotonicMs() < write.endMs) this.#send(write);
+    else this.#fail(write, write.sent.failure(this.#tooLate(write.name)));
+  }
+
+  #send(write: Write): void {
+    write.state = 'running';
+    write.hasChance = false;
+    write.send(write.name, write.call, write.bytes, write.endMs, write.sent).then(
       (result) => {
-        request.resolve(result);
-        this.#endSoon(writes, false);
+        write.state = 'settled';
+        write.resolve(result);
+        if (write.awaited === 0) this.#finish(write);
       },
       (error: unknown) => {
-        request.reject(error);
-        this.#endSoon(writes, error instanceof TimeoutError);
+        write.isOnItsWay = false;
+        if (isOutOfOrder(error)) write.state = 'waiting';
+        else this.#fail(write, error);
+        this.#advance([write]);
       },
     );
   }
 
-  async #startSideBySide(writes: readonly Write[]): Promise<void> {
-    let [endMs, isTimeout] = [0, false];
-    const sending = writes.map(async (write) => {
-      // Each write inherits a restarted timeout from the one before it.
-      endMs = Math.max(endMs, write.endMs);
-      try {
-        write.resolve(await this.#host.send(write.name, write.call, write.bytes, endMs));
-      } catch (error) {
-        isTimeout ||= error instanceof TimeoutError;
-        write.reject(error);
-      }
-    });
-    await Promise.all(sending);
-    this.#endSoon(writes, isTimeout);
+  #onQueued(write: Write): void {
+    write.isOnItsWay = true;
+    if (write.followers === undefined) return;
+    for (const later of write.followers) later.hasChance = true;
+    this.#advance(write.followers);
   }
 
-  /**
-   * On a hot key, the next request starts only in the next turn of the event loop, so that the callers which have just been answered can
-   * join it. They would otherwise form two groups that take turns, and each would wait for two round trips.
-   */
-  #endSoon(writes: readonly Write[], isTimeout: boolean): void {
-    if (writes[0]?.followers === undefined) this.#end(writes, isTimeout);
-    else void this.#host.clock.nextTurn().then(() => this.#end(writes, isTimeout));
+  #fail(write: Write, error: unknown): void {
+    write.state = 'settled';
+    write.hasTimedOut = error instanceof TimeoutError;
+    write.reject(error);
   }
 
-  /** Removes the writes that a request has settled, which are always its leading ones. The others get another turn. */
-  #end(writes: readonly Write[], isTimeout: boolean): void {
-    const first = writes[0] as Write;
-    const endMs = isTimeout || first.followers === undefined ? 0 : this.#nextEndMs();
-    if (!first.isSettled) {
-      first.endMs = Math.max(first.endMs, endMs);
-      this.#makeReady(first);
+  #finish(write: Write): void {
+    write.state = 'finished';
+    this.#count--;
+    this.#bytes -= write.bytes;
+    for (const row of write.rows) if (this.#latest.get(row) === write) this.#latest.delete(row);
+    if ((write.call.clears?.length ?? 0) > 0)
+      this.#spans = this.#spans.filter((span) => span.write !== write);
+    const { followers = NO_WRITES, pipeline } = write;
+    if (pipeline === undefined) return;
+    const endMs = write.hasTimedOut ? write.endMs : this.#nextEndMs();
+    for (const later of followers) {
+      later.awaited--;
+      later.hasChance = true;
+      later.updatePredecessors();
     }
-    for (const write of writes) {
-      if (!write.isSettled) break;
-      this.#count--;
-      this.#bytes -= write.bytes;
-      for (const row of write.rows) if (this.#latest.get(row) === write) this.#latest.delete(row);
-      if ((write.call.clears?.length ?? 0) > 0)
-        this.#spans = this.#spans.filter((span) => span.write !== write);
-      for (const later of write.followers ?? []) {
-        later.endMs = Math.max(later.endMs, endMs);
-        if (--later.awaited === 0 && !later.isSettled) this.#makeReady(later);
-      }
-    }
+    if (write.hasRoomInPipeline) pipeline.room++;
+    const [stalled] = pipeline.room > 0 ? pipeline.stalled : NO_WRITES;
+    const next = stalled === undefined ? followers : [...followers, stalled];
+    if (stalled !== undefined) pipeline.stalled.delete(stalled);
+    for (const later of next) later.endMs = Math.max(later.endMs, endMs);
+    this.#advance(next);
   }
 
   #nextEndMs(): number {
@@ -274,19 +305,4 @@ export class WriteOrder {
     const message = `Cannot ${name} within ${timeoutMs} ms: an earlier write of the same keys has timed out`;
     return new TimeoutError(message, { outcome: 'none', details: { call: name, timeoutMs } });
   }
-}
-
-/** Returns a write and those of its followers that wait only for it and for each other, as far as `takes` accepts them. */
-function gather(first: Write, takes: (later: Write) => boolean): Write[] {
-  const writes = [first];
-  /** For each follower that waits for several writes, the number of them that have been taken. */
-  const counts = new Map<Write, number>();
-  for (const { followers = [] } of writes) {
-    for (const later of followers) {
-      const count = (counts.get(later) ?? 0) + 1;
-      if (count < later.awaited) counts.set(later, count);
-      else if (takes(later)) writes.push(later);
-    }
-  }
-  return writes;
 }

@@ -72,9 +72,9 @@ export class ClusterWrites {
     bytes: number,
     endMs: number,
     contention?: Contention,
+    sent = new WriteAttempts(),
   ): Promise<Result> {
     const regions = this.#regions;
-    const sent = new WriteAttempts();
     const attempt = (holder: number | undefined, untilMs: number): Promise<Result> => {
       const own = holder === undefined ? call : { holder, ...call };
       return regions.retry(name, untilMs, () => this.#write(name, own, bytes, untilMs, sent));
@@ -117,6 +117,7 @@ export class ClusterWrites {
     const [first] = parts;
     if (first === undefined) return { kind: 'write', unmet: -1 };
     if (parts.length === 1) return sendToOne(first.route);
+    sent.checkNoPredecessors();
     if (sent.isInDoubt) {
       const message = `Cannot ${name}: its region was split while the outcome of the write was unknown`;
       throw new TimeoutError(message, { outcome: 'unknown' });

@@ -1,6 +1,5 @@
 /** Divides a write into one part per region, according to the cached routes. It sends no requests. */
 import { compareArrays } from '../../base/bytes.js';
-import { containsKey } from '../../raftstore/region/contains.js';
 import type {
   Condition,
   KeyOrRange,
@@ -21,14 +20,6 @@ export interface WritePart {
   readonly operations: RowOperation[];
   /** For each of this part's conditions and then each of its reads, the corresponding index in the whole write. */
   readonly indexes: number[];
-}
-
-/** True if a write without a read set is one request to one region. Each of its conditions must be on a key that it writes. */
-export function isSingleStep(routes: Routes, { operations, clears }: Write): boolean {
-  if (clears !== undefined && clears.length > 0) return false;
-  if (operations.length === 1 || !routes.isSplit) return true;
-  const route = routes.find(operations[0]?.key);
-  return route !== undefined && operations.every(({ key }) => containsKey(route, key));
 }
 
 /** Returns the parts of a write, or undefined if the route of one of its keys is not known. */

@@ -41,11 +41,14 @@ const MERGE_STEPS: readonly MergeStep['kind'][] = ['prepare', 'commit', 'rollbac
 /** This flag in the kind of an operation says that the operation has its own version, instead of the entry's. */
 const OWN_VERSION = 0x80;
 
+/** This `unmet` records that an atomic operation was refused. No write has so many conditions. It needs cluster version 3. */
+export const UNMET_UPDATE = 2 ** 30;
+
 /** The request id of a write and its result, for the deduplication table. A retry with the same id gets the same result. */
 export interface RequestRecord {
   readonly client: number;
   readonly number: number;
-  /** The index of the first condition that failed, in which case nothing was written. -1 if the write was done. */
+  /** The index of the first condition that failed, in which case nothing was written, or UNMET_UPDATE. -1 if the write was done. */
   readonly unmet: number;
   /** The output of an `execute` call. An entry with a split, a merge step or an ingest has none. */
   readonly output?: Uint8Array | undefined;

@@ -175,7 +175,7 @@ export class Proposals {
 
   /** Returns the waiter of a request id whose write has been evaluated but not applied. */
   find(client: number, number: number): Waiter | undefined {
-    return this.#waitersByClient.get(client)?.find((waiter) => waiter.number === number);
+    return this.#waitersByClient.get(client)?.findLast((waiter) => waiter.number === number);
   }
 
   /** Registers a waiter for `find` until its entry is applied or dropped. A write without a request id is not registered. */

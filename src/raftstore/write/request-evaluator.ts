@@ -4,16 +4,19 @@
  */
 import type { Clock } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
+import { isUpdateRefusal } from '../../base/row-update.js';
 import type { SimulationHooks } from '../../base/simulation.js';
 import { FAMILY_ELEMENTS } from '../../engine/key.js';
 import { keyAfter } from '../../engine/key-range.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { reservedConflict } from '../../engine/shown-key.js';
-import type { Call, Result } from '../../rpc/messages/calls.js';
+import type { Call, RequestId, Result } from '../../rpc/messages/calls.js';
+import { CLUSTER_VERSION_OF_PROTOCOL_5 } from '../../rpc/messages/cluster-record.js';
 import { type ExecuteCall, STORED_OUTPUT_BYTES_MAX } from '../../rpc/messages/execute.js';
 import { type BulkCall, isBulkCall, rangeOfBulkCall } from '../../rpc/messages/ingest.js';
 import { hasAtomicOperation, type WriteCall } from '../../rpc/messages/kv.js';
 import type { PrewriteCall, ReserveCall, ResolveCall, RowKey } from '../../rpc/messages/txn.js';
+import type { ClusterState } from '../cluster/cluster-state.js';
 import type { ExecutionHost } from '../execute/call-rows.js';
 import { WriteRows } from '../execute/write-rows.js';
 import type { DiskSpace } from '../fitness/disk-space.js';
@@ -25,7 +28,7 @@ import {
   checkRangeInRegion,
   checkReadSetInRegion,
 } from '../region-checks.js';
-import type { RegionEntry } from '../region/entry.js';
+import { type RegionEntry, UNMET_UPDATE } from '../region/entry.js';
 import type { Ingest } from '../region/ingest.js';
 import type { RegionMeta } from '../region/metadata.js';
 import { checkNotLost } from '../repair/lost-rows.js';
@@ -33,6 +36,8 @@ import {
   FORGOTTEN,
   found,
   NO_RESPONSE_ROOM,
+  OVERTAKING,
+  REFUSED_BEFORE,
   refusedFor,
   type Reply,
   STALE_ATTEMPT,
@@ -73,6 +78,7 @@ export interface EvaluatorHost {
   readonly db: ClusterDb;
   readonly simulation: SimulationHooks | undefined;
   readonly space: DiskSpace;
+  readonly cluster: Pick<ClusterState, 'allows'>;
 }
 
 /** A request waits for the draft's entry, is `queued` behind a reservation, or needs nothing more from the write queue. */
@@ -137,6 +143,10 @@ export class RequestEvaluator {
     }
     if (call.kind !== 'write')
       throw new NokvError('NOKV_INVALID', 'Cannot write: the request is not a write');
+    if (!this.#followsPredecessors(request.requestId)) {
+      resolve(OVERTAKING);
+      return undefined;
+    }
     const [first] = call.operations;
     this.#host.traffic.keys.record(first?.key, first?.family === FAMILY_ELEMENTS);
     const unmet =
@@ -147,6 +157,35 @@ export class RequestEvaluator {
       return this.#waiterOf(write, draft, unmet);
     const value = draft.operations.at(-1)?.value;
     return this.#waiterOf(write, draft, unmet, found({ kind: 'write', unmet, value }), value);
+  }
+
+  /**
+   * True if each predecessor of a write is decided, by an applied entry or by an earlier one of this leader. The write's own entry cannot
+   * be applied without those, and no retry of a predecessor is evaluated again.
+   */
+  #followsPredecessors(requestId: RequestId | undefined): boolean {
+    if (requestId?.predecessors === undefined) return true;
+    const { proposals, deduplication } = this.#host;
+    const { client, predecessors } = requestId;
+    return predecessors.every(
+      (number) =>
+        (proposals.find(client, number) ?? deduplication.find(client, number)) !== undefined,
+    );
+  }
+
+  /** Answers a request for which `evaluate` has thrown, or returns a waiter if the answer needs the draft's entry. */
+  refuse(write: PendingWrite, draft: EntryDraft, error: unknown): Waiter | undefined {
+    const { untilMs, resolve, request } = write;
+    const reply = refusedFor(error);
+    if (!isUpdateRefusal(error)) {
+      resolve(reply);
+      return undefined;
+    }
+    // This refusal reports a value that may be uncommitted, or stale on a deposed leader. The commit of the entry confirms it. The entry
+    // also records the refusal, so that the write's followers can pass. An older leader would take that record for a success.
+    if (request.call.kind === 'write' && this.#host.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_5))
+      return this.#waiterOf(write, draft, UNMET_UPDATE, reply);
+    return { client: 0, number: 0, unmet: -1, untilMs, reply, resolve };
   }
 
   /** Evaluates a write that names a holder. That ends its reservation or its claim, unless the write has to wait for a lock. */
@@ -341,6 +380,7 @@ const ownKeyOf = ({ clears, operations }: Write): Uint8Array =>
 function repeatedReply({ kind }: Call, first: number | Uint8Array): Reply {
   const output = typeof first === 'number' ? undefined : first;
   if (kind === 'execute') return found({ kind, output });
+  if (first === UNMET_UPDATE) return REFUSED_BEFORE;
   return typeof first === 'number'
     ? written(first)
     : found({ kind: 'write', unmet: -1, value: first });

@@ -15,7 +15,6 @@
  */
 import { assert, AssertionError } from '../../base/assert.js';
 import { MIB } from '../../base/limits.js';
-import { isUpdateRefusal } from '../../base/row-update.js';
 import type { Entry } from '../../raft/core/index.js';
 import type { Call } from '../../rpc/messages/calls.js';
 import { isBulkCall } from '../../rpc/messages/ingest.js';
@@ -356,11 +355,8 @@ export class WriteQueue implements AdminProposer {
       } catch (error) {
         // The draft may hold a part of the write, so it must not be proposed.
         if (error instanceof AssertionError) throw error;
-        const { untilMs, resolve } = write;
-        const reply = refusedFor(error);
-        // This refusal reports a value that may be uncommitted, or stale on a deposed leader. The commit of the entry confirms it.
-        if (!isUpdateRefusal(error)) resolve(reply);
-        else waiters.push({ client: 0, number: 0, unmet: -1, untilMs, reply, resolve });
+        const waiter = evaluator.refuse(write, draft, error);
+        if (waiter !== undefined) waiters.push(waiter);
       }
     }
     if (waiters.length > 0) this.#proposeEntry(draft, waiters);

@@ -56,7 +56,21 @@ export interface RequestId {
    * the write changes nothing, so that the delayed attempt finds the decision and is not applied.
    */
   readonly isRepeated: boolean;
+  /** The sequence numbers of this client's writes that the leader must have decided before it evaluates this one. */
+  readonly predecessors?: readonly number[] | undefined;
 }
+
+/** A request names at most this many predecessors. */
+export const PREDECESSORS_MAX = 64;
+
+/** The refusal of a write whose predecessors the leader has not all decided. The client sends it again behind them. */
+export const OUT_OF_ORDER: Failure = {
+  code: 'NOKV_REFUSED',
+  message: 'Cannot write yet: an earlier write of the same client must go first',
+  hint: '',
+  isRetryable: false,
+  details: { reason: 'out of order' },
+};
 
 export interface Request {
   /** The time left until the caller's deadline. */

@@ -6,7 +6,7 @@
 import type { EncodedCatalog } from '../../auth/catalog-codec.js';
 import type { ByteReader } from '../../base/byte-reader.js';
 import { NokvError } from '../../base/errors.js';
-import { VERSION_OF_CLUSTER_RECORD } from '../format.js';
+import { VERSION_OF_CLUSTER_RECORD, VERSION_OF_PREDECESSORS } from '../format.js';
 import {
   laterRestore,
   NO_RESTORE,
@@ -19,8 +19,10 @@ import {
 export const CLUSTER_VERSION_MIN = 1;
 /** From this cluster version on, every store and PD member speaks protocol version 4. */
 export const CLUSTER_VERSION_OF_PROTOCOL_4 = 2;
+/** From this cluster version on, every store and PD member speaks protocol version 5. */
+export const CLUSTER_VERSION_OF_PROTOCOL_5 = 3;
 /** The newest cluster version that this build supports. New clusters start with it. */
-export const CLUSTER_VERSION_MAX = 2;
+export const CLUSTER_VERSION_MAX = 3;
 
 /** In the order of their numbers on the wire and on disk. */
 export const ISOLATIONS = ['snapshot', 'serializable'] as const;
@@ -150,10 +152,16 @@ export function checkRemote(own: ClusterRecord, { storeId, protocol, record }: R
   }
   const isBanned = own.bannedStores.includes(storeId) || record.bannedStores.includes(storeId);
   if (isBanned) throw bannedError('Cannot connect', storeId);
-  if (own.version >= CLUSTER_VERSION_OF_PROTOCOL_4 && protocol < VERSION_OF_CLUSTER_RECORD) {
+  if (protocol < oldestProtocolOf(own.version)) {
     const message = `Cannot connect: cluster version ${own.version} refuses nodes of protocol version ${protocol}`;
     throw new NokvError('NOKV_REFUSED', message, { hint: 'Upgrade nokv on the older node' });
   }
+}
+
+/** Returns the oldest protocol version that a node may speak at this cluster version. Clients may be older. */
+function oldestProtocolOf(version: number): number {
+  if (version >= CLUSTER_VERSION_OF_PROTOCOL_5) return VERSION_OF_PREDECESSORS;
+  return version >= CLUSTER_VERSION_OF_PROTOCOL_4 ? VERSION_OF_CLUSTER_RECORD : 0;
 }
 
 /** `cannot` begins the message, such as "Cannot connect". */

@@ -1,9 +1,9 @@
 /** The wire format of a request's envelope (docs/internals/formats/rpc.md). The codec of each group of calls encodes the call itself. */
-import { KIND_REQUEST, VERSION_MAX } from '../format.js';
+import { KIND_REQUEST, VERSION_MAX, VERSION_OF_PREDECESSORS } from '../format.js';
 import type { FrameWriter } from '../net/frame-writer.js';
 import { readAdminCall, writeAdminCall } from './admin-codec.js';
 import { readBackupCall, writeBackupCall } from './backup.js';
-import type { Call, Request, RequestId } from './calls.js';
+import { type Call, PREDECESSORS_MAX, type Request, type RequestId } from './calls.js';
 import { readChangesCall, writeChangesCall } from './changes-codec.js';
 import { readExecuteCall, writeExecuteCall } from './execute.js';
 import type { FieldReader } from './field-reader.js';
@@ -13,6 +13,7 @@ import { readKvCall, writeKvCall } from './kv-codec.js';
 import { readPdCall, writePdCall } from './pd-codec.js';
 import { writeStatusTrailer } from './status-codec.js';
 import {
+  CALL_AFTER,
   CALL_BACKUP,
   CALL_CHANGES,
   CALL_EXECUTE,
@@ -41,6 +42,7 @@ export function writeRequest(
     writer.varint(requestId.number);
     writer.clock(requestId.sentMs);
     writer.bool(requestId.isRepeated);
+    if (protocol >= VERSION_OF_PREDECESSORS) writePredecessors(writer, requestId.predecessors);
   }
   if (request.restoreRun !== undefined) {
     writer.u8(CALL_OF_RESTORE);
@@ -54,6 +56,13 @@ export function writeRequest(
   writeCall(writer, call);
   if (call.kind === 'report') writeStatusTrailer(writer, call.status, protocol);
   writer.end();
+}
+
+function writePredecessors(writer: FrameWriter, numbers: readonly number[] | undefined): void {
+  if (numbers === undefined || numbers.length === 0) return;
+  writer.u8(CALL_AFTER);
+  writer.varint(numbers.length);
+  for (const number of numbers) writer.varint(number);
 }
 
 function writeCall(writer: FrameWriter, call: Call): void {
@@ -108,8 +117,13 @@ export function readRequest(reader: FieldReader): Request {
   const regionId = reader.read();
   const rangeVersion = reader.read();
   const term = reader.read();
-  const requestId = reader.bool() ? readCommand(reader) : undefined;
-  const tag = reader.u8();
+  let requestId = reader.bool() ? readCommand(reader) : undefined;
+  let tag = reader.u8();
+  if (tag === CALL_AFTER && requestId !== undefined) {
+    const { client, number, sentMs, isRepeated } = requestId;
+    requestId = { client, number, sentMs, isRepeated, predecessors: readPredecessors(reader) };
+    tag = reader.u8();
+  }
   const restoreRun = tag === CALL_OF_RESTORE ? reader.read() : undefined;
   const call = readCall(reader, restoreRun === undefined ? tag : reader.u8());
   return { leftMs, regionId, rangeVersion, term, requestId, call, restoreRun };
@@ -122,6 +136,14 @@ function readCommand(reader: FieldReader): RequestId {
     sentMs: reader.clock(),
     isRepeated: reader.bool(),
   };
+}
+
+function readPredecessors(reader: FieldReader): number[] {
+  const count = reader.read();
+  if (count === 0 || count > PREDECESSORS_MAX) reader.ok = false;
+  const numbers: number[] = [];
+  while (reader.ok && numbers.length < count) numbers.push(reader.read());
+  return numbers;
 }
 
 function readCallOfHolder(reader: FieldReader): Call {

@@ -46,6 +46,8 @@ export const CALL_REGION_TIMESTAMP = 58;
 export const CALL_ACCESS = 60;
 /** A GetCall that asks for the versions of the rows. */
 export const CALL_GET_VERSIONS = 66;
+/** Precedes the tag of a write that names its predecessors. */
+export const CALL_AFTER = 67;
 
 export const RESULT_FAILURE = 0;
 export const RESULT_WRITE = 1;

@@ -47,7 +47,7 @@ function drawAtomicPlan(random: Prng, { stormMs }: SeedOptions): Plan {
     syncUs: pick(random, 200, 1000),
     link: { delayUs: 200, jitterUs: pick(random, 20, 500), bytesPerUs: 100, lossPerMille: 0 },
     knobs: {
-      firstClusterVersion: 2,
+      firstClusterVersion: pick(random, 2, 3),
       ...(random.chance(1, 8) ? { outputBytesMax: 0 } : {}),
       ...(random.chance(1, 8) ? { deduplicatedWritesMax: 20 } : {}),
     },

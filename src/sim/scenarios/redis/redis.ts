@@ -64,7 +64,7 @@ function drawRedisPlan(random: Prng, { stormMs }: SeedOptions): Plan {
     link: { delayUs: 200, jitterUs: pick(random, 20, 500), bytesPerUs: 100, lossPerMille: 0 },
     knobs: {
       ...LARGE_WRITE_KNOBS,
-      firstClusterVersion: pick(random, 1, 2),
+      firstClusterVersion: pick(random, 1, 3),
       ...(random.chance(1, 4) ? { outputBytesMax: 0 } : {}),
       ...(random.chance(1, 8) ? { deduplicatedWritesMax: 20 } : {}),
     },

@@ -77,49 +77,50 @@ it('gives any burst the results that its writes have when each is awaited', asyn
   await world.settled(db.close());
 });
 
-it.each<[string, (db: ClusterClient, i: number) => Promise<unknown>]>([
-  ['put', (db, i) => db.put('k', String(i))],
-  ['add', (db, i) => db.add('k', i % 2 === 0 ? 5 : -3)],
-  [
-    'batch',
-    (db, i) =>
-      db.batch([
-        { type: 'put', key: `order ${i}`, value: '', ifAbsent: true },
-        { type: 'add', key: 'k', value: 1 },
-      ]),
-  ],
-])('serves all callers of %s on one key with one request per round trip', async (_name, call) => {
-  const { db, requests, results } = await start();
-  let calls = 0;
-  const loop = async (caller: number): Promise<void> => {
-    for (let round = 0; round < 10; round++) {
-      await call(db, calls++);
-      for (let i = 0; i < caller; i++) await Promise.resolve();
-    }
-  };
-  expect(new Set(await results(times(20, loop)))).toEqual(new Set([undefined]));
-  expect(requests).toHaveLength(10);
-});
+type Call = (db: ClusterClient, i: number) => Promise<unknown>;
 
-it.each<[string, (db: ClusterClient, i: number) => Promise<number>, (i: number) => number]>([
+it.each<[string, Call, (i: number) => unknown]>([
+  ['put', (db, i) => db.put('k', String(i)), () => undefined],
   ['max', (db, i) => db.max('k', i), (i) => i],
-  ['min', (db, i) => db.min('k', -1 - i), (i) => -1 - i],
   ['add', (db) => db.add('k', 0.5), (i) => (i + 1) / 2],
+  ['a refused add', (db) => db.add('text', 1), () => 'NOKV_ENCODING'],
 ])(
-  'sends a backlog of %s that cannot share a request side by side',
+  'sends the calls of %s on one key without waiting for each other',
   async (_name, call, resultOf) => {
-    const { world, db, results, get } = await start();
+    const { world, db, requests, results } = await start();
+    await world.settled(db.put('text', 'text'));
     const timed = async (count: number): Promise<number> => {
       await world.settled(db.del('k'));
+      requests.length = 0;
       const startUs = world.world.nowUs;
-      const numbers = await results([...times(count, (i) => call(db, i)), db.put('k', '7')]);
-      expect([numbers, await get('k')]).toEqual([[...times(count, resultOf), undefined], '7']);
+      expect(await results(times(count, (i) => call(db, i)))).toEqual(times(count, resultOf));
+      expect(requests).toHaveLength(count);
       return world.world.nowUs - startUs;
     };
     // The times are simulated, so they count round trips.
-    expect(await timed(100)).toBeLessThan(5 * (await timed(1)));
+    expect(await timed(100)).toBeLessThan(3 * (await timed(1)));
   },
 );
+
+it('keeps the order of a long line in which the store refuses or loses some requests', async () => {
+  const { db, results, get } = await start();
+  const random = new Prng(7);
+  intercept((_call, handle) => {
+    if (random.chance(1, 300)) return refusal('NOKV_BUSY', { isRetryable: true });
+    return random.chance(1, 300) ? handle().then(inDoubt) : handle();
+  });
+  expect(await results(times(1500, () => db.add('k', 1)))).toEqual(times(1500, (i) => i + 1));
+  expect(await get('k')).toBe('1500');
+});
+
+it('does not evaluate a refused add again after a later put, if the refusal is lost', async () => {
+  const { world, db, results, get } = await start();
+  await world.settled(db.put('k', 'text'));
+  let attempts = 0;
+  intercept((_call, handle) => (attempts++ === 0 ? handle().then(inDoubt) : handle()));
+  expect(await results([db.add('k', 1), db.put('k', '5')])).toEqual(['NOKV_TIMEOUT', undefined]);
+  expect(await get('k')).toBe('5');
+});
 
 it.each([1, 10, 100])(
   'works off a backlog of batches of which one in %d fails its condition',
@@ -141,19 +142,6 @@ it.each([1, 10, 100])(
     expect(await get('count')).toBe('601');
   },
 );
-
-it('keeps a long line in shared requests behind one write that cannot share', async () => {
-  const { db, requests, results } = await start();
-  await results([db.put('k', '0', { ifAbsent: true }), ...times(100, () => db.add('k', 1))]);
-  expect(requests).toHaveLength(2);
-});
-
-it('answers rivals with the same condition together', async () => {
-  const { db, requests, results } = await start();
-  const codes = await results(times(20, (i) => db.put('k', String(i), { ifAbsent: true })));
-  expect(codes).toEqual([undefined, ...times(19, () => 'NOKV_CONFLICT')]);
-  expect(requests).toHaveLength(2);
-});
 
 it('fails only the batch whose condition or operation fails', async () => {
   const { world, db, results, get } = await start();
@@ -178,40 +166,10 @@ it('lets a delete succeed beside a put that the store refuses', async () => {
   expect(await results([db.del('k'), db.put('k', '')])).toEqual([undefined, 'NOKV_NO_SPACE']);
 });
 
-it('adds fractions one at a time, so that they round as usual', async () => {
-  const { db, results } = await start();
-  expect(await results([db.add('k', 0.1), db.add('k', 0.2)])).toEqual([0.1, 0.1 + 0.2]);
-});
-
-it('returns the exact operand of a min or max that an add follows', async () => {
-  const { db, results } = await start();
-  const calls = [db.max('a', 0.2), db.add('a', 1), db.min('b', 0.1), db.add('b', 1)];
-  expect(await results(calls)).toEqual([0.2, 1.2, 0.1, 1.1]);
-});
-
-it('applies a shared request once, also if its response is lost', async () => {
+it('applies each write once, also if the response to the first is lost', async () => {
   const { db, results, get } = await start();
   let attempts = 0;
   intercept((_call, handle) => (attempts++ === 0 ? handle().then(inDoubt) : handle()));
   expect(await results(times(3, () => db.add('k', 2)))).toEqual([2, 4, 6]);
   expect(await get('k')).toBe('6');
-});
-
-it('keeps the expiry that the writes would leave one after another', async () => {
-  const { world, db, results } = await start();
-  const nowMs = world.clientEnv().clock.nowMs();
-  const [past, soon, late] = [1, nowMs + 100_000, nowMs + 200_000];
-  await results([
-    db.add('a', 1, { expiresAt: soon }),
-    db.add('a', 1, { expiresAt: late }),
-    db.put('b', '1', { expiresAt: soon }),
-    db.put('b', '2', { expiresAt: late, keepExpiry: true }),
-    db.put('c', '1', { expiresAt: soon }),
-    db.put('c', '2'),
-    db.put('d', '1', { expiresAt: past }),
-    db.add('d', 2, { expiresAt: late }),
-  ]);
-  const entries = await world.settled(Promise.all(Array.from('abcd', (key) => db.getEntry(key))));
-  expect(entries.map((entry) => text(entry?.value))).toEqual(['2', '2', '2', '2']);
-  expect(entries.map((entry) => entry?.expiresAt)).toEqual([soon, soon, 0, late]);
 });
