@@ -190,7 +190,7 @@ async function writeSkew(db: ClusterClient, options = {}): Promise<number> {
 }
 
 describe.each([
-  ['a new cluster', false, { version: 2, isolation: 'serializable' }],
+  ['a new cluster', false, { version: 3, isolation: 'serializable' }],
   ['an existing cluster', true, { version: 1, isolation: 'snapshot' }],
 ])('%s', (_name, isLegacy, settings) => {
   beforeEach(() => {
@@ -276,7 +276,7 @@ it('a PD that is rebuilt from empty disks learns the record from the stores', as
   const record = await cluster.agreed();
   cluster.killPd();
   await world.settled(Promise.all(range(3).map((member) => cluster.startPd(member, '/new'))));
-  expect(await cluster.agreed()).toEqual({ ...record, version: 2, isolation: 'snapshot' });
+  expect(await cluster.agreed()).toEqual({ ...record, version: 3, isolation: 'snapshot' });
 });
 
 it('the members of an empty PD choose the same one of two clusters that call it', async () => {
@@ -305,7 +305,7 @@ it('add-peer takes an empty store, and refuses one of another cluster', async ()
   const stores = [{ storeId: 2, address: ours.address(2) }];
   await world.settled(ours.startStore(2, { clusterId: '', isJoining: true, stores }));
   expect((await add(ours.address(2))).voters).toEqual([1, 2]);
-  expect((await ours.agreed()).version).toBe(2);
+  expect((await ours.agreed()).version).toBe(3);
 });
 
 describe('a client', () => {
@@ -424,7 +424,7 @@ describe('the cluster version', () => {
     const cluster = await new Cluster(world, 1, 1, 0).start();
     const record = await cluster.agreed();
     for (const change of [
-      { version: 3 },
+      { version: record.version + 1 },
       { identity: 7, revision: 9 },
       { identity: 0, revision: 9 },
     ]) {

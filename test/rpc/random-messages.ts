@@ -381,7 +381,8 @@ export class RandomMessages {
       rangeVersion: this.#int(),
       term: this.#int(),
       requestId: this.#maybe(() => {
-        return { client: this.#int(), number: this.#int(), sentMs: this.#clock(), isRepeated };
+        const id = { client: this.#int(), number: this.#int(), sentMs: this.#clock(), isRepeated };
+        return this.#random.chance(1, 2) ? id : { ...id, predecessors: [this.#int(), this.#int()] };
       }),
       call: this.#call(),
       restoreRun: this.#maybe(() => this.#int()),

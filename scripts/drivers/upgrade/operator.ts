@@ -44,6 +44,7 @@ export async function operate(
 /** `nokv cluster upgrade` must name the old node and leave the cluster version alone. */
 export async function checkRaisingIsRefused(bed: Testbed, old: Node): Promise<void> {
   const name = old.name.replace('node-', 'store ').replace('pd-', 'pd ');
+  const { version } = await operate(bed, 'info');
   let output: Output = {};
   await bed.run.until(
     () => `"nokv cluster upgrade" names ${name}: ${JSON.stringify(output)}`,
@@ -58,7 +59,7 @@ export async function checkRaisingIsRefused(bed: Testbed, old: Node): Promise<vo
   );
   checkEqual(
     (await operate(bed, 'info')).version,
-    1,
+    version,
     'the cluster version after a refused upgrade',
   );
 }

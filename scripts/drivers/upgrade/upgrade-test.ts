@@ -5,6 +5,7 @@ import { connectWith, type Db, Load } from '../chaos/load.js';
 import { type MayPipeline, RedisConnection } from '../chaos/redis.js';
 import { startJournals } from '../chaos/redis-journals.js';
 import { check, checkEqual, type Run } from '../chaos/run.js';
+import type { ScanRead } from '../chaos/scans.js';
 import { Testbed } from '../chaos/testbed.js';
 import { CUTS, operationsTable, startWorkloads } from '../chaos/workloads.js';
 import { type Node, THIS_BUILD } from '../../lib/cluster-plan.js';
@@ -23,6 +24,8 @@ type Release = 'old' | 'new';
 export interface UpgradeSettings extends Settings {
   /** A built checkout of the old release. */
   readonly oldBuild: string;
+  /** The version of the clusters that the old release creates. */
+  readonly oldVersion: number;
 }
 
 export class UpgradeTest implements Test {
@@ -37,10 +40,11 @@ export class UpgradeTest implements Test {
   /** The Redis data that is changed during the upgrade, from each stage so far. */
   readonly #redisData: RedisData[] = [];
   /**
-   * A gateway of the old release can stop answering a connection for good if it waits 500 ms for PD in the middle of a pipeline. A command
+   * A gateway of cluster version 1 can stop answering a connection for good if it waits 500 ms for PD in the middle of a pipeline. A command
    * that turns out to need a second region is then queued behind the later commands of its connection, which wait for its reply.
    */
   readonly #mayPipeline: MayPipeline = (port) =>
+    !this.#isFromVersion1 ||
     this.#bed.cluster.gateways.some(
       (node) => node.port === port && node.build === this.#builds.new,
     );
@@ -48,6 +52,11 @@ export class UpgradeTest implements Test {
   constructor(settings: UpgradeSettings) {
     this.#settings = settings;
     this.#builds = { old: settings.oldBuild, new: THIS_BUILD };
+  }
+
+  /** Version 2 changed the format of workdirs, the default isolation and the layout of Redis collections. */
+  get #isFromVersion1(): boolean {
+    return this.#settings.oldVersion === 1;
   }
 
   async run(run: Run, home: string): Promise<void> {
@@ -75,15 +84,17 @@ export class UpgradeTest implements Test {
     await step('Redis data of all stages is changed at the new version', () =>
       this.#changeRedisData('new', 'b'),
     );
-    await step('snapshot isolation stays until the operator changes it', () =>
-      this.#changeIsolation(),
-    );
+    if (this.#isFromVersion1) {
+      await step('snapshot isolation stays until the operator changes it', () =>
+        this.#changeIsolation(),
+      );
+    }
     await step('no write was lost or repeated', finish);
     await step('new gateways read all Redis data', async () => {
       await this.#data.verifyRedis();
       await this.#verifyRedisData();
     });
-    await step('an old gateway can read collections, but not change them', () =>
+    await step('an old gateway changes collections only if it knows their layout', () =>
       this.#tryOldGateway(),
     );
     await step('the old data is whole', () => this.#verifyOldData());
@@ -194,8 +205,9 @@ export class UpgradeTest implements Test {
     this.#load = new Load(this.#bed.run, clients, this.#settings.pauseMs);
     const ports = this.#bed.cluster.gateways.map(({ port }) => port);
     const verifyJournals = startJournals(this.#load, ports, this.#mayPipeline);
-    // In the old release, a scan or count outside a transaction can miss a batch that was just acknowledged.
-    const finish = await startWorkloads(this.#load, clients[0]!.db, ports[0]!, ['view']);
+    // In 880dfc0, a scan or count outside a transaction can miss a batch that was just acknowledged.
+    const reads: ScanRead[] = this.#isFromVersion1 ? ['view'] : ['scan', 'count', 'view'];
+    const finish = await startWorkloads(this.#load, clients[0]!.db, ports[0]!, reads);
     return () => finish().then(verifyJournals);
   }
 
@@ -276,9 +288,13 @@ export class UpgradeTest implements Test {
     const { cluster, run } = this.#bed;
     const newerFiles = (): string[][] =>
       cluster.nodes.map((node) => filesOfNewerFormat(cluster.workdirOf(node)));
-    checkEqual(newerFiles().flat(), [], 'the files of a newer format before the upgrade');
+    if (this.#isFromVersion1)
+      checkEqual(newerFiles().flat(), [], 'the files of a newer format before the upgrade');
     const { version = 0 } = await operate(this.#bed, 'upgrade');
-    check(version > 1, () => `the cluster version is ${version} after the upgrade`);
+    check(
+      version > this.#settings.oldVersion,
+      () => `the cluster version is ${version} after the upgrade`,
+    );
     await run.until('every workdir has the new format', () =>
       newerFiles().every((files) => files.length > 0),
     );
@@ -329,6 +345,7 @@ export class UpgradeTest implements Test {
     await cluster.end(gateway, 'SIGTERM');
     gateway.build = this.#builds.old;
     await this.#bed.start(gateway);
-    await this.#data.checkCollectionsAreReadOnly();
+    if (this.#isFromVersion1) await this.#data.checkCollectionsAreReadOnly();
+    else await this.#changeRedisData('returned', 'c');
   }
 }
