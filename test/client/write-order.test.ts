@@ -101,6 +101,13 @@ it('sends a write behind its predecessors, unless one of them takes several requ
   expect(await writes.settle('D')).toBe('h e f<e g<f,e i');
 });
 
+it('waits for the last of several unrelated predecessors', async () => {
+  const writes = new Writes();
+  expect(await writes.callAll({ a: keys('j'), b: keys('k'), C: keys('jk') })).toBe('a b');
+  expect(await writes.settle('a')).toBe('b');
+  expect(await writes.settle('b')).toBe('C');
+});
+
 it('sends the writes that have overtaken again behind the next attempt of their predecessor', async () => {
   const writes = new Writes();
   await writes.callAll({ a: keys('k'), b: keys('k'), c: keys('k') });

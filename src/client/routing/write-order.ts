@@ -91,7 +91,8 @@ class Write {
     (earlier.followers ??= []).push(this);
     (this.predecessors ??= []).push(earlier);
     this.awaited++;
-    this.pipeline ??= earlier.pipeline ??= new Pipeline();
+    earlier.pipeline ??= this.pipeline ?? new Pipeline();
+    this.pipeline ??= earlier.pipeline;
   }
 
   /** Drops the finished predecessors from the list, and from the requests that have yet to be sent. */
