@@ -3,7 +3,7 @@ import { ClusterAdmin } from '../../../client/admin/cluster-admin.js';
 import { RedisError } from '../../../redis/protocol/reply.js';
 import { Violation } from '../../violation.js';
 import { attempt, insist, type Site } from './site.js';
-import { linksBetween, storeAddresses } from './strikes.js';
+import { linksBetween, slowStoreLinks, storeAddresses } from './strikes.js';
 
 export type Drill = (site: Site) => Promise<void>;
 
@@ -101,6 +101,31 @@ const blockedAcrossElection: Drill = async (site) => {
   site.run.cluster.kill(leader, { kind: 'kill' }, 500);
   await site.ask(pusher, 'RPUSH', 'a-queue', 'job');
   await site.within(10_000, 'a blocked client is not served after an election', popped);
+};
+
+/** The gateways back off for longer than a new leader needs for its first entry, so further clients begin at this interval. */
+const PROBE_MS = 40;
+const PROBES = 20;
+
+/**
+ * A leader dies right after it has acknowledged a write, before its followers learn of the commit. Slow links then keep the next leader
+ * from applying that write until a gateway has found it. With a PD, the request for a timestamp would hide an early evaluation.
+ */
+export const unappliedAtElection: Drill = async (site) => {
+  if (site.hasPd) return;
+  const { cluster } = site.run;
+  const client = await site.connect(0);
+  const leader = await site.gatherLeaders();
+  await site.ask(client, 'SET', 'a-elected', 'first');
+  cluster.kill(leader, { kind: 'kill' }, 500);
+  slowStoreLinks(site);
+  const probes = Array.from({ length: PROBES }, async (_, i) => {
+    await site.sleep(i * PROBE_MS);
+    return site.ask(await site.connect(i % 2 === 0 ? 0 : 1), 'SET', 'a-elected', 'second', 'NX');
+  });
+  if ((await Promise.all(probes)).some((reply) => reply !== null))
+    throw new Violation('fresh-reads', 'SET NX at a new leader misses an acknowledged write');
+  cluster.net.healAll();
 };
 
 /** Longer than an election, and shorter than the silence after which a gateway closes its connection. */

@@ -10,7 +10,7 @@ import { violationOf } from '../../violation.js';
 import type { Scenario, ScenarioRun } from '../scenario.js';
 import { Appenders } from './appenders.js';
 import { largeCollections } from './collections.js';
-import { DRILLS, upgrade } from './drills.js';
+import { DRILLS, unappliedAtElection, upgrade } from './drills.js';
 import { GATEWAY_DRILLS } from './gateway-drills.js';
 import { JobQueue } from './job-queue.js';
 import { largeReads } from './large-reads.js';
@@ -82,6 +82,7 @@ async function script(run: ScenarioRun, site: Site): Promise<void> {
   for (const drill of GATEWAY_DRILLS) if (choice.chance(1, 4)) await drill(site);
   // Drills vary little between seeds, so each seed runs only some.
   for (const drill of [...TIME_DRILLS, ...DRILLS]) if (site.random.chance(1, 2)) await drill(site);
+  await unappliedAtElection(site);
   await clocksGoBack(site);
   const workloads = WORKLOADS.map((Kind) => new Kind(site));
   for (const workload of workloads)

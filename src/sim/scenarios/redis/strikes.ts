@@ -19,6 +19,12 @@ export function linksBetween({ run }: Site, from: readonly Store[], to: readonly
 export const storeAddresses = ({ run }: Site): string[] =>
   run.cluster.stores.map(({ machine }) => machine.address);
 
+/** Delays the messages between the stores, but not so much that an election times out. */
+export function slowStoreLinks(site: Site): void {
+  for (const link of linksBetween(site, site.run.cluster.stores, storeAddresses(site)))
+    link.options = { ...link.options, delayUs: 35_000 };
+}
+
 /** Breaks the connections between the gateways and the stores, but not those of the gateways' own clients. */
 function resetGateways({ run, gateways }: Site): void {
   run.cluster.net.breakConnections(
@@ -32,8 +38,7 @@ const killLeader: Strike = async (site, leader) => {
   const { cluster, counts } = site.run;
   counts.kills++;
   cluster.kill(leader, { kind: 'kill' }, OUTAGE_MS);
-  for (const link of linksBetween(site, cluster.stores, storeAddresses(site)))
-    link.options = { ...link.options, delayUs: 35_000 };
+  slowStoreLinks(site);
   await site.sleep(OUTAGE_MS);
 };
 
