@@ -647,7 +647,7 @@ export class Db {
    * @throws the error that blocks background work, like a stalled write does
    */
   async untilUnthrottled(): Promise<void> {
-    await this.#background?.unthrottled(() => (this.#queue?.waiting ?? 0) > 0);
+    await this.#background?.unthrottled(() => this.#queue?.untilPassed());
   }
 
   #failure(): Error | undefined {

@@ -411,20 +411,20 @@ export class Background {
   }
 
   /**
-   * Resolves when there is no write pressure and no write is waiting for another reason.
+   * Resolves when there is no write pressure and no write is waiting for another reason, such as an ingest or a reservation.
+   * `untilPassed` waits for the writes that are stalled now, or returns undefined if there are none.
    * @throws the error that blocks background work; ClosedError
    */
-  async unthrottled(hasWaiting: () => boolean): Promise<void> {
+  async unthrottled(untilPassed: () => Promise<void> | undefined): Promise<void> {
     for (;;) {
       const isPressed = this.pressure().mode !== 'none';
-      if (!isPressed && !hasWaiting()) return;
+      const passed = isPressed ? undefined : untilPassed();
+      if (!isPressed && passed === undefined) return;
       if (this.#isClosing) throw new ClosedError('wait for background work');
       this.kick();
       const failure = isPressed ? this.stuckBy() : undefined;
       if (failure !== undefined) throw failure;
-      // Without pressure, a waiting write is blocked by an ingest or is about to proceed, so poll instead of awaiting a job.
-      const running = isPressed ? (this.#flushing ?? this.#compacting) : undefined;
-      await (running ?? this.#env.clock.nextTurn());
+      await (passed ?? this.#flushing ?? this.#compacting ?? this.#env.clock.nextTurn());
     }
   }
 

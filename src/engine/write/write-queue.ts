@@ -273,6 +273,11 @@ export class WriteQueue {
     this.#waiters.release(keys);
   }
 
+  /** Resolves when the writes that are now stalled, for any reason, have left the queue. Returns undefined if there are none. */
+  untilPassed(): Promise<void> | undefined {
+    return this.#waiters.count > 0 ? this.#waiters.passed() : undefined;
+  }
+
   /** Resolves when the writes that now wait for a reservation have left the queue. Returns undefined if there are none. */
   untilUnblocked(): Promise<void> | undefined {
     return this.#waiters.isBlocked ? this.#waiters.passed() : undefined;

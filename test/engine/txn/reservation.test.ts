@@ -1,5 +1,5 @@
 /** Managed transactions that await I/O reserve their keys against writers that do not wait in line. All times are simulated. */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import type { Db } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
@@ -288,6 +288,33 @@ describe('a reservation', () => {
     expect(await isPending(seen)).toBe(true);
     await holder.finish();
     expect(await seen).toBe('plain');
+  });
+
+  it('lets untilUnthrottled wait for a stalled write without polling', async () => {
+    const { db, env } = await openSim();
+    const holder = await hold(db, 'k');
+    const written = db.put('k', 'plain');
+    const nextTurn = vi.spyOn(env.clock, 'nextTurn');
+    const unthrottled = Promise.all([db.untilUnthrottled(), db.untilUnthrottled()]);
+    for (let i = 0; i < 20; i++) expect(await isPending(unthrottled)).toBe(true);
+    expect(nextTurn).not.toHaveBeenCalled();
+    await holder.finish();
+    await Promise.all([unthrottled, written]);
+  });
+
+  it('keeps a write that its holder awaits behind a stalled write, until the lease ends', async () => {
+    const { db, env } = await openSim();
+    const [seen, startMs] = [[] as (string | undefined)[], env.clock.monotonicMs()];
+    const fn = async (txn: Transaction): Promise<void> => {
+      txn.put('k', 'holder');
+      void db.put('k', `rival ${seen.length}`);
+      await db.put('other', '');
+      seen.push(text(db.get('k')));
+    };
+    const running = patiently(env.clock, 'the transaction', db.transaction(fn, { retries: 1 }));
+    await expect(running).rejects.toMatchObject({ code: 'NOKV_CONFLICT' });
+    expect(seen).toEqual(['rival 0', 'rival 1']);
+    expect(env.clock.monotonicMs() - startMs).toBe(500);
   });
 
   it('ends with a commit that only syncs', async () => {
