@@ -124,8 +124,10 @@ export class ClusterClient {
       env,
       run: (name, call, bytes, contention) => calls.run(name, call, bytes, contention),
       keyBytes,
-      read: (name, family, keys, at) => this.#reader.readAt(name, family, keys, at),
-      readFirst: (name, family, keys) => this.#reader.readFirst(name, family, keys),
+      read: (name, family, keys, at, contention) =>
+        this.#reader.readAt(name, family, keys, at, contention),
+      readFirst: (name, family, keys, contention) =>
+        this.#reader.readFirst(name, family, keys, contention),
       hold: (reader, { version, regionId }) => {
         if (regionId === 0) calls.timestamps.hold(reader, version);
       },

@@ -17,6 +17,7 @@ import { ClusterScan } from './cluster-scan.js';
 import { ClusterSnapshot } from './cluster-snapshot.js';
 import { keyRangeOf } from '../engine/key-range.js';
 import { RetryPause } from './routing/retry-pause.js';
+import type { Contention } from './txn/contention.js';
 import type { ReadValues } from './txn/transaction.js';
 import { GET_ENTRY } from './updates.js';
 
@@ -110,13 +111,24 @@ export class RowReader {
    * Takes a snapshot of the present that is valid for all keys, and reads `keys` at it. If the cluster has a single region, that
    * region names the snapshot, which saves a request to PD. The read starts again if the region turns out to have been split.
    */
-  async readFirst(name: string, family: number, keys: readonly Uint8Array[]): Promise<ReadValues> {
+  async readFirst(
+    name: string,
+    family: number,
+    keys: readonly Uint8Array[],
+    contention?: Contention,
+  ): Promise<ReadValues> {
     for (;;) {
       const given = await this.#calls.snapshot();
-      if (given !== undefined) return this.readAt(name, family, keys, given);
-      const first = await this.readAt(name, family, keysWithin(keys, 0), undefined);
+      if (given !== undefined) return this.readAt(name, family, keys, given, contention);
+      const first = await this.readAt(name, family, keysWithin(keys, 0), undefined, contention);
       if (!this.#calls.scopes.isWhole(first.at)) continue;
-      const rest = await this.readAt(name, family, keys.slice(first.values.length), first.at);
+      const rest = await this.readAt(
+        name,
+        family,
+        keys.slice(first.values.length),
+        first.at,
+        contention,
+      );
       return { values: first.values.concat(rest.values), at: first.at };
     }
   }
@@ -150,6 +162,7 @@ export class RowReader {
     family: number,
     keys: readonly Uint8Array[],
     given: ReadSnapshot | undefined,
+    contention?: Contention,
   ): Promise<ReadValues> {
     const values: (FoundValue | undefined)[] = [];
     let at = given;
@@ -158,7 +171,7 @@ export class RowReader {
       const bytes = page.reduce((sum, key) => sum + key.length, 0);
       const get = { kind: 'get', family, keys: page, bytesMax: PAGE_BYTES, at } as const;
       const call = name === GET_ENTRY ? { withVersions: true, ...get } : get;
-      const result = resultOf('get', await this.#calls.run(name, call, bytes));
+      const result = resultOf('get', await this.#calls.run(name, call, bytes, contention));
       for (const value of result.values) values.push(value);
       at ??= result.at;
     }

@@ -2,7 +2,7 @@
 import { KIB, MIB } from '../base/limits.js';
 import type { Call, Failure } from './messages/calls.js';
 import { isBulkCall } from './messages/ingest.js';
-import { type Condition, isPlainWrite, type WriteCall } from './messages/kv.js';
+import { type Condition, isPlainWrite, type RowOperation, type WriteCall } from './messages/kv.js';
 import type { PrewriteCall } from './messages/txn.js';
 
 /** The work of a request without any payload, as an equivalent number of bytes. */
@@ -31,6 +31,13 @@ const TRANSACTION_STEPS: ReadonlySet<Call['kind']> = new Set([
   'reserve',
 ]);
 
+export function sizeOfOperations(operations: readonly RowOperation[]): number {
+  return operations.reduce(
+    (sum, one) => sum + one.key.length + (one.type === 'put' ? one.value.length : 0),
+    0,
+  );
+}
+
 /** `bytes` is the size of the call's payload. */
 export function costOf(call: Call, bytes: number): number {
   if (call.kind === 'scan') return bytes + SCAN_COST;
@@ -42,13 +49,14 @@ export function costOf(call: Call, bytes: number): number {
 /**
  * True for the calls that keep a lock, a reservation or a snapshot alive, or that end one. Other calls may be waiting for that end, so
  * these calls never wait in a queue of the client, and a node admits them beyond its budgets. They need no flow control, because only
- * a caller that holds something sends them.
+ * a caller that holds something sends them, and a client limits its callers that take turns (client/txn/turn-slots.ts).
  */
 export function isKeepAlive(call: Call): boolean {
   if (call.kind === 'write' || call.kind === 'lock')
     return isAtTurn(call) || isOnLease(call.conditions[0]);
   // A read of no keys renews a hold on a snapshot (client/history-hold.ts).
-  if (call.kind === 'get') return call.keys.length === 0;
+  if (call.kind === 'get') return call.keys.length === 0 || call.isAtTurn === true;
+  if (call.kind === 'scan') return call.isAtTurn === true;
   return TRANSACTION_STEPS.has(call.kind);
 }
 

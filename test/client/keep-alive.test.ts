@@ -4,6 +4,7 @@ import { holdHistory } from '../../src/client/history-hold.js';
 import { ClusterClient } from '../../src/client/cluster-client.js';
 import { RUNNING_MAX } from '../../src/client/routing/call-queue.js';
 import { reachCluster } from '../../src/client/routing/reach-cluster.js';
+import type { ClusterTransaction } from '../../src/client/txn/transaction.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { isKeepAlive } from '../../src/rpc/request-cost.js';
 import { intercept, text } from './intercept.js';
@@ -82,4 +83,50 @@ it('leaves acquisitions, and other rows of the column family, to flow control', 
   await world.settled(db.put('l', '', { columnFamily: 'lock', ifAbsent: true }));
   await world.settled((await world.settled(db.lock('job'))).unlock());
   expect(seen).toEqual([false, false, true]);
+});
+
+/** Runs a transaction that loses once, and calls `atTurn` in the attempt that holds its reservation. */
+function afterConflict(db: ClusterClient, atTurn: (txn: ClusterTransaction) => Promise<unknown>) {
+  let attempts = 0;
+  const fn = async (txn: ClusterTransaction): Promise<void> => {
+    if (attempts++ > 0) await atTurn(txn);
+    await txn.get('a');
+    txn.put('a', 'mine');
+    if (attempts === 1) await db.put('a', 'rival');
+  };
+  return db.transaction(fn, { retries: 1 });
+}
+
+it("sends the reads of a reservation's holder past a burst of other reads", async () => {
+  const { world, db, resume } = await start();
+  let reads: Promise<unknown> = Promise.resolve();
+  const running = afterConflict(db, async (txn) => {
+    reads = burst((key) => db.get(key));
+    await world.nap(10);
+    await txn.get('b');
+    await txn.getMany(['c', 'd']);
+    for await (const { key } of txn.scan({ prefix: 'r' })) expect(text(key)).toBe('ready');
+  });
+  await world.settled(running, 400);
+  resume();
+  await world.settled(reads);
+});
+
+it("leaves a burst of a holder's own reads to flow control", async () => {
+  const { world, db, resume } = await start();
+  const running = afterConflict(db, async (txn) => {
+    // All later reads wait for the first one, which takes the snapshot.
+    await txn.get('b');
+    await Promise.all(Array.from({ length: 3 * RUNNING_MAX }, (_, i) => txn.get(`stuck ${i}`)));
+  });
+  let arrived = 0;
+  intercept((call, handle) => {
+    if (call.kind === 'get') arrived++;
+    return handle();
+  });
+  await world.settled(world.nap(200));
+  expect(arrived).toBeGreaterThan(RUNNING_MAX);
+  expect(arrived).toBeLessThan(2 * RUNNING_MAX);
+  resume();
+  await world.settled(running);
 });

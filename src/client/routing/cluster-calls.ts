@@ -133,7 +133,7 @@ export class ClusterCalls {
 
   /**
    * Routes and runs a call. `name` is the operation's name in error messages, and `bytes` is the size of its payload. A caller that runs
-   * again after a conflict passes its `contention` with each write, so that it has one age and one reservation in the leaders' queues.
+   * again after a conflict passes its `contention` with each call, so that it has one age and one reservation in the leaders' queues.
    * @throws (rejects) the store's error, TimeoutError, BusyError or ClosedError
    */
   run(name: string, call: Call, bytes: number, contention?: Contention): Promise<Result> {
@@ -158,7 +158,8 @@ export class ClusterCalls {
     contention?: Contention,
   ): Promise<Result> {
     const { kind } = call;
-    if (kind === 'get' || kind === 'scan') return this.#reads.read(name, call, bytes, endMs);
+    if (kind === 'get' || kind === 'scan')
+      return this.#reads.read(name, call, bytes, endMs, contention?.holder);
     if (kind === 'write') return this.#writes.write(name, call, bytes, endMs, contention);
     if (kind === 'execute') return this.#execute(name, call, bytes, endMs);
     if (kind === 'backup' || kind === 'estimate') return this.#readRegion(name, call, endMs);
@@ -230,7 +231,7 @@ export class ClusterCalls {
   }
 
   /** See `reserveRows`. Requires `mayExecute`. */
-  reserve(request: ReserveRequest, endMs: number): Promise<Reserved> {
+  reserve(request: ReserveRequest, endMs: number): Promise<Reserved | undefined> {
     return reserveRows(this.#regions, request, endMs);
   }
 

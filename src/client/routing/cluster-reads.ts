@@ -2,27 +2,43 @@
  * Divides a read among the regions that hold its keys. A read within one region goes to that region as it is. Otherwise it takes one
  * timestamp from PD. A get then reads the regions in parallel, and a scan reads them in key order until its page is full.
  */
+import { MIB } from '../../base/limits.js';
 import { partIn } from '../../raftstore/region/contains.js';
 import type { Result } from '../../rpc/messages/calls.js';
 import type { FoundValue, GetCall, ScanCall } from '../../rpc/messages/kv.js';
+import { costOf } from '../../rpc/request-cost.js';
 import type { RegionCalls } from './region-calls.js';
 import { resultOf, type ResultOf, snapshotAt } from './results.js';
 import type { Route } from './routes.js';
 
+/** The reads of reservations' holders bypass flow control up to this total cost. A holder may start any number of reads. */
+const AT_TURN_COST_MAX = MIB;
+
 export class ClusterReads {
   readonly #regions: RegionCalls;
+  #atTurnCost = 0;
 
   constructor(regions: RegionCalls) {
     this.#regions = regions;
   }
 
-  /** @throws (rejects) NokvError NOKV_CHANGED if the read leaves the range of its snapshot; the errors of `ClusterCalls.run` */
+  /**
+   * `holder` is the id of the caller's reservation, if it has one. Its lease could end while the read waits behind unrelated calls.
+   * @throws (rejects) NokvError NOKV_CHANGED if the read leaves the range of its snapshot; the errors of `ClusterCalls.run`
+   */
   async read(
     name: string,
     call: GetCall | ScanCall,
     bytes: number,
     endMs: number,
+    holder?: number,
   ): Promise<Result> {
+    if (holder !== undefined && this.#atTurnCost < AT_TURN_COST_MAX) {
+      const cost = costOf(call, bytes);
+      this.#atTurnCost += cost;
+      const reading = this.read(name, { isAtTurn: true, ...call }, bytes, endMs);
+      return reading.finally(() => (this.#atTurnCost -= cost));
+    }
     this.#regions.scopes.mustCover(call);
     const attempt = (): Promise<Result> =>
       call.kind === 'get' ? this.#get(name, call, bytes, endMs) : this.#scan(name, call, endMs);

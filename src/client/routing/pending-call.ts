@@ -7,10 +7,9 @@ import {
   type Result,
   type RpcResponse,
 } from '../../rpc/messages/calls.js';
-import type { PrewriteCall } from '../../rpc/messages/txn.js';
 import { type Caller, WORST_DRIFT } from '../../rpc/net/caller.js';
 import type { PendingRequest, ClientConnection } from '../../rpc/net/client-connection.js';
-import { costOf } from '../../rpc/request-cost.js';
+import { costOf, sizeOfOperations } from '../../rpc/request-cost.js';
 
 /** The queue that owns a call and decides what happens after each attempt. */
 export interface CallOwner {
@@ -114,7 +113,10 @@ export class PendingCall implements PendingRequest {
     this.name = what.name;
     this.write = what.write;
     this.bytes = what.bytes;
-    this.cost = costOf(what.call, what.call.kind === 'lock' ? sizeOf(what.call) : what.bytes);
+    this.cost = costOf(
+      what.call,
+      what.call.kind === 'lock' ? sizeOfOperations(what.call.operations) : what.bytes,
+    );
     this.regionId = what.regionId;
     this.rangeVersion = what.rangeVersion ?? 0;
     this.deadlineMs = what.deadlineMs;
@@ -188,11 +190,4 @@ export class PendingCall implements PendingRequest {
   onConnectionLost(reason: Error): void {
     this.#owner.onConnectionLost(this, reason);
   }
-}
-
-function sizeOf({ operations }: PrewriteCall): number {
-  return operations.reduce(
-    (sum, one) => sum + one.key.length + (one.type === 'put' ? one.value.length : 0),
-    0,
-  );
 }

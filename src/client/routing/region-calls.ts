@@ -20,6 +20,7 @@ import {
 import { newHolder, type ResolveCall } from '../../rpc/messages/txn.js';
 import { SnapshotScopes } from '../snapshot-scopes.js';
 import { lockOf, LockResolver } from '../txn/lock-resolver.js';
+import { TurnSlots } from '../txn/turn-slots.js';
 import type { CallQueue } from './call-queue.js';
 import type { Nodes } from './nodes.js';
 import { WriteAttempts } from './pending-call.js';
@@ -43,6 +44,7 @@ export class RegionCalls {
   readonly env: Env;
   readonly queue: CallQueue;
   readonly timestamps: Timestamps;
+  readonly turnSlots: TurnSlots;
   readonly scopes = new SnapshotScopes();
   readonly locks = new LockResolver((key, step, endMs) => this.sendTxnStep(key, step, endMs));
   /** Counts the attempts of reads and writes that have met the lock of a transaction. */
@@ -56,6 +58,7 @@ export class RegionCalls {
     this.env = env;
     this.queue = queue;
     this.#nodes = nodes;
+    this.turnSlots = new TurnSlots(env.clock);
     this.timestamps = new Timestamps(
       env.clock,
       async (call, endMs) => resultOf('numbers', await queue.run('begin', call, 0, 0, endMs)).first,

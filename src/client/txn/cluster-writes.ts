@@ -88,9 +88,9 @@ export class ClusterWrites {
     }
   }
 
-  #rangeHost(name: string, endMs: number): RangeWriteHost {
+  #rangeHost(name: string, endMs: number, holder?: number): RangeWriteHost {
     const regions = this.#regions;
-    return { name, endMs, regions, read: (call) => this.#reads.read(name, call, 0, endMs) };
+    return { name, endMs, regions, read: (call) => this.#reads.read(name, call, 0, endMs, holder) };
   }
 
   /**
@@ -123,7 +123,7 @@ export class ClusterWrites {
       throw new TimeoutError(message, { outcome: 'unknown' });
     }
     if (call.ranges === 'new') {
-      const host = this.#rangeHost(name, endMs);
+      const host = this.#rangeHost(name, endMs, call.holder);
       return this.#write(name, await surveyRanges(host, call, parts.length), bytes, endMs, sent);
     }
     if (call.operations.length === 0) {

@@ -5,11 +5,14 @@
 import type { Clock, Random } from '../../base/env.js';
 import type { Unchanged } from '../../rpc/messages/kv.js';
 import { LEASE_MS_MAX, newHolder } from '../../rpc/messages/txn.js';
+import { sizeOfOperations } from '../../rpc/request-cost.js';
 import { asRead, rangeAsRead, type Reserved, type ReserveRequest } from './reserve-rows.js';
 import type { Write } from './split-write.js';
 
 /** A call reserves this many of its first and last reads and as many writes, and in addition all rows on which it has lost. */
 const ROWS_MAX = 10_000;
+/** The assumed size of a row in a reservation. */
+const ROW_BYTES = 64;
 /** A lease lasts this long, plus a multiple of the time that the last attempt took. It matters only if the client dies or stalls. */
 const LEASE_MS_MIN = 500;
 const LEASE_FACTOR = 3;
@@ -20,7 +23,7 @@ export const WAIT_TIMEOUTS_MAX = 10;
 export interface ReservingCalls {
   readonly mayExecute: boolean;
   readonly timeoutMs: number;
-  reserve(request: ReserveRequest, endMs: number): Promise<Reserved>;
+  reserve(request: ReserveRequest, endMs: number): Promise<Reserved | undefined>;
 }
 
 export interface ContentionHost {
@@ -40,6 +43,7 @@ export class Contention {
   #hasLost = false;
   #rows: readonly Unchanged[] = [];
   #written: readonly Unchanged[] = [];
+  #writtenBytes = 0;
   readonly #lostOn: Unchanged[] = [];
   #leaseMs = 0;
   #isLarge = false;
@@ -61,6 +65,7 @@ export class Contention {
     this.#written = [...clears.map(rangeAsRead), ...endsOf(operations).map(asRead)];
     this.#rows = [...endsOf(unchanged), ...this.#written];
     this.#lostOn.push(...lostOn);
+    this.#writtenBytes = sizeOfOperations(operations);
     // A turn may have been lost because its lease ended during the wait for a later region, so each lease is twice as long as the last.
     const leaseMs = Math.max(2 * this.#leaseMs, LEASE_MS_MIN + LEASE_FACTOR * attemptMs);
     this.#leaseMs = isLarge ? LEASE_MS_MAX : Math.min(LEASE_MS_MAX, Math.ceil(leaseMs));
@@ -79,11 +84,13 @@ export class Contention {
       holder: newHolder(random),
       leaseMs: this.#leaseMs,
       reads: [...this.#lostOn, ...this.#rows],
+      bytes: this.#writtenBytes + ROW_BYTES * this.#rows.length,
       sinceMs: this.#sinceMs,
       written: this.#written,
       isRenewed: this.#isLarge,
     };
     this.#reserved = await calls.reserve(request, endMs);
+    if (this.#reserved === undefined) return false;
     this.holder = request.holder;
     return !this.#reserved.hasTimedOut;
   }

@@ -40,6 +40,11 @@ export class ManagedAttempt {
     this.#startedMs = calls.nowMs();
   }
 
+  /** The reads of this attempt name it, so that they count as those of a holder during its turn. */
+  get contention(): Contention {
+    return this.#contention;
+  }
+
   /** Records the bounds of a scan. The read set has only the part that the scan has covered. */
   onScan(range: RowRange): void {
     if (this.#scans.length < SCANS_MAX) this.#scans.push(range);

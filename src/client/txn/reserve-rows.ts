@@ -21,6 +21,8 @@ export interface ReserveRequest extends Pick<ReserveCall, 'holder' | 'leaseMs' |
   readonly sinceMs: number;
   /** These rows are reserved instead of `reads` if the user may not write all of those. */
   readonly written: readonly Unchanged[];
+  /** The approximate size of the write and its reservation. */
+  readonly bytes: number;
   /** If true, the lease is renewed until the reservation is released. */
   readonly isRenewed: boolean;
 }
@@ -40,12 +42,17 @@ export function rangeAsRead({ family, start, end }: RowRange): Unchanged {
   return { family, rows: { start, end }, since: 0, expiresAt: 0 };
 }
 
-/** Waits in the leaders' queues until the rows are reserved and free of locks, or until the monotonic time `endMs`. It never rejects. */
+/**
+ * Waits in the leaders' queues until the rows are reserved and free of locks, or until the monotonic time `endMs`. Resolves to undefined
+ * if the call has not even got a slot by then (turn-slots.ts). It never rejects.
+ */
 export async function reserveRows(
   regions: RegionCalls,
   request: ReserveRequest,
   endMs: number,
-): Promise<Reserved> {
+): Promise<Reserved | undefined> {
+  const freeSlot = await regions.turnSlots.take(request.bytes, endMs);
+  if (freeSlot === undefined) return undefined;
   // All clients reserve regions in key order, so that they do not wait for each other in a cycle.
   const parts = split(regions, request.reads).toSorted((a, b) =>
     compareArrays(a.route.start ?? FIRST_KEY, b.route.start ?? FIRST_KEY),
@@ -65,6 +72,7 @@ export async function reserveRows(
     const untilMs = regions.nowMs() + request.leaseMs;
     for (const { route } of parts)
       sendOnce(regions, callOf(regions, request, []), route, untilMs).catch(() => undefined);
+    freeSlot();
   };
   if (!request.isRenewed) return { hasTimedOut, release };
   return { hasTimedOut, release: renewUntilReleased(regions, request, parts, release) };

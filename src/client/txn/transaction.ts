@@ -116,9 +116,15 @@ export interface TransactionHost {
     family: number,
     keys: readonly Uint8Array[],
     at: ReadSnapshot,
+    contention?: Contention,
   ): Promise<ReadValues>;
   /** Takes a snapshot of the present that is valid for all keys, and reads these keys at it. */
-  readFirst(name: string, family: number, keys: readonly Uint8Array[]): Promise<ReadValues>;
+  readFirst(
+    name: string,
+    family: number,
+    keys: readonly Uint8Array[],
+    contention?: Contention,
+  ): Promise<ReadValues>;
   /** Protects the snapshot from garbage collection until `release` is called for this reader. */
   hold(reader: object, at: ReadSnapshot): void;
   release(reader: object): void;
@@ -283,10 +289,13 @@ export class ClusterTransaction implements Attempted<object> {
 
   #readStored(call: string, family: number, keys: readonly Uint8Array[]): Promise<ReadValues> {
     const snapshot = this.#snapshot;
+    const contention = this.attempt?.contention;
     if (snapshot !== undefined) {
-      return this.#awaitRead(snapshot.then((at) => this.#host.read(call, family, keys, at)));
+      return this.#awaitRead(
+        snapshot.then((at) => this.#host.read(call, family, keys, at, contention)),
+      );
     }
-    const reading = this.#host.readFirst(call, family, keys);
+    const reading = this.#host.readFirst(call, family, keys, contention);
     this.#setSnapshot(reading.then(({ at }) => at));
     return this.#awaitRead(reading);
   }
@@ -442,7 +451,8 @@ export class ClusterTransaction implements Attempted<object> {
     }
     const at = await this.#snapshot;
     this.#mustBeOpen('scan');
-    const run = (call: Call): Promise<Result> => this.#awaitRead(this.#host.run('scan', call, 0));
+    const run = (call: Call): Promise<Result> =>
+      this.#awaitRead(this.#host.run('scan', call, 0, this.attempt?.contention));
     return new ClusterScan(run, plan, at, this.#host.env.simulation);
   }
 

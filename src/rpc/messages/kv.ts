@@ -147,6 +147,8 @@ export interface GetCall {
   readonly at: ReadSnapshot | undefined;
   /** Asks for the version of each row. It needs protocol version 4. */
   readonly withVersions?: boolean | undefined;
+  /** Marks the read of a reservation's holder within its client (`isKeepAlive`). It is not sent. */
+  readonly isAtTurn?: boolean;
 }
 
 export interface FoundValue {
@@ -181,6 +183,8 @@ export interface ScanCall {
   readonly isKeysOnly: boolean;
   /** The snapshot to read. Undefined reads the latest state. */
   readonly at: ReadSnapshot | undefined;
+  /** See `GetCall`. */
+  readonly isAtTurn?: boolean;
 }
 
 export interface FoundRow extends FoundValue {
