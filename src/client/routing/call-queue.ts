@@ -168,10 +168,10 @@ export class CallQueue implements CallOwner {
     }
     if (hasRequestId(call) && write.number === 0) write.number = ++this.#lastNumber;
     const latestMs = this.nowMs() + this.timeoutMs;
-    const deadlineMs = Math.min(what.deadlineMs, latestMs);
-    const pending = new PendingCall(this, { ...what, deadlineMs }, resolve, reject);
+    const pending = new PendingCall(this, what, resolve, reject);
+    pending.deadlineMs = Math.min(what.deadlineMs, latestMs);
     this.#calls.add(pending);
-    if (deadlineMs < latestMs) this.#shortDeadlines.add(pending);
+    if (pending.deadlineMs < latestMs) this.#shortDeadlines.add(pending);
     this.#bytes += bytes;
     if (isExempt) this.#send(pending);
     else this.#slots.admit(pending);

@@ -13,7 +13,6 @@ import type { ClusterReads } from '../routing/cluster-reads.js';
 import { WriteAttempts } from '../routing/pending-call.js';
 import type { RegionCalls } from '../routing/region-calls.js';
 import { isStaleEpoch, resultOf, type ResultOf } from '../routing/results.js';
-import type { Route } from '../routing/routes.js';
 import type { Contention, ContentionHost } from './contention.js';
 import { largeCommit, type LargeWrite } from './large-commit.js';
 import {
@@ -22,7 +21,7 @@ import {
   type RangeWriteHost,
   surveyRanges,
 } from './range-write.js';
-import { splitWrite, type Write, type WritePart } from './split-write.js';
+import { routeOfOneKey, splitWrite, type Write, type WritePart } from './split-write.js';
 import { twoPhaseCommit, type TwoPhaseHost } from './two-phase-commit.js';
 import { WriteTurns } from './write-turn.js';
 
@@ -98,7 +97,7 @@ export class ClusterWrites {
    * attempts. A region that has taken over the keys in a split or merge also knows their request id, so it can deduplicate the
    * write.
    */
-  async #write(
+  #write(
     name: string,
     call: RangeWrite,
     bytes: number,
@@ -106,9 +105,20 @@ export class ClusterWrites {
     sent: WriteAttempts,
   ): Promise<Result> {
     const { routes } = this.#regions;
-    const sendToOne = (route: Route | undefined): Promise<Result> =>
-      this.#regions.send(name, call, bytes, route, endMs, sent);
-    if (!routes.isSplit) return sendToOne(routes.list[0]);
+    const route = routes.isSplit ? routeOfOneKey(routes, call) : routes.list[0];
+    if (routes.isSplit && route === undefined)
+      return this.#writeParts(name, call, bytes, endMs, sent);
+    return this.#regions.send(name, call, bytes, route, endMs, sent);
+  }
+
+  async #writeParts(
+    name: string,
+    call: RangeWrite,
+    bytes: number,
+    endMs: number,
+    sent: WriteAttempts,
+  ): Promise<Result> {
+    const { routes } = this.#regions;
     let parts = splitWrite(routes, call);
     while (parts === undefined) {
       await this.#regions.refresh(name, endMs);
@@ -116,7 +126,7 @@ export class ClusterWrites {
     }
     const [first] = parts;
     if (first === undefined) return { kind: 'write', unmet: -1 };
-    if (parts.length === 1) return sendToOne(first.route);
+    if (parts.length === 1) return this.#regions.send(name, call, bytes, first.route, endMs, sent);
     sent.checkNoPredecessors();
     if (sent.isInDoubt) {
       const message = `Cannot ${name}: its region was split while the outcome of the write was unknown`;

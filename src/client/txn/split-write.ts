@@ -22,6 +22,13 @@ export interface WritePart {
   readonly indexes: number[];
 }
 
+/** A shortcut for the most frequent write, which is one operation without a check. Returns undefined for any other, or without a route. */
+export function routeOfOneKey(routes: Routes, write: Write): Route | undefined {
+  const { operations, conditions, unchanged, clears } = write;
+  const others = conditions.length + (unchanged?.length ?? 0) + (clears?.length ?? 0);
+  return operations.length === 1 && others === 0 ? routes.find(operations[0]?.key) : undefined;
+}
+
 /** Returns the parts of a write, or undefined if the route of one of its keys is not known. */
 export function splitWrite(routes: Routes, write: Write): readonly WritePart[] | undefined {
   const parts = new Map<number, WritePart>();
