@@ -1,4 +1,4 @@
-/** Machines of one process that reach each other over a simulated network: what the worlds of several tests have in common. */
+/** Simulated machines in one process, connected by a simulated network. The worlds of several tests build on this class. */
 import type { Env } from '../src/base/env.js';
 import { startJob } from '../src/engine/jobs.js';
 import type { InitialRegion } from '../src/raftstore/region/initial-regions.js';
@@ -7,7 +7,7 @@ import { SimNet } from '../src/sim/net/sim-net.js';
 import { World } from '../src/sim/world/world.js';
 
 const LINK = { delayUs: 100, jitterUs: 400, bytesPerUs: 100, lossPerMille: 0 };
-/** Of nodes that hold little. */
+/** Engine options for nodes that hold little data. */
 export const ENGINE = {
   memtableBytes: 65_536,
   memtableCount: 3,
@@ -26,7 +26,7 @@ export class SimulatedWorld {
     this.net = new SimNet(this.world, link);
   }
 
-  /** By its address; there is one from the first call on. */
+  /** Returns the machine with this address, and creates it on the first call. */
   machineAt(host: string, options: MachineOptions = { startJob }): Machine {
     const known = this.#machines.get(host);
     if (known !== undefined) return known;
@@ -35,7 +35,7 @@ export class SimulatedWorld {
     return machine;
   }
 
-  /** Of a machine of its own. */
+  /** Returns the environment of a client on a new machine. */
   clientEnv(): Env {
     return this.machineAt(`10.0.2.${++this.#clients}`).start().env;
   }
@@ -46,7 +46,7 @@ export class SimulatedWorld {
     });
   }
 
-  /** Lets time pass until it holds. Returns the milliseconds. */
+  /** Advances time until `holds` returns true. Returns the elapsed milliseconds. */
   async until(holds: () => boolean, ms = 300_000): Promise<number> {
     const beganUs = this.world.nowUs;
     await this.world.run(ms, holds);
@@ -54,7 +54,7 @@ export class SimulatedWorld {
     return (this.world.nowUs - beganUs) / 1000;
   }
 
-  /** Lets time pass until it is settled. */
+  /** Advances time until the promise settles. */
   async settled<T>(promise: Promise<T>, ms = 120_000): Promise<T> {
     let isSettled = false;
     const note = (): void => void (isSettled = true);
@@ -65,7 +65,7 @@ export class SimulatedWorld {
   }
 }
 
-/** `cuts`: the first keys of all regions but the first one, ascending. `members`: store ids. */
+/** Returns regions that are split at `cuts`, in ascending order. `members` lists store ids. */
 export function regionsCutAt(cuts: readonly string[], members: readonly number[]): InitialRegion[] {
   const bounds = [undefined, ...cuts.map((cut) => Buffer.from(cut)), undefined];
   return bounds.slice(1).map((end, i) => ({ regionId: i + 1, start: bounds[i], end, members }));

@@ -1,12 +1,12 @@
 /**
- * Puts, gets and transactions of 1 KiB values through three nodes on this machine, every write synced on most of them, in turns with
+ * Measures puts, gets and transactions of 1 KiB values on three local nodes, which sync every write on a majority. Runs alternate with
  * three members of etcd, which its own Go client loads in the same way:
  *
  *   npm run bench:cluster -- --clients 1,32,256 --seconds 10 --rounds 3
  *
  *   put, get         a row
  *   transfer-0       a transaction that reads two rows of one region and writes them
- *   transfer-100     the same with rows of two regions. etcd has no regions: its transaction is the same one again
+ *   transfer-100     the same with rows of two regions. etcd has no regions: it repeats the same transaction
  *
  * These work on one hot key, and run only if --operations names them. etcd has no atomic add: it compares and swaps until that succeeds.
  *
@@ -22,14 +22,14 @@
  *   pipeline-put, pipeline-add   all callers write one key
  *   pipeline-keys                each caller puts a key of its own
  *
- * Needs `go`, and `etcd` on the PATH or where --etcd says. It comes as package etcd-server of Debian, as etcd of conda-forge, and from
+ * Needs `go`, and `etcd` on the PATH or where --etcd says. It is available as etcd-server in Debian, as etcd in conda-forge, and from
  * https://github.com/etcd-io/etcd/releases; --without-etcd measures nokv alone. CPU is that of all servers, the control plane included.
  *
- *   --operations LIST   of those above; default: the first four
- *   --regions N         3; 1: no control plane, and no transfer-100
- *   --spread            each node leads as many regions; otherwise one leads all, as one member of etcd does
- *   --connections N     that all clients share, as in a program that connects once; otherwise each has its own
- *   --json              one line a measurement
+ *   --operations LIST   a list of the operations above; default: the first four
+ *   --regions N         default: 3. With 1, there is no control plane and no transfer-100
+ *   --spread            all nodes lead equally many regions; otherwise one leads all, as one member of etcd does
+ *   --connections N     connections that all clients share, as in a program that connects once; by default each client has its own
+ *   --json              prints one line per measurement
  *
  * With --overload FACTOR, it measures the capacity for puts and then offers that many times as much, without etcd:
  *
@@ -103,7 +103,7 @@ function start(program, args) {
   return child.pid;
 }
 
-/** Milliseconds of CPU that processes have used. */
+/** Returns the CPU time that the processes have used, in milliseconds. */
 function cpuOf(pids) {
   const ticks = pids.map((pid) => {
     const text = readFileSync(`/proc/${pid}/stat`, 'utf8');
@@ -113,14 +113,14 @@ function cpuOf(pids) {
   return ticks.reduce((sum, one) => sum + one, 0) * 10;
 }
 
-/** What it prints. @throws Error with the end of what it complains of */
+/** Runs a program and returns its output. @throws Error with the end of its stderr */
 function run(program, args) {
   const { status, stdout, stderr } = spawnSync(program, args, { cwd: base, encoding: 'utf8' });
   if (status === 0) return stdout;
   throw new Error(`${program} ${args.join(' ')} failed:\n${stderr.slice(-500)}`);
 }
 
-/** Regions are cut at k1, k2 and so on. */
+/** Starts a cluster whose regions are split at k1, k2 and so on. */
 async function startNokv() {
   cluster = await Cluster.start(join(base, 'nokv'), {
     splitKeys: Array.from({ length: regions - 1 }, (_, i) => `k${i + 1}`),
@@ -179,7 +179,7 @@ async function startEtcd() {
 
 const connectionsOf = (clients) => Math.min(clients, Number(flags.connections) || clients);
 
-/** A short run of each operation goes through. */
+/** Waits until a short run of each operation succeeds. */
 async function untilReady(load) {
   for (let attempt = 1; ; attempt++) {
     try {
@@ -193,7 +193,7 @@ async function untilReady(load) {
   }
 }
 
-/** Of all rounds the one in the middle. */
+/** Measures an operation on each server, and reports the median round. */
 function measure(servers, operation, clients) {
   const found = new Map(servers.map(({ name }) => [name, []]));
   for (let round = 0; round < Number(flags.rounds); round++) {
@@ -213,7 +213,7 @@ function measure(servers, operation, clients) {
   return row;
 }
 
-/** Of the programs that it needs: undefined when one is not there. */
+/** Returns the version of a required program, or undefined if it is not installed. */
 function versionOf(program, ...args) {
   try {
     return execFileSync(program, args, { encoding: 'utf8' }).split('\n')[0];

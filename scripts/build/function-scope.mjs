@@ -12,11 +12,11 @@ import { basename, join } from 'node:path';
 const IMPORT = /^import (?:\{([^}]*)\} from |(?:\* as )?[\w$]+ from )?"([^"]+)";$/gm;
 const EXPORT = /^export \{([^}]*)\};$/m;
 
-/** Of `a, b as c`: [['a'], ['b', 'c']]. */
+/** Parses a list of names: `a, b as c` becomes [['a'], ['b', 'c']]. */
 const namesIn = (list = '') =>
   list.match(/[\w$]+( as [\w$]+)?/g)?.map((name) => name.split(' as ')) ?? [];
 
-/** `text`: a module that esbuild has written. `isConstant(path)`: the exports of that module never change. */
+/** Wraps `text`, a module that esbuild has written. `isConstant(path)` returns true if the exports of that module never change. */
 function inFunctionScope(text, isConstant) {
   const imports = [...text.matchAll(IMPORT)];
   const localsOf = ([, list]) => namesIn(list).map((names) => names.at(-1));

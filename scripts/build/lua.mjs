@@ -1,11 +1,11 @@
-/** The Lua interpreter: its WebAssembly goes into the bundle as text, in the place of src/env/lua-binary.ts. */
+/** Embeds the WebAssembly of the Lua interpreter in the bundle as text, replacing src/env/lua-binary.ts. */
 import { readFileSync } from 'node:fs';
 
 const MODULE = `import text from 'wasmoon-lua5.1/dist/liblua5.1.wasm';
 export const luaBinary = () => Buffer.from(text, 'base64');
 `;
 
-/** A plugin. The file is imported from its package, so the notices name that package. */
+/** An esbuild plugin. The file is imported from its package, so the notices name that package. */
 export const embedLua = {
   name: 'embed-lua',
   setup(builder) {

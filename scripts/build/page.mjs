@@ -1,12 +1,12 @@
 /**
- * The page of the control plane: src/pd/ui as three texts, which the command line contains in the place of src/node/pd/page-files.ts.
- * dist/page.json has them, too, for what runs from source.
+ * Builds PD's web page from src/pd/ui into three strings, which replace src/node/pd/page-files.ts in the command line's bundle. They are
+ * also written to dist/page.json, for programs that run from source.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { build } from 'esbuild';
 
-/** The texts, and what esbuild says of its inputs. */
+/** Returns the files of the page, and esbuild's metadata about its inputs. */
 export async function buildPage(root) {
   const { outputFiles, metafile } = await build({
     absWorkingDir: root,
@@ -27,7 +27,7 @@ export async function buildPage(root) {
   return { files: { html, style: textOf('.css'), script: textOf('.js') }, metafile };
 }
 
-/** A plugin that gives every bundle with a control plane the texts. */
+/** Returns a plugin that embeds the page in every bundle that contains PD. */
 export function embedPage(files) {
   const contents = `const FILES = ${JSON.stringify(files)};\nexport const pageFiles = () => FILES;\n`;
   return {

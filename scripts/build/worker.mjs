@@ -1,10 +1,10 @@
 /**
- * The worker thread: src/env/workers/worker-entry.ts and all it needs, as one text that runs as a script and as a module, from a
- * file and from memory. Whatever contains the executor contains this text, in the place of src/env/workers/worker-code.ts.
+ * Bundles src/env/workers/worker-entry.ts and its dependencies into one string. That code runs as a script or a module, from a file or from
+ * memory. It replaces src/env/workers/worker-code.ts in every bundle that contains the executor.
  */
 import { build } from 'esbuild';
 
-/** `import` is not for scripts and `require` not for modules: Node's own modules come from where both find them. */
+/** Loads Node's built-in modules with process.getBuiltinModule, because scripts lack `import` and modules lack `require`. */
 export const builtinsOfProcess = {
   name: 'builtins-of-process',
   setup(builder) {
@@ -16,7 +16,7 @@ export const builtinsOfProcess = {
   },
 };
 
-/** The text, and what esbuild says of its inputs. */
+/** Returns the worker's code, and esbuild's metadata about its inputs. */
 export async function buildWorker(root, external) {
   const { outputFiles, metafile } = await build({
     absWorkingDir: root,
@@ -28,7 +28,7 @@ export async function buildWorker(root, external) {
     format: 'iife',
     platform: 'node',
     target: 'node20.19',
-    // Names stay, for stacks and profiles.
+    // Identifiers are not minified, so that stack traces and profiles stay readable.
     minifySyntax: true,
     minifyWhitespace: true,
     legalComments: 'none',
@@ -40,7 +40,7 @@ export async function buildWorker(root, external) {
   return { code: `${outputFiles[0].text}//# sourceURL=nokv-worker.js\n`, metafile };
 }
 
-/** A plugin that gives every bundle with the executor the text. */
+/** Returns a plugin that embeds the worker's code in every bundle that contains the executor. */
 export function embedWorker(code) {
   const contents = `const CODE = ${JSON.stringify(code)};\nexport const workerCode = () => CODE;\n`;
   return {

@@ -7,12 +7,12 @@
  *                               [--appendfsync always|everysec|no] [--all | --quick] [--keep] [--verbose]
  *
  *   --suite        the sources of Redis 7.4.1 or 7.0.15 (also REDIS_SUITE); without them, the driver says how to get them
- *   --cluster      serves a cluster of three nodes, in the place of a workdir
- *   --regions      of the cluster, default 1
- *   --kill-every   kills the node that leads most regions with -9, again and again, and starts it; with --without unit/expire, whose tests
+ *   --cluster      serves a cluster of three nodes, instead of a workdir
+ *   --regions      the number of regions in the cluster, default 1
+ *   --kill-every   kills the node that leads most regions with -9 and restarts it, repeatedly; add --without unit/expire, whose tests
  *                  want answers within milliseconds
  *   --unit         runs only this unit; it may be one that is not listed
- *   --without      leaves a unit out, also of the list
+ *   --without      omits a unit, even a listed one
  *   --all          skips nothing
  *   --quick        also skips the stress tests, which send thousands of commands one by one, and sorts fewer elements
  *   --keep         keeps the workdir; not with --cluster
@@ -67,7 +67,7 @@ const values = flagsOf(import.meta.url, {
 
 const version = values.suite === '' ? undefined : versionOf(values.suite);
 
-/** Lines that are neither empty nor comments. */
+/** Returns the lines that are neither empty nor comments. */
 const linesOf = (file) =>
   readFileSync(file, 'utf8')
     .split('\n')
@@ -93,7 +93,7 @@ const isSpared = (name) =>
     line.startsWith('/') ? new RegExp(line.slice(1)).test(name) : line === name,
   );
 
-/** Runs one unit; the names of its tests by outcome. */
+/** Runs one unit, and returns the names of its tests by outcome. */
 async function runUnit(suite, port, skipFile, unit) {
   const flags = ['--durable', '--ignore-encoding', '--ignore-digest', '--no-latency'];
   const args = ['--host', '127.0.0.1', '--port', port, '--single', unit, ...flags];
@@ -122,7 +122,7 @@ async function runUnit(suite, port, skipFile, unit) {
 
 const rowsOf = (file) => linesOf(file).map((line) => line.split('\t'));
 
-/** Those of `wanted` that are not in `had`, each as often as it is missing. */
+/** Returns the elements of `wanted` that are not in `had`, each as often as it is missing. */
 function missingOf(wanted, had) {
   const counts = new Map();
   for (const name of had) counts.set(name, (counts.get(name) ?? 0) + 1);
@@ -133,7 +133,7 @@ function missingOf(wanted, had) {
   });
 }
 
-/** What is wrong with the outcomes of a unit, of which `expected` tests must pass. */
+/** Returns the problems in the outcomes of a unit, of which `expected` tests must pass. */
 function faultsOf(unit, { ok, err, skip }, expected = 1) {
   const spared = skip.filter(isSpared);
   const due = expected - spared.length;

@@ -34,7 +34,7 @@ export async function withBackend(workdir, regions, use) {
   );
 }
 
-/** Resolves with the process and its port when it answers. */
+/** Starts `nokv redis`, and resolves with the process and its port once it is ready. */
 export async function startNokv(...flags) {
   const args = [PROGRAM, 'redis', '--addr', '127.0.0.1:0', '--json', ...flags];
   const server = spawn(process.execPath, args, { stdio: STDIO });
@@ -42,7 +42,7 @@ export async function startNokv(...flags) {
   return { server, port };
 }
 
-/** As startNokv. REDIS_SERVER names the program, or it is found on PATH. */
+/** Like startNokv, but starts redis-server. REDIS_SERVER names the program, or it is found on PATH. */
 export async function startRedis(directory, ...flags) {
   const port = await freePort();
   const args = ['--bind', '127.0.0.1', '--port', port, '--dir', directory, '--save', '', ...flags];
@@ -51,7 +51,7 @@ export async function startRedis(directory, ...flags) {
   return { server, port };
 }
 
-/** Returns its status. */
+/** Stops a server, and returns its exit status. */
 export async function stopServer(server) {
   const { exitCode, signalCode } = server;
   if (exitCode !== null || signalCode !== null) return `${exitCode ?? signalCode}, by itself`;

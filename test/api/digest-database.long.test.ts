@@ -25,7 +25,7 @@ const digestOf = async (db: Db, atMs: number): Promise<string> =>
   digestText(await totalOf(db, atMs));
 
 describe('the digest of a database', () => {
-  it('is that of its live rows, whatever lies beneath them', async () => {
+  it('depends only on its live rows, not on shadowed versions', async () => {
     for (let seed = 1; seed <= 20; seed++) {
       const random = new Prng(seed);
       let opened = await openSim(OPTIONS);
@@ -48,7 +48,7 @@ describe('the digest of a database', () => {
       opened = await reopen(opened, { ...OPTIONS, readOnly: true });
       await check('open to read');
       await opened.db.close();
-      // What expires meanwhile is gone for good; it was not there at the later times anyway.
+      // Rows that expire meanwhile may be dropped, but the digests at later times exclude them anyway.
       opened.env.clock.advance(4000);
       opened = await reopen(opened, OPTIONS);
       await opened.db.compact();
@@ -57,7 +57,7 @@ describe('the digest of a database', () => {
     }
   });
 
-  it('is another one when anything of a row is', async () => {
+  it('changes if any part of a row changes', async () => {
     const digests = new Set<string>();
     const rows: readonly (readonly [string, string, object])[] = [
       ['key', 'value', { version: 7 }],
@@ -78,7 +78,7 @@ describe('the digest of a database', () => {
     expect(digests.size).toBe(rows.length);
   });
 
-  it('has the empty key of Redis, wherever it lies, and no other row of the system', async () => {
+  it('includes the empty Redis key wherever it is stored, and no other system row', async () => {
     const key = new Uint8Array(EMPTY_KEY);
     expect(EMPTY_KEY_PLACES).toContainEqual({ family: FAMILY_SYSTEM, key });
     for (const place of EMPTY_KEY_PLACES) {
@@ -93,7 +93,7 @@ describe('the digest of a database', () => {
     }
   });
 
-  it('passes over many deleted rows in steps', async () => {
+  it('skips many deleted rows in steps', async () => {
     const { db } = await openSim();
     const keys = Array.from({ length: 5000 }, (_, i) => String(i));
     await db.batch(keys.map((key) => ({ type: 'put' as const, key, value: key })));
@@ -110,8 +110,8 @@ describe('the digest of a database', () => {
   });
 });
 
-describe('a whole copy', () => {
-  it('has the digest of its origin', async () => {
+describe('a Raft snapshot', () => {
+  it('has the digest of its source', async () => {
     for (let seed = 1; seed <= 15; seed++) {
       const random = new Prng(seed);
       const here = await clusterDir(seed, random);
@@ -131,7 +131,7 @@ describe('a whole copy', () => {
   });
 });
 
-/** What an application left, made a node of a cluster. */
+/** Creates an application's workdir, and converts it to a cluster node. */
 async function clusterDir(seed: number, random: Prng): Promise<SimEnv> {
   const env = createSimEnv(seed, undefined, { startJob });
   const db = await openDb(env, WORKDIR, OPTIONS);

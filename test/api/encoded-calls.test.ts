@@ -4,14 +4,14 @@ import { hasCode } from '../../src/base/errors.js';
 import { newEnv, openBytes, openTexts } from './fixture.js';
 
 const JSON_ROWS = { keyEncoding: 'ordered', valueEncoding: 'json' } as const;
-/** As programs have it that came from elsewhere. */
+/** A custom encoding, as programs that were ported from other stores have. */
 const UPPER = {
   encode: (text: string) => text.toUpperCase(),
   decode: (bytes: Uint8Array) => Buffer.from(bytes).toString().toLowerCase(),
 };
 
 describe('a database of bytes', () => {
-  it('takes encodings for each call', async () => {
+  it('accepts encodings per call', async () => {
     const db = await openBytes();
     await db.put(['a', 2], { n: 2 }, JSON_ROWS);
     await db.put(['a', 10], { n: 10 }, { ...JSON_ROWS, ifAbsent: true });
@@ -39,7 +39,7 @@ describe('a database of bytes', () => {
     await db.close();
   });
 
-  it('takes them for each call of a transaction', async () => {
+  it('accepts encodings per call in a transaction', async () => {
     const db = await openBytes();
     await db.transaction((txn) => {
       txn.put([1], { n: 1 }, JSON_ROWS);
@@ -56,7 +56,7 @@ describe('a database of bytes', () => {
     await db.close();
   });
 
-  it('takes an encoding that is undefined as none, and refuses other options as ever', async () => {
+  it('treats an undefined encoding as none, and still refuses unknown options', async () => {
     const db = await openBytes();
     await db.put('a', 'b', { valueEncoding: undefined });
     expect(db.get('a', { keyEncoding: undefined })).toEqual(new Uint8Array([98]));
@@ -65,15 +65,15 @@ describe('a database of bytes', () => {
   });
 });
 
-describe('own encodings', () => {
-  it('make keys and values', async () => {
+describe('custom encodings', () => {
+  it('apply to keys and values', async () => {
     const db = await openDb(newEnv(), '/db', { keyEncoding: UPPER, valueEncoding: UPPER });
     await db.put('Ab', 'Cd');
     expect([...db.scan({ prefix: 'a' })]).toEqual([{ key: 'ab', value: 'cd' }]);
     await db.close();
   });
 
-  it('must leave the keys of collections alone', async () => {
+  it('must not produce the reserved keys of collections', async () => {
     const keyEncoding = { encode: (key: number) => Uint8Array.of(255, key), decode: () => 0 };
     const db = await openDb(newEnv(), '/db', { keyEncoding });
     await db.put(254, 'a');
@@ -102,7 +102,7 @@ describe('errors', () => {
     await db.close();
   });
 
-  it('name the row that cannot be decoded, and are no wrong value', async () => {
+  it('name the row that cannot be decoded, instead of returning a wrong value', async () => {
     const db = await openBytes();
     await db.put('ada', 'no json');
     await db.put(Uint8Array.of(0xc0), '1');
@@ -120,7 +120,7 @@ describe('errors', () => {
     expect(failure(() => [...db.scan({ keyEncoding: 'utf8' })])).toBe(
       'Cannot read key \\xc0 as utf8: it is not UTF-8',
     );
-    // A scan that is left by an error holds on to nothing.
+    // A scan that ends with an error releases its resources.
     expect(db.stats().readers.scans).toBe(0);
     await db.close();
   });

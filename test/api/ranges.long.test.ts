@@ -1,4 +1,4 @@
-/** clear, count, estimate and seek, against a sorted map, wherever the rows lie. */
+/** Compares clear, count, estimate and seek with a sorted map, wherever the rows are stored. */
 import { describe, expect, it } from 'vitest';
 import { type Db, openDb } from '../../src/api/open.js';
 import { ClosedError, ConflictError, ReadOnlyError } from '../../src/base/errors.js';
@@ -13,7 +13,7 @@ import { bytesOf, drawKey, drawRange, keysIn } from '../engine/range-world.js';
 const openSim = (options: OpenOptions = {}): Promise<Db> =>
   openDb(createSimEnv(1, undefined, { startJob }), WORKDIR, options);
 
-/** Somewhere between all in memory and all in one level. */
+/** Randomly flushes or compacts, so that the rows spread between memory and the levels. */
 async function moveSome(db: Db, random: Prng): Promise<void> {
   const drawn = random.below(20);
   if (drawn === 0) await db.compact();
@@ -52,7 +52,7 @@ describe.each(['art', 'skiplist'] as const)('a range of keys (%s)', (memtable) =
         () => false,
         (error: unknown) => error instanceof RangeError,
       );
-      // Of a range that no key can be in.
+      // Only a range that can contain no key may be refused.
       if (isRefused) expect(keys).toEqual([]);
       else for (const key of keys) rows.delete(key);
       expect(rowsOf(db.scan())).toEqual(keysIn(rows, {}).map((key) => `${key}=${rows.get(key)}`));
@@ -97,7 +97,7 @@ describe.each(['art', 'skiplist'] as const)('a range of keys (%s)', (memtable) =
         expect(found.map(({ value }) => text(value))).toEqual(values);
         at += wanted.length;
         left -= wanted.length;
-        // At its end a scan stays.
+        // A scan that has ended stays at its end.
         if (wanted.length < count) break;
       }
       scan.close();
@@ -107,7 +107,7 @@ describe.each(['art', 'skiplist'] as const)('a range of keys (%s)', (memtable) =
   });
 });
 
-it('a scan seeks within for await, and counts its limit on', async () => {
+it('a scan can seek inside for await, and its limit keeps counting', async () => {
   const db = await openSim();
   for (let i = 10; i < 60; i++) await db.put(`k${i}`, '');
   const found: (string | undefined)[] = [];
@@ -172,7 +172,7 @@ describe('clear', () => {
     await again.close();
   });
 
-  it('covers managed versions up to the one that it is given', async () => {
+  it('covers managed versions up to the given one', async () => {
     const db = await openSim();
     await db.put('a', 'old', { version: 1000 });
     await db.put('b', 'new', { version: 3000 });
@@ -203,7 +203,7 @@ describe('clear', () => {
     await db.close();
   });
 
-  it('belongs to a transaction, which sees it at once', async () => {
+  it('can be part of a transaction, which sees it at once', async () => {
     const db = await openSmall();
     const transaction = db.begin();
     transaction.clear({ prefix: 'a' });
@@ -229,7 +229,7 @@ describe('clear', () => {
     await db.close();
   });
 
-  it('is refused by a database that is closed or only read', async () => {
+  it('is refused by a closed or read-only database', async () => {
     const env = createSimEnv(1, undefined, { startJob });
     const db = await openDb(env, WORKDIR);
     await db.put('a', 'v');
@@ -244,7 +244,7 @@ describe('clear', () => {
 });
 
 describe('keys with an encoding', () => {
-  it('have ranges in their own terms, which leave collections out', async () => {
+  it('have ranges of decoded keys, which exclude collections', async () => {
     const db = await openTexts<number>();
     const numbers = db.collection<number, string>('numbers', {
       keyEncoding: 'ordered',
@@ -277,7 +277,7 @@ describe('keys with an encoding', () => {
     await db.close();
   });
 
-  it('may be those of a call', async () => {
+  it('may use the encoding of a single call', async () => {
     const db = await openBytes();
     await db.put(7, '', { keyEncoding: 'ordered' });
     await db.put(9, '', { keyEncoding: 'ordered' });
@@ -289,7 +289,7 @@ describe('keys with an encoding', () => {
 });
 
 describe('count', () => {
-  it('is of the moment of the call, or of a snapshot, and lets others write', async () => {
+  it('counts as of the call or a snapshot, and does not block writers', async () => {
     const db = await openSim();
     await db.batch(
       Array.from({ length: 5000 }, (_, i) => ({ type: 'put', key: `${i}`, value: '' })),
@@ -304,7 +304,7 @@ describe('count', () => {
     await db.close();
   });
 
-  it('ends with the reason of its signal, and with the database', async () => {
+  it('rejects with the reason of its signal, or when the database closes', async () => {
     const db = await openSim();
     await db.batch(
       Array.from({ length: 5000 }, (_, i) => ({ type: 'put', key: `${i}`, value: '' })),
@@ -331,7 +331,7 @@ describe('count', () => {
 });
 
 describe('estimate', () => {
-  /** 40,000 rows of which a tenth is in the value log, in the order of their keys or not. */
+  /** Writes 40,000 rows in sorted or random order, a tenth of them with values in the value log. */
   async function openLarge(isSorted: boolean): Promise<{ db: Db; bytes: number }> {
     const db = await openSim({ memtableBytes: 4 * 1024 * 1024, tableBytes: 1024 * 1024 });
     const [small, large] = [new Uint8Array(100), new Uint8Array(3000)];
@@ -349,7 +349,7 @@ describe('estimate', () => {
     return { db, bytes };
   }
 
-  it.each([true, false])('is near what there is, keys in order: %s', async (isSorted) => {
+  it.each([true, false])('is close to the true numbers, keys in order: %s', async (isSorted) => {
     const { db, bytes } = await openLarge(isSorted);
     const expectNear = (found: { rows: number; bytes: number }, share: number): void => {
       expect(Math.abs(found.rows / (40_000 * share) - 1)).toBeLessThan(0.1);
@@ -367,7 +367,7 @@ describe('estimate', () => {
     await db.close();
   });
 
-  it('knows at once what was cleared or deleted', async () => {
+  it('reflects a clear or delete at once', async () => {
     const { db } = await openLarge(false);
     await db.clear({ lt: 'k2' });
     expect(db.estimate({ lt: 'k2' })).toEqual({ rows: 0, bytes: 0 });
@@ -384,7 +384,7 @@ describe('estimate', () => {
     expect(() => db.estimate()).toThrow(ClosedError);
   });
 
-  it('reads no block of rows', async () => {
+  it('reads no data block', async () => {
     const { db } = await openLarge(true);
     await db.flush();
     const { index: _, ...before } = db.stats().cache;

@@ -13,7 +13,7 @@ const ADA: User = { name: 'Ada', age: 36 };
 const ALAN: User = { name: 'Alan' };
 
 describe('a database with encodings', () => {
-  it('writes and reads in its own terms', async () => {
+  it('writes and reads typed keys and values', async () => {
     const db = await openTexts<User>();
     await db.put('ada', ADA);
     await db.put('alan', ALAN, { ttlMs: 60_000 });
@@ -42,7 +42,7 @@ describe('a database with encodings', () => {
     expect(namesOf(ByteDb.prototype).filter((name) => !typed.includes(name))).toEqual([]);
   });
 
-  it('takes an encoding that uses one buffer for all values', async () => {
+  it('accepts an encoding that reuses one buffer for all values', async () => {
     const buffer = Buffer.alloc(1);
     const db = await openTexts<number>({
       encode: (n: number) => buffer.fill(n),
@@ -56,7 +56,7 @@ describe('a database with encodings', () => {
     await db.close();
   });
 
-  // Here, because a file that imports msgpackr itself gets its native decoder.
+  // This test is here because a file that imports msgpackr itself gets its native decoder.
   it('keeps a byte order mark in msgpack, at every length', async () => {
     const db = await openTexts('msgpack');
     const value = { '\uFEFFid': Array.from({ length: 300 }, (_, n) => `\uFEFF${'x'.repeat(n)}`) };
@@ -65,7 +65,7 @@ describe('a database with encodings', () => {
     await db.close();
   });
 
-  it('exports a range of its own keys', async () => {
+  it('exports a range of typed keys', async () => {
     const env = newEnv();
     const options = { keyEncoding: 'ordered', valueEncoding: 'json' } as const;
     const [from, to] = [await openDb(env, '/from', options), await openDb(env, '/to', options)];

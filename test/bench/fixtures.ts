@@ -1,4 +1,4 @@
-/** What the tests of the harness share: a machine with a clock of its own, engines that keep rows in memory. */
+/** Fixtures for the tests of the benchmark harness: a machine with a fake clock, and in-memory engines. */
 import type { AttemptCounts } from '../../src/bench/counted-transaction.js';
 import type { BenchEngine, EngineStats } from '../../src/bench/engine.js';
 import { NO_STATS } from '../../src/bench/engine.js';
@@ -15,7 +15,7 @@ import type {
 } from '../../src/bench/shared-operations.js';
 import { parseWorkloads } from '../../src/bench/workloads.js';
 
-/** Time moves by `stepMs` per reading and by the whole delay of a sleep. */
+/** A machine whose time advances by `stepMs` per reading, and by the whole delay of a sleep. */
 export class FakeMachine implements BenchMachine {
   readonly removed: string[] = [];
   turns = 0;
@@ -65,7 +65,7 @@ export class FakeMachine implements BenchMachine {
   }
 }
 
-/** Keeps copies of rows in a Map; answers at once, or always by a promise. */
+/** Keeps copies of rows in a Map, and responds either synchronously or always with a promise. */
 export class MapEngine implements BenchEngine {
   readonly name = 'map';
   readonly keyForm = 'string';
@@ -109,7 +109,7 @@ export class MapEngine implements BenchEngine {
     return this.isAsync ? Promise.resolve(found) : found;
   }
 
-  /** Every tenth meets somebody, twice. */
+  /** Every tenth call reports a conflict and two retries. */
   async modify(
     key: string,
     value: Uint8Array,
@@ -144,7 +144,7 @@ export class MapEngine implements BenchEngine {
   }
 }
 
-/** Two readers that are no threads: they take turns with the harness. */
+/** Two fake reader threads, which take turns with the harness. */
 export class FakeReaders implements ReaderThreads {
   readonly count = 2;
   readonly tallies: ReadTally[] = [];

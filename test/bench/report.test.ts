@@ -31,7 +31,7 @@ describe('csvText', () => {
     );
   });
 
-  it('has what transactions met behind all other columns, where there are any', () => {
+  it('appends the conflict and retry columns if there are transactions', () => {
     const text = csvText([row(), row({ conflicts: 3, retries: 5 })]);
     const [head, without, line] = text.split('\n');
     expect(head?.endsWith(',cache_hit_rate,conflicts,retries')).toBe(true);
@@ -81,7 +81,7 @@ describe('summaryTable', () => {
 });
 
 describe('machineTable', () => {
-  it('shows tail, memory, CPU and disk, and - for what nobody counted', () => {
+  it('shows tail latency, memory, CPU and disk, and - for a missing measurement', () => {
     const table = machineTable([row(), row({ writeAmplification: null })]);
     expect(`\n${tableText(table)}\n`).toMatchInlineSnapshot(`
       "
@@ -100,7 +100,7 @@ describe('machineTable', () => {
 describe('of transactions', () => {
   const rows = [row(), row({ workload: 'F', conflicts: 1200, retries: 1500 })];
 
-  it('the machine table says how often they were in each other’s way', () => {
+  it('the machine table shows conflicts and retries', () => {
     const { columns, rows: cells } = machineTable(rows);
     expect(columns.slice(-2).map(({ name }) => name)).toEqual(['CONFLICTS', 'RETRIES']);
     expect(cells.map((line) => line.slice(-2))).toEqual([
@@ -109,7 +109,7 @@ describe('of transactions', () => {
     ]);
   });
 
-  it('a JSON row has it only where there were some', () => {
+  it('a JSON row has these counts only if there were transactions', () => {
     const [read, written] = jsonReport(rows, ABOUT).rows;
     expect(written).toMatchObject({ conflicts: 1200, retries: 1500 });
     expect(read).not.toHaveProperty('conflicts');
@@ -245,7 +245,7 @@ describe('medianRows', () => {
     expect(medianRows([row({ cacheHitRate: null })])[0]?.cacheHitRate).toBeNull();
   });
 
-  it('median is the middle one, or the mean of the two', () => {
+  it('median is the middle value, or the mean of the two middle values', () => {
     expect([median([3, 1, 2]), median([4, 1, 2, 3]), median([9])]).toEqual([2, 2.5, 9]);
   });
 });
@@ -278,7 +278,7 @@ describe('htmlReport', () => {
     expect(widths).toEqual(['210', '21']);
   });
 
-  it('is one file: no address, no outside script or style', () => {
+  it('is self-contained, with no URL, external script or external style', () => {
     expect(html).not.toMatch(/https?:|src=|<link|@import|url\(/);
     expect(html.match(/<script/g)).toHaveLength(1);
   });

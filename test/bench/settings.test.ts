@@ -8,7 +8,7 @@ const FILE = {
 };
 
 describe('resolveSettings', () => {
-  it('has the defaults of the published figures', () => {
+  it('has the defaults of the published measurements', () => {
     const { settings } = resolveSettings({});
     expect(settings.workloads.map((workload) => workload.name).join('')).toBe('ABCDEF');
     expect(settings).toMatchObject({
@@ -42,7 +42,7 @@ describe('resolveSettings', () => {
     expect(settings).toMatchObject({ valueData: 'json', settles: false, engine });
   });
 
-  it('takes options of nokv from a file, and what was given by name before them', () => {
+  it('reads nokv options from a file, and lets named settings override them', () => {
     const options = {
       cacheBytes: 0,
       durability: 'disk',
@@ -83,12 +83,12 @@ describe('resolveSettings', () => {
     expect(settings.workloads[1]?.scanLengthMax).toBe(3);
   });
 
-  it('says nothing of transactions that nobody asked for: older bases do not know them', () => {
+  it('omits transactions unless they are requested, because older baselines lack the field', () => {
     expect(resolveSettings({ transactions: false }).settings).not.toHaveProperty('transactions');
     expect(resolveSettings({ transactions: true }).settings.transactions).toBe(true);
   });
 
-  it('says nothing of threads that read where there are none', () => {
+  it('omits reader threads if there are none', () => {
     expect(resolveSettings({ readers: 0 }).settings).not.toHaveProperty('readers');
     expect(resolveSettings({ readers: 2 }).settings.readers).toBe(2);
   });
@@ -127,7 +127,7 @@ describe('resolveSettings', () => {
 
 describe('the name of a property file', () => {
   it.each(['load', 'A', 'g', 'mix', 'LOAD'])(
-    'is not "%s": rows of two workloads would meet',
+    'may not be "%s", which would mix the rows of two workloads',
     (name) => {
       expect(() => resolveSettings({ propertyFile: { ...FILE, name } })).toThrow(
         `the property file is called "${name}", as a workload of nokv is`,
@@ -142,21 +142,21 @@ describe('the name of a property file', () => {
 });
 
 describe('parseEngines', () => {
-  it('takes names in order, each once', () => {
+  it('returns the names in order, without duplicates', () => {
     expect(parseEngines('null, LMDB,null')).toEqual(['null', 'lmdb']);
   });
 
-  it('finds the one without transactions', () => {
+  it('refuses an engine without transactions', () => {
     expect(() => checkTransactions(['nokv', 'lmdb', 'null', 'cluster'])).not.toThrow();
     expect(() => checkTransactions(['nokv', 'rocksdb'])).toThrow('rocksdb has no transactions');
   });
 
-  it('names those that read on one thread, and refuses them alone', () => {
+  it('names the engines that read on one thread, and refuses a run with only those', () => {
     expect(withoutReaders(['nokv-art', 'lmdb', 'null'])).toEqual(['lmdb', 'null']);
     expect(() => withoutReaders(['lmdb', 'null'])).toThrow('lmdb, null cannot read on several');
   });
 
-  it('refuses unknown names, with the nearest one, and nothing at all', () => {
+  it('refuses an unknown name with a suggestion, and an empty list', () => {
     expect(() => parseEngines('rocksbd')).toThrow('did you mean "rocksdb"?');
     expect(() => parseEngines(' ,')).toThrow('no engines selected');
   });

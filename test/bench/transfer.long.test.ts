@@ -27,11 +27,11 @@ const region = (start?: string, end?: string): AccountRegion => {
 };
 const REGIONS = [region(undefined, 'g'), region('g', 'n'), region('n')];
 
-/** Rows in memory; a transaction is done at once. */
+/** Keeps rows in memory, and commits each transaction immediately. */
 class MapDb implements MoneyDb {
   readonly rows = new Map<string, Uint8Array>();
   readonly pairs: string[][] = [];
-  /** Of how many writes one is lost; of how many transactions. */
+  /** One write, or one transaction, in this many is lost. */
   losesWrite = Infinity;
   losesTransaction = Infinity;
   #writes = 0;
@@ -86,7 +86,7 @@ async function run(db: MapDb, changes: Partial<TransferPhase> = {}) {
 }
 
 describe('accounts', () => {
-  it('lie in their regions, one after the other, and in none without room for them', () => {
+  it('are assigned to the regions in turn, skipping those without room for them', () => {
     const narrow = region('n', 'n\0');
     const regions = [...REGIONS.slice(0, 2), narrow, region('n\0')];
     const accounts = new Accounts(new MapDb(), regions, { accounts: 7, valueBytes: 30, run: 'x' });
@@ -118,7 +118,7 @@ describe('a phase of transfers', () => {
     expect(crossing.length / db.pairs.length).toBe(share);
   });
 
-  it('fails when money is lost on its way', async () => {
+  it('fails if a transfer loses money', async () => {
     const db = new MapDb();
     db.losesWrite = 101;
     await expect(run(db)).rejects.toMatchObject({
@@ -146,7 +146,7 @@ describe('transferSettings', () => {
     return { ...nothing, ...more, durability: 'os', ...changes };
   };
 
-  it('takes shares one after the other, each once', () => {
+  it('returns the shares in order, without duplicates', () => {
     expect(transferSettings(given({ cross: '0, 100,0' })).cross).toEqual([0, 100]);
     expect(transferSettings(given({})).cross).toBeUndefined();
   });

@@ -46,7 +46,7 @@ describe('runYcsb', () => {
     moduleDirectory: directory,
   });
 
-  it('alternates the engines; rivals work beside the workdir', async () => {
+  it('alternates the engines, and runs rivals in a directory beside the workdir', async () => {
     const runs: YcsbRun[] = [];
     const rows = await runYcsb(request(), async (run) => {
       runs.push(run);
@@ -95,7 +95,7 @@ describe('runYcsb', () => {
     await expect(run).rejects.toThrow('enough');
   });
 
-  describe('takes no directory of somebody else', () => {
+  describe('does not take over a foreign directory', () => {
     const runs = (
       engines: readonly EngineName[],
       isOverwriting = false,
@@ -110,7 +110,7 @@ describe('runYcsb', () => {
       return path;
     };
 
-    it('refuses a workdir that is open, marked or not: its writes stay what they are', async () => {
+    it('refuses an open workdir, marked or not, and leaves its data unchanged', async () => {
       const workdir = join(directory, 'db');
       for (const isOverwriting of [false, true]) {
         await runs(['nokv']);
@@ -155,7 +155,7 @@ describe('runYcsb', () => {
       expect(existsSync(thesis)).toBe(true);
     });
 
-    it('is marked from its first load on, and the next run takes it', async () => {
+    it('marks the workdir from the first load on, and the next run reuses it', async () => {
       const marker = join(directory, 'db', 'BENCH.json');
       const run = runYcsb({ ...request(), engines: ['nokv'] }, () => {
         expect(existsSync(marker)).toBe(true);
@@ -169,7 +169,7 @@ describe('runYcsb', () => {
       expect(existsSync(join(directory, 'db', 'old.sst'))).toBe(false);
     });
 
-    it('lets WORKDIR.rivals be when no rival runs', async () => {
+    it('leaves WORKDIR.rivals alone if no rival runs', async () => {
       const thesis = file('db.rivals/thesis.txt', 'precious');
       const nothing = file('db.rivals/null/void.txt', 'precious');
       await runs(['nokv', 'null']);
@@ -188,7 +188,7 @@ describe('runYcsb', () => {
       expect(existsSync(join(directory, 'db.rivals'))).toBe(false);
     });
 
-    it('takes WORKDIR.rivals that a killed run left, and not one that runs', async () => {
+    it('reuses WORKDIR.rivals of a killed run, but not of a running one', async () => {
       file('db.rivals/lmdb/data.mdb', 'half');
       file('db.rivals/BENCH.json', '{"madeBy":"nokv bench ycsb"}\n');
       const codes: unknown[] = [];
@@ -212,7 +212,7 @@ describe('transactions', () => {
   it.each<[EngineName, () => BenchEngine]>([
     ['nokv', () => new NokvEngine('nokv')],
     ['lmdb', () => new LmdbEngine('/')],
-  ])('%s reads and writes a row in one', async (name, make) => {
+  ])('%s reads and writes a row in one transaction', async (name, make) => {
     const rows = await runEngine(
       make(),
       settings({ workloads: parseWorkloads('AF'), transactions: true }),
@@ -251,7 +251,7 @@ describe('rivals', () => {
     expect(rows[0]?.diskBytes).toBeGreaterThan(0);
   });
 
-  it('a package that is not there is named, with status 1', async () => {
+  it('a missing package is named, with status 1', async () => {
     await expect(loadModule('no-such-engine', directory)).rejects.toMatchObject({
       code: 'NOKV_IO',
       message: 'Cannot run engine no-such-engine: the package does not load',

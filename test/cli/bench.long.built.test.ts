@@ -1,4 +1,4 @@
-/** bench ycsb as a user runs it: what happens to results, files and bases around the measuring. */
+/** Runs `bench ycsb` as a user does, and checks how it handles results, output files and baselines. */
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -53,7 +53,7 @@ describe('bench ycsb --csv and --html', () => {
 });
 
 describe('bench ycsb --readers', () => {
-  it('reads on other threads too, does every operation once and loses nothing', () => {
+  it('also reads on other threads, runs every operation once and loses nothing', () => {
     const sizes = ['--records=500', '--operations=3000', '--workloads=ADE', '--scan-length=10'];
     const args = [...sizes, '--engines=nokv,null', '--readers=2', '--json'];
     const run = nokv(['bench', 'ycsb', '--workdir', path('shared'), ...args]);
@@ -72,13 +72,13 @@ describe('bench ycsb --readers', () => {
     expect(counts('nokv')).toEqual(counts('null'));
   });
 
-  it('is refused where no engine has them', () => {
+  it('is refused if no engine supports reader threads', () => {
     expect(bench(['--readers=2']).status).toBe(2);
   });
 });
 
 describe('bench ycsb --compare', () => {
-  it('says which rows and settings are not the same, and fails when no row is', () => {
+  it('reports which rows and settings differ, and fails if no row is comparable', () => {
     writeFileSync(path('base.json'), bench(['--workloads=AC', '--json']).stdout);
     const some = bench([
       '--workloads=CB',
@@ -103,7 +103,7 @@ describe('bench transfer', () => {
   const transfer = (...args: string[]): Run =>
     nokv(['bench', 'transfer', '--duration=200ms', '--workdir', path('money'), ...args]);
 
-  it('has the reports of every benchmark', () => {
+  it('writes the same reports as the other benchmarks', () => {
     const args = ['--json', '--quiet', '--csv', path('money.csv'), '--html', path('money.html')];
     const run = transfer(...args);
     expect(run).toMatchObject({ status: 0, stderr: '' });
@@ -117,7 +117,7 @@ describe('bench transfer', () => {
     expect(transfer('--quiet').stdout).toContain('CONFLICTS');
   });
 
-  it('takes no directory of somebody else, and nothing between two regions of a database', () => {
+  it('refuses a foreign directory, and --cross on an embedded database', () => {
     expect(transfer('--cross=10').status).toBe(2);
     expect(nokv(['bench', 'transfer', '--workdir', base]).status).toBe(2);
   });

@@ -35,7 +35,7 @@ afterAll(async () => {
   rmSync(base, { recursive: true, force: true });
 });
 
-/** `nokv ARGS`, while the nodes of this process go on. */
+/** Runs `nokv ARGS` asynchronously, so that the nodes in this process keep running. */
 function nokv(args: readonly string[], extra: Record<string, string> = {}): Promise<Run> {
   const env = cleanEnv({ NOKV_SECRET_FILE: secretFile, ...extra });
   return new Promise((resolve) => {
@@ -47,7 +47,7 @@ function nokv(args: readonly string[], extra: Record<string, string> = {}): Prom
 }
 
 describe('regions', () => {
-  it('asks a cluster with a secret, from a file or a variable', async () => {
+  it('queries a cluster with a secret from a file or a variable', async () => {
     const run = await nokv(['regions', '--cluster', address]);
     expect(run).toMatchObject({ status: 0, stderr: '' });
     const text = { NOKV_SECRET: 'between us', NOKV_SECRET_FILE: '' };
@@ -83,8 +83,8 @@ describe('regions', () => {
   });
 });
 
-describe('commands of rows', () => {
-  it('work on a cluster in the place of a workdir', async () => {
+describe('row commands', () => {
+  it('work on a cluster instead of a workdir', async () => {
     const env = { NOKV_CLUSTER: address };
     const done = { status: 0, stdout: '', stderr: '' };
     expect(await nokv(['put', 'user:1', 'Ada', '--cluster', address])).toEqual(done);
@@ -113,7 +113,7 @@ describe('commands of rows', () => {
     expect(readFileSync(copy, 'utf8') === readFileSync(file, 'utf8')).toBe(true);
   });
 
-  it('take one place, and a flag before a variable', async () => {
+  it('accept either a workdir or a cluster, and prefer a flag to a variable', async () => {
     const workdir = join(base, 'own');
     const both = await nokv(['get', 'a', '--workdir', workdir, '--cluster', address]);
     expect(both).toMatchObject({ status: 2, stdout: '' });
@@ -142,7 +142,7 @@ describe('commands of rows', () => {
 });
 
 describe('bench ycsb --cluster', () => {
-  it('measures the cluster, replaces rows of benchmarks, and no others', async () => {
+  it('measures the cluster, and replaces only the rows of benchmarks', async () => {
     const args = ['bench', 'ycsb', '--cluster', address, '--json', '--quiet'];
     const small = ['--records=300', '--operations=300', '--concurrency=16'];
     const first = await nokv([...args, ...small, '--workloads=AE']);
@@ -157,7 +157,7 @@ describe('bench ycsb --cluster', () => {
     const { rows } = (JSON.parse(again.stdout) as { data: { rows: object[] } }).data;
     expect(rows.at(-1)).toMatchObject({ misses: 0, conflicts: expect.any(Number) as number });
     const transfer = ['bench', 'transfer', '--cluster', address, '--duration=200ms', '--quiet'];
-    // The variable means nothing beside the flag.
+    // The flag overrides the variable.
     const money = await nokv(transfer, { NOKV_BENCH_WORKDIR: join(base, 'none') });
     expect(money).toMatchObject({ status: 0, stderr: '' });
     expect(money.stdout).toContain('TRANSFER-0');

@@ -67,7 +67,7 @@ describe('nokv cluster', () => {
     expect(statusOf('check', '--workdir', first.workdir).status).toBe(0);
   });
 
-  it('lets another store lead', () => {
+  it('transfers leadership to another store', () => {
     const [first] = nodes() as [Node];
     const to = ['regions', 'transfer-leader', '--cluster', first.address, '--to'];
     for (const store of ['2', '3', '3']) nokv(...to, store);
@@ -77,7 +77,7 @@ describe('nokv cluster', () => {
     expect([status, stderr]).toEqual([2, expect.stringContaining('store 9 has no voter')]);
   });
 
-  it('takes a node that lost its disk for what it is', () => {
+  it('recognizes a node that has lost its disk', () => {
     nokv('cluster', 'stop', 'node-2', '--home', home);
     const node = nodes()[1] as Node;
     rmSync(node.workdir, { recursive: true });
@@ -89,7 +89,7 @@ describe('nokv cluster', () => {
     expect(statusOf('cluster', 'health', '--home', home).status).toBe(4);
   });
 
-  it('gives it another replica when somebody asks for one', () => {
+  it('gives that node a new replica on request', () => {
     const [first, second] = nodes() as [Node, Node];
     const cluster = ['--cluster', first.address];
     nokv('regions', 'transfer-leader', ...cluster, '--to', '1');
@@ -122,7 +122,7 @@ describe('nokv serve', () => {
 });
 
 describe('nokv config', () => {
-  it('writes a topology, explains it, and names the place of a mistake', () => {
+  it('writes a topology, explains it, and reports the location of a mistake', () => {
     const file = join(base, 'raft_config.json');
     nokv('config', 'init', '--config', file);
     expect(nokv('config', 'validate', '--config', file)).toContain('3 stores');

@@ -15,7 +15,7 @@ const find = (key: string, ...args: string[]): ReturnType<typeof nokv> =>
   nokv(['find', key, '--workdir', SOUND, ...args]);
 
 describe('nokv find', () => {
-  it('tells the versions of a key in lines that fit a terminal', () => {
+  it('prints the versions of a key in lines that fit a terminal', () => {
     const { status, stdout, stderr } = find('user:012');
     expect({ status, stderr }).toEqual({ status: 0, stderr: '' });
     expect(stdout).toBe(
@@ -41,7 +41,7 @@ describe('nokv find', () => {
     expect(nokv(['wal', 'dump', '--workdir', workdir]).stdout).toContain('default m .. (end) @1');
   });
 
-  it('takes keys of any bytes, and one column family', () => {
+  it('accepts binary keys, and a single column family', () => {
     expect(find('00ff0a', '--key-format', 'hex').stdout).toContain('00ff0a in default: a reader');
     expect(find('session', '--column-family', 'default').stdout).toMatch(
       /value\s+vlog\/bucket-000/,
@@ -66,7 +66,7 @@ describe('nokv find', () => {
     expect(names).toContain('reader_sees');
   });
 
-  it('ends with status 3 where nothing is stored of the key, or no database', () => {
+  it('exits with status 3 if the key or the database does not exist', () => {
     for (const flags of [[], ['--json']]) {
       const { status, stdout, stderr } = find('nobody', ...flags);
       expect([status, (stdout + stderr).includes('NOKV_NOT_FOUND')]).toEqual([3, true]);
@@ -76,7 +76,7 @@ describe('nokv find', () => {
     expect(find('k'.repeat(65_536)).status).toBe(2);
   });
 
-  it('ends with status 6 when something cannot be read, and tells the rest', () => {
+  it('exits with status 6 if something cannot be read, and prints the rest', () => {
     const workdir = join(base, 'damaged');
     cpSync(SOUND, workdir, { recursive: true });
     const table = readdirSync(workdir).find((name) => name.endsWith('.sst')) ?? '';

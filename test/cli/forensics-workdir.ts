@@ -1,6 +1,6 @@
 /**
- * Makes testdata/workdir, a workdir with a bit of everything, on the simulated disk from one seed and one clock.
- * It is kept: REWRITE=1 makes it anew.
+ * Creates testdata/workdir, which has every kind of file and entry, on the simulated disk with a fixed seed and clock. The result is
+ * checked in, and REWRITE=1 regenerates it.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';

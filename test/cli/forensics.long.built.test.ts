@@ -23,7 +23,7 @@ const base = mkdtempSync(join(tmpdir(), 'nokv-forensics-'));
 const SOUND = join(base, 'sound');
 const DAMAGED = join(base, 'damaged');
 
-/** Kept as it was written: what the commands print of it does not change with the engine. */
+/** This workdir is checked in, so the expected output does not change with the engine. */
 const FIXTURE = join(ROOT, 'test/cli/testdata/workdir');
 
 beforeAll(async () => {
@@ -43,7 +43,7 @@ beforeAll(async () => {
 
 afterAll(() => rmSync(base, { recursive: true, force: true }));
 
-/** `nokv` with the words of the input; what differs from run to run is blanked. */
+/** Runs `nokv` with the words of the input, and blanks the output that differs between runs. */
 function run({ command, args, input }: DataCase): string {
   const words = input
     .join(' ')
@@ -63,7 +63,7 @@ function run({ command, args, input }: DataCase): string {
   return shown.replace(/^$/gm, '.').replace(/\.\n?$/, '');
 }
 
-/** Name, size, time of change and bytes of every file. */
+/** Returns the name, size, modification time and bytes of every file. */
 function stateOf(directory: string): unknown[] {
   return readdirSync(directory, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
@@ -90,7 +90,7 @@ describe('inspecting commands', () => {
     'vlog gc --dry-run',
     'space',
     'check',
-  ])('%s ends with status 3 where there is no database, and creates nothing', (command) => {
+  ])('%s exits with status 3 if there is no database, and creates nothing', (command) => {
     const missing = join(base, 'nowhere');
     for (const flags of [[], ['--json']]) {
       const { status, stderr, stdout } = nokv([
@@ -105,7 +105,7 @@ describe('inspecting commands', () => {
     expect(existsSync(missing)).toBe(false);
   });
 
-  it('fit 80 columns, but for errors and dumps, whose lines are one entry each', () => {
+  it('fit in 80 columns, except for errors and dumps, which have one entry per line', () => {
     const cases = readFileSync(join(ROOT, 'test/cli/testdata/forensics.txt'), 'utf8').split('\n\n');
     const isPage = (one: string): boolean =>
       !/^.*( dump|--json)/m.test(one.split('\n----')[0] ?? '');
@@ -114,7 +114,7 @@ describe('inspecting commands', () => {
     expect(lines.filter((line) => line.length > 80 && !/^(Error: |# )/.test(line))).toEqual([]);
   });
 
-  it('all end with the status of corruption when CURRENT is missing beside data files', () => {
+  it('all exit with the corruption status if CURRENT is missing beside data files', () => {
     const workdir = join(base, 'without-current');
     cpSync(SOUND, workdir, { recursive: true });
     unlinkSync(join(workdir, 'CURRENT'));
@@ -133,7 +133,7 @@ describe('inspecting commands', () => {
     expect(repaired.stderr).not.toContain('missing rows');
   });
 
-  it('all end with the status of a refused format when a file is newer and nothing else is wrong', () => {
+  it('all exit with the format status if a file is newer and nothing else is wrong', () => {
     const workdir = join(base, 'newer');
     cpSync(SOUND, workdir, { recursive: true });
     const wal = readdirSync(workdir).find((name) => name.endsWith('.wal')) ?? '';
@@ -151,7 +151,7 @@ describe('inspecting commands', () => {
     expect(nokv(['check', '--workdir', workdir]).status).toBe(6);
   });
 
-  it('refuse a file in the place of the workdir, as writing commands do', () => {
+  it('refuse a workdir path that is a file, as writing commands do', () => {
     const file = join(base, 'file');
     writeFileSync(file, 'text');
     for (const command of ['stats', 'check', 'scan', 'put k v --create', 'compact']) {
@@ -169,7 +169,7 @@ describe('inspecting commands', () => {
     }
   });
 
-  it('say of a directory in the place of a file that it is one', () => {
+  it('report that a file argument is a directory', () => {
     for (const command of ['sst inspect', 'sst dump', 'wal dump', 'wal check']) {
       const { status, stderr } = nokv([...command.split(' '), base]);
       expect([command, status]).toEqual([command, 2]);

@@ -1,4 +1,4 @@
-/** What a command takes from environment variables and from the files that its flags name. */
+/** Tests the input that a command takes from environment variables and from the files that its flags name. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
@@ -66,8 +66,8 @@ it('the variable of a repeatable flag is a list', async () => {
   expect(stderr).toContain('two members have the same id');
 });
 
-describe('a pipe in the place of a file', () => {
-  it('gives options', async () => {
+describe('a pipe instead of a file', () => {
+  it('can supply options', async () => {
     const line = 'nokv put k v -w db --options <(echo "no_such_option = 1")';
     expect((await run(line, 'bash')).stderr).toContain('unknown option "no_such_option"');
   });
@@ -77,7 +77,7 @@ describe('a pipe in the place of a file', () => {
     expect(runNode(args, {}, { input: 'no_such_option = 1' }).stderr).toContain('unknown option');
   });
 
-  it('gives a topology', async () => {
+  it('can supply a topology', async () => {
     const line =
       'nokv config init && cat raft_config.json | nokv config validate --config /dev/stdin';
     expect((await run(line)).status).toBe(0);

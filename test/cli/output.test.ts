@@ -2,7 +2,7 @@ import { Writable } from 'node:stream';
 import { describe, expect, it } from 'vitest';
 import { Output } from '../../src/cli/io/output.js';
 
-/** Takes `limit` writes, then answers EPIPE: a pipe whose reader has gone. */
+/** Accepts `limit` writes and then fails with EPIPE, like a pipe whose reader has exited. */
 class Pipe extends Writable {
   readonly chunks: string[] = [];
   readonly #limit: number;
@@ -33,7 +33,7 @@ describe('Output', () => {
     expect(pipe.chunks.join('')).toContain('line 4999\nline 5000\n');
   });
 
-  it('says within one batch that nobody reads any more', async () => {
+  it('detects within one batch that the reader has exited', async () => {
     const pipe = new Pipe(1);
     const output = new Output(pipe);
     let lines = 0;
@@ -44,7 +44,7 @@ describe('Output', () => {
     expect(await output.flush()).toBe(false);
   });
 
-  it('takes a line in pieces, in batches of bounded length, until nobody reads', async () => {
+  it('writes a line in pieces, in batches of bounded length, until the reader exits', async () => {
     const pipe = new Pipe(40);
     const output = new Output(pipe);
     const piece = 'x'.repeat(1000);
@@ -64,7 +64,7 @@ describe('Output', () => {
     expect(taken).toBeLessThan(1000);
   });
 
-  it('a signal ends the wait for a reader that takes nothing, and only that', async () => {
+  it('a signal interrupts the wait for a stalled reader, and nothing else', async () => {
     const reason = new Error('stop');
     const stalled = new Writable({ write: () => undefined });
     const controller = new AbortController();
@@ -85,7 +85,7 @@ describe('Output', () => {
     expect(alive.isStalled).toBe(false);
   });
 
-  it('writes pieces behind the lines before them, each when the one before was taken', async () => {
+  it('writes pieces after the earlier lines, each once the previous one was consumed', async () => {
     const pipe = new Pipe(3);
     const output = new Output(pipe);
     await output.line('line');

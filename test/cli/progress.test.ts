@@ -10,7 +10,7 @@ interface Watched {
 }
 
 async function watch(options: {
-  /** Of a terminal; undefined: there is none. */
+  /** The width of the terminal, or undefined if there is no terminal. */
   columns?: number;
   total?: number;
   isQuiet?: boolean;
@@ -42,7 +42,7 @@ async function watch(options: {
 }
 
 describe('Progress on a terminal without a width', () => {
-  it('prints lines: nothing can be drawn over there', async () => {
+  it('prints lines, because it cannot redraw there', async () => {
     const { progress, lines } = await watch({ total: 10, columns: 0 });
     progress.update(5);
     progress.stop();
@@ -51,7 +51,7 @@ describe('Progress on a terminal without a width', () => {
 });
 
 describe('Progress without a terminal', () => {
-  it('prints one line for each tenth, with what is left', async () => {
+  it('prints one line for each tenth, with the remaining time', async () => {
     const { progress, lines, advance } = await watch({ total: 100 });
     for (let done = 0; done <= 100; done++) {
       progress.update(done);
@@ -64,7 +64,7 @@ describe('Progress without a terminal', () => {
     expect(printed[9]).toBe('Checking: 100 of 100, 100%, 0.00 ms left');
   });
 
-  it('says more when it is given more to say, and nothing is left of a source that grew', async () => {
+  it('prints extra detail if it is given, and no remaining time for a source that grew', async () => {
     const detail = (done: number, elapsedMs: number): string => `${done}/${elapsedMs} ms`;
     const { progress, lines, advance } = await watch({ total: 10, detail });
     advance(100);
@@ -81,7 +81,7 @@ describe('Progress without a terminal', () => {
     expect(lines()).toEqual(['Checking: 30, 30.0 s', 'Checking: 60, 1 m 0 s']);
   });
 
-  it('prints nothing when it is to be quiet', async () => {
+  it('prints nothing in quiet mode', async () => {
     const { progress, lines, advance } = await watch({ total: 10, isQuiet: true });
     for (let i = 0; i <= 10; i++) {
       advance(40_000);

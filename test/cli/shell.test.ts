@@ -1,4 +1,4 @@
-/** The shell on a real directory, without a terminal: what it prints, completes and remembers. */
+/** Tests the output, completion and history of the shell, on a real directory and without a terminal. */
 import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -91,7 +91,7 @@ describe('the commands of the shell', () => {
     expect(JSON.parse(line)).toMatchObject({ key_utf8: 'bb', value_utf8: '22' });
   });
 
-  it('print no control bytes, and take keys as they are printed', async () => {
+  it('print no control bytes, and accept keys as they are printed', async () => {
     const { run } = await opened();
     await run('put \\x1b[2J\\0 v', 'put back\\\\slash w', 'put title 1');
     const keys = await run('scan --keys-only --limit 9');
@@ -100,7 +100,7 @@ describe('the commands of the shell', () => {
     await expect(run('get a\\b')).rejects.toThrow('invalid escape sequence');
   });
 
-  it('commit transactions as a whole, and refuse those that were overtaken', async () => {
+  it('commit transactions atomically, and refuse those with a conflict', async () => {
     const { run, shell, store } = await opened();
     await run('put a 1', 'begin', 'get a', 'put a 2', 'put b 2');
     expect(shell.isInTransaction).toBe(true);
@@ -132,7 +132,7 @@ describe('the commands of the shell', () => {
     await expect(run(line)).rejects.toThrow(message);
   });
 
-  it('only read beside a process that writes, see what it writes, and say what to do', async () => {
+  it('are read-only beside a writing process, see its writes, and say what to do', async () => {
     const { workdir, run } = await opened();
     await run('put a 1');
     const beside = await openShellStore({ ...PLACE, workdir });
@@ -154,7 +154,7 @@ describe('the commands of the shell', () => {
 });
 
 describe('completion in the shell', () => {
-  it('knows commands, options, fixed words, and the keys that are there', async () => {
+  it('completes commands, options, keywords and existing keys', async () => {
     const { run, store } = await opened();
     for (let i = 0; i < 200; i += 10) {
       await run(...Array.from({ length: 10 }, (_, j) => `put user:${100 + i + j}:name x`));
@@ -169,7 +169,7 @@ describe('completion in the shell', () => {
     expect(await complete('get two\\x20w')).toEqual(['two\\x20words']);
     expect(await complete(`get 'tw`)).toEqual([`'two words`]);
     expect(await complete('put zoo ')).toEqual([]);
-    // Of more than a few the last one is there: what all begin with is true.
+    // A truncated list still includes the last match, so that the common prefix of the list is correct.
     const many = await complete('get zoo user:');
     expect(many.length).toBe(41);
     expect([many[0], many.at(-1)]).toEqual(['user:100:', 'user:9']);
@@ -177,7 +177,7 @@ describe('completion in the shell', () => {
 });
 
 describe('the history of the shell', () => {
-  it('keeps lines for its owner, without values and without what begins with a space', () => {
+  it('is private to its owner, and omits values and lines that begin with a space', () => {
     const path = join(directory(), 'history');
     const history = new ShellHistory(path);
     for (const line of ['get a', `put token 's3 cret' --ttl 5m`, ' get hidden', ''])
@@ -191,7 +191,7 @@ describe('the history of the shell', () => {
     expect(new ShellHistory(join(path, 'no', 'folder')).read()).toEqual([]);
   });
 
-  it('finds the value wherever it stands', () => {
+  it('removes the value in any position', () => {
     expect(withoutSecrets('put  "a b"   secret')).toBe('put  "a b"');
     expect(withoutSecrets('put a')).toBe('put a');
     expect(wordsOf(`a 'b c' "d""e" f'g`).map(({ text }) => text)).toEqual([
@@ -220,7 +220,7 @@ describe('the prompt', () => {
     return { input, ended };
   }
 
-  it('runs one command after the other, and ends by Ctrl-D or the last of them', async () => {
+  it('runs commands in order, and ends at Ctrl-D or after the last command', async () => {
     const lines: string[] = [];
     const record = (line: string): Promise<boolean> => {
       lines.push(line);
@@ -235,7 +235,7 @@ describe('the prompt', () => {
     expect(lines).toEqual(['get a', 'get b', '.exit']);
   });
 
-  it('ends the running command at Ctrl-C, not itself', async () => {
+  it('interrupts the running command at Ctrl-C, and keeps running', async () => {
     const seen: unknown[] = [];
     const { input, ended } = typed((line, signal) => {
       if (line !== 'long') return Promise.resolve(seen.push(line) > 0);

@@ -1,4 +1,4 @@
-/** A cluster of real processes, one store and one member of the control plane, at ports that nobody has. It ends with the test file. */
+/** A cluster of real processes, with one store and one PD member on free ports. It stops when the test file ends. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -10,7 +10,7 @@ import { freePorts } from '../ports.js';
 
 export interface SmallCluster {
   readonly address: string;
-  /** URLs of the metrics of the store, and of the control plane. */
+  /** The metrics URLs of the store and of PD. */
   readonly storeMetrics: string;
   readonly pdMetrics: string;
 }

@@ -17,14 +17,14 @@ function pipe(name: string): string {
   return path;
 }
 
-/** With both ends, so that nothing waits for the other one. */
+/** Opens the pipe for both reading and writing, so that the open does not block. */
 function openWriter(path: string): number {
   const writer = openSync(path, 'r+');
   onTestFinished(() => {
     try {
       closeSync(writer);
     } catch {
-      // Closed by the test.
+      // The test has already closed it.
     }
   });
   return writer;
@@ -33,7 +33,7 @@ function openWriter(path: string): number {
 describe.runIf(hasLinux())('openSource of a named pipe', () => {
   const never = new AbortController().signal;
 
-  it('gives its bytes up to the last writer', async () => {
+  it('returns its bytes until the last writer closes', async () => {
     const path = pipe('bytes');
     const source = await openSource('import', path, never);
     const writer = openWriter(path);
@@ -49,7 +49,7 @@ describe.runIf(hasLinux())('openSource of a named pipe', () => {
     expect(source).toMatchObject({ name: path, bytes: undefined });
   });
 
-  it.each(['nobody writes', 'a writer is silent'])(
+  it.each(['there is no writer', 'a writer is silent'])(
     'a signal ends the wait when %s',
     async (what) => {
       const path = pipe(what);

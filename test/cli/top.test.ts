@@ -31,7 +31,7 @@ describe('the views of nokv top', () => {
     );
   });
 
-  it('say why writers wait, and take stats with missing fields', async () => {
+  it('show why writers wait, and accept stats with missing fields', async () => {
     const view = processView(() =>
       Promise.resolve({ write: { throttle_mode: 'stop', throttle_reason: 'L0 tables 48/48' } }),
     );
@@ -42,7 +42,7 @@ describe('the views of nokv top', () => {
     });
   });
 
-  it('take the percentile of the interval only', () => {
+  it('compute the percentile of the interval only', () => {
     const now = [{ buckets: { 0.5: 98, 2: 1, 16: 1, 512: 50 } }];
     expect([p99Ms(now), p99Ms(now, [{ buckets: { 512: 50 } }]), p99Ms(now, now)]).toEqual([
       512,
@@ -71,13 +71,13 @@ describe('the views of nokv top', () => {
 describe('readings', () => {
   const down = new NokvError('NOKV_BUSY', 'nobody answers');
 
-  it('fails when the first question fails', async () => {
+  it('fails if the first request fails', async () => {
     await expect(
       readings(() => Promise.reject(down), 0, new AbortController().signal).next(),
     ).rejects.toBe(down);
   });
 
-  it('goes on through later failures, and ends at a signal without waiting for an answer', async () => {
+  it('continues through later failures, and ends at a signal without waiting for a response', async () => {
     const quit = new AbortController();
     let calls = 0;
     const take = (): Promise<number> => {

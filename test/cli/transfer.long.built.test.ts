@@ -1,4 +1,4 @@
-/** import, export and compact as a user runs them, with a kill -9 in the middle. */
+/** Runs import, export and compact as a user does, including a kill -9 midway. */
 import { spawn, spawnSync, type ChildProcess } from 'node:child_process';
 import {
   closeSync,
@@ -31,7 +31,7 @@ const path = (name: string): string => join(base, name);
 const jsonOf = (run: Run): { data: Record<string, unknown> } =>
   JSON.parse(run.stdout) as { data: Record<string, unknown> };
 
-/** Lines in key order, some KiB each. */
+/** Returns line `i` of an input in key order. A line has a few KiB. */
 const lineOf = (i: number): string =>
   `{"key":"row:${String(i).padStart(6, '0')}","value":"${String(i).repeat(300)}"}\n`;
 
@@ -46,7 +46,7 @@ const COMMAND = [join(ROOT, 'bin/run.js')];
 const exitOf = (child: ChildProcess): Promise<string | number | null> =>
   new Promise((resolve) => child.on('exit', (status, signal) => resolve(signal ?? status)));
 
-/** Whether a process has a file open; Linux only. */
+/** True if the process has the file open. Works only on Linux. */
 function hasOpen(child: ChildProcess, file: string): boolean {
   const directory = `/proc/${child.pid}/fd`;
   return readdirSync(directory).some((name) => {
@@ -69,7 +69,7 @@ function nokvWithInput(args: readonly string[], input: string): Run {
 }
 
 describe('import and export', () => {
-  it('give back what they were given, byte for byte, sorted by key', () => {
+  it('round-trip their input byte for byte, sorted by key', () => {
     const text =
       '{"key_base64":"/wA=","value":"no UTF-8"}\n' +
       '{"key":"b","value":"\\u0000\\"é\\n"}\n' +
@@ -87,7 +87,7 @@ describe('import and export', () => {
     });
   });
 
-  it('keep when rows expire, and count those whose time is over', async () => {
+  it('preserve expiry times, and count the rows that have expired', async () => {
     const db = await open(path('sessions'));
     await db.put('session', 'token', { ttlMs: 3_600_000 });
     await db.put('user', 'Ada');
@@ -114,7 +114,7 @@ describe('import and export', () => {
     expect(nokv(['export', '-w', path('ingested')]).stdout).toBe(text);
   });
 
-  it('give back what scan --json printed, bytes included', () => {
+  it('round-trip the output of scan --json, including binary data', () => {
     const text =
       '{"key_base64":"AP8=","value_base64":"/w=="}\n' +
       '{"key":"YQ==","value":"text that looks like base64 or not"}\n' +
@@ -125,10 +125,10 @@ describe('import and export', () => {
     expect(nokv(['export', '-w', path('rescanned')]).stdout).toBe(text);
   });
 
-  it('continue behind the last batch after kill -9, as often as need be', async () => {
+  it('resume after the last batch following kill -9, any number of times', async () => {
     const { text } = writeLines('killed.jsonl', 6000); // 7 MiB
     const workdir = path('killed');
-    // Killed while it waits for more, when all but what a pipe holds was taken.
+    // The import is killed while it waits for input, after it has consumed all but a pipe's capacity.
     for (const share of [0.4, 0.8]) {
       const child = spawn(process.execPath, [...COMMAND, 'import', '-', '--workdir', workdir], {
         env: cleanEnv(),
@@ -147,12 +147,12 @@ describe('import and export', () => {
     expect(data['rows']).toBeLessThan(3000);
     expect(data['total']).toMatchObject({ rows: 6000, lines: 6000, bytes: text.length });
     expect(nokv(['export', '--workdir', workdir]).stdout).toBe(text);
-    // Done: the next one begins at the first line.
+    // After a completed import, the next one begins at the first line.
     const again = jsonOf(nokvWithInput(['import', '-', '--workdir', workdir, '--json'], text));
     expect(again.data).toMatchObject({ rows: 6000, continued_from: null });
   });
 
-  it('end in order at SIGINT, also when the pipe is silent', async () => {
+  it('shut down cleanly at SIGINT, also if the pipe is silent', async () => {
     const text = lineOf(1) + lineOf(2);
     const args = ['import', '-', '--workdir', path('interrupted')];
     const child = spawn(process.execPath, [...COMMAND, ...args], {
@@ -167,12 +167,12 @@ describe('import and export', () => {
     child.kill('SIGINT');
     expect(await exit).toBe(130);
     expect(stderr).toContain('[NOKV_INTERRUPTED]');
-    // Closed, not killed: nothing is locked, and the workdir opens.
+    // The database was closed cleanly, so it is not locked and opens again.
     expect(nokvWithInput([...args, '--quiet'], text).status).toBe(0);
     expect(nokv(['export', '--workdir', path('interrupted')]).stdout).toBe(text);
   });
 
-  it('end at a signal when the reader stands still', async () => {
+  it('end at a signal if the reader is stalled', async () => {
     writeLines('stalled.jsonl', 6000);
     expect(nokv(['import', path('stalled.jsonl'), '-w', path('stalled')]).status).toBe(0);
     const child = spawn(process.execPath, [...COMMAND, 'export', '-w', path('stalled')], {
@@ -189,7 +189,7 @@ describe('import and export', () => {
   });
 
   it.runIf(hasLinux())(
-    'import ends in order at SIGINT while nobody opens the other end of a named pipe',
+    'import shuts down cleanly at SIGINT while a named pipe has no writer',
     async () => {
       spawnSync('mkfifo', [path('none.fifo')]);
       const args = ['import', path('none.fifo'), '-w', path('of a pipe')];
@@ -201,7 +201,7 @@ describe('import and export', () => {
     },
   );
 
-  it('end at the second signal, whatever the system keeps them waiting for', async () => {
+  it('end at the second signal, even in a blocked system call', async () => {
     writeLines('waits.jsonl', 2000);
     expect(nokv(['import', path('waits.jsonl'), '-w', path('waits')]).status).toBe(0);
     spawnSync('mkfifo', [path('full.fifo')]);
@@ -210,7 +210,7 @@ describe('import and export', () => {
     const args = ['export', '-w', path('waits'), '--out', path('full.fifo')];
     const child = spawn(process.execPath, [...COMMAND, ...args], { env: cleanEnv() });
     const exit = exitOf(child);
-    // The first write is larger than a pipe: with one byte of it here, it waits for the rest to be read.
+    // The first write exceeds the pipe's capacity, so once one byte has arrived, the writer is blocked.
     await new Promise((resolve) => read(reader, Buffer.alloc(1), 0, 1, null, resolve));
     let ended: string | number | null | undefined;
     void exit.then((status) => (ended = status));
@@ -221,7 +221,7 @@ describe('import and export', () => {
     expect(ended).toBe('SIGINT');
   });
 
-  it('take a file however it was saved, and name what is none', () => {
+  it('accept a file in any text encoding, and name input that is not such a file', () => {
     const rows = '{"key":"a","value":"é"}\r\n{"key":"b","value":"2"}\r\n';
     writeFileSync(path('utf16.jsonl'), Buffer.from(`\uFEFF${rows}`, 'utf16le'));
     writeFileSync(path('cr.jsonl'), rows.replaceAll('\n', ''));
@@ -241,7 +241,7 @@ describe('import and export', () => {
     expect(messageOf('{\n"key":"a"\n}')).toContain('its row spans several lines');
   });
 
-  it('begin no database among the files of something else, unless told to', () => {
+  it('create no database in a directory with foreign files, unless told to', () => {
     const project = path('project');
     mkdirSync(join(project, 'src'), { recursive: true });
     writeFileSync(join(project, 'lost+found'), '');
@@ -260,7 +260,7 @@ describe('import and export', () => {
     rmSync(join(project, 'src'), { recursive: true });
   });
 
-  it('name a bad line, keep what is before it, and leave it out when told to', () => {
+  it('name a bad line, keep the rows before it, and skip it if told to', () => {
     writeFileSync(path('bad.jsonl'), `${lineOf(1)}oops\n${lineOf(2)}`);
     const args = ['import', path('bad.jsonl'), '--workdir', path('bad')];
     const refused = nokv(args);
@@ -302,7 +302,7 @@ describe('import and export', () => {
 });
 
 describe('export', () => {
-  it('writes a file that appears when it is whole, and says so', () => {
+  it('writes a file that appears only when it is complete, and says so', () => {
     const { file, text } = writeLines('out.jsonl', 500);
     const workdir = path('out');
     expect(nokv(['import', file, '--workdir', workdir]).status).toBe(0);
@@ -324,7 +324,7 @@ describe('export', () => {
     expect(nokv([...again, '--ignore-checksum']).status).toBe(0);
   });
 
-  it('keeps within a prefix, bounds and a limit; with --json the last line says that it is whole', () => {
+  it('respects a prefix, bounds and a limit; with --json the last line marks the end', () => {
     const workdir = path('out');
     const range = ['export', '--workdir', workdir, '--from', 'row:000010', '--to', 'row:000013'];
     expect(nokv(range).stdout).toBe(lineOf(10) + lineOf(11) + lineOf(12));
@@ -334,7 +334,7 @@ describe('export', () => {
     expect(nokv(['export', '--workdir', workdir, '--prefix', 'x']).stdout).toBe('');
   });
 
-  it('writes at the pace of the reader, and stops with status 0 when it goes away', async () => {
+  it('writes at the pace of the reader, and stops with status 0 if the reader exits', async () => {
     const { file } = writeLines('piped.jsonl', 20_000);
     expect(nokv(['import', file, '--workdir', path('piped')]).status).toBe(0);
     const child = spawn(process.execPath, [...COMMAND, 'export', '--workdir', path('piped')], {
@@ -383,13 +383,13 @@ describe('compact', () => {
   });
 });
 
-describe('a damaged workdir', () => {
+describe('a corrupt workdir', () => {
   const workdir = path('damaged');
   const others = Array.from({ length: 3000 }, (_, i) =>
     lineOf(i).replace(/"value":".*"/, '"value":"v"'),
   );
 
-  /** One byte in the middle of the only table. */
+  /** Corrupts one byte in the middle of the only table. */
   function damage(): string {
     writeFileSync(path('damaged.jsonl'), others.join(''));
     expect(nokv(['import', path('damaged.jsonl'), '-w', workdir]).status).toBe(0);
@@ -402,7 +402,7 @@ describe('a damaged workdir', () => {
     return table;
   }
 
-  it('gives all but the damaged block, and names that; repair writes it into a new one', () => {
+  it('exports all but the corrupt block and names it; repair writes a new workdir', () => {
     const table = damage();
     const before = readdirSync(workdir).map((name) => [name, statOf(join(workdir, name))]);
     expect(nokv(['export', '-w', workdir]).status).toBe(6);
@@ -432,7 +432,7 @@ describe('a damaged workdir', () => {
     expect(readdirSync(workdir).map((name) => [name, statOf(join(workdir, name))])).toEqual(before);
   });
 
-  it('is repaired into a directory of its own only', () => {
+  it('is repaired only into a separate, new directory', () => {
     for (const out of [workdir, join(workdir, 'new'), base, path('repaired')]) {
       expect(nokv(['repair', '-w', workdir, '--out', out]).status, out).toBe(2);
     }

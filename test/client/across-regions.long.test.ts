@@ -1,4 +1,4 @@
-/** A client on a cluster with four regions: it does what it does on one. */
+/** A client behaves the same on a cluster with several regions as on a single region. */
 import { describe, expect, it } from 'vitest';
 import type { ClusterClient } from '../../src/client/index.js';
 import { reachCluster } from '../../src/client/routing/reach-cluster.js';
@@ -16,7 +16,7 @@ async function keysOf(db: ClusterClient, options: Parameters<ClusterClient['scan
 }
 
 describe('a client of a cluster with several regions', () => {
-  it('reads, writes and scans across borders', async () => {
+  it('reads, writes and scans across region boundaries', async () => {
     const world = await new SplitWorld(1).start();
     const db = await world.connect();
     await world.settled(db.batch(LETTERS.map((key) => ({ type: 'put', key, value: `${key}1` }))));
@@ -44,7 +44,7 @@ describe('a client of a cluster with several regions', () => {
     await world.settled(other.close());
   });
 
-  it('finds everything from the address of the control plane, too', async () => {
+  it('also discovers the cluster from the address of PD', async () => {
     const world = await new SplitWorld(2).start();
     const first = await world.connect();
     await world.settled(first.put('x', '1'));
@@ -54,7 +54,7 @@ describe('a client of a cluster with several regions', () => {
     await world.settled(Promise.all([db.close(), first.close()]));
   });
 
-  it('commits transactions over several regions, or nothing of them', async () => {
+  it('commits transactions over several regions atomically', async () => {
     const world = await new SplitWorld(3).start();
     const [one, two] = [await world.connect(), await world.connect()];
     await world.settled(one.batch(['a', 'z'].map((key) => ({ type: 'put', key, value: '100' }))));
@@ -77,11 +77,11 @@ describe('a client of a cluster with several regions', () => {
     await world.settled(Promise.all([one.close(), two.close()]));
   });
 
-  it('sees no write skew when it asks for that', async () => {
+  it('prevents write skew under serializable isolation', async () => {
     const world = await new SplitWorld(4).start();
     const db = await world.connect();
     await world.settled(db.batch(['a', 'z'].map((key) => ({ type: 'put', key, value: 'on' }))));
-    // Each of the two may go off while the other is on.
+    // Each of the two keys may be switched off only while the other is on.
     const leave = (key: string): Promise<void> =>
       db.transaction(
         async (txn) => {
@@ -96,7 +96,7 @@ describe('a client of a cluster with several regions', () => {
     await world.settled(db.close());
   });
 
-  it('goes on with single rows while the control plane is away', async () => {
+  it('keeps serving single rows while PD is down', async () => {
     const world = await new SplitWorld(5).start();
     const db = await world.connect({ timeoutMs: 3_000 });
     await world.settled(db.put('a', '1'));
@@ -111,7 +111,7 @@ describe('a client of a cluster with several regions', () => {
     await world.settled(db.close());
   });
 
-  it('reads from any node when rows may be a little old', async () => {
+  it('reads from any node if stale reads are allowed', async () => {
     const world = await new SplitWorld(6).start();
     const db = await world.connect();
     await world.settled(db.batch(LETTERS.map((key) => ({ type: 'put', key, value: '1' }))));
@@ -121,13 +121,13 @@ describe('a client of a cluster with several regions', () => {
       keysOf(db, { staleMs: 4_000 }).then(
         async (keys) => keys + text(await db.get('z', { staleMs: 4_000 })),
       );
-    // Whoever is asked first sends it on to the leader, who from then on tells the others the time.
+    // The first read is redirected to the leader, which from then on sends its followers the time up to which they may serve reads.
     await world.settled(read());
     await world.world.run(6_000);
     const before = world.requests();
     await world.settled(db.put('z', '2'));
     for (let i = 0; i < 5; i++) expect(await world.settled(read())).toBe(`${LETTERS.join('')}1`);
-    // Of five regions each time nobody was asked twice.
+    // Each of the five reads sent at most one request to each of the five regions.
     expect(world.requests() - before).toBeLessThanOrEqual(5 * 5 + 1);
     await world.world.run(4_500);
     expect(text(await world.settled(db.get('z', { staleMs: 4_000 })))).toBe('2');
@@ -135,7 +135,7 @@ describe('a client of a cluster with several regions', () => {
     await world.settled(db.close());
   });
 
-  it('has locks settled that a dead client left, although nobody asks for their rows', async () => {
+  it('resolves the locks of a dead client, although no request touches their rows', async () => {
     const world = await new SplitWorld(7).start();
     const db = await world.connect();
     await world.settled(db.put('a', 'old'));

@@ -1,6 +1,6 @@
 /**
- * Three nodes that answer as a replicated store does, with one state between them: a leader that changes, names of writes that are known, and
- * whatever fate a test has for a request. It notes what clients must not do.
+ * Three nodes that share one state and respond like a replicated store. The leader can change, writes are deduplicated by request id, and a
+ * test can choose the fate of each request. The cluster records protocol violations of clients.
  */
 import { compareArrays } from '../../src/base/bytes.js';
 import { crc32Of } from '../../src/base/crc32.js';
@@ -29,14 +29,14 @@ interface Version {
   readonly expiresAt: number;
 }
 
-/** What becomes of a request beside an ordinary answer. */
+/** How the cluster treats a request. */
 export type Fate = 'answer' | 'late' | 'unknown' | 'unknown-late' | 'busy' | 'no-leader' | 'moved';
 
 interface FirstHeard {
   readonly call: string;
   openAttempts: number;
   heardUs: number;
-  /** The attempt that is no repetition has come. */
+  /** True once the original attempt, which is not marked as a retry, has arrived. */
   hasOriginal: boolean;
 }
 
@@ -49,12 +49,12 @@ export class FakeCluster {
   fateOf: (request: Request) => Fate = () => 'answer';
   /** The key of each row that was written, in order. */
   readonly applied: string[] = [];
-  /** What clients did wrong. */
+  /** The protocol violations of clients. */
   readonly mistakes: string[] = [];
   readonly #rows = new Map<string, Version[]>();
-  /** Answers by name. */
+  /** The deduplication table, by request id. */
   readonly #known = new Map<string, number>();
-  /** When a name was first heard of by each store, in its clock; and what was asked by it. */
+  /** Records when each request id was first seen, and the call that it carried. */
   readonly #first = new Map<string, FirstHeard>();
   #version = 0;
   requests = 0;
@@ -124,7 +124,7 @@ export class FakeCluster {
     return fate === 'unknown' ? refused('NOKV_NOT_LEADER', 'unknown') : finish(done(result));
   }
 
-  /** Does the client keep its word about the name? */
+  /** Checks that the client uses request ids correctly. */
   #check(name: string, { call, requestId: command }: Request, env: Env): void {
     const text = summaryOf(call);
     const heardUs = this.rpc.world.nowUs;
@@ -134,13 +134,13 @@ export class FakeCluster {
       this.#first.set(name, { call: text, openAttempts: 1, heardUs, hasOriginal });
     } else {
       if (first.call !== text) this.mistakes.push(`${name} names two writes`);
-      // After answers to all of them it may begin anew.
+      // Once all attempts have been answered, the client may start over.
       if (first.openAttempts === 0) {
         first.heardUs = heardUs;
         first.hasOriginal = false;
       }
       if (command?.isRepeated !== true) {
-        // The original may come behind its repetitions, by another way.
+        // The original may arrive after its retries, over another connection.
         if (first.openAttempts > 0 && first.hasOriginal) {
           this.mistakes.push(`${name} was sent before, and does not say so`);
         }
@@ -282,7 +282,7 @@ function refused(
   return { outcome, result: undefined, failure };
 }
 
-/** Enough to tell two writes apart. */
+/** Returns a summary that is enough to tell two writes apart. */
 function summaryOf(call: Call): string {
   if (call.kind !== 'write') return call.kind;
   return call.operations
@@ -300,7 +300,7 @@ function nameOf({ requestId: command }: Request): string | undefined {
   return command === undefined ? undefined : `${command.client}/${command.number}`;
 }
 
-/** One of them, each as often as its weight says. */
+/** Draws one of the values, with a probability proportional to its weight. */
 export function draw<T>(random: Prng, weights: readonly (readonly [number, T])[]): T {
   let left = random.below(weights.reduce((sum, [weight]) => sum + weight, 0));
   for (const [weight, value] of weights) {

@@ -5,13 +5,13 @@ import type { ClusterClient } from '../../src/client/cluster-client.js';
 import { connect } from '../../src/client/index.js';
 import { CLIENT_HOST, draw, type Fate, FakeCluster, HOSTS } from './fake-cluster.js';
 
-/** How a write ended for who asked for it. */
+/** The outcome of a write, as its caller saw it. */
 interface Written {
   readonly token: string;
   readonly end: 'done' | 'none' | 'unknown';
 }
 
-/** Writes rows of their own, several at once, and notes what each was told. */
+/** Writes distinct rows concurrently, and records the outcome of each write. */
 async function writeAll(client: ClusterClient, name: string, count: number): Promise<Written[]> {
   const written: Written[] = [];
   const writeSome = async (first: number): Promise<void> => {
@@ -38,8 +38,8 @@ const FATES: readonly (readonly [number, Fate])[] = [
   [10, 'no-leader'],
 ];
 
-describe('a client among faults', () => {
-  it('has each write done at most once, and never tells a wrong end', async () => {
+describe('a client under faults', () => {
+  it('applies each write at most once, and never reports a wrong outcome', async () => {
     const ends = { done: 0, none: 0, unknown: 0 };
     for (let seed = 1; seed <= 25; seed++) {
       const cluster = await new FakeCluster(seed).start();
@@ -73,7 +73,7 @@ describe('a client among faults', () => {
       }
       rpc.net.healAll();
       const written = (await writing).flat();
-      // What is still on its way arrives.
+      // Let the requests that are still in flight arrive.
       await rpc.world.run(60_000);
       cluster.fateOf = () => 'answer';
       for (const { token, end } of written) {
@@ -86,7 +86,7 @@ describe('a client among faults', () => {
       expect(cluster.mistakes, `seed ${seed}`).toEqual([]);
       await rpc.settled(Promise.all(clients.map((client) => client.close())));
     }
-    // Every end was met, and most writes went well.
+    // Every outcome has occurred, and most writes have succeeded.
     expect(ends.done).toBeGreaterThan(2_000);
     expect(ends.none).toBeGreaterThan(0);
     expect(ends.unknown).toBeGreaterThan(10);
@@ -105,7 +105,7 @@ describe('a client among faults', () => {
       expect(cluster.rpc.world.nowUs - startUs).toBeLessThan(100_000);
       expect(cluster.requests - before).toBeLessThan(6);
     }
-    // The leader dies without a word, and another one takes over.
+    // The leader is killed, and another node takes over.
     cluster.elect(2);
     await cluster.rpc.settled(client.put('a', 'x'));
     cluster.rpc.machines.get(HOSTS[1])?.die({ kind: 'kill' });
@@ -136,7 +136,7 @@ describe('a client among faults', () => {
     expect(cluster.mistakes).toEqual([]);
   });
 
-  it('says in time that nobody answers, and what that means for a write', async () => {
+  it('times out promptly if no node responds, and reports the outcome of a write', async () => {
     const cluster = await new FakeCluster(2).start();
     const client = await cluster.connect({ timeoutMs: 2_000 });
     await cluster.rpc.settled(client.put('a', '1'));
@@ -145,7 +145,7 @@ describe('a client among faults', () => {
     await expect(cluster.rpc.settled(client.put('a', '2'))).rejects.toMatchObject(none);
     await expect(cluster.rpc.settled(client.get('a'))).rejects.toMatchObject(none);
     cluster.fateOf = () => 'answer';
-    // It knows the leader again.
+    // This read lets the client find the leader again.
     await cluster.rpc.settled(client.get('a'));
     for (const host of HOSTS) cluster.rpc.net.link(host, CLIENT_HOST).cut();
     const startUs = cluster.rpc.world.nowUs;
@@ -181,7 +181,7 @@ describe('a client among faults', () => {
     await expect(written).rejects.toThrow('Cannot write: photo: 17825802 bytes exceed');
   });
 
-  it('refuses calls beyond its bounds, and goes on', async () => {
+  it('refuses calls beyond its limits, and keeps working', async () => {
     const cluster = await new FakeCluster(4).start();
     const client = await cluster.connect({ timeoutMs: 60_000 });
     const value = Buffer.alloc(8 << 20);
@@ -199,7 +199,7 @@ describe('a client among faults', () => {
     await cluster.rpc.settled(closing);
   });
 
-  it('reads a large range and many keys as of one moment', async () => {
+  it('reads a large range and many keys from one snapshot', async () => {
     const cluster = await new FakeCluster(5).start();
     const client = await cluster.connect();
     const { rpc } = cluster;

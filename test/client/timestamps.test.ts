@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { Timestamps } from '../../src/client/routing/timestamps.js';
 import { SimulatedWorld } from '../simulated-world.js';
 
-it('Timestamps keep nobody waiting for longer than he wants to, whoever asks in the same turn', async () => {
+it('Timestamps respects the deadline of each caller, even if callers share a turn', async () => {
   const world = new SimulatedWorld(1);
   const { clock } = world.clientEnv();
   const timestamps = new Timestamps(clock, async (_, endMs) => {

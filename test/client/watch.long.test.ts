@@ -16,7 +16,7 @@ function shown(change: Change | undefined): string {
   return `${text(change.key)}${value}${change.isWhole ? '' : ' +'}`;
 }
 
-/** The next changes, as texts. */
+/** Returns the next changes as strings. */
 async function take(world: SplitWorld, watch: ClusterWatch, count: number): Promise<string[]> {
   const found: string[] = [];
   while (found.length < count) {
@@ -30,7 +30,7 @@ describe.each([
   ['one region', []],
   ['several regions', ['g', 'n', 't']],
 ])('watch of %s', (_, cuts) => {
-  it('has the empty key: in a transaction, in a token, at the end of a page', async () => {
+  it('handles the empty key in a transaction, in a token, and at the end of a page', async () => {
     const world = await new SplitWorld(1, cuts).start();
     const db = await world.connect();
     const watch = db.watch();
@@ -55,7 +55,7 @@ describe.each([
     await world.settled(db.close());
   });
 
-  it('tells what is written behind the call, and nothing from before', async () => {
+  it('delivers the writes after the call, and none from before', async () => {
     const world = await new SplitWorld(1, cuts).start();
     const db = await world.connect();
     await world.settled(db.put('a', 'old'));
@@ -74,20 +74,23 @@ describe.each([
 });
 
 describe('a watcher', () => {
-  it.each([[[]], [['g']]])('hears at once of what comes after a while, cut at %j', async (cuts) => {
-    const world = await new SplitWorld(4, cuts).start();
-    const db = await world.connect();
-    const watch = db.watch();
-    const next = watch.next();
-    await world.world.run(25_000);
-    await world.settled(db.put('a', '1'));
-    const beganUs = world.world.nowUs;
-    await world.settled(next);
-    expect(world.world.nowUs - beganUs).toBeLessThan(20_000);
-    await world.settled(db.close());
-  });
+  it.each([[[]], [['g']]])(
+    'promptly receives a write after an idle period, split at %j',
+    async (cuts) => {
+      const world = await new SplitWorld(4, cuts).start();
+      const db = await world.connect();
+      const watch = db.watch();
+      const next = watch.next();
+      await world.world.run(25_000);
+      await world.settled(db.put('a', '1'));
+      const beganUs = world.world.nowUs;
+      await world.settled(next);
+      expect(world.world.nowUs - beganUs).toBeLessThan(20_000);
+      await world.settled(db.close());
+    },
+  );
 
-  it('hears of writes that arrive while it asks an absent PD for the time', async () => {
+  it('receives writes that arrive while it requests a timestamp from an unavailable PD', async () => {
     const world = await new SplitWorld(11, ['g']).start();
     const db = await world.connect();
     const watch = db.watch();
@@ -137,7 +140,7 @@ describe('a watcher', () => {
     },
   );
 
-  it('gets no half of an earlier transaction from a region that is merged after the call', async () => {
+  it('receives no part of an earlier transaction from a region that is merged after the call', async () => {
     const world = await new SplitWorld(13, ['g', 'n']).start();
     const db = await world.connect();
     const putPair = (value: string): Promise<void> =>
@@ -155,7 +158,7 @@ describe('a watcher', () => {
     await world.settled(db.close());
   });
 
-  it('ends when it is left, with its signal, and with its client', async () => {
+  it('ends when its loop exits, its signal aborts, or its client closes', async () => {
     const world = await new SplitWorld(5, ['g']).start();
     const db = await world.connect();
     const left = db.watch();
@@ -193,7 +196,7 @@ describe('a watcher', () => {
     expect(requests).toBe(1);
   });
 
-  it('refuses what is no token, and options that it does not have', async () => {
+  it('refuses invalid tokens and unknown options', async () => {
     const world = await new SplitWorld(6, []).start();
     const db = await world.connect();
     for (const after of ['', 'c', 'x12', 'c12.', 'c12.1%', 'C12']) {
@@ -206,12 +209,12 @@ describe('a watcher', () => {
     await world.settled(db.close());
   });
 
-  it('goes on behind its token where nothing has changed for long', async () => {
+  it('resumes after its token in a range that has long been unchanged', async () => {
     const world = await new SplitWorld(7, ['g', 'n']).start();
     const db = await world.connect();
     const watch = db.watch({ gte: 'a', lt: 'p' });
     const first = watch.next();
-    // Others write, elsewhere.
+    // These writes are outside the watched range.
     for (let i = 0; i < 14; i++) {
       await world.settled(db.put('z', `${i}`));
       await world.world.run(60_000);
@@ -226,7 +229,7 @@ describe('a watcher', () => {
     await world.settled(db.close());
   });
 
-  it('is one of a thousand, which cost an idle node little', async () => {
+  it('costs an idle node little, even with a thousand others', async () => {
     const world = await new SplitWorld(8, []).start();
     const db = await world.connect();
     const watches = Array.from({ length: 1000 }, (_, i) => db.watch({ prefix: `w${i}.` }));
@@ -246,7 +249,7 @@ describe('a watcher', () => {
     await world.settled(db.close());
   });
 
-  it('that is slow holds a page, and slows nobody', async () => {
+  it('that is slow buffers one page, and delays no other watcher', async () => {
     const world = await new SplitWorld(9, ['g']).start();
     const db = await world.connect();
     const [slow, quick] = [db.watch(), db.watch()];

@@ -11,7 +11,7 @@ const pd = { addr: '127.0.0.1:20270' };
 const parse = (value: unknown): Topology =>
   parseTopology(new TextEncoder().encode(JSON.stringify(value)), FILE);
 
-/** With what is given in the place of the fields of a good one. */
+/** Parses a valid topology in which `fields` override the defaults. */
 const parseWith = (fields: object): Topology => parse({ cluster_id: 'c', stores, ...fields });
 
 function refusalOf(fields: object): string {
@@ -24,7 +24,7 @@ function refusalOf(fields: object): string {
   return '';
 }
 
-/** [start, end, id?] of each. */
+/** Builds a region from [start, end, id?]. */
 const region = ([start_key, end_key, id]: readonly [string, string, number?], i: number) => ({
   id: id ?? i + 1,
   start_key,
@@ -42,7 +42,7 @@ it('names the machine of a store, if the file does', () => {
 });
 
 describe('regions of a topology', () => {
-  it('are one of all stores, when the file names none', () => {
+  it('default to one region on all stores', () => {
     const whole = { regionId: 1, start: undefined, end: undefined, members: [1, 2, 3] };
     expect(regionsOf(parseWith({}))).toEqual([whole]);
     expect(regionsOf(parseWith({ regions: [] }))).toEqual([whole]);
@@ -51,7 +51,7 @@ describe('regions of a topology', () => {
     ]);
   });
 
-  it('may stand in any order, and have bytes in their keys', () => {
+  it('may be listed in any order, and have arbitrary bytes in their keys', () => {
     const regions = [
       { id: 7, start_key: 'grün\\\\', peers: [{ store_id: 3 }] },
       { id: 9, end_key: 'a\\xff\\0', peers },
@@ -65,7 +65,7 @@ describe('regions of a topology', () => {
     ]);
   });
 
-  it('may be ten thousand', () => {
+  it('may number ten thousand', () => {
     const keys = Array.from({ length: 10_001 }, (_, i) => String(i).padStart(5, '0'));
     keys[0] = keys[10_000] = '';
     const regions = keys.slice(1).map((end, i) => region([keys[i] as string, end], i));
@@ -213,7 +213,7 @@ describe('regions of a topology', () => {
     expect(refusalOf({ pd, regions })).toBe(at(place, reason));
   });
 
-  it('need a control plane when they are several, and the hint says how', () => {
+  it('need a control plane if there are several, and the hint says how to add one', () => {
     const regions = [['', 'c'] as const, ['c', ''] as const].map(region);
     expect(refusalOf({ regions })).toBe(
       at('regions', 'a cluster with several regions needs "pd", which is missing'),
@@ -227,7 +227,7 @@ describe('regions of a topology', () => {
 describe('the control plane of a topology', () => {
   const member = (id: number) => ({ id, addr: `127.0.0.1:${20_270 + id}` });
 
-  it('is one process, or three, each with its places', () => {
+  it('is one process or three, each with its addresses and directories', () => {
     const docker = { docker_addr: 'pd:2379', docker_work_dir: '/pd', http_addr: '127.0.0.1:2380' };
     const one = parseWith({ pd: { ...pd, ...docker, work_dir: './pd' } });
     const [address, http] = [pd.addr, docker.http_addr];
@@ -268,7 +268,7 @@ describe('the control plane of a topology', () => {
 });
 
 describe('stores of a topology', () => {
-  it('have places on the host and in containers', () => {
+  it('have directories and addresses on the host and in containers', () => {
     const topology = parseWith({
       store_work_dir_template: './{id}',
       stores: [{ ...stores[0], docker_addr: 'one:1', metrics_addr: '127.0.0.1:9' }],

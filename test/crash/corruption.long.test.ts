@@ -1,7 +1,7 @@
 /**
- * A small workdir with one byte, one length or one file damaged, in every way (a sample of them unless FULL=1;
- * npm run test:corruption): opening it and reading everything gives exactly what was written, or a NokvError
- * that names a file. Never another value, never less without a word, never a hang, never another error.
+ * Corrupts one byte, one length or one file of a small workdir in every possible way. It tests a sample unless FULL=1 is set, as in npm run
+ * test:corruption. Opening and reading the workdir must return exactly what was written, or throw a NokvError that names a file. It must
+ * never return a wrong value, lose data silently, hang, or throw another error.
  */
 import { describe, expect, it } from 'vitest';
 import { NokvError } from '../../src/base/errors.js';
@@ -21,7 +21,7 @@ import { abandon, filesBelow, openOn, WORKDIR } from './simulation.js';
 const FULL = process.env['FULL'] === '1';
 const SEED = Number(process.env['SEED'] ?? '1');
 const TIMEOUT_MS = FULL ? 7_200_000 : 60_000;
-/** Of so many damages one is tried, when not all are. */
+/** A sampled run tries one corruption in this many. */
 const STRIDE = 60;
 
 type Verdict = 'right' | 'refused' | 'tail lost';
@@ -44,7 +44,7 @@ function checkEachKey(db: Db, content: Content): void {
   }
 }
 
-/** Opens and reads. @throws Error when the answer is not one of the allowed ones */
+/** Opens and reads the workdir. @throws Error if the result is not one of the allowed ones */
 async function judge(
   disk: MemFs,
   { history, flushed }: Workdir,
@@ -59,7 +59,7 @@ async function judge(
     const content = isAsync ? await readContentAsync(opened.db) : readContent(opened.db);
     const all = history.issued;
     if (history.match(content, { low: all, operations: all }) === all) return 'right';
-    // Cut between two records, the last segment is what a crash a moment earlier would have left.
+    // If the last segment is truncated between two records, it is indistinguishable from the result of an earlier crash.
     const isTold = reportsLostTail(opened.db) || isCut;
     if (ending === 'closed' || !isTold) {
       throw new Error(`silent: ${history.match(content, { low: all, operations: all })}`);
@@ -110,7 +110,7 @@ describe.each(['closed', 'killed', 'powered off'] as const)('a workdir that was 
   });
 
   it(
-    'gives the right content or an error, however it is damaged',
+    'returns the right content or an error, however it is corrupted',
     async () => {
       const workdir = await smallWorkdir(ending);
       const { history } = workdir;

@@ -1,9 +1,9 @@
 /**
- * A crash before every file operation of the reference workload, and after the last: a kill, and power cuts that lose,
- * keep or mix what was not synced, and the same of the disk alone, which is back while the machine runs on.
+ * Crashes before every file operation of the reference workload, and after the last. A crash is a kill, or a power loss that drops, keeps
+ * or mixes unsynced data. The power loss may also affect only the disk, which returns while the machine keeps running.
  *
- * FULL=1: the long workload, of more than 2,000 file operations, and at each of them every order of up to three unsynced
- * operations, with SEED for the drawn power cuts beside them. PART=2/8 takes every eighth operation of it, from the second.
+ * FULL=1 runs the long workload of more than 2,000 file operations. At each one it tries every order of up to three unsynced operations, as
+ * well as random power losses drawn from SEED. PART=2/8 takes every eighth operation, starting with the second.
  */
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
@@ -23,7 +23,7 @@ const [PART, PARTS] = (process.env['PART'] ?? '1/1').split('/').map(Number) as [
 const TIMEOUT_MS = FULL ? 7_200_000 : 60_000;
 const ROUNDS = FULL ? ROUNDS_LONG : ROUNDS_SHORT;
 const OPERATIONS_MIN = FULL ? 2000 : 400;
-/** Of power cuts, and of crashes after which everything was looked at: a run below them proves too little. */
+/** The minimum numbers of power losses and of fully checked crashes. A run with fewer proves too little. */
 const CUTS_MIN = (FULL ? 4000 : 900) / PARTS;
 const CHECKED_MIN = (FULL ? 1000 : 300) / PARTS;
 
@@ -68,7 +68,7 @@ const count = (run: Run, op: string, part: string): number =>
   run.operations.filter((one) => one.op === op && one.path.includes(part)).length;
 
 describe('the reference workload', () => {
-  it('passes through everything that changes files', async () => {
+  it('exercises every kind of file change', async () => {
     const run = await runReference('os', () => undefined);
     expect(run.operations.length).toBeGreaterThan(OPERATIONS_MIN);
     expect(count(run, 'create', '.wal')).toBeGreaterThan(8);
@@ -85,7 +85,7 @@ describe.each(['os', 'disk'] as const)(
   'a crash before every operation, durability %s',
   (durability) => {
     it(
-      'leaves after a kill what was acknowledged',
+      'keeps all acknowledged writes after a kill',
       async () => {
         const run = await runReference(durability, (fs, history, checker, what) => {
           checker.add(fs.killClone(), history.promisedAfterKill(), `kill ${what}`);
@@ -97,7 +97,7 @@ describe.each(['os', 'disk'] as const)(
     );
 
     it(
-      'leaves after a power cut what was durable',
+      'keeps all durable writes after a power loss',
       async () => {
         const random = new Prng(SEED);
         let checks = 0;
@@ -127,7 +127,7 @@ describe.each(['os', 'disk'] as const)(
     );
 
     it(
-      'leaves what was durable when the disk alone is set back, and the machine runs on',
+      'keeps all durable writes if only the disk loses power and the machine keeps running',
       async () => {
         const random = new Prng(SEED);
         const run = await runReference(durability, (fs, history, checker, what) => {

@@ -1,7 +1,6 @@
 /**
- * One call to the disk fails, for every one of a short workload (a sample of them unless FULL=1): nothing that
- * was acknowledged is lost, nothing hangs, every error is a NokvError that names a file, and what was
- * refused leaves no trace.
+ * Fails each disk call of a short workload in turn, or a sample of them unless FULL=1 is set. No acknowledged write may be lost, nothing
+ * may hang, every error must be a NokvError that names a file, and a refused write must leave no trace.
  */
 import { describe, expect, it } from 'vitest';
 import { IoError, NokvError } from '../../src/base/errors.js';
@@ -18,7 +17,7 @@ import { faultSteps, type Host, runSteps } from './workload.js';
 
 const FULL = process.env['FULL'] === '1';
 const TIMEOUT_MS = FULL ? 3_600_000 : 60_000;
-/** Of so many operations one is made to fail, when not all are. */
+/** A sampled run fails one operation in this many. */
 const STRIDE = 9;
 
 interface Outcome {
@@ -26,17 +25,17 @@ interface Outcome {
   readonly history: History;
   readonly opened: Opened;
   readonly errors: readonly Error[];
-  /** Operations of the disk before the workload, and after. */
+  /** The disk's operation count before and after the workload. */
   readonly first: number;
   readonly last: number;
   /**
-   * A sync failed and the workdir was opened again on the same machine. What the system dropped then is still
-   * read, looks synced to everybody, and is gone after a power cut: no program can tell.
+   * True if a sync failed and the workdir was reopened on the same machine. The data that the kernel dropped is then still readable and
+   * appears synced, but is gone after a power loss. No program can detect this.
    */
   readonly isSyncLost: boolean;
 }
 
-/** Runs the workload with one fault; every wait is patient. */
+/** Runs the workload with one fault, and advances the clock during every wait. */
 async function runWithFault(
   durability: Durability,
   fault: FaultRule | undefined,
@@ -50,7 +49,7 @@ async function runWithFault(
   const first = fs.operationCount;
   const injected = fault === undefined ? undefined : fs.injectFault(fault);
   const open = async (): Promise<Opened> => {
-    // The fault strikes once: whoever meets it at the open tries again.
+    // The fault occurs only once, so an open that it hits is retried.
     for (;;) {
       try {
         return await openOn(fs, options);
@@ -94,7 +93,7 @@ function isFailedSync(error: unknown): boolean {
   return (error instanceof IoError && error.op === 'sync') || isFailedSync(error.cause);
 }
 
-/** What was written is read, before and after the end of the process. */
+/** Checks that the written data is readable, both before and after the process ends. */
 async function checkOutcome(outcome: Outcome, durability: Durability): Promise<void> {
   const { fs, history, opened, errors } = outcome;
   for (const error of errors) {
@@ -124,7 +123,7 @@ async function checkOutcome(outcome: Outcome, durability: Durability): Promise<v
 
 describe.each(['os', 'disk'] as const)('durability %s', (durability) => {
   it.each(['EIO', 'ENOSPC'])(
-    'any one change of the disk fails with %s',
+    'any single modification of the disk fails with %s',
     async (errno) => {
       const clean = await runWithFault(durability, undefined);
       expect(clean.errors).toEqual([]);
@@ -177,7 +176,7 @@ describe.each(['os', 'disk'] as const)('durability %s', (durability) => {
 
 describe('a full disk', () => {
   it.each([0, 700, 5000, 40_000, 90_000])(
-    'refuses writes, %i bytes later, until there is space again',
+    'refuses writes after %i more bytes, until there is space again',
     async (bytes) => {
       const fs = new MemFs();
       const history = new History();
@@ -228,7 +227,7 @@ describe('a full disk', () => {
 });
 
 describe('a failed sync', () => {
-  it('of a new log segment refuses only the write that asked for it, and nothing of that is written', async () => {
+  it('of a new log segment refuses only the write that needed the segment, and writes none of it', async () => {
     const fs = new MemFs();
     const { db } = await openOn(fs, SMALL);
     // The first row is too small to start the preparation of a segment, so the second write has to create one.

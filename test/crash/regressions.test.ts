@@ -1,4 +1,4 @@
-/** One case per bug that the crash tests found, as small as it could be made. */
+/** One minimal case for each bug that the crash tests found. */
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../src/engine/db.js';
 import { startJob } from '../../src/engine/jobs.js';
@@ -25,7 +25,7 @@ describe('recovery', () => {
 });
 
 describe('close', () => {
-  it('is found clean by the next open, also when its edit makes the manifest due for a rewrite', async () => {
+  it('is recognized as clean by the next open, also if its edit triggers a manifest rewrite', async () => {
     const env = createSimEnv(1, undefined, { startJob });
     for (let round = 0; round < 40; round++) {
       const { db } = await openOn(env.fs, { manifestRewriteBytes: 4096 });
@@ -37,7 +37,7 @@ describe('close', () => {
 });
 
 describe('a write with durability disk', () => {
-  it.each([10, 5000])('is there after a power loss, %i bytes', async (bytes) => {
+  it.each([10, 5000])('survives a power loss, %i bytes', async (bytes) => {
     const fs = new MemFs();
     const { db } = await openOn(fs, {});
     await db.put('a', Buffer.alloc(bytes, 'x'), { durability: 'disk' });
@@ -47,7 +47,7 @@ describe('a write with durability disk', () => {
 });
 
 describe('a power loss', () => {
-  it('may have left the name of a value-log segment without the file, where an older build wrote', async () => {
+  it('may leave a reference to a missing value-log segment in a workdir of an older build', async () => {
     const fs = new MemFs();
     const { db } = await openOn(fs, {});
     await db.put('a', 'inline');
@@ -65,7 +65,7 @@ describe('a power loss', () => {
 });
 
 describe('a sync of several log segments', () => {
-  it('passes over one that was flushed while an older one was synced', async () => {
+  it('skips a segment that was flushed while an older one was being synced', async () => {
     const fs = new MemFs();
     const options = { ...SMALL, memtableCount: 6, autoCompaction: false };
     const { db, env } = await openOn(fs, options, 1, RUN_MANUALLY);
@@ -121,7 +121,7 @@ describe('a log segment that is filled and sealed while it is synced', () => {
 });
 
 describe('value-log collection', () => {
-  it('takes no segment for empty whose table is on its way to the disk', async () => {
+  it('does not consider a segment empty while the table that references it is being synced', async () => {
     const fs = new MemFs();
     const { db } = await openOn(fs, { ...SMALL, autoCompaction: false });
     for (const key of ['v0', 'v1', 'v2', 'v3', 'v4', 'v0', 'v1']) {
@@ -146,11 +146,11 @@ describe('value-log collection', () => {
 });
 
 describe('a log segment without entries', () => {
-  it('is removed by the open that finds it', async () => {
+  it('is removed by the next open', async () => {
     const fs = new MemFs();
     const { db } = await openOn(fs, {});
     await db.put('a', '1');
-    // Each life is killed right after its open: its own log holds nothing.
+    // Each process is killed right after it opens the database, so its own log is empty.
     let disk = fs;
     for (let life = 0; life < 4; life++) {
       disk = disk.killClone();
@@ -163,7 +163,7 @@ describe('a log segment without entries', () => {
 describe('a manifest that has lost its end', () => {
   it.each(['closed', 'killed'] as const)('is refused, the workdir was %s', async (ending) => {
     const fs = new MemFs();
-    // Its first life leaves a version without tables: the files of the second look like orphans of it.
+    // The first run leaves a version without tables, against which the files of the second run look like orphans.
     const { db } = await openOn(fs, {});
     await db.close();
     const path = fs.join(WORKDIR, 'MANIFEST-000001');

@@ -1,6 +1,6 @@
 /**
- * An ingest of which nobody knows whether it is durable, or that was told to have failed although it is: what is
- * acknowledged behind it must not lie under it.
+ * An ingest may have an unknown outcome, or may be reported as failed although it is durable. It must never shadow a write that was
+ * acknowledged after it.
  */
 import { expect, it } from 'vitest';
 import type { NokvError } from '../../src/base/errors.js';
@@ -22,7 +22,7 @@ const text = (value: Uint8Array | undefined): string | undefined =>
 it.each([
   ['os', 'kill'],
   ['disk', 'power cut'],
-] as const)('a write acknowledged behind it (%s) survives a %s', async (durability, how) => {
+] as const)('a write acknowledged after it (%s) survives a %s', async (durability, how) => {
   const fs = new MemFs();
   const opened = await openOn(fs, SMALL);
   const { db } = opened;
@@ -43,7 +43,7 @@ it.each([
   await after.close();
 });
 
-/** The edits of an ingest and of a flush wait for their syncs together. */
+/** Makes the manifest edits of an ingest and a flush wait for their syncs at the same time. */
 async function bothPending(
   fs: MemFs,
   db: Opened['db'],
@@ -79,7 +79,7 @@ async function bothPending(
   return { ingested, flushed, pending: onManifest() };
 }
 
-it('one that is durable is not told to have failed when the manifest can not be rewritten any more', async () => {
+it('a durable ingest is not reported as failed if the manifest can no longer be rewritten', async () => {
   const fs = new MemFs();
   const opened = await openOn(fs, SMALL);
   const { db } = opened;
@@ -98,7 +98,7 @@ it('one that is durable is not told to have failed when the manifest can not be 
   noRewrite.cancel();
   await db.put('z', 'last', { durability: 'disk' });
   const { ingested, flushed, pending } = await bothPending(fs, db, files);
-  // The flush ends first, and the rewrite behind it fails in its swap.
+  // The flush completes first, and the manifest rewrite after it fails while it swaps CURRENT.
   fs.injectFault({ op: 'rename', path: 'CURRENT', errno: 'EIO', applied: true });
   for (const sync of [...pending].reverse()) sync.complete();
   fs.completeSyncs();
@@ -115,7 +115,7 @@ it('one that is durable is not told to have failed when the manifest can not be 
   await after.close();
 });
 
-it('is not called undone when the sync of another edit failed beside its own', async () => {
+it('is not reported as undone if the concurrent sync of another edit fails', async () => {
   const fs = new MemFs();
   const opened = await openOn(fs, SMALL);
   const { db } = opened;

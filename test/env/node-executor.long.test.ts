@@ -26,7 +26,7 @@ function start(
 }
 
 describe('NodeExecutor', () => {
-  it('runs jobs, a lane in one worker, lanes in different ones', async () => {
+  it('runs the jobs of one lane in one worker, and different lanes in different workers', async () => {
     const { run } = start();
     expect(await run('flush', { kind: 'sum', values: [1, 2, 3] })).toBe(6);
     const first = await run('flush', { kind: 'thread' });
@@ -56,7 +56,7 @@ describe('NodeExecutor', () => {
     expect([...shared]).toEqual([7, 7, 7, 7]);
   });
 
-  it('brings errors back as their class, and goes on', async () => {
+  it('rethrows errors with their class, and keeps working', async () => {
     const { run } = start();
     const error = await run('flush', { kind: 'corrupt' }).catch((thrown: unknown) => thrown);
     expect(error).toBeInstanceOf(CorruptionError);
@@ -66,7 +66,7 @@ describe('NodeExecutor', () => {
     expect(await run('flush', { kind: 'sum', values: [1] })).toBe(1);
   });
 
-  it('rejects a job that cannot be cloned, and goes on', async () => {
+  it('rejects a job that cannot be cloned, and keeps working', async () => {
     const { run, executor } = start();
     await expect(executor.run('flush', { kind: 'sum', values: () => 1 })).rejects.toThrow(
       /could not be cloned/,
@@ -74,7 +74,7 @@ describe('NodeExecutor', () => {
     expect(await run('flush', { kind: 'sum', values: [1] })).toBe(1);
   });
 
-  it('rejects the job whose worker died, runs those behind it in a new one', async () => {
+  it('rejects the job whose worker died, and runs the queued jobs in a new worker', async () => {
     const { run } = start();
     const before = await run('flush', { kind: 'thread' });
     const dying = run('flush', { kind: 'exit' }).catch((thrown: unknown) => thrown);
@@ -103,7 +103,7 @@ describe('NodeExecutor', () => {
     expect(sum).toBe(4);
   });
 
-  it('shares its threads with the other databases of the process, also with those after it', async () => {
+  it('shares its threads with the other databases of the process, including later ones', async () => {
     const workerUrl = pathToFileURL(bundleFixture('job-worker', temporaryDirectory()));
     const [first, second] = [start(undefined, workerUrl), start(undefined, workerUrl)];
     const thread = await first.run('flush', { kind: 'thread' });
@@ -112,7 +112,7 @@ describe('NodeExecutor', () => {
     expect(await start(undefined, workerUrl).run('flush', { kind: 'thread' })).toBe(thread);
   });
 
-  it('has no more threads than cores, however many databases have jobs, and forgets none', async () => {
+  it('has no more threads than cores, however many databases have jobs, and loses no job', async () => {
     const workerUrl = pathToFileURL(bundleFixture('job-worker', temporaryDirectory()));
     const threadsMax = Math.max(2, availableParallelism());
     const flag = new Int32Array(new SharedArrayBuffer(4));
@@ -121,7 +121,7 @@ describe('NodeExecutor', () => {
     const [late, closed] = [start(undefined, workerUrl), start(undefined, workerUrl)];
     const waiting = late.run('flush', { kind: 'thread' });
     const refused = closed.run('flush', { kind: 'thread' }).catch((thrown: unknown) => thrown);
-    // Nobody waits for a job of others.
+    // Close does not wait for the jobs of other databases.
     await closed.executor.close();
     expect(await refused).toMatchObject({ code: 'NOKV_CLOSED' });
     // Another lane has threads of its own.
@@ -132,7 +132,7 @@ describe('NodeExecutor', () => {
     expect(typeof (await waiting)).toBe('number');
   });
 
-  it('passes the log lines of a job on, from the level up', async () => {
+  it('forwards the log lines of a job at or above the log level', async () => {
     const log = new RecordingLog(() => 0);
     const { run } = start(log);
     await run('flush', { kind: 'log' });

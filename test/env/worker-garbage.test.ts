@@ -3,7 +3,7 @@ import { garbageCollection } from '../../src/env/workers/worker-garbage.js';
 
 const MIB = 1024 * 1024;
 
-/** Buffers that nobody refers to when it has returned; the sum keeps them from being optimized away. */
+/** Allocates buffers that are unreachable once it returns. The sum keeps them from being optimized away. */
 function litter(bytes: number): number {
   let sum = 0;
   for (let i = 0; i < bytes / MIB; i++) sum += new Uint8Array(MIB).fill(i)[i] as number;
@@ -11,12 +11,12 @@ function litter(bytes: number): number {
 }
 
 describe('garbageCollection', () => {
-  it('frees the array buffers that nobody refers to any more, when they are many', async () => {
+  it('frees unreachable array buffers once there are many', async () => {
     const collect = garbageCollection();
     collect();
     const before = process.memoryUsage().arrayBuffers;
     expect(litter(40 * MIB)).toBeGreaterThan(0);
-    // What V8 has freed by itself meanwhile is beside the point.
+    // It does not matter what V8 has freed by itself meanwhile.
     const kept = new Uint8Array(20 * MIB);
     collect();
     // V8 may free them in the background.

@@ -23,7 +23,7 @@ const FAMILIES = [
   FAMILY_SYSTEM,
   255,
 ];
-/** As the bound of a range, the empty key and the high key invert it. Zero bytes take twice their room in the engine. */
+/** The empty key and the high key invert a range when they are its bounds. Zero bytes take twice their size in the engine. */
 const KEYS = [
   Buffer.of(),
   Buffer.of(255),

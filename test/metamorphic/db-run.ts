@@ -1,9 +1,9 @@
 /**
- * Runs a program on a database in a simulated environment, and compares every answer with the expected
- * one. Jobs advance in slices between the steps, from the run's seed; wall time moves only by the program.
+ * Runs a program on a database in a simulated environment, and compares every result with the expected one. Jobs advance between the steps,
+ * in slices that the run's seed determines. Only the program advances wall time.
  *
- * The bytes given to writes are overwritten as soon as the contract allows, and those that reads
- * return as well: a database that keeps or lends its buffers is found out.
+ * The buffers that are passed to writes or returned by reads are overwritten as soon as the contract allows. This exposes a database that
+ * retains or shares them.
  */
 import type { Prng } from '../../src/base/prng.js';
 import { Prng as Random } from '../../src/base/prng.js';
@@ -36,12 +36,12 @@ import {
 import { isTransactionStep } from './transaction-steps.js';
 
 const WORKDIR = '/db';
-/** Turns of the event loop after which a call is taken to hang. */
+/** The number of event loop turns after which a call is considered to hang. */
 const TURNS_MAX = 100_000;
-/** Turns without an end after which timers fire. */
+/** Timers fire once a call has been pending for this many turns. */
 const PATIENCE_TURNS = 50;
 
-/** What went wrong, at which step. */
+/** Describes a failure and the step at which it occurred. */
 export interface Failure {
   readonly stepIndex: number;
   readonly message: string;
@@ -49,7 +49,7 @@ export interface Failure {
   readonly options: OpenOptions;
 }
 
-/** Wall time stands still while timers fire. */
+/** A clock whose wall time does not advance when timers fire. */
 class ProgramClock extends SimClock {
   readonly #wallMs: () => number;
 
@@ -63,7 +63,7 @@ class ProgramClock extends SimClock {
   }
 }
 
-/** Runs the program with option set `run`; undefined: all answers were as expected. `onStep` comes before each. */
+/** Runs the program with option set `run`, and calls `onStep` before each step. Returns undefined if all results were as expected. */
 export async function runProgram(
   program: Program,
   run: number,
@@ -103,15 +103,15 @@ class DbRun {
   readonly #scans: Map<number, Scan>;
   readonly #iterators: Map<number, DbIterator>;
   readonly #transactions: DbTransactions;
-  /** Another process on the same disk. */
+  /** A read-only process on the same disk. */
   #reader: Db | undefined;
-  /** The model beside this run, one step behind: only its count of writes is used. */
+  /** The model of this run, which is one step behind. Only its write count is used. */
   readonly #model: ModelRun;
-  /** Writes that were promised to survive a power loss. */
+  /** The sequence number up to which writes must survive a power loss. */
   #durableSeq: number;
-  /** All that is written by the end of this step survives a power loss; the model sees the step only then. */
+  /** True if all writes up to the end of this step survive a power loss. The model sees the step only at its end. */
   #isStepDurable: boolean;
-  /** Maintenance that was not waited for. */
+  /** Maintenance calls that were not awaited. */
   #pending: Promise<unknown>[];
   #ingests: number;
   #pointReads: number;
@@ -152,7 +152,7 @@ class DbRun {
     await this.#checkAfterClose();
   }
 
-  /** Nothing of this run goes on. */
+  /** Stops all activity of this run. */
   abandon(): void {
     this.#env.fs.halt();
     this.#env.executor.abandon();
@@ -222,7 +222,7 @@ class DbRun {
           if (step.what === 'sync' || step.what === 'flush') this.#durableSeq = this.#model.seq;
           return undefined;
         }
-        work.catch(() => undefined); // met in #settlePending
+        work.catch(() => undefined); // #settlePending reports the failure.
         this.#pending.push(work);
         return undefined;
       }
@@ -300,7 +300,7 @@ class DbRun {
     }
   }
 
-  /** An ingest is durable, and everything before it with it. */
+  /** An ingest is durable, and makes all earlier writes durable too. */
   async #ingest(step: Extract<Step, { op: 'ingest' }>): Promise<undefined> {
     const { move, verify, tableBytes, writes } = step;
     const name = `t${++this.#ingests}`;
@@ -323,7 +323,7 @@ class DbRun {
     return undefined;
   }
 
-  /** One write or a batch, not waited for. */
+  /** Issues one write or a batch without waiting for it. */
   #call(writes: readonly WriteSpec[], durability: Durability | undefined): Promise<undefined> {
     const write = writes[0];
     if (write === undefined || writes.length > 1) return this.#batch(writes, durability);
@@ -405,7 +405,7 @@ class DbRun {
     return this.#db.iterator({ ...read, ...Object.fromEntries(bounds) });
   }
 
-  /** Writes that the model has not seen yet were acknowledged. */
+  /** Records the durability of acknowledged writes that the model has not seen yet. */
   #noteDurable(
     writes: readonly { version: number }[],
     durability = this.#options.durability,
@@ -458,12 +458,12 @@ class DbRun {
     return this.#burst(issued, calls);
   }
 
-  /** `calls`: what each of the promises writes. */
+  /** Tracks a burst of writes. `calls` lists what each promise writes. */
   #burst(issued: readonly Promise<unknown>[], calls: readonly (readonly unknown[])[]): Burst {
     const burst = { acknowledged: 0, all: Promise.all(issued) };
-    burst.all.catch(() => undefined); // the crash may come first
+    burst.all.catch(() => undefined); // The crash may come first.
     issued.forEach((call, i) => {
-      // A batch of nothing waits for nobody.
+      // An empty batch resolves without waiting for earlier writes.
       if (calls[i]?.length === 0) return;
       const note = (): void => {
         burst.acknowledged = Math.max(burst.acknowledged, i + 1);
@@ -513,7 +513,7 @@ class DbRun {
     return undefined;
   }
 
-  /** The answer: how many writes must be there, how many are, the batch that was being committed, and everything. */
+  /** Returns how many writes must have survived, how many did, the batch that was being committed, and all rows. */
   async #reopen(step: Extract<Step, { op: 'reopen' }>): Promise<Answer> {
     const { how, isChanged } = step;
     this.#snapshots.clear();
@@ -541,12 +541,12 @@ class DbRun {
     const snapshot = this.#db.snapshot();
     const found = snapshot.seq;
     snapshot.close();
-    // What an open has found is durable when it has ended.
+    // Everything that an open has recovered is durable once the open completes.
     this.#durableSeq = found;
     return [String(promised), String(found), order, ...everything(this.#db)];
   }
 
-  /** What comes right before a crash. `promised`: how many writes must survive it. */
+  /** Runs the calls that precede a crash. `promised` is the number of writes that must survive it. */
   async #crash(
     step: Extract<Step, { op: 'reopen' }>,
   ): Promise<{ promised: number; order: string | null }> {
@@ -567,7 +567,7 @@ class DbRun {
     return { promised, order: commit?.order ?? null };
   }
 
-  /** A commit whose end nobody will hear of: only of one that is sure to succeed. */
+  /** Starts a commit whose result the crash will hide, but only if the commit is certain to succeed. */
   #startCommit(slot: number): ReturnType<DbTransactions['commit']> | undefined {
     const isSure = this.#model.forecast(slot) === 'commit' && !hasShortHistory(this.#options);
     return isSure ? this.#transactions.commit(slot, undefined) : undefined;
@@ -590,7 +590,7 @@ class DbRun {
     for (const work of pending) await this.#settle(work, 'maintenance');
   }
 
-  /** A closed database says so, whatever it is asked. */
+  /** Checks that calls on a closed database fail. */
   async #checkAfterClose(): Promise<void> {
     await this.#db.put('a', 'b').then(
       () => Promise.reject(new Error('put succeeds after close')),
@@ -600,7 +600,7 @@ class DbRun {
     if (pinned.length > 0) throw new Error(`jobs run after close: ${JSON.stringify(pinned)}`);
   }
 
-  /** Waits, and lets timers fire when nothing else happens. @throws when it takes too long */
+  /** Waits for `work`, and fires timers if nothing else happens. @throws if it takes too long */
   async #settle<T>(work: Promise<T>, what: string): Promise<T> {
     let isSettled = false;
     const note = (): void => {
@@ -618,7 +618,7 @@ class DbRun {
   }
 }
 
-/** All rows of all families in both directions, then key by key. */
+/** Reads all rows of all families in both directions, and then key by key. */
 function everything(db: Db): (string | null)[] {
   return MODEL_FAMILIES.flatMap((columnFamily) => {
     const rows = [...db.scan({ columnFamily })];

@@ -1,6 +1,6 @@
 /**
- * The model's side of a program: what every step must be answered with. It goes step by step beside the database,
- * because a crash may leave one of several states; the one that was found is the one from which both go on.
+ * Computes the expected result of every step of a program. The model runs in lockstep with the database, because a crash may leave one of
+ * several states, and both continue from the one that was recovered.
  */
 import { SIM_START_MS } from '../../src/sim/env/sim-clock.js';
 import {
@@ -19,22 +19,22 @@ import { ModelTransactions } from './model-transactions.js';
 import { type ReadSpec, type ScanSpec, type Step, valueText, type WriteSpec } from './program.js';
 import { isTransactionStep, type TransactionStep } from './transaction-steps.js';
 
-/** Says what is wrong with an answer, undefined when nothing is. */
+/** Returns what is wrong with a result, or undefined if it is correct. */
 export type Judge = (answer: Answer) => string | undefined;
 
 type RaceStep = Extract<Step, { op: 'race' }>;
 type ReopenStep = Extract<Step, { op: 'reopen' }>;
 
-/** Open slots decide whether a step does anything. */
+/** Runs a program on the model. A step has an effect only if the slot that it names is open. */
 export class ModelRun {
   readonly #model: Model;
   readonly #snapshots: Map<number, ModelSnapshot>;
   readonly #scans: Map<number, ModelRow[]>;
   readonly #iterators: Map<number, ModelIterator>;
   readonly #transactions: ModelTransactions;
-  /** Sequence numbers at which a call ended: a crash leaves one of these. */
+  /** The sequence numbers at which calls ended. A crash recovers to one of them. */
   readonly #ends: Set<number>;
-  /** Sequence number up to which the other process sees; undefined: there is none. */
+  /** The sequence number up to which the read-only process sees, or undefined if there is no such process. */
   #readerSeq: number | undefined;
 
   constructor() {
@@ -57,22 +57,22 @@ export class ModelRun {
     return this.#model.seq;
   }
 
-  /** The same when these are written, too. */
+  /** Returns the last sequence number after these writes. */
   seqAfter(writes: readonly { readonly version: number }[]): number {
     return writes.reduce(nextSeq, this.#model.seq);
   }
 
-  /** What the commit of a transaction would come to now. */
+  /** Predicts the outcome of committing a transaction now. */
   forecast(slot: number): Forecast | undefined {
     return this.#transactions.forecast(slot);
   }
 
-  /** The same when these are ingested. */
+  /** Returns the last sequence number after an ingest of these writes. */
   seqAfterIngest(writes: readonly WriteSpec[]): number {
     return this.#model.seq + (writes.some(({ type }) => type !== 'deleteRange') ? 2 : 1);
   }
 
-  /** Does the step, and says how its answer is judged. */
+  /** Applies the step, and returns the function that checks its result. */
   judge(step: Step): Judge {
     if (isTransactionStep(step)) return (answer) => this.#transactions.judge(step, answer);
     switch (step.op) {
@@ -169,7 +169,7 @@ export class ModelRun {
     return keys.map((key) => model.get(key, read) ?? null);
   }
 
-  /** It sees what was acknowledged when it was opened or refreshed last, with what has expired by now gone. */
+  /** The reader sees the writes that were acknowledged at its last open or refresh, except for rows that have expired by now. */
   #reader(
     step: Extract<
       Step,
@@ -198,8 +198,8 @@ export class ModelRun {
   }
 
   /**
-   * Every answer is that after some of the calls: never fewer than were acknowledged by then, never fewer than an
-   * earlier answer showed. An answer is the number of acknowledged calls, then the values.
+   * Each result must reflect a prefix of the calls. The prefix includes all calls that were acknowledged by then, and all that an earlier
+   * result showed. A result consists of the number of acknowledged calls, followed by the values.
    */
   #race({ calls, keys, family }: RaceStep): Judge {
     const read = (): (string | null)[] =>
@@ -228,8 +228,8 @@ export class ModelRun {
   }
 
   /**
-   * The answer: the sequence number that must be there at least, the one that was found, the batch that was being
-   * committed, and everything.
+   * The result consists of the lowest sequence number that must survive, the recovered one, the batch that was being committed, and all
+   * rows.
    */
   #reopen({ calls, how, commit }: ReopenStep): Judge {
     return ([low, seq, order, ...content] = []) => {
@@ -256,8 +256,8 @@ export class ModelRun {
   }
 
   /**
-   * Entries come in order, each was written (an expired one may have become a delete), and none that somebody
-   * may see is missing.
+   * Checks that the entries are sorted, that each was written (an expired one may have become a delete), and that none is missing that a
+   * reader could see.
    */
   #judgeStored(answer: Answer = []): string | undefined {
     const model = this.#model;
@@ -294,7 +294,7 @@ export class ModelRun {
     return undefined;
   }
 
-  /** One call. */
+  /** Applies the writes of one call. */
   #apply(writes: readonly ModelWrite[]): void {
     this.#model.write(...writes);
     this.#ends.add(this.#model.seq);
@@ -313,7 +313,7 @@ export class ModelRun {
     });
   }
 
-  /** undefined when the snapshot is not open. */
+  /** Returns undefined if the snapshot is not open. */
   #read(spec: ReadSpec): ModelRead | undefined {
     const snapshot = this.#snapshots.get(spec.snapshot);
     if (spec.snapshot >= 0 && snapshot === undefined) return undefined;
@@ -335,7 +335,7 @@ export class ModelRun {
 
 type Stored = ReturnType<typeof storedOf>;
 
-/** By family and key, then newest first. */
+/** Orders entries by family and key, and then newest first. */
 function isBefore(a: Stored, b: Stored): boolean {
   if (a.family !== b.family)
     return MODEL_FAMILIES.indexOf(a.family) < MODEL_FAMILIES.indexOf(b.family);

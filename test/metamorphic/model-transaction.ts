@@ -1,6 +1,6 @@
 /**
- * What a transaction promises, plainly: the model's rows of one moment with its own writes over them, a list of all
- * that it has looked at, and whether a write of somebody else since forbids its commit.
+ * A simple model of a transaction. It overlays the transaction's writes on a snapshot of the model, records everything that the transaction
+ * reads, and decides whether a later write by another caller prevents the commit.
  */
 import type { Isolation } from '../../src/engine/txn/transaction.js';
 import type {
@@ -15,25 +15,25 @@ import type {
 import { ModelIterator } from './model-iterator.js';
 import type { Move } from './program.js';
 
-/** [start, end) of a family; end undefined: no bound. */
+/** The range [start, end) of a family. An undefined `end` means no bound. */
 export interface ModelSpan {
   readonly family: ModelFamily;
   readonly start: string;
   readonly end: string | undefined;
 }
 
-/** either: the database may see a neighbour of what was read as part of it. */
+/** The outcome is 'either' if the database may count a neighbouring key as part of the read set. */
 export type Forecast = 'commit' | 'conflict' | 'either';
 
 type Point = Exclude<ModelWrite, { type: 'deleteRange' }>;
 
-/** The own writes; replaced, never changed, so that a savepoint is one of them. */
+/** The transaction's writes. The object is immutable, so a savepoint is simply an earlier instance. */
 interface OwnWrites {
   readonly points: ReadonlyMap<string, Point>;
   readonly ranges: readonly (ModelSpan & { readonly version: number })[];
 }
 
-/** Behind every key. */
+/** Sorts after every key. */
 const BEHIND_ALL = '\xff'.repeat(65_536);
 
 const NOTHING: OwnWrites = { points: new Map(), ranges: [] };
@@ -51,7 +51,7 @@ export class ModelTransaction {
   readonly #model: Model;
   #own: OwnWrites;
   readonly #savepoints: OwnWrites[];
-  /** What must not have been written since; empty when only writes are validated. */
+  /** The ranges that must be unchanged at commit. Empty if only writes are validated. */
   readonly #reads: ModelSpan[];
 
   constructor(model: Model, snapshot: ModelSnapshot, options: ModelTransactionOptions) {
@@ -85,7 +85,7 @@ export class ModelTransaction {
     return this.#model.get(key, { family, snapshot: this.snapshot });
   }
 
-  /** All rows of a range, ascending; notes nothing. */
+  /** Returns all rows of a range in ascending order, without recording a read. */
   rows(family: ModelFamily, range: ModelRange): ModelRow[] {
     const { snapshot } = this;
     const isCovered = ({ key }: ModelRow): boolean => this.#ownValue(family, key) !== undefined;
@@ -98,7 +98,7 @@ export class ModelTransaction {
     return rows.sort((a, b) => (a.key < b.key ? -1 : 1));
   }
 
-  /** A scan that is read to its end or limit. */
+  /** Scans to the end of the range or to the limit. */
   scan(family: ModelFamily, range: ModelRange, isReverse: boolean, limit: number): ModelRow[] {
     const rows = this.rows(family, range);
     if (isReverse) rows.reverse();
@@ -121,18 +121,18 @@ export class ModelTransaction {
     this.#savepoints.push(this.#own);
   }
 
-  /** Savepoints that can be gone back to. */
+  /** The number of savepoints that can be rolled back to. */
   get savepoints(): number {
     return this.#savepoints.length;
   }
 
-  /** Later savepoints are gone, this one stays. Requires index < savepoints. */
+  /** Rolls back to a savepoint, which stays, and drops later ones. Requires index < savepoints. */
   rollbackTo(index: number): void {
     this.#own = this.#savepoints[index] as OwnWrites;
     this.#savepoints.length = index + 1;
   }
 
-  /** The batch of the commit: range deletes in their order, then a write per key in any order. */
+  /** Returns the batch of the commit: the range deletes in order, then one write per key in any order. */
   batch(): ModelWrite[] {
     const ranges = this.#own.ranges.map(({ family, start, end, version }): ModelWrite => ({
       type: 'deleteRange',
@@ -144,7 +144,7 @@ export class ModelTransaction {
     return [...ranges, ...this.#own.points.values()];
   }
 
-  /** What a commit comes to now. A transaction without writes always commits. */
+  /** Predicts the outcome of a commit now. A transaction without writes always commits. */
   forecast(): Forecast {
     const { points, ranges } = this.#own;
     if (points.size + ranges.length === 0 || !this.options.detectsConflicts) return 'commit';
@@ -161,7 +161,7 @@ export class ModelTransaction {
     return isNear ? 'either' : 'commit';
   }
 
-  /** undefined: nothing of its own stands for the key. A value that is absent hides the row. */
+  /** Returns undefined if the transaction has not written the key. An absent `value` hides the row. */
   #ownValue(family: ModelFamily, key: string): { value: string | undefined } | undefined {
     const point = this.#own.points.get(pointName(family, key));
     if (point !== undefined) return { value: this.#shownValue(point) };
@@ -176,13 +176,13 @@ export class ModelTransaction {
   }
 }
 
-/** An iterator over the rows as they were when it was opened, which notes what it has looked at. */
+/** Iterates over the rows as they were when it was opened, and records the ranges that it reads. */
 export class ModelTransactionIterator {
   readonly #iterator: ModelIterator;
   readonly #bounds: ModelSpan;
   readonly #transaction: ModelTransaction;
   #isForward: boolean;
-  /** From where it was put to the last key it showed. */
+  /** The range from the last seek to the last key that was returned. */
   #span: ModelSpan | undefined;
 
   constructor(transaction: ModelTransaction, family: ModelFamily, range: ModelRange) {
@@ -193,7 +193,7 @@ export class ModelTransactionIterator {
     this.#span = undefined;
   }
 
-  /** As ModelIterator.move. */
+  /** Moves like ModelIterator.move, and tracks the range that was read. */
   move(move: Move): (string | null)[] {
     const wasValid = this.#iterator.isValid;
     const shown = this.#iterator.move(move);
@@ -219,7 +219,7 @@ export class ModelTransactionIterator {
     return shown;
   }
 
-  /** What was looked at since the last seek is read. */
+  /** Adds the range since the last seek to the read set. */
   noteReads(): void {
     if (this.#span !== undefined) this.#transaction.noteRead(this.#span);
   }
@@ -269,7 +269,7 @@ function isWithin(key: string, range: ModelRange): boolean {
   return key >= start && (end === undefined || key < end);
 }
 
-/** The bounds of a scan as one span. */
+/** Converts the bounds of a scan to one span. */
 function spanOf(family: ModelFamily, range: ModelRange): ModelSpan {
   const { gte = '', gt, lte, lt, prefix = '' } = range;
   const starts = [gte, gt === undefined ? '' : `${gt}\0`, prefix];
@@ -281,7 +281,7 @@ function spanOf(family: ModelFamily, range: ModelRange): ModelSpan {
   return { family, start, end };
 }
 
-/** The first key behind all with this prefix; undefined: there is none. */
+/** Returns the first key after all keys with this prefix, or undefined if there is none. */
 function prefixEnd(prefix: string): string | undefined {
   const kept = prefix.replace(/\xff+$/, '');
   if (kept === '') return undefined;

@@ -1,6 +1,6 @@
 /**
- * The model's side of steps on transactions. Which of them commit is foretold; where the foretelling leaves it open,
- * the database's answer is taken.
+ * Runs transaction steps on the model. It predicts which transactions commit, and accepts the database's result where both outcomes are
+ * allowed.
  */
 import type { Model, ModelSnapshot, ModelWrite } from '../model.js';
 import { type Answer, differenceOf } from './answers.js';
@@ -10,13 +10,13 @@ import type { TransactionStep } from './transaction-steps.js';
 
 type StepOf<Op extends TransactionStep['op']> = Extract<TransactionStep, { op: Op }>;
 
-/** What the model of the whole run does for transactions. */
+/** The services that the model of the whole run provides to transactions. */
 export interface TransactionsHost {
   readonly model: Model;
   modelWrite(write: WriteSpec): ModelWrite;
-  /** One call. */
+  /** Applies the writes of one call. */
   write(writes: readonly ModelWrite[]): void;
-  /** Is it the number of the last write of a call? */
+  /** True if `seq` belongs to the last write of a call. */
   isEnd(seq: number): boolean;
 }
 
@@ -29,22 +29,25 @@ export class ModelTransactions {
     this.#open = new Map();
   }
 
-  /** A close or a crash ends them all. */
+  /** Ends all transactions, as a close or a crash does. */
   clear(): void {
     this.#open.clear();
   }
 
-  /** What the open ones read from. */
+  /** Returns the snapshots of the open transactions. */
   snapshots(): ModelSnapshot[] {
     return [...this.#open.values()].map((one) => one.snapshot);
   }
 
-  /** What a commit would come to now; undefined: there is no such transaction. */
+  /** Predicts the outcome of a commit now. Returns undefined if there is no such transaction. */
   forecast(slot: number): Forecast | undefined {
     return this.#open.get(slot)?.forecast();
   }
 
-  /** The commit was under way in a crash; nobody knows its end. Its batch in the order in which the database wrote it. */
+  /**
+   * Applies a commit that was in flight during a crash, so its result was never seen. `order` is the order in which the database wrote the
+   * batch.
+   */
   commitBlindly(slot: number, order: string): string | undefined {
     const transaction = this.#open.get(slot) as ModelTransaction;
     if (transaction.forecast() !== 'commit') return undefined;
@@ -54,7 +57,7 @@ export class ModelTransactions {
     return undefined;
   }
 
-  /** Does the step; says what is wrong with the answer, undefined when nothing is. */
+  /** Applies the step. Returns what is wrong with the result, or undefined if it is correct. */
   judge(step: TransactionStep, answer: Answer): string | undefined {
     if (step.op === 'beginTxn') return this.#begin(step, answer);
     if (step.op === 'commitTxns') return this.#commit(step, answer);
@@ -107,7 +110,7 @@ export class ModelTransactions {
     }
   }
 
-  /** The answer: how many calls were acknowledged at begin, and the sequence number that it reads at. */
+  /** The result consists of the number of calls that were acknowledged at begin, and the transaction's read sequence number. */
   #begin(step: StepOf<'beginTxn'>, answer: Answer): string | undefined {
     const { model } = this.#host;
     const [acknowledged, seq] = (answer ?? []).map(Number) as [number, number];
@@ -124,8 +127,8 @@ export class ModelTransactions {
   }
 
   /**
-   * The answer: per slot the end of the transaction, the last sequence number of its writes, and its batch in the order
-   * in which it was written; three nulls without a transaction.
+   * For each slot, the result has the transaction's outcome, the last sequence number of its writes, and its batch in write order. A slot
+   * without a transaction has three nulls.
    */
   #commit(step: StepOf<'commitTxns'>, answer: Answer = []): string | undefined {
     for (let i = 0; i < Math.max(step.calls.length, step.slots.length); i++) {
@@ -154,9 +157,12 @@ export class ModelTransactions {
     const forecast = transaction.forecast();
     if (end !== 'committed') {
       if (end !== 'conflict' && end !== 'history') return 'neither committed nor in conflict';
-      return end === 'conflict' && forecast === 'commit' ? 'nothing was in its way' : undefined;
+      return end === 'conflict' && forecast === 'commit'
+        ? 'no write conflicted with it'
+        : undefined;
     }
-    if (forecast === 'conflict') return `somebody wrote behind ${transaction.snapshot.seq}`;
+    if (forecast === 'conflict')
+      return `a conflicting write came after ${transaction.snapshot.seq}`;
     const batch = inOrder(transaction.batch(), order);
     if (typeof batch === 'string') return batch;
     if (batch.length === 0) return seq === 0 ? undefined : `its number is ${seq} without a write`;
@@ -170,12 +176,12 @@ export class ModelTransactions {
   }
 }
 
-/** The name of a write in an order. */
+/** Returns the name that identifies a write in an order. */
 export function nameInOrder(type: string, family: string, key: string): string {
   return JSON.stringify([type, family, key]);
 }
 
-/** The writes as the names of `order`, a list in JSON, have them; what is wrong when these are not all of them. */
+/** Sorts the writes by `order`, a JSON list of names. Returns an error message if the names do not match the writes. */
 function inOrder(writes: readonly ModelWrite[], order: string): ModelWrite[] | string {
   const names = JSON.parse(order) as string[];
   const left = writes.map((write) => {

@@ -1,18 +1,17 @@
 /**
- * Random programs: a list of steps, drawn from a seed. A step is plain data and stands alone: one that
- * names a closed snapshot or scan does nothing, so that any steps may be dropped and the rest still
- * is a program (shrink.ts).
+ * Generates random programs, each a list of steps drawn from a seed. A step is plain, self-contained data. One that names a closed snapshot
+ * or scan does nothing, so the program stays valid if any steps are dropped (shrink.ts).
  *
- * Keys are few, so that they collide; they share prefixes and hold the bytes 0, 1 and 0xff; one may be empty. Managed
- * versions stay in one family of the program, because a key is either managed or not. Which kinds of
- * steps are frequent is drawn for each program (swarm testing): many bugs need the absence of something.
+ * There are few keys, so that they collide. They share prefixes and contain the bytes 0, 1 and 0xff, and one may be empty. Managed versions
+ * stay in one family of the program, because a key is either managed or not. Each program draws its own frequency for each kind of step
+ * (swarm testing), because many bugs appear only if some operation is absent.
  */
 import { Prng } from '../../src/base/prng.js';
 import type { Durability } from '../../src/engine/options.js';
 import { MODEL_FAMILIES, type ModelFamily, type ModelRange } from '../model.js';
 import { type TransactionStep, TXN_SLOTS } from './transaction-steps.js';
 
-/** The bytes of a value: valueText makes them. */
+/** Describes a value, whose bytes valueText generates. */
 export interface ValueSpec {
   readonly id: number;
   readonly size: number;
@@ -24,9 +23,9 @@ export type WriteSpec =
       readonly family: ModelFamily;
       readonly key: string;
       readonly value: ValueSpec;
-      /** Milliseconds from the moment of the write, not positive when it has passed; 0: no expiry. */
+      /** Milliseconds from the write until expiry. A negative number is in the past, and 0 means no expiry. */
       readonly expiresIn: number;
-      /** Given as `expiresAt`, not as `ttlMs`. */
+      /** True if the expiry is passed as `expiresAt` instead of `ttlMs`. */
       readonly isAbsolute: boolean;
       readonly version: number;
     }
@@ -44,7 +43,7 @@ export type WriteSpec =
       readonly version: number;
     };
 
-/** A snapshot is named by its slot, -1 is none. Version 0 is none. */
+/** Describes a read. `snapshot` is a slot, or -1 for none. Version 0 means no version. */
 export interface ReadSpec {
   readonly family: ModelFamily;
   readonly snapshot: number;
@@ -54,16 +53,16 @@ export interface ReadSpec {
 export interface ScanSpec extends ReadSpec {
   readonly range: ModelRange;
   readonly reverse: boolean;
-  /** -1: none. */
+  /** The row limit, or -1 for none. */
   readonly limit: number;
   readonly keysOnly: boolean;
 }
 
 export type Maintenance = 'flush' | 'compact' | 'collect' | 'sync';
-/** power: after a sync. cut: power lost without one, so that what was not durable may be gone, from the end. */
+/** 'power' is a power loss after a sync. 'cut' is one without a sync, which may lose a suffix of the writes that were not durable. */
 export type Reopening = 'close' | 'kill' | 'power' | 'cut';
 
-/** Of an iterator; `key` is for the seeks. */
+/** A move of an iterator. Only seeks use `key`. */
 export interface Move {
   readonly to: 'first' | 'last' | 'next' | 'prev' | 'seek' | 'seekForPrev';
   readonly key: string;
@@ -77,13 +76,13 @@ export type Step =
       readonly writes: readonly WriteSpec[];
       readonly durability?: Durability;
     }
-  /** Calls without waiting in between: a list of one is a single write, others are batches. */
+  /** Issues calls without waiting between them. A list with one element is a single write, and any other list is a batch. */
   | {
       readonly op: 'burst';
       readonly calls: readonly (readonly WriteSpec[])[];
       readonly durability?: Durability;
     }
-  /** Ordinary writes of one family as tables: each key once, each range delete before the keys at and behind its start. */
+  /** Ingests ordinary writes of one family. Each key occurs once, and a range delete precedes the keys at and after its start. */
   | {
       readonly op: 'ingest';
       readonly writes: readonly WriteSpec[];
@@ -98,27 +97,27 @@ export type Step =
   | { readonly op: 'openScan'; readonly slot: number; readonly scan: ScanSpec }
   | { readonly op: 'readScan'; readonly slot: number; readonly count: number }
   | { readonly op: 'closeScan'; readonly slot: number }
-  /** Of the scan its snapshot, version and bounds; iterators have no limit and no direction. */
+  /** Uses only the snapshot, version and bounds of `scan`, because iterators have no limit or direction. */
   | { readonly op: 'openIterator'; readonly slot: number; readonly scan: ScanSpec }
   | { readonly op: 'moveIterator'; readonly slot: number; readonly moves: readonly Move[] }
   | { readonly op: 'closeIterator'; readonly slot: number }
-  /** Another process that only reads; it stays over a reopening by close. */
+  /** These steps control a read-only process, which stays open across a close and reopen of the database. */
   | { readonly op: 'openReader' | 'refreshReader' | 'checkReader' | 'closeReader' }
   | {
       readonly op: 'readReader';
       readonly keys: readonly string[];
       readonly family: ModelFamily;
     }
-  /** All that is stored, whatever the level, against all that was written. */
+  /** Compares the stored entries of all levels with everything that was written. */
   | { readonly op: 'storedEntries' }
-  /** A burst that is not waited for: keys are read over and over while it is under way. */
+  /** Starts a burst, and reads keys repeatedly while it is in flight. */
   | {
       readonly op: 'race';
       readonly calls: readonly (readonly WriteSpec[])[];
       readonly durability?: Durability;
       readonly keys: readonly string[];
       readonly family: ModelFamily;
-      /** Turns of the loop with a read after each; then the burst is waited for. */
+      /** The number of event loop turns, each followed by a read, before the burst is awaited. */
       readonly turns: number;
     }
   | { readonly op: 'openSnapshot'; readonly slot: number }
@@ -126,7 +125,7 @@ export type Step =
   | {
       readonly op: 'maintain';
       readonly what: Maintenance;
-      /** Percent of garbage; only for `collect`. */
+      /** The garbage threshold in percent. Only `collect` uses it. */
       readonly ratio: number;
       readonly isAwaited: boolean;
     }
@@ -136,12 +135,12 @@ export type Step =
       readonly op: 'reopen';
       readonly how: Reopening;
       readonly isChanged: boolean;
-      /** A transaction, by its slot, and writes that were under way for so many turns when it crashed; -1: none. */
+      /** The slot of a transaction that is committing at the crash, or -1. `calls` have then been in flight for `turns` turns. */
       readonly commit: number;
       readonly calls: readonly (readonly WriteSpec[])[];
       readonly turns: number;
     }
-  /** Everything, in both directions and key by key. */
+  /** Reads everything, in both directions and key by key. */
   | { readonly op: 'checkAll' };
 
 export interface Program {
@@ -159,7 +158,7 @@ function makeFiller(): string {
   return Buffer.from(bytes).toString('latin1');
 }
 
-/** Latin-1 text of a value: its id, then bytes that compress (even ids) or do not. */
+/** Returns a value as Latin-1 text: its id, followed by bytes that are compressible only for even ids. */
 export function valueText(spec: ValueSpec): string {
   const start = (spec.id * 7919) % 4096;
   const body =
@@ -188,14 +187,14 @@ export function generateProgram(seed: number, operations: number): Program {
 const ALPHABET = ['\0', '\x01', '\x02', '\xff', '\xfe', 'a', 'b', 'c'];
 
 /**
- * In a program with keys of 64 KiB, one key in so many is one, and fewer in a long program: each costs as much as a
- * thousand others, so that at the same share a program of 10,000 steps would be busy with them for nine tenths of its time.
+ * In a program with 64 KiB keys, one key in this many is huge, and fewer in a long program. Each costs as much as a thousand other keys, so
+ * at the same share a program of 10,000 steps would spend nine tenths of its time on them.
  */
 const HUGE_ONE_IN = 100;
-/** A program of up to so many steps has the whole share. */
+/** A program with at most this many steps has the full share of huge keys. */
 const HUGE_STEPS = 2500;
 
-/** How often each kind comes, at most: each program draws its own share of it, or none. */
+/** The maximum weight of each kind of step. Each program draws a fraction of it, which may be zero. */
 const WEIGHTS = {
   put: 1000,
   del: 250,
@@ -243,7 +242,7 @@ const WEIGHTS = {
 } as const;
 type Kind = keyof typeof WEIGHTS;
 
-/** Never left out: without writes and reads there is nothing to find. */
+/** These kinds are never omitted, because a program without writes and reads finds nothing. */
 const ALWAYS: readonly Kind[] = ['put', 'get', 'scan'];
 
 class Generator {
@@ -251,9 +250,9 @@ class Generator {
   readonly #kinds: Kind[];
   readonly #cumulative: number[];
   readonly #keys: string[];
-  /** Of 64 KiB; empty in most programs. */
+  /** The keys of 64 KiB. Most programs have none. */
   readonly #hugeKeys: string[];
-  /** One key in so many is huge. */
+  /** One key in this many is huge. */
   readonly #hugeOneIn: number;
   /** The family of managed versions, if the program has one. */
   readonly #managed: ModelFamily | undefined;
@@ -261,9 +260,9 @@ class Generator {
   readonly #valueSizeMax: number;
   readonly #hasExpiry: boolean;
   #valueId: number;
-  /** Steps of a transaction that come soon, with few others in between: one that lives for long never commits. */
+  /** The planned steps of a transaction. Few other steps come between them, because a long-lived transaction never commits. */
   readonly #soon: Step[];
-  /** While one is planned. */
+  /** The family of the transaction that is being planned. */
   #familyOfPlan: ModelFamily | undefined;
 
   constructor(seed: number, operations: number) {
@@ -378,8 +377,8 @@ class Generator {
   }
 
   /**
-   * A transaction that begins now, or after the one that is planned; `end` is its commit. It keeps to one family mostly,
-   * so that it reads what it writes.
+   * Plans a transaction that begins now, or after the one that is already planned. `end` is its commit. It mostly stays in one family, so
+   * that it reads its own writes.
    */
   #transaction(slot: number, end: Step): Step {
     this.#soon.push(this.#transactionStep('beginTxn', slot));
@@ -581,7 +580,7 @@ class Generator {
     };
   }
 
-  /** A key, or something beside one. */
+  /** Returns a key, or a bound close to one. */
   #bound(): string {
     const key = this.#key();
     if (this.#random.chance(2, 3) || key.length > 1000) return key;
@@ -613,7 +612,7 @@ class Generator {
   }
 }
 
-/** 20 to 400 keys of a small alphabet over a few prefixes. */
+/** Draws 20 to 400 keys from a small alphabet and a few prefixes. */
 function drawKeys(random: Prng): string[] {
   const text = (length: number): string =>
     Array.from({ length }, () => ALPHABET[random.below(ALPHABET.length)]).join('');

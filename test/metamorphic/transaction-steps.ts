@@ -1,11 +1,14 @@
-/** Steps on transactions. One that names a slot without a transaction does nothing (program.ts). */
+/** The steps of transactions. A step that names an empty slot does nothing (program.ts). */
 import type { Durability } from '../../src/engine/options.js';
 import type { Isolation } from '../../src/engine/txn/transaction.js';
 import type { ModelFamily } from '../model.js';
 import type { Move, ScanSpec, WriteSpec } from './program.js';
 
 export type TransactionStep =
-  /** Begins while `calls` are under way for so many turns: what is not visible by then is not seen. Rolls back the old one. */
+  /**
+   * Begins after `calls` have been in flight for `turns` turns, and sees only what is visible by then. Rolls back the slot's old
+   * transaction.
+   */
   | {
       readonly op: 'beginTxn';
       readonly slot: number;
@@ -23,20 +26,20 @@ export type TransactionStep =
       readonly keys: readonly string[];
       readonly family: ModelFamily;
     }
-  /** Of the scan its family, bounds, direction and limit. */
+  /** Uses only the family, bounds, direction and limit of `scan`. */
   | {
       readonly op: 'scanTxn';
       readonly slot: number;
       readonly scan: ScanSpec;
       readonly way: 'take' | 'iterate' | 'async';
     }
-  /** One for each transaction. */
+  /** Each transaction has one iterator. */
   | { readonly op: 'openTxnIterator'; readonly slot: number; readonly scan: ScanSpec }
   | { readonly op: 'moveTxnIterator'; readonly slot: number; readonly moves: readonly Move[] }
   | { readonly op: 'savepoint' | 'rollbackTxn'; readonly slot: number }
-  /** To the savepoint that is so many before the last one; again from the last one when there are fewer. */
+  /** Rolls back to the savepoint `back` positions before the last one, wrapping around if there are fewer. */
   | { readonly op: 'rollbackTo'; readonly slot: number; readonly back: number }
-  /** The i-th call, then the commit of the i-th slot, and so on, none waited for. */
+  /** Alternately issues the i-th call and the commit of the i-th slot, without waiting for any. */
   | {
       readonly op: 'commitTxns';
       readonly slots: readonly number[];

@@ -20,7 +20,7 @@ async function served(): Promise<{ db: Db; server: MetricsServer }> {
   return { db, server };
 }
 
-/** Of a request whose target is sent as it is. */
+/** Returns the HTTP status of a request whose target is sent without normalization. */
 function statusOf(port: number, target: string): Promise<number | undefined> {
   return new Promise((resolve, reject) => {
     get({ host: '127.0.0.1', port, path: target }, (response) => {
@@ -66,7 +66,7 @@ describe('startMetricsServer', () => {
     }
   });
 
-  it('an answer to --expvar that is cut is no defect', async () => {
+  it('a truncated response to --expvar is not reported as a bug', async () => {
     const cutter = createServer((_request, response) => {
       response.writeHead(200, { 'content-length': 1000 });
       response.write('{"NoKV.', () => response.destroy());
@@ -106,7 +106,7 @@ describe('startMetricsServer', () => {
     expect(heap.slice(0, 20)).toContain('{"snapshot"');
   });
 
-  it('stops a CPU profile that nobody waits for any more', async () => {
+  it('stops a CPU profile whose client has disconnected', async () => {
     const { server } = await served();
     const shortProfile = async (): Promise<number> =>
       (await fetch(`${server.url}/debug/pprof/profile?seconds=0.001`)).status;
@@ -114,7 +114,7 @@ describe('startMetricsServer', () => {
     const left = get({ host: '127.0.0.1', port: server.port, path, agent: false });
     left.on('error', () => undefined);
     await new Promise((resolve) => left.once('finish', resolve));
-    // Under way when another one is refused.
+    // The long profile is running once another one is refused.
     while ((await shortProfile()) !== 409);
     left.destroy();
     let status = 409;
@@ -135,7 +135,7 @@ describe('startMetricsServer', () => {
     expect((await fetch(`${server.url}/debug/pprof/profile?seconds=x`)).status).toBe(400);
   });
 
-  it('names an address that cannot be taken, and answers 503 for a closed database', async () => {
+  it('names an address that cannot be bound, and answers 503 for a closed database', async () => {
     const { db, server } = await served();
     await expect(startMetricsServer(db, { port: server.port })).rejects.toMatchObject({
       code: 'NOKV_IO',
@@ -146,7 +146,7 @@ describe('startMetricsServer', () => {
   });
 });
 
-it('speaks TLS, to those who have a certificate', async () => {
+it('serves TLS to clients that have a certificate', async () => {
   const [cert, key] = ['cert', 'key'].map((name) =>
     readFileSync(`test/cli/fixtures/tls/${name}.pem`),
   ) as [Buffer, Buffer];

@@ -24,7 +24,7 @@ import {
 const WRITES = 400;
 const MINUTE_MS = 60_000;
 
-/** What an application finds that reads at its own versions. */
+/** Returns what an application reads at its own versions. */
 function historyOf(db: Db): string[] {
   const found: string[] = [];
   for (const columnFamily of FAMILIES) {
@@ -47,7 +47,7 @@ async function historyIn(env: SimEnv): Promise<string[]> {
 
 const again = (env: SimEnv): SimEnv => envOn(7, env.fs, env.clock);
 
-/** Serves it for half an hour, while every row is written over and over, and its files are compacted. */
+/** Serves the workdir for half an hour, while every row is overwritten repeatedly and the files are compacted. */
 async function serveLong(
   env: SimEnv,
   work?: (opened: OpenedStore) => Promise<void>,
@@ -63,7 +63,7 @@ async function serveLong(
   await during(env, opened.close());
 }
 
-/** A control plane that has just started, and does not know yet that somebody keeps all history. */
+/** Returns a PD that has just started, and does not know yet that a region keeps all history. */
 function forgetfulPd(env: SimEnv): Pd {
   let last = 0;
   const give = async (count: number, above = 0): Promise<number> => {
@@ -80,7 +80,7 @@ function forgetfulPd(env: SimEnv): Pd {
   return { timestamps: give, ids: give, report, stores, view: () => Promise.resolve('{}') };
 }
 
-/** From then on the control plane says which versions may go. */
+/** Splits the region. From then on, PD decides which versions may be dropped. */
 async function splitOnce(env: SimEnv, { store }: OpenedStore): Promise<void> {
   if ([...store.peers].length > 1) return;
   const ask = async (regionId: number, call: Call): Promise<RpcResponse> => {
@@ -117,7 +117,7 @@ describe('the history of an application', () => {
       rollBackWorkdir(() => again(env), WORKDIR),
     );
 
-  it('is whole after a time as a cluster, and back, and once more; and goes when it may', async () => {
+  it('survives two migrations and rollbacks, and is dropped once that is allowed', async () => {
     const env = envOn(1);
     const db = await openDb(env, WORKDIR, ENGINE);
     await fill(db, new Prng(1), WRITES);
@@ -140,13 +140,13 @@ describe('the history of an application', () => {
     const node = again(env);
     await serveLong(node, (opened) => dropHistory(node, opened));
     const left = await historyIn(again(env));
-    // What was overwritten: clients write to that family here.
+    // Clients write to the default family here, so its overwritten versions are gone.
     const gone = left.filter((line) => line.startsWith('default') && !line.endsWith('undefined'));
     expect(gone).toEqual([]);
     const newest = (lines: readonly string[]): readonly string[] =>
       lines.filter((line) => /^(lock|write) k.. 1399 /.test(line));
     expect(newest(left)).toEqual(newest(history));
-    // A database of its own would keep what the cluster has overwritten.
+    // A standalone database would keep the versions that the cluster has overwritten.
     await serveLong(again(env));
     await rollBack(env);
     const back = await openDb(again(env), WORKDIR, ENGINE);
@@ -154,7 +154,7 @@ describe('the history of an application', () => {
     await back.close();
   });
 
-  it('stays when the region is split, and the control plane does not know yet that it is kept', async () => {
+  it('survives a split while PD does not know yet that it must be kept', async () => {
     const env = envOn(1);
     const db = await openDb(env, WORKDIR, ENGINE);
     await fill(db, new Prng(1), WRITES);

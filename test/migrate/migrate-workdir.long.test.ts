@@ -1,4 +1,4 @@
-/** A standalone workdir becomes a replica in place, and a database of its own again. */
+/** A standalone workdir becomes a replica in place, and then a standalone database again. */
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
 import { openDb } from '../../src/engine/db.js';
@@ -30,7 +30,7 @@ async function standalone(seed: number): Promise<SimEnv> {
   return envOn(seed, env.fs, env.clock);
 }
 
-/** As the command line does it: each open has an environment of its own. */
+/** Migrates as the command line does, with a new environment for each open. */
 const migrate = (env: SimEnv, member = MEMBER): Promise<boolean> =>
   during(
     env,
@@ -58,7 +58,7 @@ describe('a migrated workdir', () => {
     expect(await migrate(env)).toBe(false);
   });
 
-  it('goes back with what it has by then, and later writes count', async () => {
+  it('is rolled back with its current rows, and later writes take effect', async () => {
     const before = await standalone(2);
     const env = again(before);
     await migrate(env);
@@ -67,7 +67,7 @@ describe('a migrated workdir', () => {
     expect(readMode(env.fs, WORKDIR).mode).toBe('cluster');
     await put(node, opened, 'k01', 'by the cluster');
     await put(node, opened, 'new', 'row');
-    // The process dies: what it acknowledged is in the raft log.
+    // The process dies, and its acknowledged writes are in the Raft log.
     const disk = node.fs.killClone();
     opened.store.close();
     const back = again(env, disk);
@@ -89,14 +89,14 @@ describe('a migrated workdir', () => {
 });
 
 describe('a migration that is killed', () => {
-  /** Disks as they are found when the process dies, or the machine loses power, at any of its changes. */
+  /** Returns the disks that a kill or a power loss would leave at each file change of `work`. */
   async function disksOf(start: SimEnv, work: (env: SimEnv) => Promise<unknown>): Promise<MemFs[]> {
     const disks: MemFs[] = [];
     const env = again(start, start.fs.killClone());
     env.fs.onOperation = ({ index, path }, when): void => {
       if (when === 'before') return;
       disks.push(index % 2 === 0 ? env.fs.killClone() : env.fs.crashClone({ seed: index }));
-      // A new mode, and maybe nothing of what was written since the last sync.
+      // The mode file has changed, but other writes since the last sync may be lost.
       if (path.includes('MODE.json')) {
         for (let seed = 0; seed < 8; seed++) disks.push(env.fs.crashClone({ seed }));
       }
@@ -105,7 +105,7 @@ describe('a migration that is killed', () => {
     return disks;
   }
 
-  it('goes on, or goes back, from wherever it was', async () => {
+  it('can be resumed or rolled back from any point', async () => {
     const before = await standalone(3);
     const content = await contentIn(again(before));
     const disks = await disksOf(before, migrate);
@@ -119,13 +119,13 @@ describe('a migration that is killed', () => {
     }
   });
 
-  it('is rolled back whole, however often that is killed', async () => {
+  it('is rolled back completely, however often the rollback is killed', async () => {
     const before = await standalone(4);
     await migrate(before);
     const node = again(before);
     const opened = await serve(node);
     await put(node, opened, 'new', 'acknowledged');
-    // It is in the raft log, and not yet on the disk as a row.
+    // The write is in the Raft log, but the row is not yet on the disk.
     const start = again(before, node.fs.crashClone(LOSE_UNSYNCED));
     opened.store.close();
     expect((await contentIn(again(start))).join()).not.toContain('acknowledged');

@@ -1,4 +1,4 @@
-/** Workdirs written by older releases, byte for byte, become replicas with all that they held, and databases again. */
+/** Workdirs that older releases wrote become replicas and then databases again, without losing data. */
 import { describe, expect, it } from 'vitest';
 import { type Db, openDb } from '../../src/engine/db.js';
 import { FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_WRITE } from '../../src/engine/key.js';
@@ -23,7 +23,7 @@ import {
 const VERSIONS = [10, 15, 20, 999, 1000, 1999, 2000, 2499, 2500, 2999, 3000, 4000, 5000];
 const NO_FACTS = { holder: undefined, obstacle: undefined, owner: undefined, findings: undefined };
 
-/** All live rows, and what reads at versions of the application find. */
+/** Returns all live rows, and the results of reads at the application's versions. */
 function everythingOf(db: Db): string[] {
   const history = FAMILIES.flatMap((columnFamily) =>
     VERSIONS.map((version) => {
@@ -34,13 +34,13 @@ function everythingOf(db: Db): string[] {
   return [...contentOf(db), ...history];
 }
 
-/** Rows of ours that lie in a family which no user sees. */
+/** Returns the internal rows of a hidden column family. */
 const hiddenIn = (db: Db, columnFamily: typeof NOTES_FAMILY): string[] =>
   [...db.scan({ columnFamily })]
     .map(({ key }) => Buffer.from(key).toString())
     .filter((key) => key.startsWith('import/') || key === 'redis/empty');
 
-/** As clients see them. */
+/** Returns the rows that the store serves to clients. */
 async function servedBy(env: SimEnv, { store }: OpenedStore): Promise<string[]> {
   const lines: string[] = [];
   const range = { start: undefined, end: undefined, isReverse: false, isKeysOnly: false };
@@ -63,7 +63,7 @@ describe.each([
 ])('a workdir of %s', (name, hidden) => {
   it('becomes a replica and a database again, and nothing is missing', async () => {
     const disk = diskOf(name);
-    // After the machine that wrote it. Its rows live until 2100.
+    // Start later than the machine that wrote the workdir. Its rows expire in 2100.
     await disk.clock.run(1);
     disk.clock.jumpWall(Date.UTC(2030, 0, 1) - disk.clock.nowMs());
     const again = (): SimEnv => envOn(2, disk.fs, disk.clock);

@@ -1,4 +1,4 @@
-/** planMigration: every obstacle is named with what mends it, and the disk stays as it is. */
+/** planMigration names every blocker and how to fix it, and does not change the disk. */
 import { describe, expect, it } from 'vitest';
 import { crc32 } from '../../src/base/crc32.js';
 import { IoError } from '../../src/base/errors.js';
@@ -45,7 +45,7 @@ function change(fs: MemFs, path: string, edit: (bytes: Uint8Array) => Uint8Array
   file.close();
 }
 
-/** Of a header as the next format would have it. */
+/** Changes a header to the next format version. */
 function newer(bytes: Uint8Array): Uint8Array {
   bytes[8] = FORMAT_VERSION + 1;
   new DataView(bytes.buffer, bytes.byteOffset).setUint32(124, crc32(bytes, 0, 124), true);
@@ -74,7 +74,7 @@ function plan(env: SimEnv, facts: Partial<PlanFacts> = {}): Plan {
 }
 
 describe('planMigration', () => {
-  it('names the next command when nothing stands in the way', async () => {
+  it('names the next command if there is no blocker', async () => {
     expect(plan(await filled())).toEqual({
       workdir: WORKDIR,
       mode: 'standalone',
@@ -128,7 +128,7 @@ describe('planMigration', () => {
     expect(blockers).toEqual([expect.stringContaining(mend)]);
   });
 
-  it('says what a version means that is ahead of the clock', async () => {
+  it('explains a version that is ahead of the clock', async () => {
     const { blockers, warnings } = plan(await filled(9e15));
     expect(blockers).toEqual([expect.stringMatching(/^version 9000000000000000 is not below/)]);
     expect(blockers[0]).toContain(`"nokv export ${PLACE} --out rows.jsonl"`);
@@ -157,7 +157,7 @@ describe('planMigration', () => {
     },
   );
 
-  it('takes the word of the machine for who holds the directory, and who may change it', async () => {
+  it('relies on the host to say who holds the directory and who may change it', async () => {
     const env = await filled();
     const { blockers } = plan(env, {
       holder: 'pid 7',
@@ -177,7 +177,7 @@ describe('planMigration', () => {
     expect(blockers).toEqual([expect.stringContaining('it is a replica already')]);
   });
 
-  it('warns when its disk has no room for a copy that another node gets', async () => {
+  it('warns if its disk has no room for the snapshot that another node needs', async () => {
     const env = await filled();
     env.fs.setCapacity(env.fs.usedBytes + MIB + 500);
     expect(plan(env)).toMatchObject({

@@ -1,4 +1,4 @@
-/** The package in a project of somebody else: loaded in every way, compiled against, without its build. */
+/** Installs the package in a third-party project, loads it in every way, compiles against it, and runs it without its build. */
 import { existsSync, readdirSync, readFileSync, renameSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
@@ -12,7 +12,7 @@ interface Manifest {
   readonly optionalDependencies: Record<string, string>;
   readonly exports: Targets;
 }
-/** By entry, and then by condition. */
+/** The export targets by entry point, and then by condition. */
 interface Targets {
   readonly [name: string]: string | Targets;
 }
@@ -24,18 +24,18 @@ const project = new Project();
 const manifest = JSON.parse(
   readFileSync(join(project.installed, 'package.json'), 'utf8'),
 ) as Manifest;
-/** Names under which programs import: 'nokv' and those below it. */
+/** The names that programs import: 'nokv' and its subpaths. */
 const entries = Object.entries(manifest.exports)
   .filter(([, target]) => typeof target === 'object')
   .map(([name]) => `nokv${name.slice(1)}`);
 
 describe('package.json', () => {
-  it('brings no package along but an optional one', () => {
+  it('has no dependency except an optional one', () => {
     expect(manifest.dependencies ?? {}).toEqual({});
     expect(Object.keys(manifest.optionalDependencies)).toEqual(['fs-native-extensions']);
   });
 
-  it('exports files that are there', () => {
+  it('exports only files that exist', () => {
     const paths = pathsOf(manifest.exports);
     expect(paths.length).toBeGreaterThan(2);
     expect(paths.filter((path) => !existsSync(join(project.installed, path)))).toEqual([]);
@@ -66,7 +66,7 @@ describe('the package', () => {
     expect(broken).toEqual([]);
   });
 
-  it('has the licences of what others wrote in it', () => {
+  it('includes the licences of bundled third-party code', () => {
     const text = readFileSync(join(project.installed, 'dist/THIRD-PARTY-NOTICES.txt'), 'utf8');
     expect(text).toContain('Copyright 2015 The etcd Authors');
     for (const name of [
@@ -127,7 +127,7 @@ describe('types', () => {
   project.write('typed.mts', TYPED_PROGRAM);
   project.write('released.mts', RELEASED_PROGRAM);
 
-  // What both @types/node and the library of browsers have; reading either takes seconds.
+  // Declare the globals that both @types/node and the DOM library have, because loading either takes seconds.
   project.write('globals.d.ts', 'interface AbortSignal {} interface URL {}');
 
   it.each([

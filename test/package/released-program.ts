@@ -1,4 +1,4 @@
-/** A program that compiled with the first release, for the compilers of installed.built.test.ts. Nobody runs it. */
+/** A program that compiled with the first release. installed.long.built.test.ts compiles it, but never runs it. */
 export const RELEASED_PROGRAM = `
 import type { BatchInput, Db, Key, PutOptions, ReadOptions, Row, Scan, ScanOptions, Transaction, Value, WriteOptions } from 'nokv';
 import { open } from 'nokv';

@@ -1,4 +1,4 @@
-/** A program that uses the types of databases, for the compilers of installed.built.test.ts. Nobody runs it. */
+/** A program that uses the database types. installed.long.built.test.ts compiles it, but never runs it. */
 export const TYPED_PROGRAM = `
 import type { BatchInput, Collection, Codec, Db, DbIterator, OrderedKey, Row, Scan, ScanOptions, Transaction } from 'nokv';
 import { attach, open, startMetricsServer } from 'nokv';

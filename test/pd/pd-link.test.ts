@@ -42,7 +42,7 @@ describe('PdLink', () => {
   const callsTo = (service: FakeService): Request['call'][] =>
     service.requests.map(({ request }) => request.call);
 
-  it('asks once for all who come in a turn, and again for who comes later', async () => {
+  it('batches the callers of one event loop turn into one request, and sends another for later callers', async () => {
     const given = [link.timestamps(2, 0), link.timestamps(3, 70), link.timestamps(1, 50)];
     const [service] = services;
     await world.world.run(100, () => service.requests.length > 0);
@@ -57,7 +57,7 @@ describe('PdLink', () => {
     expect(await world.settled(Promise.all([...given, late]))).toEqual([100, 102, 105, 500]);
   });
 
-  it('goes on to who leads, and stays there', async () => {
+  it('follows a redirect to the leader, and keeps using that member', async () => {
     services[0].reply = () => notLeader(2);
     services[1].reply = () => numbers(7);
     expect(await world.settled(link.timestamps(1, 0))).toBe(7);
@@ -84,7 +84,7 @@ describe('PdLink', () => {
     expect(wallMs).toBeLessThan(50_750);
   });
 
-  it('takes an answer that has come while the process stood still', async () => {
+  it('accepts a response that arrived while the process was stalled', async () => {
     const env = world.env('10.0.2.2');
     const timestampMs = 77;
     const due: (() => void)[] = [];
@@ -96,7 +96,7 @@ describe('PdLink', () => {
         if (ms === timestampMs) due.push(callback);
         return env.clock.setTimer(ms === timestampMs ? 10_000 : ms, callback);
       },
-      // What has arrived is read before it ends.
+      // The turn lasts long enough for the client to read what has arrived.
       nextTurn: () => env.clock.sleep(2),
     };
     const addresses = [`${HOSTS[0]}:${PORT}`];
@@ -111,7 +111,7 @@ describe('PdLink', () => {
     expect(await world.settled(given)).toBe(7);
   });
 
-  it('says soon that nobody answers', async () => {
+  it('times out quickly if no member responds', async () => {
     const startUs = world.world.nowUs;
     await expect(world.settled(link.timestamps(1, 0))).rejects.toMatchObject({
       code: 'NOKV_TIMEOUT',
@@ -120,7 +120,7 @@ describe('PdLink', () => {
     expect((world.world.nowUs - startUs) / 1000).toBeLessThan(510);
   });
 
-  it('waits for one that is busy', async () => {
+  it('waits for a busy member', async () => {
     const given = link.timestamps(1, 0);
     const [service] = services;
     await world.world.run(100, () => service.requests.length > 0);
@@ -129,7 +129,7 @@ describe('PdLink', () => {
     expect(await world.settled(given)).toBe(7);
   });
 
-  it('goes on to another one when the first says nothing, and stays there', async () => {
+  it('switches to another member if the first does not respond, and keeps using it', async () => {
     services[1].reply = () => numbers(7);
     const startUs = world.world.nowUs;
     expect(await world.settled(link.timestamps(1, 0))).toBe(7);
@@ -141,7 +141,7 @@ describe('PdLink', () => {
     expect(await report).toMatchObject({ safePoint: 4, released: 3 });
   });
 
-  it('lets nobody suffer from who wants what cannot be', async () => {
+  it('rejects an invalid request without failing the others in its batch', async () => {
     const text = { message: 'too late', hint: '' };
     services[0].reply = ({ call }) =>
       call.kind === 'timestamp' && call.above > 100
@@ -152,7 +152,7 @@ describe('PdLink', () => {
     expect(await world.settled(good)).toBe(7);
   });
 
-  it('tells who waits when it is closed', async () => {
+  it('rejects pending requests when it is closed', async () => {
     const waiting = link.timestamps(1, 0);
     await world.world.run(10);
     link.close();

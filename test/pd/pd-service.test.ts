@@ -39,7 +39,7 @@ async function started(seed: number, size = 3): Promise<PdWorld> {
 const leaderOf = (pd: PdWorld): number => pd.leader() ?? 0;
 
 describe('PdService', () => {
-  it('keeps in short what each store has said of itself', () => {
+  it('keeps a summary of the report of each store', () => {
     const registry = new Registry([], 0);
     const status = { ...statusOf(2, [LEFT]), freeBytes: 5 };
     const other = { ...RIGHT, peerId: 12, role: 'follower' } as const;
@@ -79,7 +79,7 @@ describe('PdService', () => {
     expect(registry.known.get(2)?.facts?.freeBytes).toBe(7);
   });
 
-  it('tells at every member where stores and regions are, also after a failover', async () => {
+  it('serves store addresses and routes from every member, also after a failover', async () => {
     const pd = await started(1);
     const link = pd.client();
     await pd.settled(link.report(statusOf(1, [LEFT]), 0));
@@ -106,7 +106,7 @@ describe('PdService', () => {
     expect(await statusAt(pd, leaderOf(pd))).toMatchObject(known);
   });
 
-  it('gives ids that nobody has, also after a failover', async () => {
+  it('allocates unused ids, also after a failover', async () => {
     const pd = await started(2);
     const link = pd.client();
     const first = await pd.settled(link.ids(10));
@@ -118,7 +118,7 @@ describe('PdService', () => {
     expect(await pd.settled(link.ids(1))).toBeGreaterThan(second + 500);
   });
 
-  it('sends on who wants data, and who looks for the leader of a region', async () => {
+  it('redirects data requests and lookups of a region leader', async () => {
     const pd = await started(3, 1);
     const get = { kind: 'get', family: 16, keys: [], bytesMax: 1, at: undefined } as const;
     for (const answer of [await ask(pd, 1, get, 1), await ask(pd, 1, { kind: 'status' }, 1, 7)]) {
@@ -129,7 +129,7 @@ describe('PdService', () => {
     expect(own.regions).toMatchObject([{ regionId: PD_REGION, leaderStore: pdStoreId(1) }]);
   });
 
-  it('says who leads to those that ask another member', async () => {
+  it('names the leader when a follower receives a request', async () => {
     const pd = await started(4);
     const leader = leaderOf(pd);
     const call = { kind: 'ids', count: 1 } as const;
@@ -140,7 +140,7 @@ describe('PdService', () => {
     });
   });
 
-  it('gives nothing more for a leadership that is over, though the same member leads again', async () => {
+  it('serves nothing for a term that has ended, even if the same member leads again', async () => {
     const pd = await started(6);
     const first = leaderOf(pd);
     const client = pd.client(undefined, 3000);
@@ -159,7 +159,7 @@ describe('PdService', () => {
     expect(pd.judge).toMatchObject({ count: 3, problem: '' });
   });
 
-  it('lets history go when ten minutes have passed, and every region has agreed', async () => {
+  it('releases history after ten minutes, once every region has applied the safe point', async () => {
     const pd = await started(5, 1);
     const link = pd.client();
     const report = async (safePoint: number, oldestLock: number) => {

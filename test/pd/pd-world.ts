@@ -1,4 +1,4 @@
-/** A control plane on simulated machines, clients that ask it, and what they were told. */
+/** Runs PD on simulated machines, with clients that request timestamps and a record of the responses. */
 import { startJob } from '../../src/engine/jobs.js';
 import { PdLink } from '../../src/pd/link/pd-link.js';
 import { joinPd } from '../../src/node/pd/join-pd.js';
@@ -13,9 +13,9 @@ const TIMES = { tickMs: 30, electionTicks: 6, heartbeatTicks: 2 };
 
 export class PdWorld extends SimulatedWorld {
   readonly machines = new Map<number, Machine>();
-  /** Members that run. */
+  /** The running members. */
   readonly members = new Map<number, PdMember>();
-  /** Has heard all that clients were told. */
+  /** Checks every timestamp that a client has received. */
   readonly judge = new TimestampJudge();
   #clients = 0;
 
@@ -28,7 +28,7 @@ export class PdWorld extends SimulatedWorld {
     }
   }
 
-  /** Time of day. */
+  /** The simulated wall-clock time. */
   get nowMs(): number {
     return WORLD_START_MS + this.world.nowUs / 1000;
   }
@@ -48,7 +48,7 @@ export class PdWorld extends SimulatedWorld {
     await this.settled(Promise.all(starts));
   }
 
-  /** `members`: those that it knows; default: all. */
+  /** Starts a member. `members` lists the members that it knows, by default all. */
   async start(
     member: number,
     isFirstStart = false,
@@ -75,7 +75,7 @@ export class PdWorld extends SimulatedWorld {
     if (isJoining) await joinPd(started, member, addresses, { env });
   }
 
-  /** The machine loses its power, or the process alone dies; `afterMs` later it runs again. */
+  /** Cuts the machine's power or kills only the process, and restarts the member `afterMs` later. */
   crash(member: number, afterMs: number, powerSeed?: number): void {
     const machine = this.machine(member);
     if (!machine.isRunning) return;
@@ -86,7 +86,7 @@ export class PdWorld extends SimulatedWorld {
     this.world.at(this.world.nowUs + afterMs * 1000, undefined, 0, () => void this.start(member));
   }
 
-  /** From the other members: clients reach it. */
+  /** Partitions a member from the other members. Clients can still reach it. */
   cutOff(member: number, forMs: number): void {
     const { address } = this.machine(member);
     const others = [...this.machines.values()]
@@ -102,7 +102,7 @@ export class PdWorld extends SimulatedWorld {
     });
   }
 
-  /** Who leads, by its number. */
+  /** Returns the number of the member that leads. */
   leader(): number | undefined {
     for (const [member, { store }] of this.members) {
       for (const peer of store.peers) {
@@ -112,7 +112,7 @@ export class PdWorld extends SimulatedWorld {
     return undefined;
   }
 
-  /** The latest that a member knows of: each election has its own. */
+  /** The highest term that any member knows. Each election increases it. */
   get term(): number {
     const peers = [...this.members.values()].flatMap(({ store }) => [...store.peers]);
     return Math.max(0, ...peers.map(({ term }) => term));
@@ -126,7 +126,7 @@ export class PdWorld extends SimulatedWorld {
     return new PdLink(machine.start().env, { addresses, identity, ...patience });
   }
 
-  /** undefined: there was no answer. */
+  /** Requests timestamps and returns the first, or undefined if the request failed. */
   async ask(client: PdLink, count = 1, above = 0): Promise<number | undefined> {
     const asked = this.judge.ask(above);
     try {

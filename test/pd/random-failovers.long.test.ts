@@ -6,19 +6,19 @@ import { Timestamps } from '../../src/pd/tso/timestamps.js';
 import { all, patch, type Undo } from '../patch.js';
 import { PdWorld } from './pd-world.js';
 
-/** Asks again and again until it is told to stop. */
+/** Requests timestamps in a loop until `isOver` returns true. */
 async function askOn(pd: PdWorld, client: PdLink, random: Prng, isOver: () => boolean) {
   let above = 0;
   while (!isOver()) {
     const first = await pd.ask(client, 1 + random.below(20), above);
-    // Now and then versions are a little ahead.
+    // Some requests demand a timestamp slightly ahead of the current one.
     const isAhead = first !== undefined && random.below(50) === 0;
     above = isAhead ? first + random.below(1e8) : 0;
     await pd.nap(random.below(20));
   }
 }
 
-/** Something happens to a member, mostly to the one that leads. */
+/** Injects a fault into a member, usually the leader. */
 function disturb(pd: PdWorld, random: Prng): void {
   const member = (random.below(3) > 0 ? pd.leader() : undefined) ?? 1 + random.below(3);
   const machine = pd.machine(member);
@@ -31,7 +31,7 @@ function disturb(pd: PdWorld, random: Prng): void {
       pd.crash(member, forMs, random.u32());
       return;
     case 2:
-      // It wakes up, and still believes that it leads.
+      // After the stall, the member still believes that it leads.
       pd.cutOff(member, forMs + 300);
       machine.process?.stall(forMs * 1000);
       return;
@@ -43,7 +43,7 @@ function disturb(pd: PdWorld, random: Prng): void {
   }
 }
 
-/** The only member loses power, and comes back with its clock a day behind. Returns how far timestamps got by that. */
+/** Cuts the power of the only member and restarts it with its clock a day behind. Returns how far timestamps advanced. */
 async function setBack(pd: PdWorld): Promise<number> {
   await pd.startAll();
   const client = pd.client(undefined, 3000);
@@ -54,7 +54,7 @@ async function setBack(pd: PdWorld): Promise<number> {
   return wallMsOf(second ?? 0) - wallMsOf(first ?? 0);
 }
 
-/** What was given out is bounded in memory only: pd#4885, #8836. */
+/** Plants a bug that keeps the upper bound of issued timestamps only in memory: pd#4885, #8836. */
 const keepNoBound = (): Undo =>
   all(
     patch(Timestamps.prototype, 'boundFor', () => () => 1),
@@ -68,14 +68,14 @@ const keepNoBound = (): Undo =>
     ),
   );
 
-describe('timestamps of a control plane', () => {
-  it('are given by one member, also after a power cut with the clock set back', async () => {
+describe('PD timestamps', () => {
+  it('increase on a single member, also after a power loss with the clock set back', async () => {
     const pd = new PdWorld(1, 1);
     expect(await setBack(pd)).toBeLessThan(1000);
     expect(pd.judge).toMatchObject({ count: 20, problem: '' });
   });
 
-  it('would step back then without a durable bound', async () => {
+  it('would go backwards in that case without a durable bound', async () => {
     const undo = keepNoBound();
     try {
       const pd = new PdWorld(1, 1);
@@ -86,7 +86,7 @@ describe('timestamps of a control plane', () => {
     }
   });
 
-  it.each([1, 2, 3])('never repeat or step back, seed %i', async (seed) => {
+  it.each([1, 2, 3])('never repeat or go backwards, seed %i', async (seed) => {
     const random = new Prng(seed);
     const pd = new PdWorld(seed, 3, () => ({
       wallOffsetMs: random.below(2000) - 1000,
@@ -94,7 +94,7 @@ describe('timestamps of a control plane', () => {
     }));
     await pd.startAll();
     let isOver = false;
-    // Some know one member only, and wait long: they are who believes a leader that was overruled.
+    // These clients know one member and have a long timeout, so they would accept a response from a deposed leader.
     const loyal = pd.addresses.map((address) => pd.client([address], 1500));
     const clients = [pd.client(), pd.client(), ...loyal];
     const asking = clients.map((client) => askOn(pd, client, random, () => isOver));
@@ -102,7 +102,7 @@ describe('timestamps of a control plane', () => {
       await pd.world.run(200 + random.below(2000));
       disturb(pd, random);
     }
-    // When the faults are over, everybody is answered again.
+    // Once the faults have ended, PD serves the clients again.
     await pd.world.run(5000);
     isOver = true;
     await pd.settled(Promise.all(asking));

@@ -1,8 +1,8 @@
-/** What stores say of themselves, as a test wants it. */
+/** Builds store reports for tests. */
 import type { NodeStatus, RegionStatus } from '../../src/rpc/messages/status.js';
 import { regionStatus } from '../client/admin/node-statuses.js';
 
-/** As its leader on store 1 has it. '' : no bound. */
+/** Returns the status of a region as its leader on store 1 reports it. An empty key means no bound. */
 export function regionOf(
   regionId: number,
   start: string,

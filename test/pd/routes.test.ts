@@ -3,7 +3,7 @@ import { Routes } from '../../src/pd/routes.js';
 import type { RegionStatus } from '../../src/rpc/messages/status.js';
 import { regionOf } from './reports.js';
 
-/** "1 a-m" */
+/** Formats each route like "1 a-m". */
 const shown = (routes: Routes): string[] =>
   routes.all.map(({ route }) => {
     const [start, end] = [route.start, route.end].map((key) => new TextDecoder().decode(key));
@@ -17,18 +17,18 @@ const heard = (...said: readonly RegionStatus[]): Routes => {
 };
 
 describe('Routes', () => {
-  it('stand in the order of their keys, and cover all when every leader has spoken', () => {
+  it('are sorted by key, and complete once every leader has reported', () => {
     const [a, b, c] = [regionOf(3, 'm', ''), regionOf(1, '', 'd'), regionOf(2, 'd', 'm')];
     expect(heard(a, b).isComplete).toBe(false);
     const routes = heard(a, b, c);
     expect(shown(routes)).toEqual(['1 -d', '2 d-m', '3 m-']);
     expect(routes.isComplete).toBe(true);
-    // After a change of leaders of the control plane nobody has spoken.
+    // A new PD leader has loaded the routes, but has received no reports yet.
     expect(new Routes([a, b, c]).isComplete).toBe(false);
     expect(new Routes().isComplete).toBe(false);
   });
 
-  it('follow the leader of the greatest term', () => {
+  it('follow the leader with the highest term', () => {
     const routes = heard({ ...regionOf(1, '', ''), term: 5, leaderStore: 2 });
     routes.applyReport({ ...regionOf(1, '', ''), term: 4, leaderStore: 1 });
     expect(routes.all[0]?.route.leaderStore).toBe(2);
@@ -36,7 +36,7 @@ describe('Routes', () => {
     expect(routes.all[0]?.route.leaderStore).toBe(3);
   });
 
-  it('see a split, whoever of the two speaks first', () => {
+  it('reflect a split, whichever of the two regions reports first', () => {
     const [whole, left, right] = [
       regionOf(1, '', ''),
       regionOf(1, '', 'm', 2),
@@ -45,14 +45,14 @@ describe('Routes', () => {
     expect(shown(heard(whole, left, right))).toEqual(['1 -m', '2 m-']);
     const routes = heard(whole, right);
     expect(shown(routes)).toEqual(['2 m-']);
-    // A leader that has not split yet, or was overruled.
+    // This report comes from a leader that has not applied the split yet, or was deposed.
     routes.applyReport(whole);
     expect(shown(routes)).toEqual(['2 m-']);
     routes.applyReport(left);
     expect(shown(routes)).toEqual(['1 -m', '2 m-']);
   });
 
-  it('see a merge', () => {
+  it('reflect a merge', () => {
     const routes = heard(regionOf(1, '', 'm'), regionOf(2, 'm', ''));
     routes.applyReport(regionOf(1, '', '', 2));
     expect(shown(routes)).toEqual(['1 -']);

@@ -6,10 +6,10 @@ import type { RegionStatus } from '../../src/rpc/messages/status.js';
 import { regionOf } from './reports.js';
 
 const NOW_MS = 1_800_000_000_000;
-/** A timestamp of so many minutes ago. */
+/** Returns the timestamp of `minutes` ago. */
 const ago = (minutes: number): number => timestampOf(NOW_MS - minutes * 60_000);
 
-/** Two regions with all keys. */
+/** Returns two regions that together cover all keys. */
 function regions(left: Partial<RegionStatus>, right: Partial<RegionStatus>): readonly KnownRoute[] {
   const routes = new Routes();
   routes.applyReport({ ...regionOf(1, '', 'm'), ...left });
@@ -26,11 +26,11 @@ const set = { safePoint: ago(11), released: ago(20) };
 describe('nextSafePoints', () => {
   const oldest = { oldestRead: 0 };
   it.each([
-    // Of the safe point
+    // These cases advance the safe point.
     ['rises to ten minutes ago', { safePoint: ago(12), released: 0 }, oldest, {}, {}, ago(10), 0],
     ['moves in steps', { safePoint: ago(10.5), released: 0 }, oldest, {}, {}, ago(10.5), 0],
     [
-      'stays below who reads',
+      'stays below the oldest read',
       { safePoint: ago(20), released: 0 },
       { oldestRead: ago(15) },
       {},
@@ -56,7 +56,7 @@ describe('nextSafePoints', () => {
       0,
       0,
     ],
-    // Of what is released
+    // These cases advance the released point.
     [
       'is released when all regions have it',
       set,
@@ -66,7 +66,7 @@ describe('nextSafePoints', () => {
       ago(10),
       ago(11),
     ],
-    ['is not before', set, oldest, at(ago(11)), at(ago(20)), ago(10), ago(20)],
+    ['is not released earlier', set, oldest, at(ago(11)), at(ago(20)), ago(10), ago(20)],
     ['nor while a lock is left', set, oldest, at(ago(11)), at(ago(11), ago(20)), ago(10), ago(20)],
     [
       'but up to the oldest lock',
@@ -91,7 +91,7 @@ describe('nextSafePoints', () => {
     expect(nextSafePoints(present, facts)).toEqual({ safePoint, released });
   });
 
-  it('does nothing while a region is not heard of', () => {
+  it('does nothing while a region has not reported', () => {
     const routes = new Routes([regionOf(2, 'm', '')]);
     routes.applyReport({ ...regionOf(1, '', 'm'), safePoint: ago(11) });
     const facts = {

@@ -1,4 +1,4 @@
-/** A cluster on simulated machines whose control plane moves regions: stores come, die and go. */
+/** A simulated cluster in which PD moves regions while stores join, fail and leave. */
 import { connectWithEnv, type ClusterClient } from '../../src/client/index.js';
 import type { ScheduleOptions } from '../../src/pd/schedule/snapshot.js';
 import type { StoresReport } from '../../src/rpc/messages/pd.js';
@@ -23,7 +23,7 @@ export class SpreadingWorld extends SimulatedWorld {
   readonly #pdHosts: readonly string[];
   readonly #schedule: Partial<ScheduleOptions>;
 
-  /** `cuts`: the first keys of all regions but the first one, ascending. */
+  /** `cuts` lists the split keys in ascending order. */
   constructor(
     seed: number,
     cuts: readonly string[],
@@ -36,14 +36,14 @@ export class SpreadingWorld extends SimulatedWorld {
     this.#pdHosts = PD_HOSTS.slice(0, pdMembers);
   }
 
-  /** `members`: store ids of all regions. */
+  /** Starts the cluster. `members` lists the stores that hold a replica of every region. */
   async start(stores: readonly number[], members = stores): Promise<this> {
     const starts = [
       ...this.#pdHosts.map((_, i) => this.startPd(i + 1, true)),
       ...stores.map((id) => this.startStore(id, stores, members, 'init')),
     ];
     await this.settled(Promise.all(starts));
-    // All have reported.
+    // Wait until every store has reported.
     await this.world.run(3_000);
     return this;
   }
@@ -89,7 +89,7 @@ export class SpreadingWorld extends SimulatedWorld {
     this.nodes.set(storeId, node);
   }
 
-  /** It knows nobody but the control plane. */
+  /** Starts a new store that knows only the addresses of PD. */
   join(storeId: number): Promise<void> {
     return this.settled(this.startStore(storeId, [storeId], [storeId], 'join'));
   }
@@ -99,7 +99,7 @@ export class SpreadingWorld extends SimulatedWorld {
     this.machineAt(hostOf(storeId)).die({ kind: 'kill' });
   }
 
-  /** It dies, and comes back under its old id, with an empty disk. */
+  /** Kills a store and restarts it under its old id with an empty disk. */
   loseDisk(storeId: number): Promise<void> {
     this.kill(storeId);
     this.machineAt(hostOf(storeId)).replaceDisk();
@@ -110,7 +110,7 @@ export class SpreadingWorld extends SimulatedWorld {
     this.machineAt(this.#pdHosts[member - 1] as string).die({ kind: 'kill' });
   }
 
-  /** The process stands still, as one that was stopped, or whose machine slept. */
+  /** Stalls a PD process, as SIGSTOP or a suspended machine would. */
   freezePd(member: number, ms: number): void {
     this.machineAt(this.#pdHosts[member - 1] as string).process?.stall(ms * 1000);
   }
@@ -120,13 +120,13 @@ export class SpreadingWorld extends SimulatedWorld {
     return this.settled(connectWithEnv(this.clientEnv(), addressOf(hostOf(first))));
   }
 
-  /** By way of a store. */
+  /** Sends a request to PD through a store. */
   ask(call = LIST_STORES): Promise<StoresReport> {
     const addresses = [...this.nodes.keys()].map((id) => addressOf(hostOf(id)));
     return this.settled(new ClusterAdmin(addresses, { env: this.clientEnv() }).stores(call));
   }
 
-  /** Of each region: the stores that vote in it, as its leader has them. */
+  /** Maps each region to the stores of its voters, according to its leader. */
   voters(): ReadonlyMap<number, readonly number[]> {
     const found = new Map<number, readonly number[]>();
     for (const { store } of this.nodes.values()) {

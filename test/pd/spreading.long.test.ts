@@ -1,11 +1,11 @@
-/** Regions move by themselves, under clients that notice nothing. */
+/** PD moves regions automatically, without disturbing clients. */
 import { expect, it } from 'vitest';
 import { DEAD_MS, SpreadingWorld } from './spreading-world.js';
 
 const CUTS = ['d', 'h', 'l', 'p', 't'];
 const REGIONS = CUTS.length + 1;
 
-/** Writes and reads everywhere until it is told to end; then says how often. */
+/** Writes and reads in all regions. The returned function stops the load and returns the number of rounds. */
 async function busy(world: SpreadingWorld): Promise<() => Promise<number>> {
   const db = await world.connect();
   let isOver = false;
@@ -38,7 +38,7 @@ const isSpread = (world: SpreadingWorld, stores: readonly number[]): boolean => 
   return isWhole && isOnThem && isEven(counts) && isEven(leaders);
 };
 
-it('shares regions and leaders among stores that come', async () => {
+it('spreads replicas and leaders over stores that join', async () => {
   const world = await new SpreadingWorld(1, CUTS).start([1, 2, 3]);
   const end = await busy(world);
   await world.join(4);
@@ -48,11 +48,11 @@ it('shares regions and leaders among stores that come', async () => {
   await world.world.run(30_000);
   const { stores, operators } = await world.ask();
   expect(stores.map(({ state }) => state)).toEqual(['up', 'up', 'up', 'up', 'up']);
-  // It rests then.
+  // Once the cluster is balanced, PD schedules no more operators.
   expect(operators.filter(({ state }) => state !== 'done')).toEqual([]);
 });
 
-it('replaces what a store had that has died, and tells it so when it comes back', async () => {
+it('replaces the replicas of a dead store, and informs the store when it returns', async () => {
   const world = await new SpreadingWorld(2, CUTS).start([1, 2, 3, 4], [1, 2, 3]);
   await world.until(() => isSpread(world, [1, 2, 3, 4]));
   const end = await busy(world);
@@ -65,7 +65,7 @@ it('replaces what a store had that has died, and tells it so when it comes back'
   expect(await end()).toBeGreaterThan(50);
 });
 
-it('empties a store before it goes', async () => {
+it('drains a store before its removal', async () => {
   const world = await new SpreadingWorld(3, CUTS, 3).start([1, 2, 3, 4], [1, 2, 3]);
   const end = await busy(world);
   const remove = { kind: 'stores', step: 'remove', storeId: 3 } as const;
@@ -74,7 +74,7 @@ it('empties a store before it goes', async () => {
     hint: expect.stringContaining('nokv stores drain 3') as string,
   });
   await world.ask({ kind: 'stores', step: 'drain', storeId: 3 });
-  // The mark outlives whoever led the control plane.
+  // The draining state survives a change of the PD leader.
   for (const member of [1, 2]) {
     world.killPd(member);
     await world.settled(world.startPd(member));
@@ -90,7 +90,7 @@ it('empties a store before it goes', async () => {
   expect(await end()).toBeGreaterThan(50);
 });
 
-it('says what cannot be done, and goes on when it can', async () => {
+it('reports why a drain is blocked, and continues when it can', async () => {
   const world = await new SpreadingWorld(4, CUTS).start([1, 2, 3]);
   await world.ask({ kind: 'stores', step: 'drain', storeId: 1 });
   await world.world.run(20_000);
@@ -100,13 +100,13 @@ it('says what cannot be done, and goes on when it can', async () => {
     from: 1,
     reason: 'store 1 is drained, and no other store can take its replicas',
   });
-  // It leads nothing any more: its node may be stopped for a while.
+  // The store leads no region any more, so its node may be stopped for a while.
   expect(world.leaders(1)).toBe(0);
   await world.ask({ kind: 'stores', step: 'return', storeId: 1 });
   await world.until(() => isSpread(world, [1, 2, 3]));
 });
 
-it('gives its replicas back to a store that has lost its disk', async () => {
+it('restores the replicas of a store that has lost its disk', async () => {
   const world = await new SpreadingWorld(5, CUTS).start([1, 2, 3]);
   const end = await busy(world);
   await world.loseDisk(2);
@@ -115,7 +115,7 @@ it('gives its replicas back to a store that has lost its disk', async () => {
   await end();
 });
 
-it('makes one region of small neighbours that are on different stores', async () => {
+it('merges small neighbours that are on different stores', async () => {
   const merging = { mergeMs: 20_000, regionsMin: 2 };
   const world = await new SpreadingWorld(6, CUTS, 1, merging).start([1, 2, 3, 4], [1, 2, 3]);
   const end = await busy(world);
@@ -124,7 +124,7 @@ it('makes one region of small neighbours that are on different stores', async ()
   await end();
 });
 
-it('takes no store for dead because it was away itself', async () => {
+it('declares no store dead because of an outage of PD itself', async () => {
   const world = await new SpreadingWorld(7, CUTS).start([1, 2, 3, 4, 5], [1, 2, 3]);
   await world.until(() => isSpread(world, [1, 2, 3, 4, 5]));
   await world.world.run(10_000);

@@ -1,11 +1,11 @@
 /**
- * Whether timestamps are what they are promised to be: none given twice, each later than all that were told before it was asked for. Takes
- * them as they come, and keeps only those that an answer which is still to come could repeat.
+ * Checks the guarantees of timestamps: none is issued twice, and each is greater than all that clients had received before it was
+ * requested. The check is incremental, and keeps only the timestamps that a pending response could repeat.
  */
 
-/** A question that has no answer yet. */
+/** A pending request. */
 export interface Asked {
-  /** The latest timestamp that anybody had been told by then. */
+  /** The greatest timestamp that any client had received when the request was sent. */
   readonly floor: number;
   readonly above: number;
 }
@@ -21,7 +21,7 @@ export class TimestampJudge {
   #kept: Range[] = [];
   count = 0;
   keptMax = 0;
-  /** What was wrong first; '' when nothing was. */
+  /** The first violation, or '' if there was none. */
   problem = '';
 
   ask(above = 0): Asked {
@@ -30,7 +30,7 @@ export class TimestampJudge {
     return asked;
   }
 
-  /** There was no answer, and nobody will be told one. */
+  /** Records that a request failed and will never receive a timestamp. */
   lost(asked: Asked): void {
     this.#open.delete(asked);
   }
@@ -46,7 +46,7 @@ export class TimestampJudge {
     this.count += count;
     this.#kept.push(range);
     this.keptMax = Math.max(this.keptMax, this.#kept.length);
-    // What comes next is later than that, or a step back.
+    // Any later response at or below this floor is reported as a step back, so older ranges can be dropped.
     let floor = this.#told;
     for (const one of this.#open) floor = Math.min(floor, one.floor);
     this.#kept = this.#kept.filter(({ last }) => last > floor);

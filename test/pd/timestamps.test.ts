@@ -6,7 +6,7 @@ import { timestampOf } from '../../src/raftstore/region/timestamp.js';
 const HOUR_MS = 3_600_000;
 const one = { count: 1, above: 0 };
 
-/** With room for some seconds. */
+/** Returns an allocator whose durable bound is a few seconds ahead. */
 function begin(clock = new SimClock(), until = 0): Timestamps {
   const timestamps = new Timestamps(clock, until);
   raise(timestamps);
@@ -27,7 +27,7 @@ describe('Timestamps', () => {
     expect(timestamps.take(one)).toBe(timestampOf(SIM_START_MS + 5) + 10);
   });
 
-  it('are not given before what bounds them is durable', () => {
+  it('are not issued before their upper bound is durable', () => {
     const clock = new SimClock();
     const timestamps = new Timestamps(clock, 0);
     expect(timestamps.take(one)).toBe(0);
@@ -44,17 +44,17 @@ describe('Timestamps', () => {
     expect(timestamps.take(one, true)).toBe(0);
   });
 
-  it('begin where the last leader could have been, though the clock was set back', () => {
+  it('start at the bound of the previous leader, even if the clock was set back', () => {
     const until = timestampOf(SIM_START_MS + HOUR_MS) + 5;
     const clock = new SimClock();
     const timestamps = begin(clock, until);
     expect(timestamps.take(one)).toBe(until);
     clock.advance(1000);
-    // Time goes on, a little slower.
+    // Timestamps keep advancing, slightly slower than the clock.
     expect(timestamps.take(one)).toBe(timestampOf(SIM_START_MS + HOUR_MS + 999));
   });
 
-  it('are later than a version that somebody names, and than rows that there are', () => {
+  it('exceed a version that a request names, and the versions of existing rows', () => {
     const timestamps = begin();
     const above = timestampOf(SIM_START_MS + 1000) + 7;
     expect(timestamps.take({ count: 1, above })).toBe(above + 1);
@@ -69,7 +69,7 @@ describe('Timestamps', () => {
     expect(() => timestamps.take({ count: 1, above })).toThrow(/more than a day ahead/);
     timestamps.advancePast(above);
     expect(timestamps.take(one)).toBe(timestampOf(SIM_START_MS));
-    // Time itself was so far ahead once.
+    // The request is valid if the durable bound is already that far ahead.
     expect(begin(new SimClock(), above + 10).take({ count: 1, above })).toBe(above + 10);
   });
 
@@ -89,7 +89,7 @@ describe('Timestamps', () => {
     expect(timestamps.take({ count: 1, above })).toBe(above + 1);
   });
 
-  it('are not given faster than time goes, when somebody wants very many', () => {
+  it('are not issued faster than the clock advances, however many a client requests', () => {
     const clock = new SimClock();
     const timestamps = begin(clock);
     const many = { count: TIMESTAMPS_MAX, above: 0 };
@@ -100,7 +100,10 @@ describe('Timestamps', () => {
     expect(timestamps.take(many)).toBeGreaterThan(0);
   });
 
-  it.each([0, -1, 1.5, TIMESTAMPS_MAX + 1, Number.NaN])('are not %d', (count) => {
-    expect(() => begin().take({ count, above: 0 })).toThrow(/count is out of range/);
-  });
+  it.each([0, -1, 1.5, TIMESTAMPS_MAX + 1, Number.NaN])(
+    'are refused for a count of %d',
+    (count) => {
+      expect(() => begin().take({ count, above: 0 })).toThrow(/count is out of range/);
+    },
+  );
 });

@@ -10,7 +10,7 @@ import { regionOf, statusOf } from './reports.js';
 const NOTHING = { stores: [], operators: [] };
 const WALL_MS = 1_800_000_000_000;
 
-/** As the leader on store 1 tells it, so many milliseconds later. */
+/** Returns the view of a region `laterMs` after its leader on store 1 reported it. */
 function viewOf(region: RegionStatus, laterMs = 0): readonly unknown[] {
   const registry = new Registry([], 0);
   registry.applyReport(statusOf(1, [region]), 0);
@@ -21,8 +21,8 @@ const member = (storeId: number, role: 'voter' | 'learner' = 'voter') => {
   return { peerId: 10 + storeId, storeId, role };
 };
 
-describe('what the page is told', () => {
-  it('has each region, with what its leader says', () => {
+describe('the data of the PD web page', () => {
+  it('lists each region as its leader reports it', () => {
     const traffic = { writes: 1, reads: 2, writtenBytes: 3, readBytes: 4 };
     const members = [member(3), member(1)];
     const region = { ...regionOf(7, '', 'm'), bytes: 99, traffic, members };
@@ -46,7 +46,7 @@ describe('what the page is told', () => {
     );
   });
 
-  it('shows keys as text, and the beginning of long ones', () => {
+  it('shows keys as text, and truncates long ones', () => {
     const region = regionOf(1, '<b>', '');
     expect(viewOf({ ...region, start: Uint8Array.of(0, 200) })[1]).toBe('\\0\\xc8');
     expect(viewOf(region)[1]).toBe('<b>');
@@ -71,7 +71,7 @@ describe('what the page is told', () => {
     expect(viewOf(region).at(-1)).toBe(text);
   });
 
-  it('has levels of traffic', async () => {
+  it('classifies traffic into levels', async () => {
     const history = new TrafficHistory(new SimClock());
     const registry = new Registry([], 0);
     const traffic = { writes: 0, reads: 1, writtenBytes: 1023, readBytes: 0 };

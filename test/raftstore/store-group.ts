@@ -1,4 +1,4 @@
-/** Stores on one clock, joined by memory: what one sends arrives in the next turn, unless one of the two is cut off. */
+/** Stores that share a clock and an in-memory network. A message arrives in the next turn, unless either store is cut off. */
 import type { OpenOptions } from '../../src/engine/options.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { startJob } from '../../src/engine/jobs.js';
@@ -24,17 +24,17 @@ export const IDS = [1, 2, 3] as const;
 export const TICK_MS = 100;
 
 export interface GroupOptions {
-  /** Default: one that covers all keys. */
+  /** The initial regions. By default, one region covers all keys. */
   readonly regions?: readonly InitialRegion[];
   readonly pd?: Pd;
   readonly evaluators?: Evaluators;
   readonly engine?: OpenOptions;
-  /** As RaftTimes has it. */
+  /** See RaftTimes. */
   readonly hibernateTicks?: number;
   readonly raftLog?: RaftLogOptions;
   readonly limits?: LogLimits;
   readonly snapshotRate?: number;
-  /** Of some stores, in the place of `limits`. */
+  /** Overrides `limits` for individual stores. */
   readonly limitsOf?: ReadonlyMap<number, LogLimits>;
 }
 
@@ -47,11 +47,11 @@ export class StoreGroup {
   readonly stores = new Map<number, OpenedStore>();
   readonly disks = new Map<number, MemFs>();
   readonly cutOff = new Set<number>();
-  /** Is this lost on its way? */
+  /** Returns true for a message that the network should drop. */
   isLost: (note: PeerMessage, to: number) => boolean = () => false;
-  /** What the present life of each store has said. */
+  /** The log output of each store since its last start. */
   readonly logs = new Map<number, RecordingLog>();
-  /** Whom each store knows how to reach. */
+  /** The stores whose addresses each store knows. */
   readonly #links = new Map<number, Set<number>>();
   readonly #options: GroupOptions;
   readonly #seed: number;
@@ -67,7 +67,7 @@ export class StoreGroup {
     for (const id of IDS) await this.start(id, isFirstStart);
   }
 
-  /** One that no other store has heard of, and that knows none. */
+  /** Starts a store that neither knows nor is known to any other store. */
   async join(storeId: number, isJoining = true): Promise<void> {
     await this.#open(storeId, { isJoining, clusterId: '', members: [storeId] });
   }
@@ -133,7 +133,7 @@ export class StoreGroup {
     };
   }
 
-  /** The process dies; the disk stays as it is, or loses what was not synced. */
+  /** Kills the process. With `powerSeed`, the disk also loses unsynced data. */
   kill(storeId: number, powerSeed?: number): void {
     const opened = this.stores.get(storeId);
     const disk = this.disks.get(storeId);
@@ -156,7 +156,7 @@ export class StoreGroup {
     return undefined;
   }
 
-  /** Lets time pass until it holds. */
+  /** Advances time until `holds` returns true. */
   async until(holds: () => boolean, ticks = 200): Promise<void> {
     for (let i = 0; i < ticks && !holds(); i++) await this.pass();
     if (!holds()) throw new Error(`not so after ${ticks} ticks`);
@@ -183,7 +183,7 @@ export class StoreGroup {
     return opened.store.handle(request, () => false);
   }
 
-  /** At the leader; time passes until it is answered. */
+  /** Sends a request to the leader, and advances time until the response arrives. */
   async do(call: Call, command?: RequestId, regionId = 1): Promise<RpcResponse> {
     await this.until(() => this.leader(regionId) !== undefined);
     let answer: RpcResponse | undefined;

@@ -19,7 +19,7 @@ describe('a group of stores', () => {
     await group.closeAll();
   });
 
-  it('keeps what it acknowledged when every store loses power, over and over', async () => {
+  it('keeps acknowledged writes through repeated power losses of all stores', async () => {
     const group = new StoreGroup(2);
     await group.startAll();
     for (let round = 1; round <= 8; round++) {
@@ -48,7 +48,7 @@ describe('a group of stores', () => {
     await group.closeAll();
   });
 
-  it('goes on without its leader, and takes it back', async () => {
+  it('keeps serving without its leader, and lets it rejoin', async () => {
     const group = new StoreGroup(3);
     await group.startAll();
     await group.put('a', '1');
@@ -64,7 +64,7 @@ describe('a group of stores', () => {
     await group.closeAll();
   });
 
-  it('does a write once that is sent twice, also to another leader', async () => {
+  it('applies a retried write once, also if the retry goes to another leader', async () => {
     const group = new StoreGroup(4);
     await group.startAll();
     const command = group.name();
@@ -79,7 +79,7 @@ describe('a group of stores', () => {
     await group.closeAll();
   });
 
-  it('decides on conditions, also on rows in flight', async () => {
+  it('evaluates conditions, also against writes in flight', async () => {
     const group = new StoreGroup(5);
     await group.startAll();
     const absent = [{ family: FAMILY_DEFAULT, key: utf8.encode('lock'), value: undefined }];
@@ -98,7 +98,7 @@ describe('a group of stores', () => {
     await group.closeAll();
   });
 
-  it('lets rows expire for everybody at once', async () => {
+  it('expires rows after their TTL', async () => {
     const group = new StoreGroup(6);
     await group.startAll();
     await group.put('a', '1', 5000);
@@ -108,7 +108,7 @@ describe('a group of stores', () => {
     await group.closeAll();
   });
 
-  it('does not take a lost disk for a first start, nor let it vote', async () => {
+  it('neither bootstraps a store that has lost its disk nor lets it vote', async () => {
     const group = new StoreGroup(7);
     await group.startAll();
     await group.put('a', '1');
@@ -123,7 +123,7 @@ describe('a group of stores', () => {
     const { result } = await group.ask(group.stores.get(3) as never, { kind: 'status' });
     const region = result?.kind === 'status' ? result.status.regions[0] : undefined;
     expect(region?.problem).toMatch(/has lost its disk, and must not vote/);
-    // Who asks it goes on to the others.
+    // The error is retryable, so that a client tries the other stores.
     const answer = await group.ask(group.stores.get(3) as never, putCall('a', '2'), group.name());
     expect(answer.failure).toMatchObject({ code: 'NOKV_REFUSED', isRetryable: true });
     expect(answer.failure?.hint).not.toBe('');
@@ -135,7 +135,7 @@ describe('a group of stores', () => {
     await group.closeAll();
   });
 
-  it('goes on with a first start that was killed at its first file', async () => {
+  it('resumes a first start that was killed at its first file', async () => {
     const group = new StoreGroup(11);
     const { fs } = createSimEnv(1);
     fs.makeDirectory('/store');
@@ -146,7 +146,7 @@ describe('a group of stores', () => {
     await group.closeAll();
   });
 
-  it('begins in no directory of others', async () => {
+  it('refuses to bootstrap in a directory with foreign files', async () => {
     const group = new StoreGroup(12);
     const { fs } = createSimEnv(1);
     fs.makeDirectory('/store');
@@ -168,7 +168,7 @@ describe('a group of stores', () => {
     await group.closeAll();
   });
 
-  it('says that nobody leads when the others are gone', async () => {
+  it('reports that there is no leader if the other stores are down', async () => {
     const group = new StoreGroup(13);
     await group.startAll();
     await group.put('a', '1');
@@ -180,7 +180,7 @@ describe('a group of stores', () => {
     await group.closeAll();
   });
 
-  it('goes on without a leader whose disk hangs', async () => {
+  it('keeps serving without a leader whose disk hangs', async () => {
     const group = new StoreGroup(14);
     let hanging = 0;
     for (const id of IDS) {
@@ -205,7 +205,7 @@ describe('a group of stores', () => {
     const { result } = await group.ask(old, { kind: 'status' });
     const region = result?.kind === 'status' ? result.status.regions[0] : undefined;
     expect(region?.problem).toBe('the disk does not respond');
-    // The same write by its name: it is done once.
+    // The retry has the same request id, so the write is applied once.
     const again = group.ask(leader, putCall('a', '2'), { ...command, isRepeated: true });
     await group.pass();
     expect((await again).outcome).toBe('done');
@@ -240,7 +240,7 @@ describe('a group of stores', () => {
     await group.closeAll();
   });
 
-  it('sends everybody on to the others when it stops', async () => {
+  it('redirects all clients to the other stores when it stops', async () => {
     const group = new StoreGroup(10);
     await group.startAll();
     await group.put('a', '1');

@@ -1,4 +1,4 @@
-/** Three stores with two regions, below and from "m" on, and a control plane that a test can take away. */
+/** Three stores with two regions that are split at "m", and a PD that a test can make unavailable. */
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { timestampOf, wallMsOf } from '../../src/raftstore/region/timestamp.js';
 import type { JoinCall } from '../../src/rpc/messages/admin.js';
@@ -27,7 +27,7 @@ export class TestPd implements Pd {
   async timestamps(count: number, above: number): Promise<number> {
     const clock = this.group?.clock;
     await clock?.nextTurn();
-    if (this.isAway || clock === undefined) throw new Error('nobody answers');
+    if (this.isAway || clock === undefined) throw new Error('PD does not respond');
     const first = Math.max(this.last + 1, above + 1, timestampOf(clock.nowMs()));
     this.last = first + count - 1;
     return first;
@@ -50,7 +50,7 @@ export class TestPd implements Pd {
 
   async report(status: NodeStatus): Promise<SafePoints> {
     await this.group?.clock.nextTurn();
-    if (this.isAway) throw new Error('nobody answers');
+    if (this.isAway) throw new Error('PD does not respond');
     this.reports.push(status);
     return this.points;
   }
@@ -90,7 +90,7 @@ export class TwoRegions {
     return this.group.do(call, command, this.regionOf(key));
   }
 
-  /** A plain write. */
+  /** Writes a key outside a transaction. */
   async write(key: string, value: string, unchanged: readonly Unchanged[] = []): Promise<string> {
     const call = {
       kind: 'write',
@@ -110,7 +110,7 @@ export class TwoRegions {
     return found as unknown as number;
   }
 
-  /** The value, "-" for none, or the code of an error. `at`: a timestamp; 0: now. */
+  /** Returns the value, "-" if there is none, or an error code. `at` is a timestamp, or 0 for the latest state. */
   async read(key: string, at = 0): Promise<string> {
     const keys = [bytes(key)];
     const call = { kind: 'get', family, keys, bytesMax: 1e6, at: momentAt(at) } as const;
@@ -120,7 +120,7 @@ export class TwoRegions {
     return found === undefined ? '-' : new TextDecoder().decode(found.value);
   }
 
-  /** Keys of the region that has the first one, from there on; or the code of an error. */
+  /** Returns the keys from `from` to the end of its region, or an error code. */
   async scan(from: string, at: number): Promise<string> {
     const end = this.regionOf(from) === 1 ? BORDER : undefined;
     const limits = { rowsMax: 100, bytesMax: 1e6, isReverse: false, isKeysOnly: true };
@@ -136,13 +136,13 @@ export class TwoRegions {
     return peers.find((peer) => peer.regionId === regionId && peer.region.state === 'live');
   }
 
-  /** The store that leads a region. */
+  /** Returns the store that leads a region. */
   async leaderOf(regionId: number): Promise<number> {
     await this.group.until(() => this.group.leader(regionId) !== undefined);
     return this.group.leader(regionId)?.store.options.storeId ?? 0;
   }
 
-  /** Lets this store lead a region. */
+  /** Transfers the leadership of a region to this store. */
   async lead(regionId: number, storeId: number): Promise<void> {
     for (let i = 0; i < 20 && (await this.leaderOf(regionId)) !== storeId; i++) {
       await this.group.do({ kind: 'lead', storeId }, undefined, regionId);
@@ -150,7 +150,7 @@ export class TwoRegions {
     }
   }
 
-  /** Lets a replica of a new region wait on a store. Returns its peer id. */
+  /** Creates an uninitialized peer of a new region on a store, and returns its peer id. */
   async join(storeId: number, regionId: number, from?: JoinCall['from']): Promise<number> {
     const opened = this.group.stores.get(storeId) as OpenedStore;
     let answer: RpcResponse | undefined;
@@ -164,20 +164,20 @@ export class TwoRegions {
     return regions.find((one) => one.regionId === regionId)?.peerId ?? 0;
   }
 
-  /** The second region shall become part of the first one. Returns why not. */
+  /** Requests a merge of the second region into the first. Returns the error message, or '' on success. */
   async merge(): Promise<string> {
     const { failure } = await this.group.do({ kind: 'merge', into: 1 }, undefined, 2);
     return failure?.message ?? '';
   }
 
-  /** Is it, on every store? */
+  /** True once every store has applied the merge. */
   get isOne(): boolean {
     const isTaken = (id: number): boolean =>
       this.peerOn(id, 2) === undefined && this.peerOn(id, 1)?.region.end === undefined;
     return IDS.every(isTaken);
   }
 
-  /** Has nobody written the row since the transaction began, up to the version of its commit? */
+  /** Validates that the row was not written between the transaction's startTs and the commit timestamp `version`. */
   async validate(id: TransactionId, key: string, version: number): Promise<string> {
     const { startTs: start } = id;
     const unchanged = [{ family, rows: { key: bytes(key) }, since: start, expiresAt: 0 }];
@@ -186,7 +186,7 @@ export class TwoRegions {
     );
   }
 
-  /** Of a transaction that writes these rows, each with its first letter as the end of its key's name. */
+  /** Prewrites one key of a transaction. Returns the result, or an error code. */
   async lock(id: TransactionId, key: string, value: string): Promise<Result | string> {
     const unchanged = [{ family, rows: { key: bytes(key) }, since: id.startTs, expiresAt: 0 }];
     const operations = [put(key, value)];
@@ -195,7 +195,7 @@ export class TwoRegions {
     return result ?? failure?.code ?? '';
   }
 
-  /** As the leader of its region has applied it. */
+  /** True if the key is locked in the applied state of its region's leader. */
   isLocked(key: string): boolean {
     const regionId = this.regionOf(key);
     const { store } = this.group.leader(regionId) ?? {};
@@ -203,7 +203,7 @@ export class TwoRegions {
     return peer?.locks.find(rowName(family, bytes(key))) !== undefined;
   }
 
-  /** At the region of `key`. */
+  /** Sends a commit, rollback, status check or heartbeat to the region of `key`. */
   async settle(
     transaction: TransactionId,
     key: string,
@@ -224,7 +224,7 @@ export class TwoRegions {
     return result?.kind === 'settle' ? result.state : (failure?.code ?? '');
   }
 
-  /** What may go, goes. */
+  /** Compacts every store, which drops all versions that are no longer needed. */
   async compactAll(): Promise<void> {
     for (const { db } of this.group.stores.values()) {
       let isDone = false;
@@ -247,7 +247,7 @@ export class TwoRegions {
   }
 }
 
-/** 0: now. */
+/** Returns the snapshot at a timestamp. 0 means the latest state. */
 const momentAt = (version: number): ReadSnapshot | undefined =>
   version === 0 ? undefined : { version, timeMs: wallMsOf(version), regionId: 0 };
 

@@ -1,6 +1,6 @@
 /**
- * Cases of the recovery matrix in which a workdir is found damaged, incomplete, foreign or in use. The workdir has
- * tables, two buckets of the value log and a log with an end; it was closed, killed, or lost its power.
+ * The cases of the recovery matrix in which a workdir is corrupt, incomplete, foreign or in use. The workdir has tables, two value-log
+ * buckets and a non-empty log. It was closed, was killed, or lost power.
  */
 import { crc32 } from '../../src/base/crc32.js';
 import { viewOf } from '../../src/base/codec.js';
@@ -15,7 +15,7 @@ import { History } from '../crash/history.js';
 import { filesBelow, WORKDIR } from '../crash/simulation.js';
 import type { Expected, Situation } from './verdict.js';
 
-/** Damages the disk, and says what must come of it. */
+/** Corrupts the disk, and returns the expected result of opening it. */
 type Harm = (disk: Disk, workdir: Workdir) => Expected;
 
 interface DamageCase {
@@ -30,13 +30,13 @@ const CORRUPTION = 'NOKV_CORRUPTION';
 
 const WHOLE: Harm = () => ({ opens: 'whole' });
 
-/** Where a header begins in its file, and where in it its own checksum is. */
+/** The offset of a header in its file, and the offset of the checksum within the header. */
 interface HeaderPlace {
   readonly at: number;
   readonly crcAt: number;
 }
 
-/** Names of the files of a disk by what they are. */
+/** Finds the files on a disk by their role. */
 class Disk {
   readonly fs: MemFs;
 
@@ -95,14 +95,14 @@ class Disk {
     file.close();
   }
 
-  /** Sets the format version in a header, and its checksum. */
+  /** Sets the format version in a header, and recomputes its checksum. */
   upgrade(name: string, version: number, header: HeaderPlace): void {
     this.#resign(name, header, (view) => {
       view.setUint16(header.at + 8, version, true);
     });
   }
 
-  /** Sets the checksum type in a header, and its checksum. */
+  /** Sets the checksum type in a header, and recomputes its checksum. */
   retype(name: string, checksumType: number, header: HeaderPlace): void {
     this.#resign(name, header, (view) => {
       view.setUint8(header.at + 10, checksumType);
@@ -170,7 +170,7 @@ const CASES: readonly DamageCase[] = [
     },
   },
   {
-    // What a disk leaves that was set back while the machine ran on, and a power loss on many file systems.
+    // Many file systems leave zeros after a power loss, as does a disk that resets while the machine keeps running.
     name: 'log: zeros for what was not synced',
     endings: CRASHED,
     harm: (disk, { flushed }) => {
@@ -235,7 +235,7 @@ const CASES: readonly DamageCase[] = [
     },
   },
   {
-    // Files that the lost edit replaced are gone, and missed now.
+    // The files that the lost edit replaced have been deleted, so they now count as missing.
     name: 'manifest: lost its last edit, a flush',
     endings: CRASHED,
     harm: (disk) => {
@@ -245,7 +245,7 @@ const CASES: readonly DamageCase[] = [
     },
   },
   {
-    // As a kill in the middle of the close would have left it.
+    // A kill in the middle of the close would leave the same state.
     name: 'manifest: lost its last edit, the close',
     endings: ['closed'],
     harm: (disk) => {
@@ -388,7 +388,7 @@ const CASES: readonly DamageCase[] = [
     },
   },
   {
-    name: 'value log: short segment, its end synced by nobody',
+    name: 'value log: short segment, its end never synced',
     endings: CRASHED,
     harm: (disk, { flushed }) => {
       const { length } = disk.bytes(disk.segment);
@@ -430,9 +430,9 @@ const CASES: readonly DamageCase[] = [
     },
   },
 
-  // Around it.
+  // Other files in the workdir.
   {
-    name: 'orphans: a table, a log and a segment that nobody names',
+    name: 'orphans: a table, a log and a segment that the manifest does not list',
     endings: CRASHED,
     harm: (disk) => {
       disk.write('00901.sst', 'half a table');
@@ -476,7 +476,7 @@ const CASES: readonly DamageCase[] = [
   },
 ];
 
-/** Where the last record of a record log that ends at or before `end` begins. */
+/** Returns the offset of the last record that ends at or before `end`. */
 function recordBefore(bytes: Uint8Array, end: number): number {
   const view = viewOf(bytes);
   const lengthAt = (at: number): number => RECORD_HEADER_BYTES + view.getUint32(at + 4, true);
@@ -485,17 +485,17 @@ function recordBefore(bytes: Uint8Array, end: number): number {
   return last;
 }
 
-/** A case, ready to be made. */
+/** A case that is built on demand. */
 export interface NamedCase {
   readonly name: string;
   readonly situation: () => Promise<Situation>;
 }
 
-/** Workdirs without a database: nothing in them, or what the first moments of a creation leave. */
+/** Returns workdirs without a database: empty ones, and those that an interrupted creation leaves. */
 function emptyCases(): NamedCase[] {
   const fill: Record<string, (disk: Disk) => void> = {
     'nothing in it': () => undefined,
-    'a file of somebody else': (disk) => disk.write('README.txt', 'hands off'),
+    'a foreign file': (disk) => disk.write('README.txt', 'hands off'),
     'the first manifest, no CURRENT': (disk) => disk.write('MANIFEST-000001', 'half a manifest'),
   };
   return Object.entries(fill).map(([what, make]) => ({

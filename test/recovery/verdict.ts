@@ -1,6 +1,6 @@
 /**
- * What opening a workdir comes to, as one line: opened, and with what, or refused with code, file and offset.
- * A case of the recovery matrix says which verdict it expects; any other is a deviation.
+ * Summarizes the result of opening a workdir in one line: either what was recovered, or the code, file and offset of the refusal. Each case
+ * of the recovery matrix expects one verdict, and any other is a deviation.
  */
 import { NokvError } from '../../src/base/errors.js';
 import type { OpenOptions } from '../../src/engine/options.js';
@@ -10,7 +10,7 @@ import type { History } from '../crash/history.js';
 import { readContent } from '../crash/history.js';
 import { abandon, openOn, WORKDIR } from '../crash/simulation.js';
 
-/** A disk, what was written to it, and what opening it must come to. */
+/** A disk, the history of its writes, and the expected result of opening it. */
 export interface Situation {
   readonly fs: MemFs;
   readonly options: OpenOptions;
@@ -19,33 +19,33 @@ export interface Situation {
 }
 
 export type Expected =
-  /** Everything that was written is there. `orphans`: files removed, exactly. */
+  /** All writes are recovered. `orphans` is the exact number of removed files. */
   | { readonly opens: 'whole'; readonly orphans?: number }
-  /** All operations up to `low` are there, the log lost its end, and the report says so. */
+  /** All operations up to `low` are recovered, and the report says that the log lost its end. */
   | { readonly opens: 'cut'; readonly low: number }
-  /** An empty database, where none had been finished. */
+  /** The database is empty, because its creation had never completed. */
   | { readonly opens: 'new' }
   | {
       readonly refused: string;
-      /** Name of the file below the workdir; undefined: the error is about no file. */
+      /** The file's path within the workdir, or undefined if the error names no file. */
       readonly file?: string;
-      /** Highest offset that names the damage: errors name the start of the record or block. */
+      /** The highest acceptable offset. An error names the start of the corrupt record or block. */
       readonly offsetMax?: number;
     };
 
 export interface Verdict {
   readonly text: string;
-  /** undefined: as expected. */
+  /** Undefined if the result was as expected. */
   readonly deviation: string | undefined;
 }
 
-/** Opens the disk, reads everything, and where it opens goes on with it: again after a kill, then writes and closes. */
+/** Opens the disk and reads everything. If that succeeds, it also reopens after a kill, writes, and closes. */
 export async function verdictOf(situation: Situation): Promise<Verdict> {
   const { fs, options } = situation;
   const untouched = fs.clone();
   let opened;
   try {
-    // Not a copy: locks stay behind with the disk.
+    // Open the disk itself, because a copy would not carry its locks.
     opened = await openOn(fs, options);
     const content = readContent(opened.db);
     const report = opened.db.recovery;
@@ -102,12 +102,12 @@ function deviationOfOpen({ expected, history }: Situation, is: Found): string | 
   }
 }
 
-/** Opened twice, written to, closed: crash-check.ts. */
+/** Runs the checks of crash-check.ts: it opens twice, writes, and closes. */
 async function goOn(
   { fs, options, history }: Situation,
   found: number,
 ): Promise<string | undefined> {
-  // The checker takes a file that nobody names for a left-over.
+  // The checker would report these unreferenced files as orphans.
   for (const name of ['MODE.json', 'README.txt']) {
     const path = `${WORKDIR}/${name}`;
     if (fs.stat(path) !== undefined) fs.remove(path);

@@ -1,4 +1,4 @@
-/** Who is let in, and what a client may touch that has gone astray. */
+/** Tests which clients are admitted, and what a client may access after a failed SELECT. */
 import { describe, expect, it } from 'vitest';
 import type { Connection } from '../../src/base/env.js';
 import { isOfThisMachine } from '../../src/redis/session/admission.js';
@@ -6,7 +6,7 @@ import { GatewayFixture } from './gateway-fixture.js';
 
 describe('protected mode', () => {
   it.each(['127.0.0.1:5', '127.3.2.1:65535', '[::1]:5', '[::ffff:127.0.0.1]:5', ''])(
-    '"%s" is of this machine',
+    '"%s" is local',
     (address) => expect(isOfThisMachine(address)).toBe(true),
   );
 
@@ -16,9 +16,9 @@ describe('protected mode', () => {
     '[fe80::1]:5',
     '[2001:db8::127.0.0.1]:5',
     '127.0.0.1',
-  ])('"%s" is not', (address) => expect(isOfThisMachine(address)).toBe(false));
+  ])('"%s" is not local', (address) => expect(isOfThisMachine(address)).toBe(false));
 
-  it('lets nobody in from elsewhere while there is no password, and says what to do', async () => {
+  it('refuses remote clients while there is no password, and says what to do', async () => {
     const fixture = new GatewayFixture();
     const stranger = fixture.connect('10.0.0.1');
     expect(stranger.takeReceived().toString()).toMatch(/^-DENIED .*NOKV_REDIS_PASSWORD.*\r\n$/);
@@ -34,7 +34,7 @@ describe('protected mode', () => {
   });
 });
 
-/** A connection whose other end does nothing: it is there until it is destroyed. */
+/** A connection whose peer does nothing, so it stays open until it is destroyed. */
 class SilentConnection implements Connection {
   readonly remoteAddress = '127.0.0.1:1';
   readonly localAddress = '127.0.0.1:2';
@@ -52,7 +52,7 @@ class SilentConnection implements Connection {
 }
 
 describe('refused connections', () => {
-  it('may read why for a moment, and hold no place when there are very many', async () => {
+  it('stay open briefly to read the error, unless there are very many', async () => {
     const fixture = new GatewayFixture({ clientsMax: 1 });
     fixture.connect();
     const refused = Array.from({ length: 500 }, () => new SilentConnection());
@@ -65,7 +65,7 @@ describe('refused connections', () => {
 });
 
 describe('maxclients', () => {
-  it('is never more than there is room for', async () => {
+  it('never exceeds the capacity of the process', async () => {
     const fixture = new GatewayFixture({ clientsMax: 100, clientsRoom: 2 });
     const client = fixture.connect();
     expect(await fixture.ask(client, 'CONFIG GET maxclients')).toContain('\r\n2\r\n');
@@ -75,10 +75,10 @@ describe('maxclients', () => {
   });
 });
 
-describe('SELECT of a database that is not there', () => {
+describe('SELECT of a database that does not exist', () => {
   const ASTRAY = /^-ERR DB index is out of range: this connection has selected/;
 
-  it('keeps the client from the data of another one until it selects that', async () => {
+  it('blocks access to the previous database until the client selects it again', async () => {
     const fixture = new GatewayFixture();
     const client = fixture.connect();
     const text = await fixture.ask(client, 'SET a 1', 'SELECT 23', 'DEL a', 'PING');
@@ -90,7 +90,7 @@ describe('SELECT of a database that is not there', () => {
     expect(await fixture.ask(client, 'SELECT 23', 'RESET', 'GET a')).toMatch(/\+RESET\r\n\$1\r\n1/);
   });
 
-  it('what is the number of no database changes nothing, as in Redis', async () => {
+  it('changes nothing if the argument is not a valid database number, as in Redis', async () => {
     const fixture = new GatewayFixture();
     const client = fixture.connect();
     for (const index of ['x', '-1', '1000000']) {
@@ -100,7 +100,7 @@ describe('SELECT of a database that is not there', () => {
     }
   });
 
-  it('breaks a transaction, and what follows it', async () => {
+  it('fails a transaction, and the commands after it', async () => {
     const fixture = new GatewayFixture();
     const client = fixture.connect();
     const text = await fixture.ask(

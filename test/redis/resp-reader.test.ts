@@ -8,7 +8,7 @@ interface Outcome {
   readonly failure: string | undefined;
 }
 
-/** What a reader makes of these pieces. Arguments are looked at when everything was read: none may have changed. */
+/** Parses these pieces. The arguments are inspected only at the end, to check that later input has not changed them. */
 function read(pieces: readonly Buffer[], reader = new RespReader()): Outcome {
   const commands: Buffer[][] = [];
   for (const piece of pieces) {
@@ -21,7 +21,7 @@ function read(pieces: readonly Buffer[], reader = new RespReader()): Outcome {
   };
 }
 
-/** As `read`, with each GET and SET taken the quick way where it is offered. */
+/** Like `read`, but uses the fast path for GET and SET wherever the reader offers it. */
 function readQuickly(pieces: readonly Buffer[]): Outcome & { readonly quick: number } {
   const reader = new RespReader();
   const commands: string[][] = [];
@@ -50,7 +50,7 @@ function readQuickly(pieces: readonly Buffer[]): Outcome & { readonly quick: num
   return { commands, failure: reader.failure, quick };
 }
 
-/** Cuts at the given places. */
+/** Splits the bytes at the given offsets. */
 function cut(bytes: Buffer, ...at: number[]): Buffer[] {
   const ends = [...at, bytes.length];
   return ends.map((end, i) => bytes.subarray(i === 0 ? 0 : ends[i - 1], end));
@@ -75,7 +75,7 @@ describe('RespReader', () => {
     ]);
   });
 
-  it('reads the same whatever two places the input is cut at', () => {
+  it('parses the same commands if the input is split at any two offsets', () => {
     const whole = read([STREAM]);
     for (let a = 0; a <= STREAM.length; a++) {
       expect(read(cut(STREAM, a))).toEqual(whole);
@@ -84,7 +84,7 @@ describe('RespReader', () => {
     }
   });
 
-  it('reads a GET the quick way as any other, whatever place the input is cut at', () => {
+  it('parses a GET on the fast path like any other, wherever the input is split', () => {
     const gets = [request('GET', 'a'), request('GET', 'key\r\n'), request('GET', 'x'.repeat(1200))];
     const others = [request('GET', ''), request('SET', 'GET', 'a'), request('GEX', 'a')];
     const stream = Buffer.concat([
@@ -102,7 +102,7 @@ describe('RespReader', () => {
     }
   });
 
-  it('offers a short SET without options the quick way, wherever the input is cut', () => {
+  it('offers the fast path for a short SET without options, wherever the input is split', () => {
     const stream = Buffer.concat([
       request('SET', 'a', '1'),
       request('SET', 'k\r\n', ''),
@@ -122,7 +122,7 @@ describe('RespReader', () => {
     }
   });
 
-  it('a small command in large memory does not hold it', () => {
+  it('does not retain a large buffer for a small command', () => {
     const reader = new RespReader();
     const bytes = request('SET', 'key', 'value');
     reader.push(bytes.subarray(0, 20));
@@ -138,7 +138,7 @@ describe('RespReader', () => {
     expect(read(bytes)).toEqual(read([STREAM]));
   });
 
-  it('hands out views of the input, and copies only what is cut', () => {
+  it('returns views of the input, and copies only commands that are split', () => {
     const chunk = request('GET', 'key');
     const reader = new RespReader();
     reader.push(chunk);
@@ -148,7 +148,7 @@ describe('RespReader', () => {
     expect(reader.heldBytes).toBe(0);
   });
 
-  it('keeps the beginning of a command out of memory that many clients share', () => {
+  it('copies an incomplete command out of memory that many clients share', () => {
     const slab = Buffer.alloc(32_768);
     const whole = Buffer.concat([request('GET', 'a'), request('SET', 'key', 'value')]);
     const cut = whole.length - 9;
@@ -224,7 +224,7 @@ describe('RespReader', () => {
   });
 });
 
-/** A stream of commands, good ones and bad ones. */
+/** Returns a random stream of valid and invalid commands. */
 function randomStream(random: Prng): Buffer {
   const pieces: Buffer[] = [];
   for (let i = random.below(12); i >= 0; i--) pieces.push(randomPiece(random));
@@ -265,7 +265,7 @@ function randomCuts(random: Prng, bytes: Buffer): Buffer[] {
 }
 
 describe('any input', () => {
-  it.each([1, 2, 3, 4, 5, 6, 7, 8])('seed %i: is read the same however it is cut', (seed) => {
+  it.each([1, 2, 3, 4, 5, 6, 7, 8])('seed %i: is parsed the same however it is split', (seed) => {
     const random = new Prng(seed);
     for (let i = 0; i < 60; i++) {
       const bytes = randomStream(random);

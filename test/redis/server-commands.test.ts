@@ -7,7 +7,7 @@ function bulkText(reply: string): string {
 }
 
 describe('CLIENT', () => {
-  it('LIST tells every client, ID and NAME one', async () => {
+  it('LIST describes every client, and ID and NAME describe one', async () => {
     const fixture = new GatewayFixture();
     const first = fixture.connect();
     const second = fixture.connect();
@@ -20,7 +20,7 @@ describe('CLIENT', () => {
       /^id=1 addr=127\.0\.0\.1:1 .* name=one .* multi=-1 .* cmd=client .* resp=2/,
     );
     expect(lines[1]).toMatch(/^id=2 addr=127\.0\.0\.1:2 .* flags=x .* multi=1 .* lib-name=lib/);
-    // Those of Redis 7.4.
+    // These are the fields of Redis 7.4.
     const names = lines[0]?.split(' ').map((field) => field.split('=', 1).join());
     expect(names?.join(' ')).toBe(
       'id addr laddr fd name age idle flags db sub psub ssub multi watch qbuf qbuf-free argv-mem multi-mem rbs rbp obl oll ' +
@@ -28,7 +28,7 @@ describe('CLIENT', () => {
     );
   });
 
-  it('KILL ends others at once, and itself after the reply', async () => {
+  it('KILL closes other clients at once, and the caller after the reply', async () => {
     const fixture = new GatewayFixture();
     const first = fixture.connect();
     const second = fixture.connect();
@@ -39,7 +39,7 @@ describe('CLIENT', () => {
     expect(first.isClosed).toBe(true);
   });
 
-  it('PAUSE WRITE holds those that write, in their order, until its time is over', async () => {
+  it('PAUSE WRITE holds writing clients until it expires, and keeps their order', async () => {
     const fixture = new GatewayFixture();
     const first = fixture.connect();
     const second = fixture.connect();
@@ -80,7 +80,7 @@ describe('CLIENT', () => {
     expect(first.takeReceived().toString()).toBe('*1\r\n+OK\r\n');
   });
 
-  it('of two pauses the later end and the stricter mode count; what was held goes on when the server closes', async () => {
+  it('of two pauses, the later end and the stricter mode apply; held commands run when the server closes', async () => {
     const fixture = new GatewayFixture();
     const client = fixture.connect();
     const other = fixture.connect();
@@ -100,7 +100,7 @@ describe('CLIENT', () => {
     await closed;
   });
 
-  it('PAUSE refuses what is no time and no mode', async () => {
+  it('PAUSE refuses an invalid time or mode', async () => {
     const fixture = new GatewayFixture();
     const client = fixture.connect();
     expect(await fixture.ask(client, 'CLIENT PAUSE x', 'CLIENT PAUSE -1')).toBe(
@@ -119,7 +119,7 @@ describe('CLIENT', () => {
 });
 
 describe('CONFIG', () => {
-  it('GET takes patterns, and several', async () => {
+  it('GET accepts one or more patterns', async () => {
     const fixture = new GatewayFixture();
     const client = fixture.connect();
     expect(await fixture.ask(client, 'CONFIG GET append*')).toBe(
@@ -150,7 +150,7 @@ describe('CONFIG', () => {
     expect(await fixture.ask(client, 'CONFIG SET maxmemory 0')).toBe('+OK\r\n');
   });
 
-  it('a password that is set asks new clients, not those that are in', async () => {
+  it('a new password applies to new clients, but not to connected ones', async () => {
     const fixture = new GatewayFixture();
     const client = fixture.connect();
     await fixture.ask(client, 'CONFIG SET requirepass secret');
@@ -161,7 +161,7 @@ describe('CONFIG', () => {
     expect(await fixture.ask(stranger, 'GET a')).toBe('$-1\r\n');
   });
 
-  it('RESETSTAT forgets the figures', async () => {
+  it('RESETSTAT resets the statistics', async () => {
     const fixture = new GatewayFixture();
     const client = fixture.connect();
     await fixture.ask(client, 'GET a', 'NOPE', 'CONFIG RESETSTAT');
@@ -172,7 +172,7 @@ describe('CONFIG', () => {
 });
 
 describe('INFO', () => {
-  it('has the sections of Redis, and loading is over', async () => {
+  it('has the sections of Redis, and reports that loading has finished', async () => {
     const fixture = new GatewayFixture();
     const client = fixture.connect();
     await fixture.ask(client, 'SET a 1');
@@ -207,7 +207,7 @@ describe('INFO', () => {
 });
 
 describe('expired keys', () => {
-  it('are forgotten in the background, and counted', async () => {
+  it('are deleted in the background, and counted', async () => {
     const fixture = new GatewayFixture();
     const client = fixture.connect();
     const soon = fixture.env.clock.nowMs() + 500;
@@ -219,7 +219,7 @@ describe('expired keys', () => {
     expect(fixture.gateway.stats()).toMatchObject({ expired_keys: 1 });
   });
 
-  it('stay where they are under DEBUG SET-ACTIVE-EXPIRE 0, and are not seen', async () => {
+  it('stay stored but invisible under DEBUG SET-ACTIVE-EXPIRE 0', async () => {
     const fixture = new GatewayFixture();
     const client = fixture.connect();
     await fixture.ask(client, 'DEBUG SET-ACTIVE-EXPIRE 0');
@@ -232,7 +232,7 @@ describe('expired keys', () => {
 });
 
 describe('SLOWLOG', () => {
-  it('keeps the newest, with arguments cut as Redis cuts them', async () => {
+  it('keeps the newest entries, and truncates arguments as Redis does', async () => {
     const fixture = new GatewayFixture({ slowlogMicroseconds: 0 });
     const client = fixture.connect();
     await fixture.ask(client, 'CONFIG SET slowlog-max-len 2');
@@ -275,8 +275,8 @@ describe('saving', () => {
   });
 });
 
-describe('the sync of every second', () => {
-  it('comes again for a write that was under way during the last one', async () => {
+describe('the sync once a second', () => {
+  it('is repeated for a write that was in flight during the previous one', async () => {
     const fixture = new GatewayFixture();
     const client = fixture.connect();
     fixture.commits.isHeld = true;
@@ -290,7 +290,7 @@ describe('the sync of every second', () => {
 });
 
 describe('DEBUG SLEEP', () => {
-  it('holds its client and nobody else', async () => {
+  it('blocks only its own client', async () => {
     const fixture = new GatewayFixture();
     const sleeper = fixture.connect();
     const other = fixture.connect();
@@ -303,7 +303,7 @@ describe('DEBUG SLEEP', () => {
 });
 
 describe('COMMAND', () => {
-  it('tells arity, flags and keys', async () => {
+  it('reports arity, flags and keys', async () => {
     const fixture = new GatewayFixture();
     const client = fixture.connect();
     expect(await fixture.ask(client, 'COMMAND INFO get nothing')).toMatch(
@@ -318,7 +318,7 @@ describe('COMMAND', () => {
 });
 
 describe('LATENCY', () => {
-  it('HISTOGRAM tells of the commands that were called, or of those that are named', async () => {
+  it('HISTOGRAM reports the commands that were called, or those that are named', async () => {
     const fixture = new GatewayFixture();
     const client = fixture.connect();
     await fixture.ask(client, 'GET a', 'GET b', 'SET a 1');
@@ -343,7 +343,7 @@ describe('LATENCY', () => {
   });
 });
 
-describe('what clients ask of things that are not here', () => {
+describe('queries about features that the gateway lacks', () => {
   it.each([
     ['ACL WHOAMI', '$7\r\ndefault\r\n'],
     ['ACL USERS', '*1\r\n$7\r\ndefault\r\n'],
@@ -367,7 +367,7 @@ describe('what clients ask of things that are not here', () => {
 });
 
 describe('MEMORY STATS', () => {
-  it('tells the memory of the process, and counts the keys of all databases', async () => {
+  it('reports the memory of the process, and counts the keys of all databases', async () => {
     const fixture = new GatewayFixture();
     const client = fixture.connect();
     await fixture.ask(client, 'SET a 1', 'SELECT 3', 'SET b 1');
@@ -378,13 +378,13 @@ describe('MEMORY STATS', () => {
 });
 
 describe('SHUTDOWN', () => {
-  it('tells the host', async () => {
+  it('notifies the host', async () => {
     const fixture = new GatewayFixture();
     await fixture.ask(fixture.connect(), 'SHUTDOWN NOSAVE');
     expect(fixture.shutdowns).toBe(1);
   });
 
-  it('answers by the end of the connection, behind the replies before it', async () => {
+  it('responds by closing the connection after the earlier replies', async () => {
     const fixture = new GatewayFixture();
     const client = fixture.connect();
     fixture.commits.isHeld = true;
@@ -406,7 +406,7 @@ describe('SHUTDOWN', () => {
   );
 });
 
-describe('texts for people in RESP3', () => {
+describe('human-readable text in RESP3', () => {
   it.each(['INFO server', 'CLIENT LIST', 'CLIENT INFO', 'LOLWUT', 'LATENCY DOCTOR'])(
     '%s is a verbatim string, and a bulk string in RESP2',
     async (command) => {
@@ -431,8 +431,8 @@ describe('texts for people in RESP3', () => {
   });
 });
 
-describe('a password that is set', () => {
-  it('does not stand in the slow log', async () => {
+describe('a configured password', () => {
+  it('does not appear in the slow log', async () => {
     const fixture = new GatewayFixture({ slowlogMicroseconds: 0 });
     const client = fixture.connect();
     await fixture.ask(client, 'config set timeout 0 REQUIREPASS hunter2', 'AUTH hunter2');

@@ -8,7 +8,7 @@ describe('HTTP', () => {
     ['of a form', 'POST / HTTP/1.1'],
     ['that begins with a command', 'GET / HTTP/1.1\r\nHost: 127.0.0.1:6380'],
     ['in small letters', 'post /'],
-  ])('a request %s is cut off before the commands in its body', async (_what, head) => {
+  ])('a request %s is disconnected before the commands in its body', async (_what, head) => {
     const fixture = new GatewayFixture();
     const client = fixture.connect();
     expect(await fixture.ask(client, head, '', 'SET a 1')).not.toContain('OK');
@@ -18,7 +18,7 @@ describe('HTTP', () => {
 });
 
 describe('order of replies', () => {
-  it('a reply that is known at once waits behind an older one that is not', async () => {
+  it('a reply that is ready waits for an older one that is not', async () => {
     const fixture = new GatewayFixture();
     const client = fixture.connect();
     fixture.commits.isHeld = true;
@@ -28,7 +28,7 @@ describe('order of replies', () => {
     expect(client.takeReceived().toString()).toBe('+OK\r\n$1\r\n1\r\n+PONG\r\n');
   });
 
-  it('commits that end in another order are answered in the order of the commands', async () => {
+  it('replies keep the order of the commands, even if commits complete in another order', async () => {
     const fixture = new GatewayFixture();
     const client = fixture.connect();
     fixture.commits.isHeld = true;
@@ -42,7 +42,7 @@ describe('order of replies', () => {
     expect(client.takeReceived().toString()).toBe('+OK\r\n:1\r\n:2\r\n');
   });
 
-  it('the writes of one pipeline are all with the store before the first is answered', async () => {
+  it('all writes of a pipeline reach the store before the first is answered', async () => {
     const fixture = new GatewayFixture();
     const client = fixture.connect();
     fixture.commits.isHeld = true;
@@ -57,7 +57,7 @@ describe('order of replies', () => {
   it('a command over all keys holds back the later commands of its client, and of no other', async () => {
     const fixture = new GatewayFixture();
     const client = fixture.connect();
-    // As on a cluster, the closure runs later, and so would see the writes that were let through meanwhile.
+    // The closure runs later, as on a cluster, so it would see any writes that were let through meanwhile.
     const update = fixture.backend.update.bind(fixture.backend);
     let start = (): void => undefined;
     const started = new Promise<void>((resolve) => (start = resolve));
@@ -71,7 +71,7 @@ describe('order of replies', () => {
     expect(await fixture.ask(client, 'DBSIZE')).toBe(':1\r\n+OK\r\n:2\r\n');
   });
 
-  it('a turn of input is answered in one write', async () => {
+  it('the input of one turn is answered in one write', async () => {
     const fixture = new GatewayFixture();
     const client = fixture.connect();
     await fixture.ask(client, ...Array.from({ length: 100 }, () => 'PING'));
@@ -92,7 +92,7 @@ describe('order of replies', () => {
 });
 
 describe('failures', () => {
-  it('of a commit reach the client that wrote, with code and hint, and reads go on', async () => {
+  it('of a commit reach the writing client with code and hint, and reads continue', async () => {
     const fixture = new GatewayFixture();
     const client = fixture.connect();
     fixture.commits.isHeld = true;
@@ -103,7 +103,7 @@ describe('failures', () => {
     expect(text).toMatch(/^-MISCONF .*no space left.*\[NOKV_NO_SPACE\]; .*\r\n\$-1\r\n$/);
   });
 
-  it('a defect of a command is an error of its client and of nobody else', async () => {
+  it('a bug in a command causes an error only for its own client', async () => {
     const fixture = new GatewayFixture();
     const client = fixture.connect();
     expect(await fixture.ask(client, 'CRASH a', 'PING')).toMatch(
@@ -139,7 +139,7 @@ describe('failures', () => {
 });
 
 describe('back pressure', () => {
-  /** Sends `count` times GET of a value of 100,000 bytes, and reads nothing. */
+  /** Sends `count` GET commands for a value of 100,000 bytes, and reads no reply. */
   async function askWithoutReading(fixture: GatewayFixture, count: number): Promise<MemClient> {
     const client = fixture.connect();
     client.send(request('SET', 'big', Buffer.alloc(100_000, 'x')));
@@ -150,7 +150,7 @@ describe('back pressure', () => {
   }
   const answerBytes = (count: number): number => 5 + count * (9 + 100_002);
 
-  /** Reads what is there, and what comes for it. */
+  /** Reads all replies, including those that reading makes room for. */
   async function readAll(fixture: GatewayFixture, client: MemClient): Promise<number> {
     let length = 0;
     for (let isMore = true; isMore;) {
@@ -171,7 +171,7 @@ describe('back pressure', () => {
     expect(fixture.gateway.outputBudget.bytes).toBe(0);
   });
 
-  it('a stranger has to read before he is answered on', async () => {
+  it('an unauthenticated client must read its replies before it gets more', async () => {
     const fixture = new GatewayFixture({ password: 'secret' });
     const client = fixture.connect();
     client.stopReading();
@@ -184,7 +184,7 @@ describe('back pressure', () => {
     );
   });
 
-  it('when the memory for replies is used up, who holds much of it is not read from', async () => {
+  it('when the reply memory is used up, the gateway stops reading from a client that holds much of it', async () => {
     const fixture = new GatewayFixture({ outputBytesMax: 1_000_000 });
     const client = await askWithoutReading(fixture, 400);
     expect(client.isReading).toBe(false);
@@ -195,7 +195,7 @@ describe('back pressure', () => {
     expect(fixture.gateway.outputBudget.bytes).toBe(0);
   });
 
-  it('it is served on when others have left room', async () => {
+  it('a paused client resumes when others have freed memory', async () => {
     const fixture = new GatewayFixture({ outputBytesMax: 1_000_000 });
     const first = await askWithoutReading(fixture, 9);
     const second = await askWithoutReading(fixture, 20);
@@ -207,7 +207,7 @@ describe('back pressure', () => {
     expect(await readAll(fixture, second)).toBe(answerBytes(20));
   });
 
-  it('a client that holds everybody up and reads nothing is cut off after a minute', async () => {
+  it('a client that blocks all others and reads nothing is disconnected after a minute', async () => {
     const fixture = new GatewayFixture({ outputBytesMax: 1_000_000 });
     const client = await askWithoutReading(fixture, 400);
     await fixture.env.clock.run(50_000);
@@ -220,7 +220,7 @@ describe('back pressure', () => {
   });
 
   it.each(['', 'QUIT\r\n'])(
-    'a client that ends (%j) and reads nothing is cut off, too',
+    'a client that ends (%j) and reads nothing is disconnected too',
     async (last) => {
       const fixture = new GatewayFixture();
       const client = await askWithoutReading(fixture, 400);
@@ -247,7 +247,7 @@ describe('back pressure', () => {
     expect(length).toBe(answerBytes(400));
   });
 
-  it('a pipeline of writes beyond the bound waits for the store', async () => {
+  it('a pipeline of writes beyond the limit waits for the store', async () => {
     const fixture = new GatewayFixture();
     const client = fixture.connect();
     fixture.commits.isHeld = true;
@@ -290,7 +290,7 @@ describe('the end of a connection', () => {
     expect(client.isEnded).toBe(true);
   });
 
-  it('a client that is gone leaves nothing behind', async () => {
+  it('a disconnected client leaves no state behind', async () => {
     const fixture = new GatewayFixture();
     const client = fixture.connect();
     fixture.commits.isHeld = true;
@@ -302,7 +302,7 @@ describe('the end of a connection', () => {
     expect(client.takeReceived().length).toBe(0);
   });
 
-  it('beyond maxclients a client is told so', async () => {
+  it('a client beyond maxclients gets an error', async () => {
     const fixture = new GatewayFixture({ clientsMax: 1 });
     fixture.connect();
     const second = fixture.connect();
@@ -335,7 +335,7 @@ describe('the end of a connection', () => {
     expect(client.isEnded).toBe(true);
   });
 
-  it('closing the gateway answers what was received and ends everybody', async () => {
+  it('closing the gateway answers the received commands and ends all connections', async () => {
     const fixture = new GatewayFixture();
     const idle = fixture.connect();
     const busy = fixture.connect();
@@ -362,7 +362,7 @@ describe('the end of a connection', () => {
 });
 
 describe('AUTH', () => {
-  it('lets nobody in without the password', async () => {
+  it('admits no client without the password', async () => {
     const fixture = new GatewayFixture({ password: 'secret' });
     const client = fixture.connect();
     expect(await fixture.ask(client, 'GET a')).toBe('-NOAUTH Authentication required.\r\n');
@@ -374,7 +374,7 @@ describe('AUTH', () => {
     expect(await fixture.ask(client, 'GET a')).toBe('$-1\r\n');
   });
 
-  it('HELLO may carry it', async () => {
+  it('may be part of HELLO', async () => {
     const fixture = new GatewayFixture({ password: 'secret' });
     const client = fixture.connect();
     const text = await fixture.ask(
@@ -386,7 +386,7 @@ describe('AUTH', () => {
     expect(text).toMatch(/\$2\r\nme\r\n$/);
   });
 
-  it('gives a stranger little memory', async () => {
+  it('limits the memory of an unauthenticated client', async () => {
     const fixture = new GatewayFixture({ password: 'secret' });
     const many = fixture.connect();
     many.send('*11\r\n');

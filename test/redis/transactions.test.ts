@@ -17,7 +17,7 @@ describe('MULTI and EXEC', () => {
     expect(client.takeReceived().toString()).toBe('*3\r\n+OK\r\n:2\r\n$1\r\n2\r\n');
   });
 
-  it('commands behind EXEC do not wait for its commit', async () => {
+  it('commands after EXEC do not wait for its commit', async () => {
     const fixture = new GatewayFixture();
     const client = fixture.connect();
     fixture.commits.isHeld = true;
@@ -25,7 +25,7 @@ describe('MULTI and EXEC', () => {
     expect(fixture.commits.count).toBe(3);
   });
 
-  it('an error of one command leaves the others as they are', async () => {
+  it('an error in one command does not affect the others', async () => {
     const fixture = new GatewayFixture();
     const client = fixture.connect();
     await fixture.ask(client, 'MULTI', 'SET a x', 'INCR a', 'SET b 1');
@@ -35,7 +35,7 @@ describe('MULTI and EXEC', () => {
     expect(fixture.backend.rowCount).toBe(2);
   });
 
-  it('a defect takes the whole transaction with it', async () => {
+  it('a bug in one command aborts the whole transaction', async () => {
     const fixture = new GatewayFixture();
     const client = fixture.connect();
     await fixture.ask(client, 'MULTI', 'SET a x', 'CRASH a');
@@ -50,7 +50,7 @@ describe('MULTI and EXEC', () => {
     ['an unknown subcommand', 'XGROUP BUILD s g'],
     ['a wrong number of arguments of a subcommand', 'CONFIG GET'],
     ['a command that is not allowed there', 'SAVE'],
-  ])('%s among the queued ones makes EXEC refuse all', async (_name, wrong) => {
+  ])('%s among the queued commands makes EXEC refuse all', async (_name, wrong) => {
     const fixture = new GatewayFixture();
     const client = fixture.connect();
     await fixture.ask(client, 'MULTI', 'SET a 1', wrong);
@@ -59,7 +59,7 @@ describe('MULTI and EXEC', () => {
     );
   });
 
-  it('commands of the connection answer in their places', async () => {
+  it('connection commands reply in their positions', async () => {
     const fixture = new GatewayFixture();
     const client = fixture.connect();
     await fixture.ask(client, 'MULTI', 'PING', 'SET a 1', 'ECHO x', 'SELECT 0', 'DEBUG RELOAD');
@@ -96,7 +96,7 @@ describe('WATCH', () => {
     ['written with the same value', 'SET a 1', '*-1\r\n'],
     ['deleted', 'DEL a', '*-1\r\n'],
     ['left alone', 'SET b 1', '*1\r\n$1\r\n1\r\n'],
-  ])('a key that somebody else has %s', async (_name, other, answer) => {
+  ])('a key that another client has %s', async (_name, other, answer) => {
     const fixture = new GatewayFixture();
     const client = fixture.connect();
     await fixture.ask(client, 'SET a 1', 'WATCH a', 'MULTI', 'GET a');
@@ -104,7 +104,7 @@ describe('WATCH', () => {
     expect(await fixture.ask(client, 'EXEC')).toBe(answer);
   });
 
-  it('is over after EXEC, DISCARD and UNWATCH', async () => {
+  it('ends with EXEC, DISCARD and UNWATCH', async () => {
     const fixture = new GatewayFixture();
     const client = fixture.connect();
     for (const end of ['MULTI\r\nEXEC', 'MULTI\r\nDISCARD', 'UNWATCH']) {
@@ -113,14 +113,14 @@ describe('WATCH', () => {
     }
   });
 
-  it('the first of two counts', async () => {
+  it('keeps the first of two watches of a key', async () => {
     const fixture = new GatewayFixture();
     const client = fixture.connect();
     await fixture.ask(client, 'WATCH a', 'SET a 1', 'WATCH a', 'MULTI', 'GET a');
     expect(await fixture.ask(client, 'EXEC')).toBe('*-1\r\n');
   });
 
-  it('a transaction that does nothing runs none of its commands', async () => {
+  it('an aborted transaction runs none of its commands', async () => {
     const fixture = new GatewayFixture();
     const client = fixture.connect();
     await fixture.ask(client, 'WATCH a', 'SET a 1', 'MULTI', 'CLIENT SETNAME me', 'SET b 1');

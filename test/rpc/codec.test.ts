@@ -14,7 +14,7 @@ import { readRequest, writeRequest } from '../../src/rpc/messages/request-codec.
 import { statusOf } from '../pd/reports.js';
 import { RandomMessages } from './random-messages.js';
 
-/** All messages of what was written, decoded, as a connection does it. */
+/** Decodes all messages in its input, as a connection does. */
 class Receiver {
   readonly #frames = new FrameReader(FRAME_BYTES_MAX_CALL);
   readonly messages: unknown[] = [];
@@ -57,7 +57,7 @@ function decode(kind: number, fields: FieldReader): unknown {
   }
 }
 
-/** `count` messages, written, and as they should be read. */
+/** Returns `count` random messages, both encoded and as they should be decoded. */
 function drawn(seed: number, count: number): { bytes: Buffer; expected: unknown[] } {
   const writer = new FrameWriter();
   const [random, messages] = [new Prng(seed), new RandomMessages(seed)];
@@ -84,7 +84,7 @@ function drawn(seed: number, count: number): { bytes: Buffer; expected: unknown[
   return { bytes: Buffer.concat(pieces), expected };
 }
 
-/** Buffers and arrays of bytes alike. */
+/** Normalizes a value, so that a Buffer equals a Uint8Array with the same bytes. */
 function plain(value: unknown): unknown {
   if (value instanceof Uint8Array) return Buffer.from(value).toString('hex');
   if (value instanceof Map) return [...value].map(plain);
@@ -93,8 +93,8 @@ function plain(value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).map(([name, field]) => [name, plain(field)]));
 }
 
-describe('the codec of messages', () => {
-  it('reads what it wrote, however it is cut on the way', () => {
+describe('the message codec', () => {
+  it('decodes what it encoded, however the stream is split', () => {
     for (let seed = 1; seed <= 60; seed++) {
       const { bytes, expected } = drawn(seed, 40);
       const random = new Prng(seed);
@@ -102,7 +102,7 @@ describe('the codec of messages', () => {
       const receiver = new Receiver();
       for (let at = 0; at < bytes.length;) {
         const length = 1 + random.below(cutMax);
-        // Of its own memory, which is gone afterwards.
+        // The receiver gets the stream one chunk at a time.
         receiver.add(bytes.subarray(at, at + length));
         at += length;
       }
@@ -126,7 +126,7 @@ describe('the codec of messages', () => {
     expect(answered).toHaveProperty('answer.result.status', older);
   });
 
-  it('refuses every changed byte, and waits for what is cut off', () => {
+  it('refuses every changed byte, and waits for the rest of a truncated frame', () => {
     for (let seed = 1; seed <= 12; seed++) {
       const { bytes } = drawn(seed, 3);
       const step = Math.max(1, Math.floor(bytes.length / 3000));
@@ -138,7 +138,7 @@ describe('the codec of messages', () => {
           receiver.add(changed);
           return receiver.messages.length;
         };
-        // A length that has grown makes it wait for more.
+        // A corrupt length that is too large makes the reader wait for more input.
         const count = attempt(read);
         expect(count === 'refused' || count < 3, `seed ${seed}, byte ${at}`).toBe(true);
         const short = new Receiver();
@@ -148,7 +148,7 @@ describe('the codec of messages', () => {
     }
   });
 
-  it('gives a typed error or a message for fields that are anything, under a right checksum', () => {
+  it('returns a message or a typed error for arbitrary fields with a correct checksum', () => {
     const random = new Prng(7);
     let [refused, read] = [0, 0];
     const samples = Array.from({ length: 50 }, (_, seed) => drawn(seed, 1).bytes);
@@ -203,7 +203,7 @@ describe('the codec of messages', () => {
     }
   });
 
-  it('takes no memory for a length that was only announced', () => {
+  it('allocates no memory for a length that was only announced', () => {
     const header = new Uint8Array(8);
     writeU32(header, 0, FRAME_BYTES_MAX_CALL);
     const before = process.memoryUsage().arrayBuffers;

@@ -22,7 +22,7 @@ beforeEach(() => {
 });
 
 describe('serveRpc', () => {
-  it('answers requests of one connection side by side, in any order, long ones too', async () => {
+  it('answers the requests of one connection concurrently and in any order, including large ones', async () => {
     await rpc.serve(node, ONE, service);
     const connection = await rpc.connect(client, ONE);
     expect(connection.caller.node).toMatchObject({ clusterId: 'c-1', storeId: 1 });
@@ -38,7 +38,7 @@ describe('serveRpc', () => {
     expect(await rpc.settled(Promise.all(answers))).toEqual([0, 1, 2].map((i) => answerOf(i)));
   });
 
-  it('refuses who does not belong to it, and says why', async () => {
+  it('refuses a caller that expects another node or cluster, and says why', async () => {
     const server = await rpc.serve(node, ONE, service);
     const refusals = [
       [{ clusterId: 'c-2' }, /cluster c-1/],
@@ -55,7 +55,7 @@ describe('serveRpc', () => {
     expect(server.connections).toEqual({ clients: 0, stores: 0 });
   });
 
-  it('tells its log once a minute of a caller that comes again and again', async () => {
+  it('logs a repeatedly refused caller once a minute', async () => {
     const lines: unknown[] = [];
     const log = { write: (...line: unknown[]) => void lines.push(line) };
     await rpc.serve({ ...node, log }, ONE, service);
@@ -68,7 +68,7 @@ describe('serveRpc', () => {
     expect(lines).toHaveLength(2);
   });
 
-  it('lets only those in who know its secret, and only itself be taken for it', async () => {
+  it('authenticates both the caller and the node with the shared secret', async () => {
     await rpc.serve(node, ONE, service, { secret: SECRET });
     await expect(rpc.connect(client, ONE)).rejects.toThrow(/asks for a secret/);
     const wrong = rpc.connect(client, ONE, { secret: sharedSecretOf('guessed') });
@@ -82,7 +82,7 @@ describe('serveRpc', () => {
     await expect(rpc.connect(client, TWO, { secret: SECRET })).rejects.toThrow(/secret|greeting/);
   });
 
-  it('closes a connection that speaks nonsense, and nothing else', async () => {
+  it('closes only the connection that sends invalid data', async () => {
     const server = await rpc.serve(node, ONE, service);
     const good = await rpc.connect(client, ONE);
     const answer = ask(good, requestOf('a'));
@@ -108,7 +108,7 @@ describe('serveRpc', () => {
     expect(await rpc.settled(answer)).toEqual(answerOf(0));
   });
 
-  it('answers "busy" beyond its limits, and has done nothing then', async () => {
+  it('answers "busy" beyond its limits, without executing the request', async () => {
     await rpc.serve(node, ONE, service, {
       connectionsMax: 2,
       requestsMax: 3,
@@ -129,7 +129,7 @@ describe('serveRpc', () => {
     await expect(rpc.connect(client, ONE)).rejects.toMatchObject({ code: 'NOKV_BUSY' });
   });
 
-  it('tells the service when nobody waits any more', async () => {
+  it('notifies the service when the caller has stopped waiting', async () => {
     await rpc.serve(node, ONE, service);
     const connection = await rpc.connect(client, ONE);
     const asker = {
@@ -153,7 +153,7 @@ describe('serveRpc', () => {
     expect(await other).toMatch(/ECONNRESET/);
   });
 
-  it('listens for other machines only when something keeps strangers out, or it was told to', async () => {
+  it('listens on a public address only with authentication, or if explicitly allowed', async () => {
     const identity = { clusterId: 'c-1', storeId: 1 };
     const at = (host: string) => ({ host, port: PORT });
     for (const host of [ONE, '0.0.0.0', '::']) {
@@ -193,7 +193,7 @@ describe('ClientConnection', () => {
     expect(reasons).toHaveLength(1);
   });
 
-  it("keeps the node's clock, and never takes a moment for a later one", async () => {
+  it("tracks the node's clock, and never overestimates its time", async () => {
     await rpc.serve(node, ONE, service);
     const connection = await rpc.connect(client, ONE);
     for (let i = 0; i < 10; i++) {
@@ -226,7 +226,7 @@ describe('PeerTransport', () => {
   }));
   const identity = { clusterId: 'c-1', storeId: 1, tls: undefined, secret: SECRET };
 
-  it('brings notes to the store that is meant, those of a turn together', async () => {
+  it('delivers peer messages to the right store, and batches those of one turn', async () => {
     const [two, three] = [new FakeService(), new FakeService()];
     await rpc.serve(rpc.env(TWO), TWO, two, { storeId: 2, secret: SECRET });
     await rpc.serve(rpc.env(THREE), THREE, three, { storeId: 3, secret: SECRET });
@@ -246,7 +246,7 @@ describe('PeerTransport', () => {
     expect(transport.isConnected(2)).toBe(false);
   });
 
-  it('comes back soon after a store or the way to it did, and delays nobody meanwhile', async () => {
+  it('reconnects soon after a store or its link recovers, and delays no other store meanwhile', async () => {
     const [two, three] = [new FakeService(), new FakeService()];
     const machine = rpc.env(TWO);
     await rpc.serve(machine, TWO, two, { storeId: 2, secret: SECRET });
@@ -271,7 +271,7 @@ describe('PeerTransport', () => {
     }
   });
 
-  it('says where it is reached, follows a store that has moved, and leaves a good address alone', async () => {
+  it('announces its address, follows a store that has moved, and keeps a working address', async () => {
     const two = new FakeService();
     const server = await rpc.serve(rpc.env(TWO), TWO, two, { storeId: 2, secret: SECRET });
     const transport = new PeerTransport(node, { ...identity, stores });
@@ -292,7 +292,7 @@ describe('PeerTransport', () => {
     expect(two.callers.at(-1)).toEqual([1, '']);
   });
 
-  it('does not speak to another store than the one meant', async () => {
+  it('sends nothing to a store with an unexpected id', async () => {
     await rpc.serve(rpc.env(TWO), TWO, service, { storeId: 3, secret: SECRET });
     const transport = new PeerTransport(node, { ...identity, stores: stores.slice(0, 2) });
     await rpc.world.run(5000);
@@ -300,7 +300,7 @@ describe('PeerTransport', () => {
   });
 });
 
-/** Says what it hears. */
+/** Returns a handler that echoes its input. */
 function echo(connection: Connection) {
   return {
     onData: (bytes: Buffer) => void connection.write(Buffer.from(bytes)),

@@ -5,7 +5,7 @@ import { FrameWriter } from '../../src/rpc/net/frame-writer.js';
 import { writeRequest } from '../../src/rpc/messages/request-codec.js';
 import { answerOf, requestOf } from './rpc-world.js';
 
-/** As the page shows bytes: offset, hexadecimal, text. */
+/** Formats bytes as the documentation does: offset, hexadecimal and text. */
 function dump(bytes: Uint8Array): string {
   const lines: string[] = [];
   for (let at = 0; at < bytes.length; at += 16) {
@@ -17,7 +17,7 @@ function dump(bytes: Uint8Array): string {
   return lines.join('\n');
 }
 
-it('the page of the wire has a worked example that is true', () => {
+it('the worked example in the wire protocol documentation is correct', () => {
   const writer = new FrameWriter();
   writeRequest(writer, 1, requestOf('a'));
   const request = dump(writer.take()[0] as Uint8Array);

@@ -1,4 +1,4 @@
-/** Messages of every kind, drawn from a seed, with fields at the ends of their ranges among others. */
+/** Generates messages of every kind from a seed. Some fields have the extreme values of their ranges. */
 import { Prng } from '../../src/base/prng.js';
 import { ConfState, Entry, Message, NO_DATA, Snapshot } from '../../src/raft/core/index.js';
 import type { Call, Failure, Request, Result, RpcResponse } from '../../src/rpc/messages/calls.js';
@@ -27,12 +27,12 @@ export class RandomMessages {
     return Math.min(Number.MAX_SAFE_INTEGER, Math.floor(this.#random.fraction() * 2 ** bits));
   }
 
-  /** Whole thousandths, as clocks travel, that a number holds exactly. */
+  /** Returns a clock value in whole thousandths, as the wire carries it, that a number represents exactly. */
   #clock(): number {
     return Math.floor((this.#random.fraction() - 0.5) * 1e10) / 8;
   }
 
-  /** One in many is long enough to go out by reference. */
+  /** Returns random bytes, which are occasionally long enough to be sent by reference. */
   #bytes(): Uint8Array {
     const lengthMax = this.#random.chance(1, 40) ? 40_000 : this.#random.chance(1, 4) ? 1 : 200;
     const bytes = new Uint8Array(this.#random.below(lengthMax + 1));
@@ -162,7 +162,7 @@ export class RandomMessages {
     };
   }
 
-  /** Of transactions over several regions, and to the control plane. */
+  /** Returns a random cluster record. */
   #record(): ClusterRecord {
     const [version, revision] = [1 + this.#random.below(9), this.#random.below(1000)];
     const setting = () => ({ value: this.#int(), revision: this.#random.below(1000) });

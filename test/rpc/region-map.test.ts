@@ -6,7 +6,7 @@ const LAST = 26;
 const at = (place: number): Uint8Array | undefined =>
   place === 0 || place === LAST ? undefined : Uint8Array.of(place);
 
-/** Of the keys from one letter to before another. */
+/** A region that covers the keys from one letter up to, but not including, another. */
 interface Piece extends RegionRange {
   readonly from: number;
   readonly to: number;
@@ -16,7 +16,7 @@ const piece = (regionId: number, rangeVersion: number, from: number, to: number)
   return { regionId, rangeVersion, from, to, start: at(from), end: at(to) };
 };
 
-it('RegionMap finds what a list finds, whatever comes in which order', () => {
+it('RegionMap agrees with a list under random updates in any order', () => {
   for (let seed = 1; seed <= 30; seed++) {
     const prng = new Prng(seed);
     const map = new RegionMap<Piece>((one) => one);
@@ -24,7 +24,7 @@ it('RegionMap finds what a list finds, whatever comes in which order', () => {
     for (let step = 0; step < 40; step++) {
       const regionId = 1 + prng.below(8);
       const from = prng.below(LAST);
-      // A range has a version of its own.
+      // Each range has a unique version.
       const version = 1 + 10 * prng.below(5) + step / 100;
       const next = piece(regionId, version, from, from + 1 + prng.below(LAST - from));
       const isIn = (one: Piece): boolean => one.from < next.to && next.from < one.to;

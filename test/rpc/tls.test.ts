@@ -10,7 +10,7 @@ import { answerOf, FakeService, SECRET } from './rpc-world.js';
 
 const pem = (name: string): Buffer => readFileSync(`test/cli/fixtures/tls/${name}.pem`);
 
-it('a client and a node speak over sockets with mutual TLS, and nobody else does', async () => {
+it('a client and a node communicate over mutual TLS, and other callers are refused', async () => {
   const [cert, key] = [pem('cert'), pem('key')];
   const service = new FakeService();
   service.reply = ({ call }) => {

@@ -1,7 +1,7 @@
 /**
- * Everything in flight at once, over several lives: writes, transactions, ingests, background jobs, followers, closes; syncs
- * end late and in any order, calls fail, the process is killed or the power goes, also while a crashed disk is being
- * opened. SEED=n runs one seed, RUNS=n so many from SEED on, TRACE=file keeps the writes and the operations of the life that failed.
+ * Runs writes, transactions, ingests, background jobs, followers and closes concurrently, across several restarts. Syncs complete late and
+ * in any order, calls fail, and the process is killed or loses power, also during recovery. SEED=n runs one seed, and RUNS=n runs n seeds
+ * from SEED on. TRACE=file saves the writes and disk operations of the run that failed.
  */
 import { writeFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
@@ -65,7 +65,7 @@ function planOf(random: Prng, life: number): Plan {
   };
 }
 
-/** A read-only open, the check and an ordinary open agree, and nobody but the last one writes. */
+/** Checks that a read-only open, the workdir check and a normal open agree, and that only the last one writes. */
 async function checkReaders(disk: MemFs, options: OpenOptions): Promise<void> {
   const before = fingerprint(disk);
   const env = createSimEnv(7, disk.clone(), { startJob });
@@ -85,7 +85,7 @@ async function checkReaders(disk: MemFs, options: OpenOptions): Promise<void> {
   await writer.close();
 }
 
-/** Opens, compares, dies again, opens again, goes on and closes; how many operations were found. */
+/** Opens and compares, crashes again, reopens, writes and closes. Returns the number of recovered operations. */
 async function checkDisk(
   disk: MemFs,
   crash: Crash,
@@ -117,7 +117,7 @@ async function checkDisk(
   return found;
 }
 
-/** A source is there unless its rows are. */
+/** Checks that the source files of an ingest still exist unless its rows were ingested. */
 function checkSources(
   disk: MemFs,
   ingests: readonly Ingested[],
@@ -129,7 +129,7 @@ function checkSources(
     if (position > 0 && position <= found) continue;
     const gone = files.filter((file) => disk.stat(file) === undefined);
     if (gone.length === 0) continue;
-    // The same content may be that of a later moment.
+    // A later position may have the same content.
     let isLater = false;
     for (let later = position; position > 0 && later <= ledger.issued; later++)
       if (differences(ledger.contentAfter(later), content).length === 0) isLater = true;
@@ -168,7 +168,7 @@ async function runSeed(seed: number): Promise<void> {
 
 describe('everything in flight', () => {
   it(
-    'keeps its promises over crashes',
+    'keeps its guarantees across crashes',
     async () => {
       const failures: string[] = [];
       for (let seed = FIRST; seed < FIRST + RUNS; seed++) {

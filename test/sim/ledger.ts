@@ -1,14 +1,14 @@
 /**
- * As History (test/crash/history.ts), for operations that are not one call: transactions and ingests take their place in
- * the order of writes when they take their turn, not when they are called. Frozen at the crash: what the dead
- * process still says about its writes counts no more.
+ * Like History (test/crash/history.ts), but for operations that are not a single call. Transactions and ingests get their position in the
+ * write order when their turn comes, not when they are called. The ledger is frozen at the crash, so it ignores any outcome that the dead
+ * process reports later.
  */
 import type { Prng } from '../../src/base/prng.js';
 import { NokvError } from '../../src/base/errors.js';
 import { type Content, differences } from './content.js';
 
 export type Change =
-  /** `isGone`: it expires before anybody looks. */
+  /** `isGone` marks a row that expires before it is read. */
   | {
       readonly type: 'put';
       readonly key: string;
@@ -25,7 +25,7 @@ interface Operation {
   readonly what: string;
   readonly position: number;
   status: Status;
-  /** It had failed when the process died, for all anybody knows: the error was on its way. */
+  /** True if the operation may have failed before the crash, with its error not yet delivered. */
   mayHaveFailed: boolean;
 }
 
@@ -56,7 +56,7 @@ export class Ledger {
     return this.#durable;
   }
 
-  /** What was found after the crash, and what of it is durable; the next life begins there. */
+  /** Rewinds to the position that was recovered after a crash, of which `durable` is durable. The next run starts there. */
   rewind(position: number, durable: number): void {
     this.#operations.length = position;
     for (const operation of this.#operations) {
@@ -73,7 +73,7 @@ export class Ledger {
     this.#isFrozen = true;
   }
 
-  /** Takes the next place in the order; `undefined` when nobody counts any more. */
+  /** Assigns the next position in the write order. Returns undefined if the ledger is frozen. */
   begin(changes: readonly Change[], what: string): Operation | undefined {
     if (this.#isFrozen) return undefined;
     const position = this.#operations.length + 1;
@@ -95,11 +95,11 @@ export class Ledger {
     if (isDurable) this.#durable = Math.max(this.#durable, operation.position);
   }
 
-  /** @throws what is no error of the database */
+  /** Records a failure. @throws `error` if it is not an error of the database */
   failed(operation: Operation | undefined, error: unknown): void {
     if (!(error instanceof NokvError)) throw error;
     if (operation === undefined) return;
-    // Of an ingest nobody knows, and yet others may be written behind it.
+    // The outcome of a failed ingest may be unknown, and yet other writes may follow it.
     const isIngest = operation.what.startsWith('ingest');
     if (this.#isFrozen) {
       operation.mayHaveFailed =
@@ -112,7 +112,7 @@ export class Ledger {
       this.#contents.length = Math.min(this.#contents.length, operation.position);
   }
 
-  /** Runs one operation that has its place now. */
+  /** Runs one operation, which gets its position now. */
   async run(
     changes: readonly Change[],
     what: string,
@@ -130,7 +130,7 @@ export class Ledger {
     return undefined;
   }
 
-  /** What is acknowledged now is durable when the returned function is called. */
+  /** Returns a function that marks everything acknowledged so far as durable. */
   beginSync(): () => void {
     const position = this.#acknowledged;
     return () => {
@@ -147,13 +147,13 @@ export class Ledger {
     return this.#contents[position] as Content;
   }
 
-  /** The first position from `low` on with this content, or why there is none. */
+  /** Returns the first position from `low` on that has this content, or the reason why there is none. */
   match(found: Content, low: number, high = this.issued): number | string {
     const asTold = this.#match(found, low, high);
     if (typeof asTold === 'number') return asTold;
     const doubtful = this.#operations.filter(({ mayHaveFailed }) => mayHaveFailed);
     const before = doubtful.map(({ status }) => status);
-    // What failed together stands together: one that waits is refused with those around it.
+    // Operations that fail together are adjacent, because a waiting write is refused with its neighbours.
     for (const isFailed of choices(doubtful.length)) {
       doubtful.forEach((operation, i) => {
         operation.status = isFailed(i) ? 'failed' : (before[i] as Status);
@@ -169,7 +169,7 @@ export class Ledger {
     return asTold;
   }
 
-  /** For the trace: every operation with its keys and what became of it. */
+  /** Lists every operation with its keys and outcome, for the trace. */
   describe(): string {
     return this.#operations
       .map(({ position, what, status, mayHaveFailed, changes }) => {
@@ -205,7 +205,7 @@ export class Ledger {
   }
 }
 
-/** All choices of a few, of many those that lie side by side. */
+/** Yields all subsets of a few operations, or only the contiguous subsets of many. */
 function* choices(count: number): Generator<(i: number) => boolean> {
   if (count <= 6) for (let bits = 1; bits < 1 << count; bits++) yield (i) => (bits >> i) % 2 === 1;
   else

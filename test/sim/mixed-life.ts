@@ -1,7 +1,7 @@
 /**
- * One life of a database with everything in flight at once: writes and batches of both kinds of value, transactions, ingests,
- * flushes, compactions, collections, followers, while syncs end late and in any order and calls fail; until a crash at a
- * random operation, in a close, or in the next open. Deterministic by its seed.
+ * One run of a database with all operations in flight at once: writes and batches with small and large values, transactions, ingests,
+ * flushes, compactions, value-log collections and followers. Syncs complete late and in any order, and calls fail. The run ends with a
+ * crash at a random operation, in a close, or in the next open. The seed determines everything.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Env } from '../../src/base/env.js';
@@ -25,7 +25,7 @@ import { type Content, contentOf, differences } from './content.js';
 import { type Change, type Ledger, pick } from './ledger.js';
 import { failAnything, failWrite } from './random-faults.js';
 
-/** Before the time of those who look at the disk later: what expires in a life has expired for them. */
+/** A run starts long before the clock of the later checks, so a row with a short TTL has expired for them. */
 const LIFE_START_MS = SIM_START_MS - 100_000_000;
 const FOREVER_MS = SIM_START_MS + 1_000_000_000_000;
 const TURNS_MAX = 4000;
@@ -33,7 +33,7 @@ const TURNS_MAX = 4000;
 export interface Plan {
   readonly writes: number;
   readonly faults: 'none' | 'writes' | 'anything';
-  /** One write in so many is followed by a turn of the event loop. */
+  /** One write in this many is followed by a turn of the event loop. */
   readonly pace: number;
   readonly isKill: boolean;
   readonly hasFollowers: boolean;
@@ -52,7 +52,7 @@ export interface Crash {
   readonly wasClosed: boolean;
 }
 
-/** External tables: a source that is gone must have been taken in. */
+/** The external tables of an ingest. If a source file is gone, it must have been ingested. */
 export interface Ingested {
   readonly files: readonly string[];
   position: number;
@@ -61,7 +61,7 @@ export interface Ingested {
 const placing = new AsyncLocalStorage<() => void>();
 
 const originalHold = WriteQueue.prototype.hold;
-/** An ingest has its place in the order of writes when it asks for the hold. */
+/** An ingest gets its position in the write order when it requests the hold. */
 WriteQueue.prototype.hold = function hold(this: WriteQueue): Promise<() => void> {
   placing.getStore()?.();
   return originalHold.call(this);
@@ -76,7 +76,7 @@ export class MixedLife {
   readonly #options: OpenOptions;
   readonly #plan: Plan;
   readonly #policy: CrashPolicy;
-  /** Later than that of the life before. */
+  /** This clock starts later than that of the previous run. */
   readonly #clock: SimClock;
   readonly #slowness: number;
   readonly #trace: string[] = [];
@@ -111,7 +111,7 @@ export class MixedLife {
     this.#clock = new SimClock(LIFE_START_MS + stamp * 1_000_000);
   }
 
-  /** Gives the disk as it was found after the crash. @throws what the database must not do */
+  /** Returns the disk as the crash left it. @throws if the database violates a guarantee */
   async run(): Promise<Crash> {
     const [fs, plan, random] = [this.#fs, this.#plan, this.#random];
     fs.syncMode = 'manual';
@@ -121,7 +121,7 @@ export class MixedLife {
       if (index >= this.#crashAt && this.crash === undefined) this.#crashNow(false);
     };
     this.#crashAt = fs.operationCount + plan.crashAfter;
-    // What is found is durable once the open has ended.
+    // The recovered data is durable once the open has completed.
     const endOpen = this.#ledger.beginSync();
     const db = await this.#open();
     if (db === undefined) return this.#end();
@@ -150,7 +150,7 @@ export class MixedLife {
     return this.#end();
   }
 
-  /** An open that meets a failing call is tried again; `undefined` after a crash. */
+  /** Opens the database, and retries after an injected fault. Returns undefined after a crash. */
   async #open(): Promise<Db | undefined> {
     const random = this.#random;
     const isFaulty = this.#plan.faults === 'anything' && random.chance(1, 2);
@@ -186,7 +186,7 @@ export class MixedLife {
   #crashNow(wasClosed: boolean): void {
     const fs = this.#fs;
     const { isKill } = this.#plan;
-    // The disk alone is set back, and found by the same boot.
+    // In an image, only the disk loses data, and the machine does not reboot.
     const isImage = this.#random.chance(1, 3);
     const lossy = (): MemFs =>
       isImage ? fs.imageClone(this.#policy) : fs.crashClone(this.#policy);
@@ -223,18 +223,18 @@ export class MixedLife {
     }
   }
 
-  /** One turn of the event loop, in which some syncs end. */
+  /** Runs one turn of the event loop, in which some syncs complete. */
   async #turn(): Promise<void> {
     await new Promise(setImmediate);
     if (this.crash !== undefined) return;
-    // Who was refused has been told by now.
+    // Every refused write has received its error by now.
     if (this.#unchecked !== undefined) this.#checkNow(this.#unchecked);
     for (const sync of [...this.#fs.pendingSyncs])
       if (this.#random.chance(1, this.#slowness)) sync.complete();
     this.#clock.advance(this.#random.chance(1, 20) ? 600 : 2);
   }
 
-  /** Until it has ended, or everybody is dead. */
+  /** Runs turns until the promise settles or the process crashes. */
   async #until<T>(promise: Promise<T>): Promise<T | undefined> {
     let state: 'pending' | 'done' | 'failed' = 'pending';
     let result: T | undefined;
@@ -319,7 +319,7 @@ export class MixedLife {
     const random = this.#random;
     const key = `${pick(random, 'a', 'b', 'v', 'm')}${random.below(8)}`;
     const isManaged = key.startsWith('m');
-    // Rising versions: then the latest write is the one that shows, as it is for ordinary ones.
+    // Versions increase, so that the latest write is visible, as it is for ordinary writes.
     const version = isManaged ? { version: 1_000_000_000_000 + ++this.#stamp } : {};
     if (random.chance(1, 10)) {
       changes.push({ type: 'del', key });
@@ -381,7 +381,7 @@ export class MixedLife {
         return;
       }
       open.splice(at, 1);
-      // Without writes it promises nothing.
+      // A transaction without writes has nothing to check.
       if (changes.length === 0 || random.chance(1, 6)) transaction.rollback();
       else {
         const durability = pick(random, 'os', 'disk');
@@ -421,7 +421,7 @@ export class MixedLife {
         writer.deleteRange(from, to);
         changes.push({ type: 'deleteRange', start: from, end: to });
       }
-      // Managed ones are those of ingests alone, one at a time: their versions rise in the order of their places.
+      // Only one ingest at a time writes managed keys, so that their versions increase in write order.
       const letters = pick(random, 'ab', 'abv', 'v', 'bnv', 'a');
       for (const letter of this.#isIngesting > 1 ? 'ab' : letters) {
         for (let i = start; i < 8; i++) {
@@ -475,7 +475,7 @@ export class MixedLife {
     this.#quietly('sync', db.sync().then(end));
   }
 
-  /** What it shows stays. */
+  /** Opens a snapshot, or checks that an open one has not changed. */
   #snapshot(db: Db): void {
     const random = this.#random;
     if (this.#snapshots.length > 0 && random.chance(1, 2)) {
@@ -495,7 +495,7 @@ export class MixedLife {
     else snapshot.close();
   }
 
-  /** Reads show all that is acknowledged, and nothing but what was written. */
+  /** Checks that reads show all acknowledged writes, and nothing that was never written. */
   #checkNow(db: Db): void {
     this.#unchecked = undefined;
     this.#clock.advance(3);
@@ -516,7 +516,7 @@ export class MixedLife {
     }
   }
 
-  /** Another process beside the one that writes. */
+  /** Reads from another process beside the writer. */
   async #follow(): Promise<void> {
     if (this.crash !== undefined) return;
     const random = this.#random;

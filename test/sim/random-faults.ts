@@ -1,4 +1,4 @@
-/** Calls of the disk that fail, drawn from a seed: log writes, or anything. */
+/** Injects random disk faults, either into log writes or into any call. */
 import type { Prng } from '../../src/base/prng.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import type { MemOperationName } from '../../src/sim/env/mem-operation.js';
@@ -20,22 +20,22 @@ const OPERATIONS: readonly MemOperationName[] = [
   'mkdir',
 ];
 const PLACES = ['.wal', '.vlog', '.sst', 'MANIFEST', 'CURRENT', 'bucket-', WORKDIR];
-/** Not of the value log: values that a failed sync dropped look written until the power goes, also to later lives. */
+/** The value log is excluded, because values that a failed sync dropped look written until a power loss, even after a restart. */
 const SYNCED_PLACES = ['.wal', '.sst', 'MANIFEST'];
 
-/** One of the next writes to a log is refused, or cut short. */
+/** Makes one of the next log writes fail, or write only a part. */
 export function failWrite(fs: MemFs, random: Prng): void {
   fs.injectFault({
     op: 'write',
     path: pick(random, '.wal', '.wal', '.vlog', 'MANIFEST'),
     errno: pick(random, 'ENOSPC', 'EIO'),
     nth: 1 + random.below(2),
-    // Less than a record: one that is whole may come back when the power goes before the next write.
+    // The part is shorter than a record, because a complete record could reappear if the power fails before the next write.
     ...(random.chance(1, 2) ? { shortBytes: 1 + random.below(RECORD_HEADER_BYTES) } : {}),
   });
 }
 
-/** Once or twice, with and without effect, whoever does it: writers, flushes, compactions, collections. */
+/** Fails a random call of any writer or background job once or twice, with or without taking effect. */
 export function failAnything(fs: MemFs, random: Prng): void {
   const op = pick(random, ...OPERATIONS);
   fs.injectFault({

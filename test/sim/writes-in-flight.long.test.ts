@@ -1,7 +1,8 @@
 /**
- * Many writes in flight while syncs end late and in any order, with log writes or anything failing, then a kill or a power cut. What a
- * writer that awaits each write never meets: values that come while others are being synced, logs that rotate meanwhile.
- * Everybody who looks at the crashed disk must see the same. SEED=n runs one seed, RUNS=n so many from SEED on.
+ * Keeps many writes in flight while syncs complete late and in any order and disk calls fail, and then kills the process or cuts the power.
+ * This reaches states that a writer that awaits each write never does: values that arrive while others are being synced, and logs that
+ * rotate meanwhile. Every kind of reader must see the same data on the crashed disk. SEED=n runs one seed, and RUNS=n runs n seeds from
+ * SEED on.
  */
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
@@ -32,7 +33,7 @@ class Life {
   readonly fs: MemFs;
   readonly history = new History();
   readonly options: OpenOptions;
-  /** `image`: the disk alone is set back, in the same boot. */
+  /** With `image`, only the disk loses data, and the machine does not reboot. */
   readonly ending: 'kill' | 'power cut' | 'image';
   readonly #policy: CrashPolicy;
   #crashed: Crashed | undefined;
@@ -49,13 +50,13 @@ class Life {
     this.#policy = { seed: this.random.u32(), tearPercent: this.random.below(2) * 30 };
   }
 
-  /** Until the crash, which is at the latest when all is written; the disk as it was then. */
+  /** Runs until the crash, which comes at the latest after the last write. Returns the disk in that state. */
   async run(): Promise<Crashed> {
     const { random, fs, options } = this;
     const opened = await openOn(fs, options, random.u32(), randomSteps(random.u32()));
     const crashAt = fs.operationCount + 1 + random.below(300);
     fs.onOperation = ({ index, op }, when) => {
-      // Before a log is cut back its last record is there, and the write has not failed yet.
+      // Do not crash before a log truncation: the last record still exists then, and its write has not failed yet.
       if (when === 'before' && index >= crashAt && op !== 'truncate')
         this.#crashed ??= this.#crash();
     };
@@ -108,7 +109,7 @@ function contentOf(db: Parameters<typeof readContent>[0]): [string, string][] {
   return [...readContent(db)].map(([key, value]) => [key, value.toString('latin1')]);
 }
 
-/** A read-only open, its refresh, the check and an ordinary open agree, and nobody but the last one writes. */
+/** Checks that a read-only open, its refresh, the workdir check and a normal open agree, and that only the last one writes. */
 async function checkReaders({ disk }: Crashed, options: OpenOptions): Promise<void> {
   const before = fingerprint(disk);
   const env = createSimEnv(7, disk.clone(), { startJob });
@@ -142,7 +143,7 @@ async function runSeed(seed: number): Promise<void> {
 
 describe('writes in flight', () => {
   it(
-    'keep their promises over a crash',
+    'keep their guarantees across a crash',
     async () => {
       for (let seed = FIRST; seed < FIRST + RUNS; seed++) await runSeed(seed);
     },

@@ -1,6 +1,6 @@
 /**
- * Random transactions of several clients against the engine, judged by what they have seen. RUNS=n runs so many
- * seeds, SEED=n one. The judge must also see it when the engine's validation is broken on purpose.
+ * Runs random transactions of several clients against the engine, and checks the history of their reads. RUNS=n runs n seeds, and SEED=n
+ * runs one. The checker must also detect bugs that are planted in the engine's validation.
  */
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { RecentWrites } from '../../src/engine/txn/recent-writes.js';
@@ -17,7 +17,7 @@ interface Sum {
   committed: number;
   conflicts: number;
   skewed: number;
-  /** Seeds whose history the isolation forbids, with the first reason. */
+  /** The seeds whose history violates the isolation level, each with its first violation. */
   readonly wrong: string[];
 }
 
@@ -36,14 +36,14 @@ async function runSeeds(isolation: Isolation, runs = RUNS): Promise<Sum> {
 }
 
 describe('random transactions', () => {
-  it('that are serializable leave histories that are', async () => {
+  it('produce serializable histories under serializable isolation', async () => {
     const sum = await runSeeds('serializable');
     expect(sum.wrong).toEqual([]);
     expect(sum.committed).toBeGreaterThan(10 * RUNS);
     expect(sum.conflicts).toBeGreaterThan(RUNS);
   });
 
-  it('in snapshots leave histories with write skew and nothing worse', async () => {
+  it('produce write skew and nothing worse under snapshot isolation', async () => {
     const sum = await runSeeds('snapshot');
     expect(sum.wrong).toEqual([]);
     expect(sum.committed).toBeGreaterThan(10 * RUNS);
@@ -51,7 +51,7 @@ describe('random transactions', () => {
   });
 });
 
-describe('the judge sees validation that', () => {
+describe('the checker detects a validation that', () => {
   afterEach(() => {
     vi.restoreAllMocks();
   });
@@ -59,22 +59,22 @@ describe('the judge sees validation that', () => {
   const broken = async (isolation: Isolation): Promise<number> =>
     (await runSeeds(isolation, 30)).wrong.length;
 
-  it('does not look at keys', async () => {
+  it('ignores keys', async () => {
     vi.spyOn(RecentWrites.prototype, 'findKey').mockReturnValue(undefined);
     expect(await broken('snapshot')).toBeGreaterThan(5);
   });
 
-  it('does not look at ranges', async () => {
+  it('ignores ranges', async () => {
     vi.spyOn(RecentWrites.prototype, 'findInSpans').mockReturnValue(undefined);
     expect(await broken('serializable')).toBeGreaterThan(5);
   });
 
-  it('does not know what was on its way to the disk when the first transaction began', async () => {
+  it('misses the writes that were in flight when the first transaction began', async () => {
     vi.spyOn(WriteGroup.prototype, 'noteAll').mockReturnValue(undefined);
     expect(await broken('serializable')).toBeGreaterThan(0);
   });
 
-  it('forgets too early', async () => {
+  it('forgets writes too early', async () => {
     const forget = RecentWrites.prototype.forget;
     vi.spyOn(RecentWrites.prototype, 'forget').mockImplementation(function (this: RecentWrites) {
       this.clear();
@@ -83,7 +83,7 @@ describe('the judge sees validation that', () => {
     expect(await broken('serializable')).toBeGreaterThan(5);
   });
 
-  it('comes before the wait for a place instead of with it', async () => {
+  it('runs before the wait for room in the write queue, and not with the write', async () => {
     const write = WriteQueue.prototype.writeBatch;
     vi.spyOn(WriteQueue.prototype, 'writeBatch').mockImplementation(async function (
       this: WriteQueue,

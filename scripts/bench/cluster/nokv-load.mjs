@@ -1,10 +1,10 @@
 /**
- * Loads a cluster, as etcd-load does etcd: so many clients, over so many connections, work on 1 KiB values. One line of JSON.
+ * Loads a cluster as etcd-load loads etcd: a given number of clients and connections work on 1 KiB values. Prints one line of JSON.
  *
  *   put, get                    a row
  *   transfer-0, transfer-100    a transaction that reads two rows and writes them: both in one region, or in two
  *
- * Keys are kREGION.CLIENT.N: the regions of the cluster are cut at k1, k2 and so on. A user and its password may follow the other arguments.
+ * Keys are kREGION.CLIENT.N: the regions are split at k1, k2 and so on. A user and its password may follow the other arguments.
  */
 import { connect } from '../../../dist/client/index.js';
 
@@ -31,7 +31,7 @@ async function run(db, c) {
     else if (operation === 'get') await db.get(key(c + i));
     else if (operation === 'transfer-0') await transact(db, [key(c + i), `${key(c + i)}+`]);
     else await transact(db, [key(c + i), `${key(c + i + 1)}+`]);
-    // What is under way at the end is nobody's.
+    // An operation that completes after the end of the run is not counted.
     const nowMs = performance.now();
     if (nowMs <= endMs) times.push(nowMs - startMs);
   }

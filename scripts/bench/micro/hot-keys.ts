@@ -1,8 +1,8 @@
 /**
- * Micro benchmark of hot-key tracking: `npx tsx scripts/bench/micro/hot-keys.ts`. A touch alone, and what tracking adds to
- * reads and writes of a database: two of them, with and without, take turns within one run, in an order that changes,
- * and medians are compared. Values of 100 bytes; rows are read from the row cache and, without
- * one, from blocks. `off/off` compares two databases without tracking: what is noise.
+ * Micro benchmark of hot-key tracking: `npx tsx scripts/bench/micro/hot-keys.ts`. It measures a touch alone, and the overhead of tracking
+ * on reads and writes. Two databases, with and without tracking, alternate within one run in a varying order, and their medians are
+ * compared. Values have 100 bytes. Rows are read from the row cache or, without one, from blocks. `off/off` compares two databases without
+ * tracking, which shows the noise.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -15,9 +15,9 @@ import { NodeClock } from '../../../src/env/node-clock.js';
 import { type Db, open } from '../../../src/index.js';
 
 const KEYS = 20_000;
-/** Databases made of each kind: where one lies in memory alone makes a few percent. */
+/** The number of databases of each kind. Memory placement alone changes the result by a few percent. */
 const PAIRS = 6;
-/** Of one pair; short turns, so that a median is free of what else the machine does. */
+/** The number of rounds per pair. Rounds are short, so that other load on the machine does not affect the median. */
 const ROUNDS = 200;
 const OPERATIONS = 1000;
 const value = new Uint8Array(100).fill(7);
@@ -27,7 +27,7 @@ const random = new Prng(1);
 const median = (figures: readonly number[]): number =>
   [...figures].sort((a, b) => a - b)[figures.length >> 1] as number;
 
-/** Nanoseconds of a touch: a loop that encodes keys and touches them, less one that only encodes them. */
+/** Measures the nanoseconds per touch, as the difference between a loop that encodes and touches keys and one that only encodes them. */
 function touches(sampling: number, keys: number): void {
   const ring = new HotRing(new NodeClock(), { nodes: 1024, sampling, windowMs: 10_000 });
   const key = new KeyBuffer();
@@ -65,7 +65,7 @@ function order(): string[] {
 
 type Work = (db: Db, keys: readonly string[]) => Promise<void>;
 
-/** Nanoseconds per operation of both sides, medians over the rounds of one pair of databases. */
+/** Returns the median nanoseconds per operation for each database of one pair. */
 async function onePair(options: readonly OpenOptions[], work: Work): Promise<number[]> {
   const databases = [];
   for (const one of options) databases.push(await filled(one));
@@ -91,7 +91,7 @@ async function pairs(label: string, options: readonly OpenOptions[], work: Work)
   const after: number[] = [];
   const added: number[] = [];
   for (let i = 0; i < PAIRS; i++) {
-    // The one that is made first is not always the same.
+    // Alternate which database is created first.
     const isSwapped = i % 2 === 1;
     const found = await onePair(isSwapped ? [...options].reverse() : options, work);
     const [left, right] = (isSwapped ? found.reverse() : found) as [number, number];

@@ -1,5 +1,5 @@
 /**
- * What regions cost that nobody uses: three stores in this process, on loopback, with the ticks of production.
+ * Measures the cost of idle regions on three stores in this process, over loopback and with the production tick interval.
  *
  *   npx tsx scripts/bench/micro/idle-regions.ts [REGIONS] [SECONDS]
  */
@@ -35,7 +35,7 @@ const nodes = await Promise.all(
 const leaders = (): number =>
   nodes.flatMap(({ store }) => [...store.peers]).filter((peer) => peer.isLeader).length;
 for (let i = 0; i < 600 && leaders() < count; i++) await pause(100);
-// They rest when nobody has used them for ten seconds.
+// Regions hibernate after ten idle seconds.
 await pause(15_000);
 const before = process.cpuUsage();
 await pause(seconds * 1000);

@@ -1,21 +1,21 @@
 /**
- * ioredis and node-redis, as they come, on the Redis ports of a cluster whose leaders are killed. Two kinds of gateways serve them:
+ * Runs unmodified ioredis and node-redis clients against a cluster whose leaders are killed. Two kinds of gateways serve them:
  *
- *   two that live on       every INCR is counted once, and of those that SET NX one wins
- *   those of the nodes     they die with their nodes, and clients come back, as to a Redis that restarts: no command gets an error of the server
+ * - Two standalone gateways keep running. Every INCR must be counted once, and exactly one of several SET NX must win.
+ * - The gateways inside the nodes die with them, and clients reconnect as to a restarted Redis. No command may get a server error.
  */
 import { Redis as IoRedis } from 'ioredis';
 import { createClient } from 'redis';
 import { withCluster } from '../../lib/cluster.ts';
 
-/** First bytes of keys: of all regions, however many. */
+/** The first bytes of keys, chosen so that the keys spread over all regions. */
 const PLACES = '05afkmrvz';
 const INCREMENTS = 1000;
 const LOCKERS = 50;
-/** On a slow machine the run goes on this much longer at most, until enough has happened. */
+/** On a slow machine, the run is extended by at most this long, until enough has happened. */
 const EXTRA_MS_MAX = 60_000;
 
-/** What a workload needs of a client, whichever it is. */
+/** Adapts ioredis to the client interface that the workloads use. */
 function ioredis(port) {
   const client = new IoRedis({ port });
   client.on('error', () => undefined);
@@ -54,7 +54,7 @@ function mustBe(what, found, wanted) {
   if (found !== wanted) throw new Error(`${what}: ${found}, not ${wanted}`);
 }
 
-/** Counts and locks through gateways that live on, all at once. */
+/** Increments counters and takes locks concurrently, through the gateways that keep running. */
 async function countAndLock(clients, round) {
   const place = PLACES[round % PLACES.length];
   const [count, lock] = [`${place}count-${round}`, `${place}lock-${round}`];
@@ -69,13 +69,13 @@ async function countAndLock(clients, round) {
   mustBe('the counter', await of(round).get(count), String(INCREMENTS));
 }
 
-/** An error that the client has made of a connection that broke. */
+/** True if the client library created the error because its connection broke. */
 const isOfConnection = ({ message }) =>
   /^Socket closed|ECONNRESET|ECONNREFUSED|^Command aborted due to connection close|waiting to be sent$/.test(
     message,
   );
 
-/** One command after the other at a gateway that dies now and then. */
+/** Sends commands one at a time to a gateway that is killed occasionally. */
 async function useAll(client, name, counts, isOver) {
   const keys = [...PLACES].map((place) => `${place}-${name}`);
   let isSame = false;
@@ -89,7 +89,7 @@ async function useAll(client, name, counts, isOver) {
     const steps = [
       () => setAll(i),
       async () => {
-        // Nobody else writes them.
+        // No other client writes these keys.
         const found = new Set(await client.mget(keys));
         if (isSame && found.size > 1) throw new Error(`behind MSET: ${[...found].join(' ')}`);
       },

@@ -1,22 +1,22 @@
 /**
- * The bank of `crash.mjs --workload bank`: accounts, and transfers that leave a receipt in their transaction. A transfer
- * is a pure function of (seed, generation, client, number), so that a receipt can be checked by its name.
+ * The bank of `crash.mjs --workload bank`. Each transfer between accounts writes a receipt in its transaction. A transfer is a pure
+ * function of (seed, generation, client, number), so a receipt can be checked against its key.
  *
- * The first accounts may be used by anybody and must not be overdrawn. The others come in pairs: a pair together must
- * not be overdrawn, which only serializable transactions can promise (else write skew does it).
+ * The first accounts must not be overdrawn individually. The others form pairs whose sum must not be overdrawn. Only serializable
+ * transactions guarantee that, because write skew would violate it.
  */
 import { randomFrom } from './program.mjs';
 
 export const CLIENTS = 8;
 export const START = 1000;
-/** Single accounts, then those in pairs. Few, so that transfers collide. */
+/** The number of single accounts, which precede the paired ones. There are few accounts, so that transfers conflict. */
 const SINGLES = 12;
 export const ACCOUNTS = SINGLES + 8;
 export const TOTAL = ACCOUNTS * START;
 
 const number = (index) => String(index).padStart(2, '0');
 export const accountKey = (index) => `account:${number(index)}`;
-/** The balance that the receipts start from. */
+/** The key of the balance to which the receipts are applied. */
 export const openingKey = (index) => `opening:${number(index)}`;
 export const RECEIPTS = 'receipt:';
 /** The end of the receipts' range. */
@@ -25,7 +25,7 @@ export const receiptKey = (generation, client, i) => `${RECEIPTS}${generation}.$
 
 export const balanceOf = (value) => Number(Buffer.from(value).toString());
 
-/** The other one of the pair; undefined for a single account. */
+/** Returns the other account of the pair, or undefined for a single account. */
 const partnerOf = (account) =>
   account < SINGLES ? undefined : SINGLES + ((account - SINGLES) ^ 1);
 
@@ -42,7 +42,7 @@ export function transferOf(seed, generation, client, i) {
     amount: 1 + random.below(random.below(4) === 0 ? 1500 : 100),
     isolation: partner !== undefined || random.below(2) === 0 ? 'serializable' : 'snapshot',
     durability: random.below(8) === 0 ? 'disk' : 'os',
-    /** Begin, read, wait a turn, write and commit by hand, else by db.transaction. */
+    /** If true, the client begins, reads, waits a turn, writes and commits manually. Otherwise it uses db.transaction. */
     isByHand: random.below(2) === 0,
     padding: random.below(isPaddedMuch ? 5000 : 200),
   };
@@ -52,14 +52,14 @@ export function receiptOf({ from, to, amount, padding }) {
   return `${from} ${to} ${amount}|${'.'.repeat(padding)}`;
 }
 
-/** { from, to, amount } of a receipt found, when it is the one that was meant; else undefined. */
+/** Returns { from, to, amount } of a stored receipt, or undefined if the receipt does not match its key. */
 export function readReceipt(key, value, seed) {
   const [generation, client, i] = key.slice(RECEIPTS.length).split('.').map(Number);
   const transfer = transferOf(seed, generation, client, i);
   return value === receiptOf(transfer) ? transfer : undefined;
 }
 
-/** What is wrong with these balances, undefined when nothing is. */
+/** Returns what is wrong with these balances, or undefined if they are valid. */
 export function judgeBalances(balances) {
   const sum = balances.reduce((total, one) => total + one, 0);
   if (sum !== TOTAL) return `the accounts hold ${sum}, not ${TOTAL}: ${balances.join(' ')}`;

@@ -1,10 +1,10 @@
 /**
- * `crash.mjs --workload bank`: kills the bank (bank-writer.mjs) at any moment, over and over on the same workdir, and
- * checks after each kill that the money is all there, that the receipts found explain every balance, so that every
- * transfer is there whole or not at all, and that no acknowledged one is missing.
+ * `crash.mjs --workload bank` repeatedly kills the bank (bank-writer.mjs) at random times, on the same workdir. After each kill it checks
+ * that the total is unchanged, that the receipts explain every balance (so every transfer is atomic), and that no acknowledged transfer is
+ * missing.
  *
- * Every other check is made on a copy, so that the next life recovers a crash of a recovery. When there are many
- * receipts, the checker takes them into the opening balances, in one transaction.
+ * Every other check runs on a copy, so that the next writer has to recover the crashed workdir itself. When there are many receipts, the
+ * checker folds them into the opening balances in one transaction.
  */
 import { spawn } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
@@ -25,14 +25,14 @@ import { copyWorkdir } from './copy-workdir.mjs';
 import { rollOptions } from './options.mjs';
 import { randomFrom } from './program.mjs';
 
-/** A life ends so many milliseconds after it opened, at most; or so many after it began, before it has opened. */
+/** A writer is killed at most LIFE_MS after it has opened the bank. An early kill comes at most OPENING_MS after its start. */
 const LIFE_MS = 300;
 const OPENING_MS = 120;
-/** Of the lives, one in so many is to end before the bank is open. */
+/** One writer in this many is killed early, before the bank is open. */
 const EARLY_ONE_IN = 8;
 const RECEIPTS_MAX = 2000;
 
-/** One life. Resolves when it is dead: { acknowledged, conflicts, errors }. */
+/** Runs one writer. Resolves with { acknowledged, conflicts, errors } once it is dead. */
 function live(writer, given, random) {
   const child = spawn(process.execPath, [writer, JSON.stringify(given)], {
     stdio: ['ignore', 'ignore', 'pipe', 'pipe'],
@@ -65,7 +65,7 @@ function live(writer, given, random) {
   });
 }
 
-/** The transfers on the disk, by receipt. @throws when one is not what its name says */
+/** Returns the stored transfers by receipt. @throws if a receipt does not match its key */
 function readReceipts(db, seed) {
   const receipts = new Map();
   for (const { key, value } of db.scan({ prefix: RECEIPTS })) {
@@ -77,7 +77,7 @@ function readReceipts(db, seed) {
   return receipts;
 }
 
-/** What is on the disk against what was promised; the receipts. @throws when something is wrong */
+/** Checks the stored data against the acknowledged transfers, and returns the receipts. @throws if they disagree */
 function checkBooks(db, seed, promised) {
   const balances = [];
   const explained = [];
@@ -111,7 +111,7 @@ function checkBooks(db, seed, promised) {
   return receipts;
 }
 
-/** Balances become opening balances, and receipts go. */
+/** Makes the current balances the opening balances, and deletes the receipts. */
 async function closeBooks(db) {
   await db.transaction((txn) => {
     for (let account = 0; account < ACCOUNTS; account++)
@@ -130,7 +130,7 @@ export async function runBank({ cycles, seed, durability, workdir: given, writer
   const lane = { run: (name, job) => executor.run(name, job), close: async () => undefined };
   const env = { ...machine, executor: lane };
   const totals = { kills: 0, acknowledged: 0, beyond: 0, conflicts: 0 };
-  /** Receipts that must be there. */
+  /** The receipts that must exist. */
   let promised = [];
   let where = '';
   let violation = null;

@@ -1,6 +1,6 @@
-/** Options of the database under kills: as small as they may be, so that everything happens all the time. */
+/** Database options for the crash driver. Sizes are as small as allowed, so that every kind of background work runs often. */
 
-/** Drawn anew at every restart. `walBytes`: the log is to grow to this size; 0: as small as may be. */
+/** Draws new options for each restart. `walBytes` is the size that the log should reach, or 0 for the minimum. */
 export function rollOptions(random, durability, walBytes) {
   const pick = (...choices) => choices[random.below(choices.length)];
   return {

@@ -1,6 +1,6 @@
 /**
- * The applications of the rotation run. Each kind of login has a client that stays connected and one that connects anew for every
- * round, because an open connection alone would hide a node that refuses new ones. No application repeats a failed call.
+ * The applications of the rotation run. Each kind of login has a client that stays connected and one that reconnects for every round,
+ * because an open connection alone would hide a node that refuses new ones. No application repeats a failed call.
  */
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';

@@ -1,4 +1,4 @@
-/** One migration after the other, each killed several times on its way. */
+/** Runs migrations one after another, and kills each several times before it completes. */
 import { spawn, spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { copyWorkdir } from '../crash/copy-workdir.mjs';
 
 const KILLS_PER_RUN = 4;
-/** A whole migration takes about as long on a quiet machine. */
+/** The approximate duration of a complete migration on an idle machine. */
 const SPAN_MS = 4000;
 const ATTEMPTS_MAX = 20;
 
@@ -73,7 +73,7 @@ class Migration {
     return spawnSync(process.execPath, [this.program, ...args], { encoding: 'utf8' });
   }
 
-  /** Runs it, or its way back, and kills something on the way. */
+  /** Runs the migration or its rollback, and kills some of its processes midway. */
   async #killed() {
     const goesBack = !existsSync(this.home) && this.random() < 0.3;
     const back = ['migrate', 'rollback', '--workdir', this.workdir];
@@ -89,7 +89,7 @@ class Migration {
     if (this.random() < 0.7 || victims.length === 0) victims.push(child.pid);
     for (const pid of victims) kill(pid);
     this.report.kills++;
-    // What was not killed may find its way.
+    // If the command itself survived, give it time to finish.
     if (!victims.includes(child.pid)) await Promise.race([ended, sleep(SPAN_MS)]);
     kill(child.pid);
     await ended;
@@ -104,7 +104,7 @@ class Migration {
       .filter((pid) => this.#isOurs(pid));
   }
 
-  /** Another process may have the number of one that has ended. */
+  /** Checks the command line, because another process may have reused the pid. */
   #isOurs(pid) {
     const commandLine = `/proc/${pid}/cmdline`;
     return existsSync(commandLine) && readFileSync(commandLine, 'utf8').includes(this.home);
@@ -127,7 +127,7 @@ function kill(pid) {
   try {
     process.kill(pid, 'SIGKILL');
   } catch {
-    // It has ended by itself.
+    // The process has already exited.
   }
 }
 

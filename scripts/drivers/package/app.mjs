@@ -1,4 +1,4 @@
-/** An application of somebody else: a bundler makes one file of it. Writes more than a memtable, so that workers flush. */
+/** A third-party application that a bundler turns into one file. It writes more than a memtable, so that workers flush. */
 import { NokvError, open } from 'nokv';
 
 async function main(workdir) {

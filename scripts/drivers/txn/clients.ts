@@ -1,4 +1,4 @@
-/** Processes of clients (client.ts), one of which is killed every so many transactions. Others take their place. */
+/** Runs client processes (client.ts). After a given number of transactions, one is killed and replaced. */
 import { type ChildProcess, fork } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,19 +8,19 @@ import type { ClientNews, ClientTask } from './client.js';
 export interface ClientsHost {
   /** The built client.ts. */
   readonly program: string;
-  /** Where they write down what they do. */
+  /** The directory in which the clients record their transactions. */
   readonly directory: string;
   readonly addresses: readonly string[];
   readonly isSerializable: boolean;
   readonly processes: number;
-  /** Of each process. */
+  /** The number of clients per process. */
   readonly clients: number;
-  /** Transactions between two that are killed; 0: none is. */
+  /** The number of transactions between two kills, or 0 for no kills. */
   readonly killEvery: number;
   readonly random: Prng;
 }
 
-/** All calls of a client have ended after this, on a machine that is very busy. */
+/** The time within which all calls of a client must end, even on a very busy machine. */
 const STOP_MS = 300_000;
 const pause = (ms: number): Promise<void> => new Promise((done) => setTimeout(done, ms).unref());
 
@@ -30,7 +30,7 @@ export class Clients {
   transfers = 0;
   looks = 0;
   kills = 0;
-  /** What must not be. */
+  /** The first problem that was found. */
   problem: string | undefined = undefined;
   readonly #host: ClientsHost;
   readonly #running = new Set<ChildProcess>();
@@ -46,7 +46,7 @@ export class Clients {
     for (let i = 0; i < this.#host.processes; i++) this.#begin();
   }
 
-  /** All of them end what they have begun. */
+  /** Stops all clients after they have finished their current transactions. */
   async stop(): Promise<void> {
     this.#isOver = true;
     for (const child of this.#running) if (child.connected) child.send('stop');
@@ -66,7 +66,7 @@ export class Clients {
     const life = this.files.length + 1;
     const file = join(directory, `clients-${life}.jsonl`);
     this.files.push(file);
-    // It may be killed before it has one.
+    // Create the file now, because the process may be killed before it does so.
     writeFileSync(file, '');
     const seed = random.u32();
     const task: ClientTask = { life, seed, addresses, file, isSerializable, clients };
@@ -90,7 +90,7 @@ export class Clients {
     });
   }
 
-  /** One of four at any moment, the others in the middle of a commit. */
+  /** One kill in four comes at a random time, and the others in the middle of a commit. */
   #killWhenDue(): void {
     const { killEvery, random } = this.#host;
     if (killEvery === 0 || this.#isOver || this.transactions < this.#nextKill) return;

@@ -1,6 +1,6 @@
 /**
- * One cluster from its begin to its end, some ten thousand transactions later. Then everything is read once, no lock is left, and what clients
- * wrote down is judged together with all versions that the directories of the nodes have.
+ * An epoch is the life of one cluster, some ten thousand transactions long. At its end, every row is read once so that no lock remains. The
+ * clients' records are then checked together with all versions in the nodes' workdirs.
  */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -26,7 +26,7 @@ import { Records, readRecords, type SavedTransaction } from './records.js';
 import { ACCOUNTS, CUTS, regionOf, ROWS } from './rows.js';
 
 export interface EpochHost {
-  /** An empty folder, which it leaves as it is in the end. */
+  /** An empty directory, which the epoch does not clean up. */
   readonly home: string;
   /** The built client.ts. */
   readonly program: string;
@@ -35,50 +35,50 @@ export interface EpochHost {
   readonly isSerializable: boolean;
   readonly processes: number;
   readonly clients: number;
-  /** Transactions between two processes of clients that are killed, and between two leaders; 0: none is. */
+  /** The number of transactions between two kills of a client process, and of a leader. 0 means no kills. */
   readonly killEvery: number;
   readonly killLeaderEvery: number;
-  /** Transactions after which it ends. */
+  /** The number of transactions after which the epoch ends. */
   readonly transactions: number;
-  /** One wrong thing is put into what clients wrote down. */
+  /** If true, one anomaly is planted in the clients' records. */
   readonly isPlanted: boolean;
-  /** Told now and then: how many transactions were done so far. */
+  /** Called periodically with the number of transactions so far. */
   readonly onProgress: (transactions: number) => void;
 }
 
-/** What happened. */
+/** The initial counts of an epoch's events. */
 export const NOTHING = {
-  /** Recorded ones that were acknowledged. */
+  /** The recorded transactions that were acknowledged. */
   transactions: 0,
-  /** Those that wrote rows of several regions, and are there. */
+  /** The committed transactions that wrote rows in several regions. */
   across_regions: 0,
   conflicts: 0,
-  /** Others that came to nothing, and those of which clients do not know. */
+  /** The transactions that failed for other reasons, and those with an unknown outcome. */
   refused: 0,
   unknown: 0,
   transfers: 0,
   looks_at_accounts: 0,
-  /** Versions at which the disks have all money. */
+  /** The number of versions at which the stored balances add up to the total. */
   balances: 0,
   clients_killed: 0,
-  /** Recorded transactions whose client died between the begin of the commit and its answer. */
+  /** The recorded transactions whose client died between the start of the commit and its response. */
   killed_in_commit: 0,
-  /** Their locks can still be seen on the disks: others may have had some, too. */
+  /** Those whose locks are still visible on the disks. Others may have had locks too. */
   of_these_locked: 0,
   of_these_committed: 0,
   of_these_rolled_back: 0,
   leaders_killed: 0,
-  /** They took so long that the disks have not all of their versions any more. */
+  /** The epochs that took so long that the disks no longer have all their versions. */
   unjudged_epochs: 0,
 };
 export type Happened = Record<keyof typeof NOTHING, number>;
 
-/** Disks keep all versions for ten minutes, and there is more to do. */
+/** Disks keep all versions for ten minutes, and the checks after an epoch need part of that time. */
 const EPOCH_MS_MAX = 360_000;
-/** Then everything can be read, on a machine that is very busy. */
+/** The time within which everything must be readable, even on a very busy machine. */
 const QUIET_MS_MAX = 300_000;
 const NEWS_MS = 100;
-/** For as long a leader that was killed is away, at most. */
+/** The longest time for which a killed leader stays down. */
 const AWAY_MS_MAX = 2000;
 const pause = (ms: number): Promise<void> => new Promise((done) => setTimeout(done, ms));
 
@@ -129,7 +129,7 @@ export async function runEpoch(host: EpochHost): Promise<Happened> {
   }
 }
 
-/** @throws Violation when it does not go well in time */
+/** Runs a task with a client. @throws Violation if the task does not succeed in time */
 async function withClient(
   addresses: readonly string[],
   what: string,
@@ -145,7 +145,7 @@ async function withClient(
   }
 }
 
-/** Whoever comes upon a lock of a client that has died ends its transaction; then none is left. `life`: who reads. @throws Violation */
+/** Reads every row, which resolves all locks of dead clients. `life` is the number of the reading process. @throws Violation */
 async function readEverything(addresses: readonly string[], file: string, life: number) {
   const records = new Records(file, life);
   await withClient(addresses, 'everything is read', async (client, isOver) => {
@@ -222,14 +222,14 @@ function isAcross({ ops }: SavedTransaction): boolean {
 }
 
 interface Disks {
-  /** All versions that there are. */
+  /** All stored versions. */
   readonly written: readonly WrittenRow[];
-  /** Transactions whose locks are still to be seen. */
+  /** The transactions whose locks are still visible. */
   readonly locked: ReadonlySet<number>;
   readonly keptFromMs: number;
 }
 
-/** Replicas that are equally far must be equal. @throws Violation */
+/** Reads the workdirs. Replicas with the same applied index must be equal. @throws Violation */
 async function readDisks(workdirs: readonly string[]): Promise<Disks> {
   const env = createNodeEnv({ logLevel: 'error' });
   const written: WrittenRow[] = [];

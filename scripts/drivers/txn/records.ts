@@ -1,6 +1,6 @@
 /**
- * What the clients of one process write down, line by line, in a file that outlives it: a transaction when its commit begins, and again when
- * it is over. Of those that have both, the later one counts.
+ * Records the transactions of one client process in a file that outlives it. A transaction gets one line when its commit begins, and
+ * another when it ends. If both exist, the later one counts.
  */
 import { closeSync, openSync, readFileSync, writeSync } from 'node:fs';
 import type { NokvError } from '../../../src/base/errors.js';
@@ -9,23 +9,23 @@ import type { KnownTransaction } from '../../../src/sim/check/transaction-histor
 import type { Op } from '../../../src/sim/check/transactions.js';
 
 export interface SavedTransaction extends KnownTransaction {
-  /** False: its client has died meanwhile. */
+  /** False if the client died before the transaction ended. */
   readonly isOver: boolean;
-  /** Why it did not go well. */
+  /** The reason why the transaction failed. */
   readonly reason: string | undefined;
 }
 
-/** Of one process: they are numbered from LIFE_IDS times the number of the process. */
+/** The number of transaction ids per process. Its ids start at LIFE_IDS times the process number. */
 const LIFE_IDS = 10_000_000;
 
-/** Nanoseconds of a clock that all processes of a machine share. */
+/** Returns nanoseconds from a clock that all processes of a machine share. */
 const now = (): number => Number(process.hrtime.bigint());
 
 export class Records {
   readonly #file: number;
   #lastId: number;
 
-  /** `life`: number of the process, from 1. */
+  /** `life` is the number of the process, starting at 1. */
   constructor(path: string, life: number) {
     this.#file = openSync(path, 'a');
     this.#lastId = life * LIFE_IDS;
@@ -35,7 +35,7 @@ export class Records {
     return new RecordedTransaction(++this.#lastId, client, now, isPast);
   }
 
-  /** In the file before it returns. */
+  /** Writes the record to the file before it returns. */
   save(txn: KnownTransaction, isOver: boolean, error?: NokvError): void {
     const { id, client, ops, began, ended, end } = txn;
     const reason = error?.details['reason'] ?? error?.code;
@@ -54,7 +54,7 @@ type PlainOp = Op | { readonly type: 'range'; readonly rows: readonly [string, n
 export function readRecords(path: string): readonly SavedTransaction[] {
   const found = new Map<number, SavedTransaction>();
   const lines = readFileSync(path, 'utf8').split('\n');
-  // Behind the last line break: nothing, or what a process was writing when it was killed.
+  // The text after the last line break is empty, or a partial line of a killed process.
   lines.pop();
   for (const line of lines) {
     const saved = JSON.parse(line) as SavedTransaction & { readonly ops: readonly PlainOp[] };

@@ -1,4 +1,4 @@
-/** Epochs, one after the other, until there are as many transactions as wanted. */
+/** Runs epochs one after another, until the requested number of transactions is reached. */
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -13,10 +13,10 @@ export interface RunSettings extends Pick<
   'processes' | 'clients' | 'port' | 'killEvery' | 'killLeaderEvery' | 'isPlanted'
 > {
   readonly transactions: number;
-  /** Of each epoch, at most. */
+  /** The maximum number of transactions per epoch. */
   readonly epoch: number;
   readonly seed: number;
-  /** Hears how far it is. */
+  /** Receives progress messages. */
   readonly note: (line: string) => void;
 }
 
@@ -24,20 +24,20 @@ export interface RunReport extends Happened {
   readonly seed: number;
   readonly epochs: number;
   readonly seconds: number;
-  /** '' when there is none. */
+  /** The problem that was found, or '' if there is none. */
   readonly problem: string;
-  /** What it leaves when there is one. */
+  /** The directory that is kept if there is a problem. */
   readonly kept?: string;
 }
 
 const NOTE_MS = 10_000;
-/** Epochs in a row that cannot be judged. */
+/** The run fails after this many consecutive epochs that are too slow to be checked. */
 const SLOW_MAX = 3;
 
 export async function runTransactions(settings: RunSettings): Promise<RunReport> {
   const { transactions, epoch, seed } = settings;
   const startMs = performance.now();
-  // Whoever began processes ends them then.
+  // Exiting runs the exit handlers, which stop the child processes.
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1));
   const home = mkdtempSync(join(tmpdir(), 'nokv-txn-'));
   const program = await buildClient(home);
@@ -51,7 +51,7 @@ export async function runTransactions(settings: RunSettings): Promise<RunReport>
     const own = join(home, `epoch-${++epochs}`);
     mkdirSync(own);
     const count = Math.min(epoch, transactions - all.transactions);
-    // Each isolation has its turns.
+    // The isolation levels alternate.
     const turn = {
       home: own,
       program,
@@ -81,7 +81,7 @@ const textOf = (happened: Happened): string =>
     .map(([name, count]) => `${count} ${name.replaceAll('_', ' ')}`)
     .join(', ');
 
-/** One file: others start in its place all the time. */
+/** Bundles the client into one file, because client processes are restarted all the time. */
 async function buildClient(home: string): Promise<string> {
   const outfile = join(home, 'client.mjs');
   await build({

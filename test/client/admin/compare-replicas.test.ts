@@ -44,7 +44,7 @@ async function momentOf(group: StoreGroup): Promise<ReadSnapshot> {
 const appliedOf = (group: StoreGroup, id: number): number =>
   [...(group.stores.get(id)?.store.peers ?? [])][0]?.region.applied ?? 0;
 
-/** All have applied the same. */
+/** Waits until all replicas have the same applied index. */
 async function level(group: StoreGroup): Promise<void> {
   await group.until(() => new Set(IDS.map((id) => appliedOf(group, id))).size === 1);
 }
@@ -76,7 +76,7 @@ const shown = (span: KeySpan | undefined): string =>
         .map((one) => String(one && Buffer.from(one)))
         .join(' ');
 
-/** Behind the back of the others. */
+/** Changes one replica directly, bypassing Raft. */
 async function change(
   group: StoreGroup,
   id: number,
@@ -89,8 +89,8 @@ async function change(
   await group.stores.get(id)?.db.db.commit([{ kind, ...row, expiresAt: 0, version }], 'os');
 }
 
-describe('replicas that are compared', () => {
-  it('are equal after one has got a whole copy', async () => {
+describe('compared replicas', () => {
+  it('are equal after one has installed a snapshot', async () => {
     const group = await started(1, { limits: { keptBytes: 2000, keptBytesMax: 4000 } });
     const leader = group.leader()?.store.options.storeId;
     const behind = IDS.find((id) => id !== leader) as number;
@@ -114,24 +114,29 @@ describe('replicas that are compared', () => {
     ['a row less', 'k1299', undefined, 'default k1299 undefined'],
     ['a row more', 'k1123+', 'x', 'default k1123 k1124'],
     ['a row more before all others', 'a', 'x', 'default undefined k1000'],
-  ])('show %s: where, and who has it', async (_what, key, value, where) => {
-    const group = await started(2);
-    await fill(group, 'value');
-    const { version } = await momentOf(group);
-    await level(group);
-    await change(group, 2, key, value, version);
-    for (const ids of [IDS, [2, 1, 3], [1, 2]]) {
-      const found = await compare(group, ids);
-      const expected = ids.map((id) => (id === 2 ? where : 'same'));
-      expect(found.map(({ difference }) => shown(difference))).toEqual(expected);
-      const digests = digestsOf(found);
-      expect(new Set(digests).size).toBe(2);
-      expect(digests.filter((one) => one === digests[ids.indexOf(1)])).toHaveLength(ids.length - 1);
-    }
-    await group.closeAll();
-  });
+  ])(
+    'show %s, with its location and the replicas that have it',
+    async (_what, key, value, where) => {
+      const group = await started(2);
+      await fill(group, 'value');
+      const { version } = await momentOf(group);
+      await level(group);
+      await change(group, 2, key, value, version);
+      for (const ids of [IDS, [2, 1, 3], [1, 2]]) {
+        const found = await compare(group, ids);
+        const expected = ids.map((id) => (id === 2 ? where : 'same'));
+        expect(found.map(({ difference }) => shown(difference))).toEqual(expected);
+        const digests = digestsOf(found);
+        expect(new Set(digests).size).toBe(2);
+        expect(digests.filter((one) => one === digests[ids.indexOf(1)])).toHaveLength(
+          ids.length - 1,
+        );
+      }
+      await group.closeAll();
+    },
+  );
 
-  it('go on without one that is lost on the way, also the first', async () => {
+  it('are still compared if one fails midway, even the first', async () => {
     const group = await started(3);
     await fill(group, 'x'.repeat(30_000));
     const whole = await compare(group);
@@ -143,7 +148,7 @@ describe('replicas that are compared', () => {
     expect(found.map(({ problem }) => problem)).toEqual(['lost', '', '']);
     expect(digestsOf(found).slice(1)).toEqual(digestsOf(whole).slice(1));
     expect(found.map(({ difference }) => difference)).toEqual([undefined, undefined, undefined]);
-    // For all of them.
+    // This error ends the comparison for all replicas.
     pages[0] = () => Promise.reject(failure('NOKV_CHANGED'));
     await expect(compareReplicas(pages, () => Promise.resolve())).rejects.toThrow('lost');
     await group.closeAll();

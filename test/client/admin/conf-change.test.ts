@@ -1,23 +1,23 @@
 import { describe, expect, it } from 'vitest';
 import { nextStep } from '../../../src/client/admin/conf-change.js';
 
-describe('a change of members', () => {
-  it('goes on with a store that somebody added before and that gets its copy', () => {
+describe('a configuration change', () => {
+  it('continues with a store that was added earlier and is receiving its snapshot', () => {
     expect(nextStep(true, 'learner', 'no')).toBe('wait');
     expect(nextStep(true, 'voter', 'yes')).toBe('done');
   });
 
-  it('is done when it shows, also when the answer to the order was lost', () => {
+  it('is complete once it is visible, even if the response was lost', () => {
     expect(nextStep(true, 'voter', 'maybe')).toBe('done');
     expect(nextStep(false, undefined, 'maybe')).toBe('done');
   });
 
-  it('lets the leader say why an order makes no sense', () => {
+  it('lets the leader explain why a command is invalid', () => {
     expect(nextStep(true, 'voter', 'no')).toBe('send');
     expect(nextStep(false, undefined, 'no')).toBe('send');
   });
 
-  it('is asked for again while nothing shows', () => {
+  it('is sent again while it is not visible', () => {
     expect(nextStep(true, undefined, 'yes')).toBe('send');
     expect(nextStep(false, 'voter', 'yes')).toBe('send');
     expect(nextStep(false, 'learner', 'yes')).toBe('send');

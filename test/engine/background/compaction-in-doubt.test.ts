@@ -1,9 +1,9 @@
-/** A compaction of which nobody knows whether its edit is durable: a close keeps the tables that it replaces. */
+/** If it is unknown whether the manifest edit of a compaction is durable, close keeps the compaction's input tables. */
 import { expect, it } from 'vitest';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { openOn, SMALL } from '../../crash/simulation.js';
 
-// By the seed some of the edit reaches the disk.
+// The seed decides how much of the edit reaches the disk.
 it.each([1, 2, 3, 4])('its inputs outlive the close: %i', async (seed) => {
   const fs = new MemFs({ seed });
   const { db } = await openOn(fs, { ...SMALL, autoCompaction: false });
@@ -21,7 +21,7 @@ it.each([1, 2, 3, 4])('its inputs outlive the close: %i', async (seed) => {
   fs.syncMode = 'microtask';
   expect(await compacted).toBeInstanceOf(Error);
   await db.close().catch(() => undefined);
-  // The edit has not reached the disk, what was removed has.
+  // The edit has not reached the disk, but any file removals have.
   const cut = fs.crashClone({
     choose: ({ kind, count }) => (kind === 'directory' ? count - 1 : 0),
   });

@@ -1,23 +1,23 @@
-/** Who waits for the background, and for what: callers wait for what they need, and for nothing else. */
+/** A caller waits only for the background work that it needs. */
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { RUN_MANUALLY, type StepPolicy } from '../../../src/sim/env/inline-executor.js';
 import { openSim, type OpenedDb, TINY, WORKDIR } from '../db-fixture.js';
 
 const ROW = Buffer.alloc(1000);
 
-/** Compaction stands still until the test moves it. */
+/** Compactions pause until the test advances them. */
 const COMPACT_MANUALLY: StepPolicy = {
   pause: (lane) => (lane === 'compaction' ? 'manual' : 'microtask'),
   steps: () => Infinity,
 };
 
-/** So do flushes. */
+/** Flushes pause until the test advances them. */
 const FLUSH_MANUALLY: StepPolicy = {
   pause: (lane) => (lane === 'flush' ? 'manual' : 'microtask'),
   steps: () => Infinity,
 };
 
-/** What became of a promise so far. */
+/** The current state of a promise. */
 interface Outcome {
   state: string;
 }
@@ -38,12 +38,12 @@ async function turns(opened: OpenedDb, count: number): Promise<void> {
   for (let i = 0; i < count; i++) await opened.env.clock.nextTurn();
 }
 
-/** Moves a lane until it has nothing to do. */
+/** Advances a lane until it is idle. */
 async function work(opened: OpenedDb, lane: string): Promise<void> {
   while (opened.env.executor.advance(lane, Infinity)) await turns(opened, 2);
 }
 
-/** Puts until one has to wait for room. */
+/** Writes until a put stalls for lack of memtable space. */
 async function fillMemory(opened: OpenedDb): Promise<Outcome> {
   const { db } = opened;
   for (let i = 0; i < 500; i++) {
@@ -55,8 +55,8 @@ async function fillMemory(opened: OpenedDb): Promise<Outcome> {
 }
 
 /**
- * Writers that go on until they are stopped. `putsPerTurn`: after so many they let the loop turn. The simulated disk and
- * workers need no turn, so that writers which fill memtables, one after the other, would leave none to the test.
+ * Starts writers that run until they are stopped. Each yields to the event loop after `putsPerTurn` puts. The simulated disk and workers
+ * never yield, so writers that fill one memtable after another would otherwise starve the test.
  */
 function writeOn(
   { env }: OpenedDb,
@@ -66,7 +66,7 @@ function writeOn(
 ) {
   let isOver = false;
   let puts = 0;
-  // Whatever the test comes to.
+  // Stop the writers even if the test fails.
   onTestFinished(() => {
     isOver = true;
   });
@@ -82,7 +82,7 @@ function writeOn(
       isOver = true;
       let isEnded = false;
       void writers.then(() => (isEnded = true));
-      // Slowed-down writers wait for the time to pass.
+      // Throttled writers need the clock to advance.
       while (!isEnded) await env.clock.run(100);
     },
   };
@@ -153,7 +153,7 @@ describe('a write that waits for L0', () => {
 });
 
 describe('a failed compaction', () => {
-  /** One has failed, and waits for its next try; the disk is well again. */
+  /** Returns a database in which a compaction has failed and waits for its retry. The disk works again. */
   async function afterFailedCompaction(): Promise<OpenedDb> {
     const opened = await openSim({ ...TINY, memtableCount: 2, l0CompactionTrigger: 2 });
     const { db, env } = opened;
@@ -193,7 +193,7 @@ describe('a failed compaction', () => {
     expect(ended.map(({ state }) => state)).toEqual(ended.map(() => 'done'));
     if (call === 'close') return;
     expect(db.stats().flush.completed).toBe(flushes + 1);
-    // The compaction itself waits for its time.
+    // The compaction itself waits for its backoff.
     expect(db.stats().compaction.runs).toBe(0);
     await env.clock.run(500);
     expect(db.stats().compaction.runs).toBeGreaterThan(0);
@@ -202,7 +202,7 @@ describe('a failed compaction', () => {
 });
 
 describe('a failed flush', () => {
-  it('delays no compaction, and is tried again after its pause', async () => {
+  it('delays no compaction, and is retried after its backoff', async () => {
     const opened = await openSim({ ...TINY, l0CompactionTrigger: 2 }, { policy: COMPACT_MANUALLY });
     const { db, env } = opened;
     for (let i = 0; i < 6; i++) {
@@ -230,19 +230,22 @@ describe.each(['settle', 'untilUnthrottled'] as const)('Db.%s', (call) => {
     ['os', 4],
     ['disk', 1],
     ['disk', 4],
-  ] as const)('ends while others write with durability %s, %i at a time', async (durability, n) => {
-    const opened = await openSim(TINY);
-    const { db } = opened;
-    const writers = writeOn(opened, n, (i) => db.put(`k${i % 100}`, 'v', { durability }));
-    await turns(opened, 10);
-    const outcome = watch(db[call]());
-    await turns(opened, 50);
-    expect(outcome.state).toBe('done');
-    await writers.stop();
-    await db.close();
-  });
+  ] as const)(
+    'resolves while others write with durability %s, %i at a time',
+    async (durability, n) => {
+      const opened = await openSim(TINY);
+      const { db } = opened;
+      const writers = writeOn(opened, n, (i) => db.put(`k${i % 100}`, 'v', { durability }));
+      await turns(opened, 10);
+      const outcome = watch(db[call]());
+      await turns(opened, 50);
+      expect(outcome.state).toBe('done');
+      await writers.stop();
+      await db.close();
+    },
+  );
 
-  it('ends while others fill memtables', async () => {
+  it('resolves while others fill memtables', async () => {
     const opened = await openSim({ ...TINY, l0CompactionTrigger: 2 });
     const { db } = opened;
     const writers = writeOn(opened, 8, (i) => db.put(`k${i % 1000}`, ROW), 16);
@@ -256,7 +259,7 @@ describe.each(['settle', 'untilUnthrottled'] as const)('Db.%s', (call) => {
     await db.close();
   });
 
-  it('waits for the writes that wait for room', async () => {
+  it('waits for stalled writes', async () => {
     const opened = await openSim({ ...TINY, memtableCount: 2 }, { policy: FLUSH_MANUALLY });
     const { db } = opened;
     const waiting = await fillMemory(opened);
@@ -271,7 +274,7 @@ describe.each(['settle', 'untilUnthrottled'] as const)('Db.%s', (call) => {
 });
 
 describe('Db.settle', () => {
-  it('waits for the writes on their way to the disk, and for what is due', async () => {
+  it('waits for writes in flight, and for background work that is due', async () => {
     const opened = await openSim({ ...TINY, l0CompactionTrigger: 2 }, { policy: COMPACT_MANUALLY });
     const { db } = opened;
     for (let i = 0; i < 3; i++) {
@@ -311,7 +314,7 @@ describe('Db.untilUnthrottled', () => {
 });
 
 describe('Db.flush', () => {
-  it('waits for what was in memory, not for what is sealed meanwhile', async () => {
+  it('waits for the memtables that existed at the call, not for those sealed later', async () => {
     const opened = await openSim({ ...TINY, memtableCount: 3 }, { policy: FLUSH_MANUALLY });
     const { db, env } = opened;
     await db.put('before', ROW);
@@ -326,7 +329,7 @@ describe('Db.flush', () => {
     await db.close();
   });
 
-  it('ends while others keep all memtables full', async () => {
+  it('resolves while others keep all memtables full', async () => {
     const opened = await openSim({ ...TINY, memtableCount: 2 }, { policy: FLUSH_MANUALLY });
     const { db, env } = opened;
     for (let i = 0; i < 1000; i++) watch(db.put(`w${i}`, ROW));

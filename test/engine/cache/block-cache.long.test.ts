@@ -13,7 +13,7 @@ function owner(cache: BlockCache, blocks: number, levelClass = 1, isDense = fals
   return result;
 }
 
-/** Reads a block through the cache as a table does; true for a hit. */
+/** Reads a block through the cache as a table does. Returns true for a hit. */
 function read(cache: BlockCache, table: BlockOwner, block: number, length: number): boolean {
   const slot = table.slots[block] as number;
   if (slot >= 0) {
@@ -47,7 +47,7 @@ function readRow(cache: BlockCache, row: number): Uint8Array | undefined {
   return found.bytes.subarray(found.start, found.start + found.length);
 }
 
-/** After a miss of `readRow`. */
+/** Caches a row after `readRow` has missed. */
 function keepRow(cache: BlockCache, row: number, length: number): void {
   cache.rows.put(rowKey, new LookupResult(), new Uint8Array(length).fill(row), 0, length);
 }
@@ -56,14 +56,14 @@ function isPattern(bytes: Uint8Array, pattern: number): boolean {
   return bytes.every((byte) => byte === (pattern & 0xff));
 }
 
-/** Index below `count` with a skew near that of YCSB: the first ones are hot. */
+/** Returns an index below `count`, skewed roughly like YCSB so that the first indexes are hot. */
 function skewed(random: Prng, count: number): number {
   return Math.floor(count * random.fraction() ** 4);
 }
 
 describe('BlockCache', () => {
   it.each([1, 2, 3, 4])(
-    'keeps contents apart and its counts true under random use (seed %i)',
+    'returns the right contents and keeps exact counts under random use (seed %i)',
     (seed) => {
       const random = new Prng(seed);
       const cache = new BlockCache(2 * MIB);
@@ -154,7 +154,7 @@ describe('BlockCache', () => {
     expect(hits / 1000).toBeGreaterThan(before - 0.08);
   });
 
-  it('keeps a block that comes back soon after it left unused, and one hit while it was young', () => {
+  it('keeps a block that returns soon after its eviction, and one that was hit soon after its insertion', () => {
     const cache = new BlockCache(8 * MIB);
     const table = owner(cache, 10_000);
     let scanned = 100;
@@ -197,7 +197,7 @@ describe('BlockCache', () => {
     expect(cache.stats().memoryBytes).toBeLessThanOrEqual(8 * MIB);
   });
 
-  it('frees the slots of a dropped table, whose number is used again', () => {
+  it('frees the slots of a dropped table, and reuses its number', () => {
     const cache = new BlockCache(2 * MIB);
     const first = owner(cache, 10);
     for (let block = 0; block < 10; block++) read(cache, first, block, 1000);
@@ -227,7 +227,7 @@ describe('BlockCache', () => {
     });
   });
 
-  it('takes a block for a point read when it is wanted again', () => {
+  it('admits a block for a point read on its second miss', () => {
     const cache = new BlockCache(2 * MIB);
     const table = owner(cache, 2);
     expect(cache.reserveAgain(table, 0, 4000)).toBe(-1);
@@ -257,7 +257,7 @@ describe('BlockCache', () => {
     }
   });
 
-  it('keeps its hot rows though random point reads want blocks again now and then', () => {
+  it('keeps its hot rows although random point reads occasionally repeat a block', () => {
     const random = new Prng(9);
     const cache = new BlockCache(8 * MIB);
     const table = owner(cache, 4000);
@@ -271,8 +271,8 @@ describe('BlockCache', () => {
     expect(cache.stats().chunksMoved).toBeLessThan(40);
   });
 
-  it('keeps the blocks of pointers to large values beside the values, which fill every other byte', () => {
-    // 64 pointers a block, 4000 bytes a value: 31 times as many values in memory would save as many reads.
+  it('keeps the blocks that point to large values, while the values fill the rest of the cache', () => {
+    // A block holds 64 pointers and a value has 4000 bytes, so caching values would need 31 times the memory to save as many reads.
     const random = new Prng(10);
     const cache = new BlockCache(32 * MIB);
     const table = owner(cache, 400, 1, true);
@@ -303,7 +303,7 @@ describe('BlockCache', () => {
     expect(cache.rows.stats().bytes).toBeGreaterThan(24 * MIB);
   });
 
-  it('gives the memory of pointers that nobody reads any more to rows', () => {
+  it('gives the memory of pointer blocks that are no longer read to rows', () => {
     const random = new Prng(11);
     const cache = new BlockCache(8 * MIB);
     const table = owner(cache, 4000, 1, true);

@@ -5,7 +5,7 @@ import { ChunkSource } from '../../../src/engine/cache/chunk-source.js';
 
 const CHUNK = 64;
 
-/** Prepares when it is told to. */
+/** Memory whose preparation completes only when the test says so. */
 class ManualMemory implements Memory {
   readonly pieces: { readonly bytes: Uint8Array; readonly done: () => void }[] = [];
 
@@ -13,7 +13,7 @@ class ManualMemory implements Memory {
     this.pieces.push({ bytes, done });
   }
 
-  /** Ends the oldest preparation; its content is lost. */
+  /** Completes the oldest preparation, which overwrites the content. */
   finish(): void {
     const piece = this.pieces.shift();
     piece?.bytes.fill(0xdb);
@@ -39,7 +39,7 @@ describe('ChunkSource', () => {
     vi.unstubAllGlobals();
   });
 
-  it('hands out as many chunks as it was allowed, without anybody to prepare them', () => {
+  it('provides as many chunks as its limit allows, without background preparation', () => {
     const source = new ChunkSource(CHUNK, 100, undefined);
     const chunks: Uint8Array[] = [];
     take(source, chunks, 100);
@@ -48,7 +48,7 @@ describe('ChunkSource', () => {
     expect(new ChunkSource(CHUNK, 0, undefined).hasChunk).toBe(false);
   });
 
-  it('asks for memory three times, however large the cache', () => {
+  it('allocates three times, however large the cache is', () => {
     const source = new ChunkSource(CHUNK, 10_000, undefined);
     const chunks: Uint8Array[] = [];
     take(source, chunks, 10_000);
@@ -56,7 +56,7 @@ describe('ChunkSource', () => {
     expect([...regions].map((region) => region.byteLength / CHUNK)).toEqual([1, 16, 9983]);
   });
 
-  it('does with smaller regions where the process may not have large ones', () => {
+  it('falls back to smaller regions if the process cannot allocate large ones', () => {
     const { ArrayBuffer: real } = globalThis;
     vi.stubGlobal(
       'ArrayBuffer',
@@ -74,7 +74,7 @@ describe('ChunkSource', () => {
     expectApart(chunks);
   });
 
-  it('prepares nothing for who wants one chunk', () => {
+  it('prepares nothing if only one chunk is taken', () => {
     const memory = new ManualMemory();
     const source = new ChunkSource(CHUNK, 100, memory);
     source.take();
@@ -99,7 +99,7 @@ describe('ChunkSource', () => {
     expectApart(chunks);
   });
 
-  it('hands out the chunks behind a piece that takes its time, which loses nothing', () => {
+  it('skips a piece whose preparation is slow, and loses no chunk', () => {
     const memory = new ManualMemory();
     const source = new ChunkSource(CHUNK, 64, memory);
     const chunks: Uint8Array[] = [];
@@ -110,7 +110,7 @@ describe('ChunkSource', () => {
     expectApart(chunks);
   });
 
-  it('has none while the last ones are under preparation', () => {
+  it('has no chunk while the last ones are being prepared', () => {
     const memory = new ManualMemory();
     const source = new ChunkSource(CHUNK, 32, memory);
     const chunks: Uint8Array[] = [];
@@ -124,7 +124,7 @@ describe('ChunkSource', () => {
   });
 
   it.each([1, 2, 3, 4])(
-    'gives every chunk once, in whatever order things end (seed %i)',
+    'provides every chunk once, in whatever order preparations complete (seed %i)',
     (seed) => {
       const random = new Prng(seed);
       const chunksMax = 1 + (random.u32() % 200);

@@ -6,7 +6,7 @@ import { LookupResult } from '../../../src/engine/sst/lookup-result.js';
 
 const CHUNK_BYTES = 64 * 1024;
 
-/** Lends a fixed number of chunks, all of one piece of memory; those of `order` only, when it is given. */
+/** Lends a fixed number of chunks from one buffer. If `order` is given, it lends only those chunks. */
 class Chunks implements ChunkLender {
   readonly chunkBytes: number;
   readonly chunksMax: number;
@@ -21,7 +21,7 @@ class Chunks implements ChunkLender {
     this.#order = [...(order ?? Array.from({ length: count }, (_, i) => i))];
   }
 
-  /** What it lends after the others. */
+  /** Appends a chunk to the lending order. */
   lendNext(chunk: number): void {
     this.#order.push(chunk);
   }
@@ -64,7 +64,7 @@ function remove(rows: RowCache, name: string): void {
 }
 
 describe('RowCache', () => {
-  it('gives back what was put, with its numbers; nothing for other keys, empty values included', () => {
+  it('returns cached rows with their sequence numbers, including empty values, and nothing for other keys', () => {
     const rows = cacheOf(2);
     put(rows, 'a', 7, Uint8Array.of(1, 2, 3));
     put(rows, 'b', 2 ** 52, new Uint8Array(0));
@@ -75,7 +75,7 @@ describe('RowCache', () => {
     expect(rows.stats()).toMatchObject({ rows: 2, hits: 2, misses: 1, inserts: 2 });
   });
 
-  it('forgets one key by remove and all by clear, and takes them again', () => {
+  it('drops one key on remove and all on clear, and caches them again', () => {
     const rows = cacheOf(2);
     put(rows, 'a', 1, Uint8Array.of(1));
     put(rows, 'b', 2, Uint8Array.of(2));
@@ -110,13 +110,13 @@ describe('RowCache', () => {
       }
       if (get(rows, `cold ${i}`) === undefined) put(rows, `cold ${i}`, i, value);
     }
-    // A full bucket of the index gives up any of its rows.
+    // A full index bucket may evict any of its rows.
     expect(lost).toBeLessThan(50);
     expect(rows.stats().evictions).toBeGreaterThan(15_000);
   });
 
   it.each([1, 2, 3, 4, 5, 6])(
-    'never gives a wrong or removed row under random use (seed %i)',
+    'never returns a wrong or removed row under random use (seed %i)',
     (seed) => {
       const random = new Prng(seed);
       const rows = cacheOf(1 + random.below(6));
@@ -159,8 +159,8 @@ describe('RowCache', () => {
     expect(there).toBe(rows.stats().rows);
     expect(there).toBeGreaterThan(500);
   });
-  it('rejects rows whose key has more bytes than a row can tell, and counts right behind one', () => {
-    const longest = 'L'.repeat(0xffff - 2); // encoded it has two bytes more
+  it('rejects a key that is too long for the row header, and keeps exact counts after the longest valid key', () => {
+    const longest = 'L'.repeat(0xffff - 2); // The encoded key is two bytes longer.
     for (const [name, isKept] of [
       [longest, true],
       [`${longest}L`, false],
@@ -170,7 +170,7 @@ describe('RowCache', () => {
       put(rows, name, 1, Uint8Array.of(1));
       expect(rows.stats().inserts).toBe(isKept ? 1 : 0);
       expect(get(rows, name)?.seq).toBe(isKept ? 1 : undefined);
-      // Enough to use both chunks again: rows are walked over by their lengths.
+      // These rows reuse both chunks, which makes the cache skip over old rows by their lengths.
       const value = new Uint8Array(400);
       for (let i = 0; i < 10_000; i++) put(rows, `k${i}`, i, value);
       let there = get(rows, name) === undefined ? 0 : 1;
@@ -183,7 +183,7 @@ describe('RowCache', () => {
     const chunks = new Chunks(70_000, 512, [0, 65_536, 65_535, 1, 69_999]);
     const rows = new RowCache(chunks, rowIndexBytes(512 * 1024));
     const names = Array.from({ length: 5 * 8 }, (_, i) => `k${String(i).padStart(2, '0')}`);
-    // 64 bytes a row, 8 rows a chunk.
+    // A row has 64 bytes, so a chunk holds 8 rows.
     const valueOf = (i: number): Uint8Array => new Uint8Array(16).fill(i);
     for (const [i, name] of names.entries()) put(rows, name, i, valueOf(i));
     for (const [i, name] of names.entries()) {
@@ -194,7 +194,7 @@ describe('RowCache', () => {
       expect(get(rows, name)?.seq, name).toBe(i >= 8 && i < 16 ? undefined : i);
     }
     expect(rows.stats()).toMatchObject({ rows: 32, bytes: 4 * 512 });
-    // What it is lent again takes the number of what it gave back.
+    // The next borrowed chunk reuses the number of the returned one.
     chunks.lendNext(65_536);
     put(rows, 'again', 99, Uint8Array.of(9));
     expect(get(rows, 'again')).toEqual({ seq: 99, value: [9] });
@@ -202,11 +202,11 @@ describe('RowCache', () => {
     expect(rows.useOf(65_536)).toBeGreaterThan(0);
   });
 
-  it('never gives a wrong row with more chunks than a place can name', () => {
+  it('never returns a wrong row if there are more chunks than an index entry can address', () => {
     const chunks = new Chunks(65_600, 512);
     const rows = new RowCache(chunks, 8 * rowIndexBytes(65_600 * 512));
     const value = new Uint8Array(4);
-    // A key that is written again comes to lie 65,536 chunks behind where it was, which nobody has overwritten.
+    // A rewritten key is stored 65,536 chunks after its old position, which has not been overwritten yet.
     const keys = 65_536 * 8;
     const nameOf = (i: number): string => `k${(i % keys).toString(36).padStart(5, '0')}`;
     const count = 65_600 * 8;

@@ -1,6 +1,6 @@
 /**
- * Flush and compaction jobs as the executor runs them: memtables, tables and value log in their real
- * formats, on a simulated disk that fails on demand.
+ * Runs flush and compaction jobs as the executor does. Memtables, tables and the value log have their real formats, and the simulated disk
+ * fails on demand.
  */
 import { describe, expect, it } from 'vitest';
 import { hasCode } from '../../../src/base/errors.js';
@@ -176,7 +176,7 @@ function compact(env: JobTestEnv, job: CompactionJob): CompactionResult {
   return finish(startJob(job, env)) as CompactionResult;
 }
 
-/** Halves of a history in two tables of L0, newest first. */
+/** Writes the halves of a history to two L0 tables, and returns them newest first. */
 function twoRuns(env: JobTestEnv, history: Contents & { readonly lastSeq: number }): TableMeta[] {
   const middle = history.lastSeq / 2;
   const half = (isNew: boolean): Contents => ({
@@ -214,7 +214,7 @@ describe('flush job', () => {
     expect(env.fileNames()).toEqual([]);
   });
 
-  it('leaves the file of somebody else alone and says so', () => {
+  it('fails without touching an existing file that has the name of its output', () => {
     const env = createJobEnv();
     const history = { entries: [put('a', 1)], tombstones: [] };
     env.fs.open('/db/00007.sst', 'create').close();
@@ -304,7 +304,7 @@ describe('compaction job', () => {
     });
   });
 
-  it('refuses damaged inputs and keeps nothing', () => {
+  it('refuses corrupt inputs and keeps no output', () => {
     forSeeds(1, (random) => {
       const env = createJobEnv();
       const history = randomContents(random);
@@ -325,7 +325,7 @@ describe('compaction job', () => {
 
 const SEGMENT = { fileNumber: 5, bucket: 0, identity: '0123456789abcdef', createdMs: 1 };
 
-/** A value-log file with the values of these keys; entries that point to them. */
+/** Writes a value-log file with the values of these keys, and returns entries that point to them. */
 function separated(env: JobTestEnv, names: readonly string[], firstSeq: number): ModelEntry[] {
   env.fs.makeDirectory('/vlog');
   const writer = ValueLogWriter.create(env.fs, '/vlog/00005.vlog', SEGMENT);
@@ -400,7 +400,7 @@ describe('compaction job that empties a value-log file', () => {
     reader.close();
   });
 
-  it('stops moving at the size limit, and what is left keeps its place', () => {
+  it('stops moving values at the size limit, and leaves the rest in place', () => {
     const { env, run } = setting();
     const job = {
       ...compactionJob(env, [run], 9),
@@ -442,7 +442,7 @@ describe('compaction job that empties a value-log file', () => {
 });
 
 describe('jobStarter', () => {
-  it('runs one job after another in the same memory, also behind one that failed', () => {
+  it('reuses its memory for consecutive jobs, also after one has failed', () => {
     const start = jobStarter();
     forSeeds(12, (random) => {
       const history = randomContents(random);

@@ -1,4 +1,4 @@
-/** Exports: what they hold, and that an ingest of them gives the same contents. */
+/** Tests the contents of exported tables, and that ingesting them reproduces the data. */
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import type { Db } from '../../../src/engine/db.js';
@@ -6,7 +6,7 @@ import { COLLECTION_FAMILIES, FAMILY_ELEMENTS } from '../../../src/engine/key.js
 import { nameOfFamily } from '../../../src/engine/requests.js';
 import { openSim, rowsOf, text, TINY } from '../db-fixture.js';
 
-/** Everything stored, without the numbers of ordinary writes, which an ingest gives anew: their order stays. */
+/** Lists all stored entries in order. It omits the sequence numbers of ordinary writes, because an ingest reassigns them. */
 function stored(db: Db): string[] {
   return [...db.storedEntries()].map(({ family, key, kind, version, seq, expiresAt, value }) => {
     const name = version === seq ? 'ordinary' : `version ${version}`;
@@ -60,7 +60,7 @@ describe('Db.exportTables', () => {
     },
   );
 
-  it('with all versions holds every entry: versions, deletes, expiry, families, values of the value log', async () => {
+  it('exports every entry with allVersions: versions, deletes, expiry, families and value-log values', async () => {
     const db = await openKnown();
     const snapshots = [];
     for (let round = 0; round < 5; round++) {
@@ -83,7 +83,7 @@ describe('Db.exportTables', () => {
     await db.close();
   });
 
-  it('keeps range deletes in their places among the versions', async () => {
+  it('keeps the order of range deletes among the versions', async () => {
     const random = new Prng(7);
     for (let seed = 0; seed < 10; seed++) {
       const db = await openKnown();
@@ -105,7 +105,7 @@ describe('Db.exportTables', () => {
     }
   });
 
-  it('holds what a scan shows, as of a snapshot and of a range, and cuts tables at their size', async () => {
+  it('exports what a scan of a snapshot and range returns, and splits tables at the size limit', async () => {
     const db = await openKnown();
     for (let i = 100; i < 400; i++) await db.put(`k${i}`, `${i}`.repeat(20));
     await db.deleteRange('k150', 'k160');

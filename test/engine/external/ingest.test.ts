@@ -1,4 +1,4 @@
-/** Ingest and export through the database: what is seen, when, in which order, and what is refused. */
+/** Tests ingest and export through the database: visibility, ordering and refusals. */
 import { describe, expect, it } from 'vitest';
 import { type Db } from '../../../src/engine/db.js';
 import type { BuiltTable } from '../../../src/engine/external/built-table.js';
@@ -32,7 +32,7 @@ const files = (tables: readonly BuiltTable[]): string[] => tables.map(({ file })
 const all = (db: Db): string[] => rowsOf(db.scan());
 
 describe('Db.ingest', () => {
-  it('makes all rows of all tables visible, durably, above what was there', async () => {
+  it('makes all rows of all tables visible and durable, and they shadow older rows', async () => {
     const opened = await openSim(TINY);
     const { db, env } = opened;
     await db.put('b', 'old');
@@ -52,7 +52,7 @@ describe('Db.ingest', () => {
     await again.db.close();
   });
 
-  it('is not seen by snapshots and scans from before, whatever compaction does', async () => {
+  it('is invisible to earlier snapshots and scans, also after compactions', async () => {
     const { db, env } = await openSim(TINY);
     await db.batch([
       { type: 'put', key: 'a', value: 'old' },
@@ -72,7 +72,7 @@ describe('Db.ingest', () => {
     await db.close();
   });
 
-  it('takes cached rows out', async () => {
+  it('invalidates cached rows', async () => {
     const { db, env } = await openSim(TINY);
     await db.put('a', 'old');
     expect(text(db.get('a'))).toBe('old');
@@ -82,7 +82,7 @@ describe('Db.ingest', () => {
     await db.close();
   });
 
-  it('applies range deletes of a table to what was there before only', async () => {
+  it('applies the range deletes of a table only to older rows', async () => {
     const { db, env } = await openSim(TINY);
     for (const key of ['a', 'b', 'c', 'd', 'e']) await db.put(key, 'old');
     await db.ingest(files(await build(env, '/in', ['b..e', 'c=new'])));
@@ -93,7 +93,7 @@ describe('Db.ingest', () => {
     await db.close();
   });
 
-  it('chooses the deepest level with nothing overlapping in it or above', async () => {
+  it('chooses the deepest level that has no overlap in it or above it', async () => {
     const { db, env } = await openSim({ ...TINY, autoCompaction: false });
     const level = async (name: string, rows: string[]): Promise<number | undefined> =>
       (await db.ingest(files(await build(env, '/in', rows, { name })))).tables[0]?.level;
@@ -109,7 +109,7 @@ describe('Db.ingest', () => {
     await db.close();
   });
 
-  it('keeps explicit versions, and numbers apart from them', async () => {
+  it('keeps explicit versions, and assigns sequence numbers independently of them', async () => {
     const { db, env } = await openSim(TINY);
     const writer = new TableWriter(env, '/in');
     for (let version = 40; version >= 1; version--) writer.put('k', `v${version}`, { version });
@@ -127,7 +127,7 @@ describe('Db.ingest', () => {
     await db.close();
   });
 
-  it('refuses what is missing, empty, foreign, damaged, newer, overlapping or doubled, and changes nothing', async () => {
+  it('refuses missing, empty, foreign, corrupt, newer, overlapping or duplicate tables, and changes nothing', async () => {
     const { db, env } = await openSim(TINY);
     await db.put('a', '1');
     await db.flush();
@@ -177,7 +177,7 @@ describe('Db.ingest', () => {
     await db.close();
   });
 
-  it('with move takes the file itself and removes its old name', async () => {
+  it('takes over the file and removes its old name if move is set', async () => {
     const { db, env } = await openSim(TINY);
     const paths = files(await build(env, '/in', ['a=1']));
     expect((await db.ingest(paths, { move: true })).leftBehind).toEqual([]);
@@ -198,7 +198,7 @@ describe('Db.ingest', () => {
     }
     expect(env.fs.list(WORKDIR).filter((one) => one.endsWith('.sst'))).toEqual([name]);
     expect(all(db)).toEqual(['a=1']);
-    // The file that it came from is another matter.
+    // The original file can still be ingested.
     await db.ingest(['/in/table-000001.sst'], { move: true });
     await db.close();
   });
@@ -222,7 +222,7 @@ describe('Db.ingest', () => {
     await db.close();
   });
 
-  it('lets writes wait while its edit is on its way to the disk, and they win', async () => {
+  it('delays writes while its manifest edit is being synced, and those writes win', async () => {
     const { db, env } = await openSim(TINY);
     await db.put('k', 'before');
     const paths = files(await build(env, '/in', ['k=ingested', 'l=ingested']));
@@ -246,12 +246,12 @@ describe('Db.ingest', () => {
     await db.close();
   });
 
-  it('lets writes go on after a flush that it needs has failed, and can be repeated', async () => {
+  it('lets writes continue after a flush that it needs has failed, and can be retried', async () => {
     const { db, env } = await openSim(TINY);
     await db.put('a', 'before');
     await db.put('z', 'before');
     const paths = files(await build(env, '/in', ['k=ingested']));
-    // The flush that it needs fails for want of space.
+    // The flush fails because the disk is full.
     env.fs.injectFault({
       op: 'create',
       path: (path) => path.startsWith(WORKDIR) && path.endsWith('.sst'),
@@ -262,7 +262,7 @@ describe('Db.ingest', () => {
     await expect(db.ingest(paths)).rejects.toMatchObject({ code: 'NOKV_NO_SPACE' });
     await db.put('k', 'later');
     expect(text(db.get('k'))).toBe('later');
-    env.clock.advance(1000); // the flush is tried again
+    env.clock.advance(1000); // This retries the flush.
     await db.settle();
     await db.ingest(paths);
     expect(text(db.get('k'))).toBe('ingested');
@@ -319,7 +319,7 @@ describe('Db.ingest', () => {
     await again.db.close();
   });
 
-  it('is ended by a signal at any step of its job, and leaves no file', async () => {
+  it('can be aborted at any step of its job, and leaves no file', async () => {
     const reason = new Error('enough');
     let isWhole = false;
     for (let steps = 0; !isWhole; steps++) {
@@ -340,7 +340,7 @@ describe('Db.ingest', () => {
     }
   });
 
-  it('takes no notice of a signal that comes later, and does not begin after one', async () => {
+  it('ignores a late abort, and does not start if the signal is already aborted', async () => {
     const { db, env } = await openSim(TINY);
     const paths = files(await build(env, '/in', ['a=1']));
     const abort = new AbortController();

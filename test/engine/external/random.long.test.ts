@@ -101,7 +101,7 @@ class Program {
     for (const key of [...rows.keys()]) if (key >= from && key < to) rows.delete(key);
   }
 
-  /** Writes are in flight when it begins, and more come while it runs: these may only follow it. */
+  /** Ingests while writes are in flight. Writes that are issued during the ingest must be ordered after it. */
   async #ingest(): Promise<void> {
     const before = this.random.chance(1, 2) ? this.#put() : undefined;
     const { paths, apply } = await this.#build();
@@ -129,7 +129,7 @@ class Program {
       if (random.chance(1, 12)) {
         const to = keyAt(at + 1 + random.below(20));
         writer.deleteRange(key, to);
-        // What the database held; rows of the tables come behind.
+        // The range delete applies to existing rows, so it comes before the rows of the tables.
         changes.unshift((rows) => this.#clear(rows, key, to));
       }
       if (random.chance(1, 5)) {
@@ -158,7 +158,7 @@ class Program {
     this.snapshots.shift()?.snapshot.close();
   }
 
-  /** Of everything stored: nothing may change by it. */
+  /** Exports all stored data and ingests it again, which must change nothing. */
   async #exportAndIngest(): Promise<void> {
     const name = `e${++this.#tables}`;
     const allVersions = this.random.chance(1, 2);
@@ -193,8 +193,8 @@ class Program {
   }
 }
 
-describe('ingests among everything else', () => {
-  it('end as a sorted map does', async () => {
+describe('ingests mixed with all other operations', () => {
+  it('produce the same state as a sorted map', async () => {
     const levels = new Set<number>();
     let ingests = 0;
     for (let seed = 1; seed <= SEEDS; seed++) {

@@ -1,4 +1,4 @@
-/** What lies in a workdir and is none of ours, on the real disk: other things than regular files, and links. */
+/** Tests foreign entries in a workdir on the real disk: directories, pipes and symbolic links. */
 import { execFileSync } from 'node:child_process';
 import { lstatSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,7 +15,7 @@ import { temporaryDirectory } from '../../env/temp-directory.js';
 import { hasPosix } from '../../requires.js';
 import { openSim, reopen, text, WORKDIR } from '../db-fixture.js';
 
-/** A disk with links and pipes; no job is run on it. */
+/** Returns an environment whose disk supports links and pipes. No job runs in it. */
 function diskEnv(fs = new NodeFs()): Env {
   return { ...createSimEnv(1, undefined, { startJob }), fs };
 }
@@ -34,7 +34,7 @@ async function foreignIn(workdir: string): Promise<string[]> {
   return report.findings.map(({ file }) => file);
 }
 
-describe.runIf(hasPosix())('a name of ours on what is no regular file', () => {
+describe.runIf(hasPosix())('a directory or pipe with the name of a database file', () => {
   const make = {
     directory: (path: string): void => {
       mkdirSync(path, { recursive: true });
@@ -54,18 +54,18 @@ describe.runIf(hasPosix())('a name of ours on what is no regular file', () => {
     const reader = await openDb(diskEnv(), workdir, { readOnly: true });
     await reader.close();
     for (const name of names) expect(lstatSync(join(workdir, name)).isFile()).toBe(false);
-    // A directory is not listed, what is in it is.
+    // The report lists the contents of a directory, but not the directory itself.
     expect(await foreignIn(workdir)).toEqual(what === 'pipe' ? names : []);
   });
 
-  it('is foreign also for a directory that becomes a workdir', async () => {
+  it('is also left alone in a directory that becomes a workdir', async () => {
     const fresh = join(temporaryDirectory(), 'fresh');
     make.directory(join(fresh, '000999.sst'));
     const db = await openDb(diskEnv(), fresh);
     await db.close();
   });
 
-  it('does not make a bucket, or the value log, of a file', async () => {
+  it('is not mistaken for a value-log bucket if it is a pipe', async () => {
     const workdir = await makeWorkdir();
     make.directory(join(workdir, 'vlog'));
     make.pipe(join(workdir, 'vlog/bucket-007'));
@@ -75,7 +75,7 @@ describe.runIf(hasPosix())('a name of ours on what is no regular file', () => {
 });
 
 describe.runIf(hasPosix())('a link in a workdir', () => {
-  it('is foreign, and nobody follows it', async () => {
+  it('is foreign, and is not followed', async () => {
     const workdir = await makeWorkdir();
     mkdirSync(join(workdir, 'sub'));
     writeFileSync(join(workdir, 'sub/file'), 'x');
@@ -86,7 +86,7 @@ describe.runIf(hasPosix())('a link in a workdir', () => {
     expect(found.sort()).toEqual(['000888.sst', ...Object.keys(links), 'sub/file'].sort());
   });
 
-  it('may be the workdir, the value log, a bucket or a file of ours', async () => {
+  it('may stand for the workdir, the value log, a bucket or a database file', async () => {
     const workdir = await makeWorkdir();
     const elsewhere = join(workdir, '../elsewhere');
     mkdirSync(join(elsewhere, 'bucket'), { recursive: true });
@@ -124,7 +124,7 @@ describe('a foreign directory that cannot be read', () => {
     ['EACCES', ['private']],
     ['EPERM', ['private']],
     ['ENOENT', []],
-  ])('is no end of an inspection: %s', async (errno, listed) => {
+  ])('does not abort an inspection: %s', async (errno, listed) => {
     const workdir = await makeWorkdir();
     mkdirSync(join(workdir, 'private'));
     const report = await checkWorkdir(diskEnv(new UnreadableFs('private', errno)), workdir);
@@ -132,18 +132,21 @@ describe('a foreign directory that cannot be read', () => {
     expect(report.findings.map(({ file }) => file)).toEqual(listed);
   });
 
-  it.each(['vlog', 'vlog/bucket-000'])('is one of ours: %s', async (directory) => {
-    const workdir = await makeWorkdir();
-    mkdirSync(join(workdir, 'vlog/bucket-000'), { recursive: true });
-    const fs = new UnreadableFs(directory, 'EACCES');
-    expect(() => listWorkdir(fs, workdir)).toThrow('EACCES');
-  });
+  it.each(['vlog', 'vlog/bucket-000'])(
+    'is an error if it belongs to the database: %s',
+    async (directory) => {
+      const workdir = await makeWorkdir();
+      mkdirSync(join(workdir, 'vlog/bucket-000'), { recursive: true });
+      const fs = new UnreadableFs(directory, 'EACCES');
+      expect(() => listWorkdir(fs, workdir)).toThrow('EACCES');
+    },
+  );
 });
 
-describe('a number that this database can not have given out', () => {
+describe('a file number that this database cannot have allocated', () => {
   const names = ['4294967295.sst', '9999999999.wal'];
 
-  it.each(names)('is not used up, and what has it is left alone: %s', async (name) => {
+  it.each(names)('does not advance the counter, and its file is left alone: %s', async (name) => {
     const opened = await openSim();
     await opened.db.close();
     const { fs } = opened.env;
@@ -167,7 +170,7 @@ describe('a number that this database can not have given out', () => {
     await db.close();
   });
 
-  it('a directory where CURRENT is prepared does not lock the workdir up', async () => {
+  it('a directory named CURRENT.tmp does not block the workdir', async () => {
     const opened = await openSim();
     await opened.db.close();
     opened.env.fs.makeDirectory(`${WORKDIR}/CURRENT.tmp`);

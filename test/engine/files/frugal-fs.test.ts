@@ -14,7 +14,7 @@ import {
 
 const MANY = { ...TINY, autoCompaction: false, valueThreshold: 500 };
 
-/** 30 tables, each with rows of its own and one of all, and value-log segments. */
+/** Creates value-log segments and 30 tables, each with its own rows and one key that all share. */
 async function withManyTables(): Promise<OpenedDb> {
   const opened = await openSim(MANY);
   for (let i = 0; i < 30; i++) {
@@ -54,7 +54,7 @@ describe('a database with more tables than the process may open files', () => {
     expect(env.fs.openFiles).toBe(0);
   });
 
-  it.each([reopen, killAndReopen])('opens, and becomes smaller', async (openAgain) => {
+  it.each([reopen, killAndReopen])('opens, and reduces its number of tables', async (openAgain) => {
     const opened = await withManyTables();
     await opened.db.put('late', '1');
     if (openAgain === reopen) await opened.db.close();
@@ -72,7 +72,7 @@ describe('a database with more tables than the process may open files', () => {
 });
 
 describe('a compaction', () => {
-  it('has more inputs than there are descriptors', async () => {
+  it('may have more inputs than there are descriptors', async () => {
     const opened = await withManyTables();
     const { db, env } = opened;
     env.fs.setOpenFilesMax(16);
@@ -85,7 +85,7 @@ describe('a compaction', () => {
 });
 
 describe('FrugalFs', () => {
-  it('leaves descriptors to others, who can not make it give some back', () => {
+  it('leaves descriptors free for other code, which cannot reclaim any from it', () => {
     const { fs } = createSimEnv(1);
     const frugal = new FrugalFs(fs, { openFilesMax: 100 });
     const lent = Array.from({ length: 40 }, (_, i) => {
@@ -104,7 +104,7 @@ describe('FrugalFs', () => {
     expect(fs.openFiles).toBe(0);
   });
 
-  it('gives descriptors back for a thread that found none to begin with, and runs the job once more', async () => {
+  it('releases descriptors if a thread could not start for lack of them, and retries the job', async () => {
     const { fs } = createSimEnv(1);
     fs.open('/a', 'create').close();
     const frugal = new FrugalFs(fs);
@@ -123,7 +123,7 @@ describe('FrugalFs', () => {
     lent.close();
   });
 
-  it('says so when a descriptor is wanted and none is lent, and lets nobody read a closed file', () => {
+  it('throws EMFILE if it has no descriptor to release, and refuses reads of a closed file', () => {
     const { fs } = createSimEnv(1);
     const file = fs.open('/a', 'create');
     file.write(Uint8Array.of(7), 0, 1, 0);

@@ -1,6 +1,6 @@
 /**
- * Paths that are kept, on the real disk: the working directory changes and links are switched while a database, a table
- * writer, an ingest or a socket has them.
+ * Tests stored paths on the real disk. The working directory changes and symbolic links are retargeted while a database, a table writer, an
+ * ingest or a socket uses a path.
  */
 import {
   existsSync,
@@ -30,7 +30,7 @@ function realDisk(): Env {
   return { ...env, executor: new InlineExecutor(startJob, env) };
 }
 
-/** A directory with the directories `one` and `two`; the working directory of before comes back after the test. */
+/** Creates a directory with the subdirectories `one` and `two`. The working directory is restored after the test. */
 function twoPlaces(): { base: string; go: (name: string) => void } {
   const base = temporaryDirectory();
   for (const name of ['one', 'two']) mkdirSync(join(base, name));
@@ -47,7 +47,7 @@ function twoPlaces(): { base: string; go: (name: string) => void } {
 }
 
 describe('a database opened by a relative path', () => {
-  it('stays where it was when the working directory changes', async () => {
+  it('keeps its directory when the working directory changes', async () => {
     const { base, go } = twoPlaces();
     go('one');
     const one = await openDb(realDisk(), 'data');
@@ -73,11 +73,11 @@ describe('a database opened by a relative path', () => {
 });
 
 describe('a database opened through a link', () => {
-  it('stays where it was when the link is switched, and while a new one is made', async () => {
+  it('keeps its directory when the link is retargeted, also while the link is missing', async () => {
     const { base } = twoPlaces();
     const link = join(base, 'current');
     symlinkSync('one', link);
-    // The directory `data` is made by the open.
+    // The open creates the directory `data`.
     const one = await openDb(realDisk(), join(link, 'data'));
     const reader = await openDb(realDisk(), join(link, 'data'), { readOnly: true });
     unlinkSync(link);
@@ -95,8 +95,8 @@ describe('a database opened through a link', () => {
   });
 });
 
-describe('other paths that are kept', () => {
-  it('lets a table writer, an export and an ingest work where they were asked to', async () => {
+describe('other stored paths', () => {
+  it('are resolved at the call for a table writer, an export and an ingest', async () => {
     const { base, go } = twoPlaces();
     go('one');
     const env = realDisk();
@@ -123,7 +123,7 @@ describe('other paths that are kept', () => {
     await db.close();
   });
 
-  it('reads the file of options that was meant, though its parser is loaded first', async () => {
+  it('are resolved for an options file before its parser is loaded', async () => {
     const { base, go } = twoPlaces();
     writeFileSync(join(base, 'one', 'nokv.toml'), 'cacheBytes = "1MiB"\n');
     go('one');
@@ -133,12 +133,12 @@ describe('other paths that are kept', () => {
   });
 
   it.runIf(hasPosix())(
-    'removes the file of a socket that it made, and no other of that name',
+    'let a listener remove its own socket file, and no other of that name',
     async () => {
       const { base, go } = twoPlaces();
       const listen = () =>
         new NodeNet().listen({ path: 'redis.sock' }, undefined, () => {
-          throw new Error('nobody connects');
+          throw new Error('unexpected connection');
         });
       go('one');
       const one = await listen();
@@ -156,7 +156,7 @@ describe('other paths that are kept', () => {
 });
 
 describe('settledFile', () => {
-  it('keeps the last name, also that of a link, and follows the directories before it', () => {
+  it('keeps the last path component, even a link, and resolves the directories before it', () => {
     const { base, go } = twoPlaces();
     symlinkSync('one', join(base, 'link'));
     symlinkSync('nowhere', join(base, 'one', 'file'));

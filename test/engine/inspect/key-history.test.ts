@@ -17,7 +17,7 @@ interface Looked {
   readonly files: readonly string[];
 }
 
-/** As another process that only looks, at the same time. */
+/** Looks up the history of a key as a concurrent read-only process would. */
 function look(
   { fs, clock }: { readonly fs: MemFs; readonly clock: SimEnv['clock'] },
   key: string,
@@ -51,7 +51,7 @@ function flip(fs: MemFs, path: string, at: number): void {
 }
 
 describe('the history of a key', () => {
-  it('has every version, what hides it, where it lies and how it came there', async () => {
+  it('lists every version, what shadows it, where it is stored and how it got there', async () => {
     const { db, env } = await openSim({ ...TINY, valueThreshold: 400, autoCompaction: false });
     await db.put('k', 'one');
     await db.flush();
@@ -94,7 +94,7 @@ describe('the history of a key', () => {
     await db.close();
   });
 
-  it('ends with what a reader gets, after any writes', async () => {
+  it('agrees with what a reader gets, after random writes', async () => {
     const { db, env } = await openSim({ ...TINY, valueThreshold: 100, l0CompactionTrigger: 2 });
     const random = new Prng(7);
     const keyOf = (): string => `k${random.u32() % 12}`;
@@ -130,7 +130,7 @@ describe('the history of a key', () => {
   });
 });
 
-describe('the history of a key in a damaged workdir', () => {
+describe('the history of a key in a corrupt workdir', () => {
   async function twoTables(): Promise<SimEnv> {
     const { db, env } = await openSim({ ...TINY, valueThreshold: 400, autoCompaction: false });
     await db.put('k', 'old');
@@ -142,7 +142,7 @@ describe('the history of a key in a damaged workdir', () => {
   }
   const tables = (fs: MemFs): string[] => fs.list(WORKDIR).filter((name) => name.endsWith('.sst'));
 
-  it('has what the sound tables say, and is in doubt when the newer one is damaged', async () => {
+  it('lists the versions in intact tables, and is uncertain if the newer table is corrupt', async () => {
     const env = await twoTables();
     const [older = '', newer = ''] = tables(env.fs);
     const lost = env.fs.killClone();
@@ -157,7 +157,7 @@ describe('the history of a key in a damaged workdir', () => {
     expect(sure.history).toMatchObject({ reader_sees: 'value', versions: [{ file: newer }] });
   });
 
-  it('says that a value is damaged', async () => {
+  it('reports a corrupt value', async () => {
     const env = await twoTables();
     const place = look(env, 'k').history?.versions[0]?.value_log;
     flip(env.fs, `${WORKDIR}/${place?.file ?? ''}`, (place?.offset ?? 0) + 100);

@@ -11,12 +11,12 @@ import { diskOf } from './disk-state.js';
 
 const SEEDS = [1, 2, 3, 4];
 
-/** Another process that looks at the same disk. */
+/** Returns the environment of another process on the same disk. */
 function readerEnv(env: SimEnv): SimEnv {
   return { ...createSimEnv(9, env.fs, { startJob, clock: env.clock }), host: env.host };
 }
 
-/** The same, with the bytes counted that it reads of logs. */
+/** Like readerEnv, but counts the bytes that are read from the files that match `files`. */
 function countingReads(env: SimEnv, files = /\.wal$/): { readonly env: Env; readBytes: number } {
   const reader = readerEnv(env);
   const open = (path: string, mode: OpenMode): FsFile => {
@@ -59,7 +59,7 @@ function removeFiles({ fs }: SimEnv, directory = WORKDIR): void {
 }
 
 describe('a read-only open', () => {
-  it('reads what a live writer has acknowledged, without lock and without a trace', async () => {
+  it('reads what a live writer has acknowledged, without locking or changing anything', async () => {
     const { db, env } = await openSim(TINY);
     await db.batch([
       { type: 'put', key: 'a', value: '1' },
@@ -81,7 +81,7 @@ describe('a read-only open', () => {
     expect(env.fs.stat(WORKDIR)).toBeUndefined();
   });
 
-  it('names a table that is missing, and damage in a log', async () => {
+  it('names a missing table, and corruption in a log', async () => {
     const { db, env } = await openSim(TINY);
     for (let i = 0; i < 100; i++) await db.put(`key${i}`, 'x'.repeat(100));
     await db.flush();
@@ -107,7 +107,7 @@ describe('a read-only open', () => {
 });
 
 describe('refresh', () => {
-  it('says whether there was anything new', async () => {
+  it('reports whether anything has changed', async () => {
     const { db, env } = await openSim(TINY);
     await db.put('a', '1');
     const reader = await openReader(env);
@@ -121,7 +121,7 @@ describe('refresh', () => {
     await db.close();
   });
 
-  it('reads what was added to a log, not the log again', async () => {
+  it('reads only what was appended to a log', async () => {
     const { db, env } = await openSim({ ...TINY, memtableBytes: 1024 * 1024 });
     for (let i = 0; i < 500; i++) await db.put(`old${i}`, 'x'.repeat(1000));
     const counted = countingReads(env);
@@ -141,7 +141,7 @@ describe('refresh', () => {
     await db.close();
   });
 
-  it('reads on in a log that outgrows its arena', async () => {
+  it('continues in a log that outgrows its arena', async () => {
     const { db, env } = await openSim({ ...TINY, memtableBytes: 1024 * 1024 });
     const counted = countingReads(env);
     await db.put('first', '1');
@@ -151,13 +151,13 @@ describe('refresh', () => {
       expect(reader.refresh()).toBe(true);
       expect(reader.get(`k${i}`)).toHaveLength(1000);
     }
-    // About a hundred growths by a half would be the log a hundred times: it is read again a few times only.
+    // Rereading the log at every refresh would read it about a hundred times. The arena grows by half, so few rereads are needed.
     expect(counted.readBytes).toBeLessThan(8 * 300 * 1000);
     await reader.close();
     await db.close();
   });
 
-  it('reads what was added to the manifest, not the manifest again', async () => {
+  it('reads only what was appended to the manifest', async () => {
     const { db, env } = await openSim(TINY);
     for (let i = 0; i < 30; i++) {
       await db.put(`old${i}`, 'x'.repeat(1000));
@@ -179,7 +179,7 @@ describe('refresh', () => {
     await db.close();
   });
 
-  it('has no memory for a memtable of its own', async () => {
+  it('allocates no memtable for writes', async () => {
     const { db, env } = await openSim(TINY);
     await db.put('a', '1');
     const reader = await openDb(readerEnv(env), WORKDIR, { ...TINY, readOnly: true });
@@ -188,11 +188,11 @@ describe('refresh', () => {
     await db.close();
   });
 
-  it('needs one memtable more than there are, when all logs are others than before', async () => {
+  it('needs only one extra memtable when all logs have been replaced', async () => {
     const { db, env } = await openSim(TINY, { policy: RUN_MANUALLY });
     const row = 'x'.repeat(1000);
     let written = 0;
-    /** Lets time pass until it is over, and jobs go on if they may. */
+    /** Advances time until the call settles, and runs jobs if `hasJobs` is set. */
     const drive = async (call: Promise<unknown>, hasJobs: boolean): Promise<void> => {
       let isOver = false;
       const over = call.finally(() => (isOver = true));
@@ -203,7 +203,7 @@ describe('refresh', () => {
       }
       await over;
     };
-    /** As many memtables as the writer may have; none is flushed. */
+    /** Fills as many memtables as the writer may have, without flushing any. */
     const fill = async (): Promise<void> => {
       while (db.stats().memtable.count < 4) await drive(db.put(`k${written++}`, row), false);
     };
@@ -223,7 +223,7 @@ describe('refresh', () => {
     await drive(db.close(), true);
   });
 
-  it('reads a log anew that was cut back', async () => {
+  it('rereads a log that was truncated', async () => {
     const { db, env } = await openSim(TINY);
     await db.put('kept', '1');
     const log = env.fs.list(WORKDIR).find((name) => name.endsWith('.wal')) ?? '';
@@ -243,7 +243,7 @@ describe('refresh', () => {
     await reader.close();
   });
 
-  it('takes over a database that was begun anew in its place, with files of the same names and lengths', async () => {
+  it('switches to a recreated database whose files have the same names and lengths', async () => {
     const { db, env } = await openSim(TINY);
     await db.put('a', '1');
     const reader = await openReader(env);
@@ -261,7 +261,7 @@ describe('refresh', () => {
     await next.close();
   });
 
-  /** The workdir is removed and begun anew by another process, which writes `rows` and flushes when asked to. */
+  /** Removes the workdir and recreates it in another process, which writes `rows` and optionally flushes them. */
   async function beginAnew(
     env: SimEnv,
     rows: readonly string[],
@@ -279,7 +279,7 @@ describe('refresh', () => {
     return db;
   }
 
-  it('sees a database that was begun anew with the same lengths, though nothing has grown', async () => {
+  it('detects a recreated database although no file has changed its length', async () => {
     const { db, env } = await openSim(TINY);
     await db.put('a', 'old a');
     const reader = await openReader(env);
@@ -294,13 +294,13 @@ describe('refresh', () => {
     expect(env.fs.list(WORKDIR).join()).toBe(files);
   });
 
-  it('takes no log of another database for one that it knows, when only the manifest grew', async () => {
+  it('does not mistake the log of another database for a known one if only the manifest has grown', async () => {
     const { db, env } = await openSim(TINY);
     await db.put('a', 'old a');
     const reader = await openReader(env);
     await db.close();
     const next = await beginAnew(env, ['a'], TINY);
-    await next.put('b', 'x'.repeat(2000)); // to the value log: another edit
+    await next.put('b', 'x'.repeat(2000)); // This value goes to the value log, which adds a manifest edit.
     expect(reader.refresh()).toBe(true);
     expect(text(reader.get('a'))).toBe('new a');
     await reader.close();
@@ -308,7 +308,7 @@ describe('refresh', () => {
   });
 
   it.each(['tables', 'value log'])(
-    'refuses a database with other %s of the same numbers, and still serves the old one',
+    'refuses a database with different %s under the same numbers, and still serves the old one',
     async (kind) => {
       const options = { ...TINY, valueThreshold: kind === 'tables' ? 1000 : 3 };
       const { db, env } = await openSim(options);
@@ -331,7 +331,7 @@ describe('refresh', () => {
     },
   );
 
-  it('refuses one whose numbers are those of tables that only an open scan still reads', async () => {
+  it('refuses a database that reuses the numbers of tables that an open scan still reads', async () => {
     const { db, env } = await openSim(TINY);
     for (const key of ['a', 'b']) await db.put(key, `old ${key}`);
     await db.flush();
@@ -345,14 +345,14 @@ describe('refresh', () => {
     const next = await beginAnew(env, ['b', 'c'], TINY, true);
     expect(() => reader.refresh()).toThrow('another database');
     expect(rowsOf(scan)).toEqual(['b=old b']);
-    // Nothing is left that could be mixed up.
+    // No old table is left that could be confused with a new one.
     expect(reader.refresh()).toBe(true);
     expect(rowsOf(reader.scan())).toEqual(['b=new b', 'c=new c']);
     await reader.close();
     await next.close();
   });
 
-  it('reads a log anew that a copy of the workdir, put in its place, went on with otherwise', async () => {
+  it('rereads a log if the workdir was replaced by a copy with a diverging history', async () => {
     const { db, env } = await openSim(TINY);
     await db.put('kept', '1');
     await db.put('cut', '1');
@@ -360,7 +360,7 @@ describe('refresh', () => {
     const other = await openSim(TINY, { policy: RUN_MANUALLY });
     await other.db.put('kept', '1');
     await other.db.put('cut', '2');
-    void other.db.flush(); // begins another log; the job does not run
+    void other.db.flush(); // This starts another log, but the flush job does not run.
     for (const name of other.env.fs.list(WORKDIR)) {
       const bytes = other.env.fs.readFile(`${WORKDIR}/${name}`);
       const path = `${WORKDIR}/${name}`;
@@ -373,7 +373,7 @@ describe('refresh', () => {
     const transaction = reader.begin({ readOnly: true });
     expect(reader.refresh()).toBe(true);
     expect(rowsOf(reader.scan())).toEqual(['cut=2', 'kept=1']);
-    // The same number stands for two writes; the row of the later one is cached.
+    // Two writes have the same sequence number, and the row of the later one is cached.
     expect(text(reader.get('cut'))).toBe('2');
     expect(text(reader.get('cut', { snapshot }))).toBe('1');
     expect(reader.has('late', { snapshot })).toBe(false);
@@ -384,7 +384,7 @@ describe('refresh', () => {
     await reader.close();
   });
 
-  it('leaves snapshots and open scans where they are', async () => {
+  it('does not affect snapshots and open scans', async () => {
     const { db, env } = await openSim({ ...TINY, valueThreshold: 500 });
     const put = (round: number): Promise<void[]> =>
       Promise.all(

@@ -90,7 +90,7 @@ describe('VisibleCursor', () => {
     });
   });
 
-  it('walks at random with seeks and turns like the sorted rows', () => {
+  it('matches the sorted rows under random seeks and changes of direction', () => {
     forSeeds(500, (random) => {
       const { cursor, rows } = scene(random);
       let at = -1;
@@ -133,7 +133,7 @@ describe('VisibleCursor after a failed move', () => {
     expiresAt: NO_EXPIRY,
     value: Uint8Array.of(seq),
   });
-  /** b twice; what is behind the gap, and before it, are d and e, and a. */
+  /** The key b has two versions. The key a comes before it, and d and e come after a gap. */
   const ENTRIES = [entry('a', 1), entry('b', 7), entry('b', 2), entry('d', 3), entry('e', 4)];
   const MOVES: readonly [string, number, (cursor: VisibleCursor) => void][] = [
     ['first', 0, (cursor) => cursor.first()],
@@ -147,7 +147,7 @@ describe('VisibleCursor after a failed move', () => {
     ['prev, turned', 0, (cursor) => cursor.prev()],
   ];
 
-  /** A cursor that stands on b, and came there forward or backward. */
+  /** Returns a cursor that has reached b by moving forward or backward. */
   function onB(tombstones: readonly TombstoneSet[], isForward: boolean) {
     const source = new ArrayCursor(ENTRIES);
     const reader = { seqMax: SEQ_MAX, versionMax: SEQ_MAX, nowMs: 0, tombstones };
@@ -158,7 +158,7 @@ describe('VisibleCursor after a failed move', () => {
     return { source, cursor };
   }
 
-  /** It stands nowhere, does not go on, and starts anew. */
+  /** Checks that the cursor is invalid and refuses to step until the next seek. */
   function expectNowhere(cursor: VisibleCursor): void {
     expect(cursor.valid).toBe(false);
     expect(() => cursor.next()).toThrow(AssertionError);
@@ -166,7 +166,7 @@ describe('VisibleCursor after a failed move', () => {
     expect(cursor.valid).toBe(false);
   }
 
-  it.each(MOVES)('stands nowhere when its source fails (%s)', (name, brokenAt, move) => {
+  it.each(MOVES)('is invalid after its source fails (%s)', (name, brokenAt, move) => {
     const isForward = name !== 'prev' && name !== 'next, turned';
     const { source, cursor } = onB([], isForward);
     source.brokenAt = brokenAt;
@@ -177,7 +177,7 @@ describe('VisibleCursor after a failed move', () => {
     expectRow(cursor, ENTRIES[0]);
   });
 
-  it.each(MOVES)('stands nowhere when range tombstones can not be read (%s)', (name, _, move) => {
+  it.each(MOVES)('is invalid after range tombstones could not be read (%s)', (name, _, move) => {
     const isForward = name !== 'prev' && name !== 'next, turned';
     const broken = { isBroken: false };
     const covers = (): boolean => {

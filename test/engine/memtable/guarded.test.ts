@@ -6,14 +6,14 @@ import { Memtable } from '../../../src/engine/memtable/memtable.js';
 import { Fixture, KINDS } from './fixture.js';
 
 const VERSIONS = 5000;
-/** Words of entries that a reader may look at before the writer changes the index again. */
+/** The number of entry words that a reader may read before the writer changes the index again. */
 const WORK_MAX = 2000;
 const FAILURES_MAX = 10_000;
 
 const read = Reflect.get<DataView, 'getUint32'>(DataView.prototype, 'getUint32');
 afterEach(() => void (DataView.prototype.getUint32 = read));
 
-/** Of a writer that is never idle for long, and now and then changes something sooner. */
+/** Returns the guard of a writer that is never idle for long, and sometimes changes the index even sooner. */
 function busyGuard(): IndexGuard {
   let work = 0;
   let checks = 0;
@@ -76,7 +76,7 @@ describe.each(KINDS)('a memtable beside a busy writer (%s)', (kind) => {
   });
 });
 
-it('does not go in circles through range deletes whose links are not written yet', () => {
+it('does not loop forever over range deletes whose links are not written yet', () => {
   const { memtable, writer } = new Fixture('art', 1 << 16);
   const key = new KeyBuffer();
   key.encode(FAMILY_DEFAULT, 'key');

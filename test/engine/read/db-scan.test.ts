@@ -13,7 +13,7 @@ async function openTable(): Promise<OpenedDb> {
 }
 
 describe('Db.scan reads blocks ahead', () => {
-  it('and still hands out every row before the damage, and then the failure', async () => {
+  it('and still returns every row before the corruption, and then throws', async () => {
     const { db, env } = await openTable();
     const table = env.fs.list(WORKDIR).find((name) => name.endsWith('.sst')) as string;
     const scan = db.scan({ limit: 40 });
@@ -32,7 +32,7 @@ describe('Db.scan reads blocks ahead', () => {
     await db.close();
   });
 
-  it('and hands out nothing any more when the database is closed', async () => {
+  it('and returns nothing once the database is closed', async () => {
     const { db } = await openTable();
     const scan = db.scan({ limit: 40 });
     expect(text(scan.next()?.key)).toBe('key10');
@@ -40,7 +40,7 @@ describe('Db.scan reads blocks ahead', () => {
     expect(() => scan.next()).toThrow(ClosedError);
   });
 
-  it('and is over when its iterator is left early', async () => {
+  it('and ends when a loop exits its iterator early', async () => {
     const { db } = await openTable();
     const scan = db.scan();
     for (const { key } of scan) if (text(key) === 'key12') break;
@@ -49,7 +49,7 @@ describe('Db.scan reads blocks ahead', () => {
     await db.close();
   });
 
-  it('rows that nobody sees change with what is written later', async () => {
+  it('and returns rows that later writes do not change', async () => {
     const { db } = await openTable();
     const scan = db.scan();
     const first = scan.take(5);
@@ -80,7 +80,7 @@ describe('Db.scan held open', () => {
     await db.close();
   });
 
-  it('reads values of tables after their segment was collected, met for the first time', async () => {
+  it('reads values for the first time after their value-log segment was collected', async () => {
     const { db } = await openSim(SEPARATED);
     for (let i = 0; i < 4; i++) await db.put(`key${i}`, Buffer.alloc(30_000, `${i}`));
     await db.flush();

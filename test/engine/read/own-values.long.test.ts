@@ -1,15 +1,15 @@
-/** What the database hands out is the caller's: memory of its own, exactly as long as it is, whatever way it came. */
+/** Every read API returns buffers that the caller owns: each has its own memory, of exactly its length. */
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { Db } from '../../../src/engine/db.js';
 import { openSim } from '../db-fixture.js';
 
-/** On V8's heap, small, with a block of its own, in the value log. */
+/** These lengths cover values on V8's heap, small values, values with their own block, and values in the value log. */
 const LENGTHS = [0, 8, 64, 72, 400, 1536, 5000, 70_000];
 const longKey = (length: number): string => `row:${length}:${'k'.repeat(length % 100)}`;
 const valueOf = (length: number): Uint8Array =>
   Uint8Array.from({ length }, (_, i) => (i * 31 + length) % 251);
 
-/** Every way out of the database: keys and values. */
+/** Every API that returns keys or values. */
 const WAYS: Readonly<Record<string, (db: Db, key: string) => unknown[]>> = {
   get: (db, key) => [db.get(key), db.get(key)],
   getMany: (db, key) => db.getMany([key, key]),
@@ -50,7 +50,7 @@ describe.each([
   ['a memtable', false],
   ['tables and the value log', true],
 ])('out of %s', (_, isFlushed) => {
-  it.each(Object.keys(WAYS))('%s gives memory of its own', async (name) => {
+  it.each(Object.keys(WAYS))('%s returns unshared memory', async (name) => {
     const db = await openFilled(isFlushed);
     const way = WAYS[name] as (db: Db, key: string) => unknown[];
     for (const length of LENGTHS) {
@@ -64,7 +64,7 @@ describe.each([
         buffers.add(bytes.buffer);
       }
       expect(buffers.size).toBe(found.filter((bytes) => bytes.length > 0).length);
-      // Gone, and overwritten where it is not: nobody else notices.
+      // Detaching or overwriting the returned buffers must not affect later reads.
       for (const { buffer } of found.slice(0, 1))
         structuredClone(buffer, { transfer: [buffer] as [ArrayBuffer] });
       for (const bytes of found.slice(1)) if (bytes.length > 0) bytes.fill(0xff);
@@ -75,7 +75,7 @@ describe.each([
     }
   });
 
-  it('vectors can be looked at as numbers', async () => {
+  it('values can be viewed as typed arrays', async () => {
     const db = await openFilled(isFlushed);
     for (const length of LENGTHS) {
       const { buffer, byteOffset, byteLength } = db.get(longKey(length)) as Uint8Array;

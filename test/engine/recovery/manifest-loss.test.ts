@@ -1,6 +1,6 @@
 /**
- * A manifest that lost its end, by damage, and by so much that the rest is a sound one: whoever takes it for that
- * shows less than there is, and the writer removes all newer files. The logs that lie beside it tell.
+ * Corruption can truncate a manifest so that the remainder is still valid. A reader that trusted it would miss data, and a writer would
+ * delete all newer files. The logs beside the manifest reveal the loss.
  */
 import { beforeAll, describe, expect, it } from 'vitest';
 import type { Env } from '../../../src/base/env.js';
@@ -21,11 +21,11 @@ const MANIFEST = `${WORKDIR}/MANIFEST-000001`;
 interface Killed {
   readonly fs: MemFs;
   readonly rows: readonly string[];
-  /** Where the manifest is a sound one, but for what is behind it. */
+  /** The lengths at which the truncated manifest is still valid. */
   readonly ends: readonly number[];
 }
 
-/** Tables, value-log segments and two logs with entries, nothing of it closed in order. */
+/** Creates tables, value-log segments and two non-empty logs, and kills the process. */
 async function killedWorkdir(rounds: number): Promise<Killed> {
   const { db, env } = await openSim({ ...TINY, valueThreshold: 400, autoCompaction: false });
   for (let round = 0; round < rounds; round++) {
@@ -48,7 +48,7 @@ function cutTo(fs: MemFs, bytes: number): MemFs {
   return cut;
 }
 
-/** A later process, in the same boot. */
+/** Returns the environment of a later process in the same boot. */
 function later(fs: MemFs): Env {
   return createSimEnv(7, fs, { startJob });
 }
@@ -69,7 +69,7 @@ async function rowsIn(fs: MemFs, readOnly: boolean): Promise<string[]> {
   }
 }
 
-/** `later` with a file system that is that of `before` until the workdir is listed, then that of `after`. */
+/** Like `later`, but the file system switches from `before` to `after` when the workdir is listed. */
 function movingOn(before: MemFs, after: MemFs): Env {
   const env = later(after);
   let current = before;
@@ -83,8 +83,8 @@ function movingOn(before: MemFs, after: MemFs): Env {
   return { ...env, fs };
 }
 
-// After one flush the newest log was begun when nothing but the first edits was durable.
-describe.each([1, 2])('a manifest that was cut, %i flushes', (rounds) => {
+// With one flush, the newest log was created when only the first edits were durable.
+describe.each([1, 2])('a truncated manifest, %i flushes', (rounds) => {
   let killed: Killed;
   const cuts = (): number[] => {
     const all = killed.ends.slice(1, -1);
@@ -95,7 +95,7 @@ describe.each([1, 2])('a manifest that was cut, %i flushes', (rounds) => {
     killed = await killedWorkdir(rounds);
   });
 
-  it('is sound as long as it is whole', async () => {
+  it('is accepted as long as it is complete', async () => {
     expect(await rowsIn(killed.fs.clone(), true)).toEqual(killed.rows);
     expect((await checkWorkdir(later(killed.fs.clone()), WORKDIR)).is_sound).toBe(true);
     expect(await rowsIn(killed.fs.clone(), false)).toEqual(killed.rows);
@@ -120,7 +120,7 @@ describe.each([1, 2])('a manifest that was cut, %i flushes', (rounds) => {
     expect(refused).toBeGreaterThan(4);
   });
 
-  it('names the manifest and its end where a log was lost from it', async () => {
+  it('names the manifest and its end offset if the record of a log was lost', async () => {
     const [, snapshotEnd = 0] = killed.ends;
     const error = await failureOf(rowsIn(cutTo(killed.fs, snapshotEnd), false));
     expect(error).toMatchObject({ file: MANIFEST, offset: snapshotEnd });
@@ -145,7 +145,7 @@ describe.each([1, 2])('a manifest that was cut, %i flushes', (rounds) => {
     }
   });
 
-  it('is what a power loss may leave, when it was not synced', async () => {
+  it('is a valid result of a power loss if its end was not synced', async () => {
     const { db, env } = await openSim(TINY);
     await db.put('a', '1');
     const after = env.fs.crashClone(LOSE_UNSYNCED);
@@ -158,7 +158,7 @@ describe.each([1, 2])('a manifest that was cut, %i flushes', (rounds) => {
 
 describe('a log that a live writer adds meanwhile', () => {
   it.each([4096, 1_000_000])(
-    'is no loss, manifest rewritten when longer than %i',
+    'is not mistaken for a loss, with a manifest rewrite above %i bytes',
     async (limit) => {
       const { db, env } = await openSim({ ...TINY, manifestRewriteBytes: limit });
       await db.put('a', '1');
@@ -169,7 +169,7 @@ describe('a log that a live writer adds meanwhile', () => {
         await db.flush();
         await db.put('a', '3');
         const after = env.fs.clone();
-        // As a reader finds it that is slow between the manifest and the logs.
+        // This imitates a reader that is delayed between reading the manifest and listing the logs.
         const report = await checkWorkdir(movingOn(before.clone(), after.clone()), WORKDIR);
         expect(report.findings.filter(({ kind }) => kind === 'damage')).toEqual([]);
         const reader = await openDb(movingOn(before.clone(), after.clone()), WORKDIR, {
@@ -182,7 +182,7 @@ describe('a log that a live writer adds meanwhile', () => {
     },
   );
 
-  it('does not fit the manifest as it was before, and fits it as it is', async () => {
+  it('does not match the old manifest, but matches the current one', async () => {
     const { db, env } = await openSim(TINY);
     const load = (): LoadedManifest => {
       const loaded = loadManifest(env.fs, WORKDIR, env.host.bootId);

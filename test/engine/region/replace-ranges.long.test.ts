@@ -1,4 +1,4 @@
-/** Rows of tables take the place of all rows of key ranges: at random against a map, and cut by a crash before every operation. */
+/** Replaces key ranges with the rows of tables. Random runs are compared with a map, and a crash is injected before every operation. */
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { type Db, openDb } from '../../../src/engine/db.js';
@@ -102,12 +102,12 @@ class Program {
     }
     const paths = rows.length === 0 ? [] : await tablesOf(this.#env, `t${this.#tables++}`, rows);
     const replaced = replace(this.#db, start, end, paths);
-    // Others write elsewhere meanwhile.
+    // A concurrent write goes to a key outside the ranges.
     const other = `x${this.#random.below(100)}`;
     await Promise.all([replaced, this.#db.put(other, 'beside')]);
     this.#rows.set(other, 'beside');
     for (const [key, value] of rows) this.#rows.set(key, value);
-    // Nothing of before is left for readers of a version either.
+    // Versioned reads must not find the replaced rows either.
     const key = keyAt(from);
     expect(text(this.#db.get(key, { version: 2 ** 52 }))).toBe(this.#rows.get(key));
     expect(Array.from(this.#db.versions(key)).length).toBe(this.#rows.has(key) ? 1 : 0);
@@ -130,11 +130,11 @@ class Program {
 }
 
 describe('a replaced range', () => {
-  it('leaves of the ranges what the tables hold, and everything else as it was', async () => {
+  it('contains exactly the rows of the tables, and leaves all other keys unchanged', async () => {
     for (let seed = 1; seed <= 12; seed++) await new Program(seed).run();
   });
 
-  it('has happened or not after a crash before every operation', async () => {
+  it('is atomic under a crash before every operation', async () => {
     const before = ['a=old', 'k1=old', 'k2=old', 'k3=old', 'z=old'];
     const after = ['a=old', 'k2=new', 'k4=new', 'z=old'];
     const env = createSimEnv(1, undefined, { startJob });
@@ -193,7 +193,7 @@ describe('a replaced range', () => {
     await db.close();
   });
 
-  it('refuses when somebody writes there, and changes nothing', async () => {
+  it('fails and changes nothing if the range is written concurrently', async () => {
     const env = createSimEnv(1, undefined, { startJob });
     const db = await openDb(env, WORKDIR, OPTIONS);
     await db.put('k1', 'old');
@@ -207,7 +207,7 @@ describe('a replaced range', () => {
     await db.close();
   });
 
-  it('keeps compactions away from the tables that go, until that is durable', async () => {
+  it('keeps compactions away from the replaced tables until the edit is durable', async () => {
     const env = createSimEnv(1, undefined, { startJob });
     const { fs } = env;
     const db = await openDb(env, WORKDIR, { ...OPTIONS, l0CompactionTrigger: 20 });
@@ -227,7 +227,7 @@ describe('a replaced range', () => {
     expect(hasEdit).toBe(true);
     fs.onOperation = undefined;
     const compacted = db.compact();
-    // It has picked its tables before the edit counts.
+    // The compaction picks its tables before the edit takes effect.
     for (let i = 0; i < 20; i++) await turn();
     for (let i = 0; i < 200; i++) {
       fs.completeSyncs();

@@ -33,7 +33,7 @@ function attachTo({ db, env, hub }: Opened, thread = 2, cacheBytes = 256 * 1024)
 const tables = (env: SimEnv): number =>
   env.fs.list(WORKDIR).filter((name) => name.endsWith('.sst')).length;
 
-/** Some write of any kind to one of 60 keys. */
+/** Performs a random kind of write on one of 60 keys. */
 async function writeAny(db: Db, prng: Prng): Promise<void> {
   const key = `key${prng.below(60) + 10}`;
   const value = `${prng.u32()}`.padEnd(prng.below(20) === 0 ? 3000 : prng.below(200), '.');
@@ -107,7 +107,7 @@ describe('a reader in another thread', () => {
     await db.close();
   });
 
-  it('keeps what its scans read, files and memory, until they end', async () => {
+  it('retains the files and memory of its scans until they end', async () => {
     const opened = await openShared();
     const { db, env } = opened;
     const rows = Array.from({ length: 90 }, (_, i) => `key${i + 10}=${'old'.padEnd(600, '.')}`);
@@ -129,7 +129,7 @@ describe('a reader in another thread', () => {
     await db.close();
   });
 
-  it('that has ended without a word keeps nothing', async () => {
+  it('retains nothing after its thread has died', async () => {
     const opened = await openShared();
     const { db, env, hub } = opened;
     await db.put('key', 'value');
@@ -158,7 +158,7 @@ describe('a reader in another thread', () => {
     await db.close();
   });
 
-  it('says that the database was closed when its files are gone', async () => {
+  it('throws ClosedError if its files are gone because the database was closed', async () => {
     const opened = await openShared({ ...TINY, cacheBytes: 0 });
     const { db, env, hub } = opened;
     for (let i = 10; i < 90; i++) await db.put(`key${i}`, 'in the value log'.padEnd(3000, '.'));
@@ -178,7 +178,7 @@ describe('a reader in another thread', () => {
     const reader = attachWith({ ...env, fs, threads: hub.thread(2) }, db.handle, { cacheBytes: 0 });
     const scan = reader.scan();
     close = () => {
-      // As the thread of the database does at any time.
+      // The database's thread may close it at any time.
       Atomics.store(new Int32Array(db.handle.control), CLOSED, 1);
       throw new IoError({ op: 'open', path: '/db/000001.sst', errno: 'ENOENT' });
     };
@@ -205,18 +205,18 @@ describe('a reader in another thread', () => {
     expect(() => attachTo(opened, 4)).toThrow(ClosedError);
   });
 
-  it('does not wait for a change that nobody ends', async () => {
+  it('does not wait for a change that a dead writer never completes', async () => {
     const opened = await openShared();
     const { db, hub } = opened;
     await db.put('key', 'value');
     const reader = attachTo(opened);
-    // Terminated in the middle of an insert.
+    // The writer is terminated in the middle of an insert.
     Atomics.add(new Int32Array(db.handle.control), VERSION, 1);
     hub.dead.add(WRITER);
     expect(() => reader.get('key')).toThrow(ClosedError);
   });
 
-  it('is refused, and refuses, with a word on why', async () => {
+  it('explains why it refuses an attach or a call', async () => {
     const opened = await openShared();
     const { db, env, hub } = opened;
     await db.put('key', 'value');
@@ -248,10 +248,10 @@ describe('a reader in another thread', () => {
     expect(() => reader.get('key')).toThrow('the reader is closed');
   });
 
-  it('sees a batch expire as one, as the database does', async () => {
+  it('sees a batch expire atomically, as the database does', async () => {
     const opened = await openShared();
     const { db, env } = opened;
-    // Every look at the clock takes a millisecond.
+    // Every reading of the clock advances it by a millisecond.
     const nowMs = env.clock.nowMs.bind(env.clock);
     env.clock.nowMs = () => {
       env.clock.advance(1);
@@ -271,7 +271,7 @@ describe('a reader in another thread', () => {
     await db.close();
   });
 
-  it('knows a handle that Jest gives classes of its own', async () => {
+  it('accepts a handle whose buffer comes from another realm, as under Jest', async () => {
     const { db, env, hub } = await openShared();
     const control = runInNewContext('new SharedArrayBuffer(8)') as SharedArrayBuffer;
     const attach = () => attachWith({ ...env, threads: hub.thread(2) }, { ...db.handle, control });
@@ -279,7 +279,7 @@ describe('a reader in another thread', () => {
     await db.close();
   });
 
-  it('is not for a database that is open read-only', async () => {
+  it('is not available for a read-only database', async () => {
     const { db, env } = await openShared();
     await db.close();
     const readOnly = await openDb(env, WORKDIR, { readOnly: true });
@@ -315,7 +315,7 @@ describe('readers in a process with few file descriptors', () => {
     readers.forEach(readAll);
   });
 
-  it('share what is free, and take over the share of those that leave', async () => {
+  it('share the free descriptors, and take over the share of those that close', async () => {
     const opened = await openWithTables(30, 200);
     const { env, readAll } = opened;
     const ofDatabase = env.fs.openFiles;

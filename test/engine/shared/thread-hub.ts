@@ -1,4 +1,4 @@
-/** Threads for tests, all in one. The first hears at once what is posted; the others when they take it, or at a `turn`. */
+/** Simulates threads within one thread. The first receives messages at once, the others when they poll or at a `turn`. */
 import type { ThreadChannel, Threads } from '../../../src/base/env.js';
 
 interface Member {
@@ -22,12 +22,12 @@ export class ThreadHub {
     };
   }
 
-  /** The loops of all threads turn once, or that of one. */
+  /** Runs one event loop turn of every thread, or only of thread `only`. */
   turn(only?: number): void {
     const all = [...this.#channels.values()].flatMap((members) => [...members]);
     for (const { hear, thread, waiting } of all) {
       if (only !== undefined && thread !== only) continue;
-      // Who hears one may take the others.
+      // A handler may itself consume the remaining messages.
       while (waiting.length > 0) hear(waiting.shift());
     }
   }

@@ -16,7 +16,7 @@ const MIB = 1024 * 1024;
 const encoded = (key: string): Uint8Array => encodeKey(FAMILY, key);
 const hashOf = (key: Uint8Array): number => hashEncodedKey(key, 0, key.length);
 
-/** Notes an entry the way the write queue does. */
+/** Records an entry as the write queue does. */
 function note(recent: RecentWrites, seq: number, key: string, end?: string): void {
   const bytes = encoded(key);
   const value = end === undefined ? new Uint8Array(0) : encoded(end);
@@ -40,7 +40,7 @@ function isInSpan(recent: RecentWrites, from: string, to: string, since: number)
 }
 
 describe('RecentWrites', () => {
-  it('answers as a list of all writes does, over many segments', () => {
+  it('agrees with a list of all writes, across many segments', () => {
     for (const seed of [1, 2, 3]) {
       const random = new Prng(seed);
       const recent = new RecentWrites(64 * MIB);
@@ -70,7 +70,7 @@ describe('RecentWrites', () => {
     }
   });
 
-  it('tells the newest number of a key, and keeps one row for a key that is written again', () => {
+  it('returns the newest sequence number of a key, and keeps one row for a rewritten key', () => {
     const recent = new RecentWrites(MIB);
     for (let seq = 1; seq <= 10_000; seq++) note(recent, seq, `hot${seq % 3}`);
     expect(seqOf(recent, 'hot1', 0)).toBe(10_000);
@@ -78,7 +78,7 @@ describe('RecentWrites', () => {
     expect(recent.inspect().rows).toBe(3);
   });
 
-  it('forgets what nobody asks for any more, and nothing above that', () => {
+  it('forgets writes up to a sequence number, and none above it', () => {
     const recent = new RecentWrites(64 * MIB);
     for (let seq = 1; seq <= 20_000; seq++) note(recent, seq, `key${seq}`);
     const before = recent.inspect();
@@ -90,7 +90,7 @@ describe('RecentWrites', () => {
     expect(after.floor).toBe(0);
   });
 
-  it('stays within its memory, and says how far back it goes', () => {
+  it('stays within its memory limit, and reports how far back it reaches', () => {
     const recent = new RecentWrites(256 * 1024);
     for (let seq = 1; seq <= 50_000; seq++) {
       note(recent, seq, `key${seq}`);
@@ -103,7 +103,7 @@ describe('RecentWrites', () => {
       expect(seqOf(recent, `key${seq}`, floor)).toBe(seq);
   });
 
-  it('starts anew when it is cleared, small or large', () => {
+  it('is empty after clear, whether it was small or large', () => {
     for (const writes of [100, 5000]) {
       const recent = new RecentWrites(MIB);
       for (let round = 0; round < 3; round++) {
@@ -118,7 +118,7 @@ describe('RecentWrites', () => {
     }
   });
 
-  it('takes keys of any length', () => {
+  it('accepts keys of any length', () => {
     const recent = new RecentWrites(MIB);
     const long = 'x'.repeat(65_535);
     note(recent, 1, long);

@@ -100,14 +100,14 @@ class Twin {
       else {
         expect([text(iterator.key), text(iterator.value)], what).toEqual([key, rows.get(key)]);
       }
-      // What is written meanwhile is not for an iterator that is open.
+      // An open iterator does not see later writes.
       if (this.#random.chance(1, 8)) this.write(`later${i}`);
     }
     if (this.#random.chance(1, 2)) iterator.close();
   }
 }
 
-it('a transaction reads what a map with its writes has', async () => {
+it('a transaction reads the same as a map with its writes applied', async () => {
   for (let seed = 1; seed <= 40; seed++) {
     const random = new Prng(seed);
     const { db } = await openSim(TINY);

@@ -1,11 +1,11 @@
-/** WriteSet against a plain model: what it holds, hands out and takes back, and what a range delete costs. */
+/** Compares WriteSet with a simple model, including savepoints, and measures the cost of a range delete. */
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { encodeKey, FAMILY_DEFAULT, KeyBuffer } from '../../../src/engine/key.js';
 import { type KeySpan, mergeSpans } from '../../../src/engine/txn/key-spans.js';
 import { type PendingWrite, type Savepoint, WriteSet } from '../../../src/engine/txn/write-set.js';
 
-/** Calls of what a change may not do for all that is there. */
+/** Counts the calls that a change must not make once per existing entry. */
 const calls = vi.hoisted(() => ({ compares: 0, sizes: 0 }));
 vi.mock(import('../../../src/base/bytes.js'), async (original) => {
   const bytes = await original();
@@ -45,7 +45,7 @@ function put(writes: WriteSet, key: string): void {
   writes.put(buffer, new Uint8Array(3), 0, 0);
 }
 
-/** The writes of a set as a list of steps: a savepoint is a length of it. */
+/** The model is a list of steps, in which a savepoint is a length. */
 type Step = { readonly key: string } | { readonly from: string; readonly to: string };
 
 function modelOf(steps: readonly Step[]): { keys: string[]; spans: KeySpan[] } {
@@ -61,7 +61,7 @@ function modelOf(steps: readonly Step[]): { keys: string[]; spans: KeySpan[] } {
   return { keys: [...keys].sort(), spans: mergeSpans(spans) };
 }
 
-/** Of a write set that has these steps and a savepoint behind them. */
+/** Returns the size of a new write set with these steps and a savepoint after them. */
 function bytesAfter(steps: readonly Step[]): number {
   const fresh = new WriteSet();
   for (const step of steps) {
@@ -73,7 +73,7 @@ function bytesAfter(steps: readonly Step[]): number {
 }
 
 describe('WriteSet', () => {
-  it.each([1, 2, 3, 4])('is as a list of its writes says, seed %i', (seed) => {
+  it.each([1, 2, 3, 4])('agrees with a list of its writes, seed %i', (seed) => {
     const random = new Prng(seed);
     const writes = new WriteSet();
     let steps: Step[] = [];
@@ -123,20 +123,23 @@ describe('WriteSet', () => {
     ['ascend', (i: number) => i],
     ['descend', (i: number) => 10_000 - i],
     ['come in any order', (i: number) => (i * 7919) % 10_007],
-  ])('compares and sums little for each of many ranges that %s', (_how, numberOf) => {
-    const writes = new WriteSet();
-    writes.savepoint();
-    for (let i = 0; i < 5000; i++) {
-      const name = nameOf(numberOf(i));
-      writes.deleteRange(encoded(`${name}a`), encoded(`${name}b`), 0);
-    }
-    expect(writes.deleted).toHaveLength(5000);
-    // Two searches of 13 steps each.
-    expect(calls.compares).toBeLessThan(5000 * 30);
-    expect(calls.sizes).toBeLessThan(5000 * 4);
-  });
+  ])(
+    'needs few comparisons and size computations for each of many ranges that %s',
+    (_how, numberOf) => {
+      const writes = new WriteSet();
+      writes.savepoint();
+      for (let i = 0; i < 5000; i++) {
+        const name = nameOf(numberOf(i));
+        writes.deleteRange(encoded(`${name}a`), encoded(`${name}b`), 0);
+      }
+      expect(writes.deleted).toHaveLength(5000);
+      // Each range needs two binary searches of 13 steps.
+      expect(calls.compares).toBeLessThan(5000 * 30);
+      expect(calls.sizes).toBeLessThan(5000 * 4);
+    },
+  );
 
-  it('copies the list of ranges only when somebody else has it', () => {
+  it('copies the list of ranges only if a caller holds a reference to it', () => {
     const writes = new WriteSet();
     const slice = vi.spyOn(Array.prototype, 'slice');
     const copies = (): number => slice.mock.results.filter(isLong).length;
@@ -151,7 +154,7 @@ describe('WriteSet', () => {
     slice.mockRestore();
   });
 
-  it('drops and takes back many keys of a range at once', () => {
+  it('drops and restores many keys of a range at once', () => {
     const writes = new WriteSet();
     for (let i = 0; i < 1000; i++) put(writes, nameOf(i));
     const before = writes.sorted();
@@ -166,7 +169,7 @@ describe('WriteSet', () => {
     expect(keysOf(writes.sorted())).toEqual(keysOf(before));
   });
 
-  it('takes back a range that joined more ranges than fit on the stack', () => {
+  it('rolls back a range that merged more ranges than fit on the stack', () => {
     const writes = new WriteSet();
     for (let i = 0; i < 150_000; i++) {
       const lower = Uint8Array.of(FAMILY_DEFAULT, i >>> 16, (i >>> 8) & 0xff, i & 0xff, 0);

@@ -1,6 +1,6 @@
 /**
- * Copies of a database that are made of its changes alone. Whatever happens to database and watchers, a copy is at every whole
- * change a state that the database had, never an earlier one than before, and in the end the present one.
+ * Builds copies of a database from its change feed alone. Whatever happens to the database and its watchers, after each complete batch a
+ * copy equals a state that the database had. That state never goes backwards, and in the end is the current one.
  */
 import { describe, expect, it } from 'vitest';
 import type { Db } from '../../../src/api/open.js';
@@ -47,9 +47,9 @@ class Copy {
   readonly states: readonly Rows[];
   rows: Rows = new Map();
   watch: Watch;
-  /** The state that it is at, at least. */
+  /** A lower bound for the index of the state that the copy has reached. */
   at = 0;
-  /** Places to go on from. */
+  /** The positions from which the copy can resume. */
   saved: { token: string; rows: Rows; at: number }[] = [];
 
   constructor(db: Db, prefix: string, states: readonly Rows[]) {
@@ -87,7 +87,7 @@ class Copy {
         this.at++;
       expect(this.at, `a state with ${now}`).toBeLessThan(this.states.length);
     }
-    // A change that is not whole is safe to go on behind, too.
+    // Resuming in the middle of a batch is safe too.
     this.saved.push({ token: change.token, rows: new Map(this.rows), at: this.at });
     return change;
   }
@@ -140,7 +140,7 @@ class Life {
     await Promise.all(writes);
   }
 
-  /** Of some keys, each once. */
+  /** Ingests new values for a random subset of the keys. */
   async ingest(): Promise<void> {
     const { db, env } = this.watched;
     const writer = new TableWriter(env, `/in/${++this.#count}`, {});
@@ -162,7 +162,7 @@ class Life {
     }
   }
 
-  /** Up to so many; a mark at the end, so that nobody waits for ever. */
+  /** Consumes up to `count` changes. A marker is written first, so that the copy never waits forever. */
   async #take(copy: Copy, count: number): Promise<void> {
     const mark = `${++this.#count} `;
     const key = `${copy.prefix}mark`;
@@ -230,7 +230,7 @@ async function live(seed: number, mayLosePower: boolean): Promise<Life> {
   return life;
 }
 
-describe('copies made of changes', () => {
+describe('copies built from the change feed', () => {
   it.each(Array.from({ length: 12 }, (_, i) => i + 1))(
     'follow through restarts, crashes and compactions, seed %i',
     async (seed) => {

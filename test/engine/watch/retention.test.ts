@@ -32,14 +32,14 @@ async function visit(before: Watched, options: OpenOptions = {}): Promise<Watche
 }
 
 describe('retention settings', () => {
-  it('hold for an open with default options', async () => {
+  it('persist across an open with default options', async () => {
     const app = await application(WEEK);
     const { db } = await reopened(await visit(app), WEEK);
     expect(await take(db.watch({ after: app.token }), 2)).toEqual(['second=2', 'flag=on']);
     await db.close();
   });
 
-  it('are stored before anybody watches, and change one by one', async () => {
+  it('are stored before the first watch, and can be changed individually', async () => {
     const first = await openWatched({ ...WEEK, changeHistoryBytes: 2 ** 34 });
     const second = await reopened(first, { changeHistoryMs: 5 });
     const { db } = await reopened(await reopened(second, {}), { readOnly: true });
@@ -68,7 +68,7 @@ describe('retention settings', () => {
     await db.close();
   });
 
-  it('become those of the first process that watches such history', async () => {
+  it('are taken from the first process that watches such history', async () => {
     const app = await application({});
     await app.db.close();
     app.env.fs.remove(FILE);

@@ -13,7 +13,7 @@ async function nextOf(watch: Watch): Promise<Change> {
 }
 
 describe('watch', () => {
-  it('delivers what is written from the call on, in order', async () => {
+  it('delivers the writes after the call, in order', async () => {
     const { db } = await openWatched();
     await db.put('a', '0');
     const watch = db.watch();
@@ -30,7 +30,7 @@ describe('watch', () => {
     expect(await take(watch, 1)).toEqual(['end']);
   });
 
-  it('goes on behind a token, also after a restart and flushes', async () => {
+  it('resumes after a token, also after a restart and flushes', async () => {
     let watched = await openWatched();
     const watch = watched.db.watch({ prefix: 'k' });
     for (let i = 0; i < 300; i++) await watched.db.put(`k${i}`, Buffer.alloc(1000, `${i} `));
@@ -46,7 +46,7 @@ describe('watch', () => {
     await watched.db.close();
   });
 
-  it('goes on where a log without writes was removed', async () => {
+  it('resumes at a position whose empty log was removed', async () => {
     let watched = await openWatched();
     const watch = watched.db.watch();
     await watched.db.put('a', '1');
@@ -60,7 +60,7 @@ describe('watch', () => {
     await watched.db.close();
   });
 
-  it('tells of batches where they are whole, of expiry when it is set, and of versions', async () => {
+  it('reports the end of each batch, expiry times and versions', async () => {
     const { db } = await openWatched();
     const watch = db.watch({ prefix: 'k' });
     const keys = ['k1', 'k2', 'other'];
@@ -73,7 +73,7 @@ describe('watch', () => {
     await db.close();
   });
 
-  it('tells of what is not durable yet when it is', async () => {
+  it('delivers a write only once it is durable', async () => {
     const { db, env } = await openWatched();
     env.fs.syncMode = 'manual';
     const written = db.put('a', '1', { durability: 'disk' });
@@ -87,7 +87,7 @@ describe('watch', () => {
     await db.close();
   });
 
-  it('tells of an ingest between the writes before and after it', async () => {
+  it('delivers an ingest between the writes before and after it', async () => {
     const watched = await openWatched();
     const { db, env } = watched;
     const [all, other] = [db.watch(), db.watch({ prefix: 'z' })];
@@ -110,7 +110,7 @@ describe('watch', () => {
 });
 
 describe('a watcher that is not read', () => {
-  it('holds up nobody, costs a few numbers, and misses nothing', async () => {
+  it('blocks no writer, buffers nothing, and misses nothing', async () => {
     const { db } = await openWatched({ ...TINY, changeHistoryMs: 0 });
     const watch = db.watch();
     for (let i = 0; i < 5000; i++) void db.put(`k${i}`, Buffer.alloc(100, 'x'));
@@ -120,7 +120,7 @@ describe('a watcher that is not read', () => {
     await db.close();
   });
 
-  it('gets an error when more would have to be kept than may be', async () => {
+  it('gets an error if its history would exceed the size limit', async () => {
     const { db } = await openWatched({ ...TINY, changeHistoryBytes: 100_000 });
     const watch = db.watch();
     for (let i = 0; i < 400; i++) await db.put(`k${i}`, Buffer.alloc(1000, 'x'));
@@ -133,7 +133,7 @@ describe('a watcher that is not read', () => {
 });
 
 describe('a token', () => {
-  it('is good for changeHistoryMs behind the last watcher, then nothing is kept', async () => {
+  it('stays valid for changeHistoryMs after the last watcher, and then no history is kept', async () => {
     const { db, env } = await openWatched();
     const watch = db.watch();
     await db.put('a', '1');
@@ -154,7 +154,7 @@ describe('a token', () => {
     await db.close();
   });
 
-  it('is refused behind a session that kept nothing', async () => {
+  it('is refused after a session that kept no history', async () => {
     let watched = await openWatched();
     const watch = watched.db.watch();
     await watched.db.put('a', '1');
@@ -167,7 +167,7 @@ describe('a token', () => {
     await watched.db.close();
   });
 
-  it('of another database, or of nobody, is refused', async () => {
+  it('is refused if it is malformed or belongs to another database', async () => {
     const [one, other] = [await openWatched(), await openWatched()];
     const watch = one.db.watch();
     await one.db.put('a', '1');
@@ -182,7 +182,7 @@ describe('a token', () => {
 });
 
 describe('the end of a loop', () => {
-  it('comes with break, return, signal and close, and frees the writer', async () => {
+  it('is caused by break, return, an abort or close, and unregisters from the writer', async () => {
     const { db } = await openWatched();
     const queue = db.parts.mustWrite('test');
     const control = new AbortController();
@@ -214,7 +214,7 @@ describe('the end of a loop', () => {
   });
 });
 
-it('a thousand watchers get what is theirs, each write looked up once', async () => {
+it('a thousand watchers each get their own changes, with one lookup per write', async () => {
   const { db } = await openWatched();
   const watches = Array.from({ length: 1000 }, (_, i) => db.watch({ prefix: `k${i}:` }));
   for (let i = 999; i >= 0; i--) void db.put(`k${i}:a`, `${i}`);

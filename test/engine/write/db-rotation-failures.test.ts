@@ -1,4 +1,4 @@
-/** The step from one log segment to the next, when it fails half way: nothing acknowledged is taken for damage later. */
+/** If a log rotation fails halfway, no acknowledged write may later be mistaken for corruption. */
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { killAndReopen, openSim, text, TINY } from '../db-fixture.js';
 
@@ -8,7 +8,7 @@ const isManifest = (path: string): boolean => /MANIFEST-\d+$/.test(path);
 afterEach(() => vi.unstubAllGlobals());
 
 describe('a rotation of the log', () => {
-  it('that finds no memory has not begun: the segment before goes on', async () => {
+  it('that cannot allocate memory has no effect, and the old segment stays in use', async () => {
     const opened = await openSim({ ...TINY, valueThreshold: 100 * MIB });
     const { db } = opened;
     await db.put('a', '1');
@@ -28,7 +28,7 @@ describe('a rotation of the log', () => {
   });
 
   it.each(['flush', 'first large value'])(
-    'of which nobody knows whether the manifest names it ends the writes (%s)',
+    'stops all writes if it is unknown whether the manifest records it (%s)',
     async (cause) => {
       const opened = await openSim({ ...TINY, valueThreshold: 500 });
       const { db, env } = opened;

@@ -1,4 +1,4 @@
-/** A log write that failed and could not be cut back: nobody knows what the file holds, so nothing may follow it. */
+/** If a log write fails and cannot be truncated away, the file's content is unknown, so nothing may be written after it. */
 import { describe, expect, it } from 'vitest';
 import { RUN_MANUALLY } from '../../../src/sim/env/inline-executor.js';
 import { killAndReopen, type OpenedDb, openSim, text, TINY } from '../db-fixture.js';
@@ -11,7 +11,7 @@ function failWriteAndCut({ env }: OpenedDb, write: { applied?: true; shortBytes?
 }
 
 describe('a log whose last write is in doubt', () => {
-  it('takes no write and no successor; all that was acknowledged is there after a kill', async () => {
+  it('accepts no write and no new segment, and keeps all acknowledged writes after a kill', async () => {
     const opened = await openSim(INLINE, { policy: RUN_MANUALLY });
     const { db } = opened;
     await db.put('a', '1');

@@ -1,4 +1,4 @@
-/** hasOwnVersions: versions that an application chose, however low, are told from numbers of writes. */
+/** hasOwnVersions distinguishes versions that an application chose, however low, from sequence numbers. */
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../../src/engine/db.js';
 import { startJob } from '../../../src/engine/jobs.js';
@@ -19,7 +19,7 @@ describe('hasOwnVersions', () => {
     expect(hasOwnVersions(db.entryReader().state, CLUSTER)).toBe(expected);
     await db.flush();
     expect(hasOwnVersions(db.entryReader().state, CLUSTER)).toBe(expected);
-    // Of a large database the first entries of each table.
+    // In a large database, only the first entries of each table are sampled.
     expect(hasOwnVersions(db.entryReader().state, CLUSTER, 10)).toBe(false);
     await db.put('c', 'v', version === undefined ? {} : { version });
     await db.flush();

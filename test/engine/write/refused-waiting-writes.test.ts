@@ -1,4 +1,4 @@
-/** A write that waits for room and is refused was never written, whatever became of the job that it waited for. */
+/** A stalled write that is refused was never written, whatever the outcome of the job that it waited for. */
 import { describe, expect, it } from 'vitest';
 import type { Executor } from '../../../src/base/env.js';
 import { NokvError } from '../../../src/base/errors.js';
@@ -7,7 +7,7 @@ import { openSim, TINY } from '../db-fixture.js';
 
 const ROW = Buffer.alloc(40_000, 'x');
 
-/** As node-executor.ts says it of a worker that stopped. */
+/** Returns the error that node-executor.ts throws for a stopped worker. */
 function stopped(lane: string): NokvError {
   return new NokvError('NOKV_IO', 'Cannot finish a background job: its worker thread stopped', {
     hint: 'See the cause',
@@ -17,7 +17,7 @@ function stopped(lane: string): NokvError {
   });
 }
 
-/** Every error of as many writes as never fit. */
+/** Issues more writes than fit in memory, and returns their errors. */
 async function refusals(db: Db): Promise<unknown[]> {
   const ends = Array.from({ length: 12 }, (_, i) =>
     db.put(`k${i}`, ROW).then(
@@ -50,7 +50,7 @@ describe('a write that waits', () => {
     await other.close();
   });
 
-  it('when a sync fails has the outcome none, and one that was written has not', async () => {
+  it('has the outcome none if a sync fails, unlike a write that reached the log', async () => {
     const { db, env } = await openSim({ ...TINY, durability: 'disk' });
     env.fs.syncMode = 'manual';
     const writes = Array.from({ length: 12 }, (_, i) => db.put(`k${i}`, ROW));

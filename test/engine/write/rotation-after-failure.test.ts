@@ -1,6 +1,6 @@
 /**
- * A group whose record can neither be written nor cut back is committed to make room for the write behind it: nothing is
- * appended any more, and no segment follows the one that ends in doubt.
+ * A write group is committed to make room for the next write, but its record can be neither written nor truncated away. Nothing may be
+ * appended afterwards, and no segment may follow the one whose end is in doubt.
  */
 import { expect, it } from 'vitest';
 import type { NokvError } from '../../../src/base/errors.js';
@@ -24,7 +24,7 @@ it.each(['os', 'disk'] as const)(
         (error: unknown) => (ends[at] = `${what} ${(error as NokvError).outcome}`),
       );
     };
-    // Of one turn: the second finds no room, so the first is written now.
+    // These calls share a turn. The second finds no room, so the first is written at once.
     end('b2', db.put('b2', 'small', { durability }));
     end('b3', db.put('b3', Buffer.alloc(40_000, '3'), { durability }));
     end('sync', db.sync());

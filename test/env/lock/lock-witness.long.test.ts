@@ -1,6 +1,6 @@
 /**
- * Locks whose holder cannot be seen by its pid: in another container, on another machine. Containers are imitated by what they
- * write into the LOCK file; the processes and their ends are real.
+ * Tests locks whose holder cannot be checked by pid, because it runs in another container or on another machine. Containers are imitated by
+ * editing the LOCK file, but the processes and their exits are real.
  */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
@@ -31,7 +31,7 @@ import { bundleFixture } from '../fixtures/bundle.js';
 import { lockSite } from '../fixtures/lock-site.js';
 import { temporaryDirectory } from '../temp-directory.js';
 
-/** A holder in a process of its own, without the native package unless `flags` say otherwise. */
+/** Starts a holder in its own process, without the native package unless `flags` say otherwise. */
 async function startHolder(
   directory: string,
   how = 'all',
@@ -58,12 +58,12 @@ function recordIn(directory: string): Record<string, unknown> {
   return JSON.parse(readFileSync(join(directory, 'LOCK'), 'utf8')) as Record<string, unknown>;
 }
 
-/** In place, as only the holder writes it. */
+/** Edits the LOCK file in place, which normally only the holder does. */
 function changeRecord(directory: string, change: Record<string, unknown>): void {
   writeFileSync(join(directory, 'LOCK'), JSON.stringify({ ...recordIn(directory), ...change }));
 }
 
-/** As an open does, by the LOCK file alone. */
+/** Takes the lock as an open does, but with the LOCK file as the only mechanism. */
 function take(directory: string, changes: Partial<LockSite> = {}): Promise<DirectoryLock> {
   const clock = new NodeClock();
   const site = lockSite({ witness: new HolderWitness(() => clock.monotonicMs()), ...changes });
@@ -91,7 +91,7 @@ describe.runIf(hasLinux())('a holder in another container of the machine', () =>
     },
   );
 
-  it('is replaced when its thread was stopped in a process that goes on', async () => {
+  it('is replaced if its thread was terminated in a process that keeps running', async () => {
     const directory = temporaryDirectory();
     const module = bundleFixture('lock-holder', temporaryDirectory());
     const worker = new Worker(module, { argv: [directory, 'all'], stdout: true, stdin: true });
@@ -111,7 +111,7 @@ describe.runIf(hasLinux())('a holder in another container of the machine', () =>
     (await take(directory)).release();
   });
 
-  it('is not known to be dead when its socket is gone: the error says what to do', async () => {
+  it('is not presumed dead if its socket is gone, and the error says what to do', async () => {
     const directory = temporaryDirectory();
     await startHolder(directory);
     changeRecord(directory, { pidSpace: 'pid:[1]', pid: 1 });
@@ -126,13 +126,13 @@ describe.runIf(hasLinux())('a holder in another container of the machine', () =>
     const open = (): Promise<DirectoryLock> =>
       lockPatiently(() => new NodeFs().lockDirectory(directory), new NodeClock(), SILENT_LOG);
     const socket = WorkdirSocket.open(directory) as WorkdirSocket;
-    // A young one may be of a process that is being refused.
+    // A recent socket may belong to a process that is about to be refused.
     (await open()).release();
     const path = join(directory, socket.name);
     utimesSync(path, 1, 1);
     await expect(open()).rejects.toThrow('held by a process whose LOCK file was deleted');
     expect(readdirSync(directory)).toEqual([socket.name]);
-    // As after a kill: the file without the server.
+    // Leave the socket file without its server, as a kill would.
     renameSync(path, `${path}.kept`);
     socket.close();
     renameSync(`${path}.kept`, path);
@@ -171,18 +171,18 @@ describe.runIf(hasLinux())('a copy of a workdir that is open', () => {
 });
 
 describe('a holder on another machine', () => {
-  it('is refused while its file changes, also under a kernel lock, and replaced when it does not any more', async () => {
+  it('is refused while its file changes, also under a kernel lock, and replaced once the changes stop', async () => {
     const directory = temporaryDirectory();
     const child = await startHolder(directory, 'elsewhere');
     const site = { isShared: true, beatMs: 10 };
     await expect(take(directory, site)).rejects.toMatchObject({ code: 'NOKV_LOCKED' });
-    // Also for who takes the disk for its own: the server of a network disk, the host of a virtual machine.
+    // This also holds for a process to which the disk is local, such as the file server or the host of a virtual machine.
     await expect(take(directory)).rejects.toMatchObject({ code: 'NOKV_LOCKED' });
     await end(child, 'SIGKILL');
     (await take(directory, site)).release();
   });
 
-  it('is refused when it does not beat, as older versions do not, and the error says what to do', () => {
+  it('is refused if it writes no heartbeats, like older versions, and the error says what to do', () => {
     const path = join(temporaryDirectory(), 'LOCK');
     const lock = takeLockFile(path, 'db', lockSite());
     const text = readFileSync(path, 'utf8');
@@ -202,7 +202,7 @@ describe('a holder on another machine', () => {
 });
 
 describe('HolderWitness.watch', () => {
-  it('takes ten beats without a change for death, by the clock of who looks', () => {
+  it('declares a holder dead after ten missed heartbeats, by the clock of the observer', () => {
     let now = 0;
     const witness = new HolderWitness(() => now);
     const look = (text: string): string => witness.watch('/db/LOCK', text, 100).state;
@@ -221,7 +221,7 @@ describe('HolderWitness.watch', () => {
 });
 
 describe('LockLease', () => {
-  /** A lease on a file, its clock and a beat that is due. */
+  /** Returns a lease on a file, with a function that advances its clock. */
   function lease(): {
     path: string;
     lease: LockLease;
@@ -244,7 +244,7 @@ describe('LockLease', () => {
   }
   const beatIn = (path: string): unknown => recordIn(join(path, '..'))['beat'];
 
-  it('beats, and the file keeps its length', async () => {
+  it('writes heartbeats without changing the length of the file', async () => {
     const { path, lease: one } = lease();
     const { length } = readFileSync(path);
     await one.beat();
@@ -255,7 +255,7 @@ describe('LockLease', () => {
   it.each([
     ['the process was stopped', 400, 400],
     ['the machine slept', 0, 3_600_000],
-  ])('beats before the next change when %s', (_what, ms, wallMs) => {
+  ])('writes a heartbeat before the next change when %s', (_what, ms, wallMs) => {
     const { path, lease: one, pass } = lease();
     pass(399);
     one.mustHold('/db/1.wal');
@@ -266,7 +266,7 @@ describe('LockLease', () => {
   });
 
   it.each(['beat', 'change'])(
-    'lets nothing be written any more when a %s finds that it is lost',
+    'refuses all writes once a %s finds that the lease is lost',
     async (by) => {
       const { path, lease: one, pass } = lease();
       unlinkSync(path);
@@ -281,7 +281,7 @@ describe('LockLease', () => {
 });
 
 describe('NodeFs on a disk that other machines may have open', () => {
-  it('changes nothing in the workdir once the lock is lost, and all else', async () => {
+  it('refuses changes in the workdir once the lock is lost, but allows them elsewhere', async () => {
     const directory = temporaryDirectory();
     const fs = new NodeFs({ lock: { isShared: true, beatMs: 1 } });
     const lock = fs.lockDirectory(directory);

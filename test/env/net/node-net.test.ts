@@ -15,7 +15,7 @@ import { NodeNet } from '../../../src/env/net/node-net.js';
 import { hasLinux } from '../../requires.js';
 import { temporaryDirectory } from '../temp-directory.js';
 
-/** A server's side of one connection: what happened to it, in order. */
+/** The server side of one connection, which records its events in order. */
 class Peer implements ConnectionHandler {
   readonly connection: Connection;
   readonly received: Buffer[] = [];
@@ -54,7 +54,7 @@ class Peer implements ConnectionHandler {
     this.onEvent();
   }
 
-  /** Resolves when `isSo`, which is asked after each event. */
+  /** Resolves once `isSo` returns true. It is evaluated after each event. */
   until(isSo: () => boolean): Promise<void> {
     return new Promise((resolve) => {
       this.onEvent = () => {
@@ -83,7 +83,7 @@ async function serve(address: ListenAddress = { host: '127.0.0.1', port: 0 }): P
     const client = 'path' in address ? connect(address.path) : connect(listener.port, '127.0.0.1');
     client.on('error', () => undefined);
     await once(client, 'connect');
-    // The server says hello, so that its side is there.
+    // Wait for the server's greeting, which proves that its side of the connection exists.
     const hello = once(client, 'data');
     client.write('?');
     while (peers.length === 0) await new Promise((resolve) => void setImmediate(resolve));
@@ -102,7 +102,7 @@ afterEach(async () => {
 });
 
 describe('NodeNet', () => {
-  it('receives what clients send at once, each its own, and keeps it right while others send', async () => {
+  it('keeps the data of concurrent clients separate and intact', async () => {
     const { open } = await serve();
     const pairs = [];
     for (let i = 0; i < 20; i++) pairs.push(await open());
@@ -118,7 +118,7 @@ describe('NodeNet', () => {
     }
   });
 
-  it('passes on input larger than one read, and output larger than the system takes', async () => {
+  it('handles input larger than one read, and output larger than the socket buffer', async () => {
     const { open } = await serve();
     const { client, peer } = await open();
     const bytes = Buffer.alloc(3_000_000, 'abcdefghijklmnopqrstuvwxyz0123456789');
@@ -143,7 +143,7 @@ describe('NodeNet', () => {
     client.destroy();
   });
 
-  it('receives nothing while it is paused, and what was sent meanwhile after it', async () => {
+  it('receives nothing while it is paused, and the pending data when it resumes', async () => {
     const { open } = await serve();
     const { client, peer } = await open();
     peer.connection.pause();
@@ -176,7 +176,7 @@ describe('NodeNet', () => {
     expect(peer.events).toEqual(['end', 'close']);
   });
 
-  it('ends first, and then sees the client end', async () => {
+  it('can end its side first, and then sees the client end', async () => {
     const { open } = await serve();
     const { client, peer } = await open();
     peer.connection.end();
@@ -185,7 +185,7 @@ describe('NodeNet', () => {
     expect(peer.events).toEqual(['end', 'close']);
   });
 
-  it('says why a connection broke, once, and destroys one at once', async () => {
+  it('reports once why a connection broke, and can destroy one immediately', async () => {
     const { open } = await serve();
     const { client, peer } = await open();
     client.resetAndDestroy();
@@ -201,10 +201,10 @@ describe('NodeNet', () => {
     expect(second.peer.connection.write(Buffer.from('into nothing'))).toBe(true);
   });
 
-  it.runIf(hasLinux())('asks after a silent other end within a minute', async () => {
+  it.runIf(hasLinux())('sends a keep-alive probe to a silent peer within a minute', async () => {
     const { open, listener } = await serve();
     const { client } = await open();
-    // The timer of the kernel: "02:" is that of keep-alive, in hundredths of a second.
+    // In the kernel's timer column, "02:" marks the keep-alive timer, which counts hundredths of a second.
     const port = listener.port.toString(16).toUpperCase().padStart(4, '0');
     const rows = readFileSync('/proc/net/tcp', 'utf8').split('\n');
     const row = rows.find((text) => new RegExp(`^ *\\d+: \\w+:${port} \\w+:\\w+ 01 `).test(text));
@@ -214,7 +214,7 @@ describe('NodeNet', () => {
     client.destroy();
   });
 
-  it('listens at a path, too', async () => {
+  it('also listens on a Unix socket', async () => {
     const { open, listener } = await serve({ path: join(temporaryDirectory(), 'socket') });
     const { client, peer } = await open();
     client.write('by path');
@@ -226,7 +226,7 @@ describe('NodeNet', () => {
     await peer.until(() => peer.events.includes('close'));
   });
 
-  it('refuses a path that is no place for a socket, and touches nothing there', async () => {
+  it('refuses an unsuitable socket path, and changes nothing there', async () => {
     const directory = temporaryDirectory();
     writeFileSync(join(directory, 'file'), 'mine');
     const long = join(directory, 'x'.repeat(108));
@@ -243,19 +243,19 @@ describe('NodeNet', () => {
     expect(readFileSync(join(directory, 'file'), 'utf8')).toBe('mine');
   });
 
-  it('says what is wrong with the files of TLS', async () => {
+  it('reports what is wrong with the TLS files', async () => {
     const read = (name: string): Buffer => readFileSync(`test/cli/fixtures/tls/${name}.pem`);
     const [cert, key] = [read('cert'), read('key')];
     const listen = (material: TlsMaterial): Promise<Listener> =>
       new NodeNet().listen({ host: '127.0.0.1', port: 0 }, material, () => {
-        throw new Error('nobody connects');
+        throw new Error('unexpected connection');
       });
     await expect(listen({ cert: key, key })).rejects.toThrow(/bad \(no start line\)/);
     await expect(listen({ cert, key, ca: key })).rejects.toMatchObject({ code: 'NOKV_INVALID' });
     listeners.push(await listen({ cert, key, ca: cert }));
   });
 
-  it('reads from streams where sockets are built in another way', async () => {
+  it('falls back to streams if the socket internals are different', async () => {
     const { open } = await serve();
     const probe = await open();
     type Handle = Record<string, unknown>;
@@ -280,7 +280,7 @@ describe('NodeNet', () => {
     expect([peer.text, ...peer.events]).toEqual(['firstlast', 'end', 'close']);
   });
 
-  it('takes no more connections once closed; those that are open stay', async () => {
+  it('accepts no connections once closed, but keeps the open ones', async () => {
     const { open, listener } = await serve();
     const { client, peer } = await open();
     await listener.close();
@@ -295,7 +295,7 @@ describe('NodeNet', () => {
 });
 
 describe('NetInput', () => {
-  it('hands out what was read as memory of its own, short and long', () => {
+  it('returns short and long input in memory that later reads do not overwrite', () => {
     const input = new NetInput();
     const taken: Buffer[] = [];
     for (let i = 0; i < 100; i++) {

@@ -215,7 +215,7 @@ describe('an RPC', () => {
     await expectAllowed({ kind: 'estimate', ...notes, start: Buffer.from('redis/') }, ALL_READERS);
   });
 
-  it('is denied to everybody if the table does not list it', () => {
+  it('is denied to every identity if the table does not list it', () => {
     expect(
       needOf(requestOf({ kind: 'new' } as unknown as Call), PEER_PERMISSIONS, BLANK_RECORD),
     ).toBeDefined();

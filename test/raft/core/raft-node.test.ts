@@ -1,4 +1,4 @@
-/** What scripts cannot say: reads, limits on bytes, forwarding, bootstrap, repeated messages. */
+/** Covers what the interaction scripts cannot express: reads, byte limits, forwarding, bootstrap and duplicate messages. */
 import { describe, expect, it } from 'vitest';
 import { ProposalDroppedError, RaftError } from '../../../src/base/errors.js';
 import {
@@ -92,7 +92,7 @@ describe('readIndex', () => {
     expect(cluster.sent).toEqual([]);
   });
 
-  it('trusts the lease without a message when it is told to', () => {
+  it('uses the lease and sends no message if reads are lease-based', () => {
     const cluster = new Cluster(3, { checkQuorum: true, readOnly: READ_ONLY_LEASE_BASED });
     cluster.elect(1);
     const before = cluster.sent.length;
@@ -102,7 +102,7 @@ describe('readIndex', () => {
     expect(cluster.sent).toHaveLength(before);
   });
 
-  it('ignores a confirmation that answers nothing', () => {
+  it('ignores a confirmation that matches no pending read', () => {
     const cluster = new Cluster(3);
     cluster.elect(1);
     cluster.isDropped = (m) => m.type === MSG_HEARTBEAT;
@@ -123,7 +123,7 @@ describe('readIndex', () => {
 });
 
 describe('propose', () => {
-  it('drops what goes over the limit on uncommitted bytes, but never the first', () => {
+  it('drops proposals above the limit on uncommitted bytes, but never the first', () => {
     const cluster = new Cluster(3, { uncommittedBytesMax: 10 });
     cluster.elect(1);
     const leader = cluster.node(1);
@@ -147,7 +147,7 @@ describe('propose', () => {
     expect(texts(cluster.member(2).applied)).toEqual(['y']);
   });
 
-  it('twice by a repeated message is appended twice, as two entries', () => {
+  it('appends two entries if the proposal message is duplicated', () => {
     const cluster = new Cluster(3);
     cluster.elect(1);
     const m = new Message(MSG_PROP, 1);
@@ -161,7 +161,7 @@ describe('propose', () => {
     expect(texts(applied)).toEqual(['again', 'again']);
   });
 
-  it('all appends together, by reference', () => {
+  it('appends a batch of proposals together, without copying them', () => {
     const cluster = new Cluster(2);
     cluster.elect(1);
     const datas = [bytes('a'), bytes('b'), bytes('c')];
@@ -216,7 +216,7 @@ describe('bootstrap', () => {
     return { raft, storage };
   };
 
-  it('hands out an entry per member, and lets the node campaign at once', () => {
+  it('produces one entry per peer, and lets the node campaign at once', () => {
     const { raft, storage } = fresh(1);
     raft.bootstrap([{ id: 1, context: bytes('addr') }]);
     const ready = raft.ready();
@@ -231,7 +231,7 @@ describe('bootstrap', () => {
     expect(raft.basicStatus().softState.raftState).toBe(STATE_LEADER);
   });
 
-  it('refuses no peers, wrong ids, and a storage that holds something', () => {
+  it('refuses an empty peer list, invalid ids, and a storage that is not empty', () => {
     const { raft } = fresh(1);
     expect(() => raft.bootstrap([])).toThrow(RaftError);
     expect(() => raft.bootstrap([{ id: 0 }])).toThrow(RaftError);
@@ -243,7 +243,7 @@ describe('bootstrap', () => {
 });
 
 describe('a restart', () => {
-  it('continues from storage, and does not hand out what was applied', () => {
+  it('continues from storage, and does not deliver applied entries again', () => {
     const cluster = new Cluster(1);
     cluster.elect(1);
     cluster.node(1).propose(bytes('before'));
@@ -282,7 +282,7 @@ describe('conf changes', () => {
 });
 
 describe('ready and advance', () => {
-  it('take turns', () => {
+  it('must alternate', () => {
     const cluster = new Cluster(1);
     cluster.node(1).campaign();
     cluster.node(1).ready();
@@ -291,7 +291,7 @@ describe('ready and advance', () => {
     expect(cluster.node(1).hasReady()).toBe(true);
   });
 
-  it('advance is not for asynchronous writes', () => {
+  it('advance is refused with asynchronous storage writes', () => {
     const { raft } = newNode(1, [1], { asyncStorageWrites: true });
     raft.campaign();
     raft.ready();
@@ -301,7 +301,7 @@ describe('ready and advance', () => {
 });
 
 describe('Status', () => {
-  it('is a copy, and JSON', () => {
+  it('is a copy that can be serialized as JSON', () => {
     const cluster = new Cluster(2);
     cluster.elect(1);
     const status = cluster.node(1).status();

@@ -122,10 +122,10 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
   },
 };
 
-/** Names of the commands; what tells an interaction script from others. */
+/** The command names, which distinguish an interaction script from other data-driven files. */
 export const INTERACTION_COMMANDS: readonly string[] = Object.keys(HANDLERS);
 
-/** A runner with its own environment: one per file. */
+/** Returns a runner with its own environment. Each file needs its own runner. */
 export function interactionRunner(): (run: ScriptCase) => string {
   const env = new InteractionEnv();
   return (run) => runCommand(env, run);
@@ -144,7 +144,7 @@ function runCommand(env: InteractionEnv, run: ScriptCase): string {
     const message = error instanceof Error ? error.message : String(error);
     failure = isRefusal(error) ? message : `panic: ${message}`;
   }
-  // Errors are output whatever the level.
+  // Errors are printed at every log level.
   if (failure !== undefined) {
     if (log.isQuiet) return failure;
     log.write(failure);
@@ -156,7 +156,7 @@ function firstId(run: ScriptCase): number {
   return mustScan(parseInteger, argAt(run, 0).key);
 }
 
-/** Bare words; `name=value` is something else. */
+/** Returns the node ids, which are the arguments without a `=value`. */
 function idsOf(run: ScriptCase): number[] {
   return run.args
     .filter(({ values }) => values.length === 0)
@@ -245,7 +245,7 @@ function takeNodeArg(args: NodeArgs, key: string, value: string): void {
       options.stepDownOnRemoval = mustScan(parseBool, value);
       return;
     default:
-    // As the original: options it does not know are passed over.
+    // Unknown options are ignored, as in etcd's harness.
   }
 }
 
@@ -322,7 +322,7 @@ const CHANGE_TYPES: ReadonlyMap<string, number> = new Map([
   ['u', CONF_UPDATE_NODE],
 ]);
 
-/** "v1 l2 r3 u4". @throws ReportedError. */
+/** Parses a list such as "v1 l2 r3 u4". @throws ReportedError. */
 export function parseConfChanges(text: string): ConfChangeSingle[] {
   const trimmed = text.trim();
   if (trimmed === '') return [];

@@ -1,4 +1,4 @@
-/** What each kind of step does. Every choice is drawn from the step's own generator. */
+/** Implements each kind of simulation step. Every choice is drawn from the step's own generator. */
 import type { Prng } from '../../../src/base/prng.js';
 import {
   CONF_ADD_LEARNER,
@@ -30,7 +30,7 @@ export const ACTIONS: Readonly<Record<Op, Action>> = {
       sim.tick(sim.nodes);
       return;
     }
-    // Clocks drift: most tick, one a good deal more often than the others.
+    // Clocks drift: most nodes tick, and sometimes one ticks twice.
     const ticking = sim.nodes.filter(() => random.chance(4, 5));
     sim.tick(ticking);
     if (random.chance(1, 5)) anyNode(sim, random).call((raft) => raft.tick());
@@ -54,10 +54,10 @@ export const ACTIONS: Readonly<Record<Op, Action>> = {
   },
 
   read(sim, random) {
-    // Whoever believes it leads is asked, too: who was cut off must not answer.
+    // Every node that believes it leads gets the read, because a partitioned leader must not answer it.
     const asked = sim.nodes.filter(({ raft, ghost }) => raft !== undefined && ghost.isLeader);
     if (asked.length === 0 || random.chance(1, 4)) asked.push(anyNode(sim, random));
-    // A lease may be two timeouts old, a message some ticks more.
+    // A lease may be two election timeouts old, and a message a few ticks older.
     const { core, messageAgeMax } = sim.options;
     const ticks = sim.isLease ? 2 * core.electionTicks + 2 * messageAgeMax : 0;
     const { checker, network } = sim;
@@ -96,7 +96,7 @@ export const ACTIONS: Readonly<Record<Op, Action>> = {
     const { network, nodes } = sim;
     const leader = sim.leader();
     if (random.chance(1, 2) && leader !== undefined) {
-      // The leader with few others, or with none.
+      // Isolate the leader, alone or with a few other nodes.
       const friends = nodes.filter((node) => node === leader || random.chance(1, 4));
       separate(sim, (node) => friends.includes(node), random.chance(1, 4));
     } else if (random.chance(1, 3)) {
@@ -114,7 +114,7 @@ export const ACTIONS: Readonly<Record<Op, Action>> = {
   crash(sim, random) {
     const node = random.chance(1, 3) ? leaderOrAny(sim, random) : anyNode(sim, random);
     if (node.raft !== undefined) node.crash(random);
-    // All at once, as when the power goes.
+    // Sometimes all nodes crash at once, as in a power loss.
     if (!random.chance(1, 12)) return;
     for (const other of sim.nodes) if (other.raft !== undefined) other.crash(random);
   },
@@ -129,7 +129,7 @@ export const ACTIONS: Readonly<Record<Op, Action>> = {
   },
 
   transfer(sim, random) {
-    // Whoever is asked to take over is elected without regard to a lease: not with reads by lease.
+    // The target of a leader transfer is elected regardless of the lease, which is unsafe with lease-based reads.
     if (sim.isLease) return;
     const to = anyNode(sim, random).id;
     leaderOrAny(sim, random).call((raft) => raft.transferLeader(to));
@@ -159,7 +159,7 @@ function leaderOrAny(sim: Simulation, random: Prng): SimNode {
   return (isAny ? undefined : sim.anyLeader(random)) ?? anyNode(sim, random);
 }
 
-/** `isOneWay`: what the inside sends still arrives. */
+/** Partitions the network. If `isOneWay` is set, messages from the inside still arrive. */
 function separate(sim: Simulation, isInside: (node: SimNode) => boolean, isOneWay: boolean): void {
   for (const a of sim.nodes) {
     for (const b of sim.nodes) {
@@ -172,7 +172,7 @@ function separate(sim: Simulation, isInside: (node: SimNode) => boolean, isOneWa
 
 function drawChange(sim: Simulation, conf: ConfState, random: Prng): AnyConfChange {
   const isJoint = conf.votersOutgoing.length > 0;
-  // Mostly what is due, sometimes what must be refused.
+  // Usually propose a change that is valid in this state, and sometimes one that must be refused.
   if (isJoint ? random.chance(3, 4) : random.chance(1, 20)) return confChangeV2([]);
   const count = pick(random, 1, 1, 2, 3);
   const singles = Array.from({ length: count }, () => drawSingle(sim, conf, random));
@@ -190,7 +190,7 @@ function drawChange(sim: Simulation, conf: ConfState, random: Prng): AnyConfChan
 
 function drawSingle(sim: Simulation, conf: ConfState, random: Prng): ConfChangeSingle {
   const nodeId = 1 + random.below(sim.nodes.length);
-  // Groups stay large enough to be interesting, mostly.
+  // Usually keep the group large enough to be interesting.
   const isSmall = conf.voters.length <= 3;
   const isRemoved = conf.voters.includes(nodeId) && random.chance(1, isSmall ? 4 : 2);
   if (random.chance(1, 20)) return { type: CONF_UPDATE_NODE, nodeId };

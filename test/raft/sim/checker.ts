@@ -1,10 +1,10 @@
 /**
- * What must hold between the nodes of a simulated group, checked with every event: a ghost that sees
- * everything and remembers who led, what was committed and what was applied. Looks only at what comes
- * out of a replica and at what is on its disk, never inside. A check costs what changed, not the state.
+ * Checks the invariants of a simulated Raft group after every event. The checker records who led, what was committed and what was applied.
+ * It inspects only the output and the disk of a replica, never its internal state. The cost of a check depends on the size of the change,
+ * not of the state.
  *
- * Throws Violation. INVARIANTS (violation.ts) says what each name means. Who observed what when:
- * the node calls `observe` after every call of its replica, and the other methods as it does its work.
+ * A failed check throws Violation, and INVARIANTS in violation.ts explains each name. A node calls `observe` after every call into its
+ * replica, and the other methods as it does its work.
  */
 import {
   ENTRY_NORMAL,
@@ -29,16 +29,16 @@ import type { StateMachine } from './state-machine.js';
 import { TermLog } from './term-log.js';
 import { Violation, type Invariant } from './violation.js';
 
-/** What the checker knows of a node, and what it may look at. */
+/** The parts of a node that the checker may inspect. */
 export interface Watched {
   readonly id: number;
-  /** Of the current life. */
+  /** Identifies the current run of the node. Each restart increases it. */
   readonly lives: number;
   readonly disk: { readonly durable: DiskState; readonly visible: DiskState };
   readonly app: StateMachine;
-  /** The members that the replica was last told, or said itself, are in force. */
+  /** The configuration that the replica last received or reported as current. */
   readonly confInForce: ConfState;
-  /** Asks the replica. */
+  /** Returns the current status of the replica. */
   readonly status: () => NodeStatus;
   readonly ghost: Ghost;
 }
@@ -51,17 +51,17 @@ export interface NodeStatus {
   readonly conf: () => ConfState;
 }
 
-/** The checker's notes on one node. */
+/** The checker's record of one node. */
 export class Ghost {
   term = 0;
   commit = 0;
   isLeader = false;
-  /** In this term the log of a leader only grows from now on; 0: none. */
+  /** The term in which this leader's log may only grow from now on, or 0 if there is none. */
   appendOnlyTerm = 0;
   log = new TermLog();
-  /** Index of the latest conf change in `log`, as far as it was appended while watched. */
+  /** The index of the latest configuration change that the checker saw appended to `log`. */
   lastChange = 0;
-  /** Votes by term that will never change: durable, or told behind a later durable term. */
+  /** The final votes by term. A vote is final if it is durable, or was sent after a later term became durable. */
   readonly votes = new Map<number, number>();
   durableTerm = 0;
   durableCommit = 0;
@@ -83,25 +83,25 @@ interface Seen {
 }
 
 const TERM_LIMIT = 100_000;
-/** Of everything that is there before the first election. */
+/** The term of all entries that exist before the first election. */
 export const FIRST_TERM = 1;
 
 export class Checker {
   readonly reads: ReadChecks;
   readonly #nodes: readonly Watched[];
   readonly #counts: Counts;
-  /** Changes before this index are those of bootstrap(), in force before they are applied. */
+  /** Changes before this index come from bootstrap(), and take effect before they are applied. */
   readonly #firstIndex: number;
   readonly #leaders = new Map<number, Leader>();
   readonly #elected: ElectedLog[] = [];
   readonly #seen = new Map<number, Seen>();
-  /** Terms of committed entries, by index; and the terms of the leaders that committed them. */
+  /** The term of each committed entry by index, and the term of the leader that committed it. */
   readonly #committed: number[] = [];
   readonly #committedIn: number[] = [];
   readonly #hashes: number[] = [];
   readonly #confs = new Map<number, string>();
 
-  /** The group starts with `firstIndex` entries committed: `entries`, or those of a snapshot without hash. */
+  /** The group starts with `firstIndex` committed entries: either `entries`, or those of a snapshot without a hash. */
   constructor(
     nodes: readonly Watched[],
     counts: Counts,
@@ -125,12 +125,12 @@ export class Checker {
     if (entries.length === 0) this.#hashes[firstIndex] = 0;
   }
 
-  /** Highest index known to be committed, by anybody. */
+  /** The highest index that any node knows to be committed. */
   get commitMax(): number {
     return this.#committed.length - 1;
   }
 
-  /** After every call of the replica. */
+  /** Called after every call into the replica. */
   observe(node: Watched): void {
     const { ghost } = node;
     const { term, commit, isLeader } = node.status();
@@ -222,7 +222,7 @@ export class Checker {
     );
   }
 
-  /** What the node holds to be committed behind `from` is what was committed. */
+  /** Checks that the entries after `from` that the node considers committed match the committed log. */
   #checkCommitTruth(node: Watched, from: number, to: number): void {
     const { log } = node.ghost;
     for (let index = Math.max(from, log.offset) + 1; index <= to; index++) {
@@ -236,7 +236,7 @@ export class Checker {
     }
   }
 
-  /** What a replica hands out, before anything of it is done. */
+  /** Called with the entries and snapshot of a Ready, before the node processes them. */
   handedOut(node: Watched, entries: readonly Entry[], snapshot: Snapshot | undefined): void {
     const { ghost } = node;
     if (snapshot !== undefined) {
@@ -255,7 +255,7 @@ export class Checker {
     if (ghost.isLeader && ghost.appendOnlyTerm !== ghost.term) this.#firstReadyOfLeader(node);
   }
 
-  /** The commit index that a Ready carries; its entries were handed out. */
+  /** Called with the commit index of a Ready, after `handedOut` has seen its entries. */
   committed(node: Watched, from: number, commit: number): void {
     this.#checkCommitTruth(node, from, commit);
   }
@@ -309,7 +309,7 @@ export class Checker {
     this.#mustContain(node, elected, index);
   }
 
-  /** Before a message goes to another node. */
+  /** Called before a message is sent to another node. */
   sent(node: Watched, m: Message): void {
     const { durable } = node.disk;
     switch (m.type) {
@@ -328,7 +328,7 @@ export class Checker {
       case MSG_APP:
       case MSG_HEARTBEAT:
         if (m.commit > this.commitMax) {
-          fail('durable-before-told', node, `tells of commit ${m.commit}, which nobody committed`);
+          fail('durable-before-told', node, `sends commit ${m.commit}, which is not committed`);
         }
         this.#mustHaveTerm(node, m);
         return;
@@ -340,7 +340,7 @@ export class Checker {
     }
   }
 
-  /** A vote is durable, or a later term is: then no other vote in this term can be cast. */
+  /** Checks that the vote or a later term is durable, so that the node cannot cast another vote in this term. */
   #votes(node: Watched, { term, to }: Message): void {
     const { ghost, disk } = node;
     const before = ghost.votes.get(term);
@@ -358,7 +358,7 @@ export class Checker {
     fail('durable-before-told', node, `sends ${type} of term ${m.term}; durable is term ${term}`);
   }
 
-  /** After anything became durable, also by surviving a crash. */
+  /** Called after any write has become durable, including a write that survived a crash. */
   synced(node: Watched): void {
     const { ghost, disk } = node;
     const { term, vote, commit } = disk.durable.hardState;
@@ -376,7 +376,7 @@ export class Checker {
     ghost.votes.set(term, vote);
   }
 
-  /** Before the state machine takes `entry`. */
+  /** Called before the state machine applies `entry`. */
   applying(node: Watched, entry: Entry): void {
     const { index, term } = entry;
     if (index !== node.app.applied + 1) {
@@ -396,7 +396,7 @@ export class Checker {
     }
   }
 
-  /** After it did. */
+  /** Called after the state machine has applied an entry. */
   applied(node: Watched): void {
     const { applied, hash } = node.app;
     const known = this.#hashes[applied];
@@ -407,7 +407,7 @@ export class Checker {
     }
   }
 
-  /** A conf change was applied: `result` are the members, undefined when the core rejected it. */
+  /** Called after a configuration change was applied. `result` is the new configuration, or undefined if the core rejected it. */
   changed(
     node: Watched,
     index: number,
@@ -437,14 +437,14 @@ export class Checker {
     }
   }
 
-  /** The state machine was replaced by a snapshot. */
+  /** Called after a snapshot has replaced the state machine. */
   restored(node: Watched): void {
     const { applied, hash } = node.app;
     if (this.#hashes[applied] === hash) return;
     fail('state-machine-safety', node, `restores another state at ${applied} than was applied`);
   }
 
-  /** The replica was built from its disk. */
+  /** Called after the replica was restored from its disk. */
   started(node: Watched): void {
     const { ghost } = node;
     const { term, commit } = node.status();

@@ -1,4 +1,4 @@
-/** Schedules by hand, for what random ones hardly ever meet; watched by the same checker. */
+/** Scripted schedules for situations that random schedules rarely reach. The same checker verifies them. */
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { MSG_APP_RESP, NO_LIMIT, type Message } from '../../../src/raft/core/index.js';
@@ -33,10 +33,10 @@ const OPTIONS: SimOptions = {
 class Schedule {
   readonly #random = new Prng(1);
   readonly sim = new Simulation(1, undefined, OPTIONS);
-  /** These stay on their way. */
+  /** Selects the messages that stay in flight. */
   isHeld: (m: Message) => boolean = () => false;
 
-  /** Delivers what is between these nodes, until nothing is; everything else stays where it is. */
+  /** Delivers messages among these nodes until none is left. All other messages stay in flight. */
   among(...ids: readonly number[]): void {
     this.deliver((m) => ids.includes(m.from) && ids.includes(m.to));
   }
@@ -71,17 +71,17 @@ class Schedule {
   }
 }
 
-/** An acknowledgement of entries that were replaced since arrives when its receiver leads again. */
+/** Delays an acknowledgement until its entries have been replaced and its receiver leads again. */
 function staleAcknowledgement(): void {
   const schedule = new Schedule();
   const isLate = (m: Message): boolean => m.type === MSG_APP_RESP && m.from === 3 && m.index === 6;
   schedule.elect(1, 2, 3, 4, 5);
-  // 4, 5 and 6 of term 2 reach node 3 alone; its acknowledgement is on its way for long.
+  // Entries 4, 5 and 6 of term 2 reach only node 3, whose acknowledgement is delayed.
   schedule.isHeld = isLate;
   schedule.propose(1, 3);
   schedule.deliver((m) => m.from === 1 && m.to === 3);
   schedule.dropAll();
-  // Node 2 leads term 3 and replaces them by one entry, everywhere.
+  // Node 2 leads term 3 and replaces them with one entry on every node.
   schedule.elect(2, 4, 5);
   schedule.sim.tick([schedule.sim.node(2)]);
   schedule.among(1, 2, 3, 4, 5);
@@ -99,7 +99,7 @@ describe('an append response of an older term', () => {
     expect(staleAcknowledgement).not.toThrow();
   });
 
-  it('commits what no quorum holds when it is counted, and that is seen', () => {
+  it('commits an entry without a quorum if it is counted, which the checker detects', () => {
     const undo = plantStaleAcks();
     try {
       expect(staleAcknowledgement).toThrow(Violation);

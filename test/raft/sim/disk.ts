@@ -1,6 +1,6 @@
 /**
- * The storage of a simulated node, which knows what was written and what was synced: a crash keeps
- * the synced state and the first of the writes behind it, as many as chance says, each as a whole.
+ * The storage of a simulated node, which distinguishes written from synced data. A crash keeps the synced state and a random prefix of the
+ * later writes. Each write is atomic.
  *
  * Invariant: `visible` is `durable` plus `pending`, in order.
  */
@@ -18,13 +18,13 @@ import {
 } from '../../../src/raft/core/index.js';
 import { RaftError } from '../../../src/base/errors.js';
 
-/** Takes effect as a whole, or not at all. */
+/** An atomic write. */
 export interface DiskWrite {
   readonly hardState?: HardState | undefined;
   readonly entries?: readonly Entry[] | undefined;
-  /** Of a leader: replaces the log. */
+  /** A snapshot from the leader, which replaces the log. */
   readonly snapshot?: Snapshot | undefined;
-  /** Our own: the log stays, up to `compactTo` excepted. */
+  /** A snapshot that this node took. The log is kept, except for the entries up to `compactTo`. */
   readonly ownSnapshot?: Snapshot | undefined;
   readonly compactTo?: number | undefined;
 }
@@ -52,7 +52,7 @@ export class DiskState {
     return this.offset + this.entries.length - 1;
   }
 
-  /** -1 before offset and behind the end. */
+  /** Returns the term of an entry, or -1 if the index is outside the log. */
   term(index: number): number {
     return this.entries[index - this.offset]?.term ?? -1;
   }
@@ -87,11 +87,11 @@ export class Disk implements RaftStorage {
   visible = new DiskState();
   durable = new DiskState();
   pending: DiskWrite[] = [];
-  /** What initialState() answers; the node decides it at its start. */
+  /** The result of initialState(). The node sets it when it starts. */
   initial: InitialState = { hardState: this.visible.hardState, confState: new ConfState() };
-  /** No snapshot can be had now. */
+  /** True while snapshots are temporarily unavailable. */
   isSnapshotBusy = false;
-  /** Makes one of what is applied now: who is sent one must be a member in it. */
+  /** Takes a snapshot of the applied state. It must be current, because its configuration has to include the receiver. */
   snapshotNow: () => Snapshot = () => this.visible.snapshot;
 
   write(write: DiskWrite): void {

@@ -7,13 +7,13 @@ import type { SimNode } from './sim-node.js';
 import type { Simulation } from './simulation.js';
 import { Violation } from './violation.js';
 
-/** A proposal must commit within so many election timeouts, and ticks: short timeouts collide often. */
+/** A proposal must commit within this many election timeouts plus some extra ticks, because short timeouts often collide. */
 const TIMEOUTS_MAX = 60;
 const EXTRA_TICKS = 400;
-/** Messages delivered in one tick: more is a storm. */
+/** The most messages that one tick may deliver. More indicate a message storm. */
 const DELIVERIES_MAX = 20_000;
 
-/** @throws Violation `liveness`, and whatever the checker finds on the way. */
+/** Heals the group. @throws Violation `liveness`, or any other violation that the checker finds meanwhile. */
 export function heal(sim: Simulation, random: Prng): void {
   const { electionTicks } = sim.options.core;
   sim.trace?.('heal');
@@ -32,11 +32,11 @@ export function heal(sim: Simulation, random: Prng): void {
       sim.counts.healTicksMax = ticks;
       return;
     }
-    // Who leads and is no member any more goes on to lead, unless it is stopped; others know by now.
+    // A leader that was removed from the group keeps leading until it is stopped. By then the others know of the removal.
     ticksStrange = leader?.isStranger === true ? ticksStrange + 1 : 0;
     if (ticksStrange > 2 * electionTicks) leader?.crash(random);
     else if (leader !== undefined && proposed(sim, leader, random)) {
-      // Committed by a leader after healing: one more than was there before it was asked.
+      // The goal is one more committed entry than before the first proposal after healing.
       target ??= sim.checker.commitMax + 1;
     }
     sim.tick(sim.nodes);

@@ -1,7 +1,6 @@
 /**
- * Bugs for the simulation to find, planted from outside: a method of the core, or of the simulated
- * disk, is replaced while the bug is in. Nothing in src knows of them. They say what the checker is
- * worth: each breaks a rule that the safety of Raft rests on.
+ * Bugs that the simulation must find. Each one temporarily patches a method of the Raft core or of the simulated disk, so src contains no
+ * trace of them. Each breaks a rule on which the safety of Raft depends, and thereby tests the checker.
  */
 import {
   decodeEntryChange,
@@ -25,12 +24,12 @@ import type { Invariant } from './violation.js';
 
 export interface PlantedBug {
   readonly name: string;
-  /** Any of these may be broken first. */
+  /** The invariants of which any one may be violated first. */
   readonly breaks: readonly Invariant[];
   readonly plant: () => Undo;
 }
 
-/** What is inside the replica of a node: the one that was built last under its id. */
+/** Gives access to the internal state of the latest replica that was created for each node id. */
 class Insides {
   readonly #byId = new Map<number, Raft>();
   readonly undo: Undo;
@@ -58,7 +57,7 @@ class Insides {
   }
 }
 
-/** Runs `before` ahead of every message that a replica takes; it may replace the message. */
+/** Runs `before` ahead of every message that a replica receives. `before` may replace the message. */
 function onStep(before: (node: RaftNode, m: Message) => Message): Undo {
   return patch(
     RaftNode.prototype,
@@ -113,7 +112,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
         'sync',
         (original) =>
           function (this: Disk) {
-            // Hard states are synced, and what was written before them.
+            // Only hard states are synced, together with the writes before them.
             if (this.pending.at(-1)?.hardState !== undefined) original.call(this);
           },
       ),
@@ -139,7 +138,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     plant: () => patch(ProgressTracker.prototype, 'hasVoted', () => () => true),
   },
   {
-    name: 'a node votes for everybody',
+    name: 'a node votes for every candidate',
     breaks: ['durable-before-told', 'durable-state', 'election-safety'],
     plant: () => {
       const insides = new Insides();
@@ -340,7 +339,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
 ];
 
-/** An append response of an older term is counted. Rare: see directed.test.ts. */
+/** Plants a bug that counts an append response of an older term. Random runs rarely expose it; see directed.test.ts. */
 export function plantStaleAcks(): Undo {
   return onStep((node, m) => {
     if (m.type !== MSG_APP_RESP || m.term === 0) return m;
@@ -349,7 +348,7 @@ export function plantStaleAcks(): Undo {
   });
 }
 
-/** `isOldTaken`: also snapshots from before the commit index. */
+/** If `isOldTaken` is set, snapshots older than the commit index are restored too. */
 function restoringAlways(isOldTaken: boolean): Undo {
   const insides = new Insides();
   let isRestoring = false;
@@ -383,6 +382,6 @@ function tryChange(apply: () => unknown): void {
   try {
     apply();
   } catch {
-    // It did not fit; the bug is to have tried.
+    // The snapshot did not fit. The attempt alone is the bug.
   }
 }

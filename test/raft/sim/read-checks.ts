@@ -1,28 +1,28 @@
 /**
- * Reads by index: an answer must not be behind what anybody knew to be committed when it was asked
- * for. A read by lease is promised less (docs/internals/raft-core.md, "Reads by lease"): what was known two
- * election timeouts, and the age of a message, before.
+ * Checks ReadIndex results: the index must cover everything that any node knew to be committed when the read was requested. A lease-based
+ * read has a weaker guarantee (docs/internals/raft-core.md, "Reads by lease"): it must cover what was known two election timeouts plus the
+ * maximum age of a message earlier.
  */
 import type { Counts } from './counts.js';
 import { Violation } from './violation.js';
 
 export class ReadChecks {
   readonly #counts: Counts;
-  /** What each read must see, by its number. */
+  /** The lowest index that each read may return, by read number. */
   readonly #floors: number[] = [];
-  /** Highest commit index by tick. */
+  /** The highest commit index at each tick. */
   readonly #history: number[] = [0];
 
   constructor(counts: Counts) {
     this.#counts = counts;
   }
 
-  /** Notes what was known before tick `now`. */
+  /** Records the highest commit index before tick `now`. */
   tick(now: number, commitMax: number): void {
     this.#history[now] = commitMax;
   }
 
-  /** Returns the context to ask with. `ticks`: how far back a lease may look; 0: not at all. */
+  /** Registers a read and returns its context. `ticks` is how stale a lease-based read may be, and 0 for other reads. */
   asked(now: number, commitMax: number, ticks: number): Uint8Array {
     this.#floors.push(ticks === 0 ? commitMax : (this.#history[Math.max(0, now - ticks)] ?? 0));
     const context = new Uint8Array(4);

@@ -1,4 +1,4 @@
-/** One seed from its first step to its healed end, and what was found. */
+/** Runs one seed from its first step through the final healing, and reports the result. */
 import { Prng } from '../../../src/base/prng.js';
 import { ACTIONS } from './actions.js';
 import type { Counts } from './counts.js';
@@ -10,7 +10,7 @@ import { Violation, type Invariant } from './violation.js';
 export interface Failure {
   readonly invariant: Invariant;
   readonly message: string;
-  /** Of the step that broke it; the number of steps when it broke while healing. */
+  /** The index of the failing step, or the number of steps if the failure occurred during healing. */
   readonly step: number;
 }
 
@@ -19,14 +19,14 @@ export interface Outcome {
   readonly failure: Failure | undefined;
 }
 
-/** Keeps the steps apart from what the seed decides for the group. */
+/** Makes the random steps independent of the group configuration that the same seed produces. */
 const STEPS_SALT = 0x5eed_0001;
 
 export function stepsOf(seed: number, count: number): Step[] {
   return drawSteps(new Prng(seed + STEPS_SALT), count);
 }
 
-/** Runs these steps on the group of the seed. Errors that are no violation are thrown. */
+/** Runs these steps on the seed's group. Errors other than violations are thrown. */
 export function runSteps(seed: number, steps: readonly Step[], trace?: Trace): Outcome {
   const sim = new Simulation(seed, trace);
   let at = 0;

@@ -1,7 +1,6 @@
 /**
- * A group of replicas in memory, moved step by step. Everything that happens follows from the seed
- * and the steps; the same seed and steps give the same history, and a violation at the same step.
- * What a step does: actions.ts.
+ * Simulates a group of replicas in memory, step by step. The same seed and steps always produce the same history, and a violation at the
+ * same step. actions.ts implements the steps.
  */
 import { Prng } from '../../../src/base/prng.js';
 import {
@@ -23,7 +22,7 @@ import { Network } from './network.js';
 import { SimNode, type World } from './sim-node.js';
 import { drawOptions, optionsText, type SimOptions } from './sim-options.js';
 
-/** Told what happens, a line each. */
+/** Receives one line for each event. */
 export type Trace = (line: string) => void;
 
 const SNAPSHOT_INDEX = 2;
@@ -82,7 +81,7 @@ export class Simulation {
     return this.nodes[id - 1] as SimNode;
   }
 
-  /** Nodes with something to do do it, or some of it. */
+  /** Lets each node do some or all of its pending work. */
   work(random: Prng): void {
     for (const node of this.nodes) this.workOn(node, random);
   }
@@ -93,7 +92,7 @@ export class Simulation {
     node.work(random, pausePercent, false);
   }
 
-  /** Hands the message at this place of the network over, unless it gets lost; true when it did. */
+  /** Delivers the message at this position in the network. Returns the receiver, or undefined if the message was lost. */
   deliver(at: number): SimNode | undefined {
     const m = this.network.take(at);
     const to = m === undefined ? undefined : this.node(m.to);
@@ -111,26 +110,26 @@ export class Simulation {
     return to;
   }
 
-  /** The duty of whoever sends snapshots. */
+  /** Reports the outcome of a snapshot transfer to its sender, as a real transport must. */
   reportSnapshot(m: Message, isReceived: boolean): void {
     if (m.snapshot === undefined) return;
     this.node(m.from).call((raft) => raft.reportSnapshot(m.to, isReceived));
   }
 
-  /** All clocks, or those of `nodes` only. */
+  /** Advances the clocks of `nodes` by one tick. */
   tick(nodes: readonly SimNode[]): void {
     this.network.now++;
     this.checker.reads.tick(this.network.now, this.checker.commitMax);
     for (const node of nodes) node.call((raft) => raft.tick());
   }
 
-  /** Any that believes it leads: who was cut off may not know better. */
+  /** Returns a random node that believes it leads. A partitioned leader may be wrong about that. */
   anyLeader(random: Prng): SimNode | undefined {
     const leaders = this.nodes.filter((node) => node.raft !== undefined && node.ghost.isLeader);
     return leaders.length === 0 ? undefined : leaders[random.below(leaders.length)];
   }
 
-  /** The one in the latest term, if any. */
+  /** Returns the leader with the highest term, if any. */
   leader(): SimNode | undefined {
     let found: SimNode | undefined;
     for (const node of this.nodes) {
@@ -140,7 +139,7 @@ export class Simulation {
     return found;
   }
 
-  /** Content that was never proposed before. */
+  /** Returns a payload that was never proposed before. */
   content(random: Prng): Uint8Array {
     const data = new Uint8Array(4 + random.below(CONTENT_BYTES_MAX));
     new DataView(data.buffer).setUint32(0, ++this.#proposals);

@@ -1,13 +1,13 @@
 /**
- * The terms of a log, as the checker follows it: everything a node handed out to be written. It is
- * never compacted, so that later questions about old indexes have answers; a snapshot starts it anew.
+ * The checker's record of the term of every entry that a node was asked to write. It is never compacted, so old indexes can still be looked
+ * up. A snapshot resets it.
  */
 import type { Entry } from '../../../src/raft/core/index.js';
 
 export class TermLog {
-  /** Last index before the first known entry; its term is known, too. */
+  /** The index before the first known entry. Its term is known too. */
   #offset: number;
-  /** terms[i] is that of offset + i. */
+  /** terms[i] is the term of entry offset + i. */
   #terms: number[];
 
   constructor(offset = 0, terms: number[] = [0]) {
@@ -30,7 +30,7 @@ export class TermLog {
     return this.#offset + this.#terms.length - 1;
   }
 
-  /** -1 where none is known. */
+  /** Returns the term of an entry, or -1 if it is unknown. */
   term(index: number): number {
     return this.#terms[index - this.#offset] ?? -1;
   }

@@ -1,24 +1,24 @@
-/** A broken invariant. The name says which; the message what was seen. */
+/** A violated invariant. The name identifies the invariant, and the message describes the observation. */
 
 /** Every invariant that the checker watches, by name. */
 export const INVARIANTS = [
-  'election-safety', // at most one leader in a term, and once: not again after a restart
-  'election-quorum', // a leader has durable votes of a quorum of the configuration in force, its own included
-  'leader-append-only', // a leader replaces nothing in its log
-  'log-matching', // an entry is named by (index, term): same content, same entry before it, everywhere
-  'leader-completeness', // what was committed in a term is in the log of every leader of a later term
-  'commit-quorum', // what a leader commits is durable on a quorum
-  'commit-term', // a leader commits by counting only entries of its term
-  'commit-truth', // nobody holds something else to be committed, or more than was committed
-  'state-machine-safety', // the same entries applied in the same order, once each
-  'durable-state', // term and commit never sink, one vote a term, across crashes
-  'durable-before-told', // votes, terms and acknowledgements are durable when they are sent
-  'linearizable-read', // a read sees all that anybody knew to be committed when it was asked for
-  'configuration-safety', // the members after an entry are the same everywhere, and what a model says
-  'configuration-in-force', // a leader decides by the configuration it has applied
-  'one-change-at-a-time', // a leader appends no conf change while another is not applied
-  'refused', // a message of a well-behaved node was refused, or a replica failed
-  'liveness', // with all faults gone a leader is elected and commits
+  'election-safety', // A term has at most one leader, which is not elected in it again after a restart.
+  'election-quorum', // A leader has durable votes from a quorum of the current configuration, including its own.
+  'leader-append-only', // A leader never replaces entries in its log.
+  'log-matching', // Entries with the same index and term have the same content and predecessor on every node.
+  'leader-completeness', // An entry that was committed in a term is in the log of every leader of a later term.
+  'commit-quorum', // An entry that a leader commits is durable on a quorum.
+  'commit-term', // A leader commits by counting replicas only for entries of its own term.
+  'commit-truth', // No node considers an entry committed that is not in the committed log.
+  'state-machine-safety', // All nodes apply the same entries in the same order, once each.
+  'durable-state', // Term and commit index never decrease, and a node votes once per term, even across crashes.
+  'durable-before-told', // Votes, terms and acknowledgements are durable before they are sent.
+  'linearizable-read', // A read sees everything that any node knew to be committed when the read was requested.
+  'configuration-safety', // The configuration after an entry is the same on every node, and matches a model.
+  'configuration-in-force', // A leader uses the configuration that it has applied.
+  'one-change-at-a-time', // A leader appends no configuration change while another is unapplied.
+  'refused', // No replica fails, or refuses a message from a correct node.
+  'liveness', // Once all faults have ended, a leader is elected and commits.
 ] as const;
 export type Invariant = (typeof INVARIANTS)[number];
 

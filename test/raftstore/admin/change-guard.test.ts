@@ -1,4 +1,4 @@
-/** The leader refuses a membership change that would make its region less safe, whoever orders it. */
+/** The leader refuses a membership change that would make its region less safe, whether PD or a user requests it. */
 import { describe, expect, it } from 'vitest';
 import type { Peer } from '../../../src/raftstore/peer.js';
 import type { ChangePeerCall } from '../../../src/rpc/messages/admin.js';
@@ -62,7 +62,7 @@ class Scene {
     return this.#order({ isAdded: false, storeId, peerId, address: '' });
   }
 
-  /** Store 4 takes the place of another one. */
+  /** Replaces the replica of another store with one on store 4. */
   async replace(replaces: number): Promise<Failure | undefined> {
     if (!this.group.stores.has(4)) await this.group.join(4);
     await this.group.pass(1000);
@@ -125,12 +125,12 @@ describe('the guard of membership changes', () => {
       message: expect.stringMatching(/still answers/) as string,
       hint: expect.stringContaining('nokv stores drain') as string,
     };
-    // PD names the replica, so the leader recognizes the order even if it cannot reach PD.
+    // PD names the replica, so the leader recognizes the command as PD's even if it cannot reach PD.
     scene.pd.isAway = true;
     expect(await scene.remove(from, scene.peerIdOn(from))).toMatchObject(refusal);
     scene.pd.isAway = false;
     expect((await scene.remove(from, 12_345))?.message).toMatch(/has a new replica/);
-    // An older PD sends the same order as an operator, but lists it in its report.
+    // An older PD sends the same command as a user would, but lists it in its report.
     scene.scheduled = { kind: 'remove', from, to: 0 };
     expect(await scene.remove(from)).toMatchObject(refusal);
     expect(scene.voters).toContain(from);

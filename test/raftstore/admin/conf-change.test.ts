@@ -1,4 +1,4 @@
-/** What a leader answers to an order that would come to nothing. */
+/** Tests how a leader rejects a configuration change that cannot succeed. */
 import { describe, expect, it } from 'vitest';
 import { ConfState } from '../../../src/raft/core/index.js';
 import { NONE_REFUSED, type RegionMeta } from '../../../src/raftstore/region/metadata.js';
@@ -36,7 +36,7 @@ const added = { kind: 'members', isAdded: true, storeId: 2, peerId: 202, address
 const removed = { kind: 'members', isAdded: false, storeId: 1, peerId: 0, address: '' } as const;
 
 describe('a leader', () => {
-  it('adds nobody who could not come to it, or whom nobody could reach', () => {
+  it('adds no replica if the address of either store is unreachable for the other', () => {
     const alone = rowOf(new Map([[101, 1]]));
     const refused = (...addresses: string[]) => memberChangeOf(alone, added, knownAt(...addresses));
     expect(refused('0.0.0.0:1', '10.0.0.2:1')).toMatch(
@@ -48,7 +48,7 @@ describe('a leader', () => {
     expect(refused('10.0.0.1:1', '10.0.0.2:1')).toBeTypeOf('object');
   });
 
-  it('says who could lead in its place', () => {
+  it('names a store that could take over its leadership', () => {
     const both = rowOf(
       new Map([
         [101, 1],

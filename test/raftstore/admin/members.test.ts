@@ -1,4 +1,4 @@
-/** Members that leave a region and join it, while it goes on. */
+/** Replicas leave and join a region while it keeps serving. */
 import { describe, expect, it } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import type { ChangePeerCall } from '../../../src/rpc/messages/admin.js';
@@ -24,7 +24,7 @@ async function change(group: StoreGroup, change: Change, address = ''): Promise<
   expect(answer.failure?.message).toBeUndefined();
 }
 
-/** As the command does: a change that comes while another one is under way is passed over. */
+/** Repeats a configuration change as the command line does, because Raft ignores a change while another is pending. */
 async function untilChanged(group: StoreGroup, voters: number, call: Change): Promise<void> {
   for (let i = 0; i < 20 && votersOf(group) !== voters; i++) {
     await group.do(callOf(call));
@@ -52,8 +52,8 @@ function valueAt(group: StoreGroup, storeId: number, key: string): string | unde
   return value === undefined ? undefined : new TextDecoder().decode(value);
 }
 
-describe('members of a region', () => {
-  it('give a store whose disk was lost another replica, which votes when it has caught up', async () => {
+describe('the replicas of a region', () => {
+  it('can include a new replica on a store that lost its disk, which votes once it has caught up', async () => {
     for (const seed of [1, 2, 3, 4]) {
       const group = new StoreGroup(seed, { limits: { keptBytes: 2000, keptBytesMax: 4000 } });
       await group.startAll();
@@ -72,7 +72,7 @@ describe('members of a region', () => {
       for (let i = 0; i < 10; i++) await group.put(`n${i}`, 'meanwhile');
       await group.until(() => votersOf(group) === 3);
       expect(valueAt(group, lost, 'k7')).toMatch(/^first/);
-      // Without its vote nothing would go on.
+      // From here on, a quorum needs the vote of the new replica.
       group.kill(other, seed);
       expect((await group.put('last', 'word')).outcome).toBe('done');
       await group.until(() => valueAt(group, lost, 'last') === 'word');
@@ -84,7 +84,7 @@ describe('members of a region', () => {
     }
   });
 
-  it('do not count one that has no copy yet, however short the log is', async () => {
+  it('do not count a replica that has no snapshot yet, however short the log is', async () => {
     const group = new StoreGroup(5);
     await group.startAll();
     await group.put('a', '1');
@@ -107,7 +107,7 @@ describe('members of a region', () => {
     await group.closeAll();
   });
 
-  it('follow a leader that joined while they were away', async () => {
+  it('follow a leader that joined while they were down', async () => {
     const group = new StoreGroup(12);
     await group.startAll();
     await group.put('a', '1');
@@ -128,7 +128,7 @@ describe('members of a region', () => {
     await group.closeAll();
   });
 
-  it('let a store go that lives, and take it back', async () => {
+  it('can remove a running store, and add it again', async () => {
     const group = new StoreGroup(11);
     await group.startAll();
     await group.put('a', '1');
@@ -148,7 +148,7 @@ describe('members of a region', () => {
     await group.closeAll();
   });
 
-  it('leave nothing of the log on a store that has gone, which would keep that of others, too', async () => {
+  it('leave no Raft log on a removed store, where it would also retain the log of other regions', async () => {
     const group = new StoreGroup(12);
     await group.startAll();
     for (let i = 0; i < 10; i++) await group.put(`k${i}`, '1');
@@ -168,7 +168,7 @@ describe('members of a region', () => {
     await group.closeAll();
   });
 
-  it('take a store back under another id each time, without a restart and under load', async () => {
+  it('add a store again under a new peer id each time, without a restart and under load', async () => {
     for (const seed of [21, 22, 23]) {
       const group = new StoreGroup(seed);
       await group.startAll();
@@ -199,7 +199,7 @@ describe('members of a region', () => {
     }
   });
 
-  it('take in a store that nobody has heard of, whose cluster is known to it from then on', async () => {
+  it('add an unknown store, which remembers its cluster from then on', async () => {
     for (const seed of [31, 32, 33]) {
       const group = new StoreGroup(seed);
       await group.startAll();
@@ -227,7 +227,7 @@ describe('members of a region', () => {
         const { stores } = await statusOf(group, id);
         expect(stores.map(({ address }) => address).sort()).toEqual([...IDS, 4].map(addressOf));
       }
-      // Its row has all addresses, and those of the others have its own.
+      // The region metadata of the new store has all addresses, and that of the others has the new address.
       await group.closeAll();
       await group.startAll(false);
       await group.join(4);
@@ -237,7 +237,7 @@ describe('members of a region', () => {
     }
   });
 
-  it('tell a replica that was down, or cut off, while it was removed; it keeps that in mind', async () => {
+  it('inform a replica that was removed while it was down or partitioned, and it remembers the removal', async () => {
     for (const seed of [41, 42, 43]) {
       const group = new StoreGroup(seed);
       await group.startAll();
@@ -269,7 +269,7 @@ describe('members of a region', () => {
     }
   });
 
-  it('change places at one moment, whoever dies on the way, also with the leader', async () => {
+  it('are swapped atomically, even if a store dies meanwhile or the leader is the one replaced', async () => {
     for (const seed of [51, 52, 53, 54, 55, 56]) {
       const group = new StoreGroup(seed);
       await group.startAll();
@@ -285,7 +285,7 @@ describe('members of a region', () => {
       const rowOf = (): RegionMeta | undefined =>
         [...(group.leader()?.store.peers ?? [])].find((peer) => peer.regionId === 1)?.region;
       const isJoint = (): boolean => (rowOf()?.members.votersOutgoing.length ?? 0) > 0;
-      // Nobody else hears that it may end.
+      // No other peer learns that the joint configuration may end.
       group.isLost = isJoint;
       await group.until(isJoint);
       expect(votersOf(group)).toBe(3);
@@ -302,7 +302,7 @@ describe('members of a region', () => {
     }
   });
 
-  it('stay when who should take their place is taken out again', async () => {
+  it('stay if their replacement is removed again', async () => {
     const group = new StoreGroup(61);
     await group.startAll();
     await group.put('a', '1');
@@ -326,7 +326,7 @@ describe('members of a region', () => {
     await group.closeAll();
   });
 
-  it('are told for sure by who leads, and by nobody who was overruled', async () => {
+  it('are reported for a term only by its leader, and never by a deposed leader', async () => {
     const group = new StoreGroup(13);
     await group.startAll();
     await group.put('a', '1');
@@ -345,7 +345,7 @@ describe('members of a region', () => {
     await group.closeAll();
   });
 
-  it('refuse what would end the region, or makes no sense', async () => {
+  it('refuse a change that is invalid or would destroy the region', async () => {
     const group = new StoreGroup(12);
     await group.startAll();
     await group.put('a', '1');

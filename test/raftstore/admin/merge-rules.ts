@@ -1,6 +1,6 @@
 /**
- * The rules that a merge of two regions rests on: for each a short story in which it matters, and a way to switch it off from outside, so that
- * the story ends differently. Each has cost somebody data: cockroach#36611, tikv#6460, #8301, #8468, #8589.
+ * The rules on which the safety of a merge depends. Each rule has a scenario in which it matters, and a patch that disables the rule so
+ * that the scenario ends differently. Breaking these rules has lost data in other systems: cockroach#36611, tikv#6460, #8301, #8468, #8589.
  */
 import { ClusterDb } from '../../../src/engine/region/cluster-db.js';
 import type { RegionDependency } from '../../../src/raftstore/region/metadata.js';
@@ -14,7 +14,7 @@ import { IDS } from '../store-group.js';
 import { askNobody, type Rule } from '../txn/transaction-rules.js';
 import { bytes, type TwoRegions } from '../two-regions.js';
 
-/** The target does not wait for the others. */
+/** Makes the target commit the merge without waiting for all replicas of the source. */
 export const countAllAsReady = (): Undo =>
   patch(
     Merges.prototype,
@@ -26,7 +26,7 @@ export const countAllAsReady = (): Undo =>
       },
   );
 
-/** Who has waited for long gives up, whatever the target does. */
+/** Makes a source that has waited long roll the merge back, regardless of what the target does. */
 export const giveUpAlone = (): Undo => {
   const looks = new WeakMap<Peer, number>();
   return patch(
@@ -42,7 +42,7 @@ export const giveUpAlone = (): Undo => {
   );
 };
 
-/** A replica says that it is ready, by whichever merge it is tied. */
+/** Makes a replica report that it is ready if it has prepared any merge, not only the current one. */
 const takeAnyTie = (): Undo => {
   let latest: RegionDependency | undefined;
   return patch(
@@ -65,10 +65,10 @@ const takeAnyTie = (): Undo => {
   );
 };
 
-/** Replicas of regions that were taken in stay beside the copy that has their rows. */
+/** Keeps the replicas of merged sources beside the snapshot that contains their rows. */
 const coverNothing = (): Undo => patch(Regions.prototype, 'mergeSourcesOf', () => () => []);
 
-/** They go before the copy is there. */
+/** Destroys the replicas of merged sources before the snapshot is installed. */
 const clearFirst = (): Undo => {
   const destroyers = new WeakMap<Peer, Destroyer>();
   return all(
@@ -94,7 +94,7 @@ const clearFirst = (): Undo => {
   );
 };
 
-/** A copy is installed, whoever has its rows. */
+/** Installs a snapshot even if another replica overlaps its range. */
 export const waitForNobody = (): Undo =>
   patch(Regions.prototype, 'findOverlap', () => () => undefined);
 
@@ -104,7 +104,7 @@ const UPPER = 9;
 const isRaftOf = (note: PeerMessage, regionId: number): boolean =>
   note.kind === 'raft' && note.envelope.regionId === regionId;
 
-/** Raft messages of a region do not reach this store. */
+/** Drops the Raft messages of a region that are addressed to this store. */
 function lose(two: TwoRegions, regionId: number, storeId: number): void {
   const id = two.peerOn(storeId, regionId)?.region.peerId;
   two.group.isLost = (note) =>
@@ -122,7 +122,7 @@ function problemsOf(two: TwoRegions): string[] {
   });
 }
 
-/** Both regions are led by one store, and a third one is meant. */
+/** Moves both leaders to one store, and returns that store and the other two. */
 async function begin(two: TwoRegions): Promise<{ leader: number; other: number; late: number }> {
   const leader = await two.leaderOf(1);
   await two.lead(2, leader);
@@ -131,12 +131,12 @@ async function begin(two: TwoRegions): Promise<{ leader: number; other: number; 
   return { leader, other, late };
 }
 
-/** The target has taken the source in, but for one store, which needs a copy of it. */
+/** Commits the merge on all stores except `late`, which then needs a snapshot of the target. */
 async function leaveBehind(two: TwoRegions, late: number): Promise<void> {
   const { group } = two;
   const isReady = (): boolean => two.peerOn(late, 2)?.region.dependsOn !== undefined;
   const id = two.peerOn(late, 1)?.region.peerId;
-  // It says that it is ready, and hears nothing more of the target.
+  // The late store reports that it is ready, and then receives no more messages of the target.
   group.isLost = (note) =>
     isReady() && isRaftOf(note, 1) && note.kind === 'raft' && note.envelope.message.to === id;
   await two.merge();
@@ -167,7 +167,7 @@ export const MERGE_RULES: readonly Rule[] = [
       const { leader } = await begin(two);
       const { group } = two;
       const id = two.peerOn(leader, 1)?.region.peerId ?? 0;
-      // The target's leader has the step in its log, and nobody else.
+      // Only the target's leader has the commit-merge entry in its log.
       let isTied = false;
       group.isLost = (note) => {
         isTied ||= two.peerOn(leader, 2)?.region.dependsOn !== undefined;
@@ -176,7 +176,7 @@ export const MERGE_RULES: readonly Rule[] = [
       await two.merge();
       await group.pass(4_000);
       const written = await two.write('z', 'z2');
-      // Only with that log somebody may lead.
+      // The leader is cut off from the other peers of the target.
       group.isLost = (note) => {
         if (note.kind !== 'raft' || note.envelope.regionId !== 1) return false;
         return note.envelope.message.from !== id && note.envelope.message.to !== id;
@@ -196,7 +196,7 @@ export const MERGE_RULES: readonly Rule[] = [
       const { group } = two;
       const isOld = (): boolean => two.peerOn(late, 2)?.region.dependsOn !== undefined;
       const ids = [late, other].map((id) => two.peerOn(id, 2)?.region.peerId);
-      // The other one does not get the tie, and this one hears nothing of the region behind it.
+      // One replica does not receive the prepare-merge entry, and the other receives no entry of the source after it.
       group.isLost = (note) => {
         if (note.kind === 'merge') return true;
         if (note.kind !== 'raft' || note.envelope.regionId !== 2) return false;
@@ -206,7 +206,7 @@ export const MERGE_RULES: readonly Rule[] = [
       await group.until(isOld);
       group.isLost = (note) =>
         isRaftOf(note, 2) && note.kind === 'raft' && note.envelope.message.to === ids[0];
-      // Somebody gives it up.
+      // The target rolls the merge back.
       const target = two.peerOn(await two.leaderOf(1), 1);
       proposeMergeStep(target as Peer, { kind: 'rollback' });
       await group.until(() => {

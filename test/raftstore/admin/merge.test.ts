@@ -1,4 +1,4 @@
-/** A region becomes part of its neighbour, step by step, as whoever orders it does. What must not go wrong on the way: merge-rules.ts. */
+/** Drives a merge step by step, as an admin client does. merge-rules.ts tests the rules that keep a merge safe. */
 import { describe, expect, it } from 'vitest';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM } from '../../../src/engine/key.js';
 import { decodeStoreRow, regionKey, STORE_KEY } from '../../../src/raftstore/region/store-rows.js';
@@ -14,7 +14,7 @@ async function mergeAll(two: TwoRegions): Promise<void> {
   two.regionOf = () => 1;
 }
 
-/** Without waiting for a leader of the region. */
+/** Sends a request without waiting for the region to have a leader. */
 async function askAny(two: TwoRegions, regionId: number, call: Call): Promise<RpcResponse> {
   const opened = two.group.leader(1) as OpenedStore;
   let answer: RpcResponse | undefined;
@@ -25,8 +25,8 @@ async function askAny(two: TwoRegions, regionId: number, call: Call): Promise<Rp
   return answer as unknown as RpcResponse;
 }
 
-describe('a region that becomes part of its neighbour', () => {
-  it('brings all rows with it, and those of earlier moments', async () => {
+describe('a region that merges into its neighbour', () => {
+  it('transfers all rows, including their older versions', async () => {
     const two = await new TwoRegions(11).start();
     for (const key of ['a', 'm', 'z']) await two.write(key, `${key}1`);
     const before = await two.timestamp();
@@ -38,13 +38,13 @@ describe('a region that becomes part of its neighbour', () => {
     expect(await two.read('z', before)).toBe('z1');
     expect(await two.write('z', 'z3')).toBe('done');
     expect(await two.read('z')).toBe('z3');
-    // Who still knows it finds out.
+    // A client with a stale route gets an epoch error.
     const { failure } = await askAny(two, 2, putCall('z', 'x'));
     expect(failure?.code).toBe('NOKV_EPOCH');
     await two.close();
   });
 
-  it('leaves nothing of itself on the stores, also when they lose power', async () => {
+  it('leaves no state on the stores, also after a power loss', async () => {
     const two = await new TwoRegions(12).start();
     await two.write('z', 'z1');
     await mergeAll(two);
@@ -63,7 +63,7 @@ describe('a region that becomes part of its neighbour', () => {
     await two.close();
   });
 
-  it('knows the writes of both that are sent again', async () => {
+  it('deduplicates the retried writes of both regions', async () => {
     const two = await new TwoRegions(13).start();
     const { group } = two;
     await two.write('a', '1');
@@ -74,11 +74,11 @@ describe('a region that becomes part of its neighbour', () => {
     const again = { ...name, isRepeated: true };
     expect((await group.do(putCall('z', 'first'), again, 1)).outcome).toBe('done');
     expect(await two.read('z')).toBe('second');
-    // Another leader knows them, too.
+    // A new leader deduplicates them too.
     await two.lead(1, IDS.find((id) => id !== group.leader(1)?.store.options.storeId) ?? 1);
     expect((await group.do(putCall('z', 'first'), again, 1)).outcome).toBe('done');
     expect(await two.read('z')).toBe('second');
-    // Who has begun anew cannot say it any more, and does nothing.
+    // After a restart the outcome is unknown, and the write is not applied again.
     for (const id of IDS) group.kill(id);
     await group.startAll(false);
     expect((await group.do(putCall('z', 'first'), again, 1)).outcome).toBe('unknown');
@@ -86,7 +86,7 @@ describe('a region that becomes part of its neighbour', () => {
     await two.close();
   });
 
-  it('brings locks and outcomes of transactions with it', async () => {
+  it('transfers the locks and commit records of transactions', async () => {
     const two = await new TwoRegions(14).start();
     const [first, second] = [
       two.transaction(await two.timestamp(), 'a'),
@@ -103,14 +103,14 @@ describe('a region that becomes part of its neighbour', () => {
     ]);
     const version = await two.timestamp();
     expect(await two.settle(first, 'a', 'commit', version)).toBe('committed');
-    // Its row is in the same region now.
+    // The primary key is in the same region now.
     expect([await two.read('a'), await two.read('x')]).toEqual(['new', 'new']);
     expect(await two.settle(second, 'z', 'commit', version)).toBe('rolled-back');
     expect([await two.read('z'), await two.read('b')]).toEqual(['-', '-']);
     await two.close();
   });
 
-  it('goes on with a scan of the moment that it has named', async () => {
+  it('continues a scan at its original snapshot', async () => {
     const two = await new TwoRegions(15).start();
     for (const key of ['m', 'n', 'o']) await two.write(key, '1');
     const page = { kind: 'scan', family: FAMILY_DEFAULT, end: undefined, bytesMax: 1e6 } as const;
@@ -127,7 +127,7 @@ describe('a region that becomes part of its neighbour', () => {
     await two.close();
   });
 
-  it('is free again when a store does not get so far in time', async () => {
+  it('rolls back if a store does not prepare the merge in time', async () => {
     const two = await new TwoRegions(16).start();
     await two.write('z', '1');
     const leader = await two.leaderOf(2);
@@ -146,7 +146,7 @@ describe('a region that becomes part of its neighbour', () => {
     await two.close();
   });
 
-  it('leaves nothing on a store that was a member before, whether that knows it or not', async () => {
+  it('leaves nothing on a store that was removed earlier, whether or not the store knows of its removal', async () => {
     for (const isTold of [true, false]) {
       const two = await new TwoRegions(18).start();
       const { group } = two;
@@ -173,7 +173,7 @@ describe('a region that becomes part of its neighbour', () => {
     }
   });
 
-  it('is soon free again when a store dies on the way, and says for what it waits when it cannot be', async () => {
+  it('rolls back soon if a store dies meanwhile, and reports what it waits for if it cannot', async () => {
     const two = await new TwoRegions(19).start();
     const { group } = two;
     const leader = await two.leaderOf(1);
@@ -204,7 +204,7 @@ describe('a region that becomes part of its neighbour', () => {
     await two.close();
   });
 
-  it('is refused while a store is away, or for one that is no neighbour', async () => {
+  it('is refused while a store is down, or if the target is not adjacent', async () => {
     const two = await new TwoRegions(17).start();
     const leader = await two.leaderOf(2);
     const away = IDS.find((id) => id !== leader) ?? 1;
@@ -217,13 +217,13 @@ describe('a region that becomes part of its neighbour', () => {
   });
 
   it.each([1, 2, 3, 4, 5, 6, 7, 8])(
-    'comes to one end, whoever dies on the way, seed %i',
+    'reaches the same outcome on all stores, whichever store dies meanwhile, seed %i',
     async (seed) => {
       const two = await new TwoRegions(100 + seed).start();
       const { group } = two;
       for (const key of ['a', 'z']) await two.write(key, '1');
       await two.merge();
-      // One after the other, at other moments each time.
+      // Restart the stores in turn, at a different point each time.
       for (let i = 0; i < 6; i++) {
         for (let turns = (seed * 7 + i * 5) % 23; turns > 0; turns--) await group.clock.nextTurn();
         const id = IDS[(seed + i) % 3] as number;

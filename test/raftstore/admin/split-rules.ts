@@ -1,6 +1,6 @@
 /**
- * The rules that keep a region whole which was split, lost a member, or came as a copy: as merge-rules.ts has those of merges. Each has cost
- * somebody data: cockroach#2944, #7600, #16749, tikv#866, #1262, #7475, #19870.
+ * The rules that keep a region intact after a split, the removal of a replica, or a snapshot. They are tested like those in merge-rules.ts.
+ * Breaking these rules has lost data in other systems: cockroach#2944, #7600, #16749, tikv#866, #1262, #7475, #19870.
  */
 import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
 import { Joiner } from '../../../src/raftstore/lifecycle/join.js';
@@ -15,7 +15,7 @@ import { bytes, type TwoRegions } from '../two-regions.js';
 /** The id of a region that is split off. */
 const UPPER = 9;
 
-/** Whom the split names, it brings to life. */
+/** Makes a split create every replica that it names, even one that is no longer waiting. */
 const bearAll = (): Undo =>
   patch(
     Regions.prototype,
@@ -25,10 +25,10 @@ const bearAll = (): Undo =>
         return named.get(`${this.store.storeId} ${regionId}`) ?? original.call(this, regionId);
       },
   );
-/** By store and region: the replica of a split on the store that a story is about. */
+/** The peer id that a split names for the store under test, by store and region. */
 const named = new Map<string, number>();
 
-/** A replica takes part again, whichever id a message has. */
+/** Creates an uninitialized peer for any peer id that a message names. */
 const welcomeAll = (): Undo =>
   patch(
     Joiner.prototype,
@@ -40,17 +40,17 @@ const welcomeAll = (): Undo =>
       },
   );
 
-/** Only the newest version of a row stays, whatever the region says. */
+/** Keeps only the newest version of each row, regardless of the region's safe point. */
 const keepNothing = (): Undo =>
   patch(Regions.prototype, 'gcSafePointOf', () => () => Number.MAX_SAFE_INTEGER);
 
 interface Late {
   readonly storeId: number;
-  /** Of its replica of the new region. */
+  /** The peer id of the store's replica of the new region. */
   readonly peerId: number;
 }
 
-/** The first region is split at "d", and one of its stores does not hear of it. `before`: the stores have replicas, the order is not given. */
+/** Splits the first region at "d" while one store is cut off. `before` runs after the new peers exist and before the split is proposed. */
 async function splitWithout(
   two: TwoRegions,
   before: (late: Late) => Promise<void> = () => Promise.resolve(),
@@ -68,7 +68,7 @@ async function splitWithout(
   return late;
 }
 
-/** Overwrites rows until who is behind needs a copy. */
+/** Overwrites rows until a lagging replica needs a snapshot. */
 async function writeMuch(two: TwoRegions, key: string): Promise<void> {
   for (let i = 0; i < 30; i++) await two.write(`${key}${i}`, 'later'.padEnd(300, '.'));
 }
@@ -83,7 +83,7 @@ export const SPLIT_RULES: readonly Rule[] = [
         named.set(`${storeId} ${UPPER}`, peerId);
         const opened = group.stores.get(storeId) as OpenedStore;
         let isForgotten = false;
-        // With it goes what it may have voted.
+        // Forgetting the replica also discards any vote that it has cast.
         void group
           .ask(opened, { kind: 'forget', peerId }, undefined, 2000, 0, UPPER)
           .then(() => (isForgotten = true));
@@ -142,7 +142,7 @@ export const SPLIT_RULES: readonly Rule[] = [
     switchOff: welcomeAll,
   },
   {
-    story: 'versions that came with a copy stay as long as somebody may read them',
+    story: 'versions from a snapshot stay as long as a client may read them',
     run: async (two) => {
       const { group } = two;
       const leader = await two.leaderOf(1);

@@ -1,4 +1,4 @@
-/** A region becomes two, step by step, as whoever orders it does. */
+/** Drives a split step by step, as an admin client does. */
 import { describe, expect, it } from 'vitest';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM } from '../../../src/engine/key.js';
 import { regionKey } from '../../../src/raftstore/region/store-rows.js';
@@ -10,7 +10,7 @@ import { addressOf, IDS } from '../store-group.js';
 import { bytes, TwoRegions } from '../two-regions.js';
 
 const NEW = 9;
-/** Who is behind needs a copy. */
+/** With these limits, a lagging replica needs a snapshot. */
 const SHORT_LOGS = { limits: { keptBytes: 2000, keptBytesMax: 4000 } };
 const STATUS: Call = { kind: 'status' };
 
@@ -24,7 +24,7 @@ async function told(two: TwoRegions, asking: Promise<RpcResponse>): Promise<Node
   throw new Error(answer?.failure?.message);
 }
 
-/** Each store draws the id of its replica. */
+/** Has each store allocate the peer id of its new replica. */
 async function prepare(two: TwoRegions): Promise<{ storeId: number; peerId: number }[]> {
   const peers = [];
   for (const storeId of IDS) {
@@ -44,8 +44,8 @@ async function split(two: TwoRegions, key: string): Promise<void> {
   two.regionOf = (one) => (one < key ? 1 : one < 'm' ? NEW : 2);
 }
 
-describe('a region that becomes two', () => {
-  it('gives up its upper half, with all that was written, and goes on', async () => {
+describe('a region that splits', () => {
+  it('hands its upper half and all rows in it to the new region, and keeps serving', async () => {
     const two = await new TwoRegions(1).start();
     for (const key of ['a', 'd', 'f', 'z']) await two.write(key, `${key}1`);
     const before = await two.timestamp();
@@ -64,7 +64,7 @@ describe('a region that becomes two', () => {
     await two.close();
   });
 
-  it('is two on every store after power cuts, also where the entry came late', async () => {
+  it('is split on every store after power losses, also where the entry arrived late', async () => {
     const two = await new TwoRegions(2).start();
     await two.write('a', '1');
     await two.write('f', '1');
@@ -90,7 +90,7 @@ describe('a region that becomes two', () => {
     await two.close();
   });
 
-  it('is two on a store, too, that needs copies of both, from leaders it did not know', async () => {
+  it('is split on a store that needs snapshots of both halves from leaders that it does not know', async () => {
     const two = await new TwoRegions(4).start();
     await two.write('f', '1');
     const ask = (storeId: number, call: Call): Promise<NodeStatus> => {
@@ -120,7 +120,7 @@ describe('a region that becomes two', () => {
     await two.close();
   });
 
-  it('may be refused by a store whose disk is full: it starts again with the regions that it has', async () => {
+  it('may be refused by a store whose disk is full, which then restarts with its existing regions', async () => {
     const two = await new TwoRegions(5).start();
     const opened = two.group.stores.get(1) as OpenedStore;
     two.group.disks.get(1)?.injectFault({ op: 'write', path: '.wal', errno: 'ENOSPC' });
@@ -138,7 +138,7 @@ describe('a region that becomes two', () => {
     await two.close();
   });
 
-  it('says nothing more of rows that it gave up, whoever is asked', async () => {
+  it('rejects every kind of request for rows that have moved to the new region', async () => {
     const two = await new TwoRegions(4).start();
     await two.write('f', 'f1');
     const id = two.transaction(await two.timestamp(), 'a');
@@ -175,7 +175,7 @@ describe('a region that becomes two', () => {
     await two.close();
   });
 
-  it('keeps the locks and outcomes of transactions on their side', async () => {
+  it('keeps each lock and commit record in the region of its key', async () => {
     const two = await new TwoRegions(3).start();
     const id = two.transaction(await two.timestamp(), 'a');
     await two.lock(id, 'a', 'new');
@@ -190,7 +190,7 @@ describe('a region that becomes two', () => {
     await two.close();
   });
 
-  it('leaves no replica waiting when who ordered it has died', async () => {
+  it('leaves no uninitialized peer if the client that requested the split has died', async () => {
     const two = await new TwoRegions(6).start();
     const { group } = two;
     await group.until(() => IDS.every((id) => two.peerOn(id, 1) !== undefined));
@@ -204,7 +204,7 @@ describe('a region that becomes two', () => {
     await group.pass(50_000);
     expect(isWaiting()).toBe(true);
     await group.until(() => !isWaiting());
-    // The order comes late.
+    // The split command arrives late.
     const call: Call = { kind: 'split', key: bytes('d'), regionId: NEW, peers };
     const leader = group.leader(1) as OpenedStore;
     const request = {
@@ -227,7 +227,7 @@ describe('a region that becomes two', () => {
     await two.close();
   });
 
-  it('leaves nothing on a store that the first region has left before, when both are one again', async () => {
+  it('leaves nothing on a store that was removed from the first region, once the halves have merged again', async () => {
     const two = await new TwoRegions(8).start();
     const { group } = two;
     await group.until(() => IDS.every((id) => two.peerOn(id, 1) !== undefined));
@@ -250,7 +250,7 @@ describe('a region that becomes two', () => {
     await two.close();
   });
 
-  it('does not lose the replica of a store that gets a copy of the first region before', async () => {
+  it('keeps the new replica on a store that first receives a snapshot of the first region', async () => {
     const two = await new TwoRegions(7, SHORT_LOGS).start();
     const { group } = two;
     await group.until(() => IDS.every((id) => two.peerOn(id, 1) !== undefined));

@@ -1,4 +1,4 @@
-/** What a region tells of its changes, question by question. */
+/** Tests the change feed of a region, one request at a time. */
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { StoredChanges } from '../../../src/raftstore/changefeed/stored-changes.js';
@@ -20,7 +20,7 @@ function changesCall(after: ChangePosition, more: Partial<ChangesCall> = {}): Ch
   return { kind: 'changes', ...range, after, ...limits, ...more };
 }
 
-/** Of the first region; or the code of an error. */
+/** Returns the changes of the first region, or an error code. */
 async function ask(
   group: StoreGroup,
   after: ChangePosition,
@@ -42,7 +42,7 @@ async function told(world: TwoRegions, after = NOWHERE): Promise<ChangesResult> 
 }
 
 describe('changes of a region', () => {
-  it('come in pages, also in the middle of a version', async () => {
+  it('are returned in pages, which may end in the middle of a version', async () => {
     const world = await new TwoRegions(1).start();
     const { group } = world;
     await world.write('a', '1');
@@ -61,12 +61,12 @@ describe('changes of a region', () => {
       after = page.to;
     }
     expect(pages).toEqual(['b=2 b', 'c=2 c', 'd=2 ', 'b=3 ']);
-    // Nothing but that there is something.
+    // With no byte budget, the response contains no rows.
     expect(await ask(group, to, { bytesMax: 0 })).toMatchObject({ rows: [], to });
     await world.close();
   });
 
-  it('are found in the stored rows when the log has them no more, until history goes', async () => {
+  it('are read from the stored rows after log truncation, until their history is dropped', async () => {
     const world = await new TwoRegions(2, { limits: { keptBytes: 1, keptBytesMax: 1 } }).start();
     const { group } = world;
     await world.write('a', '1');
@@ -83,7 +83,7 @@ describe('changes of a region', () => {
     const all = 'b=1,a=2,b=2,a-';
     expect(shown(await ask(group, to))).toBe(all);
     await group.pass(3_000);
-    // Another leader, which has nothing in memory.
+    // The new leader has no changes in memory.
     const leader = await world.leaderOf(1);
     group.kill(leader);
     await group.until(() => group.leader(1) !== undefined);
@@ -133,7 +133,7 @@ describe('changes of a region', () => {
     await world.close();
   });
 
-  it('wait for a transaction that is being committed, and say when it takes long', async () => {
+  it('wait for a transaction that is committing, and report a long wait', async () => {
     const world = await new TwoRegions(3).start();
     const { group } = world;
     await world.write('a', '1');
@@ -150,7 +150,7 @@ describe('changes of a region', () => {
     await world.close();
   });
 
-  it('are over up to a version that another region has, whoever leads and however clocks go', async () => {
+  it('are resolved up to a timestamp from another region, across leader changes and clock skew', async () => {
     const world = await new TwoRegions(4).start();
     const { group, pd } = world;
     await world.write('a', '1');
@@ -159,7 +159,7 @@ describe('changes of a region', () => {
     expect(await ask(group, NOWHERE, { upTo: goal, waitMs: 2_000 })).toMatchObject({
       to: { version: goal },
     });
-    // The next leader hears of no timestamp, and goes on alone: behind that all the same.
+    // The next leader cannot reach PD and assigns its own timestamps, which must still exceed the resolved one.
     pd.isAway = true;
     group.kill(await world.leaderOf(1));
     await group.until(() => group.leader(1) !== undefined);
@@ -167,7 +167,7 @@ describe('changes of a region', () => {
     const found = await told(world, { version: goal, key: undefined });
     expect(shown(found)).toBe('a=2');
     expect(found.rows[0]?.version).toBeGreaterThan(goal);
-    // A place that nobody can have been told of.
+    // No response can have returned this position.
     const late = { version: goal + 2 ** 40, key: undefined };
     // Only PD can prove that.
     expect(await ask(group, late)).toBe('NOKV_BUSY');

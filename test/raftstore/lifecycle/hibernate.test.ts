@@ -1,4 +1,4 @@
-/** Regions that nobody uses cost nothing, and are there at once when somebody comes, or when a store has died. */
+/** Idle regions hibernate, and wake up at once when a request arrives or a store dies. */
 import { describe, expect, it } from 'vitest';
 import type { Peer } from '../../../src/raftstore/peer.js';
 import { IDS, TICK_MS } from '../store-group.js';
@@ -23,8 +23,8 @@ async function rested(seed: number): Promise<TwoRegions> {
   return two;
 }
 
-describe('a region that nobody uses', () => {
-  it('says nothing for minutes, and keeps its leader', async () => {
+describe('an idle region', () => {
+  it('sends no messages for minutes, and keeps its leader', async () => {
     const two = await rested(1);
     const terms = peersOf(two, 1).map(({ term }) => term);
     let said = 0;
@@ -45,7 +45,7 @@ describe('a region that nobody uses', () => {
   });
 
   it.each(['dies', 'is cut off'])(
-    'gets another leader when the store of its own %s',
+    'elects a new leader if the store of its leader %s',
     async (how) => {
       const two = await rested(2);
       const leader = two.group.leader(1)?.store.options.storeId ?? 0;
@@ -66,7 +66,7 @@ describe('a region that nobody uses', () => {
     },
   );
 
-  it('does not rest while a member is behind, and wakes one that comes back', async () => {
+  it('does not hibernate while a follower lags, and wakes a replica that returns', async () => {
     const two = await new TwoRegions(3, { hibernateTicks: REST_TICKS }).start();
     await two.write('a', '0');
     const away = IDS.find((id) => two.group.leader(1)?.store.options.storeId !== id) ?? 1;

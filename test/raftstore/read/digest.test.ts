@@ -1,4 +1,4 @@
-/** Replicas tell a digest of their rows at one moment, each from its own. */
+/** Each replica computes a digest of its own rows at a given snapshot. */
 import { describe, expect, it } from 'vitest';
 import { REDIS_EMPTY_KEY } from '../../../src/engine/digest/empty-key.js';
 import { FAMILY_DEFAULT, FAMILY_NOTES, FAMILY_WRITE } from '../../../src/engine/key.js';
@@ -37,7 +37,7 @@ function page(group: StoreGroup, storeId: number, call: Partial<DigestCall>): Pr
   return group.ask(opened, { kind: 'digest', ...all, applied: 0, at, ...call });
 }
 
-/** Of all pages, and how many there were. */
+/** Returns the digest of all pages, and the number of pages. */
 async function digestOf(
   group: StoreGroup,
   storeId: number,
@@ -55,7 +55,7 @@ async function digestOf(
 }
 
 describe('digests of replicas', () => {
-  it('are equal at one moment, in pages, whatever is written later', async () => {
+  it('are equal at one snapshot, across pages and despite later writes', async () => {
     const group = new StoreGroup(1);
     await group.startAll();
     for (let i = 0; i < 60; i++) await group.put(`k${i}`, `${i}${LONG}`, i % 3 === 0 ? 500_000 : 0);
@@ -78,7 +78,7 @@ describe('digests of replicas', () => {
     await group.closeAll();
   });
 
-  it('wait for a replica that is behind, and are refused for moments whose rows may be gone', async () => {
+  it('wait for a lagging replica, and are refused for a snapshot whose rows may have been dropped', async () => {
     const group = new StoreGroup(2);
     await group.startAll();
     await group.put('a', '1');
@@ -104,7 +104,7 @@ describe('digests of replicas', () => {
     await group.closeAll();
   });
 
-  it('wait for the locks of transactions that may write before the moment', async () => {
+  it('wait for the locks of transactions that may commit before the snapshot', async () => {
     const two = await new TwoRegions(4).start();
     const { group } = two;
     const id = two.transaction(await two.timestamp(), 'a');
@@ -142,7 +142,7 @@ describe('digests of replicas', () => {
     await two.close();
   });
 
-  it('are not told of a range that the region does not have any more', async () => {
+  it('are refused for a range that the region no longer covers', async () => {
     const two = await new TwoRegions(3).start();
     await two.write('a', '1');
     const at = await momentOf(two.group);

@@ -1,4 +1,4 @@
-/** Reads as of a time that is over. */
+/** Tests historical reads. */
 import { describe, expect, it } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import type { RpcResponse } from '../../../src/rpc/messages/calls.js';
@@ -31,7 +31,7 @@ async function valueAt(stores: StoreGroup, timeMs: number): Promise<string | und
 }
 
 describe('a read as of a time in the past', () => {
-  it('shows what there was, again and again, whatever comes later', async () => {
+  it('returns the same old value every time, despite later writes', async () => {
     const stores = await group();
     const times: number[] = [];
     for (let i = 0; i < 20; i++) {
@@ -43,12 +43,12 @@ describe('a read as of a time in the past', () => {
     await stores.leader()?.db.db.compact();
     for (const [i, time] of times.entries()) expect(await valueAt(stores, time)).toBe(`v${i}`);
     expect(await valueAt(stores, (times[0] as number) - 10_000)).toBeUndefined();
-    // It has expired by then, and was there before.
+    // The row existed earlier, but has expired by this time.
     expect(await valueAt(stores, (times[7] as number) + 400)).toBeUndefined();
     await stores.closeAll();
   });
 
-  it('waits until nobody can write there any more', async () => {
+  it('waits until no write can commit at that time any more', async () => {
     const stores = await group();
     await stores.put('k', 'first');
     const now = stores.clock.nowMs();
@@ -59,7 +59,7 @@ describe('a read as of a time in the past', () => {
     await stores.closeAll();
   });
 
-  it('is refused for what is to come, and for what is given up', async () => {
+  it('is refused for a future time, and for a time whose history was dropped', async () => {
     const stores = await group();
     await stores.put('k', 'old');
     const old = stores.clock.nowMs();
@@ -73,7 +73,7 @@ describe('a read as of a time in the past', () => {
     await stores.closeAll();
   });
 
-  it('is refused over several regions for a time at which they had no common order', async () => {
+  it('is refused across regions for a time at which they assigned their own timestamps', async () => {
     const two = await new TwoRegions(6).start();
     await two.write('a', '1');
     two.pd.isAway = true;
@@ -96,7 +96,7 @@ describe('a read as of a time in the past', () => {
     two.pd.isAway = false;
     await two.group.pass(3000);
     expect([await at(0), await at(1)]).toEqual(['NOKV_CHANGED', '2']);
-    // Also when they have become one since.
+    // The read is still refused after the regions have merged.
     expect(await two.merge()).toBe('');
     await two.group.until(() => two.isOne);
     expect([await at(0), await at(1)]).toEqual(['NOKV_CHANGED', 'NOKV_CHANGED']);

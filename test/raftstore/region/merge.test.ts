@@ -17,7 +17,7 @@ import {
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
-/** On stores 1 to 3, with peer ids of its own. */
+/** Returns the metadata of a region on stores 1 to 3, with its own peer ids. */
 function rowOf(regionId: number, start: string, end: string, more: Partial<RegionMeta> = {}) {
   const ids = [1, 2, 3].map((store) => 10 * regionId + store);
   const row: RegionMeta = {
@@ -54,8 +54,8 @@ const take = (target: RegionMeta, source: RegionMeta, memberVersion = 1): Region
 const tied = (row: RegionMeta): RegionMeta =>
   applyMergeStep(row, { kind: 'prepare', regionId: 1, version: 4, memberVersion: 1 }, 21);
 
-describe('a merge of two rows', () => {
-  it('has what holds for both of them', () => {
+describe('merging the metadata of two regions', () => {
+  it('produces bounds that hold for both regions', () => {
     const source = tied(
       rowOf(2, 'm', '', {
         maxVersion: 300,
@@ -74,16 +74,16 @@ describe('a merge of two rows', () => {
       { regionId: 2, version: 300 },
     ]);
     expect(one.merged.map(({ regionId }) => regionId)).toEqual([5, 2]);
-    // Its writes go on in the order of all.
+    // The merged region takes its timestamps from PD.
     expect(assignsOwnTimestamps(one)).toBe(false);
   });
 
-  it('takes the lower one into the upper one, too', () => {
+  it('also merges the lower region into the upper one', () => {
     const one = take(rowOf(2, 'm', 'x'), tied(rowOf(3, 'c', 'm')));
     expect([one.start, one.end]).toEqual([bytes('c'), bytes('x')]);
   });
 
-  it('comes to nothing when something has changed, and can then never come about', () => {
+  it('is rejected if the target has changed, and can then never commit', () => {
     const [target, source] = [rowOf(1, '', 'm'), tied(rowOf(2, 'm', ''))];
     const others = [
       take(target, source, 2),
@@ -92,14 +92,14 @@ describe('a merge of two rows', () => {
       take({ ...target, leaving: new Map([[11, 11]]) }, source),
     ];
     for (const row of others) expect([row.rangeVersion, row.merged]).toEqual([5, []]);
-    // Only its own fate sets one free that is tied itself.
+    // A region that has itself prepared a merge is released only by the outcome of that merge.
     const both = tied(target);
     expect(take(both, source)).toBe(both);
     expect(tied(both)).toBe(both);
     expect(applyMergeStep(both, { kind: 'rollback' }, 9).dependsOn).toBeUndefined();
   });
 
-  it('says why two regions cannot be one', () => {
+  it('explains why two regions cannot merge', () => {
     const stores = new Map([
       [21, 1],
       [22, 2],
@@ -116,14 +116,14 @@ describe('a merge of two rows', () => {
     );
   });
 
-  it('shows what became of a region, as long as the row remembers it', () => {
+  it('reports the outcome of a merge for as long as the metadata records it', () => {
     const source = { regionId: 2, into: 3, version: 4 };
     const target = rowOf(3, '', 'm');
     expect(mergeOutcomeIn(target, source)).toBeUndefined();
     expect(mergeOutcomeIn(applyMergeStep(target, { kind: 'rollback' }, 9), source)).toBe('free');
     const one = take(target, tied(rowOf(2, 'm', '')));
     expect(mergeOutcomeIn(one, source)).toBe('taken');
-    // Who has taken the target in knows both.
+    // A region that has absorbed the target knows the outcome of both merges.
     const upper = take(rowOf(7, 'x', ''), tied({ ...one, end: bytes('x') }));
     expect(mergeOutcomeIn(upper, source)).toBe('taken');
     expect(mergeOutcomeIn(upper, { regionId: 6, into: 3, version: 4 })).toBe('free');
@@ -138,7 +138,7 @@ describe('a merge of two rows', () => {
     ).toBe('free');
   });
 
-  it('reads back rows and entries, and rows without merges as they were', () => {
+  it('round-trips metadata and entries, and keeps the encoding of metadata without merges', () => {
     const source = tied(rowOf(2, 'm', '', { merged: [{ regionId: 5, version: 3 }] }));
     expect(decodeRegionMeta(encodeRegionMeta(source), 'row')).toEqual(source);
     const plain = rowOf(1, '', 'm');

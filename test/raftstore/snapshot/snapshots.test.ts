@@ -1,4 +1,4 @@
-/** A member that needs what the log has no more gets a whole copy, while the others go on. */
+/** A replica that needs truncated log entries receives a Raft snapshot, while the others keep serving. */
 import { describe, expect, it } from 'vitest';
 import { IoError } from '../../../src/base/errors.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
@@ -15,7 +15,7 @@ async function fill(group: StoreGroup, round: string): Promise<void> {
     expect((await group.put(key, round.padEnd(200, '.'))).outcome).toBe('done');
 }
 
-/** What a store has on its own. */
+/** Reads the rows directly from the engine of one store. */
 function rowsOf(group: StoreGroup, storeId: number): (string | undefined)[] {
   const reader = group.stores.get(storeId)?.db.reader;
   return KEYS.map((key) => {
@@ -42,8 +42,8 @@ async function followerBehind(seed: number): Promise<{ group: StoreGroup; behind
   return { group, behind };
 }
 
-describe('a member that is further behind than the logs reach', () => {
-  it('catches up by a copy, and goes on', async () => {
+describe('a replica that lags behind the truncated log', () => {
+  it('catches up from a snapshot, and then follows the log', async () => {
     const { group, behind } = await followerBehind(1);
     group.cutOff.clear();
     await group.put('k0', 'later');
@@ -73,7 +73,7 @@ describe('a member that is further behind than the logs reach', () => {
     await group.closeAll();
   });
 
-  it('says why its copy does not come, and gets it when its disk has room again', async () => {
+  it('reports why its snapshot fails, and installs it once its disk has space again', async () => {
     const { group, behind } = await followerBehind(2);
     const problem = (): string => {
       const [peer] = [...(group.stores.get(behind)?.store.peers ?? [])];
@@ -108,8 +108,8 @@ describe('a member that is further behind than the logs reach', () => {
     await group.closeAll();
   });
 
-  it('keeps what came from another leader while a copy was under way', async () => {
-    // The log of store 1 is short: as leader it offers a copy, where the others have the entries.
+  it('keeps the entries that another leader sent during a snapshot transfer', async () => {
+    // Store 1 keeps a short log, so as leader it offers a snapshot where the others would send entries.
     const group = new StoreGroup(20, { limitsOf: new Map([[1, LIMITS.limits]]) });
     await group.startAll();
     await fill(group, 'first');
@@ -141,7 +141,7 @@ describe('a member that is further behind than the logs reach', () => {
     await group.closeAll();
   });
 
-  it('begins again when one of the two dies in between', async () => {
+  it('restarts the transfer if the sender or the receiver dies', async () => {
     for (let seed = 2; seed < 10; seed++) {
       const { group, behind } = await followerBehind(seed);
       group.cutOff.clear();

@@ -1,4 +1,4 @@
-/** What regions of a cluster with a control plane keep of the past, and for how long. */
+/** Tests which old versions the regions of a cluster with PD keep, and for how long. */
 import { describe, expect, it } from 'vitest';
 import { FAMILY_DEFAULT, commitRecordsOf } from '../../../src/engine/key.js';
 import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
@@ -6,7 +6,7 @@ import { bytes, TwoRegions } from '../two-regions.js';
 
 const FOREVER = 1;
 
-/** The value of "a" at a version, in the engine of each store; and whether the outcome of a transaction is there. */
+/** Returns, for each store, the value of "a" at a version and whether the commit record of a transaction exists. */
 function storedAt(two: TwoRegions, version: number, start: number): string[] {
   return [...two.group.stores.values()].map(({ db: { reader } }: OpenedStore) => {
     const value = reader.get(FAMILY_DEFAULT, bytes('a'), FOREVER, version);
@@ -15,8 +15,8 @@ function storedAt(two: TwoRegions, version: number, start: number): string[] {
   });
 }
 
-describe('history in a cluster with a control plane', () => {
-  it('stays until all regions are past it, and then goes', async () => {
+describe('history in a cluster with PD', () => {
+  it('is kept until all regions have passed the safe point, and then dropped', async () => {
     const two = await new TwoRegions(7).start();
     await two.write('a', '1');
     const old = await two.timestamp();
@@ -28,7 +28,7 @@ describe('history in a cluster with a control plane', () => {
     await two.write('a', '3');
     const safePoint = await two.timestamp();
     await two.write('a', '4');
-    // Announced: the lock on "z" still needs the outcome.
+    // The safe point is announced but not released, because the lock on "z" still needs the commit record.
     two.pd.points = { safePoint, released: 0 };
     await two.group.pass(5_000);
     for (const { store } of two.group.stores.values()) {
@@ -49,7 +49,7 @@ describe('history in a cluster with a control plane', () => {
     await two.close();
   });
 
-  it('goes in a region that nobody writes, which shows and takes what others do', async () => {
+  it('is dropped in a region without writes, which still serves reads and conditional writes', async () => {
     const two = await new TwoRegions(8).start();
     await two.write('a', '1');
     const safePoint = await two.timestamp();
@@ -63,7 +63,7 @@ describe('history in a cluster with a control plane', () => {
     expect((await two.ask('z', { ...get, at })).result?.kind).toBe('get');
     const rows = { key: bytes('z') };
     const unchanged = [{ family: FAMILY_DEFAULT, rows, since: at.version, expiresAt: 0 }];
-    // The safe point goes on, and what was read just now stays good.
+    // The safe point advances, and the recent read stays valid.
     two.pd.points = { safePoint: later, released: later };
     await two.group.pass(5_000);
     expect(await two.write('z', '1', unchanged)).toBe('done');

@@ -7,7 +7,7 @@ import { StoreGroup } from '../store-group.js';
 
 const MINUTE_MS = 60_000;
 
-/** One row of a scan, from the first one on. */
+/** Reads the first row as one page of a scan. */
 async function page(group: StoreGroup, at?: ReadSnapshot): Promise<RpcResponse> {
   const leader = group.leader();
   if (leader === undefined) throw new Error('no leader');
@@ -30,7 +30,7 @@ const momentOf = ({ result }: RpcResponse): ReadSnapshot => {
 };
 
 describe('the safe point', () => {
-  it('leaves a scan ten minutes, also when nobody had written for long', async () => {
+  it('gives a scan ten minutes, also after a long time without writes', async () => {
     const group = new StoreGroup(1);
     await group.startAll();
     await group.put('a', '1');

@@ -1,9 +1,9 @@
-/** Transactions over two regions, step by step, as a client takes them. */
+/** Drives transactions over two regions step by step, as a client does. */
 import { describe, expect, it } from 'vitest';
 import { TwoRegions } from '../two-regions.js';
 
 describe('a transaction over two regions', () => {
-  it('shows nothing before it is committed, and all of it from then on', async () => {
+  it('is invisible before its commit, and completely visible afterwards', async () => {
     const two = await new TwoRegions(1).start();
     await two.write('a', 'old');
     await two.write('z', 'old');
@@ -11,7 +11,7 @@ describe('a transaction over two regions', () => {
     const id = two.transaction(await two.timestamp(), 'a');
     expect(await two.lock(id, 'a', 'new')).toMatchObject({ kind: 'lock', unmet: -1 });
     expect(await two.lock(id, 'z', 'new')).toMatchObject({ kind: 'lock', unmet: -1 });
-    // Who reads at an earlier moment does not care.
+    // The locks do not block a read at an earlier timestamp.
     expect([await two.read('a', before), await two.read('z', before)]).toEqual(['old', 'old']);
     expect([await two.read('a'), await two.write('z', 'x')]).toEqual([
       'NOKV_KEY_LOCKED',
@@ -19,7 +19,7 @@ describe('a transaction over two regions', () => {
     ]);
     const version = await two.timestamp();
     expect(await two.settle(id, 'a', 'commit', version)).toBe('committed');
-    // The other region does not know yet; who asks the first one is told.
+    // The secondary key is still locked, but a status check at the primary key reports the commit.
     expect(await two.read('z', await two.timestamp())).toBe('NOKV_KEY_LOCKED');
     expect(await two.settle(id, 'a', 'ask')).toBe('committed');
     expect(await two.settle(id, 'z', 'commit', version)).toBe('committed');
@@ -30,7 +30,7 @@ describe('a transaction over two regions', () => {
     await two.close();
   });
 
-  it('is rolled back when its client has died, and never comes back', async () => {
+  it('is rolled back if its client has died, and can never commit afterwards', async () => {
     const two = await new TwoRegions(2).start();
     await two.write('a', 'old');
     const id = two.transaction(await two.timestamp(), 'a');
@@ -50,14 +50,14 @@ describe('a transaction over two regions', () => {
     await two.close();
   });
 
-  it('leaves no lock of a request that was still under way when it was rolled back', async () => {
+  it('leaves no lock from a prewrite that was in flight during the rollback', async () => {
     const two = await new TwoRegions(9).start();
     for (const [key, primary] of [
       ['a', 'a'],
       ['z', 'a'],
     ] as const) {
       const id = two.transaction(await two.timestamp(), primary);
-      // Nobody waits for the lock any more: both are in one turn, or in two that follow each other.
+      // The client does not wait for the prewrite, so both requests run in the same turn or in consecutive turns.
       const locking = two.lock(id, key, 'new');
       const ending = two.settle(id, key, 'roll-back');
       expect(await ending).toBe('rolled-back');
@@ -67,7 +67,7 @@ describe('a transaction over two regions', () => {
     await two.close();
   });
 
-  it('conflicts with who wrote first', async () => {
+  it('conflicts with an earlier write', async () => {
     const two = await new TwoRegions(3).start();
     const id = two.transaction(await two.timestamp(), 'a');
     await two.write('z', 'first');
@@ -76,7 +76,7 @@ describe('a transaction over two regions', () => {
     await two.close();
   });
 
-  it('keeps locks and outcomes through power cuts and other leaders', async () => {
+  it('keeps locks and commit records through power losses and leader changes', async () => {
     const two = await new TwoRegions(4).start();
     const id = two.transaction(await two.timestamp(), 'a');
     await two.lock(id, 'a', 'new');
@@ -93,8 +93,8 @@ describe('a transaction over two regions', () => {
   });
 });
 
-describe('a region whose control plane is away', () => {
-  it('goes on, and refuses transactions that might miss what it wrote', async () => {
+describe('a region that cannot reach PD', () => {
+  it('keeps accepting writes, and refuses transactions that might miss them', async () => {
     const two = await new TwoRegions(5).start();
     await two.write('a', '1');
     const before = await two.timestamp();
@@ -109,7 +109,7 @@ describe('a region whose control plane is away', () => {
     await two.close();
   });
 
-  it('does so after an election, too', async () => {
+  it('does the same after an election', async () => {
     const two = await new TwoRegions(6).start();
     await two.write('a', '1');
     const seen = await two.timestamp();

@@ -1,4 +1,4 @@
-/** Writes that depend on what was read: refused when somebody has written there since. */
+/** A write that depends on earlier reads is refused if the rows have been written since. */
 import { describe, expect, it } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import type { RpcResponse } from '../../../src/rpc/messages/calls.js';
@@ -30,7 +30,7 @@ const row = (key: string, { version: since }: ReadSnapshot, expiresAt = NEVER): 
   expiresAt,
 });
 
-/** Writes `d` if what was read is as it was: -1 when it was. */
+/** Writes `d` if the rows that were read are unchanged. Returns the index of the first changed read, or -1. */
 async function write(stores: StoreGroup, ...unchanged: Unchanged[]): Promise<number> {
   const { operations } = putCall('d', 'last') as Extract<
     ReturnType<typeof putCall>,
@@ -42,19 +42,19 @@ async function write(stores: StoreGroup, ...unchanged: Unchanged[]): Promise<num
   return result.unmet;
 }
 
-describe('a write that depends on what was read', () => {
-  it('is done as long as nobody has written there', async () => {
+describe('a write that depends on earlier reads', () => {
+  it('succeeds as long as those rows have not been written', async () => {
     const stores = await group();
     const at = await momentOf(stores);
     await stores.put('c', 'elsewhere');
     expect(await write(stores, row('a', at), row('b', at), row('not there', at))).toBe(-1);
     expect(await write(stores, row('a', at), row('c', at))).toBe(1);
-    // Also by the first of the two itself.
+    // The first of the two writes above counts as a change too.
     expect(await write(stores, row('d', at))).toBe(0);
     await stores.closeAll();
   });
 
-  it('sees deletes, also of keys that were not there, and what was flushed', async () => {
+  it('detects deletes, also of absent keys, and changes that were flushed', async () => {
     const stores = await group();
     const at = await momentOf(stores);
     const keys = [utf8.encode('b'), utf8.encode('absent')];
@@ -73,7 +73,7 @@ describe('a write that depends on what was read', () => {
     await stores.closeAll();
   });
 
-  it('is refused when what it has read has expired meanwhile', async () => {
+  it('is refused if a row that it read has expired since', async () => {
     const stores = await group();
     const at = await momentOf(stores);
     expect(await write(stores, row('a', at, at.timeMs + 60_000))).toBe(-1);
@@ -82,7 +82,7 @@ describe('a write that depends on what was read', () => {
     await stores.closeAll();
   });
 
-  it('is judged on top of what is in flight: of many at once one is done', async () => {
+  it('is checked against writes in flight, so that only one of many concurrent writes succeeds', async () => {
     const stores = await group();
     const at = await momentOf(stores);
     const answers: RpcResponse[] = [];

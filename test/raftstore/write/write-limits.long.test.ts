@@ -1,4 +1,4 @@
-/** The largest write that a client may send, with all that it depends on, is taken, and fits a message. */
+/** The largest write that a client may send, including its read set, is accepted and fits in a message. */
 import { describe, expect, it } from 'vitest';
 import { FAMILY_DEFAULT as family } from '../../../src/engine/key.js';
 import { checkWrite } from '../../../src/raftstore/write/write-evaluator.js';
@@ -13,7 +13,7 @@ import { writeRequest } from '../../../src/rpc/messages/request-codec.js';
 import { FRAME_BYTES_MAX_CALL } from '../../../src/rpc/format.js';
 import { FrameWriter } from '../../../src/rpc/net/frame-writer.js';
 
-/** Of a transaction that has read at a late moment. */
+/** Builds the write of a transaction whose timestamps have the longest encoding. */
 function largest(count: number, keyBytes: number) {
   const key = new Uint8Array(keyBytes);
   const times = { since: Number.MAX_SAFE_INTEGER, expiresAt: Number.MAX_SAFE_INTEGER };

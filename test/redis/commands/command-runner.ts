@@ -1,4 +1,4 @@
-/** Runs commands against a backend without a server around it, and writes replies down as text, one line each. */
+/** Runs commands on a backend without a server, and formats the replies as lines of text. */
 import { type Backend, type View } from '../../../src/redis/backend.js';
 import { type DataCommand, runData } from '../../../src/redis/command.js';
 import { DATA_COMMANDS } from '../../../src/redis/commands/data-commands.js';
@@ -19,7 +19,7 @@ import {
 
 const COMMANDS = new Map(DATA_COMMANDS.map((command) => [command.name, command]));
 
-/** What RESP2 can say. */
+/** A reply that RESP2 can express. */
 export type Answer =
   | { readonly status: string }
   | { readonly error: string }
@@ -57,7 +57,7 @@ function call(
 ): Reply | Promise<Reply> {
   const body = (view: View): Reply => kept(runData(command, new Keyspace(view, db, 2), args));
   const keys = keysOf(command, args, db);
-  // As a transaction: later commands do not overtake it.
+  // Run the command as a transaction, so that later commands cannot overtake it.
   return backend.updateUnchanged(new Map(), body, keys) as Reply | Promise<Reply>;
 }
 
@@ -76,7 +76,7 @@ function answerOf(reply: Reply): Answer {
   throw new Error('a reply of no data command');
 }
 
-/** One line, or one for each element with its depth. */
+/** Formats a reply as one line, or as one indented line per element. */
 export function answerLines(answer: Answer, indent = ''): string[] {
   if (answer === null) return [`${indent}nil`];
   if (Buffer.isBuffer(answer)) return [`${indent}${quoted(answer)}`];
@@ -87,7 +87,7 @@ export function answerLines(answer: Answer, indent = ''): string[] {
   return [`${indent}array`, ...answer.flatMap((item) => answerLines(item, `${indent}  `))];
 }
 
-/** Printable ASCII as it is, the rest escaped, long ones shortened in the middle. */
+/** Quotes a value. It escapes all but printable ASCII, and truncates long values. */
 export function quoted(bytes: Buffer): string {
   const text = bytes.length > 200 ? bytes.subarray(0, 200) : bytes;
   const escaped = text

@@ -21,7 +21,7 @@ const TOUCH_ALL = ['TOUCH', ...KEYS].map((word) => Buffer.from(word, 'latin1'));
 
 const cluster = OneNodeCluster.forTests();
 const split = OneNodeCluster.forTests(undefined, ['b', 'dd', 'k']);
-/** With the number of seeds: those of the last one take long. */
+/** The backends, each with its number of seeds. The seeds of the last one are slow. */
 const BACKENDS = [
   ['a database', async (): Promise<Backend> => (await serve()).backend, RUNS],
   ['a cluster', (): Promise<Backend> => cluster.serve(), RUNS],
@@ -42,13 +42,13 @@ describe.runIf(hasRedis()).each(BACKENDS)('random commands on %s', (_, open, run
     await redis.run([Buffer.from('FLUSHALL')]);
     const done: string[] = [];
     while (done.length < COMMANDS) {
-      // As one client's pipeline: later commands see what is not committed yet.
+      // The commands form one client's pipeline, so later ones see uncommitted writes.
       const pipeline = Array.from({ length: 1 + random.below(20) }, () => randomCommand(random));
       const answers = pipeline.map((args) => runCommand(backend, args));
       for (const [i, args] of pipeline.entries()) {
         done.push(args.map(quoted).join(' '));
         const answer = await (answers[i] as Promise<Answer>);
-        // Redis counts what has expired and was not looked at since.
+        // Redis counts expired keys until they are accessed.
         if (String(args[0]) === 'DBSIZE') await redis.run(TOUCH_ALL);
         const context = `seed ${seed}, after:\n${done.slice(-12).join('\n')}`;
         expect(comparable(args, answer), context).toBe(comparable(args, await redis.run(args)));

@@ -1,6 +1,6 @@
 /**
- * Transcripts of commands and what Redis 7.4.7 answered: transcripts/*.txt, `> command` and below it the answer. Every
- * transcript begins with an empty keyspace. REWRITE=1 asks the real server (redis-process.ts) and writes them anew.
+ * Replays transcripts/*.txt, in which each `> command` is followed by the reply of Redis 7.4.7. Every transcript begins with an empty
+ * keyspace. REWRITE=1 records the replies again from a real server (redis-process.ts).
  */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -18,7 +18,7 @@ const REWRITE = process.env['REWRITE'] === '1';
 
 type Run = (args: readonly Buffer[]) => Promise<readonly string[]>;
 
-/** The transcript with the answers of `run`. */
+/** Returns the transcript with the replies of `run`. */
 async function transcribe(text: string, run: Run): Promise<string> {
   const lines: string[] = [];
   for (const line of text.split('\n')) {

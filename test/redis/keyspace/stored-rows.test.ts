@@ -1,6 +1,6 @@
 /**
- * Rows that an earlier build has written must mean the same today. stored-rows.txt has key, value and expiry of each. REWRITE=1
- * writes it anew: do that only to add something, never because the layout has changed.
+ * Rows that an earlier build has written must mean the same today. stored-rows.txt lists the key, value and expiry of each. REWRITE=1
+ * regenerates the file. Do that only to add something, never because the layout has changed.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-/** DUMP and RESTORE: with a real redis-server in both directions, with older and newer encodings, and with damage. */
+/** Tests DUMP and RESTORE with a real redis-server in both directions, with older and newer encodings, and with corrupt payloads. */
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { Crc64 } from '../../../src/redis/rdb/crc64.js';
@@ -30,12 +30,12 @@ const ZIPLIST = "17 17000000 14000000 0400 00 01'a' 03 c0 00f0 04 01'b' 03 f3 ff
 const ID = '0000000000000001 0000000000000001';
 const TIME = 'e803000000000000';
 const FUTURE = '0000000000040000';
-/** One entry, 1-1 a b; then the length and the last id. */
+/** One stream entry, 1-1 a b, followed by the length and the last id. */
 const ENTRIES = `01 10 ${ID} 1d 1d000000 0a00 0101 0001 0101 81'a'02 0001 0201 0001 0001 81'b'02 0401 ff 01 0101`;
 const GROUP = `0101 0000 01 01 01'g' 0101 01 01 ${ID} ${TIME} 02`;
 const PENDING = '"entries-read",1,"lag",0,"pel-count",1,"pending",[["1-1","c",1000,2]]';
 
-/** Name, RDB version, type and value, and a part of what the key then holds. */
+/** Each case has a name, an RDB version, the encoded type and value, and a part of the expected contents. */
 const ENCODINGS = [
   ['compressed string', 10, "00 c3 06 0c 01'ab' e0 01 01", '"abababababab"'],
   ['zipmap', 3, "09 09 01 01'a' 01 02'bxx' ff", 'hash -1 ["a","b"]'],
@@ -137,7 +137,11 @@ describe('RESTORE', () => {
     ['a score that is NaN', sealed(bytesOf("03 01 01'a' fd")), 'Bad data format'],
     ['a huge length', sealed(bytesOf('00 81 fffffffffffffff7')), 'Bad data format'],
     ['a huge count', sealed(bytesOf("01 80 ffffffff 01'a'")), 'Bad data format'],
-    ['a pending entry of nobody', sealed(bytesOf(`13 ${ENTRIES} ${GROUP} 00`)), 'Bad data format'],
+    [
+      'a pending entry without a consumer',
+      sealed(bytesOf(`13 ${ENTRIES} ${GROUP} 00`)),
+      'Bad data format',
+    ],
     [
       'a negative expiry of a field',
       sealed(bytesOf("16 01 01'a' 01'b' feffffffffffffff"), 80),
@@ -153,7 +157,7 @@ describe('RESTORE', () => {
     expect(await contentsOf(ask)).toEqual({ k: 'string -1 "old"' });
   });
 
-  it('makes a sound value or nothing of altered bytes with a right checksum', async () => {
+  it('restores a valid value or nothing from altered bytes with a correct checksum', async () => {
     const random = new Prng(Number(process.env['SEED'] ?? '1'));
     const [ask, other] = [await open(), await open()];
     for (let run = 0; run < RUNS; run++) {

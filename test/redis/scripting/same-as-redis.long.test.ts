@@ -1,6 +1,6 @@
 /**
- * Scripts against a real redis-server, answer by answer. The answers to scripts.lua are also recorded, for machines without
- * one. SEED=n chooses other random scripts, RUNS=n so many.
+ * Compares the reply to each script with that of a real redis-server. The replies to scripts.lua are also recorded, for machines without
+ * one. SEED=n chooses other random scripts, and RUNS=n sets their number.
  */
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -14,7 +14,7 @@ const SEED = Number(process.env['SEED'] ?? '1');
 const RUNS = Number(process.env['RUNS'] ?? '1000');
 const ALL_BYTES = Buffer.from(Array.from({ length: 256 }, (_, byte) => byte));
 
-/** As Peer shows a reply. */
+/** Formats a reply as Peer does. */
 function shown(answer: Answer): string {
   if (answer === null) return 'nil';
   if (typeof answer !== 'object') return String(answer);
@@ -38,7 +38,7 @@ it('answers scripts.lua with the recorded replies of Redis', async () => {
   await expect(answers).toMatchFileSnapshot('answers.txt');
 });
 
-describe.runIf(hasRedis())('beside redis-server', () => {
+describe.runIf(hasRedis())('compared with redis-server', () => {
   let redis: RedisProcess;
   beforeAll(async () => {
     redis = await RedisProcess.start();

@@ -1,6 +1,6 @@
 /**
- * One collection in memory, read as on a cluster: a row that is not fetched yet ends the run, and the work begins again.
- * It counts fetches, reads and writes.
+ * Holds one collection in memory, and reads it as a cluster does: accessing a row that is not fetched yet aborts the operation, which then
+ * restarts. The store counts fetches, reads and writes.
  */
 import { NO_EXPIRY, type View, watchName } from '../../../src/redis/backend.js';
 import { Collection } from '../../../src/redis/keyspace/collection.js';
@@ -12,7 +12,7 @@ const FETCH = new Error('rows must be fetched');
 const noCost = () => ({ fetches: 0, reads: 0, bytesRead: 0, writes: 0, bytesWritten: 0 });
 
 export class FetchingStore {
-  /** Of the last work. Reads and writes are those of its last run. */
+  /** The cost of the last operation. Reads and writes are counted only for its final attempt. */
   cost = noCost();
   readonly #rows = new Map<string, Uint8Array>();
   readonly #isRemote: boolean;

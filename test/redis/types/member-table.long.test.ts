@@ -1,4 +1,4 @@
-/** Hashes and sets against a Map, with the rows that each command reads and writes. */
+/** Compares hashes and sets with a Map, and counts the rows that each command reads and writes. */
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { type View, watchName } from '../../../src/redis/backend.js';
@@ -20,7 +20,7 @@ function plain(reply: Reply): unknown {
 }
 
 class Store {
-  /** Of the last command. `unannounced`: rows that a cluster would fetch one by one. */
+  /** The cost of the last command. `unannounced` counts the rows that a cluster would fetch one by one. */
   cost = { reads: 0, writes: 0, bytes: 0, unannounced: 0 };
   readonly #backend = new MemoryBackend();
   readonly #rows = new Map<string, Uint8Array>();
@@ -164,27 +164,30 @@ describe('a table too large for one reply', () => {
 });
 
 describe('a set', () => {
-  it.each([200, 5000])('of %i members reads and writes a few rows for one of them', (size) => {
-    const store = storeWithSet(numbered(size));
-    const bounds = {
-      'sadd new': [1, 2],
-      'sadd m1': [1, 0],
-      'srem m1': [4, 4],
-      'sismember m2': [1, 0],
-      spop: [5, 4],
-      srandmember: [1, 0],
-      scard: [0, 0],
-      del: [0, 2],
-    } as const;
-    for (const [call, [reads, writes]] of Object.entries(bounds)) {
-      const [name = '', ...rest] = call.split(' ');
-      store.run(name, 's', ...rest);
-      expect(store.cost.reads, call).toBeLessThanOrEqual(reads);
-      expect(store.cost.writes, call).toBeLessThanOrEqual(writes);
-    }
-  });
+  it.each([200, 5000])(
+    'of %i members reads and writes only a few rows to access one member',
+    (size) => {
+      const store = storeWithSet(numbered(size));
+      const bounds = {
+        'sadd new': [1, 2],
+        'sadd m1': [1, 0],
+        'srem m1': [4, 4],
+        'sismember m2': [1, 0],
+        spop: [5, 4],
+        srandmember: [1, 0],
+        scard: [0, 0],
+        del: [0, 2],
+      } as const;
+      for (const [call, [reads, writes]] of Object.entries(bounds)) {
+        const [name = '', ...rest] = call.split(' ');
+        store.run(name, 's', ...rest);
+        expect(store.cost.reads, call).toBeLessThanOrEqual(reads);
+        expect(store.cost.writes, call).toBeLessThanOrEqual(writes);
+      }
+    },
+  );
 
-  it('gives a scan every member that stays, while others come and go', () => {
+  it('returns every remaining member to a scan, while others are added and removed', () => {
     const store = storeWithSet(numbered(1000));
     const unseen = new Set(numbered(1000));
     let cursor = '0';

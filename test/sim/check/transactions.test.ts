@@ -1,10 +1,10 @@
-/** The judge is judged: hand-made histories, good ones and one for each anomaly. */
+/** Tests the history checker with scripted histories: valid ones, and one for each anomaly. */
 import { describe, expect, it } from 'vitest';
 import { type Found, judge, type Op, type Txn } from '../../../src/sim/check/transactions.js';
 
 const write = (key: string, n = 1): Op => ({ type: 'write', key, write: n });
 const del = (key: string): Op => ({ type: 'write', key, write: 0, isDelete: true });
-/** `writer` 0: nothing there. */
+/** A `writer` of 0 means that the key was absent. */
 const read = (key: string, writer: number, n = 1): Op => ({
   type: 'read',
   key,
@@ -20,7 +20,7 @@ const range = (lower: string, upper: string, rows: Readonly<Record<string, numbe
 });
 const txn = (id: number, commit: number | undefined, ...ops: Op[]): Txn => ({ id, commit, ops });
 
-/** Who allows a history: `both`, `snapshot` alone, or `none`. */
+/** Returns the isolation levels that allow a history: `both`, only `snapshot`, or `none`. */
 function allowed(...history: Txn[]): string {
   const { snapshot, serializable } = judge(history);
   if (snapshot.length === 0) return serializable.length === 0 ? 'both' : 'snapshot';
@@ -52,7 +52,7 @@ describe('judge allows', () => {
     ).toBe('both');
   });
 
-  it('in a snapshot only: write skew', () => {
+  it('only under snapshot isolation: write skew', () => {
     expect(
       allowed(
         setup,
@@ -62,7 +62,7 @@ describe('judge allows', () => {
     ).toBe('snapshot');
   });
 
-  it('in a snapshot only: a phantom, two that count a range and add to it', () => {
+  it('only under snapshot isolation: a phantom, where two transactions count a range and add to it', () => {
     expect(
       allowed(
         setup,
@@ -72,7 +72,7 @@ describe('judge allows', () => {
     ).toBe('snapshot');
   });
 
-  it('in a snapshot only: a phantom that goes', () => {
+  it('only under snapshot isolation: a phantom delete', () => {
     expect(
       allowed(
         setup,
@@ -82,7 +82,7 @@ describe('judge allows', () => {
     ).toBe('snapshot');
   });
 
-  it('in a snapshot only: the anomaly of a read-only transaction', () => {
+  it('only under snapshot isolation: the read-only transaction anomaly', () => {
     expect(
       allowed(
         setup,
@@ -132,18 +132,18 @@ describe('judge finds', () => {
     );
   });
 
-  it('an own write that is not read back', () => {
+  it('a transaction that does not read its own write', () => {
     expect(allowed(setup, txn(2, 2, write('x'), read('x', 1)))).toBe('none');
     expect(allowed(setup, txn(2, 2, del('x'), range('x', 'z', { x: 1, y: 1 })))).toBe('none');
   });
 
-  it('two that read each other', () => {
+  it("two transactions that read each other's writes", () => {
     expect(allowed(txn(1, 1, write('x'), read('y', 2)), txn(2, 2, write('y'), read('x', 1)))).toBe(
       'none',
     );
   });
 
-  it('a stale read: behind a commit that was acknowledged before it began', () => {
+  it('a stale read, which misses a commit that was acknowledged before it began', () => {
     const [one, two] = [txn(2, 2, write('x')), txn(3, 3, read('x', 1), write('y'))];
     expect(allowed(setup, one, two)).toBe('both');
     expect(allowed(setup, { ...one, began: 1, ended: 2 }, { ...two, began: 3, ended: 4 })).toBe(

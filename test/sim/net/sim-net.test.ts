@@ -8,7 +8,7 @@ import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
 const LINK = { delayUs: 100, jitterUs: 400, bytesPerUs: 100, lossPerMille: 10 };
 const PORT = 7000;
 
-/** Keeps what one end hears. */
+/** Records the events at one end of a connection. */
 class Ear implements ConnectionHandler {
   readonly heard: string[] = [];
   bytes = '';
@@ -54,7 +54,7 @@ async function listen(): Promise<void> {
   });
 }
 
-/** What becomes of a call, as text. */
+/** Connects, and returns an object that holds the outcome as text. */
 function dial(timeoutMs = 5000): { result: string } {
   const call = { result: 'pending' };
   clientEnv.net
@@ -79,7 +79,7 @@ async function connect(): Promise<{ near: Ear; far: Ear }> {
 }
 
 describe('SimNet', () => {
-  it('carries bytes both ways, in order, whatever the pieces', async () => {
+  it('carries bytes both ways in order, however they are split', async () => {
     const { near, far } = await connect();
     let sent = '';
     for (let i = 0; i < 300; i++) {
@@ -95,7 +95,7 @@ describe('SimNet', () => {
     expect(near.connection.bufferedBytes).toBe(0);
   });
 
-  it('takes the bytes after the call, so that memory must not be reused before', async () => {
+  it('copies the bytes after the call returns, so the caller must not reuse them earlier', async () => {
     const { near, far } = await connect();
     const bytes = Buffer.from('before');
     near.connection.write(bytes);
@@ -105,7 +105,7 @@ describe('SimNet', () => {
     expect(far.bytes).toBe('after!');
   });
 
-  it('says that it is enough when the other side does not read, and when there is room again', async () => {
+  it('signals backpressure if the peer does not read, and signals when there is room again', async () => {
     const { near, far } = await connect();
     far.connection.pause();
     const piece = Buffer.alloc(4 << 20, 'x');
@@ -133,7 +133,7 @@ describe('SimNet', () => {
     ]);
   });
 
-  it('refuses where nobody listens, and where somebody does already', async () => {
+  it('refuses a connection to a closed port, and a second listener on an open one', async () => {
     const call = dial();
     await world.run(5000);
     expect(call.result).toMatch(/ECONNREFUSED/);
@@ -141,7 +141,7 @@ describe('SimNet', () => {
     await expect(listen()).rejects.toThrow(/EADDRINUSE/);
   });
 
-  it('keeps bytes behind a cut, one way too, and delivers them when it heals', async () => {
+  it('holds bytes during a partition, even a one-way partition, and delivers them when it heals', async () => {
     const { near, far } = await connect();
     net.link('10.0.0.2', '10.0.0.1').cut();
     near.connection.write(Buffer.from('late'));
@@ -153,7 +153,7 @@ describe('SimNet', () => {
     expect(far.bytes).toBe('late');
   });
 
-  it('gives up a call behind a cut, or makes it when the way is free', async () => {
+  it('times out a connect during a partition, or completes it when the partition heals', async () => {
     await listen();
     net.link('10.0.0.2', '10.0.0.1').cut();
     const impatient = dial(500);
@@ -168,7 +168,7 @@ describe('SimNet', () => {
     expect(patient.result).toBe('connected');
   });
 
-  it('tells who calls of a connection that broke before he heard of it', async () => {
+  it('reports a connection that broke before the connect completed', async () => {
     await listen();
     const results = new Set<string>();
     for (let i = 0; i < 30; i++) {
@@ -182,7 +182,7 @@ describe('SimNet', () => {
     expect([...results].sort()).toEqual(['ECONNRESET', 'connected']);
   });
 
-  it('breaks connections: both ends hear of it, what was under way is gone', async () => {
+  it('breaks connections, notifies both ends, and drops the bytes in flight', async () => {
     const { near, far } = await connect();
     near.connection.write(Buffer.from('lost'));
     await Promise.resolve();
@@ -192,7 +192,7 @@ describe('SimNet', () => {
     for (const ear of [near, far]) expect(ear.heard.join()).toMatch(/^close: .*ECONNRESET/);
   });
 
-  it('tells the peer of a process that was killed', async () => {
+  it('notifies the peer of a killed process', async () => {
     const { near } = await connect();
     server.die({ kind: 'kill' });
     await world.run(5000);
@@ -202,7 +202,7 @@ describe('SimNet', () => {
     expect(near.heard.join()).toMatch(/end,close: .*ECONNRESET/);
   });
 
-  it('tells nobody of a power cut until the machine is back', async () => {
+  it('does not report a power loss to the peer until the machine is back', async () => {
     const { near } = await connect();
     server.die({ kind: 'power', policy: LOSE_UNSYNCED });
     near.connection.write(Buffer.from('anybody?'));
@@ -213,7 +213,7 @@ describe('SimNet', () => {
     expect(near.heard.join()).toMatch(/^close: .*ECONNRESET/);
   });
 
-  it('a frozen process is connected to, and answers when it wakes up', async () => {
+  it('a frozen process accepts connections, and answers when it resumes', async () => {
     await listen();
     server.process?.stall(10_000_000);
     const call = dial();

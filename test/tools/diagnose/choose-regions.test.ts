@@ -7,7 +7,7 @@ const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 const ALL = [1, 2, 3];
 const traffic = { reads: 0, writes: 9, readBytes: 0, writtenBytes: 900 };
 
-/** 1 up to g, led and whole; 2 up to m, without a leader; 3 up to t, with a learner; 4 lies on stores that are silent. */
+/** Region 1 ends at g and is healthy, 2 ends at m and has no leader, 3 ends at t and has a learner, and 4 is on unresponsive stores. */
 const REPORT = reportRegions(
   statusesOf(
     [
@@ -28,7 +28,7 @@ const idsOf = (wanted: Parameters<typeof chooseRegions>[1]): readonly number[] =
   chooseRegions(REPORT, wanted).map(({ id }) => id);
 
 describe('the regions of a cluster', () => {
-  it('are found by what is wrong with them', () => {
+  it('can be selected by their problems', () => {
     expect(REPORT.map(({ problems }) => problems)).toEqual([
       [],
       ['no-leader', 'down-peer'],
@@ -50,13 +50,13 @@ describe('the regions of a cluster', () => {
     expect(idsOf({ key: bytes('z') })).toEqual([]);
   });
 
-  it('are sorted by what is most', () => {
+  it('can be ranked by a metric', () => {
     expect(idsOf({ top: 'size' })).toEqual([3, 1, 2]);
     expect(idsOf({ top: 'write' })).toEqual([3, 1, 2]);
     expect(idsOf({})).toEqual([1, 2, 3]);
   });
 
-  it('leave gaps where nobody answers', () => {
+  it('leave gaps where no store responds', () => {
     expect(gapsIn(REPORT)).toEqual([{ start: bytes('t'), end: undefined }]);
     expect(gapsIn(REPORT.filter(({ id }) => id === 2))).toEqual([
       { start: undefined, end: bytes('g') },

@@ -18,7 +18,7 @@ const leader = (fields: Partial<RegionStatus> = {}): RegionStatus => ({
   ...fields,
 });
 
-/** `kind: text > command` of each finding; undefined: a node that does not answer. */
+/** Formats each finding as `kind: text > command`. An undefined status stands for a node that does not respond. */
 function findings(
   statuses: ReadonlyMap<string, NodeStatus | undefined>,
   regionId = 3,
@@ -68,7 +68,7 @@ const CASES: readonly [string, Nodes, readonly (string | RegExp)[]][] = [
     ],
   ],
   [
-    'a leader that hears nobody',
+    'a leader that hears from no follower',
     [[{ ...leaderStatus(3, KEYS, ALL, [1]) }], undefined, undefined],
     [
       /^trouble: The leader on store 1 reaches only 1 of 3 replicas/,
@@ -169,7 +169,7 @@ describe('regions explain', () => {
     });
   });
 
-  it('advises more copies, and on different machines, where there is room', () => {
+  it('advises more replicas, on different machines, if there is room', () => {
     const pair = [1, 2];
     const two = [leaderStatus(3, KEYS, pair)];
     const few = statusesOf(two, [regionStatus(3, KEYS, pair)], []);
@@ -188,7 +188,7 @@ describe('regions explain', () => {
     ]);
   });
 
-  it('tells what the control plane does with it', () => {
+  it('reports what PD is doing with the region', () => {
     const operators: readonly ReportedOperator[] = [
       PLAN,
       { ...PLAN, state: 'refused', reason: 'no store has room' },
@@ -203,7 +203,7 @@ describe('regions explain', () => {
     ]);
   });
 
-  it('says what the region is', () => {
+  it('describes the region', () => {
     const operators: readonly ReportedOperator[] = [];
     const asked = { regionId: 3, nowMs: NOW_MS, cluster: 's1', regionBytes: 96 * MIB, operators };
     const traffic = { reads: 7, writes: 12, readBytes: 0, writtenBytes: 0 };

@@ -6,7 +6,7 @@ const LOW = ['', 'm'] as const;
 const HIGH = ['m', ''] as const;
 
 describe('the report of the regions of a cluster', () => {
-  it('has them in the order of their keys, with their leaders', () => {
+  it('lists them in key order, with their leaders', () => {
     const report = reportRegions(
       statusesOf(
         [leaderStatus(5, HIGH, [1, 2]), regionStatus(9, LOW, [2, 1])],
@@ -23,7 +23,7 @@ describe('the report of the regions of a cluster', () => {
     ]);
   });
 
-  it('believes the leader of the later term, and names who is behind', () => {
+  it('trusts the leader with the higher term, and names the replicas that lag', () => {
     const overruled = { ...leaderStatus(1, ['', ''], [1, 2, 3]), applied: 4, lastIndex: 4 };
     const leader = { ...leaderStatus(1, ['', ''], [2, 3]), term: 3, firstIndex: 7 };
     const waiting = regionStatus(1, ['', ''], [], {
@@ -40,13 +40,13 @@ describe('the report of the regions of a cluster', () => {
     ]);
   });
 
-  it('has a silent node in each region of which it is a member', () => {
+  it('lists an unresponsive node in each region of which it has a replica', () => {
     const first = [leaderStatus(1, LOW, [1, 2]), leaderStatus(2, HIGH, [1, 3])];
     const report = reportRegions(statusesOf(first, undefined, undefined, undefined));
     const silent = report.map(({ replicas }) =>
       replicas.filter(({ role }) => role === 'silent').map((one) => [one.node, one.store_id]),
     );
-    // One that is nowhere a member is named once.
+    // A node without any replica is named once.
     expect(silent).toEqual([
       [
         ['s2', 2],
@@ -56,7 +56,7 @@ describe('the report of the regions of a cluster', () => {
     ]);
   });
 
-  it('has no leader where nobody leads', () => {
+  it('shows no leader for a region without one', () => {
     const [region] = reportRegions(statusesOf([regionStatus(1, ['', ''], [1, 2, 3])]));
     expect(region?.leader).toBe(undefined);
   });

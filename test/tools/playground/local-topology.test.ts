@@ -9,14 +9,14 @@ import { parseTopology } from '../../../src/config/topology-parse.js';
 
 const key = (text: string): Uint8Array => new TextEncoder().encode(text);
 
-/** All that others may have taken. */
+/** Returns all ports that another process might have taken. */
 const portsOf = ({ stores, pd }: Topology): string[] => [
   ...stores.flatMap((store) => [store.addr, store.metrics_addr ?? '', store.redis_addr ?? '']),
   ...pdMembersOf(pd).flatMap((member) => [member.addr, member.http_addr ?? '']),
 ];
 
 describe('the topology of a playground', () => {
-  it.each([0, 1, 3])('moves to other ports, with %d of the control plane', async (pd) => {
+  it.each([0, 1, 3])('moves to other ports, with %d PD members', async (pd) => {
     const topology = await newLocalTopology('/home', { nodes: 2, pd });
     const moved = await withOtherPorts(topology);
     expect(() => parseTopology(key(JSON.stringify(moved)), 'f')).not.toThrow();
@@ -25,14 +25,14 @@ describe('the topology of a playground', () => {
     expect(unmoved).toBe(JSON.stringify(topology).replace(/127.0.0.1:\d+/g, ''));
   });
 
-  it('has one control plane and one region when nobody says more', async () => {
+  it('has one PD member and one region by default', async () => {
     const topology = await newLocalTopology('/home', {});
     expect(topology.stores).toHaveLength(3);
     expect(topology.pd).toMatchObject({ work_dir: '/home/pd/data' });
     expect(regionsOf(topology)).toHaveLength(1);
   });
 
-  it('spreads three replicas of each region where a control plane looks after them', async () => {
+  it('spreads three replicas of each region if PD manages them', async () => {
     const membersOf = async (pd: number): Promise<readonly (readonly number[])[]> =>
       regionsOf(await newLocalTopology('/home', { nodes: 5, regions: 5, pd })).map(
         ({ members }) => members,
@@ -45,7 +45,7 @@ describe('the topology of a playground', () => {
     expect((await membersOf(0))[0]).toEqual([1, 2, 3, 4, 5]);
   });
 
-  it('stays as it was begun', async () => {
+  it('cannot be changed after its creation', async () => {
     const splitKeys = [key('b'), key('a')];
     const topology = await newLocalTopology('/home', { splitKeys });
     for (const same of [{}, { nodes: 3, pd: 1, regions: 3 }, { splitKeys }]) {

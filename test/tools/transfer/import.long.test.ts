@@ -1,4 +1,4 @@
-/** importLines: positions, bad lines, and what is there after a cut of any kind. */
+/** Tests importLines: resume positions, bad lines, and the state after any kind of interruption. */
 import { describe, expect, it } from 'vitest';
 import { NokvError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
@@ -24,7 +24,7 @@ const OPTIONS: ImportOptions = {
 const simulate = (seed: number, from?: SimEnv['fs']): SimEnv =>
   createSimEnv(seed, from, { startJob });
 
-/** Rows whose keys ascend, but for every fifth, which is written twice: the later value counts. */
+/** Returns rows with ascending keys. Every fifth key is written twice, and the later value wins. */
 function sampleLines(count: number): string[] {
   const lines: string[] = [];
   for (let i = 0; i < count; i++) {
@@ -35,13 +35,13 @@ function sampleLines(count: number): string[] {
   return lines;
 }
 
-/** What an export gives after these lines: the last of each key. Requires ascending keys. */
+/** Returns what an export yields after these lines: the last line of each key. Requires ascending keys. */
 const contentAfter = (lines: readonly string[]): string[] =>
   lines.filter((line, i) => line.slice(0, 17) !== lines[i + 1]?.slice(0, 17));
 
 const textOf = (lines: readonly string[]): string => lines.map((line) => `${line}\n`).join('');
 
-/** The text in chunks of a size, as a file gives them. */
+/** Yields the text in chunks of a fixed size, as a file does. */
 async function* chunksOf(text: string, bytes = 700): AsyncGenerator<Uint8Array, void, void> {
   const all = Buffer.from(text);
   for (let at = 0; at < all.length; at += bytes) {
@@ -51,7 +51,7 @@ async function* chunksOf(text: string, bytes = 700): AsyncGenerator<Uint8Array, 
 }
 
 const contentOf = (db: Db): string[] => [...db.scan()].map(encodeRow);
-/** The different positions, and in how many slots they are. */
+/** Returns the distinct resume positions, and how many slots hold them. */
 const slotsIn = (db: Db): string[] =>
   db
     .scan({ columnFamily: SYSTEM_FAMILY, prefix: 'import/' })
@@ -76,7 +76,7 @@ describe('importLines', () => {
     await db.close();
   });
 
-  it('takes a last line without line end, empty lines, carriage returns and a byte order mark', async () => {
+  it('accepts a last line without a line end, empty lines, carriage returns and a byte order mark', async () => {
     const db = await openDb(simulate(1), '/db');
     const text = '\uFEFF{"key":"a","value":"1"}\r\n\n{"key":"b","value":"2"}';
     const { to } = await importLines(new DbRows(db), chunksOf(text, 5), OPTIONS);
@@ -85,7 +85,7 @@ describe('importLines', () => {
     await db.close();
   });
 
-  it('names the line of a row that the store does not take, or leaves it out', async () => {
+  it('names the line of a row that the store refuses, or skips it', async () => {
     const db = await openDb(simulate(1), '/db');
     const store = Object.assign(new DbRows(db), { batchBytesMax: 100 });
     const lines = ['a', 'b', 'c'].map((key) =>
@@ -101,7 +101,7 @@ describe('importLines', () => {
     await db.close();
   });
 
-  it('keeps times of expiry, and counts the rows whose time is over', async () => {
+  it('preserves expiry times, and counts the rows that have expired', async () => {
     const env = simulate(1);
     const db = await openDb(env, '/db');
     const nowMs = env.clock.nowMs();
@@ -116,7 +116,7 @@ describe('importLines', () => {
     await db.close();
   });
 
-  it('begins anew in a store that keeps no notes, and writes no position there', async () => {
+  it('starts over in a store that cannot keep resume positions, and writes none there', async () => {
     const db = await openDb(simulate(1), '/db');
     const store = { batch: new DbRows(db).batch.bind(new DbRows(db)) };
     const lines = sampleLines(30);
@@ -129,7 +129,7 @@ describe('importLines', () => {
     await db.close();
   });
 
-  it('continues exactly behind what is in the database, after a kill at any write', async () => {
+  it('resumes exactly after the stored rows, following a kill at any write', async () => {
     const lines = sampleLines(40);
     const text = textOf(lines);
     const env = simulate(1);
@@ -155,11 +155,11 @@ describe('importLines', () => {
       expect(to).toMatchObject({ rows: lines.length, line: lines.length, offset: text.length });
       await again.close();
     }
-    // Not the first write, which says where it begins, and not the last, after which it is whole.
+    // The exceptions are a kill at the first write, which records the start, and at the last, which completes the import.
     expect(continued).toBeGreaterThan(killed.length - 4);
   });
 
-  it('begins with one position in the database, whatever was there', async () => {
+  it('begins with one position in the database, whatever was stored before', async () => {
     const db = await openDb(simulate(1), '/db');
     const bad = textOf([...sampleLines(60), 'no row']);
     const positions: number[] = [];
@@ -202,11 +202,11 @@ describe('importLines', () => {
     }
   });
 
-  it('skips no row when a batch fails and the ones behind it do not', async () => {
+  it('skips no row if a batch fails and later ones succeed', async () => {
     const lines = sampleLines(60);
     for (let nth = 1; nth <= 12; nth++) {
       const env = simulate(nth);
-      // So little room that batches wait, and are in flight together.
+      // The memtable is so small that batches stall, and are in flight together.
       const db = await openDb(env, '/db', { memtableBytes: 64 * 1024 });
       // The header of a segment is written ahead of time, and its failure would fail no batch.
       const hasHeader = (path: string): boolean =>
@@ -231,7 +231,7 @@ describe('importLines', () => {
     }
   });
 
-  it('skips no row when one of the first batches fails and the ones behind it do not', async () => {
+  it('skips no row if one of the first batches fails and later ones succeed', async () => {
     const lines = Array.from({ length: 400 }, (_, i) =>
       JSON.stringify({ key: `key:${String(i).padStart(4, '0')}`, value: 'v'.repeat(1000) }),
     );
@@ -241,7 +241,7 @@ describe('importLines', () => {
       const env = simulate(nth);
       const limits = { memtableBytes: 64 * 1024, memtableCount: 2, valueThreshold: 1024 * 1024 };
       const db = await openDb(env, '/db', limits);
-      // The first memtable is sealed, and its flush under way: batches wait for room together.
+      // The first memtable is sealed and being flushed, so the batches stall together.
       await db.put('~x', 'x'.repeat(50_000));
       await db.put('~y', 'y'.repeat(50_000));
       let fault: { cancel(): void } | undefined;
@@ -261,7 +261,7 @@ describe('importLines', () => {
     }
   });
 
-  it('refuses to continue a source that changed before the cut, until told to begin again', async () => {
+  it('refuses to resume a source that changed before the resume position, until told to begin again', async () => {
     const db = await openDb(simulate(1), '/db');
     const lines = sampleLines(30);
     const broken = textOf([...lines, 'no row']);
@@ -276,7 +276,7 @@ describe('importLines', () => {
     await expect(importLines(new DbRows(db), chunksOf(shorter), OPTIONS)).rejects.toMatchObject({
       code: 'NOKV_CONFLICT',
     });
-    // Another name is another import.
+    // A source with another name is a separate import.
     const other = await importLines(new DbRows(db), chunksOf(shorter), {
       ...OPTIONS,
       source: 'other',
@@ -291,7 +291,7 @@ describe('importLines', () => {
     await db.close();
   });
 
-  it('ends at a bad line behind every row before it, and continues at the corrected line', async () => {
+  it('stops at a bad line after writing every row before it, and resumes at the corrected line', async () => {
     const db = await openDb(simulate(1), '/db');
     const lines = sampleLines(30);
     const bad = [...lines.slice(0, 20), '{"key":5}', ...lines.slice(20)];
@@ -309,7 +309,7 @@ describe('importLines', () => {
     await db.close();
   });
 
-  it('counts bad lines and goes on when told to', async () => {
+  it('counts bad lines and continues if told to', async () => {
     const db = await openDb(simulate(1), '/db');
     const named: [number, string][] = [];
     const latin1 = Buffer.concat([
@@ -334,7 +334,7 @@ describe('importLines', () => {
     await db.close();
   });
 
-  it('stops when it is told to, with everything read until then in the database', async () => {
+  it('stops on request, with all rows read so far in the database', async () => {
     const db = await openDb(simulate(1), '/db');
     const lines = sampleLines(60);
     const abort = new AbortController();
@@ -352,7 +352,7 @@ describe('importLines', () => {
     await db.close();
   });
 
-  it('hides positions from users: no family of theirs shows them', async () => {
+  it('hides resume positions from every column family that users can read', async () => {
     const db = await openDb(simulate(1), '/db');
     const bad = textOf([...sampleLines(10), 'no row']);
     await expect(importLines(new DbRows(db), chunksOf(bad), OPTIONS)).rejects.toThrow();

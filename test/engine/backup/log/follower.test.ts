@@ -42,7 +42,7 @@ function world() {
   return { env, clock, store, cluster, follow, windows };
 }
 
-/** A stopped log with one write in each of `seconds` chunks. */
+/** Returns a stopped log with one write in each of `seconds` chunks. */
 async function logged(seconds: number, options?: FollowerOptions) {
   const made = world();
   const follower = await made.follow(options);
@@ -245,7 +245,7 @@ describe('the follower', () => {
 });
 
 describe('a restore', () => {
-  it('starts from the newest full backup of the same source, whoever took it', async () => {
+  it('starts from the newest full backup of the same source, even if the follower did not take it', async () => {
     const { clock, store, cluster, follow } = world();
     const follower = await follow({ fullBackupEveryMs: 5000 });
     const [first] = await cluster.writeFor(2);

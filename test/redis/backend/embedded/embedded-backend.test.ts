@@ -23,7 +23,7 @@ import {
   size,
 } from './backend-fixture.js';
 
-it('a read that met nothing pending answers at once, one that did waits for the commit', async () => {
+it('a read answers at once, unless it saw a pending write and must wait for its commit', async () => {
   const { backend, db } = await serve();
   expect(get(backend, 'a')).toBeNull();
   const done = set(backend, 'a', '1');
@@ -40,7 +40,7 @@ it('a read that met nothing pending answers at once, one that did waits for the 
 const text = (value: Uint8Array | undefined): string | undefined =>
   value === undefined ? undefined : Buffer.from(value).toString('latin1');
 
-it('updateAtOnce tells what an answer waits for, and calls its waiters in order', async () => {
+it('updateAtOnce reports what a reply waits for, and calls its waiters in order', async () => {
   const { backend } = await serve();
   const heard: string[] = [];
   const wait = (name: string): void =>
@@ -69,7 +69,7 @@ it('updateAtOnce tells what an answer waits for, and calls its waiters in order'
   expect(heard).toEqual(['set', 'read', 'failed']);
 });
 
-it('borrow and find show what get does: pending, in memory, in a table, in a row, expired', async () => {
+it('borrow and find agree with get: pending, in memory, in a table, in a row, expired', async () => {
   const { backend, db } = await serve();
   const key = bytes('a');
   const both = (): (string | undefined)[] => {
@@ -109,7 +109,7 @@ it('borrow and find show what get does: pending, in memory, in a table, in a row
   expect(backend.find(key, 0, 1, 1_700_000_000_001)).toBeUndefined();
 });
 
-it('10,000 parallel increments end at 10,000, each answer once', async () => {
+it('10,000 parallel increments end at 10,000, and each reply is unique', async () => {
   const { backend, db } = await serve();
   const answers = await Promise.all(
     Array.from({ length: 10_000 }, async () => increment(backend, 'n')),
@@ -119,7 +119,7 @@ it('10,000 parallel increments end at 10,000, each answer once', async () => {
   expect(text(db.get('n'))).toBe('10000');
 });
 
-it('of 50 parallel writers of an absent key one wins', async () => {
+it('exactly one of 50 parallel writers of an absent key wins', async () => {
   const { backend } = await serve();
   const key = bytes('lock');
   const won = await Promise.all(
@@ -135,7 +135,7 @@ it('of 50 parallel writers of an absent key one wins', async () => {
   expect(await get(backend, 'lock')).toBe('0');
 });
 
-it('a body that throws changes nothing, and others in the batch stay', async () => {
+it('a command closure that throws changes nothing, and does not affect the rest of the batch', async () => {
   const { backend } = await serve();
   void set(backend, 'a', '1');
   const failing = (): unknown =>
@@ -151,7 +151,7 @@ it('a body that throws changes nothing, and others in the batch stay', async () 
   expect(await size(backend)).toBe(1);
 });
 
-it('a body that deletes everything and throws deletes nothing', async () => {
+it('a command closure that deletes everything and throws deletes nothing', async () => {
   const { backend } = await serve();
   for (let i = 0; i < 1500; i++) await set(backend, `k${i}`, 'v');
   void set(backend, 'pending', 'v');
@@ -169,7 +169,7 @@ it('a body that deletes everything and throws deletes nothing', async () => {
   expect(await get(backend, 'pending')).toBe('v');
 });
 
-it('what a body throws about its own changes alone waits for nobody', async () => {
+it('a command closure that has read only its own changes throws without waiting', async () => {
   const { backend } = await serve();
   const failing = (): unknown =>
     backend.update([], (view) => {
@@ -180,7 +180,7 @@ it('what a body throws about its own changes alone waits for nobody', async () =
   expect(await size(backend)).toBe(0);
 });
 
-it('the empty key is a key as others are', async () => {
+it('the empty key behaves like any other key', async () => {
   const { backend } = await serve();
   await set(backend, '', 'x');
   await set(backend, '\0', 'y');
@@ -205,7 +205,7 @@ it('size is exact through overwrites, deletes, expiry and a kill', async () => {
   served = await killAndServe(served);
   expect(size(served.backend)).toBe(98);
   served.env.clock.advance(1000);
-  // 47 of the 50 that were to expire have done so.
+  // 47 of the 50 keys with an expiry have expired.
   expect(await size(served.backend)).toBe(51);
   void set(served.backend, 'k6', 'again', now + 9000);
   expect(await size(served.backend)).toBe(52);
@@ -230,7 +230,7 @@ it('size sees expiry before the write has reached the database', async () => {
   expect(get(backend, 'a')).toBeNull();
 });
 
-it('a database written by others is counted at open', async () => {
+it('a database that another program has written is counted at open', async () => {
   let served = await serve();
   await set(served.backend, 'a', 'v');
   await served.db.put('b', 'v', { ttlMs: 500 });
@@ -241,7 +241,7 @@ it('a database written by others is counted at open', async () => {
   expect(await size(served.backend)).toBe(2);
 });
 
-it('a clock set back between two lives makes it count again', async () => {
+it('keys are counted again if the clock was set back across a restart', async () => {
   let served = await serve();
   const now = served.env.clock.nowMs();
   await set(served.backend, 'a', 'v', now + 100);
@@ -255,7 +255,7 @@ it('a clock set back between two lives makes it count again', async () => {
   expect(size(served.backend)).toBe(1);
 });
 
-it('clear deletes everything, whatever the number of keys, and what comes after stays', async () => {
+it('clear deletes any number of keys, and keeps later writes', async () => {
   for (const count of [10, 3000]) {
     let served = await serve();
     const now = served.env.clock.nowMs();
@@ -281,7 +281,7 @@ it('clear deletes everything, whatever the number of keys, and what comes after 
   }
 });
 
-it('a failed commit fails what was decided on it, and later commands are right', async () => {
+it('a failed commit fails the commands that depended on it, and later commands are correct', async () => {
   const { backend, env, db } = await serve({ durability: 'os' });
   await set(backend, 'n', '1');
   env.fs.injectFault({ op: 'write', errno: 'ENOSPC' });
@@ -298,7 +298,7 @@ it('a failed commit fails what was decided on it, and later commands are right',
   expect(text(db.get('n'))).toBe('2');
 });
 
-it('expired keys are counted out in portions, again after one that failed', async () => {
+it('expired keys are removed from the count in batches, and a failed batch is retried', async () => {
   const { backend, env } = await serve();
   const at = env.clock.nowMs() + 100;
   for (let i = 0; i < 3500; i++) void set(backend, `k${i}`, 'v', at + (i % 2));
@@ -309,7 +309,7 @@ it('expired keys are counted out in portions, again after one that failed', asyn
   // A batch of deletes is tried twice.
   env.fs.injectFault({ op: 'write', errno: 'ENOSPC', times: 2 });
   await expect(backend.expireSome()).rejects.toThrow('no space');
-  // What was counted out before stays so; what failed is there again.
+  // Earlier batches stay removed, and the keys of the failed batch are pending again.
   for (let portion = 0; portion < 3; portion++) expect(await backend.expireSome()).toBe(true);
   expect(await backend.expireSome()).toBe(false);
   expect(await size(backend)).toBe(2);
@@ -333,7 +333,7 @@ it('a stamp changes with every write, delete, expiry and clear', async () => {
   expect(await isSame(() => set(backend, 'a', '1'))).toBe(false);
   expect(await isSame(() => get(backend, 'a'))).toBe(true);
   expect(await isSame(() => del(backend, 'a'))).toBe(false);
-  // Made and deleted again in between.
+  // The key is created and deleted again between the two stamps.
   expect(await isSame(() => [set(backend, 'a', '1'), del(backend, 'a')])).toBe(false);
   expect(await isSame(() => clear(backend))).toBe(true);
   await set(backend, 'a', '1', env.clock.nowMs() + 100);
@@ -344,7 +344,7 @@ it('a stamp changes with every write, delete, expiry and clear', async () => {
   expect(await isSame(() => clear(backend))).toBe(false);
 });
 
-it('durability disk answers after a sync, os before', async () => {
+it('durability disk replies after a sync, and os before it', async () => {
   const { backend, env } = await serve();
   env.fs.syncMode = 'manual';
   await set(backend, 'a', '1');
@@ -361,7 +361,7 @@ it('durability disk answers after a sync, os before', async () => {
   await backend.sync();
 });
 
-it('is served on a full disk, although keys have expired since the last time', async () => {
+it('serves on a full disk, although keys have expired since the last run', async () => {
   const served = await serve();
   const { env } = served;
   for (let i = 0; i < 30; i++) {
@@ -378,7 +378,7 @@ it('is served on a full disk, although keys have expired since the last time', a
   expect(get(backend, 'k1')).toBe('v');
 });
 
-it('size does not wait until all of very many expired keys are told', async () => {
+it('size does not wait until a very large number of expired keys has been reported', async () => {
   const { backend, env } = await serve();
   const endMs = env.clock.nowMs() + 1000;
   const all = Array.from({ length: 12_000 }, (_, i) => bytes(`k${i}`));

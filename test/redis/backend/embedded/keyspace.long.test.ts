@@ -1,4 +1,4 @@
-/** All keys of an embedded backend: in order, by cursors, by chance; written and pending. */
+/** Tests ordered, cursor-based and random access to the stored and pending keys of an embedded backend. */
 import { expect, it } from 'vitest';
 import { Prng } from '../../../../src/base/prng.js';
 import { ALL_KEYS } from '../../../../src/redis/backend.js';
@@ -19,7 +19,7 @@ async function scanPart(
   return [String(next), found.map((key) => key.toString('latin1'))];
 }
 
-it('SCAN tells every key that is there throughout, while others come and go', async () => {
+it('SCAN returns every key that exists throughout, while other keys are added and deleted', async () => {
   const { backend } = await serve(TINY);
   const random = new Prng(7);
   for (let i = 0; i < 500; i++) await set(backend, `stays${i}`, 'v');
@@ -34,7 +34,7 @@ it('SCAN tells every key that is there throughout, while others come and go', as
       if (random.chance(1, 2)) void set(backend, key, 'v');
       else void del(backend, key);
     }
-    // The key that the cursor stands on, too.
+    // Also delete the key at which the cursor stands.
     const last = found.at(-1);
     if (last?.startsWith('comes') === true) void del(backend, last);
   } while (cursor !== '0');
@@ -43,7 +43,7 @@ it('SCAN tells every key that is there throughout, while others come and go', as
   expect(stays).toHaveLength(500);
 });
 
-it('a cursor of an earlier process begins anew', async () => {
+it('a cursor from an earlier process restarts the scan', async () => {
   let served = await serve();
   for (let i = 0; i < 30; i++) await set(served.backend, `k${i}`, 'v');
   const [cursor] = await scanPart(served.backend, '0', 10);
@@ -52,7 +52,7 @@ it('a cursor of an earlier process begins anew', async () => {
   expect(found).toHaveLength(30);
 });
 
-it('a cursor is read as in Redis 7.4: with a sign, and from the beginning when it was never given out', async () => {
+it('a cursor is parsed as in Redis 7.4: it may have a sign, and an unknown one restarts the scan', async () => {
   const { backend } = await serve();
   for (let i = 0; i < 30; i++) await set(backend, `k${i}`, 'v');
   const [cursor, first] = await scanPart(backend, '0', 10);
@@ -86,7 +86,7 @@ it('keysAfter merges what is stored with what is pending', async () => {
   expect(await keys(backend)).toEqual(['m']);
 });
 
-it('RANDOMKEY can give every key, of few and of many, and gives numbered ones about alike', async () => {
+it('RANDOMKEY can return each of few or many keys, and returns numbered keys about equally often', async () => {
   for (const count of [1, 2, 100, 1000]) {
     const { backend } = await serve();
     for (let i = 0; i < count; i++) void set(backend, `key:${String(i).padStart(3, '0')}`, 'v');
@@ -102,7 +102,7 @@ it('RANDOMKEY can give every key, of few and of many, and gives numbered ones ab
   }
 });
 
-it('RANDOMKEY gives no key that has expired or is deleted and still pending', async () => {
+it('RANDOMKEY returns no key that has expired or has a pending delete', async () => {
   const { backend, env } = await serve();
   const random = new Prng(3);
   const now = env.clock.nowMs();

@@ -1,7 +1,7 @@
 /**
- * Random commands on the embedded backend, against a plain model, over several lives of a simulated machine that end
- * by kill or power cut at any operation of the disk. After each: what is found is a state of the history, none older than
- * what was acknowledged, and the count of keys is right. SEED=n runs one seed, RUNS=n so many.
+ * Runs random commands on the embedded backend and on a simple model. Each run of the simulated machine ends with a kill or a power loss at
+ * a random disk operation. The recovered data must be a state of the history that includes all acknowledged writes, and the key count must
+ * be right. SEED=n runs one seed, and RUNS=n sets the number of seeds.
  */
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../../src/base/prng.js';
@@ -35,7 +35,7 @@ function liveRows(state: State, nowMs: number): string[] {
     .sort();
 }
 
-/** What a client finds: every key with its value and expiry. */
+/** Returns every key with its value and expiry, as a client sees them. */
 function foundRows(backend: EmbeddedBackend): string[] | Promise<string[]> {
   return backend.update(ALL_KEYS, (view) =>
     Array.from(view.keysAfter(0, undefined), (key) => {
@@ -45,7 +45,7 @@ function foundRows(backend: EmbeddedBackend): string[] | Promise<string[]> {
   );
 }
 
-/** Of rows as `liveRows` gives them: all, and those that expire. */
+/** Counts all rows in a result of `liveRows`, and those with an expiry. */
 function countsOf(rows: readonly string[]): [number, number] {
   return [rows.length, rows.filter((row) => !row.endsWith('@0')).length];
 }
@@ -54,7 +54,7 @@ function foundCounts(backend: EmbeddedBackend): [number, number] | Promise<[numb
   return backend.update(ALL_KEYS, (view) => [view.size(0), view.expiring(0)]);
 }
 
-/** All states so far, and how far they are acknowledged. */
+/** Records all states so far, and the last one that was acknowledged. */
 class History {
   readonly states: State[] = [new Map()];
   acknowledged = 0;
@@ -67,7 +67,7 @@ class History {
     this.states.push(state);
   }
 
-  /** The one state that is left, after a crash. */
+  /** Restarts the history from the state that a crash has left. */
   reset(state: State): void {
     this.states.splice(0, this.states.length, state);
     this.acknowledged = 0;
@@ -114,7 +114,7 @@ class Life {
     else this.#checkRows();
   }
 
-  /** Runs a change of the store, and of the model. */
+  /** Applies a change to both the store and the model. */
   #change(
     rows: (state: Map<string, Row>) => void,
     body: Parameters<EmbeddedBackend['update']>[1],
@@ -139,7 +139,7 @@ class Life {
   #row(): Row {
     const value = String(this.#random.u32()).repeat(1 + this.#random.below(20));
     const hasExpiry = this.#random.chance(1, 2);
-    // Some are over already.
+    // Some expiry times are already in the past.
     const expiresAt = this.#env.clock.nowMs() + this.#random.below(600) - 10;
     return { value, expiresAt: hasExpiry ? expiresAt : 0 };
   }
@@ -200,7 +200,7 @@ interface Crash {
   readonly acknowledged: number;
 }
 
-/** Lives until the crash, or to its end; gives the disk as it is then. */
+/** Runs commands until the crash or the end of the run, and returns the disk in that state. */
 async function live(
   env: SimEnv,
   random: Prng,
@@ -225,7 +225,7 @@ async function live(
   return crash;
 }
 
-/** Opens what the crash left, finds the state it is in, and leaves the history with that one. */
+/** Opens the crashed disk, finds its state in the history, and resets the history to that state. */
 async function check(env: SimEnv, history: History, acknowledged: number): Promise<void> {
   const db = await openDb(env, WORKDIR, TINY);
   const backend = await openEmbeddedBackend(env, db);
@@ -240,7 +240,7 @@ async function check(env: SimEnv, history: History, acknowledged: number): Promi
   await db.close();
 }
 
-describe('random commands over several lives', () => {
+describe('random commands across several restarts', () => {
   it.each(Array.from({ length: RUNS }, (_, i) => FIRST + i))('seed %i', async (seed) => {
     const random = new Prng(seed);
     const history = new History();
