@@ -1,6 +1,7 @@
 /**
  * The releases, and those of their tests that run against this build. The list holds the tests that use only the public API, apart from
  * a simulated machine. A file that several releases have runs from only one of them, unless the copies test different things.
+ * Add each new release here.
  *
  *   tests         files that run with this build in place of the whole library
  *   clientTests   files that run with this build's client on a simulated cluster of the release

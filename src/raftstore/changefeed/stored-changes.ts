@@ -1,7 +1,7 @@
 /**
  * The catch-up scan: reads changes that are older than the in-memory cache from the MVCC history in the engine. A store runs one
  * such scan at a time for all its regions. It keeps the last result for a few seconds, because the watcher fetches it in several
- * pages.
+ * pages. One pass collects a bounded amount of changes, so a watcher that is far behind in a large region causes several passes.
  */
 import { compareArrays } from '../../base/bytes.js';
 import type { Clock, Timer } from '../../base/env.js';

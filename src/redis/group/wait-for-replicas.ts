@@ -1,4 +1,8 @@
-/** The wait of WAIT. A write on a cluster is acknowledged only when a majority has synced it, so most waits end at once. */
+/**
+ * The wait of WAIT. A write on a cluster is acknowledged only when a majority has synced it, so most waits end at once. To report more
+ * replicas than that, the gateway notes the commit index of each leader, and polls the statuses of all nodes until enough followers have
+ * reached it (backend/relay/replica-counts.ts).
+ */
 import type { Client } from '../session/client.js';
 import type { ReplicaCounts } from './cluster-link.js';
 
