@@ -1,9 +1,11 @@
 /** Writes of one key that are not awaited: their order, their own results and errors, and the number of requests that they take. */
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import type { NokvError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
 import type { ClusterClient } from '../../src/client/cluster-client.js';
+import { RUNNING_MAX } from '../../src/client/routing/call-queue.js';
 import type { WriteCall } from '../../src/rpc/messages/kv.js';
+import { BUSY } from '../../src/rpc/request-cost.js';
 import { inDoubt, intercept, refusal, text } from './intercept.js';
 import { SplitWorld } from './split-world.js';
 
@@ -111,6 +113,28 @@ it('keeps the order of a long line in which the store refuses or loses some requ
   });
   expect(await results(times(1500, () => db.add('k', 1)))).toEqual(times(1500, (i) => i + 1));
   expect(await get('k')).toBe('1500');
+});
+
+it('works off a long line in few requests while the store is overloaded', async () => {
+  const { db, requests, results } = await start();
+  const random = new Prng(7);
+  intercept((_call, handle) => (random.chance(1, 20) ? refusal(BUSY.code, BUSY) : handle()));
+  expect(await results(times(1500, () => db.add('k', 1)))).toEqual(times(1500, (i) => i + 1));
+  expect(requests.length).toBeLessThanOrEqual(RUNNING_MAX + 2 * 1500);
+});
+
+it('sends a line in few requests if the leader records none of its refusals', async () => {
+  const { world, db, requests, results } = await start();
+  await world.settled(db.put('k', 'text'));
+  requests.length = 0;
+  // At cluster version 2, the leader refuses each follower of a refused add as out of order.
+  for (const { store } of world.nodes.values())
+    vi.spyOn(store.regions.cluster, 'allows').mockImplementation((version) => version <= 2);
+  expect(await results(times(100, () => db.add('k', 1)))).toEqual(
+    times(100, () => 'NOKV_ENCODING'),
+  );
+  expect(requests.length).toBeGreaterThan(100);
+  expect(requests.length).toBeLessThanOrEqual(RUNNING_MAX + 2 * 100);
 });
 
 it('does not evaluate a refused add again after a later put, if the refusal is lost', async () => {

@@ -38,7 +38,13 @@ import {
 } from '../../rpc/format.js';
 import { isKeepAlive, isNewWork, isOverload } from '../../rpc/request-cost.js';
 import type { IsStuck, Nodes } from './nodes.js';
-import { type CallOwner, type CallPlan, PendingCall, WriteAttempts } from './pending-call.js';
+import {
+  type CallOwner,
+  type CallPlan,
+  isOutOfOrderFailure,
+  PendingCall,
+  WriteAttempts,
+} from './pending-call.js';
 import { noRoute } from './routes.js';
 import { RunningSlots, type SlotsHost } from './running-slots.js';
 import { CongestionWindow } from './congestion-window.js';
@@ -302,7 +308,9 @@ export class CallQueue implements CallOwner {
       ? this.#windows.get(connection)?.get(pending.regionId)
       : undefined;
     const { failure } = response;
-    if (failure === undefined) window?.onSuccess(pending, this.nowMs());
+    // The store has admitted a write that it finds out of order. The window would otherwise stay shut while a line of them drains.
+    if (failure === undefined || isOutOfOrderFailure(failure))
+      window?.onSuccess(pending, this.nowMs());
     else if (isOverload(failure)) window?.onOverload(pending, this.nowMs());
     else window?.release(pending);
     if (failure === undefined && pending.hasRun) this.#slots.recordSuccess(pending);

@@ -2,6 +2,7 @@
 import { NokvError, TimeoutError } from '../../base/errors.js';
 import {
   type Call,
+  type Failure,
   OUT_OF_ORDER,
   type Request,
   type Result,
@@ -21,9 +22,12 @@ export interface CallOwner {
 
 const NO_PREDECESSORS: readonly number[] = [];
 
+export const isOutOfOrderFailure = ({ details }: Pick<Failure | NokvError, 'details'>): boolean =>
+  details['reason'] === OUT_OF_ORDER.details['reason'];
+
 /** True if a write has had no effect because one of its predecessors must go first. write-order.ts then sends it again. */
 export const isOutOfOrder = (error: unknown): boolean =>
-  error instanceof NokvError && error.details['reason'] === OUT_OF_ORDER.details['reason'];
+  error instanceof NokvError && isOutOfOrderFailure(error);
 
 /** The state that all attempts of one write share, whichever nodes and regions they are sent to. */
 export class WriteAttempts {

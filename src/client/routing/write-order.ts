@@ -39,11 +39,21 @@ export interface OrderHost {
 const NO_KEY = new Uint8Array(0);
 const NO_WRITES: readonly Write[] = [];
 
-/** Limits the early writes behind one first write, because each of its attempts may send them all again. */
+/**
+ * Limits the early writes behind one first write, because one refused request makes the leader refuse all that follow it. Each such
+ * refusal lowers the limit by one, and each finished write raises it by one. Without locks, a line therefore wastes at most RUNNING_MAX
+ * requests plus one for each of its writes.
+ */
 class Pipeline {
-  room = RUNNING_MAX;
+  limit = RUNNING_MAX;
+  /** The number of running writes that were sent early. */
+  running = 0;
   /** The writes that could be sent early if there were room. */
   readonly stalled = new Set<Write>();
+
+  get hasRoom(): boolean {
+    return this.running < this.limit;
+  }
 }
 
 /** One call of `put`, `del`, `add`, `min`, `max`, `batch`, `deleteRange` or `clear`. `name` says which. */
@@ -75,7 +85,6 @@ class Write {
   /** The later writes that have this one as a predecessor, in the order of their calls. */
   followers: Write[] | undefined = undefined;
   pipeline: Pipeline | undefined = undefined;
-  hasRoomInPipeline = false;
 
   constructor(name: string, call: WriteCall, bytes: number, send: SendWrite) {
     this.name = name;
@@ -102,19 +111,13 @@ class Write {
     this.sent.predecessors = this.predecessors.map(({ sent }) => sent.number);
   }
 
-  /** Returns true if the write may be sent although it has predecessors, and takes its room in the pipeline then. */
-  takeEarlyStart(): boolean {
+  /** Returns true if the write may be sent although it has predecessors. A write that lacks only room joins the stalled ones. */
+  mayStartEarly(): boolean {
     if (!this.isPipelined || !this.hasChance || this.awaited > PREDECESSORS_MAX) return false;
     if (this.predecessors?.every(({ isOnItsWay }) => isOnItsWay) !== true) return false;
-    if (this.hasRoomInPipeline) return true;
-    const pipeline = this.pipeline as Pipeline;
-    if (pipeline.room === 0) {
-      pipeline.stalled.add(this);
-      return false;
-    }
-    pipeline.room--;
-    this.hasRoomInPipeline = true;
-    return true;
+    const { hasRoom, stalled } = this.pipeline as Pipeline;
+    if (!hasRoom) stalled.add(this);
+    return hasRoom;
   }
 }
 
@@ -225,7 +228,7 @@ export class WriteOrder {
     this.#isAdvancing = true;
     // The list grows during the loop. Recursion could overflow the stack, because each write of a hot key starts the next one.
     for (const write of this.#changed) {
-      if (write.state === 'waiting' && (write.awaited === 0 || write.takeEarlyStart()))
+      if (write.state === 'waiting' && (write.awaited === 0 || write.mayStartEarly()))
         this.#start(write);
       if (write.state === 'settled' && write.awaited === 0) this.#finish(write);
     }
@@ -246,22 +249,30 @@ export class WriteOrder {
   #send(write: Write): void {
     write.state = 'running';
     write.hasChance = false;
+    const pipeline = write.awaited > 0 ? write.pipeline : undefined;
+    if (pipeline !== undefined) pipeline.running++;
     write.send(write.name, write.call, write.bytes, write.endMs, write.sent).then(
       (result) => {
+        if (pipeline !== undefined) pipeline.running--;
         write.state = 'settled';
         write.resolve(result);
         if (write.awaited === 0) this.#finish(write);
       },
       (error: unknown) => {
+        if (pipeline !== undefined) pipeline.running--;
         write.isOnItsWay = false;
-        if (isOutOfOrder(error)) write.state = 'waiting';
-        else this.#fail(write, error);
+        if (isOutOfOrder(error)) {
+          write.state = 'waiting';
+          if (pipeline !== undefined) pipeline.limit--;
+        } else this.#fail(write, error);
         this.#advance([write]);
       },
     );
   }
 
   #onQueued(write: Write): void {
+    // A write that is queued again has met a lock or a new route. All its followers must pass with it, before the next lock appears.
+    if (write.isOnItsWay && write.pipeline !== undefined) write.pipeline.limit = RUNNING_MAX;
     write.isOnItsWay = true;
     if (write.followers === undefined) return;
     for (const later of write.followers) later.hasChance = true;
@@ -289,8 +300,8 @@ export class WriteOrder {
       later.hasChance = true;
       later.updatePredecessors();
     }
-    if (write.hasRoomInPipeline) pipeline.room++;
-    const [stalled] = pipeline.room > 0 ? pipeline.stalled : NO_WRITES;
+    pipeline.limit = Math.min(RUNNING_MAX, pipeline.limit + 1);
+    const [stalled] = pipeline.hasRoom ? pipeline.stalled : NO_WRITES;
     const next = stalled === undefined ? followers : [...followers, stalled];
     if (stalled !== undefined) pipeline.stalled.delete(stalled);
     for (const later of next) later.endMs = Math.max(later.endMs, endMs);
