@@ -10,12 +10,13 @@ import { ClosedError, NokvError } from '../../base/errors.js';
 import { type ConnectOptions, reachCluster } from '../../client/routing/reach-cluster.js';
 import type { Nodes } from '../../client/routing/nodes.js';
 import { createNodeEnv } from '../../env/node-env.js';
-import { usedMemoryShare } from '../../env/process-facts.js';
+import { memoryFigures, usedMemoryShare } from '../../env/process-facts.js';
+import { memorySize } from '../../env/node-host.js';
 import { SCRIPT_TOOLS } from '../../env/script-tools.js';
 import { ModuleThread, serveCalls } from '../../env/workers/module-thread.js';
 import { CommandWorker } from '../../redis/backend/worker/command-worker.js';
 import type { Workers } from '../../redis/backend/worker/worker-call.js';
-import { WorkerSlots } from '../../redis/backend/worker/worker-slots.js';
+import { reportMemory, type Slot, WorkerSlots } from '../../redis/backend/worker/worker-slots.js';
 import { partlyDone } from '../../redis/partly-done.js';
 import { type ClusterRecord, pinnedTo } from '../../rpc/messages/cluster-record.js';
 
@@ -24,7 +25,7 @@ const IDLE_MS = 30_000;
 /** The record binds the thread to the gateway's cluster. Each command carries the TLS texts, because the gateway may have reloaded them. */
 type Request = { readonly record: ClusterRecord } & (
   | { readonly addresses: readonly string[]; readonly options: ConnectOptions }
-  | { readonly input: Uint8Array; readonly tls: ConnectOptions['tls'] }
+  | { readonly input: Uint8Array; readonly slot: Slot; readonly tls: ConnectOptions['tls'] }
 );
 
 export class WorkerThreads implements Workers {
@@ -45,18 +46,19 @@ export class WorkerThreads implements Workers {
   }
 
   run(input: Uint8Array, isSlow: boolean): Promise<Uint8Array | undefined> {
-    return this.#slots.run(isSlow, async () => {
+    return this.#slots.run(isSlow, async (slot) => {
       if (this.#isClosed) throw new ClosedError('write', 'client');
       const thread = this.#takeIdle() ?? (await this.#start());
-      return thread && (await this.#runOn(thread, input));
+      return thread && (await this.#runOn(thread, input, slot));
     });
   }
 
-  async #runOn(thread: ModuleThread, input: Uint8Array): Promise<Uint8Array> {
+  async #runOn(thread: ModuleThread, input: Uint8Array, slot: Slot): Promise<Uint8Array> {
     try {
       return (await thread.call({
         record: this.#nodes.record,
         input,
+        slot,
         tls: this.#options.tls,
       } satisfies Request)) as Uint8Array;
     } catch (error) {
@@ -121,16 +123,24 @@ export function serve(): void {
   let gateway: { record: ClusterRecord } | undefined;
   let worker: CommandWorker | undefined;
   let tls: ConnectOptions['tls'];
+  let slot: Slot;
+  const { totalBytes } = memorySize();
+  const measure = (): number => {
+    const { heapUsed, external } = memoryFigures();
+    reportMemory(slot, heapUsed + external, totalBytes);
+    return usedMemoryShare();
+  };
   serveCalls(async (request: Request) => {
     gateway ??= { record: request.record };
     gateway.record = request.record;
     if ('input' in request) {
       if (tls !== undefined) Object.assign(tls, request.tls);
+      ({ slot } = request);
       return worker?.run(request.input);
     }
     ({ tls } = request.options);
     const cluster = await reachCluster(env, request.addresses, request.options, pinnedTo(gateway));
-    worker = new CommandWorker(env, cluster, SCRIPT_TOOLS, usedMemoryShare);
+    worker = new CommandWorker(env, cluster, SCRIPT_TOOLS, measure);
     return undefined;
   });
 }
