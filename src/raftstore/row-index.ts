@@ -3,6 +3,7 @@
  * 200,000 ranges, and the list may have 100,000 rows, so the list is sorted once it has been searched a few times.
  */
 import { compareArrays } from '../base/bytes.js';
+import { PUT_KEYS_MAX } from '../engine/read/newer-entries.js';
 import type { RowRange, Unchanged } from '../rpc/messages/kv.js';
 import type { RowKey } from '../rpc/messages/txn.js';
 
@@ -25,6 +26,20 @@ export class RowIndex<T extends RowKey> {
   /** Returns one of the rows in the range, or undefined. */
   find(range: RowRange): T | undefined {
     return this.#search(range, 1)[0];
+  }
+
+  /**
+   * Like `find`, for a range of a read set. If that is a set of keys, the rows for which `isUpdate` is true do not count, unless there are
+   * too many to look up.
+   */
+  findChange(
+    { family, rows, listedAtMs }: Unchanged,
+    isUpdate: (row: T) => boolean,
+  ): T | undefined {
+    const range = { family, ...rows } as RowRange;
+    if (listedAtMs === undefined) return this.find(range);
+    const found = this.#search(range, PUT_KEYS_MAX + 1);
+    return found[PUT_KEYS_MAX] ?? found.find((row) => !isUpdate(row));
   }
 
   /** Returns all rows in the range, in no particular order. */

@@ -142,7 +142,12 @@ export class RandomMessages {
     const value = (): Uint8Array | undefined => this.#maybe(() => this.#bytes());
     return this.#list(() => ({
       family: this.#random.below(256),
-      rows: this.#random.chance(1, 2) ? { key: this.#bytes() } : { start: value(), end: value() },
+      ...(this.#random.chance(1, 2)
+        ? { rows: { key: this.#bytes() } }
+        : {
+            rows: { start: value(), end: value() },
+            ...(this.#random.chance(1, 2) ? { listedAtMs: this.#int() } : {}),
+          }),
       since: this.#int(),
       expiresAt: this.#int(),
     }));

@@ -1,11 +1,16 @@
 /** Checks whether a range was written after a given version. Only memtables and tables with a higher maximum version are read. */
-import { compareBytes } from '../../base/bytes.js';
+import { compareArrays, compareBytes } from '../../base/bytes.js';
+import { KIND_DELETE } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
+import { userKeyOf } from '../key.js';
 import type { ReadState } from './read-view.js';
+
+/** A leader looks up each of these keys without a pause. */
+export const PUT_KEYS_MAX = 10_000;
 
 /**
  * True if the encoded range [lower, upper) has an entry with a version above `since`. A delete counts as a write, but expiry does
- * not.
+ * not. Only the entries for which `counts` returns true are considered.
  * @throws CorruptionError, IoError
  */
 export function hasNewerEntry(
@@ -13,10 +18,11 @@ export function hasNewerEntry(
   lower: Uint8Array,
   upper: Uint8Array,
   since: number,
+  counts?: (entry: EntryCursor) => boolean,
 ): boolean {
   for (const { memtable } of [state.active, ...state.sealed]) {
     if (memtable.maxVersion() <= since) continue;
-    if (findsNewer(memtable.newCursor(), lower, upper, since)) return true;
+    if (findsNewer(memtable.newCursor(), lower, upper, since, counts)) return true;
   }
   const { runs, levels } = state.tree;
   for (const { meta, reader } of [...runs, ...levels.flatMap(({ tables }) => tables)]) {
@@ -25,9 +31,28 @@ export function hasNewerEntry(
       compareBytes(meta.upper, 0, meta.upper.length, lower, 0, lower.length) <= 0 ||
       compareBytes(upper, 0, upper.length, meta.lower, 0, meta.lower.length) <= 0;
     if (isBeside) continue;
-    if (findsNewer(reader.newCursor(), lower, upper, since)) return true;
+    if (findsNewer(reader.newCursor(), lower, upper, since, counts)) return true;
   }
   return false;
+}
+
+/**
+ * Returns the user keys of an encoded range that have an entry above `since`. Returns undefined if one of those entries is a delete, or if
+ * there are more than PUT_KEYS_MAX keys.
+ * @throws CorruptionError, IoError
+ */
+export function keysPutSince(
+  state: ReadState,
+  { lower, upper }: { readonly lower: Uint8Array; readonly upper: Uint8Array },
+  since: number,
+): Uint8Array[] | undefined {
+  const keys: Uint8Array[] = [];
+  const endsSearch = ({ kind, keyBytes, keyStart, keyLength }: EntryCursor): boolean => {
+    const [key, last] = [userKeyOf(keyBytes.subarray(keyStart, keyStart + keyLength)), keys.at(-1)];
+    if (last === undefined || compareArrays(key, last) !== 0) keys.push(key);
+    return kind === KIND_DELETE || keys.length > PUT_KEYS_MAX;
+  };
+  return hasNewerEntry(state, lower, upper, since, endsSearch) ? undefined : keys;
 }
 
 function findsNewer(
@@ -35,12 +60,13 @@ function findsNewer(
   lower: Uint8Array,
   upper: Uint8Array,
   since: number,
+  counts: ((entry: EntryCursor) => boolean) | undefined,
 ): boolean {
   try {
     for (cursor.seek(lower, 0, lower.length); cursor.valid; cursor.next()) {
       const { keyBytes, keyStart, keyLength } = cursor;
       if (compareBytes(keyBytes, keyStart, keyLength, upper, 0, upper.length) >= 0) return false;
-      if (cursor.version > since) return true;
+      if (cursor.version > since && counts?.(cursor) !== false) return true;
     }
     return false;
   } finally {

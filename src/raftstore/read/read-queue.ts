@@ -519,7 +519,9 @@ export class ReadQueue {
     checkReadSetInRegion(region, unchanged);
     const unknown = rules.admit(startTs, region) ?? rules.admit(commitTs, region);
     if (unknown !== undefined) return unknown;
-    const blocker = rules.blockerOfValidation(call, clock.nowMs());
+    const blocker = rules.blockerOfValidation(call, clock.nowMs(), (read, key) =>
+      reader.isListed(read, key),
+    );
     if (blocker !== undefined) return blocker;
     const atMs = wallMsOf(commitTs);
     const unmet = unchanged.findIndex((read) => {

@@ -4,7 +4,13 @@
  */
 import { compareArrays } from '../../base/bytes.js';
 import type { BatchOperation } from '../../engine/batch.js';
-import type { GetCall, ReadSnapshot, RowRange, ScanCall } from '../../rpc/messages/kv.js';
+import type {
+  GetCall,
+  ReadSnapshot,
+  RowRange,
+  ScanCall,
+  Unchanged,
+} from '../../rpc/messages/kv.js';
 import type { RowKey, ValidateCall } from '../../rpc/messages/txn.js';
 import { spanHolds, spanMeets } from '../region/ingest.js';
 import type { RegionMeta } from '../region/metadata.js';
@@ -111,13 +117,17 @@ export class ReadRules {
   blockerOfValidation(
     { unchanged, startTs, commitTs }: ValidateCall,
     nowMs: number,
+    isListed: (read: Unchanged, key: Uint8Array) => boolean,
   ): Proposal | undefined {
     const blockerIn = this.#rangeBlockers(rangesIn(unchanged), commitTs, startTs, nowMs);
-    for (const { family, rows } of unchanged) {
+    for (const read of unchanged) {
+      const { family, rows } = read;
       const blocker =
         'key' in rows
           ? this.#blockerOf({ family, key: rows.key }, commitTs, startTs, nowMs)
-          : blockerIn({ family, ...rows });
+          : blockerIn({ family, ...rows }, (locks) =>
+              locks.findChange(read, ({ isPut, key }) => isPut === true && isListed(read, key)),
+            );
       if (blocker !== undefined) return blocker;
     }
     return undefined;
@@ -157,7 +167,10 @@ export class ReadRules {
     version: number,
     own: number,
     nowMs: number,
-  ): (range: RowRange) => Proposal | undefined {
+  ): (
+    range: RowRange,
+    findLock?: (locks: RowIndex<HeldLock>) => HeldLock | undefined,
+  ) => Proposal | undefined {
     const locks = new RowIndex(() =>
       Array.from(this.#locks.near(ranges), ([, lock]) => lock).filter(
         ({ start }) => start !== own && start <= version,
@@ -169,8 +182,8 @@ export class ReadRules {
         this.#proposals.operations().filter((one) => one.version <= version) as (BatchOperation &
           RowKey)[],
     );
-    return (range) => {
-      const lock = locks.find(range);
+    return (range, findLock) => {
+      const lock = findLock === undefined ? locks.find(range) : findLock(locks);
       if (lock !== undefined)
         return this.#unlockingEntry(rowName(lock.family, lock.key), lock, nowMs);
       if (version === NEWEST) return undefined;

@@ -7,6 +7,8 @@ import type { SimulationHooks } from '../../base/simulation.js';
 import { SEQ_MAX } from '../../base/limits.js';
 import { ROUND_RANGES_MAX } from '../../engine/async/async-read.js';
 import { READ_DEFERRED } from '../../engine/async/read-gate.js';
+import { keysPutSince } from '../../engine/read/newer-entries.js';
+import { rangeIn } from '../../engine/region/changes-since.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { FAMILY_DEFAULT, FAMILY_ELEMENTS, locksOf } from '../../engine/key.js';
 import type { FamilyName } from '../../engine/options.js';
@@ -155,9 +157,17 @@ export class RegionReader {
     }
   }
 
-  isUnchanged({ family, rows, since }: Unchanged): boolean {
+  isUnchanged(read: Unchanged): boolean {
+    const { family, rows, since, listedAtMs } = read;
     if ('key' in rows) return this.#db.reader.newestVersion(family, rows.key) <= since;
-    return !this.#db.hasNewerRow(family, rows.start, rows.end, since);
+    if (listedAtMs === undefined) return !this.#db.hasNewerRow(family, rows.start, rows.end, since);
+    const keys = keysPutSince(this.#db.reader.state, rangeIn(family, rows.start, rows.end), since);
+    return keys?.every((key) => this.isListed(read, key)) === true;
+  }
+
+  /** True if the read is a set of keys that has this key. A put of the key then leaves the read valid. */
+  isListed({ family, since, listedAtMs }: Unchanged, key: Uint8Array): boolean {
+    return listedAtMs !== undefined && this.#db.reader.has(family, key, listedAtMs, since);
   }
 
   /** Returns the keys of the applied rows in a range, or undefined if there are more than one write may clear. */

@@ -28,6 +28,8 @@ export interface HeldLock {
   readonly primaryKey: Uint8Array;
   /** The region time at which the lock expires, in wall milliseconds. */
   readonly untilMs: number;
+  /** True if the commit stores a value, and does not delete the key. */
+  readonly isPut?: boolean;
 }
 
 /** The changes that a draft or an entry in flight makes to locks and commit records. */
@@ -224,11 +226,12 @@ export class LockTable {
       primaryFamily,
       primaryKey: stored,
       untilMs,
+      value: written,
     } = decodeLock(value, 'a lock');
     const shared = this.#byStart.get(start)?.primaryKey;
     const isShared = shared !== undefined && compareArrays(shared, stored) === 0;
     const primaryKey = isShared ? shared : new Uint8Array(stored);
-    return { family, key, start, primaryFamily, primaryKey, untilMs };
+    return { family, key, start, primaryFamily, primaryKey, untilMs, isPut: written !== undefined };
   }
 }
 

@@ -98,7 +98,16 @@ export function putLock(
   const value = encodeLock(lock);
   draft.add({ kind: KIND_PUT, family: locksOf(family), key, value, expiresAt: 0, version });
   const name = rowName(family, key);
-  draft.changes.lock(name, { family, key, start: startTs, primaryFamily, primaryKey, untilMs });
+  const isPut = lock.value !== undefined;
+  draft.changes.lock(name, {
+    family,
+    key,
+    start: startTs,
+    primaryFamily,
+    primaryKey,
+    untilMs,
+    isPut,
+  });
   draft.lockRows.set(name, value);
 }
 

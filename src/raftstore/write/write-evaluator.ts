@@ -232,15 +232,19 @@ export class WriteEvaluator {
       if (lock !== undefined && lock.start !== own) throw keyLocked(lock, timeMs);
     };
     const others = new RowIndex(() => this.#locks.ofOthers(changes, own, rangesOf(call)));
-    const checkRange = (range: RowRange): void => {
-      check(others.find(range));
-    };
     for (const row of [...call.conditions, ...call.operations]) check(this.#locks.on(row, changes));
-    for (const { family, rows } of call.unchanged ?? []) {
+    for (const read of call.unchanged ?? []) {
+      const { family, rows } = read;
       if ('key' in rows) check(this.#locks.on({ family, key: rows.key }, changes));
-      else checkRange({ family, ...rows });
+      else
+        check(
+          others.findChange(
+            read,
+            ({ isPut, key }) => isPut === true && this.#reader.isListed(read, key),
+          ),
+        );
     }
-    for (const range of call.clears ?? []) checkRange(range);
+    for (const range of call.clears ?? []) check(others.find(range));
   }
 
   /** Returns the index of the first condition that fails, or -1. The reads of the read set are numbered after the conditions. */
@@ -319,14 +323,14 @@ export class WriteEvaluator {
   }
 
   /**
-   * Validates one read of a read set. A change in the draft or in flight is newer than every read, so it always counts as a
-   * conflict.
+   * Validates one read of a read set. A change in the draft or in flight is newer than every read, so it counts as a
+   * conflict, unless it leaves a set of keys as it is.
    */
   #isUnchanged(
     read: Unchanged,
     draft: EntryDraft,
     { safePoint }: RegionMeta,
-    inFlight: RowIndex<RowKey>,
+    inFlight: RowIndex<BatchOperation & RowKey>,
   ): boolean {
     const { family, rows, since, expiresAt } = read;
     // Compaction may have dropped a delete below the safe point, so an older read cannot be validated.
@@ -335,7 +339,10 @@ export class WriteEvaluator {
       'key' in rows
         ? this.#proposals.row(family, rows.key) !== undefined ||
           draft.lastChangeOf(rowName(family, rows.key)) !== undefined
-        : inFlight.find({ family, ...rows }) !== undefined;
+        : inFlight.findChange(
+            read,
+            ({ kind, key }) => kind === KIND_PUT && this.#reader.isListed(read, key),
+          ) !== undefined;
     return !isWritten && this.#reader.isUnchanged(read);
   }
 

@@ -279,11 +279,16 @@ function readOperation(reader: FieldReader): RowOperation {
   return put;
 }
 
+const READ_RANGE = 0;
+const READ_KEY = 1;
+const READ_KEY_SET = 2;
+
 export function writeUnchanged(writer: FrameWriter, unchanged: readonly Unchanged[]): void {
   writer.varint(unchanged.length);
-  for (const { family, rows, since, expiresAt } of unchanged) {
+  for (const { family, rows, since, expiresAt, listedAtMs } of unchanged) {
+    const type = 'key' in rows ? READ_KEY : listedAtMs === undefined ? READ_RANGE : READ_KEY_SET;
     writer.u8(family);
-    writer.bool('key' in rows);
+    writer.u8(type);
     if ('key' in rows) writer.sized(rows.key);
     else {
       writer.optional(rows.start);
@@ -291,18 +296,24 @@ export function writeUnchanged(writer: FrameWriter, unchanged: readonly Unchange
     }
     writer.varint(since);
     writer.varint(expiresAt);
+    if (type === READ_KEY_SET) writer.varint(listedAtMs as number);
   }
 }
 
 export function readUnchanged(reader: FieldReader): Unchanged {
-  return {
-    family: reader.u8(),
-    rows: reader.bool()
-      ? { key: reader.sized() }
-      : { start: reader.optional(), end: reader.optional() },
+  const family = reader.u8();
+  const type = reader.u8();
+  if (type > READ_KEY_SET) reader.ok = false;
+  const read = {
+    family,
+    rows:
+      type === READ_KEY
+        ? { key: reader.sized() }
+        : { start: reader.optional(), end: reader.optional() },
     since: reader.read(),
     expiresAt: reader.read(),
   };
+  return type === READ_KEY_SET ? { listedAtMs: reader.read(), ...read } : read;
 }
 
 export function writeRange(writer: FrameWriter, { family, start, end }: RowRange): void {

@@ -87,6 +87,11 @@ export interface Unchanged {
   readonly since: number;
   /** The expiry time of the row that was found, in milliseconds since 1970. It is 0 if the row was absent or does not expire. */
   readonly expiresAt: number;
+  /**
+   * Set for a range of which only the keys were read. It is the time by which that listing has judged expiry. A put of a listed key then
+   * does not count as a write. It needs cluster version 3.
+   */
+  readonly listedAtMs?: number | undefined;
 }
 
 /** The rows from `start` up to but excluding `end`. An undefined bound is open. */

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import type { RpcResponse } from '../../../src/rpc/messages/calls.js';
-import type { ReadSnapshot, Unchanged } from '../../../src/rpc/messages/kv.js';
+import type { ReadSnapshot, RowOperation, Unchanged } from '../../../src/rpc/messages/kv.js';
 import { putCall, StoreGroup } from '../store-group.js';
 
 const utf8 = new TextEncoder();
@@ -105,6 +105,68 @@ describe('a write that depends on earlier reads', () => {
     await stores.until(() => answers.length === 50);
     const won = answers.filter(({ result }) => result?.kind === 'write' && result.unmet === -1);
     expect(won).toHaveLength(1);
+    await stores.closeAll();
+  });
+});
+
+describe('a write that depends on a set of keys', () => {
+  const keySet = ({ version: since, timeMs }: ReadSnapshot): Unchanged => {
+    const rows = { start: undefined, end: utf8.encode('d') };
+    return { family, rows, since, expiresAt: NEVER, listedAtMs: timeMs };
+  };
+  const put = (key: string): RowOperation => {
+    return {
+      type: 'put',
+      family,
+      key: utf8.encode(key),
+      value: utf8.encode('new'),
+      ttlMs: 0,
+      expiresAt: NEVER,
+    };
+  };
+  const del = (key: string): RowOperation => ({ type: 'del', family, key: utf8.encode(key) });
+
+  describe.each(['in flight', 'applied', 'flushed'])('beside changes that are %s', (state) => {
+    it.each([
+      ['updates', [put('a'), put('c')], -1],
+      ['an insert outside the range', [put('e')], -1],
+      ['an insert', [put('a'), put('b\0')], 0],
+      ['a delete', [put('a'), del('b')], 0],
+    ])('after %s', async (_name, operations, unmet) => {
+      const stores = await group();
+      const at = await momentOf(stores);
+      const changing = stores.do({ kind: 'write', conditions: [], operations }, stores.name());
+      if (state !== 'in flight') await changing;
+      if (state === 'flushed') for (const { db } of stores.stores.values()) await db.db.flush();
+      expect((await Promise.all([write(stores, keySet(at)), changing]))[0]).toBe(unmet);
+      await stores.closeAll();
+    });
+  });
+
+  it.each([
+    ['an update', put('a'), undefined],
+    ['an insert', put('aa'), 'NOKV_KEY_LOCKED'],
+    ['a delete', del('a'), 'NOKV_KEY_LOCKED'],
+  ])('meets the lock of %s', async (_name, operation, code) => {
+    const stores = await group();
+    const at = await momentOf(stores);
+    const transaction = { startTs: at.version + 1, primary: { family, key: operation.key } };
+    const prewrite = {
+      kind: 'lock',
+      transaction,
+      conditions: [],
+      operations: [operation],
+    } as const;
+    expect((await stores.do(prewrite)).result).toMatchObject({ unmet: -1 });
+    const unchanged = [keySet(at)];
+    const [startTs, commitTs] = [at.version + 2, at.version + 3];
+    const validated = await stores.do({ kind: 'validate', unchanged, startTs, commitTs });
+    const written = await stores.do(
+      { kind: 'write', conditions: [], unchanged, operations: [put('d')] },
+      stores.name(),
+    );
+    for (const { failure, result } of [validated, written])
+      expect(failure?.code ?? result).toEqual(code ?? { kind: 'write', unmet: -1 });
     await stores.closeAll();
   });
 });
