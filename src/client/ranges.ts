@@ -45,13 +45,15 @@ export function clearedRange(range: RangeOptions, options: WriteOptions): RowRan
 /**
  * Repeatedly reads a page of keys and deletes them in one batch, until the range ends. With `hasRangeLocks`, a range that fits one
  * page is deleted with a range delete, which also covers the rows that are inserted meanwhile. Implements `ClusterClient.clear`.
+ * The rows for which `isSpared` is true stay.
  */
 export async function clearRange(
   calls: Calls,
   whole: RowRange,
   hasRangeLocks = false,
+  isSpared?: (key: Uint8Array) => boolean,
 ): Promise<void> {
-  let start = await clearStep(calls, whole, hasRangeLocks);
+  let start = await clearStep(calls, whole, hasRangeLocks && isSpared === undefined, isSpared);
   if (start === undefined) return;
   try {
     // The loop stops at the key that is last now. Otherwise a writer that keeps appending could keep it running forever.
@@ -59,7 +61,8 @@ export async function clearRange(
     const [last] = resultOf('scan', await calls.run('clear', call, 0)).rows;
     if (last === undefined) return;
     const end = keyAfter(last.key);
-    while (start !== undefined) start = await clearStep(calls, { ...whole, start, end });
+    while (start !== undefined)
+      start = await clearStep(calls, { ...whole, start, end }, false, isSpared);
   } catch (error) {
     throw error instanceof NokvError ? partlyCleared(error) : error;
   }
@@ -69,15 +72,20 @@ export async function clearRange(
 async function clearStep(
   calls: Calls,
   range: RowRange,
-  mayDeleteRange = false,
+  mayDeleteRange: boolean,
+  isSpared: ((key: Uint8Array) => boolean) | undefined,
 ): Promise<Uint8Array | undefined> {
   const { rows, isEnd } = resultOf('scan', await calls.run('clear', { ...STEP, ...range }, 0));
   const last = rows.at(-1);
   if (last === undefined) return undefined;
   if (isEnd && mayDeleteRange && (await tryRangeDelete(calls, range, last.key))) return undefined;
-  const operations = rows.map(({ key }) => ({ type: 'del', family: range.family, key }) as const);
-  const bytes = rows.reduce((sum, { key }) => sum + key.length, 0);
-  await calls.run('clear', { kind: 'write', conditions: [], operations }, bytes);
+  const deleted = isSpared === undefined ? rows : rows.filter(({ key }) => !isSpared(key));
+  const operations = deleted.map(
+    ({ key }) => ({ type: 'del', family: range.family, key }) as const,
+  );
+  const bytes = deleted.reduce((sum, { key }) => sum + key.length, 0);
+  if (deleted.length > 0)
+    await calls.run('clear', { kind: 'write', conditions: [], operations }, bytes);
   return isEnd ? undefined : keyAfter(last.key);
 }
 

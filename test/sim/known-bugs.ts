@@ -312,13 +312,8 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     edits: [
       edit(
         'redis/backend/cluster/batch.ts',
-        'return flushInSteps(this.#host, call, cleared);',
-        "return clearInSteps(this.#host, call.clears, new Set()).then(() => { throw new NokvError('NOKV_CHANGED', 'run again'); });",
-      ),
-      edit(
-        'redis/backend/cluster/batch.ts',
-        'import { isTooMuchToClear }',
-        'import { clearInSteps, isTooMuchToClear }',
+        "return { kind: 'write', unmet: await flushInSteps(calls, call, cleared) };",
+        'await flushInSteps(calls, { clears: call.clears, operations: [] }, cleared); throw RUN_AGAIN;',
       ),
     ],
   },

@@ -37,6 +37,8 @@ export class Contention {
   holder: number | undefined = undefined;
   /** True if the caller reads again after a conflict. A write that loses a row which it has read then fails at once, instead of queuing. */
   mayRerun = true;
+  /** True for a large write, whose lease is renewed until the write has ended. */
+  isLarge = false;
   readonly #host: ContentionHost;
   /** The monotonic time at which the call began. Every wait states this age, so the call keeps its place. */
   readonly #sinceMs: number;
@@ -46,7 +48,6 @@ export class Contention {
   #writtenBytes = 0;
   readonly #lostOn: Unchanged[] = [];
   #leaseMs = 0;
-  #isLarge = false;
   #reserved: Reserved | undefined = undefined;
 
   constructor(host: ContentionHost, sinceMs = host.clock.monotonicMs()) {
@@ -54,21 +55,19 @@ export class Contention {
     this.#sinceMs = sinceMs;
   }
 
-  /**
-   * Records an attempt that has failed after `attemptMs`. `lostOn` has the rows that have caused the failure, as far as they are known. The
-   * lease of a large write is renewed until the write has ended.
-   */
-  onConflict(write: Write, lostOn: readonly Unchanged[], attemptMs: number, isLarge = false): void {
+  /** Records an attempt that has failed after `attemptMs`. `lostOn` has the rows that have caused the failure, as far as they are known. */
+  onConflict(write: Write, lostOn: readonly Unchanged[], attemptMs: number): void {
     const { unchanged = [], clears = [], operations } = write;
     this.#hasLost = true;
-    this.#isLarge = isLarge;
     this.#written = [...clears.map(rangeAsRead), ...endsOf(operations).map(asRead)];
-    this.#rows = [...endsOf(unchanged), ...this.#written];
+    // A reserved set of keys would hold up the updates of those keys, so a call reserves it only after it has lost on it.
+    const reads = unchanged.filter(({ listedAtMs }) => listedAtMs === undefined);
+    this.#rows = [...endsOf(reads), ...this.#written];
     this.#lostOn.push(...lostOn);
     this.#writtenBytes = sizeOfOperations(operations);
     // A turn may have been lost because its lease ended during the wait for a later region, so each lease is twice as long as the last.
     const leaseMs = Math.max(2 * this.#leaseMs, LEASE_MS_MIN + LEASE_FACTOR * attemptMs);
-    this.#leaseMs = isLarge ? LEASE_MS_MAX : Math.min(LEASE_MS_MAX, Math.ceil(leaseMs));
+    this.#leaseMs = this.isLarge ? LEASE_MS_MAX : Math.min(LEASE_MS_MAX, Math.ceil(leaseMs));
   }
 
   get shouldReserve(): boolean {
@@ -87,7 +86,7 @@ export class Contention {
       bytes: this.#writtenBytes + ROW_BYTES * this.#rows.length,
       sinceMs: this.#sinceMs,
       written: this.#written,
-      isRenewed: this.#isLarge,
+      isRenewed: this.isLarge,
     };
     this.#reserved = await calls.reserve(request, endMs);
     if (this.#reserved === undefined) return false;

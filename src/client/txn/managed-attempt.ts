@@ -1,6 +1,7 @@
 /**
- * The commit of one attempt of a managed transaction on a cluster. After a conflict, the retry waits for its turn in the leaders' queues
- * (contention.ts). The retries of one client first line up by key (engine/txn/wait-lines.ts), so only the oldest of them queues there.
+ * The commit of one attempt of a managed transaction, or of a batch of Redis commands, on a cluster. After a conflict, the retry waits for
+ * its turn in the leaders' queues (contention.ts). The retries of one client first line up by key (engine/txn/wait-lines.ts), so only the
+ * oldest of them queues there.
  */
 import { ConflictError } from '../../base/errors.js';
 import { conflictOn } from '../../engine/shown-key.js';
@@ -56,10 +57,10 @@ export class ManagedAttempt {
     call: WriteCall,
     send: (contention: Contention) => Promise<Result>,
   ): Promise<Result> {
-    // A write without a read set cannot conflict.
-    if ((call.unchanged ?? []).length === 0) return send(this.#contention);
-    // The transaction to which a holder would yield may be waiting for that holder's reservation.
-    if (this.#contention.holder === undefined) checkTurn(ticket, call);
+    // A write without a read set cannot conflict with the holder of a line. The transaction to which the holder of a reservation would
+    // yield may be waiting for that reservation.
+    const isBlind = (call.unchanged ?? []).length === 0;
+    if (!isBlind && this.#contention.holder === undefined) checkTurn(ticket, call);
     try {
       const result = await send(this.#contention);
       const changed = result.kind === 'write' ? call.unchanged?.[result.unmet] : undefined;

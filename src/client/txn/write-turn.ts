@@ -36,10 +36,13 @@ export function contendedKey(error: unknown): Uint8Array | undefined {
   return typeof reserved === 'string' ? Buffer.from(reserved, 'hex') : lockOf(error)?.key;
 }
 
-/** Returns the reads of a write that cover a key. */
-export function readsOf({ unchanged = [] }: Write, key: Uint8Array): Unchanged[] {
-  return unchanged.filter(({ rows }) =>
-    'key' in rows ? compareArrays(rows.key, key) === 0 : containsKey(rows, key),
+/** Returns the reads of a write that cover a key. A rival for a written key probably only updates it, which leaves a set of keys valid. */
+export function readsOf({ unchanged = [], operations }: Write, key: Uint8Array): Unchanged[] {
+  const isKey = (row: { readonly key: Uint8Array }): boolean => compareArrays(row.key, key) === 0;
+  return unchanged.filter(({ rows, listedAtMs }) =>
+    'key' in rows
+      ? isKey(rows)
+      : containsKey(rows, key) && (listedAtMs === undefined || !operations.some(isKey)),
   );
 }
 

@@ -1,6 +1,6 @@
 /**
  * The retry loop of managed transactions: begin, call the user's function, commit, and repeat after a conflict. Embedded and
- * cluster transactions share it.
+ * cluster transactions share it, and so do the Redis commands that a gateway runs on a cluster.
  *
  * Before a retry, the loop waits for its turn on the contended keys (wait-lines.ts). From the second retry on, it first backs off
  * exponentially with jitter, because the transaction has then lost to a writer that is not in these lines.
@@ -106,9 +106,9 @@ export async function runAttempts<T, C, X extends Attempted<C>>(
         // `fn` may have started a commit before it threw. Wait for that commit, but report the error of `fn`.
         else await transaction.conclude(commit).catch(() => undefined);
         if (!(error instanceof ConflictError) || attempt === retries) throw error;
-        assert(error.outcome === 'none', 'attempts: a commit in doubt is not repeated');
         // A conflict of some other transaction that `fn` ran is an ordinary error of `fn`, and is not retried.
         if (!transaction.hasFailedWith(error)) throw error;
+        assert(error.outcome === 'none', 'attempts: a commit in doubt is not repeated');
       }
       ticket.leave();
       if (attempt > 0) await env.clock.sleep(backoffMs(env, attempt));

@@ -38,8 +38,12 @@ const FACTS: ServerFacts = {
 };
 
 /** Returns one worker that runs in the gateway's own thread. */
-export function inlineWorkers(env: Env, cluster: ReachedCluster): Workers {
-  const worker = new CommandWorker(env, cluster, SCRIPT_TOOLS, () => 0);
+export function inlineWorkers(
+  env: Env,
+  cluster: ReachedCluster,
+  usedMemoryShare = (): number => 0,
+): Workers {
+  const worker = new CommandWorker(env, cluster, SCRIPT_TOOLS, usedMemoryShare);
   let last: Promise<unknown> = Promise.resolve();
   return {
     run(input) {

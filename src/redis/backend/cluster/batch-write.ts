@@ -2,49 +2,46 @@
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
 import { NO_EXPIRY, type Stamp } from '../../backend.js';
 import { databasesIn, hasDatabase, spansOf } from '../../keyspace/row-keys.js';
-import type {
-  ReadSnapshot,
-  RowOperation,
-  RowRange,
-  Unchanged,
-  WriteCall,
-} from '../../../rpc/messages/kv.js';
+import type { RowOperation, RowRange, Unchanged, WriteCall } from '../../../rpc/messages/kv.js';
 import type { Change, Changes } from './changes.js';
 import { familyIn, rowKeyIn } from './cluster-reader.js';
-import type { Decision } from './decision.js';
+import type { Dependencies } from './cluster-view.js';
 import type { Job } from './request.js';
+import type { SnapshotReads } from './snapshot-reads.js';
 
-export interface BatchWrite {
-  readonly call: WriteCall;
-  /** For each leading entry of the call's read set, the job that watches that key. */
-  readonly watchers: readonly Job[];
+/** The parts of a decision (decision.ts) that make up its write. */
+interface Decided {
+  readonly changes: Changes;
+  readonly dependencies: Dependencies;
+  readonly reads: SnapshotReads;
 }
 
-/** `keysAt` is the latest snapshot at which the key sets were found to be as the commands have seen them (key-sets.ts). */
+/**
+ * The read set begins with the watched keys, in the order of `watching`. Without `hasKeySets`, any write to a listed range fails the
+ * commit (key-sets.ts).
+ */
 export function writeOf(
-  { changes, dependencies, reads }: Decision,
-  keysAt: ReadSnapshot | undefined,
+  { changes, dependencies, reads }: Decided,
   watching: readonly Job[],
-): BatchWrite {
-  const unchanged: Unchanged[] = [];
-  const watchers: Job[] = [];
-  for (const job of watching) {
-    for (const [name, stamp] of job.watched ?? []) {
-      unchanged.push(unchangedSince(Buffer.from(name, 'latin1'), stamp));
-      watchers.push(job);
-    }
-  }
-  const since = reads.at?.version ?? 0;
+  hasKeySets: boolean,
+): WriteCall {
+  const unchanged = watching.flatMap(({ watched = [] }) => Array.from(watched, unchangedSince));
+  const { at } = reads;
+  const since = at?.version ?? 0;
   for (const [name, key] of dependencies.rows) {
     const expiresAt = reads.rows.get(name)?.expiresAt ?? NO_EXPIRY;
     unchanged.push({ family: familyIn(key), rows: { key: rowKeyIn(key) }, since, expiresAt });
   }
-  for (const { family, ...rows } of dependencies.keySets?.ranges() ?? []) {
-    unchanged.push({ family, rows, since: keysAt?.version ?? 0, expiresAt: NO_EXPIRY });
-  }
-  const start = keysAt?.regionId === 0 ? { startTs: keysAt.version } : {};
-  const call = { kind: 'write', conditions: [], unchanged, ...start, ...changed(changes) } as const;
-  return { call, watchers };
+  const listedAtMs = hasKeySets ? Math.max(reads.nowMs, at?.timeMs ?? 0) : undefined;
+  for (const read of dependencies.keySets?.reads(since, listedAtMs) ?? []) unchanged.push(read);
+  const start = at?.regionId === 0 ? { startTs: since } : {};
+  return { kind: 'write', conditions: [], unchanged, ...start, ...changed(changes) };
+}
+
+/** Returns the job that watches the entry of the read set with this index, or undefined if that entry is no watched key. */
+export function watcherOf(watching: readonly Job[], index: number): Job | undefined {
+  let end = 0;
+  return watching.find(({ watched }) => index < (end += watched?.size ?? 0));
 }
 
 const EMPTY = new Uint8Array(0);
@@ -82,7 +79,8 @@ export function parseStamp(stamp: Stamp): [since: number, expiresAt: number] {
 }
 
 /** Converts a stamp to an entry of the read set. */
-function unchangedSince(key: Uint8Array, stamp: Stamp): Unchanged {
+function unchangedSince([name, stamp]: readonly [string, Stamp]): Unchanged {
+  const key = Buffer.from(name, 'latin1');
   const [since, expiresAt] = parseStamp(stamp);
   return { family: familyIn(key), rows: { key: rowKeyIn(key) }, since, expiresAt };
 }

@@ -1,76 +1,65 @@
 /**
- * Executes a batch of commands on the general path, with optimistic concurrency control.
+ * Runs a batch of commands as one managed transaction. This is the whole general path, in the gateway's thread and in a worker thread. The
+ * retry loop (engine/txn/attempts.ts) and the wait for a turn (client/txn/managed-attempt.ts) are those of the client's `transaction`.
  *
- * 1. The command closures run one after another against rows of one snapshot (decision.ts). If a closure needs a row that has not
- *    been fetched, the batch fetches the missing rows and runs that closure again.
+ * 1. The command closures run one after another at one snapshot (decision.ts).
  * 2. One write commits the changes of all commands, on the condition that the rows that they have read are unchanged.
- * 3. If the condition holds, the commands get their replies. Otherwise the batch runs again at a new snapshot, after it has
- *    reserved what it has touched (contention.ts).
- *
- * A write to a key that was only listed or counted is no reason to run the closures again (key-sets.ts).
+ * 3. If the condition holds, the commands get their replies. Otherwise the batch reserves what it has touched, and runs again at its turn.
+ *    At cluster version 1 it only backs off.
  *
  * A batch ends before a job that turns out to be slow, even if that is its first job. It gives the remaining jobs back to their callers.
  *
  * A batch runs again only if its write is known to have had no effect. An error with the outcome `unknown` is passed to its jobs.
  */
 import { ConflictError, NokvError } from '../../../base/errors.js';
+import { isTooMuchToClear } from '../../../client/range-deletes.js';
 import { resultOf } from '../../../client/routing/cluster-calls.js';
-import { type ReadSnapshot, WRITE_BYTES_MAX, type WriteCall } from '../../../rpc/messages/kv.js';
+import { Contention } from '../../../client/txn/contention.js';
+import { ManagedAttempt } from '../../../client/txn/managed-attempt.js';
+import { type Attempted, runAttempts } from '../../../engine/txn/attempts.js';
+import type { Ticket } from '../../../engine/txn/wait-lines.js';
+import type { Result } from '../../../rpc/messages/calls.js';
+import { WRITE_BYTES_MAX, type WriteCall } from '../../../rpc/messages/kv.js';
 import { CHANGED } from '../../backend.js';
 import { isOwnershipRow } from '../../keyspace/ownership.js';
-import { isTooMuchToClear } from './clear-steps.js';
-import { type SharedSnapshots, needsNewSnapshot, PdUnavailable } from './shared-snapshots.js';
-import type { ClusterView } from './cluster-view.js';
-import { Contention } from '../../../client/txn/contention.js';
-import { Decision, type DecisionHost, type Outcome } from './decision.js';
-import { giveBack, type Job, SEVERAL_REGIONS } from './request.js';
+import type { BatchHost } from './batch-host.js';
+import { bytesOf, watcherOf, writeOf } from './batch-write.js';
+import { Decision, type Outcome } from './decision.js';
 import { flushInSteps } from './large-flush.js';
-import { ReadAhead } from './read-ahead.js';
+import { giveBack, type Job, SEVERAL_REGIONS } from './request.js';
+import { needsNewSnapshot, PdUnavailable } from './shared-snapshots.js';
 import { Wants } from './snapshot-reads.js';
-import { type BatchWrite, bytesOf, writeOf } from './batch-write.js';
 
 /** After this many fetch rounds, a batch commits the jobs that are decided, because a longer read makes a conflict more likely. */
 const ROUNDS_MAX = 32;
-/** The longest pause between two attempts. */
-const BACKOFF_MS_MAX = 50;
-/** A batch fails after conflicting for this long, because other clients may keep writing the same keys. */
+/** A batch has no limit on its retries. It fails after conflicting for this long, because other clients may keep writing the same keys. */
 const CONFLICTS_MS_MAX = 10_000;
+const PLAN = { retries: Infinity, commit: undefined };
 /** One attempt of a large command may outlast that time, so such a command gets this many attempts in any case. */
 const LARGE_ATTEMPTS_MIN = 5;
+/** Ends an attempt that has had no effect. One shared instance avoids the cost of capturing a stack trace. */
+const RUN_AGAIN = new ConflictError({ reason: 'read', key: null, startTs: 0, conflictTs: 0 });
 /** Ends a batch whose jobs have been withdrawn. */
 const WITHDRAWN = new Error('the jobs run in other batches');
-
-export interface BatchHost extends DecisionHost {
-  readonly snapshots: SharedSnapshots;
-  /** Called when a job gets its reply, with the view that has counted the job's hits and misses. */
-  onAnswered(view: ClusterView): void;
-  /** Called after each write, with whether it has failed. */
-  onWritten(hasFailed: boolean): void;
-}
 
 export class Batch {
   readonly #host: BatchHost;
   #jobs: readonly Job[];
   /** The keys that earlier attempts have needed. A retry fetches them all in advance. */
-  readonly #known: Map<string, Uint8Array>;
+  readonly #known = new Map<string, Uint8Array>();
   readonly #contention: Contention;
   /** The monotonic time at which the batch stops retrying. */
-  #endMs: number;
+  #endMs = 0;
+  #conflicts = 0;
   /** True once the batch needs a snapshot that is valid in all regions. */
   #isCrossRegion: boolean;
-  /** True once the batch has read or written more than `largeRows` rows. */
-  #isLarge = false;
-  #conflicts = 0;
   #isFetching = false;
-  /** The decision of the last attempt, if it depends on key sets, and none of the rows that it has read is known to have changed. */
-  #doubted: Decision | undefined = undefined;
 
   constructor(host: BatchHost, jobs: readonly Job[]) {
     this.#host = host;
     this.#jobs = jobs;
-    this.#known = new Map();
     this.#contention = new Contention(host);
-    this.#endMs = host.clock.monotonicMs() + CONFLICTS_MS_MAX;
+    this.#restartDeadline();
     // The steps of a large read cannot change their snapshot, and may reach any region.
     this.#isCrossRegion = jobs[0]?.slowness === 'large read' && !host.snapshots.isUnavailable;
   }
@@ -81,19 +70,19 @@ export class Batch {
    * budget for reads.
    */
   async run(): Promise<void> {
-    const { clock, reader } = this.#host;
+    const { lines, reader } = this.#host;
+    const source = {
+      lines,
+      begin: () => this.#begin(),
+      beforeRetry: (_retry: number, ticket: Ticket) => this.#waitForTurn(ticket),
+    };
     // No other job must share the delay of a slow one.
     if (this.#jobs[0]?.slowness !== undefined) this.#keepFirst(1);
     reader.batches++;
     try {
-      for (let attempt = 0; this.#jobs.length > 0; attempt++) {
-        if (clock.monotonicMs() > this.#endMs) throw tooManyConflicts();
-        if (this.#contention.shouldReserve) await this.#contention.reserve(this.#endMs);
-        else if (attempt > 1) await this.#backOff(attempt);
-        await this.#attempt();
-        if (this.#isLarge && attempt + 1 < LARGE_ATTEMPTS_MIN)
-          this.#endMs = clock.monotonicMs() + CONFLICTS_MS_MAX;
-      }
+      // A transaction leaves jobs only if some others have failed its write, by a watched key or on a full disk.
+      while (this.#jobs.length > 0)
+        await runAttempts(this.#host, source, (attempt) => attempt.decide(), PLAN);
     } catch (error) {
       if (error instanceof PdUnavailable) this.#keepFirst(0);
       for (const job of this.#jobs) job.reject(error);
@@ -118,38 +107,35 @@ export class Batch {
     return this.#isFetching;
   }
 
-  async #attempt(): Promise<void> {
-    const startMs = this.#host.clock.monotonicMs();
-    try {
-      const doubted = this.#doubted;
-      this.#doubted = undefined;
-      const keysAt = doubted && (await this.#listAgain(doubted));
-      if (doubted !== undefined && keysAt !== undefined)
-        return await this.#commit(doubted, keysAt, startMs);
-      const decision = await this.#decide();
-      this.#keepFirst(decision.outcomes.length);
-      // Read-only jobs that precede the first change do not depend on the write, and get their replies now.
-      this.#reply(decision.outcomes.slice(0, decision.firstWaiting));
-      await this.#commit(decision, decision.reads.at, startMs);
-    } catch (error) {
+  #begin(): Attempted<undefined> & { decide(): Promise<Decision> } {
+    const attempt = new ManagedAttempt(this.#contention, this.#host.calls);
+    let ticket: Ticket;
+    let decision: Decision;
+    const fail = (error: unknown): never => {
       if (!needsNewSnapshot(error)) throw error;
       // The snapshot was valid in only one region, or a region can no longer serve it. The retry takes one from PD.
       this.#isCrossRegion = true;
-    } finally {
-      this.#contention.release();
-    }
+      throw RUN_AGAIN;
+    };
+    return {
+      isOpen: true,
+      run: (given) => void (ticket = given),
+      decide: async () => (decision = await this.#decide().catch(fail)),
+      conclude: () => this.#commit(decision, attempt, ticket).then(() => attempt.end(), fail),
+      rollback: () => attempt.end(),
+      hasFailedWith: (error) => (error as ConflictError).outcome === 'none',
+    };
   }
 
-  /** Returns a new snapshot if it has the key sets on which a decision depends. */
-  async #listAgain({ dependencies }: Decision): Promise<ReadSnapshot | undefined> {
-    const { reader, calls, snapshots } = this.#host;
-    const reads = reader.begin(calls.isSplit ? await snapshots.next() : undefined);
-    return (await dependencies.keySets?.areSameAt(reader, reads)) === true ? reads.at : undefined;
+  async #waitForTurn(ticket: Ticket): Promise<void> {
+    const contention = this.#contention;
+    if (this.#host.clock.monotonicMs() > this.#endMs) throw tooManyConflicts();
+    if (contention.shouldReserve && !(await contention.reserve(this.#endMs)))
+      ticket.dissolveLines();
   }
 
-  #backOff(attempt: number): Promise<void> {
-    const longest = Math.min(BACKOFF_MS_MAX, 2 ** attempt);
-    return this.#host.clock.sleep((longest * this.#host.random.u32()) / 2 ** 32);
+  #restartDeadline(): void {
+    this.#endMs = this.#host.clock.monotonicMs() + CONFLICTS_MS_MAX;
   }
 
   /**
@@ -160,33 +146,24 @@ export class Batch {
    * job as cross-region, and the decision starts over at a snapshot from PD.
    */
   async #decide(): Promise<Decision> {
-    const { reader, calls, clock, thread } = this.#host;
+    const { reader, calls, clock, thread, snapshots, largeRows } = this.#host;
     const reads = reader.begin();
     const isCrossRegion = calls.isSplit && (this.#isCrossRegion || !areInOneRegion(this.#jobs));
-    const at = isCrossRegion ? await this.#host.snapshots.next() : undefined;
-    let ahead: ReadAhead | undefined;
-    const fetch = async (wants: Wants, needed: number): Promise<void> => {
-      // A batch that only writes has no snapshot, so that its commit may take a new startTs for each attempt.
-      if (at !== undefined && reads.at === undefined) reads.begin(at, at.timeMs);
-      this.#isFetching = true;
-      try {
-        if (wants.around !== undefined) {
-          reads.ahead = ahead ??= new ReadAhead(calls, reads, this.#host.readLimits);
-          await ahead.fetch(wants.around);
-        }
-        await reader.fetch(wants, reads, needed);
-      } finally {
-        this.#isFetching = false;
-      }
-      if (this.#jobs.length === 0) throw WITHDRAWN;
-      this.#isLarge ||= reads.rows.size > this.#host.largeRows;
-    };
-    if (this.#known.size > 0) {
-      const wants = new Wants();
-      for (const [name, key] of this.#known) wants.keys.set(name, key);
-      await fetch(wants, Infinity);
-    }
+    const at = isCrossRegion ? await snapshots.next() : undefined;
     let decision = new Decision(this.#host, this.#jobs, reads);
+    const fetch = async (wants: Wants, needed: number): Promise<void> => {
+      if (reads.at === undefined) {
+        // Until now, the current time was an estimate. The decision starts over so that all closures see the same time.
+        decision = new Decision(this.#host, this.#jobs, reads);
+        // A batch that only writes has no snapshot, so that its commit may take a new startTs for each attempt.
+        if (at !== undefined) reads.begin(at, at.timeMs);
+      }
+      this.#isFetching = true;
+      await decision.fetch(wants, needed).finally(() => (this.#isFetching = false));
+      if (this.#jobs.length === 0) throw WITHDRAWN;
+      this.#contention.isLarge ||= reads.rows.size > largeRows;
+    };
+    if (this.#known.size > 0) await fetch(new Wants(this.#known), Infinity);
     for (let round = 0; ; round++) {
       const wants = new Wants();
       while (thread !== undefined && thread.restMs > 0) await clock.sleep(thread.restMs);
@@ -196,11 +173,9 @@ export class Batch {
       for (const [name, key] of wants.keys) this.#known.set(name, key);
       if (!isCrossRegion && calls.isSplit && !areInOneRegion(this.#jobs)) return this.#decide();
       if (isDone || (round >= ROUNDS_MAX && decision.outcomes.length > 0)) return decision;
-      if (this.#jobs[0]?.postponed !== undefined) return this.#decideAfterPause(this.#jobs[0]);
-      const needed = (this.#jobs[0] as Job).keys.length;
-      // Until the first fetch, the current time was an estimate. The decision starts over so that all closures see the same time.
-      if (reads.at === undefined) decision = new Decision(this.#host, this.#jobs, reads);
-      await fetch(wants, Math.max(1, needed));
+      const first = this.#jobs[0] as Job;
+      if (first.postponed !== undefined) return this.#decideAfterPause(first);
+      await fetch(wants, Math.max(1, first.keys.length));
     }
   }
 
@@ -209,118 +184,88 @@ export class Batch {
     await job.postponed?.wait();
     job.postponed = undefined;
     const decision = await this.#decide();
-    // The delay was the script's running time and not a conflict, so the retry deadline starts again.
-    this.#endMs = this.#host.clock.monotonicMs() + CONFLICTS_MS_MAX;
+    // The delay was the script's running time and not a conflict.
+    this.#restartDeadline();
     return decision;
   }
 
   /**
-   * Writes the changes and sends the replies. The jobs that must run again remain in `#jobs`. If a WATCHed key has changed, the
-   * job that watches it gets CHANGED, and only the others run again.
+   * Writes the changes and sends the replies. A job whose watched key has changed gets CHANGED, and the others then remain in `#jobs`.
+   * @throws (rejects) ConflictError if the jobs have to run again
    */
-  async #commit(
-    decision: Decision,
-    keysAt: ReadSnapshot | undefined,
-    startMs: number,
-  ): Promise<void> {
+  async #commit(decision: Decision, attempt: ManagedAttempt, ticket: Ticket): Promise<void> {
     const { outcomes, changes, firstWaiting } = decision;
+    this.#keepFirst(outcomes.length);
+    // Read-only jobs that precede the first change do not depend on the write, and get their replies now.
+    this.#reply(outcomes.slice(0, firstWaiting));
     const waiting = outcomes.slice(firstWaiting);
-    this.#jobs = waiting.map(({ job }) => job);
-    if (waiting.length === 0) return;
-    const watches = waiting.filter(
-      ({ job, result }) => job.watched !== undefined && result !== CHANGED,
-    );
-    if (changes.isEmpty && watches.length === 0) {
-      this.#reply(waiting);
-      this.#jobs = [];
-      return;
-    }
-    const write = writeOf(
-      decision,
-      keysAt,
-      watches.map(({ job }) => job),
-    );
-    let unmet: number;
+    const watching = waiting
+      .filter(({ job, result }) => job.watched !== undefined && result !== CHANGED)
+      .map(({ job }) => job);
+    if (changes.isEmpty && watching.length === 0) return this.#reply(waiting);
+    const call = writeOf(decision, watching, this.#host.hasKeySets);
     try {
-      unmet = await this.#write(write, changes.cleared);
+      const result = await attempt.commit(ticket, call, () => this.#write(call, changes.cleared));
+      const { unmet } = resultOf('write', result);
+      this.#host.hasFailed = false;
+      if (unmet < 0) return this.#reply(waiting);
+      const watcher = watcherOf(watching, unmet);
+      if (watcher === undefined) throw RUN_AGAIN;
+      watcher.resolve(CHANGED);
+      this.#jobs = this.#jobs.filter((job) => job !== watcher);
     } catch (error) {
-      this.#rejectStoring(waiting, error);
-      return;
+      this.#onFailure(waiting, error);
     }
-    if (unmet < 0) {
-      this.#reply(waiting);
-      this.#jobs = [];
-      return;
+  }
+
+  /** The client divides a write that exceeds one log entry into batches. A flush that does is committed in steps (large-flush.ts). */
+  async #write(call: WriteCall, cleared: number): Promise<Result> {
+    const [{ calls, largeRows }, contention] = [this.#host, this.#contention];
+    const { operations, unchanged = [] } = call;
+    const bytes = bytesOf(call);
+    const isLarge = operations.length + unchanged.length > largeRows || bytes > WRITE_BYTES_MAX;
+    if (isLarge && calls.mayExecute && cleared === 0 && operations.length > 0) {
+      contention.isLarge = true;
+      const unmet = await calls.writeLarge({ holder: contention.holder, ...call });
+      return { kind: 'write', unmet };
     }
-    const watcher = write.watchers[unmet];
-    if (watcher === undefined) {
-      const changed = write.call.unchanged?.[unmet];
-      const isRowChanged = changed !== undefined && 'key' in changed.rows;
-      if (!isRowChanged && decision.dependencies.keySets !== undefined) this.#doubted = decision;
-      // The first attempt of a slow command may outlast the time for conflicts, which therefore begins only now.
-      if (this.#conflicts++ === 0) this.#endMs = this.#host.clock.monotonicMs() + CONFLICTS_MS_MAX;
-      this.#contention.onConflict(
-        write.call,
-        changed === undefined ? [] : [changed],
-        this.#host.clock.monotonicMs() - startMs,
-        this.#isLarge,
-      );
-      return;
+    try {
+      return await calls.run('write', call, bytes, contention);
+    } catch (error) {
+      if (!isTooMuchToClear(error)) throw error;
+      contention.release();
+      return { kind: 'write', unmet: await flushInSteps(calls, call, cleared) };
     }
-    watcher.resolve(CHANGED);
-    this.#jobs = this.#jobs.filter((job) => job !== watcher);
   }
 
   /**
    * Handles a failed write. A full store still takes deletes, so only the jobs that store data fail then, and the others run again.
    * @throws `error` if it applies to all jobs
    */
-  #rejectStoring(outcomes: readonly Outcome[], error: unknown): void {
-    const isFull =
-      error instanceof NokvError && error.code === 'NOKV_NO_SPACE' && error.outcome === 'none';
-    const storing = new Set(isFull ? outcomes.filter(storesData).map(({ job }) => job) : []);
+  #onFailure(outcomes: readonly Outcome[], error: unknown): void {
+    const code = error instanceof NokvError && error.outcome === 'none' ? error.code : undefined;
+    this.#host.hasFailed = code !== 'NOKV_CONFLICT';
+    // The first attempt of a slow command may outlast the time for conflicts, which therefore begins only now.
+    const attemptsMin = this.#contention.isLarge ? LARGE_ATTEMPTS_MIN : 2;
+    if (code === 'NOKV_CONFLICT' && ++this.#conflicts < attemptsMin) this.#restartDeadline();
+    const refused = code === 'NOKV_NO_SPACE' ? outcomes.filter(storesData) : [];
+    const storing = new Set(refused.map(({ job }) => job));
     if (storing.size === 0) throw error;
     for (const job of storing) job.reject(error);
     this.#jobs = this.#jobs.filter((job) => !storing.has(job));
   }
 
-  /**
-   * Returns -1 if the write has committed. Otherwise the write had no effect, and the result is the index of the first changed
-   * entry in its read set, where the WATCHed keys come first, or Infinity if it has met a reservation. `cleared` is the bit mask of the
-   * flushed databases. A flush that is too large for one write is committed in steps (large-flush.ts).
-   */
-  async #write({ call }: BatchWrite, cleared: number): Promise<number> {
-    const { onWritten } = this.#host;
-    try {
-      const unmet = await this.#send(call).catch((error: unknown) => {
-        if (isReserved(error)) return Infinity;
-        if (!isTooMuchToClear(error)) throw error;
-        this.#contention.release();
-        return flushInSteps(this.#host, call, cleared);
-      });
-      onWritten(false);
-      return unmet;
-    } catch (error) {
-      onWritten(true);
-      throw error;
-    }
-  }
-
-  /** Sends a write in one log entry or, if it is large, in several. Returns its `unmet`. */
-  async #send(call: WriteCall): Promise<number> {
-    const { calls, largeRows } = this.#host;
-    const { operations, unchanged = [], clears = [] } = call;
-    const bytes = bytesOf(call);
-    const isLarge = operations.length + unchanged.length > largeRows || bytes > WRITE_BYTES_MAX;
-    if (!isLarge || !calls.mayExecute || clears.length > 0 || operations.length === 0)
-      return resultOf('write', await calls.run('write', call, bytes, this.#contention)).unmet;
-    this.#isLarge = true;
-    return calls.writeLarge({ holder: this.#contention.holder, ...call });
-  }
-
+  /** Completes the leading jobs. */
   #reply(outcomes: readonly Outcome[]): void {
+    const host = this.#host;
+    this.#jobs = this.#jobs.slice(outcomes.length);
     for (const { job, view, result, error } of outcomes) {
-      if (view !== undefined) this.#host.onAnswered(view);
+      if (view !== undefined) {
+        if (view.changes.cleared !== 0) host.clears++;
+        host.hints.add(view.changes.hints);
+        host.lookups.hits += view.hits;
+        host.lookups.misses += view.misses;
+      }
       if (error === undefined) job.resolve(result);
       else job.reject(error);
     }
@@ -339,12 +284,6 @@ function areInOneRegion([first, ...others]: readonly Job[]): boolean {
 function storesData({ view }: Outcome): boolean {
   const changes = [...(view?.changes.byName.values() ?? [])];
   return changes.some(({ key, value }) => value !== undefined && !isOwnershipRow(key));
-}
-
-/** True if a prewrite was refused because another client has reserved one of its rows. */
-function isReserved(error: unknown): boolean {
-  const isConflict = error instanceof ConflictError && error.outcome === 'none';
-  return isConflict && error.details['reason'] === 'write';
 }
 
 function tooManyConflicts(): NokvError {

@@ -7,14 +7,15 @@
  *
  *   request.ts    The closure and its declared keys become a job.
  *   scheduler.ts  The job waits for the earlier commands of its client, and then joins a batch.
- *   batch.ts      The batch runs its closures at one snapshot, and commits their changes in one conditional write.
+ *   batch.ts      The batch is a managed transaction: it runs its closures at one snapshot, commits, and runs again after a conflict.
  *
- * A closure that turns out to be large or slow moves to a worker thread (../worker), which runs it on a general path of its own.
+ * A closure that turns out to be large or slow moves to a worker thread (../worker), where it is a batch of one.
  *
  * WATCH and KEYS have no closure, and run as tasks beside the batches. See docs/internals/redis.md.
  */
-import { AMPLE_MEMORY } from '../../../base/memory-size.js';
 import type { Env } from '../../../base/env.js';
+import { isTooMuchToClear } from '../../../client/range-deletes.js';
+import { clearRange } from '../../../client/ranges.js';
 import type { ReachedCluster } from '../../../client/routing/reach-cluster.js';
 import {
   ALL_KEYS,
@@ -34,12 +35,9 @@ import type { RemoteRun } from '../../remote/remote-run.js';
 import { ScanCursors } from '../../scan-cursors.js';
 import { SLICE_MS } from '../../time-slice.js';
 import { ApproximateCounts } from './approximate-counts.js';
-import type { BatchHost } from './batch.js';
+import { BatchHost } from './batch-host.js';
 import { stampOf } from './batch-write.js';
-import { clearRows } from './clear-steps.js';
-import { LARGE_WRITE_ROWS, largeWriteLimitsOf, readLimitsOf } from './command-limits.js';
-import { ClusterReader } from './cluster-reader.js';
-import type { ClusterView } from './cluster-view.js';
+import { storedSpanOf } from '../local-rows.js';
 import { SharedSnapshots, needsNewSnapshot } from './shared-snapshots.js';
 import { SharedThread, type ThreadLimits } from './shared-thread.js';
 import {
@@ -56,8 +54,6 @@ import { Lanes } from '../leader/lanes.js';
 import { runInWorker, type Workers } from '../worker/worker-call.js';
 import { ClusterRelay } from '../relay/cluster-relay.js';
 import type { ReadSnapshot } from '../../../rpc/messages/kv.js';
-import { HintWriter } from './hint-writer.js';
-import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../../rpc/messages/cluster-record.js';
 import { listClusterRows } from './list-rows.js';
 import type { Routes } from '../../../client/routing/routes.js';
 
@@ -68,7 +64,6 @@ const RETRY_MS_MAX = 10_000;
 export interface ClusterBackendOptions {
   /** Without them, large commands and long scripts run in the gateway's thread. */
   readonly workers?: Workers;
-  readonly cursors?: ScanCursors;
 }
 
 export class ClusterBackend implements Backend {
@@ -76,57 +71,35 @@ export class ClusterBackend implements Backend {
   readonly lookups: Lookups;
   readonly relay: ClusterRelay;
   readonly cursors: ScanCursors;
-  hasFailed: boolean;
-  clears: number;
   readonly #host: BatchHost;
   readonly #counts: ApproximateCounts;
   readonly #scheduler: Scheduler;
   readonly #lanes: Lanes;
   readonly #workers: Workers | undefined;
-  readonly #hints: HintWriter;
   readonly #routes: Routes;
 
   /** The caller remains responsible for closing `cluster` and the workers. */
-  constructor(env: Env, cluster: ReachedCluster, { workers, cursors }: ClusterBackendOptions = {}) {
+  constructor(env: Env, cluster: ReachedCluster, { workers }: ClusterBackendOptions = {}) {
     const { clock, random } = env;
     const { calls } = cluster;
+    const snapshots = new SharedSnapshots(calls);
     this.relay = new ClusterRelay(env, cluster);
-    this.lookups = { hits: 0, misses: 0 };
-    this.hasFailed = false;
-    this.clears = 0;
+    this.cursors = new ScanCursors(random.u32() / 2 ** 32);
+    this.#host = new BatchHost(env, calls, this.cursors, snapshots);
+    this.lookups = this.#host.lookups;
     this.#workers = workers;
-    this.cursors = cursors ?? new ScanCursors(random.u32() / 2 ** 32);
     this.#routes = cluster.nodes.routes;
-    // A full disk refuses hints just when the space of deleted collections is needed, so the reaper must search for them.
-    const hints = (this.#hints = new HintWriter(clock, calls, () => this.clears++));
-    this.#host = {
-      calls,
-      clock,
-      random,
-      reader: new ClusterReader(calls),
-      readLimits: readLimitsOf(env.host.memory ?? AMPLE_MEMORY),
-      writeLimits: largeWriteLimitsOf(env.host.memory ?? AMPLE_MEMORY),
-      largeRows: env.simulation?.knob('largeWriteRows', LARGE_WRITE_ROWS) ?? LARGE_WRITE_ROWS,
-      snapshots: new SharedSnapshots(calls),
-      cursors: this.cursors,
-      onAnswered: ({ hits, misses, changes }: ClusterView) => {
-        if (changes.cleared !== 0) this.clears++;
-        hints.add(changes.hints);
-        this.lookups.hits += hits;
-        this.lookups.misses += misses;
-      },
-      onWritten: (hasFailed) => {
-        this.hasFailed = hasFailed;
-      },
-    };
     this.#counts = new ApproximateCounts(clock, this.#host.reader);
-    this.#scheduler = new Scheduler(this.#host);
-    this.#lanes = new Lanes(env, {
-      calls,
-      hints,
-      lookups: this.lookups,
-      onWritten: this.#host.onWritten,
-    });
+    this.#scheduler = new Scheduler(this.#host, snapshots);
+    this.#lanes = new Lanes(env, this.#host);
+  }
+
+  get hasFailed(): boolean {
+    return this.#host.hasFailed;
+  }
+
+  get clears(): number {
+    return this.#host.clears;
   }
 
   /** Declares that this thread also runs Raft. It is called before the first command. */
@@ -135,7 +108,7 @@ export class ClusterBackend implements Backend {
   }
 
   get hasOldFormat(): boolean {
-    return this.#host.calls.clusterVersion < CLUSTER_VERSION_OF_PROTOCOL_4;
+    return this.#host.hasOldFormat;
   }
 
   update<T>(
@@ -220,9 +193,8 @@ export class ClusterBackend implements Backend {
   /** Reads one key at `at`. By default the response names a snapshot, which is then valid only in the key's region. */
   async #read(key: Uint8Array, at?: ReadSnapshot): Promise<SnapshotReads> {
     const { reader } = this.#host;
-    const [reads, wants] = [reader.begin(at), new Wants()];
-    wants.keys.set(watchName(key), key);
-    await reader.fetch(wants, reads, 1);
+    const reads = reader.begin(at);
+    await reader.fetch(new Wants(new Map([[watchName(key), key]])), reads, 1);
     return reads;
   }
 
@@ -275,8 +247,15 @@ export class ClusterBackend implements Backend {
     return listClusterRows(this.#host.reader, this.#routes, span, rowsMax);
   }
 
-  dropRows(spans: readonly BoundedSpan[]): Promise<void> {
-    return clearRows(this.#host, spans);
+  /** Deletes the rows in one write if possible, and otherwise in steps. */
+  async dropRows(spans: readonly BoundedSpan[]): Promise<void> {
+    const [{ calls }, clears] = [this.#host, spans.map(storedSpanOf)];
+    try {
+      await calls.run('write', { kind: 'write', conditions: [], clears, operations: [] }, 0);
+    } catch (error) {
+      if (!isTooMuchToClear(error)) throw error;
+      for (const range of clears) await clearRange(calls, range);
+    }
   }
 
   aboutCounts(): Promise<readonly KeyCounts[]> {
@@ -295,7 +274,7 @@ export class ClusterBackend implements Backend {
 
   async close(): Promise<void> {
     await this.#lanes.close();
-    await this.#hints.drain();
+    await this.#host.hints.drain();
     await this.relay.close();
   }
 }

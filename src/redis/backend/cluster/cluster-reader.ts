@@ -3,7 +3,7 @@
  * docs/internals/redis.md describes how Redis keys map to rows.
  */
 import { compareArrays } from '../../../base/bytes.js';
-import type { ClusterCalls } from '../../../client/routing/cluster-calls.js';
+import { type ClusterCalls, resultOf } from '../../../client/routing/cluster-calls.js';
 import { keyAfter } from '../../../engine/key-range.js';
 import { MIB } from '../../../base/limits.js';
 import { FAMILY_DEFAULT, FAMILY_NOTES } from '../../../engine/key.js';
@@ -106,8 +106,7 @@ export class ClusterReader {
       const page = pageOf(keys, done);
       const bytes = page.reduce((sum, key) => sum + key.length, 0);
       const call = { kind: 'get', family, keys: page, bytesMax: PAGE_BYTES, at: reads.at } as const;
-      const result = await this.#calls.run('read', call, bytes);
-      if (result.kind !== 'get') throw new TypeError('cluster reader: unexpected kind of result');
+      const result = resultOf('get', await this.#calls.run('read', call, bytes));
       this.#recordResponse(result, reads);
       for (const value of result.values) this.#add(keys[done++] as Named, value, reads);
     } while (
@@ -137,22 +136,23 @@ export class ClusterReader {
     reads.bytes += found?.value.length ?? 0;
   }
 
-  /** Reads one page of keys at the snapshot of `reads`. */
+  /** Reads one page, by default only its keys, at the snapshot of `reads`. */
   async scan(
     {
       family = FAMILY_DEFAULT,
       start,
       end,
       isReverse = false,
+      isKeysOnly = true,
       rowsMax = PAGE_ROWS,
       bytesMax = PAGE_BYTES,
     }: Partial<ScanCall>,
     reads: SnapshotReads,
   ): Promise<ScanResult> {
-    const range = { family, start, end, isReverse, isKeysOnly: true };
+    const range = { family, start, end, isReverse, isKeysOnly };
     const limits = { rowsMax, bytesMax, at: reads.at };
-    const result = await this.#calls.run('read', { kind: 'scan', ...range, ...limits }, 0);
-    if (result.kind !== 'scan') throw new TypeError('cluster reader: unexpected kind of result');
+    const call = { kind: 'scan', ...range, ...limits } as const;
+    const result = resultOf('scan', await this.#calls.run('read', call, 0));
     this.#recordResponse(result, reads);
     return result;
   }

@@ -4,28 +4,21 @@
  */
 import { NokvError } from '../../../base/errors.js';
 import type { ReadSnapshot } from '../../../rpc/messages/kv.js';
-import type { CursorStore, Snapshot, View } from '../../backend.js';
+import type { Snapshot, View } from '../../backend.js';
+import type { BatchHost } from './batch-host.js';
 import { Changes } from './changes.js';
-import type { ClusterReader } from './cluster-reader.js';
 import { ClusterView } from './cluster-view.js';
-import type { ReadLimits } from './command-limits.js';
 import { needsNewSnapshot } from './shared-snapshots.js';
 import { MISSING, SnapshotReads, Wants } from './snapshot-reads.js';
 
-export interface SnapshotHost {
-  readonly reader: ClusterReader;
-  readonly cursors: CursorStore;
-  readonly readLimits: ReadLimits;
-}
-
 export class ClusterSnapshot implements Snapshot {
-  readonly #host: SnapshotHost;
+  readonly #host: BatchHost;
   /** The rows of the current step. */
   readonly #reads: SnapshotReads;
   readonly #wants = new Wants();
   readonly #view: ClusterView;
 
-  constructor(host: SnapshotHost, at: ReadSnapshot, nowMs: number) {
+  constructor(host: BatchHost, at: ReadSnapshot, nowMs: number) {
     const reads = new SnapshotReads(nowMs);
     reads.begin(at, nowMs);
     reads.hasAnswer = true;

@@ -269,6 +269,7 @@ export class ClusterView implements KeyspaceView {
   }
 
   expiring(db: number): number {
+    (this.dependencies.keySets ??= new KeySets()).hasExpiries = true;
     return this.#counts(db).expiring;
   }
 
@@ -292,7 +293,7 @@ export class ClusterView implements KeyspaceView {
       this.#wants.counts.add(db);
       throw MISSING;
     }
-    keySets.addCounts(db, counts);
+    keySets.counted |= 1 << db;
     // The count includes the empty key, which is stored outside the ranges of its database.
     if (db === 0) this.#stored('', EMPTY_KEY);
     return counts;

@@ -1,29 +1,31 @@
 /**
- * Computes the replies and changes of a batch at one snapshot, without doing any I/O.
+ * Computes the replies and changes of a batch at one snapshot. It is the function of the batch's transaction (batch.ts).
  *
- * The decision grows in rounds. In each round, the command closures run in order until one misses a row. The closures after it
- * then run speculatively, only to collect the rows that they need too. The batch fetches those rows, and the next round continues
- * with the closure that missed.
+ * A closure is synchronous and cannot wait for a row, so the decision grows in rounds. In each round, the closures run in order until one
+ * misses a row. The missing rows are fetched, and the next round continues with that closure. Three rules keep the rounds few:
+ *
+ * - The closures after the one that has missed run too, only to collect the rows that they need. A pipeline thus shares its fetches.
+ * - A closure that has missed several times continues past missing rows, and so reveals the keys that it derives from a list.
+ * - A closure whose next row depends on the last one gets the neighbours of that row too (read-ahead.ts).
  *
  * The decision ends before a job that turns out to be slow, so that the job can get a batch of its own. It also ends when one round has
  * held the thread for a time slice, so that the times of many jobs do not add up.
  */
-import type { Clock, Random } from '../../../base/env.js';
-import type { ClusterCalls } from '../../../client/routing/cluster-calls.js';
-import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../../rpc/messages/cluster-record.js';
-import { CHANGED, type CursorStore, type Snapshot, type Stamp } from '../../backend.js';
+import { CHANGED, type Snapshot, type Stamp } from '../../backend.js';
 import { databaseOf, hasDatabase } from '../../keyspace/row-keys.js';
 import { OVERSIZED } from '../../oversized.js';
 import { Postponed } from '../../postponed.js';
 import { MatchBudget, withMatchBudget } from '../../protocol/glob-pattern.js';
 import { SLICE_MS, withinSlice } from '../../time-slice.js';
-import { checkWrite, ONE_ENTRY, type ReadLimits, type WriteLimits } from './command-limits.js';
+import type { BatchHost } from './batch-host.js';
+import { checkWrite, ONE_ENTRY } from './command-limits.js';
 import { Changes } from './changes.js';
-import { type ClusterReader, rowKeyIn } from './cluster-reader.js';
+import { rowKeyIn } from './cluster-reader.js';
 import { ClusterSnapshot } from './cluster-snapshot.js';
 import { ClusterView, Dependencies } from './cluster-view.js';
+import { ReadAhead } from './read-ahead.js';
 import { type Job, SEVERAL_REGIONS } from './request.js';
-import { Overrun, type SharedThread } from './shared-thread.js';
+import { Overrun } from './shared-thread.js';
 import { MISSING, type SnapshotReads, type Wants } from './snapshot-reads.js';
 
 /** The limits on the changes of a batch. A single command may exceed them. */
@@ -37,13 +39,6 @@ const LOOK_AHEAD_ROWS_MAX = 100_000;
 const MISSES_BEFORE_GUESSING = 3;
 /** A run may guess this many rows, or four times as many as are fetched. The runs thus grow geometrically. */
 const GUESSES_MAX = 65_536;
-/**
- * A run is stalled if it has made at least STALL_STEPS_MIN row accesses, and STALL_RATIO of them for each row that it has discovered. After
- * STALLS_BEFORE_READING_AHEAD such runs the batch reads ahead (read-ahead.ts). A descent through a tree takes fewer.
- */
-const STALL_STEPS_MIN = 64;
-const STALL_RATIO = 8;
-const STALLS_BEFORE_READING_AHEAD = 16;
 /** A job that needs more rows or more fetches than this is slow. */
 const SLOW_ROWS = 10_000;
 const SLOW_MISSES = 16;
@@ -57,37 +52,23 @@ export interface Outcome {
   readonly error: unknown;
 }
 
-export interface DecisionHost {
-  readonly calls: ClusterCalls;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly reader: ClusterReader;
-  readonly cursors: CursorStore;
-  readonly readLimits: ReadLimits;
-  /** The limits from cluster version 2 on. */
-  readonly writeLimits: WriteLimits;
-  /** See LARGE_WRITE_ROWS. */
-  readonly largeRows: number;
-  /** Set in a gateway inside a store. */
-  thread?: SharedThread;
-}
-
 export class Decision {
   /** The outcomes of the leading jobs, which are decided. */
-  readonly outcomes: Outcome[];
-  readonly changes: Changes;
-  readonly dependencies: Dependencies;
+  readonly outcomes: Outcome[] = [];
+  readonly changes = new Changes();
+  readonly dependencies = new Dependencies();
   /** The index of the first outcome whose reply must wait for the write. */
-  firstWaiting: number;
+  firstWaiting = 0;
   /** The replies of the decided jobs may hold this much memory besides the fetched rows. */
   #assembledBytes = 0;
   readonly reads: SnapshotReads;
-  readonly #host: DecisionHost;
+  readonly #host: BatchHost;
   readonly #jobs: readonly Job[];
   /** How often the next undecided job has missed a row. */
-  #misses: number;
-  /** How many of those runs were stalled. */
-  #stalls = 0;
+  #misses = 0;
+  readonly #ahead: ReadAhead;
+  /** The last run, if it has continued past missing rows. */
+  #guessed: ClusterView | undefined = undefined;
   /** The look-ahead stops before this index, whose job needs too many rows to fetch them ahead of its turn. */
   #lookAheadEnd: number;
   /** The rows that the next undecided job has asked for. */
@@ -95,17 +76,20 @@ export class Decision {
   /** The slowness for which this batch has only one job, if any. */
   readonly #slowness: Job['slowness'];
 
-  constructor(host: DecisionHost, jobs: readonly Job[], reads: SnapshotReads) {
+  constructor(host: BatchHost, jobs: readonly Job[], reads: SnapshotReads) {
     this.#slowness = jobs.length === 1 ? jobs[0]?.slowness : undefined;
-    this.outcomes = [];
-    this.changes = new Changes();
-    this.dependencies = new Dependencies();
-    this.firstWaiting = 0;
     this.reads = reads;
     this.#host = host;
     this.#jobs = jobs;
-    this.#misses = 0;
+    this.#ahead = new ReadAhead(host, reads);
     this.#lookAheadEnd = jobs.length;
+  }
+
+  /** Fetches what a round has missed. See `ClusterReader.fetch`. */
+  async fetch(wants: Wants, needed: number): Promise<void> {
+    if (this.#guessed !== undefined) await this.#ahead.fetchAfter(this.#guessed);
+    this.#guessed = undefined;
+    await this.#host.reader.fetch(wants, this.reads, needed);
   }
 
   /**
@@ -212,7 +196,7 @@ export class Decision {
     }
     this.outcomes.push(outcome);
     this.#misses = 0;
-    this.#stalls = 0;
+    this.#ahead.stalls = 0;
     this.#wantedRows = 0;
   }
 
@@ -250,8 +234,7 @@ export class Decision {
     }
     let draws = 0;
     const random = (): number => (job.drawn[draws++] ??= this.#host.random.u32() / 2 ** 32);
-    const { cursors } = this.#host;
-    const hasOldFormat = this.#host.calls.clusterVersion < CLUSTER_VERSION_OF_PROTOCOL_4;
+    const { cursors, hasOldFormat } = this.#host;
     const writeLimits = hasOldFormat ? ONE_ENTRY : this.#host.writeLimits;
     // At cluster version 1 a worker cannot reserve rows and may starve, so a job moves only to protect a shared thread.
     const movesEarly = job.move !== undefined && !hasOldFormat;
@@ -273,7 +256,7 @@ export class Decision {
       if (this.#leavesRegion(job, view)) job.regionId = SEVERAL_REGIONS;
     }
     if (job.isOversized) return undefined;
-    if (guesses > 0) this.#noteStall(view, wants);
+    if (guesses > 0) this.#guessed = view;
     view.fetchLater(job.keys);
     return undefined;
   }
@@ -290,11 +273,6 @@ export class Decision {
       if (job.move !== undefined) throw OVERSIZED;
       throw ++job.overruns < OVERRUNS_MAX ? error : error.verdict;
     }
-  }
-
-  #noteStall({ steps, wanted, firstMissed: key }: ClusterView, wants: Wants): void {
-    if (key === undefined || steps < Math.max(STALL_STEPS_MIN, STALL_RATIO * wanted.length)) return;
-    if (++this.#stalls >= STALLS_BEFORE_READING_AHEAD) wants.around = { key, rows: steps };
   }
 
   /**

@@ -2,7 +2,7 @@
  * Commits a command, transaction or script that flushes more keys than one write can delete. It takes three steps:
  *
  *   1. check   A write without changes checks the watched keys and the reads. A failure here has no effect.
- *   2. sweep   Several writes delete the keys, except those that were watched or read.
+ *   2. sweep   The steps of the client's `clear` delete the keys, except those that were watched or read.
  *   3. commit  The original write checks those keys again, deletes what is left, and applies the other changes atomically.
  *
  * The sweep cannot be undone. So once it has begun, the command closure never runs again, and every failure has the outcome
@@ -10,10 +10,12 @@
  */
 import { NokvError } from '../../../base/errors.js';
 import { MIB } from '../../../base/limits.js';
-import { resultOf } from '../../../client/routing/cluster-calls.js';
+import { isTooMuchToClear } from '../../../client/range-deletes.js';
+import { clearRange } from '../../../client/ranges.js';
+import { type ClusterCalls, resultOf } from '../../../client/routing/cluster-calls.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
 import { watchName } from '../../backend.js';
-import { databaseOf, databasesIn, hasDatabase, spansOf } from '../../keyspace/row-keys.js';
+import { databaseOf, hasDatabase } from '../../keyspace/row-keys.js';
 import { tooLargeForCluster } from '../../keyspace/write-limit.js';
 import { partlyDone } from '../../partly-done.js';
 import {
@@ -23,7 +25,6 @@ import {
   type WriteCall,
 } from '../../../rpc/messages/kv.js';
 import { bytesOf } from './batch-write.js';
-import { type ClearHost, clearInSteps, isTooMuchToClear } from './clear-steps.js';
 
 /** The commit deletes the spared keys. The other half of its limit is left for keys that other clients write during the sweep. */
 const SPARED_ROWS_MAX = CLEAR_ROWS_MAX / 2;
@@ -44,12 +45,12 @@ const SWEPT =
  * @throws (rejects) NokvError, with the outcome `unknown` once the sweep has begun; AbortedError before it
  */
 export async function flushInSteps(
-  host: ClearHost,
-  { unchanged = [], clears, operations }: WriteCall,
+  calls: ClusterCalls,
+  { unchanged = [], clears = [], operations }: WriteCall,
   cleared: number,
 ): Promise<number> {
   const spared = sparedKeys(unchanged, cleared);
-  const unmet = unchanged.length === 0 ? -1 : await write(host, { unchanged, operations: [] });
+  const unmet = unchanged.length === 0 ? -1 : await write(calls, { unchanged, operations: [] });
   if (unmet >= 0) return unmet;
   // A read of a whole flushed database, such as DBSIZE, cannot be checked again: the sweep itself changes its result.
   const checkable = unchanged.filter(
@@ -58,9 +59,10 @@ export async function flushInSteps(
   );
   for (let sweeps = 1; ; sweeps++) {
     try {
-      await clearInSteps(host, databasesIn(cleared).flatMap(spansOf), spared);
+      for (const range of clears)
+        await clearRange(calls, range, false, (key) => spared.has(watchName(key)));
       // The commit gets a new startTs, because the refused write may have left a rollback record under the old one.
-      if ((await write(host, { unchanged: checkable, clears, operations })) < 0) return -1;
+      if ((await write(calls, { unchanged: checkable, clears, operations })) < 0) return -1;
       throw new NokvError(
         'NOKV_CONFLICT',
         'Cannot commit: a key that was watched or read has changed during the flush',
@@ -85,7 +87,7 @@ function sparedKeys(unchanged: readonly Unchanged[], cleared: number): ReadonlyS
 }
 
 async function write(
-  { calls }: ClearHost,
+  calls: ClusterCalls,
   parts: Pick<WriteCall, 'unchanged' | 'clears' | 'operations'>,
 ): Promise<number> {
   const call = { kind: 'write', conditions: [], ...parts } as const;

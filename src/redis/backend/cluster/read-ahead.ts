@@ -7,13 +7,20 @@
  */
 import { NokvError } from '../../../base/errors.js';
 import { MIB } from '../../../base/limits.js';
-import { type ClusterCalls, resultOf } from '../../../client/routing/cluster-calls.js';
 import { NO_EXPIRY, type StoredValue, watchName } from '../../backend.js';
 import { countLeading } from '../sorted-names.js';
+import type { BatchHost } from './batch-host.js';
 import { familyIn, rowKeyIn } from './cluster-reader.js';
-import type { ReadLimits } from './command-limits.js';
-import type { RowsAhead, SnapshotReads, Wants } from './snapshot-reads.js';
+import type { ClusterView } from './cluster-view.js';
+import type { RowsAhead, SnapshotReads } from './snapshot-reads.js';
 
+/**
+ * A run is stalled if it has made at least STALL_STEPS_MIN row accesses, and STALL_RATIO of them for each row that it has discovered. The
+ * scans begin after STALLS_MIN such runs of one closure. A descent through a tree takes fewer.
+ */
+const STALL_STEPS_MIN = 64;
+const STALL_RATIO = 8;
+const STALLS_MIN = 16;
 const PAGE_ROWS = 2_000;
 const PAGE_BYTES = MIB;
 /** A scan ends early if its rows are larger than this on average. */
@@ -37,17 +44,19 @@ interface FamilyRows {
 }
 
 export class ReadAhead implements RowsAhead {
-  readonly #calls: ClusterCalls;
+  /** The number of stalled runs of the closure that is being decided. */
+  stalls = 0;
+  readonly #host: BatchHost;
   readonly #reads: SnapshotReads;
   readonly #families = new Map<number, FamilyRows>();
   #rowsLeft: number;
   #bytesLeft: number;
 
-  constructor(calls: ClusterCalls, reads: SnapshotReads, limits: ReadLimits) {
-    this.#calls = calls;
+  constructor(host: BatchHost, reads: SnapshotReads) {
+    this.#host = host;
     this.#reads = reads;
-    this.#rowsLeft = LIMIT_SHARE * limits.rows;
-    this.#bytesLeft = LIMIT_SHARE * limits.bytes;
+    this.#rowsLeft = LIMIT_SHARE * host.readLimits.rows;
+    this.#bytesLeft = LIMIT_SHARE * host.readLimits.bytes;
   }
 
   find(key: Uint8Array): StoredValue | null | undefined {
@@ -58,36 +67,25 @@ export class ReadAhead implements RowsAhead {
     return span !== undefined && span.start <= name ? (known.rows.get(name) ?? null) : undefined;
   }
 
-  /** Scans on both sides of a row, within its region and up to the spans that are known. Requires that the snapshot is fixed. */
-  async fetch({ key, rows }: NonNullable<Wants['around']>): Promise<void> {
+  /** If the closure keeps stalling, scans on both sides of the row that a run has missed, within its region and up to the known spans. */
+  async fetchAfter({ steps: rows, wanted, firstMissed: key }: ClusterView): Promise<void> {
+    const isStalled = rows >= Math.max(STALL_STEPS_MIN, STALL_RATIO * wanted.length);
+    if (key === undefined || !isStalled || ++this.stalls < STALLS_MIN) return;
+    this.#reads.ahead = this;
     const [family, stored] = [familyIn(key), rowKeyIn(key)];
-    const region = this.#calls.rangeOf(stored);
+    const region = this.#host.calls.rangeOf(stored);
     if (region === undefined || this.find(key) !== undefined) return;
     const known: FamilyRows = this.#families.get(family) ?? { spans: [], rows: new Map() };
     this.#families.set(family, known);
     const name = watchName(stored);
     const index = countLeading(known.spans, ({ end }) => end <= name);
-    const [before, after] = [
-      known.spans[index - 1]?.end ?? '',
-      known.spans[index]?.start ?? NO_END,
-    ];
-    const [first, last] = [
-      region.start ? watchName(region.start) : '',
-      region.end ? watchName(region.end) : NO_END,
-    ];
+    const first = known.spans[index - 1]?.end ?? '';
+    const last = known.spans[index]?.start ?? NO_END;
+    const lower = region.start && watchName(region.start) > first ? watchName(region.start) : first;
+    const upper = region.end && watchName(region.end) < last ? watchName(region.end) : last;
     try {
-      const end = await this.#scan(
-        family,
-        { start: name, end: after < last ? after : last },
-        false,
-        rows,
-      );
-      const start = await this.#scan(
-        family,
-        { start: before > first ? before : first, end: name },
-        true,
-        rows,
-      );
+      const end = await this.#scan(family, { start: name, end: upper }, false, rows);
+      const start = await this.#scan(family, { start: lower, end: name }, true, rows);
       known.spans.splice(index, 0, { start, end });
     } catch (error) {
       // The neighbours may be locked or unreadable, which must not fail a command that does not need them.
@@ -98,22 +96,15 @@ export class ReadAhead implements RowsAhead {
 
   /** Reads about `count` rows from one end of a span. Returns the bound up to which it has read. */
   async #scan(family: number, left: Span, isReverse: boolean, count: number): Promise<string> {
-    const { at, nowMs } = this.#reads;
+    const { nowMs } = this.#reads;
     const { rows: known } = this.#families.get(family) as FamilyRows;
     const rowsEnd = Math.max(0, this.#rowsLeft - count);
     const bytesEnd = Math.max(0, this.#bytesLeft - BYTES_PER_ROW * count);
     while (left.start < left.end && this.#rowsLeft > rowsEnd && this.#bytesLeft > bytesEnd) {
       const rowsMax = Math.ceil(Math.min(PAGE_ROWS, this.#rowsLeft - rowsEnd));
       const range = { family, start: boundOf(left.start), end: boundOf(left.end), isReverse };
-      const call = {
-        kind: 'scan',
-        ...range,
-        isKeysOnly: false,
-        rowsMax,
-        bytesMax: PAGE_BYTES,
-        at,
-      } as const;
-      const page = resultOf('scan', await this.#calls.run('read', call, 0));
+      const call = { isKeysOnly: false, rowsMax, bytesMax: PAGE_BYTES, ...range };
+      const page = await this.#host.reader.scan(call, this.#reads);
       for (const { key, value, expiresAt } of page.rows) {
         const name = watchName(key);
         if (expiresAt === NO_EXPIRY || expiresAt > nowMs)

@@ -10,9 +10,10 @@
  *
  * Tasks, commands over all keys and commands that move to a worker thread run beside the batches.
  */
-import { Batch, type BatchHost } from './batch.js';
+import { Batch } from './batch.js';
+import type { BatchHost } from './batch-host.js';
 import { Caller, giveBack, Job, type Request, SEVERAL_REGIONS, STAYS, Task } from './request.js';
-import { PdUnavailable } from './shared-snapshots.js';
+import { PdUnavailable, type SharedSnapshots } from './shared-snapshots.js';
 
 /** A batch takes no further client beyond this many jobs, and no more than these of one client. */
 const BATCH_JOBS_MAX = 10_000;
@@ -33,6 +34,7 @@ interface Offer {
 
 export class Scheduler {
   readonly #host: BatchHost;
+  readonly #snapshots: SharedSnapshots;
   readonly #callers = new WeakMap<object, Caller>();
   /** The clients that have waiting commands and no running one. */
   readonly #ready = new Set<Caller>();
@@ -41,8 +43,9 @@ export class Scheduler {
   #arrivals = 0;
   #isDue = false;
 
-  constructor(host: BatchHost) {
+  constructor(host: BatchHost, snapshots: SharedSnapshots) {
     this.#host = host;
+    this.#snapshots = snapshots;
   }
 
   /** Runs a request after the earlier ones of `client`. */
@@ -75,7 +78,7 @@ export class Scheduler {
 
   /** Starts the next request of a client if it cannot join a batch. */
   #startAlone(caller: Caller): void {
-    const { snapshots } = this.#host;
+    const snapshots = this.#snapshots;
     const request = caller.waiting[0] as Request;
     const lacksPd = snapshots.isUnavailable && request.regionId === SEVERAL_REGIONS;
     if (!lacksPd && mayShare(request)) return;

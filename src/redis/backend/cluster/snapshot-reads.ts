@@ -96,23 +96,14 @@ function reaches({ after, keys, isEnd }: KeyRun, key: Uint8Array | undefined): b
 
 /** The data to fetch before the closures run again. */
 export class Wants {
-  /** The rows, by key name. */
-  readonly keys: Map<string, Uint8Array>;
   /** The key runs that must be extended. */
-  readonly runs: Set<KeyRun>;
-  hasTime: boolean;
-  /** A row whose neighbours are worth fetching too, and how many of them on each side. */
-  around: { readonly key: Uint8Array; readonly rows: number } | undefined = undefined;
+  readonly runs = new Set<KeyRun>();
+  hasTime = false;
   /** The databases whose keys must be counted. */
-  readonly counts: Set<number>;
+  readonly counts = new Set<number>();
   /** The databases from which a random key is needed, each with the random source of the command. */
-  readonly draws: Map<number, () => number>;
+  readonly draws = new Map<number, () => number>();
 
-  constructor() {
-    this.keys = new Map();
-    this.runs = new Set();
-    this.hasTime = false;
-    this.counts = new Set();
-    this.draws = new Map();
-  }
+  /** `keys` has the rows, by key name. */
+  constructor(readonly keys = new Map<string, Uint8Array>()) {}
 }

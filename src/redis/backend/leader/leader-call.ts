@@ -7,13 +7,14 @@
  */
 import { NokvError, TimeoutError } from '../../../base/errors.js';
 import { MIB } from '../../../base/limits.js';
-import { type ClusterCalls, resultOf } from '../../../client/routing/cluster-calls.js';
+import { resultOf } from '../../../client/routing/cluster-calls.js';
 import { type LockInfo, lockOf } from '../../../client/txn/lock-resolver.js';
 import { EVALUATOR_REDIS } from '../../../rpc/messages/execute.js';
-import { CHANGED, type Lookups } from '../../backend.js';
+import { CHANGED } from '../../backend.js';
 import type { Reply } from '../../protocol/reply.js';
 import type { RemoteOrigin, RemoteRequest } from '../../remote/remote-run.js';
 import type { Script } from '../../scripting/script.js';
+import type { BatchHost } from '../cluster/batch-host.js';
 import { parseStamp } from '../cluster/batch-write.js';
 import {
   type InputValue,
@@ -27,7 +28,6 @@ import {
 } from './call-format.js';
 import type { Lane, RemoteCommand, Step } from './lane.js';
 import { ValueReader, ValueWriter } from './value-codec.js';
-import type { HintWriter } from '../cluster/hint-writer.js';
 
 /** A call takes no further lane beyond these sizes, and a lane no further command. */
 export const CALL_BYTES_FULL = MIB;
@@ -64,13 +64,7 @@ export interface PartResult {
   readonly lock?: LockInfo | undefined;
 }
 
-export interface CallHost {
-  readonly calls: ClusterCalls;
-  readonly hints: Pick<HintWriter, 'add'>;
-  readonly lookups: Lookups;
-  /** Called after each call that may write, with whether it has failed. */
-  onWritten(hasFailed: boolean): void;
-}
+export type CallHost = Pick<BatchHost, 'calls' | 'hints' | 'lookups' | 'hasFailed'>;
 
 export class LeaderCall {
   readonly #host: CallHost;
@@ -120,7 +114,7 @@ export class LeaderCall {
         return { lane, left, hasProgressed: false, stop: STOP_ABANDONED };
       });
     }
-    if (!isReadOnly) this.#host.onWritten(false);
+    if (!isReadOnly) this.#host.hasFailed = false;
     if (output === undefined) return this.#fail(OUTPUT_LOST);
     try {
       return this.#settle(new ValueReader(output));
@@ -181,7 +175,7 @@ export class LeaderCall {
   }
 
   #fail(error: unknown): PartResult[] {
-    if (!this.#isReadOnly) this.#host.onWritten(true);
+    if (!this.#isReadOnly) this.#host.hasFailed = true;
     return this.#parts.map(({ lane, steps, requests }) => {
       for (const [i, step] of steps.entries())
         step.reject(requests[i]?.isReadOnly === true ? withoutDoubt(error) : error);

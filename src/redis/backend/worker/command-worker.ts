@@ -1,6 +1,6 @@
 /**
- * The worker's end of worker-call.ts. It runs one large command at a time on a cluster backend of its own, so the command's runs, reads
- * and commit use none of the gateway's thread.
+ * The worker's end of worker-call.ts. It runs one large command at a time as a batch of one (../cluster/batch.ts), so the command's runs,
+ * reads and commit use none of the gateway's thread.
  */
 import type { Env } from '../../../base/env.js';
 import { AMPLE_MEMORY } from '../../../base/memory-size.js';
@@ -15,7 +15,9 @@ import { ScanCursors } from '../../scan-cursors.js';
 import type { ScriptTools } from '../../scripting/script-engine.js';
 import { withMatchBudget } from '../../protocol/glob-pattern.js';
 import { withinSlice } from '../../time-slice.js';
-import { ClusterBackend } from '../cluster/cluster-backend.js';
+import { Batch } from '../cluster/batch.js';
+import { BatchHost } from '../cluster/batch-host.js';
+import { Caller, Job, regionOf } from '../cluster/request.js';
 import { ValueReader, ValueWriter } from '../leader/value-codec.js';
 import {
   END_ABANDONED,
@@ -56,20 +58,24 @@ class WorkerCursors extends ScanCursors {
 }
 
 export class CommandWorker {
-  readonly #backend: ClusterBackend;
+  readonly #host: BatchHost;
   readonly #runner: ProgramRunner;
   readonly #cursors: WorkerCursors;
+  readonly #usedMemoryShare: () => number;
 
-  /** The caller remains responsible for closing `cluster`. */
+  /** The caller remains responsible for closing the cluster. `usedMemoryShare` may abort the command (worker-slots.ts). */
   constructor(
     env: Env,
-    cluster: ReachedCluster,
+    { calls }: ReachedCluster,
     tools: ScriptTools,
     usedMemoryShare: () => number,
   ) {
     const memory = env.host.memory ?? AMPLE_MEMORY;
+    this.#usedMemoryShare = usedMemoryShare;
     this.#cursors = new WorkerCursors(env.random.u32() / 2 ** 32);
-    this.#backend = new ClusterBackend(env, cluster, { cursors: this.#cursors });
+    // No other command waits behind this one, so it simply waits for PD.
+    const snapshots = { isUnavailable: false, next: () => calls.snapshot() };
+    this.#host = new BatchHost(env, calls, this.#cursors, snapshots);
     this.#runner = new ProgramRunner(env, tools, {
       memory,
       usedMemoryShare,
@@ -91,15 +97,19 @@ export class CommandWorker {
   }
 
   async #commit(input: WorkerInput): Promise<readonly [end: number, value: Uint8Array]> {
-    const [, , scripts, , keys, watched] = input;
+    const [, , scripts, , keys, stamps] = input;
     for (const [sha, source, flags] of scripts)
       this.#runner.addScript({ sha, source: new Uint8Array(source), flags: flags ?? undefined });
+    const watched = stamps.length === 0 ? undefined : new Map(stamps);
+    const request = { keys, watched, closure: this.#closureOf(input) };
+    const job = new Job(request, regionOf(request, this.#host.calls));
+    // A batch that gives the job back makes its caller ready again.
+    const caller = new Caller(() => {
+      caller.start(1);
+      void new Batch(this.#host, [job]).run();
+    });
     try {
-      const result = await this.#backend.updateUnchanged(
-        new Map(watched),
-        this.#closureOf(input),
-        keys,
-      );
+      const result = (await job.join(caller, 0)) as Uint8Array | typeof CHANGED;
       return result === CHANGED ? [END_CHANGED, encode(null)] : [END_DONE, result];
     } catch (error) {
       if (error instanceof Discarded) return [END_DONE, error.encoded];
@@ -116,6 +126,8 @@ export class CommandWorker {
     return (view) => {
       // A run that has guessed rows is repeated whatever it throws. This run reads nothing, so its error is final.
       if (timeout !== undefined) throw timeout;
+      // The rows that were fetched for this run count too.
+      this.#usedMemoryShare();
       try {
         const { outcome, isDiscarded } = withinSlice(
           runner.clock,
@@ -137,7 +149,7 @@ export class CommandWorker {
   }
 
   #takeTotals(isKept: boolean): WorkerTotals {
-    const [{ lookups }, { statistics }] = [this.#backend, this.#runner];
+    const [{ lookups }, { statistics }] = [this.#host, this.#runner];
     statistics.endRun(isKept);
     const totals = [
       lookups.hits,
@@ -147,10 +159,6 @@ export class CommandWorker {
     ] as const;
     [lookups.hits, lookups.misses, this.#cursors.created] = [0, 0, []];
     return totals;
-  }
-
-  close(): Promise<void> {
-    return this.#backend.close();
   }
 }
 

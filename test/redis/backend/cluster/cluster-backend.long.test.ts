@@ -4,14 +4,17 @@ import { Contention } from '../../../../src/client/txn/contention.js';
 import type { KeyspaceView, Stamp, View } from '../../../../src/redis/backend.js';
 import { ALL_KEYS, CHANGED, watchName } from '../../../../src/redis/backend.js';
 import type { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
+import { CLUSTER_VERSION_MAX } from '../../../../src/rpc/messages/cluster-record.js';
 import { bytes } from '../embedded/backend-fixture.js';
 import { OneNodeCluster } from './cluster-fixture.js';
 
 describe.each([
-  { name: 'on one region', cuts: [] },
-  { name: 'on four regions', cuts: ['c', 'k', 'p'] },
-])('$name', ({ cuts }) => {
-  const cluster = OneNodeCluster.forTests(undefined, cuts);
+  { name: 'on one region', cuts: [], version: CLUSTER_VERSION_MAX },
+  { name: 'on four regions', cuts: ['c', 'k', 'p'], version: CLUSTER_VERSION_MAX },
+  { name: 'on one region at cluster version 1', cuts: [], version: 1 },
+  { name: 'on four regions at cluster version 1', cuts: ['c', 'k', 'p'], version: 1 },
+])('$name', ({ cuts, version }) => {
+  const cluster = OneNodeCluster.forTests(undefined, cuts).atVersion(version);
 
   const text = (value: Uint8Array | undefined): string | undefined =>
     value === undefined ? undefined : Buffer.from(value).toString('latin1');
@@ -64,21 +67,37 @@ describe.each([
     expect(await get(all[0] as ClusterBackend, 'n')).toBe('1000');
   });
 
-  it('without reservations, the commands of one gateway never conflict with each other', async () => {
-    await cluster.serve();
+  it('uses reservations after a conflict only if the cluster version has them', async () => {
+    const there = await cluster.serve();
     const { backend, cluster: reached } = await cluster.reach();
-    vi.spyOn(reached.calls, 'mayExecute', 'get').mockReturnValue(false);
-    const conflicts = vi.spyOn(Contention.prototype, 'onConflict');
-    onTestFinished(() => conflicts.mockRestore());
-    const clients = [['a'], ['z'], ['a', 'z'], ['a'], ['z', 'd']].map(async (keys) => {
-      const client = {};
-      const closure = (view: View): void => keys.forEach((key) => increment(view, key));
-      for (let i = 0; i < 10; i++) await backend.update(keys.map(bytes), closure, client);
+    const reservations = vi.spyOn(reached.calls, 'reserve');
+    const run = reached.calls.run.bind(reached.calls);
+    let writes = 0;
+    vi.spyOn(reached.calls, 'run').mockImplementation(async (name, call, ...rest) => {
+      if (call.kind === 'write' && writes++ === 0) await set(there, 'a', '5');
+      return run(name, call, ...rest);
     });
-    await Promise.all(clients);
-    expect([await get(backend, 'a'), await get(backend, 'z')]).toEqual(['30', '30']);
-    expect(conflicts).not.toHaveBeenCalled();
+    const closure = (view: View): number[] => [increment(view, 'a'), increment(view, 'z')];
+    expect(await backend.update([bytes('a'), bytes('z')], closure)).toEqual([6, 1]);
+    expect(reached.calls.clusterVersion).toBe(version);
+    expect(reservations).toHaveBeenCalledTimes(version === 1 ? 0 : 1);
   });
+
+  // With reservations, later batches do not wait for a slow one.
+  if (version === 1)
+    it('the commands of one gateway never conflict with each other', async () => {
+      const backend = await cluster.serve();
+      const conflicts = vi.spyOn(Contention.prototype, 'onConflict');
+      onTestFinished(() => conflicts.mockRestore());
+      const clients = [['a'], ['z'], ['a', 'z'], ['a'], ['z', 'd']].map(async (keys) => {
+        const client = {};
+        const closure = (view: View): void => keys.forEach((key) => increment(view, key));
+        for (let i = 0; i < 10; i++) await backend.update(keys.map(bytes), closure, client);
+      });
+      await Promise.all(clients);
+      expect([await get(backend, 'a'), await get(backend, 'z')]).toEqual(['30', '30']);
+      expect(conflicts).not.toHaveBeenCalled();
+    });
 
   it('a command that needs a batch of its own is not passed forever by later ones', async () => {
     const backend = await cluster.serve();
@@ -147,16 +166,16 @@ describe.each([
 
   it('commands that are sent together are done in their order, those over all keys included', async () => {
     const [backend] = (await gateways(1)) as [ClusterBackend];
-    const size = (): Promise<number> => backend.update(ALL_KEYS, (view) => view.size(0));
+    const sizeNow = (): Promise<number> => backend.update(ALL_KEYS, (view) => view.size(0));
     const answers = await Promise.all([
       set(backend, 'a', '1'),
-      size(),
+      sizeNow(),
       set(backend, 'b', '1'),
       set(backend, '', '1'),
       keysOf(backend),
       backend.update(ALL_KEYS, (view) => view.clear(0)),
       set(backend, 'c', '1'),
-      size(),
+      sizeNow(),
       get(backend, 'c'),
     ]);
     expect(answers).toEqual([
@@ -250,11 +269,14 @@ describe.each([
   async function readBeside(
     read: (view: KeyspaceView) => string,
     change: (view: View) => unknown,
-  ): Promise<{ result: string; reruns: number }> {
+    prepare?: (there: ClusterBackend) => Promise<void>,
+  ): Promise<{ result: string; reruns: number; reservedRanges: number }> {
     const there = await cluster.serve();
     for (const key of ['a', 'd', 'l', 'z']) await set(there, key, '1');
+    await prepare?.(there);
     const { backend, cluster: reached } = await cluster.reach();
     const run = reached.calls.run.bind(reached.calls);
+    const reservations = vi.spyOn(reached.calls, 'reserve');
     let [writes, reruns] = [0, 0];
     vi.spyOn(reached.calls, 'run').mockImplementation(async (name, call, ...rest) => {
       if (call.kind === 'write' && writes++ === 0) await there.update([], change);
@@ -268,7 +290,12 @@ describe.each([
     };
     const result = (await backend.updateUnchanged(new Map(), closure, ALL_KEYS)) as string;
     expect(await get(there, 'result')).toBe(result);
-    return { result, reruns };
+    const reserved = reservations.mock.calls.flatMap(([{ reads }]) => reads);
+    return {
+      result,
+      reruns,
+      reservedRanges: reserved.filter(({ rows }) => !('key' in rows)).length,
+    };
   }
 
   const all = (view: KeyspaceView): string =>
@@ -278,6 +305,7 @@ describe.each([
     return `${text(first)}${text(second)}`;
   };
   const count = (view: KeyspaceView): string => `${view.size(0)} ${view.expiring(0)}`;
+  const size = (view: KeyspaceView): string => `${view.size(0)}`;
   const valueOfD = (view: KeyspaceView): string =>
     `${all(view)}${text(view.get(bytes('d'))?.bytes)}`;
   const put =
@@ -288,22 +316,53 @@ describe.each([
 
   it.each([
     ['a listing', 'an update', all, put('d'), 'adlz'],
+    ['a listing', 'an update in the region of its write', all, put('z'), 'adlz'],
     ['a page', 'an update', twoAfterA, put('l'), 'dl'],
-    ['a page', 'an insert after it', twoAfterA, put('m'), 'dl'],
-    ['a page', 'a delete before it', twoAfterA, remove('a'), 'dl'],
-    ['a count', 'an update', count, put('z'), '4 0'],
-  ])('%s does not run again after %s', async (_read, _change, read, change, result) => {
-    expect(await readBeside(read, change)).toEqual({ result, reruns: 0 });
+    ['a count', 'an update', size, put('z'), '4'],
+  ])(
+    '%s conflicts with %s only below cluster version 3',
+    async (_read, _change, read, change, result) => {
+      const { reruns, ...rest } = await readBeside(read, change);
+      expect(rest).toEqual({ result, reservedRanges: 0 });
+      expect(reruns > 0).toBe(version === 1);
+    },
+  );
+
+  it.each([
+    ['an insert after it', put('m')],
+    ['a delete before it', remove('a')],
+  ])('a page does not run again after %s', async (_change, change) => {
+    expect(await readBeside(twoAfterA, change)).toEqual({
+      result: 'dl',
+      reruns: 0,
+      reservedRanges: 0,
+    });
+  });
+
+  it('a listing reserves no range after the update of a value that it has read', async () => {
+    expect(await readBeside(valueOfD, put('d'))).toMatchObject({
+      result: 'adlz2',
+      reservedRanges: 0,
+    });
+  });
+
+  it('a listing runs again after a put of a key that had expired', async () => {
+    const prepare = async (there: ClusterBackend): Promise<void> => {
+      await set(there, 'e', '1', 20);
+      await expect.poll(() => keysOf(there), { timeout: 10_000 }).not.toContain('e');
+    };
+    expect((await readBeside(all, put('e'), prepare)).result).toBe('adelz');
   });
 
   it.each([
     ['a listing', 'an insert', all, put('e'), 'adelz'],
     ['a listing', 'an insert at its end', all, put('zz'), 'adlzzz'],
     ['a listing', 'a delete at its end', all, remove('z'), 'adl'],
-    ['a listing', 'an update of a value that was read', valueOfD, put('d'), 'adlz2'],
+    ['a listing', 'an insert in the region of its write', all, put('y'), 'adlyz'],
     ['a page', 'an insert', twoAfterA, put('b'), 'bd'],
     ['a page', 'a delete of its last key', twoAfterA, remove('l'), 'dz'],
-    ['a count', 'an insert', count, put('e'), '5 0'],
+    ['a count', 'an insert', size, put('e'), '5'],
+    ['a count', 'a delete', size, remove('d'), '3'],
     ['a count', 'an insert of the empty key', count, put(''), '5 0'],
     ['a count', 'a new expiry', count, put('d', 600_000), '4 1'],
   ])('%s runs again after %s', async (_read, _change, read, change, result) => {

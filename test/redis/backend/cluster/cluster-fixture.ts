@@ -12,6 +12,8 @@ import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-ba
 import type { InitialRegion } from '../../../../src/raftstore/region/initial-regions.js';
 import { type ClusterNode, evaluatorsOf, startNode } from '../../../../src/node/store/node.js';
 import { type PdMember, startPdMember } from '../../../../src/node/pd/member.js';
+import { Prng } from '../../../../src/base/prng.js';
+import { SeedHooks } from '../../../../src/sim/hooks.js';
 import { freePort } from '../../../ports.js';
 
 function regionsOf(cuts: readonly (string | Uint8Array)[]): InitialRegion[] {
@@ -28,6 +30,7 @@ export class OneNodeCluster {
   #pd: PdMember | undefined;
   #pdPort = 0;
   #isPdNew = true;
+  #version: number | undefined;
   address = '';
 
   /**
@@ -45,6 +48,18 @@ export class OneNodeCluster {
     return cluster;
   }
 
+  /** Makes the cluster begin at an earlier cluster version. It must be called before the cluster starts. */
+  atVersion(version: number): this {
+    this.#version = version;
+    return this;
+  }
+
+  #env(): Env {
+    const [env, firstClusterVersion] = [createNodeEnv({ log: SILENT_LOG }), this.#version];
+    if (firstClusterVersion === undefined) return env;
+    return { ...env, simulation: new SeedHooks({ firstClusterVersion }, new Prng(1)) };
+  }
+
   async #start(
     prepare: ((workdir: string) => Promise<void>) | undefined,
     cuts: readonly (string | Uint8Array)[],
@@ -54,7 +69,7 @@ export class OneNodeCluster {
     await prepare?.(workdir);
     const port = await freePort();
     this.address = `127.0.0.1:${port}`;
-    this.#node = await startNode(createNodeEnv({ log: SILENT_LOG }), {
+    this.#node = await startNode(this.#env(), {
       workdir,
       clusterId: 'test',
       storeId: 1,

@@ -1,13 +1,15 @@
 /** Batches with a command that reads very much. The cluster is a stand-in that has the same value in every row. */
 import { expect, it } from 'vitest';
+import type { Env } from '../../../../src/base/env.js';
 import { MIB } from '../../../../src/base/limits.js';
 import type { ClusterCalls } from '../../../../src/client/routing/cluster-calls.js';
 import { NO_EXPIRY, type View } from '../../../../src/redis/backend.js';
-import { Batch, type BatchHost } from '../../../../src/redis/backend/cluster/batch.js';
+import { Batch } from '../../../../src/redis/backend/cluster/batch.js';
+import { BatchHost } from '../../../../src/redis/backend/cluster/batch-host.js';
 import { AMPLE_MEMORY } from '../../../../src/base/memory-size.js';
 import { readLimitsOf } from '../../../../src/redis/backend/cluster/command-limits.js';
-import { ClusterReader } from '../../../../src/redis/backend/cluster/cluster-reader.js';
 import { Caller, Job } from '../../../../src/redis/backend/cluster/request.js';
+import { ScanCursors } from '../../../../src/redis/scan-cursors.js';
 
 const FULL_PAGE = { value: new Uint8Array(4 * MIB), expiresAt: NO_EXPIRY };
 
@@ -19,24 +21,18 @@ function callerOf(closures: readonly Job['closure'][], answer: (result: unknown)
   return caller;
 }
 
-function runBatch(host: object, caller: Caller): Promise<void> {
+function runBatch(calls: ClusterCalls, caller: Caller): Promise<void> {
+  const env = { clock: { monotonicMs: () => 0 }, host: {} } as unknown as Env;
+  const snapshots = { isUnavailable: false, next: () => Promise.resolve(undefined) };
+  const host = new BatchHost(env, calls, new ScanCursors(0), snapshots);
   const jobs = caller.start(caller.waiting.length).filter((request) => request instanceof Job);
-  return new Batch(host as BatchHost, jobs).run();
+  return new Batch(host, jobs).run();
 }
 
 /** One job for each count of rows. Returns their answers, and how often the first one ran. */
 async function read(...counts: number[]): Promise<{ answers: unknown[]; runs: number }> {
   const page = { kind: 'get', values: [FULL_PAGE], at: { version: 1 }, nowMs: 1 };
   const calls = { nowMs: () => 0, run: () => Promise.resolve(page) } as unknown as ClusterCalls;
-  const clock = { monotonicMs: () => 0 };
-  const readLimits = readLimitsOf(AMPLE_MEMORY);
-  const host = {
-    calls,
-    clock,
-    readLimits,
-    reader: new ClusterReader(calls),
-    onAnswered: () => undefined,
-  };
   const answers: unknown[] = [];
   const answer = (result: unknown): void => void answers.push(result);
   let runs = 0;
@@ -50,7 +46,7 @@ async function read(...counts: number[]): Promise<{ answers: unknown[]; runs: nu
     return body;
   });
   const caller = callerOf(closures, answer);
-  while (caller.waiting.length > 0) await runBatch(host, caller);
+  while (caller.waiting.length > 0) await runBatch(calls, caller);
   return { answers, runs };
 }
 
@@ -66,15 +62,8 @@ it('refuses more than that, and answers the commands beside it', async () => {
 
 it('ends a batch whose commands have assembled much, although they read no rows', async () => {
   const calls = { nowMs: () => 0 } as unknown as ClusterCalls;
-  const host = {
-    calls,
-    clock: { monotonicMs: () => 0 },
-    readLimits: readLimitsOf(AMPLE_MEMORY),
-    reader: new ClusterReader(calls),
-    onAnswered: () => undefined,
-  };
   const closure = (view: View): void => view.onAssembled?.(512 * MIB);
   const caller = callerOf([closure, closure, closure], () => undefined);
-  await runBatch(host, caller);
+  await runBatch(calls, caller);
   expect(caller.waiting).toHaveLength(2);
 });

@@ -1,9 +1,11 @@
 /** Commands that exceed one log entry, with small thresholds. The simulator's scenario `redis` adds faults. */
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { type Env, SILENT_LOG } from '../../../../src/base/env.js';
+import { GIB } from '../../../../src/base/limits.js';
 import { Commit } from '../../../../src/client/txn/two-phase-commit.js';
 import { createNodeEnv } from '../../../../src/env/node-env.js';
 import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
+import { reportMemory } from '../../../../src/redis/backend/worker/worker-slots.js';
 import type { GatewayConfigInput } from '../../../../src/redis/config.js';
 import type { KeyListener } from '../../../../src/redis/relay.js';
 import { inlineWorkers } from '../../../../src/sim/nokv/gateway.js';
@@ -57,10 +59,10 @@ describe.each([
 ])('on %s', (_name, cuts) => {
   const cluster = OneNodeCluster.forTests(undefined, cuts);
 
-  async function gateway(config?: GatewayConfigInput) {
+  async function gateway(config?: GatewayConfigInput, usedMemoryShare?: () => number) {
     await cluster.serve();
     const { cluster: reached } = await cluster.reach(env);
-    const workers = inlineWorkers(env, reached);
+    const workers = inlineWorkers(env, reached, usedMemoryShare);
     const backend = new ClusterBackend(env, reached, { workers });
     const peers = new Peers(env, backend, () => env.clock.sleep(1), config);
     return {
@@ -181,6 +183,15 @@ describe.each([
     ];
     expect(ordered.slice(ordered.indexOf('b'))).toEqual(all);
     expect(new Set(urgent)).toEqual(new Set(ordered));
+  });
+
+  it('stops a script without an effect while the other workers use the memory', async () => {
+    const slot = { index: 0, usedMib: Int32Array.of(0, 3072, 3072) };
+    const { client } = await gateway(undefined, () => (reportMemory(slot, GIB, 9 * GIB), 0));
+    const script = "for/i=1,200/do/redis.pcall('SET','k'..i,i)end".replaceAll('/', '\t');
+    expect(await client.ask(`EVAL ${script} 0`, 'DBSIZE')).toMatch(/^OOM .*two thirds.*, 0$/);
+    slot.usedMib[1] = 0;
+    expect(await client.ask(`EVAL ${script} 0`, 'DBSIZE')).toBe('nil, 200');
   });
 
   it('needs no worker for a read that can run in steps', async () => {

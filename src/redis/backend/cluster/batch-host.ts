@@ -1,0 +1,66 @@
+/** What the batches of one thread share: the connection to the cluster, the limits, and the counters of their results. */
+import type { Clock, Env, Random } from '../../../base/env.js';
+import { AMPLE_MEMORY } from '../../../base/memory-size.js';
+import type { ClusterCalls } from '../../../client/routing/cluster-calls.js';
+import { WaitLines } from '../../../engine/txn/wait-lines.js';
+import {
+  CLUSTER_VERSION_OF_PROTOCOL_4,
+  CLUSTER_VERSION_OF_PROTOCOL_5,
+} from '../../../rpc/messages/cluster-record.js';
+import type { CursorStore, Lookups } from '../../backend.js';
+import { ClusterReader } from './cluster-reader.js';
+import {
+  LARGE_WRITE_ROWS,
+  largeWriteLimitsOf,
+  type ReadLimits,
+  readLimitsOf,
+  type WriteLimits,
+} from './command-limits.js';
+import { HintWriter } from './hint-writer.js';
+import type { SharedSnapshots } from './shared-snapshots.js';
+import type { SharedThread } from './shared-thread.js';
+
+export class BatchHost {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly reader: ClusterReader;
+  readonly lines: WaitLines;
+  readonly hints: HintWriter;
+  readonly readLimits: ReadLimits;
+  /** The limits from cluster version 2 on. */
+  readonly writeLimits: WriteLimits;
+  /** See LARGE_WRITE_ROWS. */
+  readonly largeRows: number;
+  /** Set in a gateway inside a store. */
+  thread: SharedThread | undefined = undefined;
+  /** These three are as in `Backend`. */
+  readonly lookups: Lookups = { hits: 0, misses: 0 };
+  hasFailed = false;
+  clears = 0;
+
+  constructor(
+    { clock, random, host, simulation }: Env,
+    readonly calls: ClusterCalls,
+    readonly cursors: CursorStore,
+    readonly snapshots: Pick<SharedSnapshots, 'next' | 'isUnavailable'>,
+  ) {
+    this.clock = clock;
+    this.random = random;
+    this.reader = new ClusterReader(calls);
+    this.lines = new WaitLines(clock);
+    // A full disk refuses hints just when the space of deleted collections is needed, so the reaper must search for them.
+    this.hints = new HintWriter(clock, calls, () => this.clears++);
+    this.readLimits = readLimitsOf(host.memory ?? AMPLE_MEMORY);
+    this.writeLimits = largeWriteLimitsOf(host.memory ?? AMPLE_MEMORY);
+    this.largeRows = simulation?.knob('largeWriteRows', LARGE_WRITE_ROWS) ?? LARGE_WRITE_ROWS;
+  }
+
+  /** True if the leaders can validate a set of keys (key-sets.ts). */
+  get hasKeySets(): boolean {
+    return this.calls.clusterVersion >= CLUSTER_VERSION_OF_PROTOCOL_5;
+  }
+
+  get hasOldFormat(): boolean {
+    return this.calls.clusterVersion < CLUSTER_VERSION_OF_PROTOCOL_4;
+  }
+}
