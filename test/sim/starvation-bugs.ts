@@ -65,6 +65,26 @@ export const STARVATION_BUGS: readonly KnownBug[] = [
     'oracle.reserve(reservation)',
     'oracle.untilVisible()',
   ]),
+  starves('a Redis script with SCAN conflicts with updates, and then stalls their writers', [
+    'redis/backend/cluster/batch.ts',
+    'this.#host.hasKeySets',
+    'false',
+  ]),
+  starves('a Redis script with SCAN stalls all writers after the lock of an update', [
+    'raftstore/txn/lock-table.ts',
+    'isPut: written !== undefined',
+    'isPut: false',
+  ]),
+  starves('slow Redis scripts block all large writes', [
+    'redis/backend/worker/worker-slots.ts',
+    'THREADS_MAX - 1',
+    'THREADS_MAX',
+  ]),
+  starves('a large Redis write delays the invalidations of other keys', [
+    'redis/backend/relay/follower.ts',
+    'listener.isUrgent !== true',
+    'true',
+  ]),
   {
     name: 'order: a write does not wait for an earlier write of one key',
     scenario: 'order',

@@ -47,7 +47,7 @@ const ROWS_MAX = 1000;
 const JOBS = 100;
 
 const READ_AND_WRITE = `for _, key in ipairs(ARGV) do redis.call('SET', key, redis.call('GET', key) or 1) end`;
-const SCAN_AND_WRITE = `
+export const SCAN_AND_WRITE = `
   local cursor, count = '0', 0
   repeat
     local page = redis.call('SCAN', cursor, 'COUNT', 1000)

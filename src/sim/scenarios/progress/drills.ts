@@ -1,17 +1,13 @@
 /** The checks of the scenario `progress` that are not pairs of calls on a cluster. Each seed ends with one of them. */
 import { hasCode } from '../../../base/errors.js';
-import type { Prng } from '../../../base/prng.js';
 import { openDb } from '../../../engine/db.js';
 import { SeedHooks } from '../../hooks.js';
 import { ENGINE } from '../../nokv/rows.js';
 import { Violation } from '../../violation.js';
 import { VALUE } from './calls.js';
-import type { Side } from './side.js';
+import { REDIS_DRILLS } from './redis-drills.js';
+import { type Drill, DRILL_ROUND_TRIP_MS } from './side.js';
 
-/** The side has a round trip of DRILL_ROUND_TRIP_MS. @throws (rejects) Violation */
-type Drill = (side: Side, random: Prng) => Promise<void>;
-
-export const DRILL_ROUND_TRIP_MS = 50;
 const LEASE_MS = 1000;
 /** With so few calls in flight, a small burst already fills the client's backlog for longer than a lease. */
 const RUNNING_CALLS = 2;
@@ -68,4 +64,5 @@ export const DRILLS: readonly Drill[] = [
   readWhileHolding,
   closeWhileAcquiring,
   awaitInEmbeddedTransaction,
+  ...REDIS_DRILLS,
 ];

@@ -9,9 +9,9 @@ import { Violation, violationOf } from '../../violation.js';
 import { startCluster } from '../backup/restores.js';
 import type { Scenario, ScenarioRun } from '../scenario.js';
 import { type Caller, type CallKind, CALLS } from './calls.js';
-import { DRILL_ROUND_TRIP_MS, DRILLS } from './drills.js';
+import { DRILLS } from './drills.js';
 import { type Layout, pairsOf } from './pairs.js';
-import { CUTS, ROWS, Side } from './side.js';
+import { CUTS, DRILL_ROUND_TRIP_MS, ROWS, Side } from './side.js';
 
 const SCRIPT_MS = 600_000;
 /** This limit catches the calls that have no timeout, or that repeat their requests after one, such as `lock` and an ingest. */

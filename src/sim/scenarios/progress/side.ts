@@ -1,7 +1,9 @@
 /** One side of a pair in the scenario `progress`: a machine at some distance from the cluster, with its clients, gateway and rows. */
 import type { Env } from '../../../base/env.js';
-import { reachCluster } from '../../../client/routing/reach-cluster.js';
+import type { Prng } from '../../../base/prng.js';
+import { reachCluster, type ReachedCluster } from '../../../client/routing/reach-cluster.js';
 import { type ByteClient, EncodedClient } from '../../../client/typed/encoded-client.js';
+import type { Workers } from '../../../redis/backend/worker/worker-call.js';
 import { RedisError } from '../../../redis/protocol/reply.js';
 import type { RedisConnection } from '../../../tools/redis-import/redis-connection.js';
 import { connectToRedis, type ServedRedis, serveRedis } from '../../nokv/gateway.js';
@@ -13,6 +15,10 @@ export type Area = 'a' | 'b';
 export const CUTS = ['a/m', 'b/m'];
 /** The number of rows that an area has in each of its regions. */
 export const ROWS = 24;
+export const DRILL_ROUND_TRIP_MS = 50;
+
+/** A check on a side of its own, which has a round trip of DRILL_ROUND_TRIP_MS. @throws (rejects) Violation */
+export type Drill = (side: Side, random: Prng) => Promise<void>;
 
 export type Client = Pick<Caller, 'env' | 'db' | 'calls' | 'redis'>;
 export type Rows = Omit<Caller, keyof Client>;
@@ -49,12 +55,15 @@ export class Side {
   }
 
   async #connectToGateway(): Promise<RedisConnection> {
-    const { env } = this;
-    this.#gateway ??= reachCluster(env, this.#run.cluster.addresses).then((cluster) =>
-      serveRedis(env, cluster),
-    );
-    await this.#gateway;
-    return connectToRedis(env);
+    await (this.#gateway ?? this.startGateway(this.env));
+    return connectToRedis(this.env);
+  }
+
+  /** A drill calls this before the first Redis command, to give the gateway other knobs or workers. */
+  startGateway(env: Env, workersOf?: (cluster: ReachedCluster) => Workers): Promise<ServedRedis> {
+    return (this.#gateway = reachCluster(env, this.#run.cluster.addresses).then((cluster) =>
+      serveRedis(env, cluster, false, workersOf?.(cluster)),
+    ));
   }
 
   /** Returns all rows of the area in one region or in both, or only those with the number `own`. */
