@@ -184,3 +184,31 @@ it('applies each waiting write once although replies are lost', async () => {
   await world.settled(Promise.all(writes));
   expect((await world.settled(dbs[0]!.getMany(['a', 'z']))).map(text)).toEqual(['10', '5']);
 });
+
+it.each([6, 1])(
+  'lets the queue consumers of %d clients record each job under a new key in an earlier region',
+  async (clients) => {
+    const prefix = 'done/';
+    const world = await started(new SplitWorld(1, ['m', 't']));
+    const dbs = await distantClients(world, clients, 2, {});
+    const jobs = many(60, (i) => String(970 + i).padStart(4, '0'));
+    await world.settled(putAll(dbs[0]!, ...jobs.map((job) => `q/${job}`)));
+    const takeOne = (db: ClusterClient) =>
+      db.transaction(async (txn) => {
+        for await (const { key } of txn.scan({ prefix: 'q/', limit: 1 })) {
+          txn.del(key);
+          txn.put(prefix + text(key)!.slice(2), '');
+          return true;
+        }
+        return false;
+      });
+    const consume = async (i: number): Promise<number> => {
+      let taken = 0;
+      while (await takeOne(dbs[i % clients]!)) taken++;
+      return taken;
+    };
+    const counts = await world.settled(Promise.all(many(24, consume)));
+    expect(counts.reduce((sum, taken) => sum + taken)).toBe(jobs.length);
+    expect(await world.settled(dbs[0]!.count({ prefix }))).toBe(jobs.length);
+  },
+);

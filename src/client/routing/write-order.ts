@@ -2,7 +2,7 @@
  * Makes the overlapping plain writes of one client take effect in the order of their calls, although the caller awaits none of them.
  *
  * The *predecessors* of a write are the unfinished earlier writes with which it shares a key. A write that waited for all of them would
- * cost a hot key one round trip each. It is therefore sent *early*, as soon as each predecessor is on its way as a single request. It names
+ * cost a hot key one round trip each. It is therefore sent *early*, as soon as each predecessor is in progress as a single request. It names
  * their request ids, and the leader evaluates it only after all of them (raftstore/write/request-evaluator.ts). So the order does not
  * depend on routes, leaders or connections. Stores before protocol version 5 get no such ids, and keep only the order of arrival.
  *
@@ -75,7 +75,7 @@ class Write {
   /** False for a range delete, which takes several steps, and for the release of a lock, which overtakes other calls in the client. */
   isPipelined = false;
   /** True while a request that starts now would be behind this write's request. */
-  isOnItsWay = false;
+  isAhead = false;
   /** False if nothing has happened to the predecessors since the last attempt began, so that another one would be refused again. */
   hasChance = true;
   /** It may still list finished writes while `awaited` exceeds PREDECESSORS_MAX. */
@@ -114,7 +114,7 @@ class Write {
   /** Returns true if the write may be sent although it has predecessors. A write that lacks only room joins the stalled ones. */
   mayStartEarly(): boolean {
     if (!this.isPipelined || !this.hasChance || this.awaited > PREDECESSORS_MAX) return false;
-    if (this.predecessors?.every(({ isOnItsWay }) => isOnItsWay) !== true) return false;
+    if (this.predecessors?.every(({ isAhead }) => isAhead) !== true) return false;
     const { hasRoom, stalled } = this.pipeline as Pipeline;
     if (!hasRoom) stalled.add(this);
     return hasRoom;
@@ -260,7 +260,7 @@ export class WriteOrder {
       },
       (error: unknown) => {
         if (pipeline !== undefined) pipeline.running--;
-        write.isOnItsWay = false;
+        write.isAhead = false;
         if (isOutOfOrder(error)) {
           write.state = 'waiting';
           if (pipeline !== undefined) pipeline.limit--;
@@ -272,8 +272,8 @@ export class WriteOrder {
 
   #onQueued(write: Write): void {
     // A write that is queued again has met a lock or a new route. All its followers must pass with it, before the next lock appears.
-    if (write.isOnItsWay && write.pipeline !== undefined) write.pipeline.limit = RUNNING_MAX;
-    write.isOnItsWay = true;
+    if (write.isAhead && write.pipeline !== undefined) write.pipeline.limit = RUNNING_MAX;
+    write.isAhead = true;
     if (write.followers === undefined) return;
     for (const later of write.followers) later.hasChance = true;
     this.#advance(write.followers);

@@ -2,7 +2,10 @@
  * The place of one call in the leaders' queues (docs/internals/waiting.md), through all its attempts. After an attempt has lost to a lock,
  * a reservation or a conflict, the call reserves all that this attempt has touched. Other writers then wait until it has committed.
  */
+import { compareArrays, sharedPrefixLength } from '../../base/bytes.js';
 import type { Clock, Random } from '../../base/env.js';
+import { keyRangeOf } from '../../engine/key-range.js';
+import { containsKey, partIn, type Range } from '../../raftstore/region/contains.js';
 import type { Unchanged } from '../../rpc/messages/kv.js';
 import { LEASE_MS_MAX, newHolder } from '../../rpc/messages/txn.js';
 import { sizeOfOperations } from '../../rpc/request-cost.js';
@@ -23,6 +26,7 @@ export const WAIT_TIMEOUTS_MAX = 10;
 export interface ReservingCalls {
   readonly mayExecute: boolean;
   readonly timeoutMs: number;
+  rangeOf(key: Uint8Array | undefined): Range | undefined;
   reserve(request: ReserveRequest, endMs: number): Promise<Reserved | undefined>;
 }
 
@@ -59,15 +63,38 @@ export class Contention {
   onConflict(write: Write, lostOn: readonly Unchanged[], attemptMs: number): void {
     const { unchanged = [], clears = [], operations } = write;
     this.#hasLost = true;
+    this.#lostOn.push(...lostOn, ...lostOn.flatMap((row) => this.#rangeOfMovingKey(row)));
     this.#written = [...clears.map(rangeAsRead), ...endsOf(operations).map(asRead)];
     // A reserved set of keys would hold up the updates of those keys, so a call reserves it only after it has lost on it.
     const reads = unchanged.filter(({ listedAtMs }) => listedAtMs === undefined);
     this.#rows = [...endsOf(reads), ...this.#written];
-    this.#lostOn.push(...lostOn);
     this.#writtenBytes = sizeOfOperations(operations);
     // A turn may have been lost because its lease ended during the wait for a later region, so each lease is twice as long as the last.
     const leaseMs = Math.max(2 * this.#leaseMs, LEASE_MS_MIN + LEASE_FACTOR * attemptMs);
     this.#leaseMs = this.isLarge ? LEASE_MS_MAX : Math.min(LEASE_MS_MAX, Math.ceil(leaseMs));
+  }
+
+  /**
+   * A call can lose its turn on a key that its previous attempt has not touched, such as one that it derives from a counter. The next
+   * attempt may touch yet another one. So this returns the range in which the key moves: the prefix that it shares with the nearest key of
+   * the previous attempt in its region. The prefix is one byte shorter, so that the range also covers a carry.
+   */
+  #rangeOfMovingKey({ family, rows }: Unchanged): Unchanged[] {
+    const region = 'key' in rows ? this.#host.calls.rangeOf(rows.key) : undefined;
+    if (!('key' in rows) || region === undefined) return [];
+    const { key } = rows;
+    let shared = -1;
+    for (const { family: otherFamily, rows: other } of this.#rows) {
+      if (otherFamily !== family || !('key' in other) || !containsKey(region, other.key)) continue;
+      if (compareArrays(other.key, key) === 0) return [];
+      shared = Math.max(
+        shared,
+        sharedPrefixLength(key, 0, key.length, other.key, 0, other.key.length),
+      );
+    }
+    if (shared < 0) return [];
+    const { start, end } = keyRangeOf({ prefix: key.subarray(0, Math.max(0, shared - 1)) });
+    return [rangeAsRead({ family, ...partIn(region, start, end) })];
   }
 
   get shouldReserve(): boolean {
