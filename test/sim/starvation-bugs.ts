@@ -50,6 +50,11 @@ export const STARVATION_BUGS: readonly KnownBug[] = [
     ],
     seedOfPair('queue consumer', 'one region', 'get', 1),
   ),
+  starves('a transaction reserves a derived key, but not the range in which it moves', [
+    'client/txn/contention.ts',
+    'if (shared < 0) return [];',
+    'if (shared >= -1) return [];',
+  ]),
   starves('the renewal of a lock waits behind reads', [
     'rpc/request-cost.ts',
     ' || isOnLease(call.conditions[0])',

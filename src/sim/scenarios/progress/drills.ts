@@ -13,6 +13,11 @@ const LEASE_MS = 1000;
 const RUNNING_CALLS = 2;
 const BURST = (2 * LEASE_MS * RUNNING_CALLS) / DRILL_ROUND_TRIP_MS;
 
+const BILLING_CLIENTS = 6;
+const BILLS = 6;
+/** A call needs one retry to reserve, and one for each range that it adds. This limit shows a lack of progress sooner than the default. */
+const BILL_OPTIONS = { retries: 5 };
+
 const readWhileHolding: Drill = async (side, random) => {
   const simulation = new SeedHooks({ runningCallsMax: RUNNING_CALLS }, random);
   const { db } = await side.connect({ ...side.env, simulation });
@@ -60,9 +65,27 @@ const awaitInEmbeddedTransaction: Drill = async ({ env }, random) => {
   await db.close();
 };
 
+/** Each transaction writes a key that it derives from a counter, in a region that calls reserve before the counter's. */
+const numberBills: Drill = async (side) => {
+  const bill = async (): Promise<void> => {
+    const { db } = await side.connect();
+    for (let i = 0; i < BILLS; i++) {
+      await db.transaction(async (txn) => {
+        const number = Number(Buffer.from((await txn.get('a/next-bill')) ?? '0').toString());
+        txn.put('a/next-bill', String(number + 1));
+        txn.put(`a/bill/${1000 + number}`, VALUE);
+      }, BILL_OPTIONS);
+    }
+  };
+  await Promise.all(Array.from({ length: BILLING_CLIENTS }, bill)).catch((error: unknown) => {
+    throw new Violation('progress', `a transaction with a derived key fails: ${String(error)}`);
+  });
+};
+
 export const DRILLS: readonly Drill[] = [
   readWhileHolding,
   closeWhileAcquiring,
   awaitInEmbeddedTransaction,
   ...REDIS_DRILLS,
+  numberBills,
 ];
