@@ -148,6 +148,7 @@ export class Batch {
   async #decide(): Promise<Decision> {
     const { reader, calls, clock, thread, snapshots, largeRows } = this.#host;
     const reads = reader.begin();
+    reads.contention = this.#contention;
     const isCrossRegion = calls.isSplit && (this.#isCrossRegion || !areInOneRegion(this.#jobs));
     const at = isCrossRegion ? await snapshots.next() : undefined;
     let decision = new Decision(this.#host, this.#jobs, reads);

@@ -106,7 +106,7 @@ export class ClusterReader {
       const page = pageOf(keys, done);
       const bytes = page.reduce((sum, key) => sum + key.length, 0);
       const call = { kind: 'get', family, keys: page, bytesMax: PAGE_BYTES, at: reads.at } as const;
-      const result = resultOf('get', await this.#calls.run('read', call, bytes));
+      const result = resultOf('get', await this.#calls.run('read', call, bytes, reads.contention));
       this.#recordResponse(result, reads);
       for (const value of result.values) this.#add(keys[done++] as Named, value, reads);
     } while (
@@ -152,7 +152,7 @@ export class ClusterReader {
     const range = { family, start, end, isReverse, isKeysOnly };
     const limits = { rowsMax, bytesMax, at: reads.at };
     const call = { kind: 'scan', ...range, ...limits } as const;
-    const result = resultOf('scan', await this.#calls.run('read', call, 0));
+    const result = resultOf('scan', await this.#calls.run('read', call, 0, reads.contention));
     this.#recordResponse(result, reads);
     return result;
   }

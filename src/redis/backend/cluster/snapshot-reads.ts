@@ -3,6 +3,7 @@
  * closure that needs something else is aborted with MISSING, and runs again after the fetch.
  */
 import { compareArrays } from '../../../base/bytes.js';
+import type { Contention } from '../../../client/txn/contention.js';
 import type { KeyCounts, StoredValue } from '../../backend.js';
 import type { ReadSnapshot } from '../../../rpc/messages/kv.js';
 
@@ -38,6 +39,8 @@ export class SnapshotReads {
   readonly unused: Set<string>;
   /** The rows that were fetched although no closure had asked for them (read-ahead.ts). */
   ahead: RowsAhead | undefined = undefined;
+  /** The place of the batch in the leaders' queues. The reads name it, so that they count as those of a holder during its turn. */
+  contention: Contention | undefined = undefined;
   /** The total size of the fetched values. */
   bytes: number;
   /** True once a store has answered one of these reads. */

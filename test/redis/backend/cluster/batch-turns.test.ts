@@ -1,0 +1,75 @@
+/** How a batch of the general path waits after a conflict, and whom it holds up meanwhile. The tests run in simulated time. */
+import { expect, it, vi } from 'vitest';
+import { Prng } from '../../../../src/base/prng.js';
+import { RUNNING_MAX } from '../../../../src/client/routing/call-queue.js';
+import { reachCluster } from '../../../../src/client/routing/reach-cluster.js';
+import { FAMILY_DEFAULT } from '../../../../src/engine/key.js';
+import type { KeyspaceView } from '../../../../src/redis/backend.js';
+import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
+import { SeedHooks } from '../../../../src/sim/hooks.js';
+import { intercept, text } from '../../../client/intercept.js';
+import { SplitWorld } from '../../../client/split-world.js';
+
+/** Starts a cluster that is cut at `n`, a gateway's backend, and a client that acts as its rival. */
+async function start(largeWriteRows = 1000) {
+  const world = await new SplitWorld(1, ['n'], {}, [1]).start();
+  const rival = await world.connect();
+  await world.settled(rival.batch(['a', 'z'].map((key) => ({ type: 'put', key, value: '0' }))));
+  const env = { ...world.clientEnv(), simulation: new SeedHooks({ largeWriteRows }, new Prng(1)) };
+  const cluster = await world.settled(reachCluster(env, world.addresses, { timeoutMs: 100_000 }));
+  const backend = new ClusterBackend(env, cluster);
+  const { calls } = cluster;
+  /** Sends a command as a new client. It increments the keys, and returns the new value of the last one. */
+  const increment = (keys: readonly string[], also?: (view: KeyspaceView) => unknown) => {
+    const rows = keys.map((key) => Buffer.from(key));
+    const closure = (view: KeyspaceView): number => {
+      let value = 0;
+      for (const row of rows) {
+        value = Number(text(view.get(row)?.bytes) ?? 0) + 1;
+        view.set(row, Buffer.from(String(value)), 0);
+      }
+      also?.(view);
+      return value;
+    };
+    return backend.updateUnchanged(new Map(), closure, rows, {});
+  };
+  /** Calls `hook` before each read or write of the gateway. */
+  const before = (hook: (kind: string) => Promise<unknown> | undefined): void => {
+    const run = calls.run.bind(calls);
+    vi.spyOn(calls, 'run').mockImplementation(async (name, call, ...rest) => {
+      await hook(call.kind);
+      return run(name, call, ...rest);
+    });
+  };
+  return { world, rival, calls, increment, before };
+}
+
+/** Returns a promise that stays pending until `open` is called. */
+function gate(): { opened: Promise<void>; open: () => void } {
+  let open = (): void => undefined;
+  return { opened: new Promise<void>((resolve) => (open = resolve)), open };
+}
+
+it('sends the reads of a batch at its turn past a burst of other reads', async () => {
+  const { world, rival, calls, increment, before } = await start();
+  const stuck = gate();
+  intercept(async (call, handle) => {
+    if (call.kind === 'get' && text(call.keys[0]) === 'stuck') await stuck.opened;
+    return handle();
+  });
+  let writes = 0;
+  before((kind) => (kind === 'write' && writes++ === 0 ? rival.put('a', '5') : undefined));
+  const get = { kind: 'get', family: FAMILY_DEFAULT, bytesMax: 100, at: undefined } as const;
+  const burst: Promise<unknown>[] = [];
+  const reserve = calls.reserve.bind(calls);
+  vi.spyOn(calls, 'reserve').mockImplementationOnce(async (...request) => {
+    while (burst.length < RUNNING_MAX + 10)
+      burst.push(calls.run('read', { keys: [Buffer.from('stuck')], ...get }, 5));
+    await world.nap(10);
+    return reserve(...request);
+  });
+  const listing = increment(['a'], (view) => [...view.keysAfter(0, undefined)]);
+  expect(await world.settled(listing, 400)).toBe(6);
+  stuck.open();
+  await world.settled(Promise.all(burst));
+});
