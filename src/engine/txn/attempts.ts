@@ -94,7 +94,8 @@ export async function runAttempts<T, C, X extends Attempted<C>>(
     for (let attempt = 0; ; attempt++) {
       const transaction = source.begin();
       transaction.run(ticket);
-      ticket.startLease(attempt < retries);
+      // Only the last attempt is sure not to yield, so a caller without one could yield forever, each time on another key.
+      ticket.startLease(attempt < retries && retries !== Infinity);
       try {
         const result = await fn(transaction);
         ticket.stopLease();

@@ -73,3 +73,20 @@ it('sends the reads of a batch at its turn past a burst of other reads', async (
   stuck.open();
   await world.settled(Promise.all(burst));
 });
+
+it('commits a command on a key of another batch that is waiting for its turn', async () => {
+  const { world, rival, increment, before } = await start();
+  const stuck = gate();
+  intercept(async (call, handle) => {
+    if (call.kind === 'reserve' && call.reads.length > 0) await stuck.opened;
+    return handle();
+  });
+  let writes = 0;
+  before((kind) => (kind === 'write' && writes++ === 0 ? rival.put('a', '5') : undefined));
+  // The two clients share a batch, and only the first one loses to the rival.
+  const batch = Promise.all([increment(['a']), increment(['b'])]);
+  await world.settled(world.nap(200));
+  expect(await world.settled(increment(['b']), 400)).toBe(1);
+  stuck.open();
+  expect(await world.settled(batch)).toEqual([6, 2]);
+});
