@@ -50,7 +50,8 @@ export class Batch {
   readonly #contention: Contention;
   /** The monotonic time at which the batch stops retrying. */
   #endMs = 0;
-  #conflicts = 0;
+  #hasConflicted = false;
+  #lostAttempts = 0;
   /** True once the batch needs a snapshot that is valid in all regions. */
   #isCrossRegion: boolean;
   #isFetching = false;
@@ -111,25 +112,37 @@ export class Batch {
     const attempt = new ManagedAttempt(this.#contention, this.#host.calls);
     let ticket: Ticket;
     let decision: Decision;
-    const fail = (error: unknown): never => {
-      if (!needsNewSnapshot(error)) throw error;
-      // The snapshot was valid in only one region, or a region can no longer serve it. The retry takes one from PD.
-      this.#isCrossRegion = true;
-      throw RUN_AGAIN;
-    };
+    const fail = (error: unknown): never => this.#endAttempt(error);
     return {
       isOpen: true,
       run: (given) => void (ticket = given),
       decide: async () => (decision = await this.#decide().catch(fail)),
       conclude: () => this.#commit(decision, attempt, ticket).then(() => attempt.end(), fail),
       rollback: () => attempt.end(),
-      hasFailedWith: (error) => (error as ConflictError).outcome === 'none',
+      hasFailedWith: (error) => error === RUN_AGAIN,
     };
+  }
+
+  /**
+   * Decides whether another attempt follows a failed one. This precedes the wait for a turn, so a batch that has waited always runs again.
+   * @throws RUN_AGAIN, or the error of the remaining jobs
+   */
+  #endAttempt(error: unknown): never {
+    // The snapshot was valid in only one region, or a region can no longer serve it. The retry takes one from PD.
+    if (needsNewSnapshot(error)) this.#isCrossRegion = true;
+    else if (!(error instanceof ConflictError) || error.outcome !== 'none') throw error;
+    else if (!this.#hasConflicted) {
+      // The first attempt of a slow command may outlast the time for conflicts, which therefore begins only now.
+      this.#hasConflicted = true;
+      this.#restartDeadline();
+    }
+    if (++this.#lostAttempts < LARGE_ATTEMPTS_MIN && this.#contention.isLarge)
+      this.#restartDeadline();
+    throw this.#host.clock.monotonicMs() > this.#endMs ? tooManyConflicts() : RUN_AGAIN;
   }
 
   async #waitForTurn(ticket: Ticket): Promise<void> {
     const contention = this.#contention;
-    if (this.#host.clock.monotonicMs() > this.#endMs) throw tooManyConflicts();
     if (contention.shouldReserve && !(await contention.reserve(this.#endMs)))
       ticket.dissolveLines();
   }
@@ -246,9 +259,6 @@ export class Batch {
   #onFailure(outcomes: readonly Outcome[], error: unknown): void {
     const code = error instanceof NokvError && error.outcome === 'none' ? error.code : undefined;
     this.#host.hasFailed = code !== 'NOKV_CONFLICT';
-    // The first attempt of a slow command may outlast the time for conflicts, which therefore begins only now.
-    const attemptsMin = this.#contention.isLarge ? LARGE_ATTEMPTS_MIN : 2;
-    if (code === 'NOKV_CONFLICT' && ++this.#conflicts < attemptsMin) this.#restartDeadline();
     const refused = code === 'NOKV_NO_SPACE' ? outcomes.filter(storesData) : [];
     const storing = new Set(refused.map(({ job }) => job));
     if (storing.size === 0) throw error;

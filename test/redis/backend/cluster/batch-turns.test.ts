@@ -4,6 +4,7 @@ import { Prng } from '../../../../src/base/prng.js';
 import { RUNNING_MAX } from '../../../../src/client/routing/call-queue.js';
 import { reachCluster } from '../../../../src/client/routing/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../../../src/engine/key.js';
+import { timestampRefused } from '../../../../src/raftstore/txn/prewrite.js';
 import type { KeyspaceView } from '../../../../src/redis/backend.js';
 import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
 import { SeedHooks } from '../../../../src/sim/hooks.js';
@@ -89,4 +90,48 @@ it('commits a command on a key of another batch that is waiting for its turn', a
   expect(await world.settled(increment(['b']), 400)).toBe(1);
   stuck.open();
   expect(await world.settled(batch)).toEqual([6, 2]);
+});
+
+it('runs a batch once more after a long wait behind another batch of its gateway', async () => {
+  const { world, rival, increment, before } = await start();
+  const stuck = gate();
+  let [writes, turns] = [0, 0];
+  // Both batches lose their first attempt, and the response to the commit of the first turn is late.
+  before((kind) => {
+    if (kind !== 'write' || writes++ > 1) return undefined;
+    return world.nap(300).then(() => rival.put('a', '5'));
+  });
+  intercept(async (call, handle) => {
+    const response = await handle();
+    if (call.kind === 'write' && call.holder !== undefined && turns++ === 0) await stuck.opened;
+    return response;
+  });
+  const first = increment(['a']);
+  await world.settled(world.nap(150));
+  const second = increment(['a']);
+  await world.settled(world.nap(12_000));
+  stuck.open();
+  expect(await world.settled(Promise.all([first, second]))).toEqual([6, 6]);
+});
+
+it('runs a large command again if a region refuses the snapshot of its long first attempt', async () => {
+  const { world, increment, before } = await start(2);
+  let gets = 0;
+  before(async (kind) => {
+    if (kind !== 'get' || ++gets !== 2) return;
+    await world.nap(11_000);
+    throw timestampRefused(1);
+  });
+  const large = increment(['a', 'b', 'c'], (view) => view.get(Buffer.from('d')));
+  expect(await world.settled(large)).toBe(1);
+  expect(gets).toBeGreaterThan(2);
+});
+
+it('fails a batch that loses every attempt for 10 seconds', async () => {
+  const { world, rival, increment, before } = await start();
+  before((kind) => (kind === 'write' ? rival.put('a', '5') : undefined));
+  await expect(world.settled(increment(['a']), 30_000)).rejects.toMatchObject({
+    code: 'NOKV_CONFLICT',
+    outcome: 'none',
+  });
 });
