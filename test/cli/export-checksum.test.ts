@@ -3,7 +3,8 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSy
 import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, expect, it } from 'vitest';
+import { text as textOf } from 'node:stream/consumers';
+import { afterAll, expect, it, onTestFinished } from 'vitest';
 import { checkExport, commitExport } from '../../src/cli/io/export-checksum.js';
 import { canonicalLines } from '../../src/tools/transfer/canonical-lines.js';
 import { OutputFile } from '../../src/cli/io/output-file.js';
@@ -40,6 +41,8 @@ it('accepts the rows of an export however both files were saved', async () => {
   await check(path, `\uFEFF${TEXT.replaceAll('\n', '\r\n\r\n')}`);
   await check(path, Buffer.from(TEXT.trim(), 'utf16le'));
   await check(path, TEXT.replace(LINES[0]!, '{ "value": "\\u00e9", "key": "a" }'));
+  // The re-saved checksum is still enforced, so the files above were accepted because they match it.
+  await expect(check(path, TEXT.replace('é', 'e'))).rejects.toThrow('its rows differ');
 });
 
 it('refuses a file that was cut off or changed, and a checksum that it cannot read', async () => {
@@ -56,11 +59,14 @@ it('refuses a file that was cut off or changed, and a checksum that it cannot re
 
 it('imports a file without a path, and one beside the checksum of another program', async () => {
   const path = await exportTo('foreign');
+  await expect(check(path, `${LINES[0]}\n`)).rejects.toThrow('it has 1 row');
   writeFileSync(`${path}.checksum`, `${'9f'.repeat(32)}  foreign\n`);
   await check(path, `${LINES[0]}\n`);
   const source = await openSource('import', path, new AbortController().signal);
   for (const name of [path, `${path}.checksum`]) rmSync(name);
-  await checkExport(source, canonicalLines, true).finally(source.close);
+  onTestFinished(source.close);
+  await checkExport(source, canonicalLines, true);
+  expect(await textOf(source.chunks)).toBe(`${LINES[0]}\n`);
 });
 
 it.runIf(hasLinux())('exports into a pipe without a path', async () => {

@@ -63,6 +63,8 @@ describe.runIf(hasPosix())('a directory or pipe with the name of a database file
     make.directory(join(fresh, '000999.sst'));
     const db = await openDb(diskEnv(), fresh);
     await db.close();
+    expect(lstatSync(join(fresh, '000999.sst')).isDirectory()).toBe(true);
+    expect(await foreignIn(fresh)).toEqual([]);
   });
 
   it('is not mistaken for a value-log bucket if it is a pipe', async () => {
@@ -71,6 +73,8 @@ describe.runIf(hasPosix())('a directory or pipe with the name of a database file
     make.pipe(join(workdir, 'vlog/bucket-007'));
     const db = await openDb(diskEnv(), workdir);
     await db.close();
+    expect(lstatSync(join(workdir, 'vlog/bucket-007')).isFIFO()).toBe(true);
+    expect(await foreignIn(workdir)).toEqual(['vlog/bucket-007']);
   });
 });
 
@@ -174,8 +178,11 @@ describe('a file number that this database cannot have allocated', () => {
     const opened = await openSim();
     await opened.db.close();
     opened.env.fs.makeDirectory(`${WORKDIR}/CURRENT.tmp`);
-    const { db } = await reopen(opened);
-    await db.put('a', '1');
+    const writer = await reopen(opened);
+    await writer.db.put('a', '1');
+    await writer.db.close();
+    const { db } = await reopen(writer);
+    expect(text(db.get('a'))).toBe('1');
     await db.close();
   });
 });

@@ -273,9 +273,14 @@ describe('a reader in another thread', () => {
 
   it('accepts a handle whose buffer comes from another realm, as under Jest', async () => {
     const { db, env, hub } = await openShared();
-    const control = runInNewContext('new SharedArrayBuffer(8)') as SharedArrayBuffer;
-    const attach = () => attachWith({ ...env, threads: hub.thread(2) }, { ...db.handle, control });
-    expect(attach).not.toThrow(TypeError);
+    await db.put('key', 'value');
+    // The clone shares the memory of the handle's buffer.
+    const control = structuredClone(db.handle.control);
+    Object.setPrototypeOf(control, runInNewContext('SharedArrayBuffer.prototype') as object);
+    expect(control).not.toBeInstanceOf(SharedArrayBuffer);
+    const reader = attachWith({ ...env, threads: hub.thread(2) }, { ...db.handle, control });
+    expect(text(reader.get('key'))).toBe('value');
+    reader.close();
     await db.close();
   });
 

@@ -24,13 +24,18 @@ it('lets no new transaction overtake a slow one that has waited', async () => {
   const fast = times(4, async () => {
     while (!isDone) await db.transaction((txn) => increment(txn, 'n'));
   });
+  const seenByAttempt: string[] = [];
   const slow = async (txn: Transaction): Promise<void> => {
-    const seen = txn.get('n');
+    const seen = text(txn.get('n')) ?? '';
+    seenByAttempt.push(seen);
     await env.clock.nextTurn();
-    txn.put('copy', seen ?? '');
+    txn.put('copy', seen);
   };
   const copying = db.transaction(slow, { retries: 1 }).finally(() => (isDone = true));
   await patiently(env.clock, 'the transactions', Promise.all([fast, copying]));
+  // The first attempt was overtaken. The second had waited in line, and committed what it read.
+  expect(seenByAttempt).toHaveLength(2);
+  expect(text(db.get('copy'))).toBe(seenByAttempt[1]);
 });
 
 it.each(['os', 'disk'] as const)(

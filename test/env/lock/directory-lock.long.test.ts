@@ -18,7 +18,7 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { LockedError } from '../../../src/base/errors.js';
-import { takeLockFile } from '../../../src/env/lock/lock-file.js';
+import { readLockRecord, takeLockFile } from '../../../src/env/lock/lock-file.js';
 import { holderState, ownLockRecord, processStartTime } from '../../../src/env/lock/lock-record.js';
 import { createNodeHost } from '../../../src/env/node-host.js';
 import { NodeFs } from '../../../src/env/node-fs.js';
@@ -224,18 +224,30 @@ describe('takeLockFile', () => {
     return path;
   }
 
-  it('replaces the file of a process that is gone', () => {
-    const path = withRecord({ pid: 2 ** 22 + 1 });
-    takeLockFile(path, 'db', lockSite()).release();
+  /** Checks that taking the lock replaces a stale record with that of this process, and that the release removes the file. */
+  function expectReplaced(change: Record<string, unknown>): void {
+    const since = '2001-02-03T04:05:06.000Z';
+    const path = withRecord({ ...change, since });
+    const site = lockSite();
+    const lock = takeLockFile(path, 'db', site);
+    const record = readLockRecord(path);
+    expect(record).toMatchObject({ pid: process.pid, bootId: site.host.bootId });
+    expect(record?.startTime).toBe(processStartTime(process.pid));
+    expect(record?.since).not.toBe(since);
+    lock.release();
     expect(existsSync(path)).toBe(false);
+  }
+
+  it('replaces the file of a process that is gone', () => {
+    expectReplaced({ pid: 2 ** 22 + 1 });
   });
 
   it('replaces the file of an earlier process with the same pid', () => {
-    takeLockFile(withRecord({ startTime: '1' }), 'db', lockSite()).release();
+    expectReplaced({ startTime: '1' });
   });
 
   it('replaces the file of an earlier boot', () => {
-    takeLockFile(withRecord({ bootId: 'another' }), 'db', lockSite()).release();
+    expectReplaced({ bootId: 'another' });
   });
 
   it.each([true, false])(
@@ -255,7 +267,7 @@ describe('takeLockFile', () => {
   );
 
   it('replaces the file of a living process that lost its kernel lock (a copied workdir)', () => {
-    takeLockFile(withRecord({ kernelLock: true }), 'db', lockSite()).release();
+    expectReplaced({ kernelLock: true });
   });
 
   it('refuses the file of a living process that has no kernel lock', () => {

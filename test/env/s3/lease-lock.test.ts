@@ -84,8 +84,10 @@ it('survives an outage during which no other process wanted it', async () => {
   const lock = await drive(clients[0].take());
   clients[0].isCutOff = true;
   await clock.run(10 * LEASE_MS);
+  await expect(drive(lock.confirm())).rejects.toThrow('unreachable');
   clients[0].isCutOff = false;
-  await expect(drive(lock.confirm())).resolves.toBeUndefined();
+  await drive(lock.confirm());
+  await expect(drive(clients[1].take())).rejects.toThrow('held by process');
 });
 
 it.each([1, 2, 3, 4, 5, 6])(

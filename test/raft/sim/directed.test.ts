@@ -72,7 +72,7 @@ class Schedule {
 }
 
 /** Delays an acknowledgement until its entries have been replaced and its receiver leads again. */
-function staleAcknowledgement(): void {
+function staleAcknowledgement(): Simulation {
   const schedule = new Schedule();
   const isLate = (m: Message): boolean => m.type === MSG_APP_RESP && m.from === 3 && m.index === 6;
   schedule.elect(1, 2, 3, 4, 5);
@@ -92,11 +92,15 @@ function staleAcknowledgement(): void {
   expect(schedule.sim.network.find(isLate)).not.toBe(-1);
   schedule.isHeld = (m) => !isLate(m);
   schedule.among(1, 3);
+  expect(schedule.sim.network.find(isLate)).toBe(-1);
+  return schedule.sim;
 }
 
 describe('an append response of an older term', () => {
   it('is not counted', () => {
-    expect(staleAcknowledgement).not.toThrow();
+    const leader = staleAcknowledgement().node(1);
+    // Only nodes 1 and 4 have the entries after index 5, which is no quorum.
+    expect(leader.status()).toMatchObject({ isLeader: true, term: 4, commit: 5 });
   });
 
   it('commits an entry without a quorum if it is counted, which the checker detects', () => {
