@@ -23,7 +23,7 @@ export interface ScriptCase {
   readonly args: readonly ScriptArg[];
   /** Lines between the directive and the separator. */
   readonly input: readonly string[];
-  /** With its line ends; '' when there is none. */
+  /** The expected output with its line ends, or '' if there is none. */
   readonly expected: string;
   /** Line number of the directive, from 1. */
   readonly line: number;
@@ -35,7 +35,7 @@ export interface ScriptCase {
 
 const SEPARATOR = '----';
 
-/** @throws Error with a line number where the text is no script. */
+/** Parses a script. @throws Error with a line number if the text is not a valid script. */
 export function parseScript(text: string): ScriptCase[] {
   const lines = text.split('\n');
   if (lines[lines.length - 1] === '') lines.pop();

@@ -1,7 +1,7 @@
-/** Lets `toEqual` see at once that two arrays of bytes are equal. By itself it takes seconds for each MiB. */
+/** Gives `toEqual` a fast comparison of byte arrays. Without it, each MiB takes seconds. */
 import { expect } from 'vitest';
 
-/** undefined leaves the decision, and the report of a difference, to vitest. */
+/** Returns undefined to let vitest decide and report the difference. */
 function areSameBytes(a: unknown, b: unknown): true | undefined {
   const areAlike =
     a instanceof Uint8Array && b instanceof Uint8Array && a.constructor === b.constructor;

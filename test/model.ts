@@ -1,19 +1,18 @@
 /**
- * The obvious database: what every operation means, with no thought for speed or disks. Tests run the
- * same operations against it and against a Db and compare what they answer.
+ * A reference model of the database, which defines every operation without regard to speed or disks. Tests run the same operations on the
+ * model and on a Db, and compare the results.
  *
- * A key has a list of entries and a list of the range tombstones that were written over it. A reader
- * (seq, version, now) takes the entry with the highest (version, seq) that it may see; the key shows that
- * entry's value unless it is a delete, has expired, or a tombstone that the reader sees is newer.
- * Nothing is ever dropped.
+ * Each key has a list of entries and a list of the range tombstones that cover it. A reader (seq, version, now) takes the visible entry
+ * with the highest (version, seq). The key has that entry's value unless the entry is a delete, has expired, or is older than a visible
+ * tombstone. Nothing is ever dropped.
  *
- * Keys and values are latin-1 strings, one character per byte: their order is the order of the bytes.
+ * Keys and values are Latin-1 strings with one character per byte, so they sort in byte order.
  */
 export type ModelFamily = 'default' | 'lock' | 'write';
 
 export const MODEL_FAMILIES: readonly ModelFamily[] = ['default', 'lock', 'write'];
 
-/** Highest sequence number and version there can be. */
+/** The highest possible sequence number and version. */
 const ANY = Number.MAX_SAFE_INTEGER;
 
 export interface ModelPut {
@@ -21,9 +20,9 @@ export interface ModelPut {
   readonly family: ModelFamily;
   readonly key: string;
   readonly value: string;
-  /** Wall milliseconds; 0: never. */
+  /** The expiry in wall milliseconds, or 0 for none. */
   readonly expiresAt: number;
-  /** 0: an ordinary write, whose version is its sequence number. */
+  /** 0 for an ordinary write, whose version is its sequence number. */
   readonly version: number;
 }
 
@@ -37,7 +36,7 @@ export interface ModelDelete {
 export interface ModelRangeDelete {
   readonly type: 'deleteRange';
   readonly family: ModelFamily;
-  /** Half-open. */
+  /** The range is half-open. */
   readonly start: string;
   readonly end: string;
   readonly version: number;
@@ -45,7 +44,7 @@ export interface ModelRangeDelete {
 
 export type ModelWrite = ModelPut | ModelDelete | ModelRangeDelete;
 
-/** A moment: what was written by then, judged by the time it was then. */
+/** A snapshot sees the writes up to its sequence number, and evaluates expiry at its own time. */
 export interface ModelSnapshot {
   readonly seq: number;
   readonly createdMs: number;
@@ -53,9 +52,9 @@ export interface ModelSnapshot {
 
 export interface ModelRead {
   readonly family: ModelFamily;
-  /** Default: now. */
+  /** Defaults to the current state. */
   readonly snapshot?: ModelSnapshot | undefined;
-  /** Default: the newest. */
+  /** Defaults to the newest version. */
   readonly version?: number | undefined;
 }
 
@@ -84,7 +83,7 @@ interface Stamp {
 }
 
 export interface ModelEntry extends Stamp {
-  /** undefined: a delete. */
+  /** Undefined for a delete. */
   readonly value: string | undefined;
   readonly expiresAt: number;
 }
@@ -111,19 +110,19 @@ interface Family {
   readonly ingests: Ingest[];
 }
 
-/** An ingest touched keys of [first, last]; end of a range delete included. */
+/** The keys [first, last] that an ingest touched, including the end of a range delete. */
 interface Ingest extends Stamp {
   readonly first: string;
   readonly last: string;
 }
 
-/** The sequence number of a write after `seq`. A managed version is never equal to the number beside it. */
+/** Returns the sequence number of a write after `seq`. A managed version never equals the write's own sequence number. */
 export function nextSeq(seq: number, write: { readonly version: number }): number {
   return write.version === seq + 1 ? seq + 2 : seq + 1;
 }
 
 export class Model {
-  /** Wall time; the test moves it. */
+  /** The wall time, which the test advances. */
   nowMs: number;
   #seq: number;
   readonly #families: Readonly<Record<ModelFamily, Family>>;
@@ -155,7 +154,7 @@ export class Model {
     }
   }
 
-  /** Ordinary writes that an ingest brings: range deletes share the next number, rows the one behind it. */
+  /** Ingests ordinary writes. The range deletes share the next sequence number, and the rows share the one after it. */
   ingest(...writes: readonly ModelWrite[]): void {
     const base = this.#seq;
     for (const type of ['deleteRange', 'row'] as const) {
@@ -184,7 +183,7 @@ export class Model {
     return { seq: this.#seq, createdMs: this.nowMs };
   }
 
-  /** Forgets every write behind this sequence number: a crash took them. */
+  /** Drops every write after this sequence number, as a crash does. */
   rewind(seq: number): void {
     if (seq === this.#seq) return;
     this.#seq = seq;
@@ -200,12 +199,12 @@ export class Model {
     }
   }
 
-  /** What was written with this sequence number under a key; its value is undefined for a delete. */
+  /** Returns the entry of a key with this sequence number. Its value is undefined for a delete. */
   entryAt(family: ModelFamily, key: string, seq: number): ModelEntry | undefined {
     return this.#families[family].keys.get(key)?.entries.find((entry) => entry.seq === seq);
   }
 
-  /** The entry that a snapshot shows under each key that it shows, ascending. */
+  /** Returns the visible entry of each key in a snapshot, in ascending key order. */
   visibleEntries(family: ModelFamily, snapshot: ModelSnapshot): (ModelEntry & { key: string })[] {
     const { keys, order } = this.#families[family];
     return order.flatMap((key) => {
@@ -239,8 +238,8 @@ export class Model {
   }
 
   /**
-   * Was any key of [start, end) written behind `seq`, be it by a range delete? beside: only by a range delete that touches
-   * the start, or by an ingest of keys on both sides. `end` undefined: no bound.
+   * Reports whether any key in [start, end) was written after `seq`, including by a range delete. The result is `beside` if only a range
+   * delete touches the start, or an ingest has keys on both sides. An undefined `end` means no bound.
    */
   writtenSince(
     span: {
@@ -266,7 +265,7 @@ export class Model {
     return isBeside ? 'beside' : undefined;
   }
 
-  /** Keys ever written in a family. */
+  /** Returns the number of keys that were ever written in a family. */
   keyCount(family: ModelFamily): number {
     return this.#families[family].order.length;
   }
@@ -276,7 +275,7 @@ function emptyFamily(): Family {
   return { keys: new Map(), order: [], tombstones: [], ingests: [] };
 }
 
-/** Makes one of those behind `seq`: where a table ends and the next one begins is not the model's to know. */
+/** Merges the ingests after `seq` into one, because the model does not know where one table ends and the next begins. */
 function joinIngests(ingests: Ingest[], seq: number): void {
   const at = ingests.findIndex((one) => one.seq > seq);
   if (at < 0) return;
@@ -337,7 +336,7 @@ function visibleValue(
   return visibleEntry(history, snapshot, versionMax)?.value;
 }
 
-/** The entry whose value is seen; undefined when none is. */
+/** Returns the entry whose value is visible, or undefined if there is none. */
 function visibleEntry(
   history: KeyHistory,
   snapshot: ModelSnapshot,

@@ -1,6 +1,6 @@
 /**
- * Reads the sources as text: what neither the compiler nor the linter sees. Every complaint says
- * where and what to do instead.
+ * Checks the sources as text, for problems that neither the compiler nor the linter finds. Every failure says where the problem is and what
+ * to do instead.
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
@@ -13,10 +13,10 @@ const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const LINE_LENGTH_MAX = 140;
 const FUNCTION_LINES_MAX = 70;
 
-/** Longer functions, with their lines. They may only shrink: write down the new length. */
+/** The functions that exceed the limit, with their line counts. They may only shrink; record the new length here. */
 const LONG_FUNCTIONS: Readonly<Record<string, number>> = {};
 
-/** What is alive although nothing in src imports it. */
+/** The files that are in use although nothing in src imports them. */
 const ROOTS = [
   /^src\/env\/workers\/worker-entry\.ts$/, // the build bundles the worker from it
   /^src\/cli\/(run|help\/(command-not-found|help))\.ts$/, // entries of the bundle
@@ -120,7 +120,7 @@ function sourceOf(entry: PackageEntry): string {
   return entry.module.replace('./dist/', 'src/').replace(/\.js$/, '.ts');
 }
 
-/** Code with comments and the insides of strings blanked, line by line the same. */
+/** Blanks the comments and the contents of strings, and keeps the line numbers. */
 function codeOf(text: string): string {
   const scanner = ts.createSourceFile('x.ts', text, ts.ScriptTarget.ES2022, true);
   const blanked = text.split('');
@@ -216,7 +216,7 @@ describe('banned names', () => {
     const found: string[] = [];
     for (const file of files) {
       if (!ban.where.test(file) || !ban.pattern.test(read(file))) continue;
-      // What a comment says is free, but for promises of later work and orders to the tools.
+      // Most bans ignore comments, except those on promises of later work and on tool directives.
       const isProse = ban.where === EVERYWHERE || /ts-|eslint/.test(ban.pattern.source);
       const text = isProse || !file.endsWith('.ts') ? read(file) : codeOf(read(file));
       text.split('\n').forEach((line, i) => {
@@ -236,7 +236,7 @@ describe('docs', () => {
     expect(headings.map((match) => match[1]).sort()).toEqual([...known].sort());
   });
 
-  it('every page that a comment names is there', () => {
+  it('every page that a comment names exists', () => {
     const missing: string[] = [];
     for (const [file, text] of TEXTS) {
       for (const [page] of text.matchAll(/\bdocs\/[\w/-]+\.md\b/g)) {
@@ -300,7 +300,7 @@ function valuesOf(file: string): string[] {
 }
 
 describe('limits.ts', () => {
-  it('says of every bound what it bounds', () => {
+  it('documents what every limit applies to', () => {
     const lines = read('src/base/limits.ts').split('\n');
     const bare = lines.filter((line, i) => {
       const isBound = /^export const [A-Z_]+_(MAX|MIN|LIMIT|COUNT)\b/.test(line);

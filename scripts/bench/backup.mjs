@@ -133,7 +133,7 @@ async function run(cluster, args, onSample = () => undefined) {
   if (status !== 0) throw new Error(`nokv ${args.join(' ')} ended with ${status ?? signal}`);
 }
 
-/** Runs a command on the idle cluster, prints its figures, and returns its seconds. */
+/** Runs a command on the idle cluster, prints its measurements, and returns its duration in seconds. */
 async function measure(cluster, name, args) {
   await untilIdle(cluster);
   const cpu = () => cpuOfNodes(cluster) + cpuOf(process.pid).children;

@@ -1,12 +1,15 @@
 /**
- * What a migration costs:
+ * Measures the cost of a migration:
  *
  *   npm run bench:migrate -- --mib 1024
  *   npm run bench:migrate -- --mib 10240 --init-only
  *
- * Fills a directory through the library: rows of 1,000 bytes, one in forty of 8,000 in the value log, in three column families, some with an
- * expiry, some with versions of their own, some deleted by ranges. Prints: opening it; `migrate init`; the whole path into three nodes, beside
- * `export` and `import` into three others; puts of a client on a quiet node and while others get their copies. All in one run, on this machine.
+ * It fills a workdir through the library with rows of 1,000 bytes in three column families. One row in forty has 8,000 bytes in the value
+ * log. Some rows expire, some have explicit versions, and some are deleted by ranges.
+ *
+ * It prints the time of an open, of `migrate init`, and of the whole migration to three nodes, compared with `export` and `import` into
+ * three others. It also measures a client's puts on an idle node, and while the other nodes receive their snapshots. Everything runs once,
+ * on this machine.
  */
 import { spawn, spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
@@ -87,7 +90,7 @@ async function opening() {
   return Math.round(performance.now() - startMs);
 }
 
-/** Milliseconds. */
+/** Runs a command, and returns its duration in milliseconds. */
 function run(...args) {
   const startMs = performance.now();
   const { status, stderr } = spawnSync(process.execPath, [program, ...args, '--quiet'], {
@@ -110,7 +113,7 @@ function addressIn(home) {
   return JSON.parse(stdout).data?.nodes[0]?.address;
 }
 
-/** Puts one after the other on the first node, from when it answers until `work` is done. */
+/** Issues puts one at a time on the first node, from its first response until `work` is done. */
 async function putsDuring(home, work) {
   let isDone = false;
   const done = work().finally(() => {

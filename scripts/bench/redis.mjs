@@ -55,7 +55,7 @@ async function rateOf({ port }, ...args) {
   return Number(JSON.parse(`[${csv.trim().split('\n').at(-1)}]`)[1]);
 }
 
-/** With the members that redis-benchmark draws. */
+/** Fills a set with the members that redis-benchmark draws. */
 async function fillSet(client, key, count) {
   for (let done = 0; done < count; done += MEMBERS_PER_CALL) {
     const length = Math.min(MEMBERS_PER_CALL, count - done);

@@ -1,6 +1,6 @@
 /**
- * The command line: one entry per command over shared chunks, oclif included, because an unbundled start takes twice as long.
- * And oclif.manifest.json: what --help shows; tracked, so that no command is loaded to list it.
+ * Bundles the command line, with one entry per command over shared chunks. The bundle includes oclif, because an unbundled start takes
+ * twice as long. It also writes oclif.manifest.json, which holds the help texts so that listing the commands loads none of them.
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,7 +9,7 @@ import { build } from 'esbuild';
 import { filesBelow } from './files.mjs';
 import { scopeOwnChunks } from './function-scope.mjs';
 
-/** The start of the command line, and each command. */
+/** Returns the entry points: the main program and each command. */
 function entryPoints(root) {
   const plugin = (name, file) => join(root, 'node_modules', '@oclif', name, 'lib', file);
   const autocomplete = (name) => plugin('plugin-autocomplete', `commands/autocomplete/${name}.js`);
@@ -28,14 +28,14 @@ function entryPoints(root) {
   return entries;
 }
 
-/** What CommonJS inside an ES module expects to find; the imports it would take cost 3 ms. */
+/** Defines the globals that CommonJS code expects inside an ES module. Doing that with imports would cost 3 ms. */
 const BANNER = [
   `const require = process.getBuiltinModule('node:module').createRequire(import.meta.url);`,
   `const __filename = import.meta.filename;`,
   `const __dirname = import.meta.dirname;`,
 ].join('\n');
 
-/** How oclif would search for commands and plugins without a manifest: 5 ms of loading, never reached. */
+/** Removes the code with which oclif searches for commands and plugins without a manifest. It never runs, and takes 5 ms to load. */
 const withoutSearch = {
   name: 'without-search',
   setup(builder) {
@@ -50,8 +50,8 @@ const withoutSearch = {
 };
 
 /**
- * An import of node:process reads every property of it for its list of exports, stdin too, and that makes a pipe on stdin
- * non-blocking for all who share it, such as the loop of a shell. The global one is the same object.
+ * Replaces imports of node:process with the global, which is the same object. The import reads every property to list its exports,
+ * including stdin, and that makes a pipe on stdin non-blocking for every process that shares it, such as a shell loop.
  */
 const globalProcess = {
   name: 'global-process',
@@ -65,8 +65,8 @@ const globalProcess = {
 };
 
 /**
- * oclif's texts hold `<%= config.bin %>` and the like: a name to be looked up. The language that ejs makes of it is compiled for
- * each text, 13 ms for --help.
+ * Replaces ejs with a plain lookup. oclif's texts contain only names such as `<%= config.bin %>`, but ejs compiles each text, which costs
+ * 13 ms for --help.
  */
 const plainTemplates = {
   name: 'plain-templates',
@@ -83,7 +83,7 @@ const plainTemplates = {
   },
 };
 
-/** The first localeCompare of a process loads the collations, 11 ms; names of commands need none. */
+/** Avoids localeCompare, whose first call spends 11 ms loading collations that command names do not need. */
 const withoutCollation = {
   name: 'without-collation',
   setup(builder) {
@@ -117,7 +117,7 @@ const withoutPasswdEntry = {
   },
 };
 
-/** Writes dist/bundle; returns what esbuild says of its inputs. */
+/** Writes dist/bundle, and returns esbuild's metadata about its inputs. */
 export async function buildCommandLine(root, { plugins, ...options }) {
   const { metafile } = await build({
     absWorkingDir: root,
@@ -148,7 +148,7 @@ export async function buildCommandLine(root, { plugins, ...options }) {
   return metafile;
 }
 
-/** Loads every command of the bundle and writes down what it says of itself. */
+/** Loads every command of the bundle, and writes its metadata to the manifest. */
 export async function writeManifest(root) {
   const plugin = new Plugin({
     root,

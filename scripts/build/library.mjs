@@ -1,11 +1,11 @@
 /**
- * The library, once in each form. A program gets one of them, by whatever words it asks, so that it never has two copies:
+ * Builds the library once in each format. A program gets only one of them, however it imports nokv, so it never has two copies:
  *
- *   dist/**.js      ES modules: what bundlers take
- *   dist/node/**    CommonJS: what Node and Jest run, for `import` and for `require`
+ *   dist/**.js      ES modules, for bundlers
+ *   dist/node/**    CommonJS, which Node and Jest run for both `import` and `require`
  *
- * Every entry of package.json's `exports` that has a `module` is built: dist/NAME.js from src/NAME.ts. What entries share lies
- * in chunks, which makes an error of one an error of the other.
+ * Every entry of package.json's `exports` that has a `module` is built, dist/NAME.js from src/NAME.ts. Shared code goes into chunks, so
+ * that all entries use the same error classes.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
@@ -72,7 +72,7 @@ export async function buildLibrary(root, pjson, options) {
  */
 function toCommonJs(text) {
   const loaded = (path) =>
-    // Found by whatever runs or bundles this, where `require` may be missing.
+    // process.getBuiltinModule works wherever this code is run or bundled, even without `require`.
     path.startsWith('node:') ? `process.getBuiltinModule("${path}")` : `require("${path}")`;
   const body = text
     .replace(

@@ -1,6 +1,5 @@
 /**
- * dist/THIRD-PARTY-NOTICES.txt: the licences of everything by others that the build has put into its files, and NOTICE, which
- * says what else is owed to whom.
+ * Writes dist/THIRD-PARTY-NOTICES.txt, with the licences of all third-party code in the build, and NOTICE, which has further attributions.
  */
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

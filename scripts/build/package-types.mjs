@@ -1,16 +1,16 @@
 /**
- * Declarations of the packages that the library contains: they are not there for the compiler of who installs it. They go to
- * dist/types/packages/NAME, and what imports them, ours and theirs, imports them from there.
+ * Copies the type declarations of bundled packages, which a user's compiler would not find otherwise. They go to dist/types/packages/NAME,
+ * and every import of them, in our declarations or theirs, is redirected there.
  */
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 
-/** At most one a line; not those in comments. */
+/** Matches at most one import per line, and none in comments. */
 const IMPORT = /^(?!\s*\*)(.*\bfrom )(['"])([^'".][^'"]*)\2/gm;
 
 /**
- * They are to be read without the types of Node, too. With them, everything fits to what the packages themselves declare: bytes are
- * Buffers, and emitters have all that Node's have.
+ * The declarations must also compile without Node's types. With those types, they match what the packages themselves declare: bytes are
+ * Buffers, and emitters have all of Node's methods.
  */
 const BUFFER = `
 type Buffer = typeof globalThis extends { Buffer: { alloc(size: number): infer B } } ? B : Uint8Array;
@@ -36,7 +36,7 @@ export declare class EventEmitter {
 }
 `;
 
-/** The text of a declaration that goes to `file`, below `types`; copies the packages that it imports. */
+/** Rewrites the imports of a declaration that goes to `file` below `types`, and copies the packages that it imports. */
 export function withPackages(root, types, file, text) {
   return text.replace(IMPORT, (all, before, quote, name) => {
     if (name.startsWith('node:')) return all;

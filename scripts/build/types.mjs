@@ -1,13 +1,13 @@
 /**
- * The declarations of the library: those that its entries reach, for TypeScript 5.4 and later, with or without skipLibCheck.
- * There is one of each, of a CommonJS module, which both `import` and `require` may see.
+ * Builds the type declarations that the library's entry points reach, for TypeScript 5.4 and later, with or without skipLibCheck. Each
+ * exists once, as a CommonJS module, which both `import` and `require` can use.
  */
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { withPackages } from './package-types.mjs';
 
-/** `Symbol.dispose` is in no library that a program has by default. */
+/** None of TypeScript's default libraries declares `Symbol.dispose`. */
 const HEAD = '/// <reference lib="esnext.disposable" />\n';
 
 /** Checks the types of the sources, and writes dist/types. */
@@ -25,7 +25,7 @@ export function buildTypes(root, entries) {
     const declared =
       (isEntry ? HEAD : '') + withPackages(root, types, target, forOlderCompilers(text));
     writeFileSync(target, declared);
-    // `import` takes the whole of a CommonJS module for its default, so that one with a default says it as an ES module.
+    // `import` treats a whole CommonJS module as its default export, so an entry with a default export also needs an ES module declaration.
     if (isEntry && text.includes('export default')) {
       writeFileSync(target.replace(/\.d\.ts$/, '.d.mts'), declared);
     }
@@ -34,7 +34,7 @@ export function buildTypes(root, entries) {
   rmSync(all, { recursive: true });
 }
 
-/** The files and what they import, with their texts. */
+/** Returns the files and everything that they import, with their texts. */
 function reachable(files) {
   const found = new Map();
   for (let file = files.pop(); file !== undefined; file = files.pop()) {
@@ -49,8 +49,8 @@ function reachable(files) {
 }
 
 /**
- * Before TypeScript 5.7 arrays of bytes took no parameter, and a program without the types of Node has no `Buffer`, which is
- * one of them. Said like this, each compiler sees what it knows.
+ * Rewrites declarations so that every supported compiler accepts them. Before TypeScript 5.7, byte arrays had no type parameter, and a
+ * program without Node's types has no `Buffer`.
  */
 function forOlderCompilers(text) {
   return text

@@ -1,7 +1,7 @@
 /**
- * Backups of a database that is read and written meanwhile: half reads, half writes, most of them to few rows. Every other backup is
+ * Backs up a database under a load of half reads and half writes, most of them to a few hot rows. Every other backup is
  * made by the process itself, the others by "nokv backup create" beside it. Each is restored, and compared row by row with what the
- * database held at its moment.
+ * database held at the time of the backup.
  *
  *   npm run test:backup -- --minutes 30 --every 20
  *
@@ -13,7 +13,7 @@
  *   --to DIR        where the backups go, default beside the database; another disk makes copies of all files
  *   --json          one line, and no progress
  *
- * Exit status 1 when a backup differs, lacks a write that was acknowledged before it, or is damaged: the directory is kept and named.
+ * Exit status 1 when a backup differs, lacks a write that was acknowledged before it, or is corrupt. The directory is kept and named.
  */
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -44,7 +44,7 @@ const [minutes, every, rows, rate, keep] = ['minutes', 'every', 'rows', 'rate', 
   numberOf,
 );
 
-/** Writes that are under way together. */
+/** The number of writes that are in flight together. */
 const GROUP = 32;
 const home = mkdtempSync(join(tmpdir(), 'nokv-backup-'));
 const workdir = join(home, 'data');
@@ -57,7 +57,7 @@ const nokv = async (...args) => {
   return JSON.parse(stdout).data;
 };
 
-// Small enough that flushes, compactions and collections of the value log go on all the time.
+// These sizes are small enough that flushes, compactions and value-log collections run all the time.
 const options = {
   memtableBytes: 8 << 20,
   tableBytes: 4 << 20,
@@ -106,7 +106,7 @@ async function writeOn() {
   }
 }
 
-/** Makes a backup, restores it and compares; returns what is wrong, if anything is. */
+/** Makes a backup, restores it and compares it. Returns the problem, if there is one. */
 async function backUp(isOwn) {
   const low = acknowledged;
   const started = performance.now();

@@ -1,5 +1,5 @@
 /**
- * Real nodes on this machine under faults, and clients that record what they are told:
+ * Runs real nodes on this machine under faults, with clients that record every response:
  *
  *   npm run test:cluster -- --seconds 600 --seed 1      nodes are killed, frozen and cut off; the history must be linearizable
  *   npm run test:cluster -- --failovers 100             the leader is killed, over and over: time to the first new acknowledgement

@@ -1,5 +1,5 @@
 /**
- * Damages every byte, every length and every file of a small workdir, one at a time, and opens it:
+ * Corrupts every byte, every length and every file of a small workdir, one at a time, and opens it:
  * test/crash/corruption.long.test.ts without sampling. Takes minutes.
  *
  *   node scripts/drivers/corruption.mjs [vitest arguments]

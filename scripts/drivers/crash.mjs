@@ -1,15 +1,14 @@
 /**
- * Kills a writing process with SIGKILL, again and again, and checks after each kill that every acknowledged
- * write is there, that no batch is torn and that nothing else appears.
+ * Repeatedly kills a writing process with SIGKILL, and checks after each kill that every acknowledged write exists, that no batch is torn,
+ * and that nothing else appears.
  *
- *   node scripts/drivers/crash.mjs [--cycles 200] [--seed S] [--durability os|disk] [--wal-mib N] [--workdir DIR]
- *                          [--json]
+ *   node scripts/drivers/crash.mjs [--cycles 200] [--seed S] [--durability os|disk] [--wal-mib N] [--workdir DIR] [--json]
  *   node scripts/drivers/crash.mjs --workload bank [--cycles 200] [--seed S] [--durability os|disk] [--workdir DIR] [--json]
  *
  * --wal-mib kills when the WAL has that size, to measure the time of a reopen.
  *
- * Half of the kills come at any moment; the others are steered into the phase that was hit least, so
- * that each gets its share. With the bank, transactions are what is killed (crash/bank.mjs). Exit status 1 on a violation: the directory is kept and named.
+ * Half of the kills come at random times. The others aim at the phase that was hit least, so that each phase gets its share. The bank
+ * workload kills transactions (crash/bank.mjs). On a violation the exit status is 1, and the directory is kept and named.
  */
 import { spawn } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
@@ -28,14 +27,14 @@ const PHASES = ['open', 'flush', 'compaction', 'gc', 'rewrite', 'rotation', 'clo
 /** Phases that must each be hit by at least this share of the kills. */
 const MUST_HIT = ['flush', 'compaction', 'gc', 'rewrite', 'rotation'];
 const SHARE_MIN = 0.02;
-/** Fewer kills than this say nothing about shares. */
+/** The shares are not checked in a run with fewer kills than this. */
 const SHARE_KILLS_MIN = 50;
-/** A life ends at the latest after this, milliseconds: when the phase it was to end in does not come. */
+/** A writer is killed after this many milliseconds, even if it has not reached the target phase. */
 const LIFE_MS = 250;
 const LIFE_HELD_MS = 1000;
-/** The workdir is thrown away after so many kills. */
+/** The workdir is discarded after this many kills. */
 const KILLS_PER_WORKDIR = 100;
-/** What every generation of the program gets: numbers must differ over the life of a workdir. */
+/** Offsets the numbers of each generation, because they must be unique over the life of a workdir. */
 const RUN_ON_OFFSET = 1_000_000;
 
 const flags = flagsOf(import.meta.url, {
@@ -65,7 +64,7 @@ if (!existsSync(join(ROOT, 'dist', 'index.js'))) {
 }
 const { Checker } = await import('./crash/checker.mjs');
 
-/** One file for each writer: loading a hundred modules would take longer than its life. */
+/** Bundle each writer into one file, because it would be killed before it had loaded a hundred modules. */
 await build({
   entryPoints: {
     writer: join(import.meta.dirname, 'crash', 'writer.mjs'),
@@ -92,7 +91,7 @@ if (flags.workload === 'bank') {
   process.exit(result.ok ? 0 : 1);
 }
 
-/** Where this life is to end: at any moment, or in the phase that was hit least. */
+/** Chooses when to kill the next writer: at a random time, or in the phase that was hit least. */
 function aim(random, hits) {
   if (walBytes > 0) return { phase: 'any', afterMs: 1 };
   if (random.below(2) === 0)
@@ -107,10 +106,10 @@ function aim(random, hits) {
   };
 }
 
-/** Phases whose file operations the writer can be held between; the others run in workers. */
+/** The phases in which the writer can be paused between file operations. The others run in workers. */
 const HOLDABLE = new Set(['open', 'rewrite', 'rotation', 'close']);
 
-/** One life of the writer. Resolves with what is known when it is dead. */
+/** Runs one writer. Resolves with what it has reported, once it is dead. */
 function live(workdir, generation, options, target) {
   const isHeld = HOLDABLE.has(target.phase);
   const later =
@@ -225,7 +224,7 @@ async function cycle(i) {
   if (life.active.size === 0) totals.idle++;
   for (const phase of life.active) hits[phase]++;
   totals.acknowledged += life.acknowledged;
-  // Checking a copy leaves the crashed directory to the next life: a crash of a recovery of a crash.
+  // Checking a copy leaves the crashed directory to the next writer, which may then be killed during its recovery.
   const isCopy = random.below(2) === 0;
   const checked = isCopy ? `${workdir}.copy` : workdir;
   if (isCopy && existsSync(workdir)) copyWorkdir(workdir, checked);
@@ -248,7 +247,7 @@ async function cycle(i) {
   totals.beyond += next.k - life.acknowledged;
 }
 
-/** After a clean close there is one manifest and nothing that a crash left behind. */
+/** Checks that a clean close leaves one manifest and no files from a crash. */
 function checkFiles(directory) {
   const names = readdirSync(directory);
   const manifests = names.filter((name) => name.startsWith('MANIFEST-'));

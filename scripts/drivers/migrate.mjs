@@ -1,10 +1,11 @@
 /**
- * Migrations that are killed at random moments, and run again until they end:
+ * Kills migrations at random times, and runs them again until they complete:
  *
  *   npm run test:migrate -- --kills 200 --seed 1
  *
- * Each begins with a copy of one directory, of which a digest is known. What runs is killed with -9: the command, a node, or all of them; at
- * times it is rolled back half way. In the end every replica has that digest. --json prints one line. Exit status 1 on a difference.
+ * Each migration starts from a copy of one workdir with a known digest. The command, a node, or all of them are killed with -9, and
+ * sometimes the migration is rolled back halfway. In the end every replica must have that digest. --json prints one line. The exit status
+ * is 1 if a digest differs.
  */
 import { fileURLToPath } from 'node:url';
 import { flagsOf } from '../lib/usage.mjs';

@@ -38,7 +38,7 @@ const TOOLS = [
 const INSTALL = ['install', '--no-audit', '--no-fund', '--loglevel=error'];
 let failures = 0;
 
-/** Runs a command and returns what it printed; a failure is told and counted. */
+/** Runs a command and returns its output. A failure is reported and counted. */
 function run(what, cwd, command, args, env = {}) {
   const options = { cwd, encoding: 'utf8', env: { ...process.env, ...env } };
   const { status, stdout, stderr } = spawnSync(command, args, options);
@@ -57,7 +57,7 @@ function newProject(name) {
   return project;
 }
 
-/** What every installation must do, with nothing else installed. */
+/** Runs the checks that every installation must pass, with nothing else installed. */
 function tryAlone(from, project) {
   const packages = readdirSync(join(project, 'node_modules')).filter(
     (name) => !name.startsWith('.'),
@@ -75,7 +75,7 @@ function tryTools(project) {
   const alone = join(base, 'bundled');
   mkdirSync(alone);
   for (const file of bundles.split(/\s+/).filter(Boolean)) {
-    // A file of its own: what lies beside it in the project may not help.
+    // Run the file in an empty directory, so that it cannot use anything from the project.
     cpSync(join(project, file), join(alone, file));
     run(`${file} runs alone`, alone, process.execPath, [file, `data-${file}`]);
   }

@@ -1,11 +1,12 @@
 /**
- * A control plane of three processes on this machine, whose leader is killed over and over, and clients that ask it for timestamps:
+ * Runs three PD members on this machine, and repeatedly kills their leader while clients request timestamps:
  *
  *   npm run test:pd -- --timestamps 100000000 --failovers 50
- *   npm run test:pd -- --away 600        a cluster goes on while its control plane is away for ten minutes
+ *   npm run test:pd -- --away 600        a cluster keeps serving while PD is down for ten minutes
  *
- * None may be given twice, or be lower than one that was told before it was asked for. Between two kills the leader is now and then frozen,
- * or cut off from the others, and goes on to be asked. --json prints one line. Exit status 1 on a violation.
+ * No timestamp may be issued twice, or be lower than one that was received before it was requested. Between two kills, the leader is
+ * sometimes frozen or partitioned from the others, and still receives requests. --json prints one line. The exit status is 1 on a
+ * violation.
  */
 import { register } from 'tsx/esm/api';
 import { flagsOf } from '../lib/usage.mjs';

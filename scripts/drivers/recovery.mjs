@@ -1,6 +1,6 @@
 /**
- * The recovery matrix (test/recovery): every state in which a crash, damage or a hand may leave a workdir, and what
- * opening it comes to. Arguments are parts of names of cases.
+ * Runs the recovery matrix (test/recovery): every state in which a crash, corruption or a manual edit may leave a workdir, and the result
+ * of opening it. Arguments select the cases whose names contain them.
  *
  *   npm run test:recovery -- CURRENT half-finished
  */

@@ -84,7 +84,7 @@ const QUEUES = {
 const isRefused = (error) => /^(CLUSTERDOWN|TRYAGAIN|BUSY)/.test(error.message);
 const isUnknown = (error) => error.message.startsWith('UNKNOWN');
 
-/** Repeats a command that may be repeated. After an unknown outcome its count says nothing, and is given as 1. */
+/** Retries an idempotent command. After an unknown outcome its count is meaningless, and is returned as 1. */
 async function untilDone(send) {
   for (let wasUnknown = false; ;) {
     try {
@@ -97,7 +97,7 @@ async function untilDone(send) {
   }
 }
 
-/** What the clients of one queue were told. */
+/** Records the replies that the clients of one queue have received. */
 class Ledger {
   sent = 0;
   acknowledged = [];
@@ -140,7 +140,7 @@ class Ledger {
     }
   }
 
-  /** `excused`: so many jobs may be missing. */
+  /** Checks the jobs. `excused` is the number of jobs that may be missing. */
   check(name, jobs, excused) {
     const found = new Set(jobs);
     const lost = this.acknowledged.filter((job) => !found.has(job)).length;

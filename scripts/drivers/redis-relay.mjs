@@ -13,9 +13,9 @@ import { Redis } from 'ioredis';
 import { register } from 'tsx/esm/api';
 import { flagsOf } from '../lib/usage.mjs';
 
-/** What has not arrived by then is lost. */
+/** A message that has not arrived after this time counts as lost. */
 const LOST_MS = 30_000;
-/** They lie in different regions. */
+/** These keys are in different regions. */
 const QUEUES = ['0jobs', 'Jobs', 'jobs', 'ÿjobs'];
 
 const flags = flagsOf(import.meta.url, {

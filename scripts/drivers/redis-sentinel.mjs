@@ -29,7 +29,7 @@ import { CLIENTS, Writer } from './redis-sentinel/writers.mjs';
 
 /** This only ends a run that hangs. */
 const STUCK_MS = 120_000;
-/** A client has gone on when this many of its writes were acknowledged after a kill. */
+/** A client has recovered once this many of its writes were acknowledged after a kill. */
 const WRITES = 5;
 /** The mean pause between two rounds of writes of a journal client. */
 const JOURNAL_PAUSE_MS = 50;
@@ -103,7 +103,7 @@ async function killInTurn(cluster, writers, load) {
     for (const writer of writers) writer.longestPauseMs = 0;
     await cluster.end(victim, 'SIGKILL');
     await untilAllWrite(writers);
-    // A client of a surviving gateway pauses only when it hears of the switch.
+    // A client of a surviving gateway pauses only when it learns of the switch.
     await atGateway(
       cluster.stores.find((node) => node !== victim),
       (client) => client.call('SENTINEL', 'MASTERS'),

@@ -1,6 +1,6 @@
 /**
- * Overwrites every row again and again while snapshots are held and other processes follow read-only; then says
- * how much of the disk and of the memory that took.
+ * Overwrites every row repeatedly while snapshots are held and other processes follow read-only, and then reports
+ * the disk space and memory that were used.
  *
  *   node scripts/drivers/soak.mjs [--records 1000000] [--rounds 10] [--value-bytes 1000] [--value-log]
  *                         [--followers 2] [--durability os|disk] [--file-mib N] [--workdir DIR] [--json]
@@ -8,7 +8,7 @@
  * --file-mib sets the size of memtables, tables and value-log segments. A small run needs it, because the garbage in one
  * file of the default size would exceed the space bound.
  *
- * Checked: what a snapshot saw stays as it was; a follower never sees a row go back in time or another row's
+ * It checks that no snapshot changes; a follower never sees a row go back in time or another row's
  * bytes; no process grows beyond its budget; when all is quiet the directory holds at most 1.5 times the live
  * bytes; the last values are all there, also after reopening. Exit status 1 otherwise.
  */
@@ -77,7 +77,7 @@ const note = (text) => {
   if (!flags.json) console.log(text);
 };
 
-/** Bytes of all files; one that vanished meanwhile counts nothing. */
+/** Returns the size of all files. A file that is deleted meanwhile counts as empty. */
 function directoryBytes(directory) {
   let bytes = 0;
   for (const entry of readdirSync(directory, { withFileTypes: true })) {
@@ -91,7 +91,7 @@ function directoryBytes(directory) {
   return bytes;
 }
 
-/** A process that follows; ends by itself when told to, and then says what it saw. */
+/** Starts a follower process. On request it exits and reports what it has seen. */
 function startFollower() {
   const child = fork(join(dirname(fileURLToPath(import.meta.url)), 'soak', 'follower.mjs'), [
     JSON.stringify({ workdir, records, valueBytes }),
@@ -109,10 +109,10 @@ function startFollower() {
   };
 }
 
-/** Overwrites all rows once, in another order each round; WRITERS writes are under way at a time. */
+/** Overwrites all rows once, in a different order each round, with WRITERS writes in flight. */
 async function overwrite(db, round) {
   const order = shuffled(records, round);
-  // One for all writers: a put takes its copy before it returns.
+  // All writers share this buffer, because a put copies its value before it returns.
   const row = Buffer.alloc(valueBytes);
   let next = 0;
   const write = async () => {
@@ -125,7 +125,7 @@ async function overwrite(db, round) {
   await Promise.all(Array.from({ length: WRITERS }, write));
 }
 
-/** Rows spread over all of them, as `reads` sees them, must be of `round`. */
+/** Checks that a sample of the rows, as `reads` sees them, belongs to `round`. */
 function checkSamples(db, reads, round, what) {
   const step = Math.max(1, Math.floor(records / SNAPSHOT_SAMPLES));
   for (let i = 0; i < records; i += step) {

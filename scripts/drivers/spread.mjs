@@ -1,19 +1,19 @@
 /**
- * A new cluster of five nodes begins with one region on three of them, and is filled. It must split, and spread by itself, while other
- * clients read and write:
+ * Fills a new cluster of five nodes that starts with one region on three of them. The cluster must split and rebalance automatically, while
+ * other clients read and write:
  *
  *   npm run test:spread -- --mib 2048 --region-size 20MiB
  *   npm run test:spread -- --mib 10240 --region-size 96MiB
  *
- * No call may fail. In the end the stores differ by at most 10 % in size and leaders, or by one leader. The times of the clients are given for the filling,
- * for the time until the cluster is even, and for the still cluster afterwards: all three have the same clients.
+ * No call may fail. In the end the stores differ by at most 10 % in size and leaders, or by one leader. The same clients' latencies are
+ * reported for three phases: filling, rebalancing, and the balanced cluster afterwards.
  *
- *   --nodes N       5
- *   --writers N     clients that fill it with batches of 32 rows of 1 KiB, 16
- *   --rate N        calls a second of the others, 200: half puts, half gets
- *   --still N       seconds of the still cluster, 60
- *   --kill          kills one node for good at the end, and waits until each region has three replicas again
- *   --json          one line
+ *   --nodes N       the number of nodes, default 5
+ *   --writers N     clients that fill the cluster with batches of 32 rows of 1 KiB, default 16
+ *   --rate N        calls a second of the other clients, half puts and half gets, default 200
+ *   --still N       seconds of the last phase, default 60
+ *   --kill          kills one node permanently at the end, and waits until each region has three replicas again
+ *   --json          prints one line of JSON
  */
 import { register } from 'tsx/esm/api';
 import { nokv } from '../lib/nokv.mjs';
@@ -30,7 +30,7 @@ const flags = flagsOf(import.meta.url, {
   json: { type: 'boolean', default: false },
 });
 const ROW_BYTES = 1024;
-/** Their keys are neighbours. */
+/** The keys of a batch are adjacent. */
 const BATCH_ROWS = 32;
 /** This many consecutive checks must find the cluster even, idle and without new regions. They outlast the interval between splits. */
 const EVEN_LOOKS = 3;
@@ -51,7 +51,7 @@ const errors = [];
 let phase = 'filling';
 let isOver = false;
 
-/** Batches come in an order that has nothing to do with that of the keys: all regions are written to. */
+/** Batches are written in an order that is unrelated to key order, so that all regions receive writes. */
 function keyOf(i) {
   const place = Math.imul(Math.floor(i / BATCH_ROWS), 0x9e3779b1) >>> 0;
   return `${place.toString(16).padStart(8, '0')}/${i % BATCH_ROWS}`;
@@ -76,7 +76,7 @@ async function noted(call) {
   }
 }
 
-/** Calls at their moments, whether or not earlier ones have ended; the time counts from the moment. */
+/** Issues calls on a fixed schedule, whether or not earlier ones have ended. Latency counts from the scheduled time. */
 async function use(db) {
   const gapMs = 1000 / Number(flags.rate);
   const under = new Set();
@@ -129,7 +129,7 @@ function timesOf(all) {
   return { calls: all.length, p50_ms: at(0.5), p99_ms: at(0.99), max_ms: at(0.999999) };
 }
 
-/** One node dies, and is not started again. Returns how long its replicas were missing, the minute included that others wait for it. */
+/** Kills one node permanently. Returns how long its replicas were missing, including the minute for which the others wait for it. */
 async function loseNode(cluster, addresses) {
   const dead = cluster.stores.at(-1);
   const startMs = performance.now();

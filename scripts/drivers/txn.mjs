@@ -1,24 +1,25 @@
 /**
- * Transactions over eight regions of a cluster on this machine, by clients that are killed between prewrite and commit:
+ * Runs transactions over eight regions of a local cluster, with clients that are killed between prewrite and commit:
  *
  *   npm run test:txn -- --transactions 1000000
- *   npm run test:txn -- --transactions 2000 --plant      one read is written down wrongly: it must be found, with status 1
+ *   npm run test:txn -- --transactions 2000 --plant      records one read wrongly; the run must detect it and exit with status 1
  *
- * After some ten thousand transactions nothing may be locked; then what clients wrote down is judged together with all versions that are on the
- * disks, all money must be there at each of these, and the next cluster begins. Every other one is serializable.
+ * After some ten thousand transactions, no lock may remain. The clients' records are then checked together with all versions on the disks,
+ * the total of all accounts must be right at each version, and the next cluster starts. Every other cluster is serializable.
  *
- *   --epoch N               transactions of one cluster, default 50000
- *   --processes N           of clients, default 3; --clients N  in each, default 128
- *   --kill-every N          transactions between two processes of clients that are killed, default 2000; 0: none is
- *   --kill-leader-every N   likewise of nodes that lead, default 20000
+ *   --epoch N               transactions per cluster, default 50000
+ *   --processes N           client processes, default 3
+ *   --clients N             clients per process, default 128
+ *   --kill-every N          transactions between two kills of a client process, default 2000; 0 kills none
+ *   --kill-leader-every N   transactions between two kills of a leader, default 20000; 0 kills none
  *   --port N                the first port that a node may take, default any free one
- *   --seed S                of what clients do
- *   --json                  one line, and no progress
+ *   --seed S                selects the operations of the clients
+ *   --json                  prints one line, and no progress
  *
  * A cluster that runs longer than its history window of ten minutes cannot be checked, and counts only in `unjudged_epochs`.
  * With TMPDIR=/dev/shm, the run does not wait for a disk.
  *
- * Exit status 1 on a violation: the directory is kept and named.
+ * On a violation the exit status is 1, and the directory is kept and named.
  */
 import { register } from 'tsx/esm/api';
 import { flagsOf } from '../lib/usage.mjs';

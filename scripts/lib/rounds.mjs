@@ -40,7 +40,7 @@ export async function inTemporaryDirectory(run) {
 
 /**
  * Runs each contender once per round, so that a drift in the machine's speed favours none of them. `contenders` maps a name to a
- * function that takes a path for its database and resolves to figures by name. Returns the medians in the same shape.
+ * function that takes a path for its database and resolves to results by name. Returns the medians in the same shape.
  */
 export async function alternate({ title, rounds, base }, contenders) {
   const runs = Object.fromEntries(Object.keys(contenders).map((name) => [name, []]));
@@ -62,7 +62,7 @@ export function mapValues(object, map) {
   return Object.fromEntries(Object.entries(object).map(([key, value]) => [key, map(value, key)]));
 }
 
-/** Prints rows of figures as a Markdown table with three significant digits, or as one line of JSON. */
+/** Prints rows of results as a Markdown table with three significant digits, or as one line of JSON. */
 export function printTable(title, rows, isJson) {
   if (isJson) return console.log(JSON.stringify({ title, rows }));
   const columns = [...new Set(Object.values(rows).flatMap(Object.keys))];

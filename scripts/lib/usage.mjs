@@ -12,7 +12,7 @@ export function answerHelp(url) {
   process.exit(0);
 }
 
-/** What `read` returns; ends the process when the arguments are not what it wants. */
+/** Returns the result of `read`, or exits the process if `read` rejects the arguments. */
 export function orUsage(url, read) {
   answerHelp(url);
   try {

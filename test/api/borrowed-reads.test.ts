@@ -97,7 +97,7 @@ describe.each(PLACES)('out of %s', (_, isFlushed, options) => {
     await db.close();
   });
 
-  it('scans decode in place, and go on after a row that cannot be decoded', async () => {
+  it('scans decode in place, and continue after a row that cannot be decoded', async () => {
     const { db } = await openFilled();
     const typed = { keyEncoding: 'utf8', valueEncoding: 'utf8' } as const;
     const expected = LENGTHS.map((length) => `row ${length}=${jsonOf(length)}`).sort();

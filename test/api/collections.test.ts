@@ -14,7 +14,7 @@ const rowsOf = (collection: Collection<string, string>): string[] =>
   Array.from(collection.scan(), ({ key, value }) => `${key}=${value}`);
 
 describe('collections', () => {
-  it('have rows of their own, whatever their names are made of', async () => {
+  it('have separate rows, whatever characters their names contain', async () => {
     const db = await openBytes();
     const names = ['a', 'ab', 'a/b', 'a\0', '\0', '!', 'ü', '😀', 'a\u00ff', ' ', 'x'.repeat(1024)];
     const all = names.flatMap((name) => {
@@ -33,7 +33,7 @@ describe('collections', () => {
   });
 
   it.each([1, 2])(
-    'have prefixes that no key of another one begins with (seed %i)',
+    'have prefixes that no key of another collection begins with (seed %i)',
     async (seed) => {
       const db = await openBytes();
       const random = new Prng(seed);
@@ -54,7 +54,7 @@ describe('collections', () => {
     },
   );
 
-  it('take encodings from what they are in, or their own', async () => {
+  it('inherit the encodings of their parent, or have their own', async () => {
     const db = await openTexts<User>();
     await db.collection('users').put('ada', ADA);
     expect(db.collection('users').get('ada')).toEqual(ADA);
@@ -72,7 +72,7 @@ describe('collections', () => {
     await db.close();
   });
 
-  it('stand in a plain scan with their whole keys', async () => {
+  it('appear in a plain scan with their full keys', async () => {
     const db = await openBytes();
     const log = db.collection('log', TEXTS);
     await db.batch([
@@ -85,7 +85,7 @@ describe('collections', () => {
     await db.close();
   });
 
-  it('keep what lies within them when a range of theirs is deleted, and the bounds of scans apart', async () => {
+  it('keep their nested collections when a range is deleted, and keep scans within their bounds', async () => {
     const db = await openBytes();
     const [a, b] = [db.collection('a', TEXTS), db.collection('b', TEXTS)];
     await Promise.all(
@@ -120,7 +120,7 @@ describe('collections', () => {
     await db.close();
   });
 
-  it('refuse options that they do not know', async () => {
+  it('refuse unknown options', async () => {
     const db = await openBytes();
     const options = { valueEncodign: 'json' } as object;
     expect(() => db.collection('a', options)).toThrow('did you mean "valueEncoding"');
@@ -157,7 +157,7 @@ describe('batches and transactions over collections', () => {
     await db.close();
   });
 
-  it('begin in a collection, too, and reach others from there', async () => {
+  it('can also begin in a collection, and access others from there', async () => {
     const db = await openTexts<number>();
     const counts = db.collection('counts');
     await counts.update((txn) => {
@@ -176,7 +176,7 @@ describe('batches and transactions over collections', () => {
     await db.close();
   });
 
-  it('refuse collections of other databases, and what is none', async () => {
+  it('refuse collections of other databases, and objects that are not collections', async () => {
     const [db, other] = [await openBytes(), await openBytes()];
     const foreign = other.collection('a');
     const operation = { type: 'put', in: foreign, key: 'a', value: 'b' } as const;

@@ -6,7 +6,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { openWorkdir } from '../../src/api/open-workdir.js';
 import { tableName } from '../../src/engine/files/file-names.js';
 
-it('tells a workdir that has lost CURRENT from one without a database', async () => {
+it('distinguishes a workdir that has lost CURRENT from one without a database', async () => {
   const workdir = mkdtempSync(join(tmpdir(), 'nokv-open-'));
   onTestFinished(() => rmSync(workdir, { recursive: true, force: true }));
   const open = (path: string) => openWorkdir(path, undefined, { createIfMissing: false });

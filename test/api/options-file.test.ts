@@ -56,7 +56,7 @@ describe('parseOptions', () => {
     expect(failureOf('hot_key_window_ms = 5').message).toContain('from 100 to 3600000');
   });
 
-  it('takes sizes with a unit for what is counted in bytes, and for nothing else', () => {
+  it('accepts a size with a unit only for options that count bytes', () => {
     expect(parseOptions('memtable_bytes = "1.5 MiB"\nvalue_threshold = "64k"', 'x')).toEqual({
       memtableBytes: 1_572_864,
       valueThreshold: 65_536,
@@ -203,7 +203,7 @@ describe('readOptions', () => {
       expect(readOptions(fs, path)).toEqual({ durability: 'disk', cacheBytes: 0 });
   });
 
-  it('refuses what is not there, is a directory, is large, or is no text', () => {
+  it('refuses a file that is missing, a directory, too large, or not text', () => {
     const codeOf = (path: string): unknown => {
       try {
         return readOptions(fs, path);

@@ -25,7 +25,7 @@ it('gives a database and a collection their own changes, decoded, and resumes', 
   await db.close();
 });
 
-it('tells which keys a range delete includes', async () => {
+it('reports which keys a range delete includes', async () => {
   const db = await openBytes();
   const visits = db.collection<[string, number], string>('visits', TUPLES);
   const keys: [string, number][] = [

@@ -91,7 +91,7 @@ describe('backupCluster', () => {
   it.each([
     ['reads from another replica', [1, 2, 3]],
     ['fails without one', [1]],
-  ])('meets a corrupt block, and %s', async (_, storeIds) => {
+  ])('reads a corrupt block, and %s', async (_, storeIds) => {
     const world = new SplitWorld(7, [], { times }, storeIds);
     const { db, backup, objects } = await setUp(world);
     await world.settled(

@@ -8,7 +8,7 @@ import { apply, FollowedWorld, type Rows, rowsAfter, rowsOf } from './followed-w
 
 const ACCOUNTS = ['b', 'd', 'h', 'j', 'l', 'o', 'r', 'v', 'x'];
 const EACH = 100;
-/** The counters lie in different regions. Their writer always raises the first one first, without a transaction. */
+/** The counters are in different regions. Their writer always increments the first one first, without a transaction. */
 const [FIRST, SECOND] = ['a-count', 'z-count'];
 /** So little memory makes the follower divide its rounds whenever it is behind. */
 const OPTIONS = { sortBytes: 8_192 };

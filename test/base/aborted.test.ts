@@ -15,7 +15,7 @@ describe('aborted', () => {
 });
 
 describe('unlessAborted', () => {
-  it('is what the work comes to, or the reason; no listener stays', async () => {
+  it('settles with the result of the work or the abort reason, and leaves no listener', async () => {
     const reason = new Error('enough');
     const abort = new AbortController();
     expect(await unlessAborted(Promise.resolve('done'), abort.signal)).toBe('done');

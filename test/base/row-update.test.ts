@@ -24,7 +24,7 @@ it('stores numbers exactly as the value encodings do', () => {
   }
 });
 
-it('takes no other value for a number', () => {
+it('treats no other value as a number', () => {
   for (const text of ['', ' ', '1 1', '1\f', '01', '+1', '0x10', '"1"', '1.', 'NaN', 'null', '[1]'])
     expect(decodeNumber(Buffer.from(text), 'text'), text).toBeUndefined();
   for (const value of ['', '1', null, true, [], [1], {}, 1n, new Date(0), Uint8Array.of(1)])

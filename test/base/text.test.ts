@@ -62,7 +62,7 @@ describe('textChunks', () => {
   });
 });
 
-describe('what is no text', () => {
+describe('input that is not text', () => {
   it.each([
     ['compressed with gzip', gzipSync('{"key":"a","value":"b"}\n'), /compressed with gzip/],
     ['half a character of UTF-16', Buffer.from([0xff, 0xfe, 0x61, 0, 0x62]), /not whole UTF-16/],

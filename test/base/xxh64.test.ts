@@ -71,7 +71,7 @@ const KNOWN: readonly (readonly [number, number, number])[] = [
   [200003, 0x9e3779b1, 0x1c2d1aa7],
 ];
 
-/** `length` bytes behind three others: the hash takes any alignment. */
+/** Returns `length` bytes after three others, because the hash must accept any alignment. */
 function sample(length: number): Uint8Array {
   const bytes = new Uint8Array(length + 3);
   for (let i = 0; i < length; i++) bytes[i + 3] = (Math.imul(i, 2654435761) + 12345) >>> 16;
@@ -107,7 +107,7 @@ describe('xxh64', () => {
     expect(xxh64(shared, 3, 100_000, 9)).toBe(xxh64(sample(100_000), 3, 100_000, 9));
   });
 
-  it('tells every flipped bit of a block', () => {
+  it('detects every flipped bit of a block', () => {
     const bytes = sample(300);
     const seen = new Set([xxh64(bytes, 0, 303, 1)]);
     for (let bit = 0; bit < 8 * 303; bit++) {

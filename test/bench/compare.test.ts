@@ -40,7 +40,7 @@ describe('differentSettings', () => {
   const settings = { records: 10, engines: ['nokv'], rounds: 1, engine: { cache_bytes: 1 } };
   const text = (inBase: unknown): string => JSON.stringify({ data: { settings: inBase } });
 
-  it('names what is another setting in the base, and not which rows are there', () => {
+  it('names the settings that differ from the baseline, except those that only select rows', () => {
     expect(differentSettings(text(settings), settings)).toEqual([]);
     const other = {
       records: 20,

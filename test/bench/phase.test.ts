@@ -126,7 +126,7 @@ describe.each([false, true])('runPhase with threads that read, promises: %s', (i
     await readers.open({ handle: undefined, ...caches, keys, insertOrder: 'hashed' });
     return [{ ...alone, readers, operations: shareOperations(alone.streams, RECORDS) }, readers];
   };
-  /** What was called, in an order that does not tell who did it. */
+  /** Records the calls, in an order that does not depend on which client made them. */
   const callsOf = (engine: BenchEngine): string[] => {
     const calls: string[] = [];
     for (const name of ['read', 'update', 'scan'] as const) {

@@ -41,7 +41,7 @@ describe('runEngine', () => {
     expect(engine.rows.size).toBe(200 + 50 + 400);
   });
 
-  it('threads that read share the cache, and are there from the load until the end', async () => {
+  it('reader threads share the cache, and exist from the load until the end', async () => {
     const engine = new MapEngine(false);
     const readers = new FakeReaders(engine);
     const order: string[] = [];
@@ -68,7 +68,7 @@ describe('runEngine', () => {
     expect(readers.tallies).toHaveLength(6);
   });
 
-  it('refuses more keys than can be made, before it makes them', async () => {
+  it('refuses more keys than it can generate, before it generates any', async () => {
     const many = settings({ workloads: parseWorkloads('G'), records: 99_999_999, operations: 2 });
     await expect(runEngine(new MapEngine(false), many, place())).rejects.toMatchObject({
       code: 'NOKV_INVALID',
@@ -90,7 +90,7 @@ describe('runEngine', () => {
     }
   });
 
-  it('the hit rate of the cache is of the phase, not of all before it', async () => {
+  it('the cache hit rate covers only its own phase', async () => {
     const engine = new MapEngine(false);
     const readings = [0, 100, 100, 300, 300, 300].map((hits, i) => ({ reads: 200 * i, hits }));
     engine.stats = () => ({ cache: readings.shift() ?? null });
@@ -98,10 +98,10 @@ describe('runEngine', () => {
     expect(rows.map((row) => row.cacheHitRate)).toEqual([0.5, 1, 0]);
   });
 
-  it('counts what was written by one counter in a phase, whatever it was before', async () => {
+  it('measures the written bytes of a phase with one counter, whichever was used before', async () => {
     const MIB = 2 ** 20;
     const machine = new FakeMachine();
-    // A file system that accounts for nothing, behind one that did; then pages made dirty by a memory map.
+    // First a file system without accounting follows one that has it, and then a memory map dirties pages.
     const readings = [
       { dirtied: MIB, called: MIB },
       { dirtied: MIB + 4096, called: 3 * MIB },
@@ -128,7 +128,7 @@ describe('runEngine', () => {
     }
   });
 
-  it('counts back pressure into a load; what is left after it is reported only', async () => {
+  it('counts backpressure as part of a load, and only reports the work that remains afterwards', async () => {
     const machine = new FakeMachine();
     const engine = new MapEngine(false);
     engine.unthrottled = () => machine.sleep(5000);
@@ -143,7 +143,7 @@ describe('runEngine', () => {
     expect(a!.settleNs).toBeGreaterThanOrEqual(8e9);
   });
 
-  it('refuses the figures of an engine that loses rows, and closes it', async () => {
+  it('refuses the results of an engine that loses rows, and closes it', async () => {
     const engine = new MapEngine(false);
     engine.read = () => undefined;
     const run = runEngine(engine, settings({ workloads: parseWorkloads('C') }), place());

@@ -42,7 +42,7 @@ function answer(...args: string[]): {
   return { status, ...(JSON.parse(stdout) as { data: never; error: { code: string } }) };
 }
 
-/** Restores a backup; the round that all of its rows are of. */
+/** Restores a backup, and returns the round to which all of its rows belong. */
 async function roundOf(id: number): Promise<number> {
   const target = join(base, `restored-${id}`);
   const { status } = answer(
@@ -64,7 +64,7 @@ async function roundOf(id: number): Promise<number> {
   return [...rounds][0] as number;
 }
 
-it('makes, lists, restores and prunes backups of one moment each', async () => {
+it('makes, lists, restores and prunes consistent backups', async () => {
   const rounds: number[] = [];
   for (let id = 1; id <= 3; id++) {
     const made = answer('backup', 'create', '--workdir', workdir, '--to', backups);
@@ -89,7 +89,7 @@ it('makes, lists, restores and prunes backups of one moment each', async () => {
   });
 });
 
-it('answers mistakes with their exit statuses', () => {
+it('reports each mistake with its exit status', () => {
   const create = (to: string, from = workdir): number | null =>
     answer('backup', 'create', '--workdir', from, '--to', to).status;
   expect(create(join(workdir, 'backups'))).toBe(2);

@@ -24,7 +24,7 @@ function nokv(...args: string[]): Promise<Run> {
   });
 }
 
-/** Serves store 4; resolves when it is reached. */
+/** Starts store 4, and resolves once it is reachable. */
 async function serve(address: string, ...flags: string[]): Promise<ChildProcess> {
   const args = ['serve', '--workdir', join(base, 'four'), '--store-id=4', `--addr=${address}`];
   const child = spawn(process.execPath, [RUN_JS, ...args, ...flags], {
@@ -59,8 +59,8 @@ afterAll(async () => {
   rmSync(base, { recursive: true, force: true });
 });
 
-describe('a node that no other has heard of', () => {
-  it('joins a cluster that runs, and is followed when it moves', async () => {
+describe('a node that is unknown to the cluster', () => {
+  it('joins a running cluster, and is found again when it moves', async () => {
     expect((await nokv('put', 'a', '1', '--cluster', cluster)).status).toBe(0);
     const address = `127.0.0.1:${await freePort()}`;
     const first = await serve(address, '--join');
@@ -79,7 +79,7 @@ describe('a node that no other has heard of', () => {
     await kill(second);
     moved = `127.0.0.1:${await freePort()}`;
     await serve(moved);
-    // It leads only when the others reach it.
+    // The store can lead only once the others reach it.
     const lead = ['regions', 'transfer-leader', '--cluster', cluster, '--to', '4'];
     let led = await nokv(...lead);
     // On a busy machine they may take longer to find it than the command waits.
@@ -88,7 +88,7 @@ describe('a node that no other has heard of', () => {
     expect((await nokv('put', 'a', '2', '--cluster', cluster)).status).toBe(0);
     const regions = await nokv('regions', '--cluster', cluster);
     expect(regions.stdout).toMatch(new RegExp(`${moved} +leader`));
-    // One of them leaves, and takes the place of another one later.
+    // One store leaves, and later replaces another one.
     const removed = await nokv('regions', 'remove-peer', '--cluster', cluster, '--store', '3');
     expect(removed.stdout).toContain('stores 1, 2, 4');
     const exchange = ['--cluster', cluster, '--store', '2', '--with', '3'];

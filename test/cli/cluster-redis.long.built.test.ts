@@ -141,7 +141,7 @@ it('counts and locks are exact for ioredis and node-redis while leaders are kill
       if (i % 20 === 0) {
         locks.push(i % 40 === 0 ? io.set(lock, i, 'NX') : node.set(lock, String(i), { NX: true }));
       }
-      // Some are under way when the leader goes, and others come later.
+      // Some commands are in flight when the leader is killed, and others come later.
       if (i === 500) {
         await new Promise(setImmediate);
         killLeader();

@@ -1,4 +1,4 @@
-/** A cluster on this machine that begins with several regions, and its control plane. */
+/** Tests a local cluster that starts with several regions and PD. */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -41,7 +41,7 @@ afterAll(() => {
 });
 
 describe('a cluster with several regions', () => {
-  it('starts with a control plane of three', () => {
+  it('starts with three PD members', () => {
     const up = ['cluster', 'up', '--detach', '--home', home, '--pd', '3'];
     const started = nokv([...up, '--split', 'm', '--split', 'f', '--split', 't']);
     expect(started).toMatchObject({ status: 0, stderr: '' });
@@ -53,7 +53,7 @@ describe('a cluster with several regions', () => {
     expect(nokv(['config', 'validate', '--config', config]).stdout).toContain(
       '3 stores, 4 regions, 3 processes of the control plane',
     );
-    // Once more it only looks whether all is there, and as wanted.
+    // A second call only checks that the cluster is running with the requested layout.
     expect(nokv([...up, '--regions', '4']).status).toBe(0);
     for (const other of [
       ['--regions', '5'],
@@ -87,7 +87,7 @@ describe('a cluster with several regions', () => {
     expect(nokv(['regions', ...cluster, '--region', '3']).stdout).toMatch(/^3 +m +t .*1, 2, 3/m);
   });
 
-  it('is healthy while a replica waits for a region that never came', async () => {
+  it('is healthy while a replica waits for a region that was never created', async () => {
     const [address = ''] = addresses('store').split(',');
     const config = readFileSync(join(home, 'raft_config.json'), 'utf8');
     const { cluster_id: clusterId } = JSON.parse(config) as { cluster_id: string };
@@ -99,7 +99,7 @@ describe('a cluster with several regions', () => {
     expect(nokv(['cluster', 'health', '--home', home])).toMatchObject({ status: 0, stderr: '' });
   });
 
-  it('goes on without one of the control plane, and says that it is not healthy', () => {
+  it('keeps serving without one PD member, and reports that it is not healthy', () => {
     expect(nokv(['cluster', 'stop', 'pd-2', '--home', home]).stdout).toBe('stopped pd-2\n');
     const cluster = ['--cluster', addresses('store')];
     expect(nokv(['put', 'kiwi', '1', ...cluster]).status).toBe(0);
@@ -110,7 +110,7 @@ describe('a cluster with several regions', () => {
     expect(nokv(['cluster', 'logs', 'pd-2', '--home', home]).stdout).toContain('control plane');
   });
 
-  it('makes one of two neighbours, when all of their nodes run', () => {
+  it('merges two adjacent regions if all of their nodes are running', () => {
     const cluster = ['--cluster', addresses('store')];
     const before = nokv(['scan', ...cluster]).stdout;
     expect(nokv(['regions', 'merge', '4', '--into', '1', ...cluster])).toMatchObject({
@@ -134,8 +134,8 @@ describe('a cluster with several regions', () => {
   });
 });
 
-describe('a cluster without a control plane', () => {
-  it('goes on as it was begun', async () => {
+describe('a cluster without PD', () => {
+  it('keeps its original layout', async () => {
     const port = await freePort();
     mkdirSync(old);
     const config = join(old, 'raft_config.json');

@@ -90,7 +90,7 @@ describe('nokv cluster up', () => {
     expect((await ended).status).toBe(0);
   });
 
-  it('starts two clusters at the same moment, on ports of their own', async () => {
+  it('starts several clusters concurrently, on separate ports', async () => {
     const paths = ['a', 'b', 'c'].map(home);
     const ups = await Promise.all(
       paths.map((path) => nokv('cluster', 'up', '--detach', '--nodes', '2', '--home', path)),
@@ -101,7 +101,7 @@ describe('nokv cluster up', () => {
     expect(new Set(nodes.map(({ address }) => address)).size).toBe(9);
   });
 
-  it('starts one cluster when it is called twice at the same moment', async () => {
+  it('starts one cluster if it is called several times concurrently', async () => {
     const path = home('twice');
     const up = ['cluster', 'up', '--detach', '--nodes', '2', '--home', path];
     const ups = await Promise.all([nokv(...up), nokv(...up), nokv(...up)]);
@@ -136,7 +136,7 @@ describe('nokv cluster up', () => {
     const file = join(path, 'raft_config.json');
     const address = (await nodesOf(path))[1]?.address ?? '';
     writeFileSync(file, readFileSync(file, 'utf8').replace(address, `127.0.0.1:${port}`));
-    // It tells the others, whose files are as they were read.
+    // The node announces its address to the others, which have not reread their files.
     expect((await nokv('cluster', 'start', 'node-2', '--home', path)).status).toBe(0);
     expect((await nokv('cluster', 'health', '--wait', '20s', '--home', path)).status).toBe(0);
     await nokv('put', 'moved', 'yes', '--cluster', `127.0.0.1:${port}`);

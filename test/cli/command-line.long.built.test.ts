@@ -30,7 +30,7 @@ interface ManifestCommand {
 const manifest = JSON.parse(readFileSync(join(ROOT, 'oclif.manifest.json'), 'utf8')) as Manifest;
 const pjson = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as { version: string };
 
-/** Commands that come from oclif as they are. */
+/** The commands that oclif provides unchanged. */
 const FOREIGN = /^(help|autocomplete)(:|$)/;
 
 describe('nokv', () => {
@@ -62,7 +62,7 @@ describe('nokv', () => {
     for (const args of [[], ['help'], ['-h']]) expect(nokv(args)).toEqual(help);
   });
 
-  it('ends with status 127 for an unknown command, names the nearest, asks nothing', () => {
+  it('exits with status 127 for an unknown command, suggests the nearest, and does not prompt', () => {
     const text = nokv(['halp']);
     expect(text).toMatchObject({ status: 127, stdout: '' });
     expect(text.stderr).toContain('Unknown command "halp"');
@@ -114,7 +114,7 @@ describe('nokv', () => {
     );
   });
 
-  it('takes the value of a flag, and an argument, for no command', () => {
+  it('does not mistake the value of a flag, or an argument, for a command', () => {
     const help = nokv(['help', 'stats']);
     expect(help).toMatchObject({ status: 0, stderr: '' });
     for (const args of [
@@ -147,7 +147,7 @@ describe('nokv', () => {
     },
   );
 
-  it('takes the value of a flag for no command when help is asked for', () => {
+  it('does not mistake the value of a flag for a command when help is requested', () => {
     const help = nokv(['--help']);
     for (const line of ['--workdir ./data --help', '-w ./data -h', '--help --workdir ./data']) {
       expect([line, nokv(line.split(' '))]).toEqual([line, help]);
@@ -157,7 +157,7 @@ describe('nokv', () => {
     expect(nokv(['--json', 'foo', '--help'])).toMatchObject({ status: 127 });
   });
 
-  it('says where flags stand, with status 2', () => {
+  it('explains where flags belong, with status 2', () => {
     const text = nokv(['--json', 'get', 'k']);
     expect(text).toMatchObject({ status: 2, stderr: '' });
     expect(JSON.parse(text.stdout)).toMatchObject({
@@ -168,7 +168,7 @@ describe('nokv', () => {
     expect(nokv(['sst', 'nonsense']).stderr).toContain('Run "nokv help sst"');
   });
 
-  it('says what is missing, too much or wrong in one plain line, also in color', () => {
+  it('reports a missing, extra or invalid argument in one plain line, also in color', () => {
     const color = { FORCE_COLOR: '1' };
     for (const [line, message] of [
       ['get', 'Missing argument KEY'],
@@ -215,14 +215,14 @@ describe('nokv', () => {
   );
 });
 
-/** The files of ours that a process loaded, as V8's coverage lists them. */
+/** Returns the project files that a process has loaded, according to V8's coverage. */
 function filesIn(coverage: string): string[] {
   const { result } = JSON.parse(readFileSync(coverage, 'utf8')) as { result: { url: string }[] };
   return result.filter(({ url }) => url.startsWith('file:')).map(({ url }) => fileURLToPath(url));
 }
 
 describe('oclif.manifest.json', () => {
-  it('is of this version', () => {
+  it('has the version of the package', () => {
     expect(manifest.version).toBe(pjson.version);
   });
 

@@ -24,7 +24,7 @@ const { open } = (await import(LIBRARY)) as typeof Library;
 const { home, run } = shellHome();
 let count = 0;
 
-/** Its name needs quotes. */
+/** Copies a workdir to a path that needs shell quoting. */
 function workdir(from = join(ROOT, 'test/cli/testdata/workdir')): string {
   const path = join(home, `Ada's $data ${++count}`);
   cpSync(from, path, { recursive: true, filter: (file) => !file.includes('.socket') });
@@ -57,13 +57,13 @@ function changeFile(path: string, part: string, change: (bytes: Buffer) => void)
 }
 
 describe('nokv doctor --workdir', () => {
-  it('ends with status 0 for a sound one', async () => {
+  it('exits with status 0 for an intact workdir', async () => {
     const { status, stdout } = await run(`nokv doctor -w ${shellWord(workdir())}`);
     expect(stdout).toMatch(/stopped, standalone, .*all files checked\n\nhealthy\n$/);
     expect(status).toBe(0);
   });
 
-  it('ends with status 6 for damage, and its repair gives a healthy database', async () => {
+  it('exits with status 6 for corruption, and its repair yields a healthy database', async () => {
     const path = workdir();
     mkdirSync(`${path}-repaired`);
     changeFile(path, '.sst', (bytes) => bytes.fill(255, 40, 50));
@@ -89,7 +89,7 @@ describe('nokv doctor --workdir', () => {
     },
   );
 
-  it('offers no repair for a damaged mode file, or for a node', async () => {
+  it('offers no repair for a corrupt mode file, or for a node', async () => {
     const path = workdir();
     writeFileSync(join(path, 'MODE.json'), '{');
     expect((await expectFindings(path, ['damage'])).findings[0]?.advice).toContain('MODE.json');
@@ -100,7 +100,7 @@ describe('nokv doctor --workdir', () => {
     expect(commandsOf(diagnosis)).toMatch(/^nokv check [^&]*$/);
   });
 
-  it('does not call a newer format damage', async () => {
+  it('does not report a newer format as corruption', async () => {
     const path = workdir();
     changeFile(path, 'MANIFEST', (bytes) => {
       bytes.writeUInt16LE(999, 8);
@@ -109,7 +109,7 @@ describe('nokv doctor --workdir', () => {
     expect(errorOf(await expectFindings(path, ['newer-format']))?.code).toBe('NOKV_FORMAT');
   });
 
-  it('tells a running database from a copy of it', async () => {
+  it('distinguishes a running database from a copy of it', async () => {
     const path = workdir();
     const db = await open(path);
     await db.settle();
@@ -119,7 +119,7 @@ describe('nokv doctor --workdir', () => {
     await db.close();
   });
 
-  it('notes a crash, and claims none of a process that it cannot see', async () => {
+  it('reports a crash, but not for a process that it cannot see', async () => {
     const path = workdir();
     const program = `const db = await (await import(process.argv[1])).open(process.argv[2]);
       await db.put('a', 'b'); await db.settle(); process.kill(process.pid, 'SIGKILL')`;
@@ -147,7 +147,7 @@ describe('nokv doctor --workdir', () => {
     expect((await run(commandsOf(diagnosis))).stdout).toContain('nokv migrate init');
   });
 
-  it('finds space that its commands give back', async () => {
+  it('finds space that its suggested commands reclaim', async () => {
     const path = join(home, 'much garbage');
     const db = await open(path, { compression: 'none' });
     for (let round = 0; round < 2; round++) {

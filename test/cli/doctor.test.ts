@@ -1,4 +1,4 @@
-/** The findings of processes and clusters. Those of workdirs: doctor-workdir.built.test.ts. */
+/** Tests the findings for processes and clusters. doctor-workdir.long.built.test.ts tests those for workdirs. */
 import { describe, expect, it } from 'vitest';
 import { diagnoseCluster } from '../../src/cli/doctor/cluster-checks.js';
 import { diagnosisLines } from '../../src/cli/doctor/diagnosis-text.js';
@@ -53,7 +53,7 @@ describe('diagnoseProcess', () => {
     expect(found(sim)).toEqual([id]);
   });
 
-  it('follows a compaction that stands still', async () => {
+  it('tracks a stalled compaction', async () => {
     const policy = {
       ...RUN_MANUALLY,
       pause: (lane: string) => (lane === 'flush' ? ('microtask' as const) : ('manual' as const)),
@@ -71,7 +71,7 @@ describe('diagnoseProcess', () => {
     expect(seen).toEqual(new Set(['compaction-behind', 'writers-slowed', 'writers-stopped']));
   });
 
-  it('finds slow syncs, when there are enough to tell', async () => {
+  it('finds slow syncs once there are enough samples', async () => {
     const sim = await openSim({ ...TINY, durability: 'disk' });
     sim.env.fs.onOperation = () => sim.env.clock.advance(600);
     await sim.db.put('a', 'b');
@@ -92,7 +92,7 @@ describe('diagnoseProcess', () => {
     ['no-leader', { pd: { regions_without_leader: 1 } }, ''],
     ['store-down', { pd: { stores_by_state: { dead: 1 } } }, ''],
     ['node-unhealthy', {}, 'region 1 has no leader'],
-  ])('finds %s in the figures of a server', async (id, more, problem) => {
+  ])('finds %s in the metrics of a server', async (id, more, problem) => {
     expect(found(await openSim(TINY), more, problem)).toEqual([id]);
   });
 });

@@ -1,4 +1,4 @@
-/** What `nokv find` tells on the directory of a node: one of a cluster of its own. */
+/** Tests `nokv find` on the workdir of the only node of a cluster. */
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-/** A child process writes as fast as it can; this one looks at its workdir all the while. */
+/** A child process writes as fast as it can, while this process keeps inspecting its workdir. */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -37,7 +37,7 @@ afterEach(async () => {
   rmSync(base, { recursive: true, force: true });
 });
 
-/** Ends the writer in order; answers its last round. */
+/** Stops the writer cleanly, and returns its last round. */
 async function stopWriter(): Promise<number> {
   const exited = once(writer, 'exit');
   const said = once(writer.stdout, 'data');
@@ -47,7 +47,7 @@ async function stopWriter(): Promise<number> {
   return Number(text.toString());
 }
 
-/** The round that all keys are of. */
+/** Returns the round to which all keys belong. */
 function roundOf(db: Db): number {
   const rounds = new Set(
     db.getMany(KEYS).map((value) => Number.parseInt(String(Buffer.from(value ?? [])), 10)),
@@ -62,7 +62,7 @@ function roundOf(db: Db): number {
   return round;
 }
 
-/** Does `look` until the time is over; a reader that was outrun tries again. */
+/** Calls `look` repeatedly for the given time. A reader that the writer has outrun tries again. */
 async function lookFor(milliseconds: number, look: () => Promise<void> | void): Promise<number> {
   const end = performance.now() + milliseconds;
   let looks = 0;
@@ -109,7 +109,7 @@ describe('beside a process that writes', () => {
     await db.close();
   });
 
-  it('no inspector reports damage', async () => {
+  it('no inspector reports corruption', async () => {
     const looks = await lookFor(LOOK_MS, async () => {
       const bad = [
         ...readStats(workdir).findings,

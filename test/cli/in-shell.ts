@@ -1,4 +1,4 @@
-/** Runs a line in a real shell, with `nokv` in its PATH. This process goes on meanwhile, so it can be the server that is asked. */
+/** Runs a line in a real shell, with `nokv` in its PATH. This process keeps running meanwhile, so it can act as the server. */
 import { execFile } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';

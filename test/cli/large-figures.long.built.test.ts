@@ -1,4 +1,4 @@
-/** Values and times that are legal and larger than text takes them for granted. */
+/** Tests valid values and times that are larger than text output usually expects. */
 import { closeSync, mkdtempSync, openSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

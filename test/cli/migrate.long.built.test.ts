@@ -1,4 +1,4 @@
-/** An operator's day: a directory that an application filled becomes a cluster, and a database again. */
+/** Follows an operator who migrates an application's workdir to a cluster, and back to a standalone database. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ const base = mkdtempSync(join(tmpdir(), 'nokv-migrate-'));
 const workdir = join(base, 'it is data');
 const home = join(base, 'cluster');
 
-/** @throws when it fails */
+/** Runs a command and returns its output. @throws if the command fails */
 function done(...args: string[]): string {
   const run = nokv(args);
   if (run.status !== 0) throw new Error(`${args.join(' ')}: ${run.stdout}${run.stderr}`);
@@ -34,7 +34,7 @@ afterAll(() => {
 });
 
 describe('nokv migrate', () => {
-  it('takes a directory into a cluster of three and back', () => {
+  it('migrates a workdir to a cluster of three and back', () => {
     for (const key of ['a', 'b', 'c']) done('put', key, `${key} of old`, '--create', '-w', workdir);
     const plan = dataOf(nokv(['migrate', 'plan', '-w', workdir, '--json']));
     expect(plan).toMatchObject({
@@ -54,7 +54,7 @@ describe('nokv migrate', () => {
     expect(digest('-w', workdir)).toBe(before);
     expect(digest('-w', join(home, 'node-3', 'data'))).toBe(before);
 
-    // The application goes on.
+    // The application continues on the cluster.
     done('put', 'b', 'by the cluster', '--cluster', second);
     expect(done('get', 'a', '--cluster', second)).toBe('a of old');
     expect(nokv(['get', 'a', '--durability', 'os', '-w', workdir]).status).not.toBe(0);
@@ -62,7 +62,7 @@ describe('nokv migrate', () => {
     expect(refused.status).toBe(10);
     expect(refused.stderr).toContain(`nokv serve --workdir '${workdir}' --store 1`);
 
-    // Others have replicas: there is no way back before they are gone.
+    // A rollback is refused while other stores have replicas.
     const status = dataOf(nokv(['migrate', 'status', '-w', workdir, '--addr', first, '--json']));
     expect(status.runtime.membership).toHaveLength(3);
     done('migrate', 'transfer-leader', '--addr', first, '--store', '3');
@@ -72,7 +72,7 @@ describe('nokv migrate', () => {
     expect(early.status).toBe(10);
     expect(early.stderr).toContain('Region 1 has replicas on stores 1, 2');
     done('cluster', 'start', '--home', home);
-    // One that was removed misses what was written since.
+    // A removed replica misses all later writes.
     done('migrate', 'remove-peer', '--addr', first, '--store', '1');
     done('put', 'c', 'without it', '--cluster', second);
     done('cluster', 'stop', '--home', home);

@@ -45,7 +45,7 @@ async function end(child: ChildProcess, signal: NodeJS.Signals): Promise<number 
   return ended;
 }
 
-/** @throws when there is no answer */
+/** Requests timestamps over HTTP. @throws if the request fails */
 async function timestamps(url: string, batch = 1): Promise<Given> {
   const response = await fetch(`${url}/tso?batch=${batch}`);
   if (response.status !== 200) throw new Error(await response.text());

@@ -13,7 +13,7 @@ describe('toPlain', () => {
     });
   });
 
-  it('takes only the bytes of a view, not of the buffer behind it', () => {
+  it('uses only the bytes of a view, not those of its underlying buffer', () => {
     const view = new TextEncoder().encode('xxabyy').subarray(2, 4);
     expect(toPlain([view])).toEqual(['YWI=']);
   });

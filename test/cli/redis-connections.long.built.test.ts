@@ -34,7 +34,7 @@ describe('a client that sends everything before it reads', () => {
 });
 
 describe('nokv redis', () => {
-  it('goes on when the terminal that it was started from is closed', async () => {
+  it('keeps running when the terminal that started it is closed', async () => {
     const server = await RedisProcess.start(temporaryDirectory());
     server.signal('SIGHUP');
     for (let i = 0; i < 20; i++) {

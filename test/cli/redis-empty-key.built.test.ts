@@ -1,4 +1,4 @@
-/** The empty key of a Redis client lies apart from all other rows. Commands that copy a database take it along. */
+/** The empty key of a Redis client is stored apart from all other rows. Commands that copy a database include it. */
 import { join } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
 import { connect } from '../../src/client/index.js';
@@ -34,7 +34,7 @@ it('travels from a workdir to a cluster and back, beside the plain empty key', a
   await client.close();
 });
 
-it('is part of an export that skips damage', async () => {
+it('is part of an export that skips corrupt data', async () => {
   const { stdout } = await run('nokv export --workdir db --skip-damaged --limit 2');
   expect(stdout).toBe(REDIS + PLAIN);
 });

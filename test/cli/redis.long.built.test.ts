@@ -27,7 +27,7 @@ interface IoOptions {
 
 function ioredis(options: IoOptions): IoRedis {
   const client = new IoRedis({ ...options, retryStrategy: null });
-  // What a test does not expect fails its commands.
+  // An unexpected error fails the test's commands, so the event can be ignored.
   client.on('error', () => undefined);
   onTestFinished(() => client.disconnect());
   return client;
@@ -149,7 +149,7 @@ describe('clients with their default settings', () => {
 });
 
 describe('nokv redis', () => {
-  it.each(['SIGTERM', 'SIGINT'] as const)('ends in order at %s', async (signal) => {
+  it.each(['SIGTERM', 'SIGINT'] as const)('shuts down cleanly at %s', async (signal) => {
     const workdir = temporaryDirectory();
     const server = await RedisProcess.start(workdir);
     const client = ioredis({ port: server.port });
@@ -201,7 +201,7 @@ describe('nokv redis', () => {
     expect(run.stderr).toMatch(/held by pid \d+/);
   });
 
-  it('says that an address is taken', async () => {
+  it('reports that an address is in use', async () => {
     const other = createServer();
     await new Promise<void>((resolve) => other.listen(0, '127.0.0.1', resolve));
     onTestFinished(() => {
@@ -242,7 +242,7 @@ describe('nokv redis', () => {
     expect(run.status).toBe(status);
   });
 
-  it('begins no database among the files of something else', () => {
+  it('creates no database in a directory with foreign files', () => {
     const run = nokv(['redis', '--workdir', join(ROOT, 'src'), '--addr', '127.0.0.1:0']);
     expect(run.status).toBe(2);
     expect(run.stderr).toContain('the directory holds other files [NOKV_INVALID]');
@@ -276,7 +276,7 @@ describe('nokv redis', () => {
     await expect(ioredis({ port, tls: { ca, servername: 'localhost' } }).ping()).rejects.toThrow();
   });
 
-  it('refuses a limit on writes of one key, which would meet other clients', () => {
+  it('refuses a per-key write limit, which would affect other clients', () => {
     const directory = temporaryDirectory();
     const file = join(directory, 'nokv.toml');
     writeFileSync(file, 'hot_key_write_limit = 100\n');
@@ -293,7 +293,7 @@ describe('nokv redis', () => {
     expect(run.stderr).toContain('there is nothing to listen on');
   });
 
-  it('shows its figures at the metrics address', async () => {
+  it('serves its metrics at the metrics address', async () => {
     const args = ['--metrics-addr', '127.0.0.1:0'];
     const server = await RedisProcess.start(temporaryDirectory(), args);
     await exchange(server.port, 'SET a 1\r\nGET a\r\nNOPE\r\nQUIT\r\n');

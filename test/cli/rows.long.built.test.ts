@@ -35,7 +35,7 @@ describe('put, get and del', () => {
     expect(nokv(['get', 'a'], env)).toEqual({ status: 0, stdout: '1', stderr: '' });
   });
 
-  it('take and print keys and values in every format', () => {
+  it('accept and print keys and values in every format', () => {
     expect(
       nokv(['put', '00ff', 'AAEC', '--key-format=hex', '--value-format=base64'], env).status,
     ).toBe(0);
@@ -48,7 +48,7 @@ describe('put, get and del', () => {
     });
   });
 
-  it('take a value of any size and content from a file or standard input, as it is', () => {
+  it('accept a value of any size and content from a file or standard input, unchanged', () => {
     const path = join(base, 'value.bin');
     const value = Buffer.alloc(300_000, Uint8Array.from([0, 10, 0xff, 0x41, 13]));
     writeFileSync(path, value);
@@ -90,12 +90,12 @@ describe('put, get and del', () => {
     expect(nokv(['get', 'k'], env).status).toBe(3);
   });
 
-  it('delete several keys at once, and mind no missing one', () => {
+  it('delete several keys at once, and ignore missing ones', () => {
     expect(nokv(['del', '\\0\\xff', 'missing', '--key-format=escaped'], env).status).toBe(0);
     expect(nokv(['get', '00ff', '--key-format=hex'], env).status).toBe(3);
   });
 
-  it('refuse arguments that are no UTF-8, which would all be the same key', () => {
+  it('refuse arguments that are not UTF-8, which would all become the same key', () => {
     const workdir = join(base, 'no-utf8');
     expect(nokv(['put', 'k', 'v', '-w', workdir, '--create']).status).toBe(0);
     for (const args of [
@@ -154,7 +154,7 @@ describe('put, get and del', () => {
     });
   });
 
-  it('take the empty key', () => {
+  it('accept the empty key', () => {
     expect(nokv(['put', '', 'of nothing', '--create'], env).status).toBe(0);
     expect(nokv(['get', ''], env)).toMatchObject({ status: 0, stdout: 'of nothing' });
     expect(nokv(['scan', '--limit=1'], env).stdout).toBe('\tof nothing\n');
@@ -180,7 +180,7 @@ describe('put, get and del', () => {
     ['a malformed duration', ['put', 'k', 'v', '--ttl=5'], 2, 'NOKV_INVALID'],
     ['no key', ['get'], 2, 'NOKV_INVALID'],
     ['an unknown format', ['get', 'k', '--key-format=rot13'], 2, 'NOKV_INVALID'],
-  ])('end for %s the same in text and JSON', (_what, args, status, code) => {
+  ])('exit for %s with the same status in text and JSON', (_what, args, status, code) => {
     const text = nokv(args, env);
     expect(text).toMatchObject({ status, stdout: '' });
     expect(text.stderr).toMatch(new RegExp(`^Error: .* \\[${code}\\]\n  hint: .*\n$`));
@@ -248,7 +248,7 @@ describe('put --ttl', () => {
 });
 
 describe('a workdir without a database', () => {
-  it('is refused with what would begin one', () => {
+  it('is refused, with a hint on how to create one', () => {
     const refused = nokv(['put', 'k', 'v', '-w', join(base, 'nothing')]);
     expect(refused.status).toBe(3);
     expect(refused.stderr).toContain('put --create');
@@ -263,7 +263,7 @@ describe('stats --expvar', () => {
 
 describe('standard streams', () => {
   it.each([[['get', 'a']], [['scan']], [['export']], [['stats', '--json']]])(
-    '%j ends with the status of a full disk when stdout is on one',
+    '%j exits with the disk-full status if stdout is on a full disk',
     (args) => {
       const full = openSync('/dev/full', 'w');
       onTestFinished(() => {
@@ -278,7 +278,7 @@ describe('standard streams', () => {
     },
   );
 
-  it('cannot keep a command from its work by a stderr that is full', () => {
+  it('do not stop a command if stderr is full', () => {
     const full = openSync('/dev/full', 'w');
     onTestFinished(() => {
       closeSync(full);
@@ -292,7 +292,7 @@ describe('standard streams', () => {
     expect(runNode([RUN_JS, 'get', 'none'], env, { stderr: full }).status).toBe(3);
   });
 
-  it('show no code that a terminal obeys, whatever a message quotes', () => {
+  it('show no terminal control codes, whatever a message quotes', () => {
     const rows = join(base, '\u001b[31mred.jsonl');
     writeFileSync(rows, '\u001b[31mred\n{"key":"a","value":"b"}\n');
     const refused = nokv(['import', rows, '-w', join(base, 'codes')]);
@@ -304,7 +304,7 @@ describe('standard streams', () => {
     expect(skipped.stderr).not.toContain('\u001b');
   });
 
-  it('are left alone by who does not read them: a pipe on stdin is shared with a shell', () => {
+  it('are not touched by a command that does not read them, because a shell may share the stdin pipe', () => {
     const watch = join(base, 'watch.cjs');
     writeFileSync(
       watch,
@@ -316,7 +316,7 @@ describe('standard streams', () => {
     }
   });
 
-  it('give no arguments that were left out', () => {
+  it('do not supply omitted arguments', () => {
     const inspected = runNode([RUN_JS, 'sst', 'inspect'], env, { input: 'no-such-file\n' });
     expect(inspected).toMatchObject({ status: 0, stderr: '' });
     expect(runNode([RUN_JS, 'get'], env, { input: 'a\n' }).status).toBe(2);
@@ -362,7 +362,7 @@ describe('--options', () => {
     expect(existsSync(workdir)).toBe(false);
   });
 
-  it('ends with status 3 when the file is not there', () => {
+  it('exits with status 3 if the file does not exist', () => {
     const refused = nokv(['compact', '--options', join(base, 'no.toml')], env);
     expect(refused).toMatchObject({ status: 3, stdout: '' });
     expect(refused.stderr).toContain('no.toml [NOKV_NOT_FOUND]');
@@ -411,14 +411,14 @@ describe('scan', () => {
     });
   });
 
-  it('prints JSON Lines, and a last line that says it is whole', () => {
+  it('prints JSON Lines, and a last line that marks the end', () => {
     const lines = jsonLines(nokv(['scan', '--prefix=row:', '--json'], scanned).stdout);
     expect(lines).toHaveLength(ROWS + 1);
     expect(lines[0]).toMatchObject({ key_utf8: 'row:00000', value_utf8: 'value of row:00000' });
     expect(lines.at(-1)).toEqual({ end: true, rows: ROWS });
   });
 
-  it('stops with status 0 when the reader of the pipe goes away', async () => {
+  it('stops with status 0 if the reader of the pipe exits', async () => {
     const child = spawn(process.execPath, [join(ROOT, 'bin/run.js'), 'scan'], {
       env: cleanEnv(scanned),
       stdio: ['ignore', 'pipe', 'pipe'],

@@ -1,4 +1,4 @@
-/** `nokv stores` and `nokv pd operators`, on a cluster of three whose control plane looks after them. */
+/** Tests `nokv stores` and `nokv pd operators` on a cluster of three stores with PD. */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -44,18 +44,18 @@ interface Data {
 }
 const dataOf = ({ stdout }: Run): Data => (JSON.parse(stdout) as { data: Data }).data;
 
-it('lists stores, and what is done with them', async () => {
+it('lists stores and their operators', async () => {
   const listed = run('stores');
   expect(listed).toMatchObject({ status: 0, stderr: '' });
   expect(listed.stdout).toMatch(/STORE +ADDRESS +HOST +STATE +REGIONS +LEADERS +SIZE +FREE/);
-  // The control plane hears of the region with the first heartbeat of its leader.
+  // PD learns of the region from the first heartbeat of its leader.
   await expect
     .poll(() => dataOf(run('stores', '--json')).stores[2], { timeout: 30_000 })
     .toMatchObject({ id: 3, host: 'host-3', state: 'up', regions: 1 });
   expect(run('pd', 'operators')).toMatchObject({ status: 0, stderr: '' });
 });
 
-it('drains a store, says what is in the way, and takes it back', () => {
+it('drains a store, reports what blocks the drain, and cancels it', () => {
   expect(run('stores', 'remove', '3')).toMatchObject({
     status: 2,
     stderr: expect.stringContaining('it has 1 replica') as string,

@@ -10,7 +10,7 @@ async function linesOf(rows: Iterable<Row> | AsyncIterable<Row>): Promise<string
 }
 
 describe('tableLines', () => {
-  it('prints no borders, numbers to the right, nothing behind the last column', async () => {
+  it('prints no borders, aligns numbers to the right, and adds no trailing spaces', async () => {
     expect(
       await linesOf([
         ['L0', 9, 'overlapping'],

@@ -118,7 +118,7 @@ describe('sst build, ingest and export', () => {
     expect(readdirSync(path('used/.sort'))).toEqual(['mine']);
   });
 
-  it('end with the status of what is wrong', () => {
+  it('exit with the status that matches the error', () => {
     const ingest = (file: string): number | null =>
       nokv(['sst', 'ingest', '--workdir', path('other'), file]).status;
     writeFileSync(path('text.sst'), 'x'.repeat(200));

@@ -52,7 +52,7 @@ async function startBoth(interval: string) {
 }
 
 describe.runIf(hasLinux() && hasProgram('script'))('nokv top on a terminal', () => {
-  it('draws samples, goes on when the process is down, and ends with q', async () => {
+  it('draws samples, keeps running when the process is down, and ends with q', async () => {
     const { server, top } = await startBoth('100ms');
     await expect.poll(top.screen, PATIENCE).toMatch(/\n\d\d:\d\d:\d\d {2}ok\n.*reads\/s/is);
     top.type('x');

@@ -1,4 +1,4 @@
-/** `watch` on nodes that are processes: one of them is killed while others write. */
+/** Tests `watch` on real node processes, one of which is killed while clients write. */
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -51,7 +51,7 @@ afterAll(async () => {
 
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
 
-it('tells every write once and in order while leaders are killed', async () => {
+it('delivers every write once and in order while leaders are killed', async () => {
   const told = new Map<string, string[]>();
   const watching = (async () => {
     for await (const change of db.watch()) {
@@ -88,7 +88,7 @@ it('tells every write once and in order while leaders are killed', async () => {
   await db.put(END, 'over');
   await watching;
   expect([...told].sort()).toEqual([...written].sort());
-  // The command has begun at some moment before the second one.
+  // The command has started at some point before the second write.
   await db.put('zzz', '1');
   const { value } = await lines.next();
   const change = JSON.parse(value as string) as { type: string; token: string; key_utf8: string };

@@ -227,7 +227,7 @@ it('a getMany with 4 MiB of keys reads many regions', async () => {
   expect(values).toEqual(keys.map((_, i) => (i === 69 ? 'last' : undefined)));
 });
 
-it('a read with staleMs returns the newest rows when a region takes its time for a future one', async () => {
+it('a read with staleMs returns the newest rows if a region considers its time to be in the future', async () => {
   const world = await new SplitWorld(9).start();
   const db = await world.connect();
   await world.settled(putAll(db, ROWS));

@@ -1,4 +1,4 @@
-/** A cluster that begins with one region, and splits it as it grows, under clients that notice nothing. */
+/** A cluster starts with one region and splits it as it grows, without disturbing clients. */
 import { expect, it } from 'vitest';
 import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import { whileMoneyMoves } from './money.js';
@@ -20,7 +20,7 @@ it.each([103, 105, 106])('is split while clients scan and move money, seed %i', 
   await world.settled(db.close());
 });
 
-it('splits by itself what has grown', async () => {
+it('splits a large region automatically', async () => {
   const world = await new SplitWorld(22, [], { regionBytes: 200_000 }).start();
   const db = await world.connect();
   const value = 'x'.repeat(1000);
@@ -37,7 +37,7 @@ it('splits by itself what has grown', async () => {
   await world.settled(db.close());
 });
 
-it('splits by itself what is busy, where its traffic is, and not a busy row', async () => {
+it('splits a busy region automatically where its traffic is, but not for a single hot row', async () => {
   const world = await new SplitWorld(23, [], { regionRows: 100 }).start();
   const db = await world.connect();
   const keys = Array.from({ length: 100 }, (_, i) => `k${i}`);
@@ -67,7 +67,7 @@ it('splits by itself what is busy, where its traffic is, and not a busy row', as
   await world.settled(db.close());
 });
 
-it('keeps nothing of a split that comes to nothing', async () => {
+it('leaves nothing behind after a failed split', async () => {
   const world = await new SplitWorld(31, [], { regionBytes: 200_000 }).start();
   const db = await world.connect();
   const env = world.clientEnv();
@@ -79,11 +79,11 @@ it('keeps nothing of a split that comes to nothing', async () => {
     );
   };
   await world.settled(db.put('a', '1'));
-  // Only one of those who want the same can have it.
+  // Only one of several splits at the same key can succeed.
   const ends = await world.settled(Promise.allSettled(['d', 'd', 'd', 'e'].map(split)));
   expect(ends.filter(({ status }) => status === 'fulfilled').length).toBeGreaterThan(0);
   expect((await known()).size).toBe(world.regions());
-  // While a node is down, what has grown is not split, however often it is tried.
+  // While a node is down, a large region is not split, however often the split is tried.
   const count = world.regions();
   world.kill(3);
   const value = 'x'.repeat(1000);

@@ -31,7 +31,7 @@ async function start() {
 const burst = <T>(call: (key: string) => Promise<T>): Promise<T[]> =>
   Promise.all(Array.from({ length: RUNNING_MAX + 10 }, (_, i) => call(`stuck ${i}`)));
 
-it('renews and releases a lock behind a burst of reads', async () => {
+it('renews and releases a lock despite a burst of reads', async () => {
   const { world, db, resume } = await start();
   const lock = await world.settled(db.lock('job', { ttlMs: 300 }));
   const reads = burst((key) => db.get(key));
@@ -42,7 +42,7 @@ it('renews and releases a lock behind a burst of reads', async () => {
   await world.settled(reads);
 });
 
-it('renews a hold on a snapshot behind a burst of reads', async () => {
+it('renews a hold on a snapshot despite a burst of reads', async () => {
   const { world, env, calls, db, resume } = await start();
   const hold = await world.settled(holdHistory(env, calls));
   const reads = burst((key) => db.get(key));

@@ -47,7 +47,7 @@ it.each([[[]], [['g', 'n', 't']]])('acts as the embedded database, cut at %j', a
   await world.settled(program((await world.connect(TEXTS)) as unknown as Client));
 });
 
-it('clears a small range at one moment, over all regions', async () => {
+it('clears a small range atomically, across all regions', async () => {
   const world = await new SplitWorld(2).start();
   const [db, other] = [await world.connect(), await world.connect()];
   await world.settled(fill(db, KEYS));

@@ -26,7 +26,7 @@ it.each([203, 205])('merge while clients scan and move money, seed %i', async (s
     await merge(4);
   });
   expect(world.regions()).toBe(1);
-  // Its number does not come again.
+  // The id of the merged region is not reused.
   await expect(
     world.settled(new ClusterAdmin(world.addresses, { env }).transferLeader(3, 2)),
   ).rejects.toThrow('There is no region 3');

@@ -50,7 +50,7 @@ describe('a commit over two regions', () => {
     let moment = 0;
     const host = hostOf(two, async (key) => {
       if (key !== 'z') return;
-      // The other lock is there by now.
+      // Wait until the other lock exists.
       await two.group.until(() => two.isLocked('a'));
       moment = await two.timestamp();
       expect(await two.read('z', moment)).toBe('-');

@@ -11,7 +11,7 @@ const TUPLES = { keyEncoding: 'ordered', valueEncoding: 'msgpack' } as const;
 const connectTo = async (world: SplitWorld): Promise<Client> =>
   (await world.connect(TEXTS)) as unknown as Client;
 
-/** What runs on both. */
+/** This program runs on both an embedded database and a cluster. */
 async function program(db: Client): Promise<void> {
   const visits = db.collection<[string, number], Date>('visits', TUPLES);
   const watch = visits.watch({ prefix: ['ada'] });

@@ -1,4 +1,4 @@
-/** Calls that wait for their turn behind locks, long lines and dead clients (docs/internals/waiting.md). All times are simulated. */
+/** Tests calls that wait behind locks, long queues and dead clients (docs/internals/waiting.md). All times are simulated. */
 import { expect, it } from 'vitest';
 import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import type { ClusterClient, ConnectOptions } from '../../src/client/index.js';

@@ -67,7 +67,7 @@ it.each([1, 2])('every write once and in order, seed %i', async (seed) => {
   const rows = await world.settled(rowsOf(db));
   expect(follower.rows).toEqual(rows);
   expect(follower.count).toBeGreaterThan(counts[0] + counts[1]);
-  // From wherever one goes on.
+  // Resuming from any token must give the same rows.
   expect(follower.tokens.length).toBeGreaterThan(5);
   for (const { token, follower: resumed } of follower.tokens.slice(-20)) {
     await world.settled(resumed.follow(db.watch({ after: token })));

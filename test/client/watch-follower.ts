@@ -1,4 +1,4 @@
-/** Writers whose values count upwards, key by key, and watchers that rebuild the rows from what they are told. */
+/** Writers that increase the value of each key, and watchers that rebuild the rows from the changes that they receive. */
 import type { Change } from '../../src/base/change.js';
 import { NokvError } from '../../src/base/errors.js';
 import type { Prng } from '../../src/base/prng.js';
@@ -8,11 +8,11 @@ const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
 const numberOf = (value: string): number => Number(value.split('.')[0]);
 export const END = 'zz-end';
 
-/** Applies changes, and complains of what no watcher may see. */
+/** Applies changes, and throws on any that a watcher must not see. */
 export class Follower {
   readonly rows = new Map<string, string>();
   readonly #last = new Map<string, number>();
-  /** With what was there by then. */
+  /** The saved tokens, each with the follower's state at that point. */
   readonly tokens: { readonly token: string; readonly follower: Follower }[] = [];
   count = 0;
   readonly #isKeeping: boolean;
@@ -34,7 +34,7 @@ export class Follower {
     if (change.type === 'del') this.rows.delete(key);
     else {
       const value = text(change.value);
-      // Each is written once, and never before an earlier one.
+      // Each value is written once, and never before an earlier one.
       const before = this.#last.get(key) ?? -1;
       if (numberOf(value) <= before) throw new Error(`${key} was ${before}, and is ${value}`);
       this.#last.set(key, numberOf(value));
@@ -47,7 +47,7 @@ export class Follower {
     this.tokens.push({ token: change.token, follower });
   }
 
-  /** Up to the end. */
+  /** Applies changes until the watch ends. */
   async follow(watch: ClusterWatch): Promise<this> {
     for await (const change of watch) {
       this.apply(change);
@@ -57,7 +57,7 @@ export class Follower {
   }
 }
 
-/** Until it is over. Each writer has keys of its own. */
+/** Writes rows until the run is over. Each writer has its own keys. */
 export async function writeRows(
   db: ClusterClient,
   random: Prng,
@@ -83,7 +83,7 @@ export async function writeRows(
   return count;
 }
 
-/** Two rows, far from each other, that are always equal. */
+/** Writes two distant rows that must always be equal. */
 export async function writePairs(
   db: ClusterClient,
   isOver: () => boolean,

@@ -114,7 +114,7 @@ export function testAtomicOperations(test: Test): void {
     }
   });
 
-  test('takes the expiry that getEntry gives a row without one', async ({ db }) => {
+  test('accepts the expiry that getEntry returns for a row without one', async ({ db }) => {
     await db.put('a', 1);
     const expiry = { expiresAt: (await db.getEntry('a'))?.expiresAt ?? -1 };
     await db.put('a', 2, { ttlMs: 9000 });

@@ -20,9 +20,9 @@ export interface AwaitedStore {
 
 export interface OpenedStore {
   readonly store: AwaitedStore;
-  /** Lets so much time pass. */
+  /** Advances the store's clock. */
   advance(ms: number): Promise<void>;
-  /** Runs what needs time of its own. */
+  /** Waits for a promise, and advances simulated time if necessary. */
   settled<T>(promise: Promise<T>): Promise<T>;
 }
 
@@ -38,7 +38,7 @@ async function rowsOf(scan: AsyncIterable<Pair>): Promise<string[]> {
 const UNMET = { name: 'ConflictError', code: 'NOKV_CONFLICT', outcome: 'none', retryable: false };
 
 export function describeAwaitedStore(name: string, open: () => Promise<OpenedStore>): void {
-  /** Each test is a function of a store, awaited in the store's own time. */
+  /** Defines a test that gets a new store and runs in that store's time. */
   const test = (title: string, body: (opened: OpenedStore) => Promise<void>): void =>
     it(title, async () => {
       const opened = await open();
@@ -46,7 +46,9 @@ export function describeAwaitedStore(name: string, open: () => Promise<OpenedSto
     });
 
   describe(`${name}, as a store that is awaited`, () => {
-    test('gives back what was put last, and nothing of what was deleted', async ({ store }) => {
+    test('returns the last value that was put, and nothing for a deleted key', async ({
+      store,
+    }) => {
       expect(await store.get('a')).toBeUndefined();
       await store.put('a', '1');
       await store.put(Buffer.from([0, 1, 255]), Buffer.from([0, 255]));
@@ -145,7 +147,7 @@ export function describeAwaitedStore(name: string, open: () => Promise<OpenedSto
       expect(await rowsOf(store.scan())).toEqual(['a=1', 'b=1']);
     });
 
-    test('judges the conditions of a batch by what was there before it', async ({ store }) => {
+    test('evaluates the conditions of a batch against the state before it', async ({ store }) => {
       await store.put('a', '1');
       await store.batch([
         { type: 'put', key: 'a', value: '2', ifValue: '1' },
@@ -161,7 +163,7 @@ export function describeAwaitedStore(name: string, open: () => Promise<OpenedSto
       expect(await rowsOf(store.scan())).toEqual(['a=3', 'b=1', 'c=1']);
     });
 
-    test('lets one of many win who want the same', async ({ store }) => {
+    test('lets exactly one of many competing conditional writes win', async ({ store }) => {
       await store.put('counter', '0');
       const add = async (): Promise<void> => {
         for (;;) {
@@ -183,7 +185,7 @@ export function describeAwaitedStore(name: string, open: () => Promise<OpenedSto
       expect(won.filter(({ status }) => status === 'fulfilled')).toHaveLength(1);
     });
 
-    test('takes a condition after the writes that were asked for before it', async ({ store }) => {
+    test('evaluates a condition after the writes that were issued before it', async ({ store }) => {
       const key = Buffer.from('a');
       const value = Buffer.from('2');
       const first = store.put('a', '1');
@@ -194,7 +196,7 @@ export function describeAwaitedStore(name: string, open: () => Promise<OpenedSto
       expect(await rowsOf(store.scan())).toEqual(['a=2']);
     });
 
-    test('takes the empty key, before all others', async ({ store }) => {
+    test('accepts the empty key, which sorts first', async ({ store }) => {
       await store.put('a', '1');
       await store.put('', '0', { ifAbsent: true });
       await expect(store.put('', '1', { ifAbsent: true })).rejects.toMatchObject(UNMET);
@@ -207,7 +209,7 @@ export function describeAwaitedStore(name: string, open: () => Promise<OpenedSto
       expect(await rowsOf(store.scan())).toEqual(['a=1']);
     });
 
-    test('refuses what cannot be right', async ({ store }) => {
+    test('refuses invalid arguments', async ({ store }) => {
       await expect(store.put('x'.repeat(65_536), 'v')).rejects.toThrow(RangeError);
       await expect(store.put('a', 5 as never)).rejects.toThrow(TypeError);
       await expect(store.put('a', 'v', { ttl: 5 } as never)).rejects.toThrow(

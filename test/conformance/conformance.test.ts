@@ -1,4 +1,4 @@
-/** What the public API promises, in plain words; every promise on every machine. */
+/** Tests every guarantee of the public API on every kind of machine. */
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { Db } from '../../src/engine/db.js';
 import type { Key, Value } from '../../src/engine/requests.js';
@@ -26,7 +26,7 @@ describe.each(MACHINES)('on %s', (_name, makeMachine) => {
   };
 
   describe('put, get and del', () => {
-    it('what was put is there, also after reopening', async () => {
+    it('a value that was put can be read, also after reopening', async () => {
       await db.put('key', 'value');
       expect(get('key')).toBe('value');
       await reopen();
@@ -222,7 +222,7 @@ describe.each(MACHINES)('on %s', (_name, makeMachine) => {
       expect(rows.map(({ value }) => value.length)).toEqual([0, 0, 0, 0, 0]);
     });
 
-    it('sees one moment, whatever is written meanwhile', async () => {
+    it('reads one snapshot, whatever is written meanwhile', async () => {
       const scan = db.scan();
       expect(rowsOf(scan.take(1))).toEqual(['a=a!']);
       await db.put('aa', 'new');

@@ -341,7 +341,7 @@ function testWriteOrder(test: Test): void {
     }
   });
 
-  test('go on after one of them has failed', async ({ db }) => {
+  test('continue after one of them has failed', async ({ db }) => {
     const failing = db.batch([
       { type: 'put', key: 'a', value: 1, ifValue: 9 },
       { type: 'put', key: 'z', value: 1 },
@@ -424,7 +424,7 @@ function testOtherCalls(test: Test): void {
     }
   });
 
-  test('tells the callbacks of a transaction how it ended', async ({ db }) => {
+  test('passes the outcome of a transaction to its callbacks', async ({ db }) => {
     const ends: string[] = [];
     for (const isCommitted of [true, false]) {
       const txn = db.begin();

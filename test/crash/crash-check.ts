@@ -1,9 +1,8 @@
 /**
- * Checks one disk that a crash left: it opens, holds what was promised, opens again to the same, gives no
- * file number twice, keeps nothing that the manifest does not name, and goes on working.
+ * Checks the disk that a crash has left. The database must open, contain all promised writes, reopen with the same content, reuse no file
+ * number, keep no file that the manifest does not list, and keep working.
  *
- * Many crashes recover to one and the same disk. What comes after the first open depends on that disk alone, so it is
- * done once for each.
+ * Many crashes recover to the same disk. The checks after the first open depend only on that disk, so they run once for each.
  */
 import { parseFileName, SET_ASIDE_SUFFIX } from '../../src/engine/files/file-names.js';
 import type { OpenOptions } from '../../src/engine/options.js';
@@ -19,7 +18,7 @@ import {
   openOn,
 } from './simulation.js';
 
-/** A disk to look at later, because opening it takes turns that the crashed process must not get. */
+/** A disk that is checked later, because opening it takes event loop turns in which the crashed process must not run. */
 export interface Crashed {
   readonly fs: MemFs;
   readonly promised: Promised;
@@ -27,15 +26,15 @@ export interface Crashed {
 }
 
 export class CrashChecker {
-  /** Disks that were opened. */
+  /** The number of disks that were opened. */
   checked: number;
-  /** Disks equal to one that was opened with the same promises. */
+  /** The number of disks that were skipped, because an equal one was checked with the same promises. */
   repeated: number;
   readonly #history: History;
   readonly #options: OpenOptions;
-  /** Fingerprints, with the highest `low` they were checked for. */
+  /** Maps each disk fingerprint to the highest `low` for which it was checked. */
   readonly #seen: Map<string, number>;
-  /** What recovery left, and how many operations were found in it: the rest of the check is done. */
+  /** The recovered disks, with their operation counts, for which the remaining checks have run. */
   readonly #recovered: Set<string>;
   #queue: Crashed[];
 
@@ -49,7 +48,7 @@ export class CrashChecker {
     this.#queue = [];
   }
 
-  /** Takes a disk, unless an equal one was checked for as much. */
+  /** Queues a disk, unless an equal one was checked with at least the same promises. */
   add(fs: MemFs, promised: Promised, what: string): void {
     const key = `${fs.bootCount} ${fingerprint(fs)}`;
     if ((this.#seen.get(key) ?? -1) >= promised.low) {
@@ -60,7 +59,7 @@ export class CrashChecker {
     this.#queue.push({ fs, promised, what });
   }
 
-  /** Checks everything taken so far. @throws Error naming the crash */
+  /** Checks all queued disks. @throws Error naming the crash */
   async drain(): Promise<void> {
     const queue = this.#queue;
     this.#queue = [];
@@ -89,8 +88,8 @@ export class CrashChecker {
 }
 
 /**
- * Opens, compares, dies again, opens again, closes; returns how many operations were found. `isKnown`: was a disk with
- * this content, left by the first open, gone on with before?
+ * Opens and compares, crashes again, reopens and closes. Returns the number of recovered operations. `isKnown` returns true if the disk
+ * that the first open left has already passed the later checks.
  */
 export async function checkCrashed(
   { fs, promised }: Crashed,
@@ -98,7 +97,7 @@ export async function checkCrashed(
   options: OpenOptions,
   isKnown: (fs: MemFs, found: number) => boolean = () => false,
 ): Promise<number> {
-  // What the recovery from an earlier crash has set aside was judged at that time.
+  // Files that an earlier recovery has set aside were checked at that time.
   removeSetAside(fs);
   const numbers = watchNumbers(fs);
   const opened = await openOn(fs, options);
@@ -128,7 +127,7 @@ function mustMatch(history: History, content: Content, promised: Promised, when:
   if (typeof found === 'string') throw new Error(`${when}: ${found}`);
 }
 
-/** Writes, settles, closes; only named files are left, and the next open finds the close clean. */
+/** Writes, settles and closes. Only listed files may remain, and the next open must find a clean close. */
 async function goOn(
   { db }: Opened,
   fs: MemFs,
@@ -154,7 +153,7 @@ async function goOn(
   }
 }
 
-/** Sees to it that no file gets a number that is on the disk already. */
+/** Checks that no new file gets a number that is already on the disk. */
 function watchNumbers(fs: MemFs): { mustBeFresh: (isNew: boolean) => void } {
   const highest = highestFileNumber(fs);
   const created: number[] = [];
@@ -167,7 +166,7 @@ function watchNumbers(fs: MemFs): { mustBeFresh: (isNew: boolean) => void } {
     mustBeFresh(isNew) {
       fs.onOperation = undefined;
       const reused = created.filter((number) => number <= highest);
-      // Without CURRENT there is no database yet, and nothing refers to what is there.
+      // Without CURRENT there is no database yet, so nothing refers to the existing files.
       if (!isNew && reused.length > 0) throw new Error(`file numbers reused: ${reused.join(' ')}`);
     },
   };

@@ -1,4 +1,4 @@
-/** A small workdir with every kind of file, and every way in which one byte of it, or one file, can be damaged. */
+/** Builds a small workdir with every kind of file, and enumerates every way to corrupt one byte or one file of it. */
 import type { OpenOptions } from '../../src/engine/options.js';
 import { KEEP_UNSYNCED } from '../../src/sim/env/mem-crash.js';
 import { MemFs } from '../../src/sim/env/mem-fs.js';
@@ -21,13 +21,13 @@ export type Ending = 'closed' | 'killed' | 'powered off';
 export interface Workdir {
   readonly fs: MemFs;
   readonly history: History;
-  /** Operations that are in tables: no loss of a log tail takes them away. */
+  /** The number of operations that are in tables, and therefore survive the loss of a log tail. */
   readonly flushed: number;
 }
 
 const bytes = (length: number, tag: string): Buffer => Buffer.alloc(length, tag);
 
-/** Tables of several blocks, range tombstones, two buckets of the value log with plain and compressed values, a log with a tail. */
+/** Builds tables of several blocks, range tombstones, two value-log buckets with plain and compressed values, and a non-empty log. */
 export async function smallWorkdir(ending: Ending): Promise<Workdir> {
   const fs = new MemFs();
   const history = new History();
@@ -41,7 +41,7 @@ export async function smallWorkdir(ending: Ending): Promise<Workdir> {
   for (let i = 0; i < 10; i++) await write(put(`a${i}`, bytes(30, `a${i}.`)));
   for (let i = 0; i < 5; i++) await write(put(`v${i}`, bytes(i < 4 ? 60 : 200, `v${i}.`)));
   await db.flush();
-  // The segment is sealed by the close; half of it is overwritten, then collected.
+  // The close seals the segment. Half of its values are then overwritten and collected.
   await db.close();
   ({ db } = await open());
   await write(put('v0', bytes(50, 'w0.')), put('v1', bytes(10, 'w1.')), put('v2', bytes(0, '')));
@@ -61,16 +61,16 @@ export async function smallWorkdir(ending: Ending): Promise<Workdir> {
   return { fs: left, history, flushed };
 }
 
-/** One way to damage a disk. */
+/** One way to corrupt a disk. */
 export interface Damage {
   readonly path: string;
   readonly what: string;
-  /** A log segment is shorter than it was. */
+  /** True if a log segment is truncated. */
   readonly isLogCut: boolean;
   readonly apply: (fs: MemFs) => void;
 }
 
-/** Every bit flipped, every byte 0x00 and 0xff, every block zeros, every length, more behind the end, and no file at all. */
+/** Yields every bit flip, every byte set to 0x00 and 0xff, every block zeroed, every truncation, appended bytes, and a missing file. */
 export function* damages(fs: MemFs): Generator<Damage, void, void> {
   for (const path of filesBelow(fs, WORKDIR)) {
     const content = fs.readFile(path);

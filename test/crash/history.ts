@@ -1,7 +1,6 @@
 /**
- * What was written and what of it was promised. Operations are written in the order in which they are
- * issued, so the content after a crash must be that after some operation of the history: at or behind
- * the last one that was promised, whole operations only, nothing else.
+ * Records what was written and which writes were promised. Operations are written in the order in which they are issued, so the content
+ * after a crash must equal that after some whole operation, at or after the last promised one.
  */
 import type { Db } from '../../src/engine/db.js';
 import type { BatchInput } from '../../src/engine/requests.js';
@@ -31,11 +30,11 @@ export interface Promised {
 
 export class History {
   readonly #operations: Operation[];
-  /** The contents after 0, 1, 2 ... operations that did not fail; as far as they were asked for. */
+  /** The contents after 0, 1, 2 ... operations that did not fail, computed on demand. */
   #contents: Map<string, Buffer>[];
   /** Operations from this one on are not in #contents. */
   #applied: number;
-  /** Position behind the last operation that survives a kill, and a power loss. */
+  /** The positions after the last operation that survives a kill, and a power loss. */
   #acknowledged: number;
   #durable: number;
 
@@ -63,7 +62,7 @@ export class History {
     return { low: this.#durable, operations: this.issued };
   }
 
-  /** Issues one operation; resolves when it is acknowledged or has failed, and gives the error then. */
+  /** Issues one operation. Resolves when it is acknowledged, or with the error when it has failed. */
   async write(
     db: Db,
     writes: readonly Write[],
@@ -93,14 +92,12 @@ export class History {
     };
   }
 
-  /** The content that all operations but the failed ones make. */
+  /** Returns the content after all operations that did not fail. */
   latest(): Content {
     return this.#contentAfter(this.issued);
   }
 
-  /**
-   * How many operations this content is the result of, or why it is none of the allowed ones.
-   */
+  /** Returns the number of operations that produce this content, or the reason why the content is not allowed. */
   match(found: Content, promised: Promised): number | string {
     let closest = { differences: Infinity, position: 0, text: '' };
     for (let position = promised.low; position <= promised.operations; position++) {
@@ -118,8 +115,8 @@ export class History {
   }
 
   /**
-   * After a crash that left the content of `position`: operations behind it never happened, those up to it did.
-   * Those up to `durable` are durable, the others when the next open has ended.
+   * Rewinds after a crash that left the content of `position`: later operations never happened, and earlier ones did. Those up to `durable`
+   * are durable, and the others become durable when the next open completes.
    */
   rewind(position: number, durable: number): void {
     this.#operations.length = position;
@@ -132,7 +129,7 @@ export class History {
     this.#forgetContents(position);
   }
 
-  /** A reopened database was found after `position` operations: what became of the unknown ones is known now. */
+  /** Resolves the unknown outcomes, after a reopened database was found to contain `position` operations. */
   settle(position: number): void {
     this.#operations.forEach((operation, i) => {
       if (operation.status === 'unknown')
@@ -246,7 +243,7 @@ export async function readContentAsync(db: Db): Promise<Content> {
   return content;
 }
 
-/** The error is one that an operator can act on: a NokvError that names a file of the workdir, in itself or a cause. */
+/** True if an operator can act on the error: it is a NokvError that names a file of the workdir, directly or in a cause. */
 export function namesFile(error: unknown): boolean {
   let current: unknown = error;
   for (let depth = 0; depth < 8 && current instanceof Error; depth++) {

@@ -1,9 +1,9 @@
 /**
- * Power cuts in which few operations went out of order: up to three unsynced ones reached the disk and no other, or
- * all but up to three did. Most recovery bugs need no more.
+ * Enumerates power losses in which few operations are reordered: either up to three unsynced operations reach the disk, or all but up to
+ * three do. Most recovery bugs need no more.
  *
- * An operation is a write, a truncation, or a change of a directory. It reaches the disk whole here, with every sector
- * and the size it changed; parts of it are the business of the drawn power cuts.
+ * An operation is a write, a truncation, or a change of a directory. Here it reaches the disk atomically, with all its sectors and its
+ * change of size. The random power losses cover partial operations.
  */
 import type { Prng } from '../../src/base/prng.js';
 import type { ChosenCrash, CrashPiece } from '../../src/sim/env/mem-crash.js';
@@ -12,11 +12,11 @@ import type { MemFs } from '../../src/sim/env/mem-fs.js';
 /** How many operations may be out of order. */
 const OPERATIONS_MAX = 3;
 
-/** What fewOperations has gone through. */
+/** A summary of the cases that fewOperations has enumerated. */
 export interface Reordered {
   /** Unsynced operations. */
   readonly operations: number;
-  /** Every set of one to three of them was taken, not a sample. */
+  /** True if every set of one to three operations was tried, and not only a sample. */
   readonly isComplete: boolean;
 }
 
@@ -48,7 +48,7 @@ export function fewOperations(
   return { operations: count, isComplete };
 }
 
-/** Numbers of unsynced operations: stamps of changes of files; below zero those of directories, in order. */
+/** Numbers the unsynced operations. File changes have their stamps, and directory changes have negative numbers, in order. */
 function unsyncedOperations(fs: MemFs): number[] {
   const found = new Set<number>();
   fs.crashClone(
@@ -60,7 +60,10 @@ function unsyncedOperations(fs: MemFs): number[] {
   return [...found];
 }
 
-/** Every piece is in its newest state whose operation reached the disk. `ask` 'all': asks for older states, too. */
+/**
+ * Returns a policy that leaves each piece in its newest state whose operation reached the disk. If `ask` is 'all', older states are queried
+ * too.
+ */
 function withOperations(
   isThere: (operation: number) => boolean,
   ask: 'newest' | 'all' = 'newest',

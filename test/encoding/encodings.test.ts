@@ -39,7 +39,7 @@ describe('msgpack', () => {
     'x'.repeat(100_000),
   ];
 
-  it.each([...JSON_VALUES, ...more].map((value) => [value]))('gives back case %#', (value) => {
+  it.each([...JSON_VALUES, ...more].map((value) => [value]))('round-trips case %#', (value) => {
     expect(roundTrip('msgpack', value)).toEqual(value);
   });
 
@@ -60,7 +60,7 @@ describe('msgpack', () => {
     ]);
   });
 
-  it('gives back every other kind of typed array', () => {
+  it('round-trips every other kind of typed array', () => {
     const integers = [
       Int8Array,
       Uint8ClampedArray,
@@ -75,7 +75,7 @@ describe('msgpack', () => {
   });
 
   it.each(['Error', 'RangeError', 'AggregateError', 'AbortError', '__proto__', 'constructor'])(
-    'gives back an error named %s',
+    'round-trips an error named %s',
     (name) => {
       const error = roundTrip('msgpack', Object.assign(new Error('why', { cause: 7 }), { name }));
       expect(error).toBeInstanceOf(Error);
@@ -83,17 +83,17 @@ describe('msgpack', () => {
     },
   );
 
-  it('writes what others read, each value by itself', () => {
+  it('writes self-contained values that other decoders can read', () => {
     const { encode, decode } = coderOf('msgpack', 'valueEncoding');
     const value = { a: 1, b: [true, 'x'], c: new Date(5000) };
     const first = encode(value);
     expect(encode(value)).toEqual(first);
     expect(unpack(first as Uint8Array)).toEqual(value);
-    // With record structures, as lmdb writes it: those in the value itself can be read.
+    // Record structures, as lmdb writes them, can be read if they are inside the value.
     expect(decode(pack([{ a: 1 }, { a: 2 }]))).toEqual([{ a: 1 }, { a: 2 }]);
   });
 
-  it('keeps what an object says of itself, and own bytes apart from the stored ones', () => {
+  it('uses the JSON form of an object, and returns bytes that do not share the stored ones', () => {
     expect(roundTrip('msgpack', new URL('http://a.b/'))).toBe('http://a.b/');
     const stored = bytesOf(coderOf('msgpack', 'valueEncoding').encode([Uint8Array.of(7)]));
     const [own] = coderOf('msgpack', 'valueEncoding').decode(stored) as [Uint8Array];
@@ -158,7 +158,7 @@ describe('msgpack', () => {
     expect(stored.equals(bytesOf(encode(decode(stored))))).toBe(true);
   });
 
-  it('refuses bytes that are none', () => {
+  it('refuses bytes that are not valid msgpack', () => {
     const { encode, decode } = coderOf('msgpack', 'valueEncoding');
     const whole = Uint8Array.from(bytesOf(encode({ name: 'Ada', list: [1, 2, 3] })));
     for (let end = 0; end < whole.length; end++) {
@@ -171,11 +171,11 @@ describe('msgpack', () => {
 });
 
 describe('json and utf8', () => {
-  it.each(JSON_VALUES.map((value) => [value]))('json gives back case %#', (value) => {
+  it.each(JSON_VALUES.map((value) => [value]))('json round-trips case %#', (value) => {
     expect(roundTrip('json', value)).toEqual(value);
   });
 
-  it('refuse what they have no text for', () => {
+  it('refuse values that they cannot represent', () => {
     const { encode } = coderOf('json', 'valueEncoding');
     for (const value of [undefined, () => 1, 5n]) expect(() => encode(value)).toThrow(TypeError);
     for (const value of [5, null, Uint8Array.of(1), '\udc00']) {
@@ -183,7 +183,7 @@ describe('json and utf8', () => {
     }
   });
 
-  it('refuse bytes that are no UTF-8, and take the character that stands for such bytes', () => {
+  it('refuse bytes that are not UTF-8, and accept the replacement character', () => {
     const { decode } = coderOf('utf8', 'valueEncoding');
     expect(() => decode(Uint8Array.of(0x61, 0xff))).toThrow('not UTF-8');
     expect(roundTrip('utf8', '\uFFFD\uFEFF')).toBe('\uFFFD\uFEFF');
@@ -193,6 +193,6 @@ describe('json and utf8', () => {
   });
 });
 
-it.each([null, 7, {}, { encode: () => '' }, 'toString'])('%j is no encoding', (encoding) => {
+it.each([null, 7, {}, { encode: () => '' }, 'toString'])('%j is not an encoding', (encoding) => {
   expect(() => coderOf(encoding as Encoding, 'keyEncoding')).toThrow('Cannot use keyEncoding');
 });

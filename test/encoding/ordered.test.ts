@@ -4,7 +4,7 @@ import { decodeOrdered, encodeOrdered, type OrderedKey } from '../../src/encodin
 
 const hex = (value: unknown): string => Buffer.from(encodeOrdered(value)).toString('hex');
 
-/** What the encoding promises, said in another way: types in this order, each by its value. */
+/** An independent definition of the order: values sort by the rank of their type, and then by value. */
 function rank(value: OrderedKey): number {
   if (value === null) return 0;
   if (typeof value === 'boolean') return value ? 2 : 1;
@@ -109,7 +109,7 @@ function draw(random: Prng, depth = 0): OrderedKey {
 }
 
 describe('ordered keys', () => {
-  it.each([1, 2, 3, 4])('sort as their values do, and come back (seed %i)', (seed) => {
+  it.each([1, 2, 3, 4])('sort like their values, and round-trip (seed %i)', (seed) => {
     const random = new Prng(seed);
     const values = [
       ...NUMBERS,
@@ -172,7 +172,7 @@ describe('ordered keys', () => {
     expect(hex([['a'], 'b'])).toBe('d0d0b061020' + '2b06202');
   });
 
-  it('give numbers back as what they are', () => {
+  it('preserve the type of numbers', () => {
     expect(decodeOrdered(encodeOrdered([7, 7n, -0, 2 ** 64, 2n ** 64n]))).toEqual([
       7,
       7n,
@@ -182,7 +182,7 @@ describe('ordered keys', () => {
     ]);
   });
 
-  it('have no bytes 0 and 1, which take two when they are stored, and none that begins as collections do', () => {
+  it('contain no bytes 0 and 1, which take two bytes when stored, and never begin like a collection key', () => {
     const random = new Prng(7);
     for (let i = 0; i < 500; i++) {
       const key = encodeOrdered(draw(random));
@@ -206,13 +206,13 @@ describe('ordered keys', () => {
     expect(() => encodeOrdered(value)).toThrow(reason);
   });
 
-  it('are refused when tuples lie too deep in each other', () => {
+  it('are refused if tuples are nested too deeply', () => {
     const circle: unknown[] = [];
     circle.push(circle);
     expect(() => encodeOrdered(circle)).toThrow('more than 100 deep');
   });
 
-  it('are read as an error or as the one value that has these bytes, whatever the bytes are', () => {
+  it('decode arbitrary bytes to an error, or to the only value with that encoding', () => {
     const random = new Prng(8);
     let errors = 0;
     for (let i = 0; i < 20_000; i++) {

@@ -11,7 +11,7 @@ type Untyped = Record<string, (...args: unknown[]) => unknown>;
 
 const untyped = (db: Db): Untyped => db as unknown as Untyped;
 
-/** An array that has `item` behind a hole. */
+/** Returns a sparse array that has `item` after a hole. */
 function withHole(item: unknown): unknown[] {
   const items: unknown[] = [];
   items[1] = item;

@@ -10,7 +10,7 @@ import { killAndReopen, openSim, rowsOf, text, WORKDIR } from './db-fixture.js';
 import { ThreadHub, WRITER } from './shared/thread-hub.js';
 
 describe('the empty key', () => {
-  it('is a bound: at it, behind it, before it', async () => {
+  it('works as an inclusive or exclusive bound', async () => {
     const { db } = await openSim();
     for (const key of ['', '\0', 'a']) await db.put(key, 'v');
     for (const move of [undefined, 'flush', 'compact'] as const) {
@@ -68,7 +68,7 @@ describe('the empty key', () => {
     await db.close();
   });
 
-  it('goes out and in by external tables, and is sound to a check', async () => {
+  it('survives an export and an ingest, and passes a workdir check', async () => {
     const { db, env } = await openSim();
     await db.put('', 'exported');
     await db.put('b', 'exported');

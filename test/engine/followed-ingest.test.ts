@@ -1,4 +1,4 @@
-/** What a follower shows is a moment of the database, also when tables are ingested while it looks. */
+/** A follower always shows a consistent state of the database, also if tables are ingested while it refreshes. */
 import { describe, expect, it } from 'vitest';
 import { type Db, openDb } from '../../src/engine/db.js';
 import { TableWriter } from '../../src/engine/external/table-writer.js';
@@ -24,7 +24,7 @@ function keysOf(db: Db): string[] {
   return rowsOf(db.scan({ keysOnly: true }));
 }
 
-/** A disk that is another one from the moment when a log is opened, once `arm` was called. */
+/** Returns a disk that, once `arm` was called, switches to another state when a log is opened. */
 function movingDisk(before: MemFs): { fs: MemFs; arm(now: MemFs, after: MemFs): void } {
   let now = before;
   let next: MemFs | undefined;
@@ -48,7 +48,7 @@ function movingDisk(before: MemFs): { fs: MemFs; arm(now: MemFs, after: MemFs): 
 }
 
 describe('a follower', () => {
-  it('shows no write without the ingest before it, which came between its looks at manifest and log', async () => {
+  it('shows no write without an earlier ingest that happened between its reads of the manifest and the log', async () => {
     const { db, env } = await openSim(TINY);
     await db.put('a', '1');
     const disk = movingDisk(env.fs.clone());
@@ -81,14 +81,14 @@ describe('a follower', () => {
     for (const key of ['b1', 'b2', 'b3', 'b4', 'b5']) await db.put(key, Buffer.alloc(40_000, key));
     await ingest(db, env, 'z');
     const last = walName(db.stats().wal.active_segment);
-    // A second look at the logs would fail: what the first one showed would stay.
+    // A second read of the logs would fail, and the result of the first would remain.
     const fault = env.fs.injectFault({ op: 'open', path: last, nth: 2, errno: 'EMFILE' });
     reader.refresh();
     fault.cancel();
     expect(keysOf(reader)).toEqual(['b1=', 'b2=', 'b3=', 'b4=', 'b5=', 'z=']);
   });
 
-  it('of a workdir that lost its power does not show later the log that it has dropped', async () => {
+  it('of a workdir that lost power never shows a log that it has dropped', async () => {
     const options = {
       ...TINY,
       valueThreshold: 1024 * 1024,
@@ -98,7 +98,7 @@ describe('a follower', () => {
     const { db, env } = await openSim(options, { policy: RUN_MANUALLY });
     await db.put('a', '1');
     await db.put('b1', Buffer.alloc(40_000, '1'));
-    await db.put('b2', Buffer.alloc(40_000, '2')); // in a log of its own
+    await db.put('b2', Buffer.alloc(40_000, '2')); // This write goes to a new log.
     const [first] = env.fs.list(WORKDIR).filter((name) => name.endsWith('.wal')) as [string];
     const crashed = env.fs.crashClone({
       choose: ({ kind, path, count, sector }) =>

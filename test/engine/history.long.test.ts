@@ -1,6 +1,6 @@
 /**
- * The history of a cluster database: from its safe point on every version reads as it was written, whatever flushes and compactions came
- * since; what lies below it gives its space back.
+ * Tests the history of a cluster database. Every version from the safe point on stays readable through flushes and compactions, and the
+ * space of older versions is reclaimed.
  */
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
@@ -18,18 +18,18 @@ import { text, TINY, WORKDIR } from './db-fixture.js';
 
 const OPTIONS = { ...TINY, valueThreshold: 200 };
 const KEYS = Array.from({ length: 40 }, (_, i) => `k${String(i).padStart(2, '0')}`);
-/** Versions are wall milliseconds above this, as timestamps are above all sequence numbers. */
+/** Versions are wall milliseconds plus this offset, because real timestamps are above all sequence numbers. */
 const EPOCH = 2 ** 45;
 const utf8 = new TextEncoder();
 
 interface Write {
   readonly version: number;
-  /** undefined: a delete. */
+  /** Undefined for a delete. */
   readonly value: string | undefined;
   readonly expiresAt: number;
 }
 
-/** All writes of a key in their order, which is that of their versions. */
+/** Records all writes of each key in version order. */
 class Model {
   readonly #writes = new Map<string, Write[]>();
 
@@ -68,7 +68,7 @@ class History {
     return String(this.random.u32()).repeat(this.random.chance(1, 3) ? 50 : 1);
   }
 
-  /** What an application left, in a database of its own. */
+  /** Fills an embedded database, as an application would before a migration. */
   async embed(count: number): Promise<void> {
     const { env, random, model } = this;
     const db = await openDb(env, WORKDIR, OPTIONS);
@@ -166,7 +166,7 @@ async function maintain(history: History, db: ClusterDb): Promise<string> {
 }
 
 describe('a cluster database over an embedded one', () => {
-  it('reads from the safe point on as the model does, and holds only live rows when all is below it', async () => {
+  it('matches the model from the safe point on, and keeps only live rows once all versions are below it', async () => {
     for (let seed = 1; seed <= 12; seed++) {
       const history = new History(seed);
       await history.embed(150);
@@ -190,7 +190,7 @@ describe('a cluster database over an embedded one', () => {
     }
   });
 
-  it('gives space back by itself when the safe point has passed, and then rests', async () => {
+  it('reclaims space automatically when the safe point has passed, and then stays idle', async () => {
     const env = createSimEnv(1, undefined, { startJob });
     env.fs.makeDirectory(WORKDIR);
     writeMode(env.fs, WORKDIR, { mode: 'cluster' });
@@ -226,7 +226,7 @@ describe('a cluster database over an embedded one', () => {
     };
     await rest();
     const before = bytes();
-    // What will be garbage is still known.
+    // The reopened database still knows which versions will become garbage.
     await db.db.close();
     const later = createSimEnv(2, env.fs, { startJob, clock: env.clock });
     db = await openClusterDb(later, WORKDIR, options);
@@ -238,7 +238,7 @@ describe('a cluster database over an embedded one', () => {
     await db.db.close();
   });
 
-  it('gives the space of large values back that were deleted, while little else is written', async () => {
+  it('reclaims the space of deleted large values, although little else is written', async () => {
     const env = createSimEnv(1, undefined, { startJob });
     env.fs.makeDirectory(WORKDIR);
     writeMode(env.fs, WORKDIR, { mode: 'cluster' });

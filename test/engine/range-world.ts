@@ -1,4 +1,4 @@
-/** Random ranges and rows, and what they come to in a sorted map: for tests of calls over ranges. */
+/** Generates random ranges and rows for the tests of range operations, and computes the expected results with a sorted map. */
 import type { Prng } from '../../src/base/prng.js';
 import type { RangeOptions } from '../../src/engine/key-range.js';
 import { text } from './db-fixture.js';

@@ -1,4 +1,4 @@
-/** What a small database costs: memory, threads, and what it leaves behind. In a process of its own, from the build. */
+/** Measures the memory and threads of a small database, and what it leaks. It runs the build in a separate process. */
 import { pathToFileURL } from 'node:url';
 import { expect, it } from 'vitest';
 import { ROOT, runNode } from '../cli/spawn.js';
@@ -20,7 +20,7 @@ const PRELUDE = `
   };
 `;
 
-/** What the script prints, as JSON. */
+/** Runs a script, and parses its output as JSON. */
 function measure(script: string, flags: readonly string[] = []): unknown {
   const library = pathToFileURL(`${ROOT}/dist/index.js`).href;
   const code = ['--input-type=module', '--eval', PRELUDE + script, library, temporaryDirectory()];
@@ -41,7 +41,7 @@ it('a database of one row holds little memory and no thread of its own', () => {
   expect(more).toBeLessThan(3);
 });
 
-it('databases that come and go leave no memory behind', () => {
+it('opening and closing databases leaks no memory', () => {
   const grown = measure(`
     await (await once('first')).close();
     const before = megabytes();
@@ -51,7 +51,7 @@ it('databases that come and go leave no memory behind', () => {
   expect(grown).toBeLessThan(100);
 });
 
-it('a job leaves the function of V8 to an application that has asked for it', () => {
+it('a job does not remove the gc function from an application that has exposed it', () => {
   const script = `
     await (await once('first')).close();
     console.log(JSON.stringify(runInNewContext('typeof gc')));

@@ -1,4 +1,4 @@
-/** What an application and its test suite do to the process around a database. */
+/** A database keeps working when an application or its test suite changes the process around it. */
 import { buildSync } from 'esbuild';
 import { cpSync, renameSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -41,7 +41,7 @@ describe('replaced timers', () => {
     const db = await openBuilt();
     const rows = Array.from({ length: 600 }, (_, i) => ({ type: 'put', key: `k${i}`, value: 'v' }));
     await db.batch(rows as Parameters<Db['batch']>[0]);
-    // More in a row than fit into one turn.
+    // These are more consecutive writes than fit into one turn.
     for (let i = 0; i < 600; i++) await db.put('last', String(i), { ttlMs: 60_000 });
     await db.flush();
     let count = 0;
@@ -87,7 +87,7 @@ describe('a workdir that is moved while it is open', () => {
     expect([await count(workdir), await count(away)]).toEqual([1000, written]);
   });
 
-  it('goes on when it is moved back', async () => {
+  it('keeps working when it is moved back', async () => {
     const workdir = join(temporaryDirectory(), 'db');
     const db = await open(workdir, small);
     renameSync(workdir, `${workdir}-away`);
@@ -119,7 +119,7 @@ it('lets the umask decide who may write to its files', () => {
 });
 
 describe('a helper on Object.prototype', () => {
-  it('is no option of the caller; what the caller inherits by himself is', async () => {
+  it("is not treated as an option, unlike a property that the caller's own prototype has", async () => {
     const db = await openBuilt();
     const objects = Object.prototype as unknown as Record<string, unknown>;
     objects['helper'] = () => undefined;

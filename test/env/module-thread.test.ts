@@ -19,7 +19,7 @@ describe('ModuleThread', () => {
   it.each([
     ['throws', `throw new Error('out of luck');`, 'out of luck'],
     ['ends', `port.on('message', () => process.exit(0));`, undefined],
-  ])('rejects what is under way when the thread %s', async (_what, body, why) => {
+  ])('rejects the calls in flight when the thread %s', async (_what, body, why) => {
     const thread = new ModuleThread(moduleOf(body), 'short');
     const calls = [thread.call(1), thread.call(2)];
     for (const call of calls) await expect(call).rejects.toMatchObject({ code: 'NOKV_IO' });

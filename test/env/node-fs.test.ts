@@ -47,7 +47,7 @@ describe('NodeFs files', () => {
     file.close();
   });
 
-  it('sync both ways, and keep the descriptor until a sync under way has ended', async () => {
+  it('sync both ways, and keep the descriptor until a pending sync has completed', async () => {
     const fs = new NodeFs();
     const directory = temporaryDirectory();
     const file = fs.open(fs.join(directory, 'file'), 'create');
@@ -143,7 +143,7 @@ describe('NodeFs directories', () => {
     expect(fs.list(directory)).toEqual(['B', 'a', 'aa', 'b', 'é', '\uff5e', '\u{10000}']);
   });
 
-  it('tell what a path is', () => {
+  it('report the kind of a path', () => {
     const fs = new NodeFs();
     const directory = temporaryDirectory();
     fs.makeDirectory(fs.join(directory, 'a', 'b'));

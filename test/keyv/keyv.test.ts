@@ -1,4 +1,4 @@
-/** What users of keyv rely on, beyond its suite. */
+/** Tests behaviour that keyv's users rely on, beyond keyv's own suite. */
 import { EventEmitter } from 'node:events';
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../src/api/open.js';
@@ -42,7 +42,7 @@ it('keeps the rows of both namespaces when a second Keyv takes an adapter that i
 describe.each(['keyv4', 'keyv', 'keyv6'])('with the package %s', async (name) => {
   const { default: AnyKeyv } = await loadPackage<{ default: new (options: object) => Cache }>(name);
 
-  it('refuses a second namespace on one adapter, and goes on serving the first', async () => {
+  it('refuses a second namespace on one adapter, and keeps serving the first', async () => {
     const db = await openBytes();
     const store = new KeyvNokv(db);
     const pages = new AnyKeyv({ store, namespace: 'pages' });
@@ -57,7 +57,7 @@ describe.each(['keyv4', 'keyv', 'keyv6'])('with the package %s', async (name) =>
     await db.close();
   });
 
-  it('does not take listeners that forward errors for further Keyv instances', async () => {
+  it('does not mistake listeners that forward errors for further Keyv instances', async () => {
     const db = await openBytes();
     const [store, application] = [new KeyvNokv(db), new EventEmitter()];
     store.on('error', (error) => application.emit('error', error));
@@ -108,7 +108,7 @@ describe('with keyv 6', async () => {
   });
 });
 
-it('deletes a key whose write is still under way', async () => {
+it('deletes a key whose write is still in flight', async () => {
   const db = await openBytes();
   const store = new KeyvNokv(db);
   await Promise.all([store.set('k', 'stale'), store.delete('k')]);
@@ -116,10 +116,13 @@ it('deletes a key whose write is still under way', async () => {
   await db.close();
 });
 
-it.each([Number.MAX_SAFE_INTEGER, Number.MAX_VALUE, Infinity])('takes a ttl of %d', async (ttl) => {
-  const db = await openBytes();
-  const store = new KeyvNokv(db);
-  await store.set('k', 'v', ttl);
-  expect(await store.get('k')).toBe('v');
-  await db.close();
-});
+it.each([Number.MAX_SAFE_INTEGER, Number.MAX_VALUE, Infinity])(
+  'accepts a ttl of %d',
+  async (ttl) => {
+    const db = await openBytes();
+    const store = new KeyvNokv(db);
+    await store.set('k', 'v', ttl);
+    expect(await store.get('k')).toBe('v');
+    await db.close();
+  },
+);

@@ -1,4 +1,4 @@
-/** What programs on classic-level rely on, beyond the suite of abstract-level. */
+/** Tests behaviour that programs written for classic-level rely on, beyond the suite of abstract-level. */
 import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -72,7 +72,7 @@ it('destroy removes the files that an open has set aside', async () => {
   expect(existsSync(location)).toBe(false);
 });
 
-it('repair takes a path that ends with a slash, and runs twice', async () => {
+it('repair accepts a path that ends with a slash, and runs twice', async () => {
   const parent = newDirectory();
   const db = new Level(`${parent}/db/`);
   await db.put('a', 'x');

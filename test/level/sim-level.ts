@@ -1,4 +1,4 @@
-/** A `Level` on a disk in memory, which is there for the next one with the same location. */
+/** A `Level` on an in-memory disk, which persists for the next instance with the same location. */
 import type { Env } from '../../src/base/env.js';
 import { startJob } from '../../src/engine/jobs.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';

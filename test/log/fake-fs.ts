@@ -1,7 +1,6 @@
 /**
- * A small disk in memory for the log tests: files are byte arrays, every call can be made to fail or,
- * for writes, to come out short. What was synced is remembered, so that a power loss can be played:
- * `afterPowerLoss` keeps synced content and entries only.
+ * A small in-memory disk for the log tests. Files are byte arrays. Every call can be made to fail, and a write can be made short. The disk
+ * tracks what was synced, so `afterPowerLoss` can keep only synced content and directory entries.
  */
 import type { DirectoryLock, FileStat, Fs, FsFile, OpenMode } from '../../src/base/env.js';
 import { IoError } from '../../src/base/errors.js';
@@ -20,7 +19,7 @@ export class FakeFs implements Fs {
   syncedFiles = new Map<string, Inode>();
   /** Called before every operation; an errno makes it fail. */
   fault: (op: FakeOp, path: string) => string | undefined = () => undefined;
-  /** How much of a write is done; the rest is the caller's. */
+  /** Returns how many bytes of a write are performed. The caller has to write the rest. */
   shorten: (length: number) => number = (length) => length;
   operations: string[] = [];
   /** When set, sync() waits for releaseSyncs(). */
@@ -141,14 +140,14 @@ export class FakeFs implements Fs {
     for (const resolve of this.#held.splice(0)) resolve();
   }
 
-  /** The disk as another process finds it. */
+  /** Returns the disk as another process would find it. */
   afterProcessCrash(): FakeFs {
     const next = new FakeFs();
     for (const [path, inode] of this.files) next.put(path, inode.bytes);
     return next;
   }
 
-  /** The disk when only what was synced stayed: contents, and names as of the last directory sync. */
+  /** Returns the disk with only the synced contents, and the names as of the last directory sync. */
   afterPowerLoss(): FakeFs {
     const next = new FakeFs();
     for (const [path, inode] of this.syncedFiles) next.put(path, inode.synced);

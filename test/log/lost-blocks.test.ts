@@ -11,6 +11,6 @@ it('recognizes a block that the disk has kept as it was after a short write', ()
   expect([128, 139, 147].map((from) => isLost(from, 512))).toEqual([true, true, true]);
 });
 
-it('takes other zeros for corruption', () => {
+it('treats other zeros as corruption', () => {
   expect([isLost(148, 512), isLost(139, 511), isLost(128, 148)]).toEqual([false, false, false]);
 });

@@ -88,7 +88,7 @@ describe('decodeLogHeader', () => {
     expect(() => decodeLogHeader(good, good.length, MAGIC_MANIFEST, 'f')).toThrow(CorruptionError);
   });
 
-  it('tells an intact header of a newer format from damage', () => {
+  it('distinguishes an intact header of a newer format from corruption', () => {
     const newer = encodeLogHeader(MAGIC_WAL, INIT);
     newer[8] = FORMAT_VERSION + 1;
     expect(() => decodeLogHeader(newer, newer.length, MAGIC_WAL, 'f')).toThrow(CorruptionError);

@@ -46,7 +46,7 @@ function recordsOf(fs: FakeFs): number[][] {
 }
 
 describe('RecordLogWriter', () => {
-  it('appends records that a scan gives back, empty payloads included, and says how far it was synced', async () => {
+  it('appends records that a scan returns, including empty payloads, and reports how far it was synced', async () => {
     const fs = new FakeFs();
     const writer = create(fs);
     append(writer, 10, 0xaa);
@@ -122,7 +122,7 @@ describe('RecordLogWriter', () => {
     expect(writer.failure).toBeInstanceOf(IoError);
   });
 
-  it('latches for ever after a failed sync of either form', async () => {
+  it('latches permanently after a failed sync of either form', async () => {
     for (const isBlocking of [true, false]) {
       const fs = new FakeFs();
       const writer = create(fs);
@@ -175,7 +175,7 @@ describe('RecordLogWriter', () => {
     expect(syncs).toBe(1);
   });
 
-  it('counts as synced only what lies before a mark', async () => {
+  it('counts only the data before a mark as synced', async () => {
     const fs = new FakeFs();
     const writer = create(fs);
     append(writer, 10, 1);

@@ -38,7 +38,7 @@ export function textOfStored({ family, key, version, seq, value }: StoredEntry):
   return [familyName(family), textOf(key), String(version), String(seq), textOf(value)];
 }
 
-/** By the family byte of an encoded key. */
+/** Returns the family name for the family byte of an encoded key. */
 export function familyName(byte: number): ModelFamily {
   if (byte === FAMILY_DEFAULT) return 'default';
   return byte === FAMILY_LOCK ? 'lock' : 'write';
@@ -83,7 +83,7 @@ export function shorten(text: string | null | undefined): string {
   return text.length > 40 ? `${escaped}... (${text.length} bytes)` : escaped;
 }
 
-/** Moves an iterator; key and value it stands on then, two nulls when it is not valid. */
+/** Moves an iterator. Returns its new key and value, or two nulls if it is invalid. */
 export function moved(iterator: DbIterator, { to, key }: Move): (string | null)[] {
   const isValid = to === 'seek' || to === 'seekForPrev' ? iterator[to](keyOf(key)) : iterator[to]();
   if (isValid !== iterator.valid) throw new Error(`${to} returns ${isValid}`);

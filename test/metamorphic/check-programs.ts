@@ -24,10 +24,10 @@ export interface MetaSettings {
 /** Steps shown of a failing program that is still long. */
 const LAST_STEPS = 40;
 
-/** Told before every step: the program's seed, the option set, the step. */
+/** Called before every step with the program's seed, the option set and the step. */
 export type OnStep = (seed: number, run: number, step: number) => void;
 
-/** undefined when every run repeats the model's history. `onProgram` is told after each program. */
+/** Returns undefined if every run matches the model. `onProgram` is called after each program. */
 export async function checkPrograms(
   settings: MetaSettings,
   onStep: OnStep = () => undefined,

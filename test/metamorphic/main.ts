@@ -76,7 +76,7 @@ function startWatchdog(settings: MetaSettings): {
   };
 }
 
-/** @throws RangeError for what is no positive integer, TypeError for an unknown flag */
+/** Parses the flags. @throws RangeError for a value that is not a positive integer, TypeError for an unknown flag */
 export function readSettings(args: string[]): MetaSettings {
   const names = Object.keys(INITIAL) as (keyof typeof INITIAL)[];
   const { values } = parseArgs({

@@ -13,7 +13,7 @@ export class ModelIterator {
     this.#at = -1;
   }
 
-  /** Key and value it stands on then; two nulls when it is not valid. */
+  /** Moves the iterator. Returns its new key and value, or two nulls if it is invalid. */
   move({ to, key }: Move): (string | null)[] {
     const rows = this.#rows;
     switch (to) {

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { LatencyHistogram } from '../../src/metrics/latency-histogram.js';
 
 describe('LatencyHistogram', () => {
-  it('counts in powers of two, with the bounds that Redis tells', () => {
+  it('counts in powers of two, with the bounds that Redis reports', () => {
     const histogram = new LatencyHistogram();
     const bounds = [1, 2, 4, 8, 16, 33, 66, 132, 264, 528, 1056];
     for (const [i, bound] of bounds.entries()) {
@@ -12,7 +12,7 @@ describe('LatencyHistogram', () => {
     expect(histogram.calls).toBe(bounds.length);
   });
 
-  it('takes what is shorter and longer than that, and leaves empty bounds out', () => {
+  it('accepts latencies outside that range, and omits empty buckets', () => {
     const histogram = new LatencyHistogram();
     for (const ms of [0, 0.0005, 0.00103, 60_000, 1e9]) histogram.record(ms);
     expect(histogram.cumulative()).toEqual([

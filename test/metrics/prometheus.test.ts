@@ -126,7 +126,7 @@ describe('the names that were released first', () => {
       expect([name, typeOf.get(name)]).toEqual([name, 'gauge']);
   });
 
-  it('leaves out texts and unknown figures, and spells camel case out', () => {
+  it('omits strings and unknown values, and converts camel case to snake case', () => {
     const text = releasedText({ a: null, b: 'x', isOn: true, cache: { hitsL0: 3 } });
     expect(text).toBe(
       '# TYPE nokv_is_on gauge\nnokv_is_on 1\n# TYPE nokv_cache_hits_l0 gauge\nnokv_cache_hits_l0 3\n',

@@ -5,7 +5,7 @@ import type { Db } from '../../src/engine/db.js';
 import { encodeKey, FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_WRITE } from '../../src/engine/key.js';
 import { TINY } from '../engine/db-fixture.js';
 
-/** Long values lie in the value log. */
+/** With these options, long values go to the value log. */
 export const OPTIONS = { ...TINY, valueThreshold: 200 };
 export const FAMILY_BYTES = {
   default: FAMILY_DEFAULT,
@@ -38,7 +38,7 @@ export async function writeAnything(
   }
 }
 
-/** The 16 digits, from what `Db.versions` tells of each key. */
+/** Computes the 16 digits of the digest from the result of `Db.versions` for each key. */
 export function naiveDigest(db: Db, atMs: number, emptyKey?: string): string {
   let [low, high] = [0, 0];
   const add = (key: Uint8Array, version: number, expiresAt: number, value: Uint8Array): void => {

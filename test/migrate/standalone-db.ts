@@ -1,4 +1,4 @@
-/** What an application left in its directory: every kind of row, on a simulated disk; and the node that serves it later. */
+/** Builds an application's workdir with every kind of row on a simulated disk, and the node that serves it later. */
 import type { Prng } from '../../src/base/prng.js';
 import { type Db, openDb } from '../../src/engine/db.js';
 import { startJob } from '../../src/engine/jobs.js';

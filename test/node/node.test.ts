@@ -31,7 +31,7 @@ describe('startNode', () => {
   };
   const stores = [1, 2, 3].map((storeId) => ({ storeId, address: `127.0.0.1:${storeId}` }));
 
-  it('does not take a store that was begun alone for one of three', async () => {
+  it('does not mistake a store that was bootstrapped alone for one of three', async () => {
     const port = await freePort();
     const alone = { ...options, listen: { host: '127.0.0.1', port }, stores: stores.slice(0, 1) };
     const node = await startNode(envOf(), alone);

@@ -24,7 +24,7 @@ main(process.argv[2]);
 type Format = 'esm' | 'cjs';
 type Bundler = (project: Project, format: Format, outfile: string) => Promise<unknown>;
 
-/** With `conditions` of its own esbuild does not look for `module` in package.json: it takes what Node does. */
+/** With explicit `conditions`, esbuild ignores `module` in package.json and resolves as Node does. */
 const esbuild =
   (conditions?: string[]): Bundler =>
   (project, format, outfile) =>
@@ -68,7 +68,7 @@ describe('an application in one file', () => {
         const folder = join(project.path, `${name}-${format}`);
         const outfile = join(folder, format === 'esm' ? 'app.mjs' : 'app.cjs');
         await bundle(project, format, outfile);
-        // Where it runs there is no package.
+        // The bundle must run without the installed package.
         const away = `${project.installed}-away`;
         renameSync(project.installed, away);
         const run = project.node(outfile, join(folder, 'data'));

@@ -1,6 +1,6 @@
 /**
- * The examples of the pages that a new user reads, run in a project that has nokv installed. What a comment behind `console.log`
- * says is what must be printed. Examples of one page go on from each other: the first is the top level, the others have a scope each.
+ * Runs the examples of the introductory pages in a project that has nokv installed. A comment after `console.log` states the expected
+ * output. The examples of a page build on each other: the first is the top level, and each later one has its own scope.
  */
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -16,7 +16,7 @@ function examplesOf(page: string): string[] {
 
 const IMPORT = /^import .* from '.*';$/gm;
 
-/** One program of several examples: their imports stand first, each name once. */
+/** Combines several examples into one program, with their deduplicated imports first. */
 function programOf([first = '', ...others]: readonly string[]): string {
   const names = new Set<string>();
   for (const [line] of [first, ...others].join('\n').matchAll(IMPORT)) {
@@ -27,7 +27,7 @@ function programOf([first = '', ...others]: readonly string[]): string {
   return `import { ${[...names].join(', ')} } from 'nokv';\n${bodies.replaceAll(IMPORT, '')}`;
 }
 
-/** Several lines that one call prints stand in its comment with commas between them. */
+/** Returns the expected output. If one call prints several lines, its comment separates them with commas. */
 function promisedBy(examples: readonly string[]): string[] {
   const comments = examples.join('\n').matchAll(/^ *console\.log\(.*\); \/\/ (.*)$/gm);
   return [...comments].flatMap(([, comment = '']) => comment.split(', '));

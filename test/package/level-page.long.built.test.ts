@@ -1,4 +1,7 @@
-/** The examples of docs/guides/level.md, each run by itself in a project with the packages that they import. What a comment says is printed. */
+/**
+ * Runs each example of docs/guides/level.md separately, in a project with the packages that it imports. Its comments state the expected
+ * output.
+ */
 import { readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -29,7 +32,7 @@ it('has examples that print what they say', () => {
   }
 });
 
-it('has a program that copies a LevelDB database, which is refused before', () => {
+it('has a program that copies a LevelDB database, which cannot be opened directly', () => {
   const copy = examples.find((code) => code.includes("from 'classic-level'")) ?? '';
   run(`
     import { ClassicLevel } from 'classic-level';

@@ -53,7 +53,7 @@ describe('the library', () => {
     expect(foreign).toEqual([]);
   });
 
-  it('loads servers and TOML when they are asked for', () => {
+  it('loads servers and TOML only on demand', () => {
     const [atOnce, ever] = [
       modulesFrom('dist/index.js', false),
       modulesFrom('dist/index.js', true),

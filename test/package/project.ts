@@ -46,7 +46,7 @@ export class Project {
   }
 }
 
-/** What `npm pack` would put into the package; the build is there already. */
+/** Returns the files that `npm pack` would include. The build must already exist. */
 function packedFiles(): string[] {
   const args = ['pack', '--dry-run', '--json', '--ignore-scripts'];
   const { stdout } = spawnSync('npm', args, { cwd: ROOT, encoding: 'utf8', env: cleanEnv() });

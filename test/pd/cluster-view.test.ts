@@ -5,7 +5,7 @@ import type { ClusterSnapshot } from '../../src/pd/schedule/snapshot.js';
 import { StoreCommands } from '../../src/pd/store-commands.js';
 import { regionOf, statusOf } from './reports.js';
 
-it('takes no burst for work that lasts, and no new leader for an idle one', () => {
+it('mistakes neither a burst for sustained load, nor a new leader for an idle one', () => {
   const registry = new Registry([], 0);
   const loadAfter = (fromMs: number, ms: number, reads: number): number => {
     const traffic = { reads, writes: 0, readBytes: 0, writtenBytes: 0 };
@@ -20,7 +20,7 @@ it('takes no burst for work that lasts, and no new leader for an idle one', () =
   expect(loadAfter(128_000, 200_000, 0)).toBeLessThan(10);
 });
 
-it('takes no replica for lost before the leader of its region has spoken once more', () => {
+it('considers no replica lost until the leader of its region has reported again', () => {
   const registry = new Registry([], 0);
   const members = [
     { peerId: 11, storeId: 1, role: 'voter' },
@@ -30,7 +30,7 @@ it('takes no replica for lost before the leader of its region has spoken once mo
   const lostAt = (nowMs: number): readonly number[] | undefined =>
     snapshotOf(registry, new Set(), nowMs).regions[0]?.lost;
   registry.applyReport(statusOf(1, [region]), 1000);
-  // It was merged away there, or the disk is empty: who leads knows.
+  // The replica was merged away, or the disk is empty. Only the leader knows which.
   registry.applyReport(statusOf(2, []), 1500);
   expect(lostAt(1600)).toEqual([]);
   registry.applyReport(statusOf(1, [region]), 2000);
@@ -45,7 +45,7 @@ const THREE = [1, 2, 3].map((storeId) => ({
 const pictureAt = (registry: Registry, nowMs: number): ClusterSnapshot =>
   snapshotOf(registry, new Set(), nowMs);
 
-it('takes no replica for lost because of an old report, even after a pardon', () => {
+it('considers no replica lost because of an old report, even after its silence was reset', () => {
   const registry = new Registry([], 0);
   // Store 2 reports for the last time, and then a split creates the region.
   registry.applyReport(statusOf(2, []), 1_000);

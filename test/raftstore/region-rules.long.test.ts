@@ -1,4 +1,4 @@
-/** What each rule of regions that change is for. */
+/** Shows that each safety rule of splits and merges is necessary. */
 import { describe, expect, it } from 'vitest';
 import { MERGE_RULES } from './admin/merge-rules.js';
 import { SPLIT_RULES } from './admin/split-rules.js';

@@ -1,7 +1,7 @@
 /**
- * Cases of the recovery matrix in which something was half done: a crash before every file operation of a rotation,
- * a flush, a compaction, a collection, a manifest rewrite with its swap of CURRENT, a close, an open. Each crash
- * comes in three kinds: a kill, a power loss that takes everything unsynced, and one that takes nothing.
+ * The cases of the recovery matrix in which an operation is interrupted. A crash comes before every file operation of a rotation, a flush,
+ * a compaction, a value-log collection, a manifest rewrite with its swap of CURRENT, a close and an open. Each crash has three kinds: a
+ * kill, a power loss that drops all unsynced data, and one that drops none.
  */
 import type { Db } from '../../src/engine/db.js';
 import type { OpenOptions } from '../../src/engine/options.js';
@@ -24,7 +24,7 @@ interface Scene {
   readonly fs: MemFs;
   db: Db;
   readonly history: History;
-  /** One write, waited for. */
+  /** Writes one row, and waits for it. */
   readonly put: (key: string, bytes: number) => Promise<void>;
   readonly reopen: () => Promise<void>;
 }
@@ -32,10 +32,10 @@ interface Scene {
 interface Interruption {
   readonly name: string;
   readonly options?: OpenOptions;
-  /** Before: nothing of it is interrupted. */
+  /** The setup, which is not interrupted. */
   readonly prepare?: (scene: Scene) => Promise<void>;
   readonly act: (scene: Scene) => Promise<void>;
-  /** Operations that must be among those interrupted, or the case is about something else. */
+  /** The operations that must be among the interrupted ones. Otherwise the case does not test what it claims. */
   readonly passes: readonly ((operation: MemOperation) => boolean)[];
 }
 
@@ -50,7 +50,7 @@ const removes =
 const renamesCurrent = ({ op, to }: MemOperation): boolean =>
   op === 'rename' && to.endsWith('/CURRENT');
 
-/** Two tables, values in the value log, half of them overwritten. */
+/** Writes two tables with values in the value log, and overwrites half of the values. */
 async function twoTables({ db, put }: Scene): Promise<void> {
   for (let round = 0; round < 2; round++) {
     for (let i = 0; i < 6; i++) await put(`v${i}`, 400 + round);
@@ -121,7 +121,7 @@ const INTERRUPTIONS: readonly Interruption[] = [
   },
 ];
 
-/** A crash before every operation of `act`. @throws Error naming the crash */
+/** Crashes before every operation of `act`. @throws Error naming the crash */
 async function runInterruption(interruption: Interruption): Promise<Verdict> {
   const options = { ...OPTIONS, ...interruption.options };
   const fs = new MemFs();
@@ -181,7 +181,7 @@ async function makeScene(fs: MemFs, history: History, options: OpenOptions): Pro
   return scene;
 }
 
-/** A crash before every operation of the open that follows a crash: recovery is cut and run again. */
+/** Crashes before every operation of the open that follows a crash, so that recovery is interrupted and repeated. */
 async function runRecoveryCut(isPowerLoss: boolean): Promise<Verdict> {
   const before = new MemFs();
   const history = new History();

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { recoveryCases } from './matrix.js';
 
-describe('opening a workdir comes to what the matrix says', () => {
+describe('opening a workdir has the result that the matrix expects', () => {
   it.each(recoveryCases())('$name', async ({ verdict }) => {
     const { text, deviation } = await verdict();
     expect(deviation, text).toBeUndefined();

@@ -3,7 +3,7 @@ import { createSimEnv } from '../../src/sim/env/sim-env.js';
 import { FailureLog } from '../../src/redis/stats/failure-log.js';
 
 describe('FailureLog', () => {
-  it('tells of the first failure of a kind at once, and of more once a second', () => {
+  it('logs the first failure of a kind at once, and further ones once a second', () => {
     const { clock, log } = createSimEnv(1);
     const failures = new FailureLog(clock, log);
     for (let i = 0; i < 1000; i++) {

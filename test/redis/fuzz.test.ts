@@ -94,7 +94,7 @@ function step(random: Prng, client: MemClient): void {
 
 describe('any clients', () => {
   it.each([11, 12, 13, 14, 15, 16])(
-    'seed %i: memory is bounded and the server goes on',
+    'seed %i: memory is bounded and the server keeps serving',
     async (seed) => {
       const random = new Prng(seed);
       const fixture = new GatewayFixture();

@@ -1,7 +1,6 @@
 /**
- * A Backend over a Map, for tests of commands and of the gateway. Bodies run at once. Whether an answer comes at once
- * too is the test's to say: `commit` is called after every body that changed something, and its promise, if it gives
- * one, holds the answer back.
+ * A Backend over a Map, for tests of commands and of the gateway. Command closures run at once, and the test controls when the reply comes:
+ * `commit` is called after every closure that changed something, and a promise that it returns delays the reply.
  */
 import { Prng } from '../../src/base/prng.js';
 import {
@@ -19,9 +18,9 @@ import {
 import { type BoundedSpan, databaseOf } from '../../src/redis/keyspace/row-keys.js';
 
 export interface MemoryBackendOptions {
-  /** Wall milliseconds. Default: time stands still. */
+  /** Returns the wall time in milliseconds. By default, time does not advance. */
   readonly nowMs?: () => number;
-  /** Default: nothing to wait for. A rejection is a failed commit: its changes are there all the same. */
+  /** By default, commits complete at once. A rejection is a failed commit, whose changes still remain. */
   readonly commit?: () => Promise<void> | undefined;
 }
 
@@ -29,7 +28,7 @@ const EXPIRED_AT_ONCE_MAX = 16;
 
 export class MemoryBackend implements Backend {
   readonly #rows = new Map<string, StoredValue>();
-  /** Bumped by every write and delete of a key; kept when it is gone. */
+  /** Incremented by every write and delete of a key, and kept after its deletion. */
   readonly #versions = new Map<string, number>();
   readonly #nowMs: () => number;
   readonly #commit: () => Promise<void> | undefined;
@@ -38,7 +37,7 @@ export class MemoryBackend implements Backend {
   syncs = 0;
   isClosed = false;
   expiredKeys = 0;
-  /** What setDurability said last. */
+  /** The last value that was passed to setDurability. */
   durability: 'os' | 'disk' = 'os';
 
   constructor(options: MemoryBackendOptions = {}) {
@@ -136,7 +135,7 @@ function isLive(row: StoredValue, nowMs: number): boolean {
 class MemoryView implements KeyspaceView {
   readonly nowMs: number;
   readonly #rows: ReadonlyMap<string, StoredValue>;
-  /** undefined as a value: deleted. */
+  /** An undefined value marks a deleted key. */
   changes: Map<string, StoredValue | undefined> | undefined;
 
   constructor(
@@ -226,7 +225,7 @@ class MemoryView implements KeyspaceView {
   }
 }
 
-/** One character a byte: the order of the characters is that of the bytes. */
+/** Compares names in byte order. Each character represents one byte. */
 function compareNames(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }

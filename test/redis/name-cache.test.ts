@@ -11,7 +11,7 @@ it('NameCache: gives the same Buffer for the same name, whatever came between', 
   expect(String(set)).toBe('SET');
   expect(find('SET')).toBe(set);
   expect(String(find('set'))).toBe('set');
-  // One with the same place.
+  // This name has the same cache slot.
   expect(String(find('SAT'))).toBe('SAT');
   expect(String(find('SET'))).toBe('SET');
   expect(String(set)).toBe('SET');
@@ -19,7 +19,7 @@ it('NameCache: gives the same Buffer for the same name, whatever came between', 
   expect(find('a'.repeat(17))).toBeUndefined();
 });
 
-it('NameCache: what is given out is no part of the input', () => {
+it('NameCache: returns a copy, not a view of the input', () => {
   const bytes = Buffer.from('GET');
   const name = new NameCache().find(bytes, 0, 3);
   bytes.fill(0);

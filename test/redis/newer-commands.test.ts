@@ -33,7 +33,7 @@ it('reports the listpack encodings', async () => {
   expect(await encodings()).toBe('quicklist hashtable hashtable');
 });
 
-it('tells when a consumer was last seen, and when it last got an entry', async () => {
+it('reports when a consumer was last seen, and when it last got an entry', async () => {
   const { client, env } = await embedded();
   const read = async (): Promise<string> => {
     await env.clock.run(100);

@@ -148,7 +148,7 @@ describe('on a cluster', () => {
     expect(await client.ask(`${name} ${pattern}`)).toBe(TOO_SLOW);
   });
 
-  it('inside a store, the thread rests between the slow keys of KEYS', async () => {
+  it('inside a store, the thread sleeps between the slow keys of KEYS', async () => {
     const { client } = await connect(true, true);
     await client.ask(`MSET ${as(2000)} v ${as(2001)} v ${as(2002)} v`);
     const sleptMs = gateway.time.sleptMs;
@@ -157,7 +157,7 @@ describe('on a cluster', () => {
     expect(gateway.time.sleptMs - sleptMs).toBeGreaterThan(200);
   });
 
-  it('inside a store, the thread rests between the long runs of different clients', async () => {
+  it('inside a store, the thread sleeps between the long runs of different clients', async () => {
     const { peers, client } = await connect(false, true);
     await client.ask(`SET k ${as(1000)}`);
     const sleptMs = gateway.time.sleptMs;

@@ -56,7 +56,7 @@ export class RpcWorld extends SimulatedWorld {
   }
 }
 
-/** Keeps what comes, and answers when it is told to. */
+/** Records the requests that it receives, and answers them when the test says so. */
 export class FakeService implements StoreService {
   clusterId = 'c-1';
   readonly callers: [number, string][] = [];

@@ -1,4 +1,4 @@
-/** What a database shows, and how two such things differ. */
+/** Reads and compares the contents of databases. */
 import type { Db } from '../../src/engine/db.js';
 import type { Snapshot } from '../../src/engine/read/snapshot.js';
 
@@ -21,7 +21,7 @@ function show(value: Buffer | undefined): string {
   return `${value.length} bytes "${value.subarray(0, 12).toString('latin1')}"`;
 }
 
-/** By scan, and again key by key. @throws NokvError, Error when the two differ */
+/** Reads all rows by scan, and again key by key. @throws NokvError, Error if the two differ */
 export function contentOf(db: Db, snapshot?: Snapshot): Map<string, Buffer> {
   const options = snapshot === undefined ? {} : { snapshot };
   const content = new Map<string, Buffer>();

@@ -1,7 +1,7 @@
 /**
- * A follower beside a writer whose log writes fail now and then, while opens and reads of the follower fail, too: it always
- * shows a moment of the database, none before one that it has shown, and after a refresh that went well none before
- * that. SEED=n runs one seed, RUNS=n so many from SEED on.
+ * Runs a follower whose opens and reads sometimes fail, beside a writer whose log writes sometimes fail. The follower must always show a
+ * state that the database had, and never an older one than it showed before or than a successful refresh guarantees. SEED=n runs one seed,
+ * and RUNS=n runs n seeds from SEED on.
  */
 import { describe, expect, it } from 'vitest';
 import type { Env, FsFile, OpenMode } from '../../src/base/env.js';
@@ -49,7 +49,7 @@ function flaky(fs: MemFs, fails: () => boolean): MemFs {
   });
 }
 
-/** True when it went well. Anything but a typed error, or one of damage, is thrown on. */
+/** Returns true if the refresh succeeded. It rethrows untyped errors and corruption errors. */
 function tryRefresh(reader: Db): boolean {
   try {
     reader.refresh();
@@ -88,7 +88,7 @@ async function runSeed(seed: number): Promise<void> {
     inFlight.push(history.write(opened.db, randomWrites(random, i), durability));
     if (random.chance(1, 20)) inFlight.push(opened.db.flush().catch(() => undefined));
     if (random.chance(1, 2)) continue;
-    // What failed is known to have failed.
+    // Let every failed write report its failure.
     await new Promise(setImmediate);
     const { acknowledged } = history;
     isFlaky = random.chance(1, 2);
@@ -105,7 +105,7 @@ async function runSeed(seed: number): Promise<void> {
 
 describe('a follower with a flaky disk', () => {
   it(
-    'shows moments of the database, each later than the one before',
+    'shows consistent states of the database that never go backwards',
     async () => {
       for (let seed = FIRST; seed < FIRST + RUNS; seed++) await runSeed(seed);
     },

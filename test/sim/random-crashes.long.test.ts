@@ -1,6 +1,6 @@
 /**
- * Random workloads with jobs in random slices, crashing at random operations by kill or power cut, each
- * history over several lives of the database. SEED=n runs one seed, RUNS=n so many from SEED on.
+ * Runs random workloads with jobs in random slices, and crashes them at random operations by a kill or a power loss. Each history spans
+ * several restarts of the database. SEED=n runs one seed, and RUNS=n runs n seeds from SEED on.
  */
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
@@ -67,7 +67,7 @@ function startPump(fs: MemFs, seed: number): () => void {
   };
 }
 
-/** Lives until the crash; gives the disk as it was found then. */
+/** Runs until the crash, and returns the disk in that state. */
 async function live(
   random: Prng,
   fs: MemFs,
@@ -140,7 +140,7 @@ async function runSeed(seed: number): Promise<void> {
       randomOptions(random),
     );
     try {
-      // What was written after the crash never happened: the history ends at what is found.
+      // Writes after the crash never happened, so the history ends at the recovered state.
       const found = await checkCrashed({ fs: disk.clone(), promised, what: how }, history, SMALL);
       history.rewind(found, isKill ? durable : found);
     } catch (error) {

@@ -1,10 +1,10 @@
-/** What the simulations with writes in flight write: few keys, values inline and separated, batches, deletes. */
+/** Generates the writes of the in-flight simulations: few keys, inline and separated values, batches and deletes. */
 import type { Prng } from '../../src/base/prng.js';
 import type { Write } from '../crash/history.js';
 
 const VALUE_BYTES = [3, 150, 700, 5000, 30_000];
 
-/** One write, or a batch of three. `i` makes its values different from those of others. */
+/** Returns one write, or a batch of three. `i` makes the values unique. */
 export function randomWrites(random: Prng, i: number): Write[] {
   const count = random.chance(1, 4) ? 3 : 1;
   return Array.from({ length: count }, () => randomWrite(random, i));

@@ -53,7 +53,7 @@ describe('World', () => {
     expect(seen).toEqual(['a begins', 'a', 'b begins', 'b', 'c begins', 'c']);
   });
 
-  it('stops where it is when it is told so, and at the end of the time otherwise', async () => {
+  it('stops early if its condition holds, and otherwise at the end of the given time', async () => {
     const world = new World(1);
     let count = 0;
     for (let i = 1; i <= 10; i++) world.at(i * 1000, undefined, 0, () => count++);

@@ -7,14 +7,14 @@ import { temporaryDirectory } from '../env/temp-directory.js';
 
 const FIXTURE = fileURLToPath(new URL('../cli/testdata/workdir', import.meta.url));
 
-/** Names of the files of that kind, of a copy of the kept workdir. */
+/** Copies the checked-in workdir, and returns the names of its files with this ending. */
 function copyTo(workdir: string, ending: string): string[] {
   cpSync(FIXTURE, workdir, { recursive: true });
   const names = readdirSync(workdir, { recursive: true, encoding: 'utf8' });
   return names.filter((name) => name.endsWith(ending));
 }
 
-it.each(['.vlog', '.sst'])('a planned collection tells of a missing %s file', (ending) => {
+it.each(['.vlog', '.sst'])('a planned collection reports a missing %s file', (ending) => {
   const workdir = join(temporaryDirectory(), 'db');
   const [missing = ''] = copyTo(workdir, ending);
   expect(planCollection(workdir, 0.5).findings).toEqual([]);

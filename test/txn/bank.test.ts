@@ -1,8 +1,7 @@
 /**
- * Money in accounts, moved by concurrent transactions, on machines that are killed or lose power at any operation of
- * the disk, several lives each. Each transfer leaves a receipt in the same transaction. After every crash the total is
- * what it was, the balances are those that the receipts found explain, and no acknowledged transfer is missing.
- * RUNS=n runs so many seeds, SEED=n one.
+ * Concurrent transactions transfer money between accounts, on machines that are repeatedly killed or lose power at random disk operations.
+ * Each transfer writes a receipt in the same transaction. After every crash the total must be unchanged, the receipts must explain the
+ * balances, and no acknowledged transfer may be missing. RUNS=n runs n seeds, and SEED=n runs one.
  */
 import { describe, expect, it } from 'vitest';
 import { NokvError } from '../../src/base/errors.js';
@@ -25,7 +24,7 @@ const accountKey = (account: number): string => `account${account}`;
 
 interface Crash {
   readonly disk: MemFs;
-  /** Transfers that were acknowledged, as durable as the crash asks, before it. */
+  /** The transfers that were acknowledged before the crash, with enough durability to survive it. */
   readonly promised: ReadonlySet<string>;
   readonly what: string;
 }
@@ -63,7 +62,7 @@ class Life {
     return this.#crash as unknown as Crash;
   }
 
-  /** The machine as it is at this moment, and what it had promised by then. */
+  /** Captures the crashed disk, and the transfers that were promised so far. */
   #strike(): void {
     const policy = { seed: this.#random.u32(), tearPercent: 20 };
     const disk = this.#isKill ? this.#fs.killClone() : this.#fs.crashClone(policy);
@@ -145,7 +144,7 @@ async function runSeed(seed: number): Promise<number> {
     const { db } = await openOn(fs.clone(), SMALL);
     checkBank(db, promised, crash.what);
     await db.close();
-    // What a kill left may still go in a power cut, except what was synced: the next life starts from all of it on disk.
+    // Unsynced data that survived a kill could still be lost in a power loss, so the next run starts with everything synced.
     fs.syncAll();
   }
   return promised.size;
@@ -153,7 +152,7 @@ async function runSeed(seed: number): Promise<number> {
 
 describe('a bank', () => {
   it(
-    'keeps its total, its books and its word over kills and power cuts',
+    'keeps its total, its receipts and all acknowledged transfers through kills and power losses',
     async () => {
       let promised = 0;
       for (let seed = FIRST; seed < FIRST + RUNS; seed++) promised += await runSeed(seed);

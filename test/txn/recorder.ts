@@ -1,7 +1,7 @@
 /**
- * Random transactions of several clients on a simulated machine, and the history they leave for the judge
- * (src/sim/check/transactions.ts). Values say who wrote them: "writer.write". Clients take turns at random places, syncs end
- * at random moments, so that commits stand in every order of being encoded, synced and visible.
+ * Runs random transactions of several clients on a simulated machine, and records their history for the checker
+ * (src/sim/check/transactions.ts). Each value identifies its write as "writer.write". Clients yield at random points and syncs complete at
+ * random times, so that commits are encoded, synced and made visible in every order.
  */
 import { ConflictError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
@@ -33,7 +33,7 @@ interface MutableTxn {
   ended: number;
 }
 
-/** One run. All transactions that read have the isolation; others write without reading. */
+/** Records one run. All transactions that read use `isolation`, and the others write blindly. */
 export async function record(seed: number, isolation: Isolation): Promise<Recorded> {
   const run = new Run(seed, isolation);
   await run.open();
@@ -86,7 +86,7 @@ class Run {
     await this.#db.close();
   }
 
-  /** Ends syncs, one by one, after random numbers of turns. */
+  /** Completes syncs one by one, after random numbers of turns. */
   async #pump(): Promise<void> {
     while (this.#isPumping) {
       await this.#env.clock.nextTurn();
@@ -124,7 +124,7 @@ class Run {
     return txn;
   }
 
-  /** A batch, or a put; by a transaction without checks, which is the same way and tells the number. */
+  /** Writes a batch or a put through a transaction without conflict checks, which takes the same path and reports the sequence number. */
   async #writeBlindly(): Promise<void> {
     const txn = this.#begin();
     const inner = this.#db.begin({ detectConflicts: false });
@@ -155,7 +155,7 @@ class Run {
   async #finish(txn: MutableTxn, inner: Transaction): Promise<void> {
     try {
       await inner.commit({ durability: this.#random.chance(1, 2) ? 'os' : 'disk' });
-      // One that only read stands where its snapshot is: behind it nothing depends on it.
+      // A read-only transaction is ordered at its snapshot, because nothing later depends on it.
       txn.commit = inner.commitSeq === 0 ? txn.snapshot + 0.5 : inner.commitSeq;
     } catch (error) {
       if (!(error instanceof ConflictError)) throw error;
@@ -197,7 +197,7 @@ class Run {
     }
   }
 
-  /** A scan, perhaps cut short: then it has looked up to its last row. */
+  /** Runs a scan. If it stops early, its read range ends at its last row. */
   #scan(txn: MutableTxn, inner: Transaction, from: string): void {
     const upper = KEYS[KEYS.indexOf(from) + 1 + this.#random.below(4)] ?? 'z';
     const limit = this.#random.chance(1, 2) ? 1 + this.#random.below(2) : 100;

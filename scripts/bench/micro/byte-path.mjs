@@ -1,5 +1,5 @@
 /**
- * CPU time of the calls of bytes in several built checkouts, which take turns: nanoseconds an operation, median and range.
+ * Measures the CPU time of the byte API in several built checkouts, in turns. Prints the median and range in nanoseconds per operation.
  *
  *   node scripts/bench/micro/byte-path.mjs OLD_CHECKOUT NEW_CHECKOUT
  */

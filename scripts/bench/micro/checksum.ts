@@ -1,6 +1,6 @@
 /**
- * Micro benchmark of the checksums: `npx tsx scripts/bench/micro/checksum.ts`. Ranges of several lengths inside a larger buffer, as
- * blocks and log records lie; both take turns. Prints nanoseconds per call and bytes per nanosecond, medians of rounds.
+ * Micro benchmark of the checksums: `npx tsx scripts/bench/micro/checksum.ts`. Both algorithms alternate on ranges of several lengths
+ * inside a larger buffer, like blocks and log records. Prints the median nanoseconds per call and bytes per nanosecond.
  */
 import { crc32 } from '../../../src/base/crc32.js';
 import { xxh64 } from '../../../src/base/xxh64.js';

@@ -1,12 +1,11 @@
 /**
- * Building and ingesting external tables, of ROWS sorted rows (default 1 million)
- * of 16 bytes of key and 16 bytes of value:
+ * Measures building and ingesting external tables with ROWS sorted rows (default 1 million), each with a key and a value of 16 bytes:
  *
  *   ROWS=10000000 npm run bench:micro -- external-tables
  *
- * Ingested into an empty database, then into the same one: behind all rows, and over all rows. Prints rows per second and the
- * highest resident memory seen; work runs in the threads of dist, so build first. DIR names where (default: the system's
- * place for temporary files).
+ * The tables are ingested into an empty database, then after its existing rows, and then over them. It prints rows per second and the peak
+ * resident memory. Jobs run in the worker threads of dist, so build first. DIR names the directory, by default the system's temporary
+ * directory.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

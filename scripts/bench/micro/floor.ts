@@ -1,14 +1,14 @@
 /**
- * What Node and the system cost below two figures that nokv is compared by: `npx tsx scripts/bench/micro/floor.ts [reads] [sockets]`.
- * Whatever a store does comes on top.
+ * Measures the minimum cost that Node and the operating system impose on two of nokv's benchmarks. Any store adds its own cost on top.
  *
- * reads    A value out of the cache: a copy of it from somewhere in half a gigabyte into memory of its own. A value that is
- *          not cached: one read call into memory of its own, from a file of a gigabyte that the system holds in memory, and
- *          a copy for the cache. Nothing is looked up and nothing verified.
- * sockets  GET by redis-benchmark (50 clients, no pipeline, 100 bytes) of a server that answers whatever comes, over the
- *          network layer of the gateway, and of redis-server, in turns. Both programs must be on the PATH.
+ *   npx tsx scripts/bench/micro/floor.ts [reads] [sockets]
  *
- * Medians of rounds. `serve` is that server.
+ * reads    For a cached value, one copy from a random offset in half a gigabyte into new memory. For an uncached value, one read call
+ *          from a gigabyte file in the page cache into new memory, plus a copy for the cache. Nothing is looked up or verified.
+ * sockets  GET by redis-benchmark (50 clients, no pipeline, 100 bytes), alternating between redis-server and a server that sends a
+ *          fixed reply over the gateway's network layer. Both Redis programs must be on the PATH.
+ *
+ * It prints the medians of several rounds. The argument `serve` runs the fixed-reply server.
  */
 import { spawn, spawnSync } from 'node:child_process';
 import { closeSync, mkdtempSync, openSync, readSync, rmSync, writeSync } from 'node:fs';
@@ -29,7 +29,7 @@ const REQUESTS = 200_000;
 const median = (figures: readonly number[]): number =>
   [...figures].sort((a, b) => a - b)[figures.length >> 1] as number;
 
-/** Microseconds of one call of `step`. */
+/** Returns the microseconds per call of `step`. */
 function time(step: () => void): number {
   const rounds: number[] = [];
   for (let round = -1; round < ROUNDS; round++) {
@@ -46,7 +46,7 @@ function measureReads(): void {
   const cache = new Uint8Array(CACHE_BYTES).fill(1);
   let slab = new Uint8Array(SLAB_BYTES);
   let used = 0;
-  /** Where the next `length` bytes of a value go. */
+  /** Reserves `length` bytes for a value, and returns their offset. */
   const room = (length: number): number => {
     if (used + length > SLAB_BYTES) {
       slab = new Uint8Array(Buffer.allocUnsafeSlow(SLAB_BYTES).buffer);
@@ -99,7 +99,7 @@ async function serve(): Promise<void> {
   console.log(listener.port);
 }
 
-/** Thousand requests a second. */
+/** Returns thousands of requests per second. */
 function benchmark(port: number): number {
   const args = [
     '-p',

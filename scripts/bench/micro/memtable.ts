@@ -46,7 +46,7 @@ function pack(keys: readonly Uint8Array[]): Uint8Array {
   return packed;
 }
 
-/** Looks every packed key up; returns how many are there. The copy into the key buffer is timed, too. */
+/** Looks up every packed key, and returns how many exist. The copy into the key buffer is timed too. */
 function lookUp(memtable: Memtable, packed: Uint8Array): number {
   const buffer = new KeyBuffer();
   buffer.length = KEY_BYTES;

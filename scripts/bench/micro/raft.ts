@@ -20,7 +20,7 @@ import { Prng } from '../../../src/base/prng.js';
 
 const ROUNDS = 5;
 const PAYLOAD = new Uint8Array(1024);
-/** Storage is compacted behind this many applied entries, as an embedder would. */
+/** Storage is compacted after this many applied entries, as an embedder would do. */
 const COMPACT_EVERY = 4096;
 
 interface Member {

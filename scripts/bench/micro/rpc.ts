@@ -13,7 +13,7 @@ import { PeerTransport } from '../../../src/rpc/net/peer-transport.js';
 import { serveRpc } from '../../../src/rpc/net/server.js';
 import { TurnOutbox } from '../../../src/rpc/net/turn-outbox.js';
 
-/** What the serving process says when it is asked. */
+/** The report that the server process sends on request. */
 interface Report {
   readonly port: number;
   /** Since the last report. */

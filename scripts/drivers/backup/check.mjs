@@ -1,6 +1,6 @@
 /**
- * Opens a restored workdir and compares every row with what was there at its moment: prints the number of that write, or what
- * is wrong, as JSON.
+ * Opens a restored workdir, and compares every row with the state at the time of the backup. Prints the number of the last write, or the
+ * problem, as JSON.
  */
 import { open } from '../../../dist/index.js';
 import { keyOf, MARK, rowsAfter, valueOf } from './operations.mjs';

@@ -1,6 +1,6 @@
 /**
- * The writes of scripts/drivers/backup.mjs. Write number n follows from n alone, so that the rows after any of them are known without
- * a list: `rowsAfter` works them out. Each is a batch with a row that has its number: who reads the rows knows their moment.
+ * The writes of scripts/drivers/backup.mjs. Write n depends only on n, so `rowsAfter` can compute the rows after any write without a
+ * record. Each write is a batch that includes a row with its number, which tells a reader which state it sees.
  */
 export const MARK = 'mark';
 const RANGE_ROWS = 20;

@@ -51,7 +51,7 @@ export class ChaosTest implements Test {
     check(bed.cluster.problem === undefined, () => bed.cluster.problem!);
   }
 
-  /** Injects the faults in shuffled rounds. When the time is over, it goes on with those that have not struck yet. */
+  /** Injects the faults in shuffled rounds. When the time is over, it continues with those that have not struck yet. */
   async #injectFaults(bed: Testbed, load: Load): Promise<void> {
     const { kinds } = new Faults(bed, load);
     const { only } = this.#settings;

@@ -24,7 +24,7 @@ interface JournalType {
 const repeated = (pairs: readonly string[]): string[] =>
   pairs.flatMap((entry, i) => (i % 2 === 0 ? range(Number(pairs[i + 1])).map(() => entry) : []));
 
-/** The names begin the keys, and lie in all four regions of an evenly split cluster. */
+/** The names are key prefixes, and fall into all four regions of an evenly split cluster. */
 const TYPES: Readonly<Record<string, JournalType>> = {
   '0-string': {
     write: (redis, key, entry) => redis.append(key, `${entry},`),

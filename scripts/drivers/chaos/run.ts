@@ -68,7 +68,7 @@ export class Run {
     this.#reject(error);
   };
 
-  /** Sleeps, and then throws if the run has failed, so that no task goes on after a failure. */
+  /** Sleeps, and then throws if the run has failed, so that no task continues after a failure. */
   async pause(ms: number): Promise<void> {
     await sleep(ms);
     if (this.#hasFailed) await this.failed;

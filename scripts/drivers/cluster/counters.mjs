@@ -13,7 +13,7 @@ const WORKERS_PER_CLIENT = 2;
 const BURST_PER_CLIENT = 12;
 /** No failover takes this long, so every call learns its outcome, and each counter has exactly one correct value. */
 const TIMEOUT_MS = 120_000;
-/** The run goes on until the leader of each region has been killed. */
+/** The run continues until the leader of each region has been killed. */
 const KILLS_MIN = 2;
 
 export async function runCounters(seconds, seed, killEverySeconds) {

@@ -1,10 +1,10 @@
 /**
  * The process that is killed under `crash.mjs --workload bank`: clients move money between accounts in concurrent
- * transactions, and an auditor adds it up. Tells the parent over descriptor 3, one line each:
+ * transactions, and an auditor adds it up. It reports each event to the parent as a line on descriptor 3:
  *
- *   O            open, and the accounts are there
+ *   O            the database is open, and the accounts exist
  *   A id         a transfer is acknowledged: generation.client.number
- *   K n          so many commits were refused so far
+ *   K n          the number of refused commits so far
  *   X text       something is wrong
  *
  * argv[2] is JSON: { workdir, seed, generation, options }.
@@ -81,7 +81,7 @@ async function client(db, number) {
   }
 }
 
-/** At any moment, in this process too, the money is all there. */
+/** Checks continuously, in this process too, that the total is unchanged. */
 async function audit(db) {
   for (;;) {
     const wrong = db.view((txn) =>

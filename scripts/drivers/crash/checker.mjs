@@ -1,19 +1,18 @@
 /**
- * Opens what a kill left and compares it with the model: the content must be that after some operation k of
- * the generation, at least the last acknowledged one, and nothing else. Operations are written in the order
- * in which they were issued, so that a batch that is torn, a write that is missing and one that was never
- * made all fail to match every k.
+ * Opens the workdir that a kill has left, and compares it with the model. The content must equal that after some operation k of the
+ * generation, at or after the last acknowledged one. Operations are written in the order in which they were issued, so a torn batch, a
+ * missing write and an invented write all fail to match any k.
  */
 import { createNodeEnv, openWithEnv } from '../../../dist/index.js';
 import { apply, issue, KEY_COUNT, keyName, rowBytes, WINDOW } from './program.mjs';
 
 const silent = { write: () => undefined };
-/** Operations written after a check, so that the reopened database is seen to work. */
+/** The number of operations that are written after a check, to show that the reopened database works. */
 const RUN_ON = 20;
 
 export class Violation extends Error {}
 
-/** Every row by scan, compared with get and a reverse scan. */
+/** Reads every row by scan, and compares the result with get and a reverse scan. */
 function readAll(db) {
   const forward = db.scan().take(KEY_COUNT + 1);
   const backward = db
@@ -47,8 +46,8 @@ const isRight = (found, row) =>
   row === undefined ? found === undefined : found !== undefined && rowBytes(row).equals(found);
 
 /**
- * Finds k and brings the model to it. `acknowledged` is the highest operation that the parent heard of: what
- * was acknowledged behind it, and what was in flight then, is at most a window each.
+ * Finds k and advances the model to it. `acknowledged` is the highest operation that was reported to the parent. At most one window of
+ * operations was acknowledged after it, and at most one more was in flight.
  */
 export function matchPrefix(found, model, seed, generation, acknowledged) {
   for (let n = 1; n <= acknowledged; n++) apply(model, seed, generation, n);
@@ -88,13 +87,13 @@ function describe(key, found, model) {
   return `${keyName(key)} is ${seen}, was ${row === undefined ? 'absent' : `${row.length} bytes "${row.tag}|"`}`;
 }
 
-/** Keeps its workers from one check to the next: starting them takes longer than the check. */
+/** Keeps its workers between checks, because starting them takes longer than a check. */
 export class Checker {
   #executor = createNodeEnv({ log: silent }).executor;
 
   /**
-   * Opens, compares, with `runOn` (a generation) goes on writing, closes in order. Brings `model` to what is
-   * on the disk then. Returns { k, openMs, recovery }.
+   * Opens the workdir, compares it, writes generation `runOn` if one is given, and closes cleanly. Advances `model` to the resulting
+   * content. Returns { k, openMs, recovery }.
    */
   async check(workdir, options, model, life, runOn) {
     const { seed, generation, acknowledged } = life;

@@ -1,12 +1,12 @@
 /**
- * The process that is killed. Opens the workdir, writes the program from its operation 1 on, and tells the
- * parent over descriptor 3, one line each, always before it goes on:
+ * The process that the crash driver kills. It opens the workdir, and writes the program starting at operation 1. It reports each event to
+ * the parent as a line on descriptor 3, always before it continues:
  *
- *   O            open                        A n    operation n, and with it all before, is acknowledged
- *   B phase      a phase began (phases.mjs)  E phase   ended
- *   H            held, waiting to be killed  X text    something is wrong
- *   W            the log has the size asked for
- *   C            closed in order
+ *   O            the database is open        A n       operation n and all earlier ones are acknowledged
+ *   B phase      a phase began (phases.mjs)  E phase   a phase ended
+ *   H            paused, awaiting the kill   X text    something is wrong
+ *   W            the log has the requested size
+ *   C            the database was closed cleanly
  *
  * argv[2] is JSON: { workdir, seed, generation, options, holdAt, closeAfter, walBytes }.
  */
@@ -29,7 +29,7 @@ const { env, watch } = watchEnv(createNodeEnv({ log: silent }), {
   holdAt: given.holdAt ?? undefined,
 });
 
-/** One line with all causes; the first complaint is the last thing this process does. */
+/** Reports an error and all its causes in one line, and ends the process. */
 function complain(what, error) {
   const causes = [];
   for (let one = error; one !== undefined && causes.length < 5; one = one.cause) {
@@ -61,7 +61,7 @@ async function write(db, limit) {
     wake();
   };
   while (next <= limit) {
-    // In bursts of changing size, so that groups are small and large.
+    // Bursts vary in size, so that there are both small and large write groups.
     const burst = 1 + ((next * 7) % WINDOW);
     while (inFlight < burst && next <= limit) {
       const n = next++;

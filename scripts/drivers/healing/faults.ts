@@ -19,7 +19,7 @@ export interface Fault {
   /** Runs before the last writes that precede the fault. */
   prepare?(cluster: Cluster, victim: Node): Promise<void>;
   strike(cluster: Cluster, victim: Node): unknown;
-  /** Absent if the damage stays until the cluster repairs it. */
+  /** Ends the fault. It is absent if the fault lasts until the cluster repairs it. */
   end?(cluster: Cluster, victim: Node): unknown;
 }
 

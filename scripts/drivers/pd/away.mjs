@@ -1,4 +1,4 @@
-/** A cluster whose control plane is killed and stays away, while clients go on. */
+/** Kills PD and keeps it down, while clients keep using the cluster. */
 import { Prng } from '../../../src/base/prng.ts';
 import { connect } from '../../../src/client/index.ts';
 import { withCluster } from '../../lib/cluster.ts';
@@ -11,7 +11,7 @@ const EACH = 100;
 /** The longest time that the clients run before the outage, and after it. */
 const AROUND_SECONDS_MAX = 20;
 const RECOVERY_MS_MAX = 60_000;
-/** Between two calls of a client: it is about answers, not about speed. */
+/** The pause between two calls of a client. This run tests availability, not speed. */
 const PAUSE_MS = 10;
 const pause = (ms) => new Promise((done) => setTimeout(done, ms));
 
@@ -58,7 +58,7 @@ async function runPhases(cluster, seconds, seed) {
   }
 }
 
-/** All letters, so all regions. */
+/** Account keys begin with every letter, so they spread over all regions. */
 const accountOf = (i) => `${String.fromCharCode(97 + (i % 26))}/account/${i}`;
 
 function count(state, what, startMs) {
@@ -70,7 +70,7 @@ function count(state, what, startMs) {
   counts[longest] = Math.max(counts[longest] ?? 0, Math.round(performance.now() - startMs));
 }
 
-/** Counts up in a row of its own, and reads what it wrote. Nothing of it may fail. */
+/** Increments its own row, and reads back what it wrote. No call may fail. */
 async function writeOn(db, state, id) {
   const key = `${String.fromCharCode(97 + id * 3)}/count/${id}`;
   for (let n = 1; !state.isOver; n++) {
@@ -87,7 +87,7 @@ async function writeOn(db, state, id) {
   }
 }
 
-/** Moves money between regions, and looks at all of it now and then. It may fail while the control plane is away. */
+/** Transfers money between regions, and periodically checks the total. Calls may fail while PD is down. */
 async function moveOn(db, state, random) {
   while (!state.isOver) {
     const startMs = performance.now();

@@ -1,6 +1,6 @@
 /**
- * A follower of the soak: opens the workdir read-only, moves on again and again, and reads at random until it is
- * told to stop. A row must be whole, and never older than it was seen before.
+ * A follower of the soak test. It opens the workdir read-only, refreshes repeatedly, and reads random rows until it is told to stop. Each
+ * row must be intact, and never older than at an earlier read.
  */
 import { open } from '../../../dist/index.js';
 import { indexCacheBytes } from './memory.mjs';

@@ -1,7 +1,7 @@
 /**
- * A process of clients that share one connection: most make recorded transactions, some move money. It ends when it is told "stop", or its
- * parent is gone. Told "die", it kills itself soon after the next commit has begun: before its first lock, between locks and commit, or when
- * others clean up.
+ * A process of clients that share one connection. Most run recorded transactions, and some transfer money. It exits on the message "stop",
+ * or when its parent exits. On the message "die", it kills itself soon after the next commit has begun: before the first prewrite, between
+ * prewrite and commit, or during the cleanup.
  */
 import { NokvError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
@@ -16,30 +16,30 @@ import { Records } from './records.js';
 import { ACCOUNTS, ROWS } from './rows.js';
 
 export interface ClientTask {
-  /** Number of the process, from 1. */
+  /** The number of the process, starting at 1. */
   readonly life: number;
   readonly seed: number;
   readonly addresses: readonly string[];
-  /** Where it writes down what it does. */
+  /** The file in which the process records its transactions. */
   readonly file: string;
   readonly isSerializable: boolean;
   readonly clients: number;
 }
 
-/** What it tells: how much was done since it last did. */
+/** A progress report, with the counts since the previous one. */
 export interface ClientNews {
   readonly transactions: number;
   readonly transfers: number;
   readonly looks: number;
-  /** What must not be. */
+  /** A violation that the process has found. */
   readonly problem?: string;
 }
 
 const NEWS_MS = 200;
 const CALL_MS = 10_000;
-/** So many clients make recorded transactions for each that moves money. */
+/** For each client that transfers money, this many run recorded transactions. */
 const TO_A_BANKER = 16;
-/** Between the begin of a commit and death, at most; one of them is drawn. */
+/** The maximum delays between the start of a commit and the kill. One of them is drawn. */
 const DEATH_MS = [0, 2, 5, 10, 30, 100];
 
 const pause = (ms: number): Promise<void> => new Promise((done) => setTimeout(done, ms));
@@ -53,7 +53,7 @@ let mustDie = false;
 let isDone = false;
 
 process.once('disconnect', () => process.exit(isDone ? 0 : 1));
-// It is gone already.
+// The parent has already exited.
 if (!process.connected) process.exit(1);
 process.on('message', (word) => {
   if (word === 'die') mustDie = true;

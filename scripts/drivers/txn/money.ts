@@ -1,10 +1,10 @@
-/** Money at every moment there ever was: at each version that disks have of an account, all accounts together have the same sum. */
+/** Checks that the sum of all accounts is the same at every version that the disks have of any account. */
 import type { WrittenRow } from '../../../src/sim/program.js';
 import { Violation } from '../../../src/sim/violation.js';
 
 /**
- * Returns how many moments there were. `written`: all versions, of several replicas; of one version the newest value comes first. An account
- * without a row is empty. @throws Violation
+ * Returns the number of versions that were checked. `written` has all versions from several replicas, with the newest value of each version
+ * first. An account without a row is empty. @throws Violation
  */
 export function checkMoney(
   written: Iterable<WrittenRow>,

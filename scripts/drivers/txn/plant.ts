@@ -29,7 +29,7 @@ export function plant(
   throw new Error('there is no read to change: make more transactions');
 }
 
-/** By row and value: the value of the version before it; undefined: there was none. */
+/** Maps each row and value to the value of the preceding version, or to undefined if there was none. */
 function valuesBefore(written: readonly WrittenRow[]): ReadonlyMap<string, string | undefined> {
   const before = new Map<string, string | undefined>();
   const last = new Map<string, string>();

@@ -28,7 +28,7 @@ function clusterCommand({ cluster }: Testbed, ...words: string[]): Promise<Outpu
   }).then((stdout) => JSON.parse(stdout) as Output);
 }
 
-/** Repeats a command until it succeeds. On a busy machine a node may answer too late, and the command then refuses to go on. */
+/** Repeats a command until it succeeds. On a busy machine a node may answer too late, and the command then refuses to continue. */
 export async function operate(
   bed: Testbed,
   ...words: string[]

@@ -1,4 +1,4 @@
-/** The choice of the copy from which each key is recovered, and of the ids of the new regions. */
+/** Tests the choice of the replica from which each key is recovered, and of the ids of the new regions. */
 import { expect, it } from 'vitest';
 import { assess, type Replica } from '../../../src/backup/recover/assessment.js';
 import { shownSpan, spanText } from '../../../src/backup/recover/plan.js';
@@ -29,7 +29,7 @@ const choices = (...replicas: Replica[]): string[] =>
     (range) => `${spanText(shownSpan(range))} ${range.source?.replica.storeId ?? 'none'}`,
   );
 
-it('prefers the later term to the longer log, and a healthy copy to both', () => {
+it('prefers the later term to the longer log, and a healthy replica to both', () => {
   const [long, late] = [
     replica([1, 1], '-', { lastIndex: 9 }),
     replica([2, 1], '-', { lastTerm: 2 }),
@@ -64,7 +64,7 @@ it('believes a leader only if most voters of both halves survive, and none is fr
   expect(mayReturn(leader, { ...follower, term: 2 })).toEqual([true]);
 });
 
-it('keeps a region id only for its newest copy, and never the id of a merge source of a running region', () => {
+it('keeps a region id only for its newest replica, and never the id of a merge source of a running region', () => {
   const frozen = { state: 'frozen' } as const;
   const assessment = assess([
     replica([1, 1], '-m', {}, frozen),

@@ -37,7 +37,7 @@ const compare = (group: StoreGroup, asOf?: number, onDigest = () => Promise.reso
   digestRegions(group.clock, nodesOf(group, onDigest), [1], { asOf });
 
 describe('digests of a cluster', () => {
-  it('are those of the databases beneath, as of a moment before later writes', async () => {
+  it('equal those of the underlying databases, at a snapshot before later writes', async () => {
     const group = await started(1);
     const asOf = group.clock.nowMs() + 1e6;
     const expected = await Promise.all(
@@ -59,7 +59,7 @@ describe('digests of a cluster', () => {
     await group.closeAll();
   });
 
-  it('go on at a later moment when old versions are gone, and still find what differs', async () => {
+  it('continue at a later snapshot if old versions are gone, and still find differences', async () => {
     const group = await started(2);
     const leader = group.leader()?.store.options.storeId ?? 0;
     const follower = IDS.find((id) => id !== leader) as number;

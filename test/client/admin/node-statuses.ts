@@ -1,4 +1,4 @@
-/** What nodes say of themselves, made by hand. */
+/** Builds node statuses for tests. */
 import {
   NO_TRAFFIC,
   type NodeStatus,

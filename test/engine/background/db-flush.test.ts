@@ -4,8 +4,8 @@ import { openSim, TINY } from '../db-fixture.js';
 const CROWDED = { ...TINY, l0CompactionTrigger: 1, l0SlowdownTrigger: 2, l0StopTrigger: 3 };
 
 describe('Db.flush', () => {
-  it('goes on while L0 is full', async () => {
-    // Compaction stands still: the lane moves only when the test says so.
+  it('works while L0 is full', async () => {
+    // Compactions pause until the test advances their lane.
     const { db, env } = await openSim(CROWDED, {
       policy: {
         pause: (lane) => (lane === 'compaction' ? 'manual' : 'microtask'),
@@ -21,7 +21,7 @@ describe('Db.flush', () => {
     await db.close();
   });
 
-  it('and writes go on without automatic compaction, however full L0 is', async () => {
+  it('and writes keep working without automatic compaction, however full L0 is', async () => {
     const { db } = await openSim({ ...CROWDED, autoCompaction: false });
     const value = Buffer.alloc(1000);
     for (let i = 0; i < 300; i++) await db.put(`key${i}`, value);
@@ -34,7 +34,7 @@ describe('Db.flush', () => {
 });
 
 describe('Db.compact', () => {
-  it('comes to its end while writes go on', async () => {
+  it('finishes while writes continue', async () => {
     // No compaction ends before a flush has put another table into L0.
     const policy = {
       pause: (lane: string) =>
@@ -62,7 +62,7 @@ describe('Db.compact', () => {
 
 describe('Db.put', () => {
   it.each(['leveled', 'tiered', 'hybrid'] as const)(
-    'is never stopped for good by L0, policy %s',
+    'is never stopped permanently by L0, policy %s',
     async (compactionPolicy) => {
       const { db, env } = await openSim({ ...CROWDED, l0CompactionTrigger: 2, compactionPolicy });
       const value = Buffer.alloc(1000);

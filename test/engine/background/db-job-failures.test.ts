@@ -1,4 +1,4 @@
-/** Jobs that did their work, and whose edit then failed: they are tried again, and leave nothing behind meanwhile. */
+/** If the manifest edit of a completed job fails, the job is retried and leaves no files behind meanwhile. */
 import { describe, expect, it } from 'vitest';
 import type { Executor } from '../../../src/base/env.js';
 import { NokvError } from '../../../src/base/errors.js';
@@ -10,7 +10,7 @@ import { openSim, rowsOf, type OpenedDb, reopen, TINY, WORKDIR } from '../db-fix
 
 const ROW = Buffer.alloc(1000);
 
-/** Every file of the workdir that ends so. */
+/** Returns every file in the workdir with this ending. */
 function filesOf({ env }: OpenedDb, ending: string, directory = WORKDIR): string[] {
   return env.fs.list(directory).flatMap((name) => {
     const path = `${directory}/${name}`;
@@ -56,7 +56,7 @@ describe('a flush', () => {
     await db.close();
   });
 
-  it('is not built over and over when the manifest takes no edits any more', async () => {
+  it('is not repeated endlessly once the manifest refuses all edits', async () => {
     const opened = await withTables();
     const { db, env } = opened;
     const tables = filesOf(opened, '.sst').length;
@@ -64,7 +64,7 @@ describe('a flush', () => {
     env.fs.injectFault({ op: 'sync', path: (path) => MANIFEST.test(path), errno: 'EIO' });
     await expect(db.flush()).rejects.toMatchObject({ name: 'IoError' });
     await env.clock.run(5000);
-    // One, which the edit may have made durable.
+    // One table may remain, because its edit may be durable.
     expect(filesOf(opened, '.sst').length).toBeLessThanOrEqual(tables + 1);
     await expect(db.flush()).rejects.toMatchObject({ code: 'NOKV_READ_ONLY' });
     const rows = rowsOf(db.scan()).length;
@@ -88,7 +88,7 @@ describe('a flush', () => {
 });
 
 describe('a compaction', () => {
-  it('leaves no table and no value-log segment behind when its edit meets a full disk', async () => {
+  it('leaves no table and no value-log segment behind if its edit fails on a full disk', async () => {
     const opened = await withTables({ valueThreshold: 500, valueLogFileBytes: 64 * 1024 });
     const { db, env } = opened;
     for (let i = 0; i < 80; i++) await db.put(`k${i % 40}`, ROW);
@@ -114,8 +114,8 @@ describe('a compaction', () => {
   });
 });
 
-describe('a job whose thread dies at work', () => {
-  it('leaves nothing of what it had written, however often it is tried', async () => {
+describe('a job whose thread dies', () => {
+  it('leaves none of its output behind, however often it is retried', async () => {
     const opened = await openSim({ ...TINY, autoCompaction: false, valueThreshold: 500 });
     const { env } = opened;
     let isDying = false;
@@ -178,7 +178,7 @@ describe('Db.compact', () => {
     }
   });
 
-  it('may be called while another one waits, and no automatic compaction gets between', async () => {
+  it('may be called while another call waits, and no automatic compaction runs between them', async () => {
     const opened = await withTables();
     const { db } = opened;
     await Promise.all([db.compact(), db.collectValueLog(), db.compact()]);

@@ -34,7 +34,7 @@ describe('Db that is opened, written to a little, and closed', () => {
     await opened.db.close();
   });
 
-  it('comes to the end of a compact also when the tables are more than their entries said', async () => {
+  it('finishes a compact even if it produces more tables than their entries predicted', async () => {
     const tableBytes = 1024 * 1024;
     const sizes = { memtableBytes: 4 * tableBytes, tableBytes, blockBytes: 32 * 1024 };
     const { db } = await openSim({ ...sizes, compression: 'lz4' });

@@ -27,7 +27,7 @@ describe('LevelTraffic', () => {
 });
 
 describe('stats', () => {
-  it('tell what came into every level and left it: the difference is its size', async () => {
+  it('report the bytes that entered and left each level, whose difference is its size', async () => {
     const { db } = await openSim(TINY);
     for (let round = 0; round < 3; round++) {
       for (let i = 0; i < 200; i++) await db.put(`key${i}`, `${round}`.repeat(200));

@@ -30,7 +30,7 @@ export function envOn(fs?: MemFs, seed = 1, policy?: StepPolicy): SimEnv {
   return createSimEnv(seed, fs, { startJob, ...(policy === undefined ? {} : { policy }) });
 }
 
-/** All rows, also as a text that tells two states apart. */
+/** Returns all rows as strings that distinguish any two states. */
 export function rowsOf(db: Db): string[] {
   return Array.from(db.scan(), ({ key, value }) => {
     const bytes = Buffer.from(value);
@@ -40,7 +40,7 @@ export function rowsOf(db: Db): string[] {
 
 let restores = 0;
 
-/** The rows of a backup, after its workdir was found sound, and has taken a write. */
+/** Restores a backup and returns its rows, after checking that the workdir is intact and accepts a write. */
 export async function restoredRows(fs: MemFs, id?: number, directory = BACKUPS): Promise<string[]> {
   const env = envOn(fs, 1000 + restores);
   const target = `/restored-${restores++}`;

@@ -1,4 +1,4 @@
-/** A backup has one moment of a database, shares files with others, and becomes an ordinary workdir again. */
+/** A backup is a snapshot of a database, shares files with other backups, and is restored as an ordinary workdir. */
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../../src/api/open.js';
 import { BackupDirectory } from '../../../src/engine/backup/backup-directory.js';
@@ -29,14 +29,14 @@ describe('a backup', () => {
     await db.close();
   });
 
-  it('of an empty database is one', async () => {
+  it('of an empty database restores an empty database', async () => {
     const { db, env } = await openOn();
     await db.backup(BACKUPS);
     await db.close();
     expect(await restoredRows(env.fs)).toEqual([]);
   });
 
-  it('takes nothing again that an earlier one has', async () => {
+  it('copies no file that an earlier backup already has', async () => {
     const { db } = await openOn();
     for (let i = 0; i < 100; i++) await db.put(`k${i}`, value(i, i % 5 === 0 ? 900 : 40));
     const first = await db.backup(BACKUPS);
@@ -51,7 +51,7 @@ describe('a backup', () => {
     await db.close();
   });
 
-  it('stays as it was, whatever the database and a restored one do later', async () => {
+  it('is not affected by later writes to the database or to a restored one', async () => {
     const { db, env } = await openOn();
     for (let i = 0; i < 150; i++) await db.put(`k${i}`, value(i, 700));
     const rows = rowsOf(db);
@@ -69,11 +69,11 @@ describe('a backup', () => {
   });
 
   it.each([1, 2, 3, 4, 5, 6])(
-    'is of one moment while writes, compactions and collections go on, seed %i',
+    'is consistent while writes, compactions and value-log collections run, seed %i',
     async (seed) => {
       const { db, env } = await openOn(undefined, seed, {}, randomSteps(seed));
       let [written, acknowledged, mustStop] = [0, 0, false];
-      // Write n makes two rows of one number: a moment between the two would show.
+      // Write n sets two rows to the same number, so a backup between the two would be detected.
       const writeOn = async (): Promise<void> => {
         for (; !mustStop; written++) {
           const text = String(written).padStart(6, '0');
@@ -116,8 +116,8 @@ describe('a backup', () => {
   );
 });
 
-describe('beside the process that writes', () => {
-  it('a reader makes backups of the present, and copies only what came since', async () => {
+describe('beside a writing process', () => {
+  it('a reader backs up the current state, and copies only what is new', async () => {
     const { db, env } = await openOn(undefined, 1, {
       memtableBytes: 1 << 20,
       valueLogFileBytes: 1 << 20,
@@ -137,7 +137,7 @@ describe('beside the process that writes', () => {
     const third = await reader.backup(BACKUPS);
     expect(third.copiedBytes).toBeLessThan(80_000);
     expect(await restoredRows(env.fs)).toEqual(rowsOf(db));
-    // What the reader has open, the writer may remove.
+    // The writer may remove files that the reader has open.
     const rows = rowsOf(db);
     const late = reader.backup('/elsewhere', { link: false });
     await db.compact();
@@ -149,7 +149,7 @@ describe('beside the process that writes', () => {
 });
 
 describe('a directory of backups', () => {
-  it('says which file is damaged, and is whole again when the file was removed', async () => {
+  it('names a corrupt file, and recovers once that file is removed', async () => {
     const { db, env } = await openOn();
     for (let i = 0; i < 50; i++) await db.put(`k${i}`, value(i, 400));
     await db.backup(BACKUPS);
@@ -157,7 +157,7 @@ describe('a directory of backups', () => {
     const [name = ''] = env.fs.list(`${BACKUPS}/files`);
     const file = `${BACKUPS}/files/${name}`;
     const copy = env.fs.readFile(file);
-    // A link: the damage would be one of the database, too.
+    // The file is a hard link, so corrupting it in place would corrupt the database too.
     env.fs.remove(file);
     const other = env.fs.open(file, 'create');
     other.write(copy, 0, copy.length, 0);
@@ -199,7 +199,7 @@ describe('a directory of backups', () => {
     await db.close();
   });
 
-  it('loses nothing by a full disk, and takes no space that it cannot use', async () => {
+  it('loses nothing on a full disk, and leaves no unusable files', async () => {
     const { db, env } = await openOn();
     for (let i = 0; i < 80; i++) await db.put(`k${i}`, value(i, 900));
     const rows = rowsOf(db);
@@ -222,7 +222,7 @@ describe('a directory of backups', () => {
     await db.close();
   });
 
-  it('takes over what a backup copied that was ended by a signal', async () => {
+  it('reuses the files that an aborted backup has copied', async () => {
     const { db, env } = await openOn();
     for (let i = 0; i < 200; i++) await db.put(`k${i}`, value(i, 900));
     const controller = new AbortController();
@@ -246,7 +246,7 @@ describe('a directory of backups', () => {
 });
 
 describe('refused with a reason', () => {
-  it.each(['table', 'value'])('a database with a damaged %s, which is named', async (what) => {
+  it.each(['table', 'value'])('a database with a corrupt %s, which is named', async (what) => {
     const { db, env } = await openOn();
     for (let i = 0; i < 200; i++) await db.put(`k${i}`, value(i, 900));
     await db.put('last', value(1, 900));
@@ -264,7 +264,7 @@ describe('refused with a reason', () => {
     await db.close();
   });
 
-  it('a place that is no directory of backups, or in the database', async () => {
+  it('a target that is not a backup directory, or is inside the database', async () => {
     const { db, env } = await openOn();
     await db.put('k', 'v');
     const other = await openDb(envOn(env.fs, 2), '/other', SMALL);
@@ -313,7 +313,7 @@ describe('refused with a reason', () => {
     await db.close();
   });
 
-  it('a second one at the same time, and a restore over something', async () => {
+  it('a concurrent second backup, and a restore into a directory that is not empty', async () => {
     const { db, env } = await openOn();
     await db.put('k', 'v');
     await db.backup(BACKUPS);

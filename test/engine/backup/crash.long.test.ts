@@ -1,4 +1,6 @@
-/** A crash at every file operation of a backup: earlier ones stay whole, one that was cut off is none, and the next goes on. */
+/**
+ * Crashes at every file operation of a backup. Earlier backups stay intact, an interrupted one does not count, and the next one succeeds.
+ */
 import { expect, it } from 'vitest';
 import { BackupDirectory } from '../../../src/engine/backup/backup-directory.js';
 import { workdirRecords } from '../../../src/engine/backup/catalog.js';

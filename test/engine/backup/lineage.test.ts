@@ -15,7 +15,7 @@ class Host {
   readonly env = envOn();
   #seed = 1;
 
-  /** One process for each entry of `writes`: it writes so many rows and makes a backup that shares no file with earlier ones. */
+  /** Runs one process for each entry of `writes`. It writes that many rows, and makes a backup that shares no file with earlier ones. */
   async backUp(workdir: string, ...writes: number[]): Promise<void> {
     const { fs, clock } = this.env;
     for (const count of writes) {
@@ -113,8 +113,8 @@ describe('prune', () => {
   });
 });
 
-describe('prune of damaged backups', () => {
-  it.each(['missing', 'empty'] as const)('keeps a sound backup if a file is %s', async (how) => {
+describe('prune of corrupt backups', () => {
+  it.each(['missing', 'empty'] as const)('keeps an intact backup if a file is %s', async (how) => {
     const host = new Host();
     await host.backUp('/db', 1, 1, 1);
     host.damage(3, how);
@@ -147,7 +147,7 @@ it('list tells apart the databases at one path, also without identities', async 
 });
 
 describe('prune of records without an identity', () => {
-  it('removes them when their database goes on', async () => {
+  it('removes them if their database has newer backups', async () => {
     const host = new Host();
     await host.backUp('/db', 1, 1);
     await host.forgetIdentities();

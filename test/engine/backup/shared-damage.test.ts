@@ -1,4 +1,4 @@
-/** A new backup does not inherit the damage of an earlier one. */
+/** A new backup does not inherit the corruption of an earlier one. */
 import { expect, it, vi } from 'vitest';
 import { IoError } from '../../../src/base/errors.js';
 import { listWith } from '../../../src/engine/backup/list-backups.js';
@@ -24,7 +24,7 @@ it.each([
   ['part', false],
   ['vlog', true],
   ['part', true],
-])('replaces a damaged .%s file, for earlier backups too (reader: %s)', async (kind, readOnly) => {
+])('replaces a corrupt .%s file, for earlier backups too (reader: %s)', async (kind, readOnly) => {
   const { db, env, file } = await backedUp(kind, { readOnly });
   flip(env.fs, file, 100);
   expect(await db.backup(BACKUPS)).toMatchObject({ newFiles: 1, replacedFiles: 1, linkedBytes: 0 });
@@ -33,7 +33,7 @@ it.each([
   expect(await db.backup(BACKUPS)).toMatchObject({ newFiles: 0, replacedFiles: 0 });
 });
 
-it('writes the table of a memtable again, and never returns to the damaged one', async () => {
+it('writes the table of a memtable again, and never reuses the corrupt one', async () => {
   const { db, env, file } = await backedUp('sst', { readOnly: true, inMemory: true });
   flip(env.fs, file, 100);
   // With another time of creation, the table has another checksum and name.
@@ -57,7 +57,7 @@ it('replaces a file that cannot be read', async () => {
   await db.put('still', 'writable');
 });
 
-it.each(['sst', 'vlog'])('names the database when a linked .%s file is damaged', async (kind) => {
+it.each(['sst', 'vlog'])('names the database if a linked .%s file is corrupt', async (kind) => {
   const { db, env, file } = await backedUp(kind, { link: true });
   flip(env.fs, file, 100);
   await expect(db.backup(BACKUPS)).rejects.toMatchObject({

@@ -182,7 +182,7 @@ describe('backups of clusters', () => {
     expect(env.fs.stat(`${BACKUPS}/tables/ab`)).toBeUndefined();
   });
 
-  it('stay whole if a prune stops after any removal, and are no damage if it runs beside a verification', async () => {
+  it('stay intact if a prune stops after any removal, and are not reported as corrupt if it runs beside a verification', async () => {
     for (let removals = 0; removals < 4; removals++) {
       const env = envOn();
       const store = await openTarget(env, BACKUPS);

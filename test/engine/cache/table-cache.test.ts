@@ -80,7 +80,7 @@ describe('TableCache, the memory of dropped indexes', () => {
     cursor.close();
     cursor.close();
     expect(cache.stats()).toMatchObject({ indexBytes, freeBytes: indexBytes });
-    // What the buffer held before must not shine through.
+    // The previous content of the reused buffer must not be visible.
     const again = a.newCursor();
     expect(cache.stats()).toMatchObject({ indexBytes: 2 * indexBytes, freeBytes: 0 });
     again.seek(entries[777]?.key as Uint8Array, 0, entries[777]?.key.length as number);

@@ -1,6 +1,6 @@
 /**
- * Compaction as a whole against the obvious model: whatever the history, the snapshots, the split over
- * tables and the choice of inputs, every reader that must be kept right sees the same before and after.
+ * Compares whole compactions with a simple model. For any history, snapshots, division into tables and choice of inputs, every reader that
+ * the compaction must preserve sees the same before and after it.
  */
 import { describe, expect, it } from 'vitest';
 import { compareArrays } from '../../../src/base/bytes.js';
@@ -36,7 +36,7 @@ interface Scene {
   readonly isManaged: boolean;
 }
 
-/** Versions of a database that was moved into a cluster lie above all of its sequence numbers. */
+/** The versions of a database that was migrated to a cluster are above all of its sequence numbers. */
 const MIGRATED_VERSION = 10_000;
 
 function cutTo(range: KeyRange, tombstones: readonly RangeTombstone[]): RangeTombstone[] {
@@ -74,7 +74,7 @@ function isIn(range: KeyRange, key: Uint8Array): boolean {
   return compareArrays(range.lower, key) <= 0 && compareArrays(key, range.upper) < 0;
 }
 
-/** `isMigrated`: ordinary at first, managed from some moment on. */
+/** Builds a random tree. With `isMigrated`, its writes are ordinary at first and managed from some point on. */
 function randomScene(random: Prng, access: ArrayTables, isMigrated = false): Scene {
   const isManaged = isMigrated || random.chance(1, 2);
   const history = randomHistory(random, {
@@ -127,7 +127,7 @@ interface Job {
   readonly newer: readonly ArrayTable[];
 }
 
-/** Neighbouring layers, whole or between two of the shared bounds. The newest ones play L0. */
+/** Picks adjacent layers, either whole or between two of the shared bounds. The newest layers act as L0. */
 function randomJob(random: Prng, scene: Scene): Job {
   const first = random.below(scene.layers.length);
   const last = first + random.below(scene.layers.length - first);
@@ -180,7 +180,7 @@ function bytesOf(entries: readonly ModelEntry[]): number {
   return entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
 }
 
-/** Tells of a shown row whether its key was ever touched by an ordinary write or range delete. */
+/** Returns a predicate that is true for a row whose key an ordinary write or range delete has ever touched. */
 function keysWithOrdinaryData(tables: readonly ArrayTable[]): (row: string) => boolean {
   const keys = new Set<string>();
   let hasRange = false;
@@ -206,7 +206,7 @@ function expectSameReads(
   const mixed = keysWithOrdinaryData(before);
   for (const seq of [...pinnedSeqs, ...later, SEQ_MAX]) {
     for (const version of versions) {
-      // A read that names a version speaks of managed entries only: ordinary ones keep no history.
+      // A versioned read is guaranteed only for managed entries, because ordinary ones keep no history.
       const isPromised = (row: string): boolean => version === SEQ_MAX || !mixed(row);
       expect(
         rows(after, seq, version, nowMs).filter(isPromised),
@@ -238,7 +238,7 @@ describe('runCompaction', () => {
       expect(entriesIn).toBe(entriesOut + dropped);
       expect(access.openCount).toBe(0);
       for (const { maxSeq, staleBytes } of result.outputs) {
-        // Else the picker would choose the table for a cleanup again and again.
+        // Otherwise the picker would choose the table for a cleanup forever.
         if (maxSeq <= (retention.pinnedSeqs[0] as number)) expect(staleBytes).toBe(0);
       }
     });
@@ -292,7 +292,7 @@ describe('runCompaction', () => {
     });
   });
 
-  it('foretells what a rewrite frees when versions and time have moved on', () => {
+  it('predicts what a rewrite frees after versions and time have advanced', () => {
     let freed = 0;
     forSeeds(400, (random) => {
       const env = createJobEnv();
@@ -325,7 +325,7 @@ describe('runCompaction', () => {
         if (most > 0) expect(share, 'some of it goes').toBeLessThan(1);
         if (due === QUARTER) expect(share).toBeLessThanOrEqual(0.75);
         if (due === HALF) expect(share).toBeLessThanOrEqual(0.5);
-        // A range delete may free entries earlier than foretold.
+        // A range delete may free entries earlier than predicted.
         if (most === 0 && table.tombstones.length === 0) expect(left).toEqual(table.entries);
         if (most > 0) freed++;
       }

@@ -171,7 +171,7 @@ function handle(run: DataCase): string {
   }
 }
 
-/** Pieces that are written when so many tables of one piece each, neighbours, are compacted by hand. */
+/** Counts the pieces that a manual compaction of `count` adjacent tables, of one piece each, writes and leaves. */
 function writtenByHand(count: number): { written: number; left: number } {
   const key = (i: number): Uint8Array => utf8.encode(String(i).padStart(6, '0'));
   const nothing: DataCase = { command: '', args: new Map(), input: [] };
@@ -207,7 +207,7 @@ describe('pickCompaction', () => {
 });
 
 describe('Claims', () => {
-  it('release gives back files and ranges, also when input and output level are the same', () => {
+  it('release frees files and ranges, also if input and output level are the same', () => {
     const { tree } = parseTree(['L6: 1:[a .. c) 2:[d .. f)']);
     const [one, two] = tablesOf(tree, 6) as [TableMeta, TableMeta];
     const claims = new Claims();

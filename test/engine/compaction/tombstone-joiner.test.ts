@@ -21,7 +21,7 @@ function sinkTo(list: RangeTombstone[]): TableSink {
 }
 
 describe('TombstoneJoiner', () => {
-  it('joins what goes on and nothing over a gap', () => {
+  it('joins contiguous tombstones, and none across a gap', () => {
     forSeeds(300, (random) => {
       const written: RangeTombstone[] = [];
       const joiner = new TombstoneJoiner(sinkTo(written));

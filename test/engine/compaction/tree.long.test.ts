@@ -1,7 +1,6 @@
 /**
- * Picker, claims and jobs together: a tree that takes flushes, snapshots and up to three compactions at
- * a time, which end in any order. Reads never change, older data stays below newer data, and when
- * nothing more is flushed the picker comes to an end.
+ * Tests the picker, claims and jobs together, on a tree with flushes, snapshots and up to three concurrent compactions that finish in any
+ * order. Reads never change, older data stays below newer data, and the picker runs out of work once flushes stop.
  */
 import { describe, expect, it } from 'vitest';
 import { compareArrays } from '../../../src/base/bytes.js';
@@ -91,7 +90,7 @@ class ModelTree {
     };
   }
 
-  /** Starts what the picker wants; false when it wants nothing. */
+  /** Starts the picked compaction. Returns false if there is none. */
   start(pick: CompactionPick | undefined): boolean {
     if (pick === undefined) return false;
     const claim = this.claims.claim(pick);
@@ -136,7 +135,7 @@ class ModelTree {
     for (const level of this.levels.slice(1)) checkDisjoint(level);
   }
 
-  /** Per key, what lies deeper is older. Tables come from the top down. */
+  /** Checks that deeper entries of a key are older. The tables are ordered from the top down. */
   #checkOrder(tables: readonly ArrayTable[]): void {
     const oldest = new Map<string, number>();
     for (const table of tables) {
@@ -188,7 +187,7 @@ function randomTree(random: Prng): ModelTree {
   });
 }
 
-/** Lives through a random history; leaves nothing running. */
+/** Runs a random history, and leaves no compaction running. */
 function live(random: Prng, tree: ModelTree): void {
   const keys = 4 + random.below(60);
   const history = randomHistory(random, {
@@ -225,7 +224,7 @@ function live(random: Prng, tree: ModelTree): void {
   tree.check();
 }
 
-/** Does everything that `pick` wants, one job after another. */
+/** Runs every compaction that `pick` returns, one after another. */
 function settle(tree: ModelTree, pick: () => CompactionPick | undefined): void {
   let steps = 0;
   while (tree.start(pick())) {
@@ -237,7 +236,7 @@ function settle(tree: ModelTree, pick: () => CompactionPick | undefined): void {
 }
 
 describe('a tree under compaction', () => {
-  it('reads the same whatever runs at the same time, and the picker comes to an end', () => {
+  it('reads the same whatever runs concurrently, and the picker runs out of work', () => {
     forSeeds(80, (random) => {
       const tree = randomTree(random);
       live(random, tree);
@@ -247,7 +246,7 @@ describe('a tree under compaction', () => {
     });
   });
 
-  it('compacted by hand without snapshots holds the live entries and nothing else', () => {
+  it('holds only the live entries after a manual compaction without snapshots', () => {
     forSeeds(50, (random) => {
       const tree = randomTree(random);
       live(random, tree);

@@ -100,7 +100,7 @@ describe('an external table', () => {
     table.close();
   });
 
-  it('is told from an ordinary one, by the manifest and by itself', () => {
+  it('is distinguished from an ordinary one, both by the manifest and by its own content', () => {
     const external = write(ROWS, factsOf(ROWS));
     expect(() => open(external.fs, { ...external.meta, fileNumber: 9 })).toThrow(
       'table kind differs',
@@ -112,7 +112,7 @@ describe('an external table', () => {
     ).toThrow('identity differs');
   });
 
-  it('is found out by verification when its properties lie, or it holds a value pointer', () => {
+  it('fails verification if its properties are wrong or it holds a value pointer', () => {
     const lies = write(ROWS, () => ({ maxOrdinarySeq: 2, managed: null }));
     const table = TableReader.openAlone(lies.fs, PATH, new BlockCache(0));
     expect(table.verify().map(({ message }) => message)).toEqual([

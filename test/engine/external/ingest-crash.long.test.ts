@@ -1,6 +1,6 @@
 /**
- * An ingest of several tables on the simulated disk: cut by a kill or a power cut before every operation, and met by a
- * failing call at every operation. All of it has happened or nothing, and the sources are not lost with it.
+ * Interrupts an ingest of several tables at every disk operation, with a kill, a power loss or a failing call. The ingest must be atomic,
+ * and must not lose its source files.
  */
 import { describe, expect, it } from 'vitest';
 import { IoError } from '../../../src/base/errors.js';
@@ -28,7 +28,7 @@ async function openOn(fs: MemFs, seed = 1): Promise<{ db: Db; env: SimEnv }> {
   return { db: await openDb(env, WORKDIR, OPTIONS), env };
 }
 
-/** Old rows in a table and in the memtable; two tables to be ingested. */
+/** Writes old rows to a table and to the memtable, and builds two tables to ingest. */
 async function prepare(): Promise<Machine> {
   const { db, env } = await openOn(new MemFs());
   await db.put('a', 'old');
@@ -55,7 +55,7 @@ const contents = (fs: MemFs, paths: readonly string[]): (string | undefined)[] =
     fs.stat(path) === undefined ? undefined : Buffer.from(fs.readFile(path)).toString('latin1'),
   );
 
-/** Opens what a crash left: whole or nothing, no stray file, and the ingest can be repeated from what is left. */
+/** Opens the crashed disk, and checks that the ingest was atomic, left no stray file, and can be repeated from the remaining files. */
 async function check(
   fs: MemFs,
   paths: readonly string[],
@@ -86,7 +86,7 @@ async function check(
 }
 
 describe.each([{ move: false }, { move: true }])('an ingest with %o', (options) => {
-  it('is whole or nothing after a kill or a power cut before every operation', async () => {
+  it('is atomic under a kill or a power loss before every operation', async () => {
     const { db, env, paths } = await prepare();
     const sources = contents(env.fs, paths);
     const copies: { fs: MemFs; what: string }[] = [];
@@ -122,7 +122,7 @@ describe.each([{ move: false }, { move: true }])('an ingest with %o', (options) 
   });
 
   it.each(['before', 'after'] as const)(
-    'has happened or leaves everything as it was when a call fails %s its effect',
+    'either completes or changes nothing when a call fails %s its effect',
     async (moment) => {
       let failures = 0;
       for (let at = 1; ; at++) {
@@ -162,7 +162,7 @@ describe.each([{ move: false }, { move: true }])('an ingest with %o', (options) 
     },
   );
 
-  it('goes on with writes after a failure that was not of a sync', async () => {
+  it('keeps accepting writes after a failure other than of a sync', async () => {
     const { db, env, paths } = await prepare();
     env.fs.injectFault({ op: options.move ? 'link' : 'create', path: '.sst', errno: 'ENOSPC' });
     await expect(db.ingest(paths, options)).rejects.toMatchObject({ code: 'NOKV_NO_SPACE' });

@@ -17,7 +17,7 @@ function realDisk(): Env {
 }
 
 describe('an ingest of a symlink', () => {
-  it.each([true, false])('takes the file that it points to, with move %s', async (move) => {
+  it.each([true, false])('ingests the file that it points to, with move %s', async (move) => {
     const env = realDisk();
     const base = temporaryDirectory();
     const workdir = join(base, 'db');
@@ -27,7 +27,7 @@ describe('an ingest of a symlink', () => {
     writer.put('a', '1');
     const file = (await writer.finish())[0]?.file ?? '';
     symlinkSync(join('..', 'store', 'table-000001.sst'), join(links, 'one'));
-    // One symlink behind another.
+    // This symlink points to the first one.
     symlinkSync('one', join(links, 'two'));
 
     const db = await openDb(env, workdir);
@@ -35,7 +35,7 @@ describe('an ingest of a symlink', () => {
     expect(leftBehind).toEqual([]);
     const isLink = (name: string): boolean => lstatSync(join(workdir, name)).isSymbolicLink();
     expect(readdirSync(workdir).filter(isLink)).toEqual([]);
-    // The name that was given is gone; what it points to is not the database's to take, nor shared with it.
+    // A move removes the given name. The target file is neither removed nor hard-linked into the database.
     expect(readdirSync(links)).toEqual(move ? ['one'] : ['one', 'two']);
     expect(lstatSync(file).nlink).toBe(1);
     await db.close();

@@ -36,7 +36,7 @@ describe('TableWriter', () => {
     reader.close();
   });
 
-  it('refuses keys out of order by name, and goes on', async () => {
+  it('names a key that is out of order, and stays usable', async () => {
     const { writer } = writerOn();
     writer.put('b', '1');
     expect(() => writer.put('a', '1')).toThrow('Cannot add key a: keys must ascend');
@@ -103,7 +103,7 @@ describe('TableWriter', () => {
     expect(some.env.fs.list('/out/tables')).toEqual([]);
   });
 
-  it('never writes over a file, and leaves nothing of its own when it can not go on', async () => {
+  it('never overwrites a file, and removes its own files if it cannot continue', async () => {
     const { env, writer } = writerOn({ name: 'x' });
     writer.put('a', '1');
     await writer.finish();

@@ -1,4 +1,4 @@
-/** versions and storedEntries hold what there was at the call, from the call on, and let go of it by every way out. */
+/** `versions` and `storedEntries` pin the state at the time of the call, and release it however they end. */
 import { beforeEach, describe, expect, it } from 'vitest';
 import { AssertionError } from '../../../src/base/assert.js';
 import type { Db } from '../../../src/engine/db.js';
@@ -22,7 +22,7 @@ const scans = (): number => db.stats().readers.scans;
 const seqsOf = (listing: Listing): number[] => Array.from(listing, ({ seq }) => seq);
 
 describe.each(LISTINGS)('%s', (_name, list) => {
-  it('begun before a flush and a compaction shows what there was', async () => {
+  it('shows the state at its start, after a flush and a compaction', async () => {
     await db.put('k', '1');
     const [early, later] = [list(), list()];
     await db.flush();
@@ -33,7 +33,7 @@ describe.each(LISTINGS)('%s', (_name, list) => {
     expect(scans()).toBe(0);
   });
 
-  it('begun before a compaction while its memtable lives leaves no memory behind', async () => {
+  it('leaks no memory if it starts on a live memtable before a compaction', async () => {
     const arenaBytes: number[] = [];
     for (let i = 0; i < 10; i++) {
       await db.put('k', String(i));
@@ -47,7 +47,7 @@ describe.each(LISTINGS)('%s', (_name, list) => {
     expect(arenaBytes[9]).toBe(arenaBytes[1]);
   });
 
-  it('lets go when it is returned from or thrown into, before its first row or behind it', async () => {
+  it('releases its state on return or throw, before or after its first row', async () => {
     await db.put('k', '1');
     for (const isBegun of [false, true]) {
       const [returned, failed] = [list(), list()];
@@ -60,7 +60,7 @@ describe.each(LISTINGS)('%s', (_name, list) => {
     }
   });
 
-  it('ends when the database is closed, begun or not', async () => {
+  it('ends when the database is closed, whether or not it has started', async () => {
     await db.put('k', '1');
     await db.put('k', '2');
     const [fresh, begun] = [list(), list()];

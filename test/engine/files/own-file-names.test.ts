@@ -11,7 +11,7 @@ function create({ fs }: SimEnv, directory: string, names: readonly string[]): vo
   for (const name of names) fs.open(`${WORKDIR}/${directory}/${name}`, 'create').close();
 }
 
-it('an open deletes only its own leftovers from changes/', async () => {
+it('an open deletes only its own orphaned files from changes/', async () => {
   const env = envOn(1);
   const own = ['00007.wal', 'ingest-9.sst', 'index.json.tmp', RUN_NOTE_NAME];
   create(env, 'changes', ['42.bugfix.md', ...own]);

@@ -1,4 +1,4 @@
-/** Backups written by older builds, byte for byte, are restored to what they held, and get others beside them. */
+/** Backups that older builds wrote are restored with all their data, and new backups can be added beside them. */
 import { expect, it } from 'vitest';
 import { openDb } from '../../../src/api/open.js';
 import { verifyWith } from '../../../src/engine/backup/verify-backups.js';
@@ -6,7 +6,7 @@ import { restoreWith } from '../../../src/api/restore-workdir.js';
 import { text } from '../db-fixture.js';
 import { diskOf } from './golden-disk.js';
 
-it('backups of format version 1 are restored, and take another one', async () => {
+it('backups of format version 1 are restored, and a new one can be added', async () => {
   const env = diskOf('backups-1');
   expect((await verifyWith(env, '/backups')).damage).toEqual([]);
   await restoreWith(env, '/backups', '/first', { id: 1 });

@@ -1,4 +1,4 @@
-/** Workdirs written by older builds, byte for byte, open with what they held, and go on. */
+/** Workdirs that older builds wrote open with all their data, and accept further writes. */
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
@@ -10,10 +10,10 @@ import { rowsOf, text, WORKDIR } from '../db-fixture.js';
 import { diskOf } from './golden-disk.js';
 
 describe('a workdir of format version 1', () => {
-  it('opens with its rows, versions and large values, takes an ingest, and opens again', async () => {
+  it('opens with its rows, versions and large values, accepts an ingest, and opens again', async () => {
     const env = diskOf('version-1');
     const db = await openDb(env, WORKDIR);
-    // A manifest of its format would be misread by the build of that format when it names an ingested table.
+    // The old build would misread a manifest in its own format that lists an ingested table.
     const manifest = env.fs.list(WORKDIR).filter((name) => name.startsWith('MANIFEST'));
     expect(manifest).toHaveLength(1);
     expect(env.fs.readFile(`${WORKDIR}/${manifest[0]}`)[8]).toBe(FORMAT_VERSION_WRITTEN_MIN);
@@ -37,7 +37,7 @@ describe('a workdir of format version 1', () => {
 });
 
 describe('a workdir of format version 2', () => {
-  it('opens with its rows, those of an ingested table and of the log, and goes on beside them in both checksums', async () => {
+  it('opens with its rows, including ingested and logged ones, and mixes both checksum types afterwards', async () => {
     const env = diskOf('version-2');
     const db = await openDb(env, WORKDIR, { valueThreshold: 64 });
     const manifest = env.fs.list(WORKDIR).find((name) => name.startsWith('MANIFEST')) as string;
@@ -65,7 +65,7 @@ describe('a workdir of format version 2', () => {
 });
 
 describe('a workdir of format version 3', () => {
-  it('keeps its rows, and is closed to older builds before it takes an empty key', async () => {
+  it('keeps its rows, and is closed to older builds before it accepts an empty key', async () => {
     const env = diskOf('version-3');
     const versions = (): unknown[] =>
       env.fs

@@ -1,4 +1,4 @@
-/** The tracker of hot keys against exact counts, on planted keys, zipfian streams and a clock that is moved by hand. */
+/** Compares the hot-key tracker with exact counts, using planted keys, Zipfian streams and a manual clock. */
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { HotRing, type HotRingInit } from '../../../src/engine/hot/hot-ring.js';
@@ -10,7 +10,7 @@ const SLOT_MS = 1000;
 
 function newRing(init: Partial<HotRingInit> = {}) {
   const { clock } = createSimEnv(1);
-  // To the beginning of a slot, so that tests know where the next one begins.
+  // Advance to the start of a slot, so that tests know where the next one begins.
   clock.advance(SLOT_MS - (clock.monotonicMs() % SLOT_MS));
   const ring = new HotRing(clock, { ...INIT, ...init });
   const key = new KeyBuffer();
@@ -73,7 +73,7 @@ describe('HotRing', () => {
     expect(counts(ring)).toEqual(['k=4']);
     clock.advance(4 * SLOT_MS);
     expect(counts(ring)).toEqual([]);
-    // Once more round the slots: each is empty when it is used again.
+    // Cycle through the slots once more. Each must be empty when it is reused.
     for (let slot = 0; slot < 9; slot++) {
       touch('k', 1);
       clock.advance(SLOT_MS);
@@ -81,7 +81,7 @@ describe('HotRing', () => {
     expect(counts(ring)).toEqual(['k=7']);
   });
 
-  it('is empty after a long rest, and counts on', () => {
+  it('is empty after a long idle period, and keeps counting', () => {
     const { clock, ring, touch } = newRing();
     touch('k', 100);
     clock.advance(1_000_000 * SLOT_MS);
@@ -91,18 +91,18 @@ describe('HotRing', () => {
     expect(ring.metrics().decay_runs).toBe(250_000);
   });
 
-  it('lets a key that was hot give way to one that is: weights are halved with time', () => {
+  it('replaces a formerly hot key with a currently hot one, because weights halve over time', () => {
     const { clock, ring, touch } = newRing({ nodes: 8 });
     for (let i = 0; i < 8; i++) touch(`old${i}`, 1000);
     clock.advance(80 * SLOT_MS);
     for (let i = 0; i < 8; i++) touch(`new${i}`, 5);
     const found = counts(ring).filter((text) => text.startsWith('new'));
     expect(found).toHaveLength(8);
-    // Eight newcomers in eight counters, each of an old key: the weight left of 1000 after 20 halvings.
+    // Each of the eight new keys took the counter of an old one, whose weight of 1000 has been halved 20 times.
     expect(ring.top(8).every(({ error }) => error <= 1)).toBe(true);
   });
 
-  it('keeps its memory whatever the number of keys', () => {
+  it('uses constant memory, whatever the number of keys', () => {
     const { ring, touch } = newRing();
     const { bytes } = ring.metrics();
     for (let i = 0; i < 50_000; i++) touch(`${'k'.repeat(i % 300)}${i}`);
@@ -132,7 +132,7 @@ describe('HotRing', () => {
     }
     const inWindow = (key: number): number =>
       slots.slice(-8).reduce((sum, exact) => sum + (exact.get(key) ?? 0), 0);
-    // All counters, also those that change hands all the time.
+    // Check all counters, including those that are constantly reassigned.
     const top = ring.top(1024);
     expect(top.filter(({ error }) => error > 0).length).toBeGreaterThan(100);
     for (const { key, count, error } of top) {
@@ -172,7 +172,7 @@ describe('HotRing', () => {
     expect(Math.abs(counted - 1_000_000 / 16)).toBeLessThan(2000);
   });
 
-  it('is not taken in by the rhythm of the caller', () => {
+  it('is not biased by a periodic access pattern', () => {
     const { ring, touch } = newRing({ sampling: 16 });
     for (let i = 0; i < 160_000; i++) touch(`k${i % 16}`);
     for (const { count } of ring.top(16)) {
@@ -182,7 +182,7 @@ describe('HotRing', () => {
     expect(ring.top(16)).toHaveLength(16);
   });
 
-  it('tells long keys apart by length, hash and beginning, and says that they are cut', () => {
+  it('distinguishes long keys by length, hash and prefix, and marks them as truncated', () => {
     const { ring, touch } = newRing();
     const long = 'k'.repeat(1000);
     touch(`${long}1`, 2);
@@ -193,7 +193,7 @@ describe('HotRing', () => {
     ]);
   });
 
-  it('passes over keys of the engine itself', () => {
+  it('ignores the internal keys of the engine', () => {
     const { ring, keyOf } = newRing();
     const key = keyOf('position');
     key.encode(FAMILY_SYSTEM, 'position');
@@ -201,7 +201,7 @@ describe('HotRing', () => {
     expect(ring.top(1)).toEqual([]);
   });
 
-  it('says what a key was touched, and when it will be below a limit', () => {
+  it('reports how often a key was touched, and when that will be below a limit', () => {
     const { clock, ring, keyOf, touch } = newRing();
     touch('k', 3);
     clock.advance(2 * SLOT_MS);

@@ -1,4 +1,4 @@
-/** What an inspector says of a crashed workdir is what the next open makes of it. */
+/** An inspection of a crashed workdir agrees with what the next open recovers. */
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { openDb } from '../../../src/engine/db.js';
@@ -12,7 +12,7 @@ import { diskOf } from './disk-state.js';
 const SEEDS = [1, 2, 3, 4];
 const STEPS = 60;
 
-/** Opens a copy for writing and answers its rows, or the code of the error. */
+/** Opens a copy for writing, and returns its rows or the error code. */
 async function rowsAfterOpen(fs: MemFs): Promise<string[] | string> {
   return rowsBy(fs.killClone(), false);
 }
@@ -41,7 +41,7 @@ async function expectAgreement(fs: MemFs, what: string): Promise<void> {
 }
 
 describe('a read-only open and a check of a crashed workdir', () => {
-  it.each(SEEDS)('agree with the open that comes after, seed %i', async (seed) => {
+  it.each(SEEDS)('agree with the next open, seed %i', async (seed) => {
     const prng = new Prng(seed);
     const { db, env } = await openSim({ ...TINY, valueThreshold: 300 });
     for (let step = 0; step < STEPS; step++) {

@@ -16,7 +16,7 @@ import { createSimEnv } from '../../../src/sim/env/sim-env.js';
 import { openSim, type OpenedDb, text, TINY, WORKDIR } from '../db-fixture.js';
 import { diskOf } from './disk-state.js';
 
-/** Tables, value-log segments and a log with entries; closed in order. */
+/** Creates tables, value-log segments and a non-empty log, and closes the database cleanly. */
 async function workdirWithAll(): Promise<OpenedDb> {
   const opened = await openSim({ ...TINY, valueThreshold: 400, autoCompaction: false });
   const { db } = opened;
@@ -34,7 +34,7 @@ async function workdirWithAll(): Promise<OpenedDb> {
   return opened;
 }
 
-/** A later process that only looks; the same boot. */
+/** Returns the environment of a later, read-only process in the same boot. */
 function looker(fs: MemFs): Env {
   return createSimEnv(5, fs, { startJob });
 }
@@ -70,7 +70,7 @@ function damaged(findings: readonly Finding[]): string[] {
     .map(({ file }) => file);
 }
 
-/** `path.to.leaf` of every field. */
+/** Returns the `path.to.leaf` of every field. */
 function shapeOf(value: unknown, path = ''): string[] {
   if (Array.isArray(value)) return value.length === 0 ? [] : shapeOf(value[0], `${path}[]`);
   if (typeof value !== 'object' || value === null) return [path];
@@ -80,7 +80,7 @@ function shapeOf(value: unknown, path = ''): string[] {
 const check = (fs: MemFs): Promise<CheckReport> => checkWorkdir(looker(fs), WORKDIR);
 
 describe('checkWorkdir', () => {
-  it('finds nothing in a sound workdir, and counts what it checked', async () => {
+  it('finds nothing in an intact workdir, and counts what it checked', async () => {
     const { env } = await workdirWithAll();
     const report = await check(env.fs);
     expect(report.findings).toEqual([]);
@@ -116,7 +116,7 @@ describe('checkWorkdir', () => {
     },
   );
 
-  it('says which keys a damaged block and a damaged value may concern', async () => {
+  it('reports which keys a corrupt block and a corrupt value may affect', async () => {
     const { env } = await workdirWithAll();
     const fs = env.fs.killClone();
     const table = filesOf(fs, /\.sst$/)[0] ?? '';
@@ -149,7 +149,7 @@ describe('checkWorkdir', () => {
     }
   });
 
-  it('takes a cut log of a process that died for a tail, and lists orphans and foreign files', async () => {
+  it('treats the truncated log of a killed process as a torn tail, and lists orphans and foreign files', async () => {
     const { db, env } = await openSim(TINY);
     for (let i = 0; i < 20; i++) await db.put(`key${i}`, 'x'.repeat(50));
     const fs = env.fs.killClone();
@@ -168,7 +168,7 @@ describe('checkWorkdir', () => {
     await db.close();
   });
 
-  it('reads the mode, which no open goes past when it is damaged', async () => {
+  it('checks the mode file, whose corruption would block every open', async () => {
     const { env } = await workdirWithAll();
     const fs = env.fs.killClone();
     const path = `${WORKDIR}/MODE.json`;
@@ -181,7 +181,7 @@ describe('checkWorkdir', () => {
     expect(damaged((await check(fs)).findings)).toEqual(['MODE.json']);
   });
 
-  it('tells a lost CURRENT from a directory without a database', async () => {
+  it('distinguishes a lost CURRENT from a directory without a database', async () => {
     const { env } = await workdirWithAll();
     const fs = env.fs.killClone();
     fs.remove(`${WORKDIR}/CURRENT`);
@@ -196,7 +196,7 @@ describe('checkWorkdir', () => {
 });
 
 describe('an inspection', () => {
-  it('leaves names, sizes, times and bytes as they are, of a sound and of a damaged workdir', async () => {
+  it('changes no name, size, time or byte of an intact or a corrupt workdir', async () => {
     const { env } = await workdirWithAll();
     const broken = env.fs.killClone();
     for (const path of filesOf(broken, /\.(sst|vlog|wal)$/)) flip(broken, path, 200);
@@ -213,7 +213,7 @@ describe('an inspection', () => {
     }
   });
 
-  it('reads what is readable of a log with a damaged record', async () => {
+  it('reads the readable part of a log with a corrupt record', async () => {
     const { env } = await workdirWithAll();
     const fs = env.fs.killClone();
     const [log = ''] = filesOf(fs, /\.wal$/);
@@ -231,7 +231,7 @@ describe('an inspection', () => {
     expect(checkWalFile(looker(fs), log).segments[0]).toMatchObject({ entries: 3 });
   });
 
-  it('goes on behind a damaged block of a table', async () => {
+  it('continues after a corrupt block of a table', async () => {
     const { env } = await workdirWithAll();
     const fs = env.fs.killClone();
     const [table = ''] = filesOf(fs, /\.sst$/);
@@ -272,7 +272,7 @@ describe('keyRangeOf', () => {
 });
 
 describe('workdirStats', () => {
-  it('has the shape of the stats of a running database, and its figures where files tell them', async () => {
+  it('has the shape of the stats of a running database, and the same values where files determine them', async () => {
     const { db, env } = await openSim({ ...TINY, valueThreshold: 400 });
     for (let i = 0; i < 300; i++) await db.put(`key${i}`, 'x'.repeat(i % 5 === 0 ? 500 : 100));
     await db.settle();
@@ -292,7 +292,7 @@ describe('workdirStats', () => {
 });
 
 describe('spaceReport', () => {
-  it('adds up to the byte, also with foreign, orphaned and damaged files', async () => {
+  it('adds up to the byte, also with foreign, orphaned and corrupt files', async () => {
     const { env } = await workdirWithAll();
     const strange = env.fs.killClone();
     const file = strange.open(`${WORKDIR}/notes.txt`, 'create');
@@ -315,7 +315,7 @@ describe('spaceReport', () => {
     expect(of('unreadable')).toBeGreaterThan(0);
   });
 
-  it('says within a tenth what a compaction gives back', async () => {
+  it('predicts within a tenth how much space a compaction frees', async () => {
     const opened = await openSim({ ...TINY, valueThreshold: 400, autoCompaction: false });
     const { db, env } = opened;
     for (let round = 0; round < 4; round++) {
@@ -340,8 +340,8 @@ describe('spaceReport', () => {
   });
 });
 
-describe('copies of regions', () => {
-  it('are named for what they are, under way or left over', async () => {
+describe('Raft snapshot files', () => {
+  it('are identified as such, whether in transfer or orphaned', async () => {
     const { env } = await workdirWithAll();
     const names = ['incoming/77-0.sst', 'incoming/system-000001.sst', 'outgoing/rows-000001.sst'];
     for (const name of [...names, 'incoming/notes.txt', 'outgoing/77-0.sst']) {
@@ -363,7 +363,7 @@ describe('copies of regions', () => {
 });
 
 describe('valueLogReport', () => {
-  it('tells live records from garbage, and why a segment is kept', async () => {
+  it('distinguishes live records from garbage, and explains why a segment is kept', async () => {
     const { env } = await workdirWithAll();
     const { buckets } = look(env.fs, (inspection) => valueLogReport(inspection, 0.5));
     const segments = buckets.flatMap((bucket) => bucket.segments);

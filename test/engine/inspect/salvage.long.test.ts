@@ -1,4 +1,4 @@
-/** Salvage: what a damaged workdir still gives is right, and little more than the damage is missing. */
+/** The rows that are salvaged from a corrupt workdir are correct, and little more than the corrupt data is missing. */
 import { describe, expect, it } from 'vitest';
 import { IoError } from '../../../src/base/errors.js';
 import { BlockCache } from '../../../src/engine/cache/block-cache.js';
@@ -88,12 +88,12 @@ function filesBelow(disk: SimEnv['fs'], directory: string): string[] {
 }
 
 describe('Salvage', () => {
-  it('reads a sound workdir whole', async () => {
+  it('reads an intact workdir completely', async () => {
     const { disk, rows } = await build();
     expect(salvage(disk)).toEqual({ rows, doubtful: 0, files: [] });
   });
 
-  it('never gives an old value or a deleted row, wherever one byte is damaged', async () => {
+  it('never returns an old value or a deleted row, whichever byte is corrupt', async () => {
     const { disk, rows } = await build();
     const losses: number[] = [];
     for (const path of filesBelow(disk, '/db')) {
@@ -109,7 +109,7 @@ describe('Salvage', () => {
     expect(losses[Math.floor(0.9 * losses.length)]).toBeLessThan(ROWS / 20);
   });
 
-  it('loses nothing with a filter, the manifest or CURRENT', async () => {
+  it('loses nothing if a filter, the manifest or CURRENT is corrupt', async () => {
     const { disk, rows } = await build();
     const manifest = disk.list('/db').find((name) => name.startsWith('MANIFEST')) ?? '';
     const places = [`/db/${manifest} 130`, `/db/${manifest} 900`, '/db/CURRENT 3'];
@@ -138,7 +138,7 @@ describe('Salvage', () => {
     expect(wrongRows(kept, rows).length).toBeLessThanOrEqual(kept.doubtful);
   });
 
-  it('goes on behind what the disk cannot read', async () => {
+  it('continues after an unreadable part of the disk', async () => {
     const { disk, rows } = await build();
     const tables = filesBelow(disk, '/db').filter((name) => name.endsWith('.sst'));
     const clone = disk.killClone();

@@ -16,7 +16,7 @@ export class ArrayCursor implements EntryCursor {
   valueStart = 0;
   valueLength = 0;
   isClosed = false;
-  /** A move to the entry at this index fails, as that to a damaged block does. */
+  /** A move to the entry at this index fails, like a move to a corrupt block. */
   brokenAt: number | undefined = undefined;
   readonly #entries: readonly ModelEntry[];
   #at = -1;

@@ -4,7 +4,7 @@ import { checkCorruptDatabase, checkSoundDatabase } from './random-database.js';
 const SEEDS = Array.from({ length: 60 }, (_, i) => 100 + i);
 
 describe('the flat cursor agrees with the general cursor', () => {
-  it.each(SEEDS)('on a sound database (seed %i)', async (seed) => {
+  it.each(SEEDS)('on an intact database (seed %i)', async (seed) => {
     await checkSoundDatabase(seed);
   });
 

@@ -34,7 +34,7 @@ function readsOf(db: Db, read: () => unknown): number[] {
 }
 
 describe('the flat cursor agrees with the general cursor', () => {
-  it('on sound databases', async () => {
+  it('on intact databases', async () => {
     let rows = 0;
     for (let seed = 1; seed <= 6; seed++) rows += await checkSoundDatabase(seed);
     expect(rows).toBeGreaterThan(3000);

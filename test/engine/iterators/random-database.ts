@@ -14,7 +14,7 @@ import type { BatchInput } from '../../../src/engine/requests.js';
 import { type OpenedDb, openSim, TINY } from '../db-fixture.js';
 
 const KEYS = 120;
-/** Managed versions lie above all sequence numbers, as the timestamps of a cluster do. */
+/** Managed versions are above all sequence numbers, as the timestamps of a cluster are. */
 const VERSION_BASE = 2 ** 40;
 const VERSIONS = 50;
 

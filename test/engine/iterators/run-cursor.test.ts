@@ -113,14 +113,14 @@ describe('RunCursor', () => {
     expect(open).toHaveLength(0);
     const key = (tables[3] as TableMeta).lower;
     cursor.seekBefore(key, 0, key.length);
-    expect(open.length).toBe(3); // all tables are empty: it looks at the three before
+    expect(open.length).toBe(3); // All tables are empty, so the cursor opens the three preceding ones.
   });
 
   it.each<[string, (cursor: RunCursor) => void]>([
     ['next', (cursor) => cursor.next()],
     ['prev', (cursor) => cursor.prev()],
     ['nextKey', (cursor) => cursor.nextKey()],
-  ])('stands nowhere after the next table could not be opened (%s)', (name, move) => {
+  ])('is invalid after the next table could not be opened (%s)', (name, move) => {
     const entries = ['a', 'b', 'c'].map((text) => ({ ...ONE, key: keyOf(text) }));
     const tables = entries.map(({ key }, fileNumber) =>
       tableMeta({ fileNumber, lower: key, upper: keySuccessor(key) }),
@@ -145,7 +145,7 @@ describe('RunCursor', () => {
     expect(entryAt(cursor)?.key).toEqual(keyOf('a'));
   });
 
-  it('stands nowhere after its table failed', () => {
+  it('is invalid after its table has failed', () => {
     const { cursor, open } = run([ONE, { ...ONE, key: keyOf(keyName(1)) }]);
     cursor.first();
     (open[0] as ArrayCursor).brokenAt = 1;

@@ -6,9 +6,9 @@ import { ManifestLog } from '../../../src/engine/manifest/manifest-log.js';
 import { loadManifest, readManifest } from '../../../src/engine/manifest/manifest-reader.js';
 import { edit, INIT, WORKDIR } from './edits.js';
 
-/** How far a run has come: every edit sets lastSeq to the next number. */
+/** The progress of a run, in which every edit sets lastSeq to the next number. */
 interface Progress {
-  /** The highest number that a sync or a rewrite has returned for; -1 before the creation has. */
+  /** The highest number for which a sync or a rewrite has returned, or -1 until the creation has. */
   durable: number;
   /** The highest number whose append was begun. */
   begun: number;
@@ -48,7 +48,7 @@ function runProgram(fs: MemFs, progress: Progress): void {
   log.close();
 }
 
-/** A disk with an empty workdir, which is the caller's to make durable. */
+/** Returns a disk with an empty workdir. Making the directory durable is the caller's job. */
 function emptyWorkdir(): MemFs {
   const fs = new MemFs();
   fs.makeDirectory(WORKDIR);
@@ -56,7 +56,7 @@ function emptyWorkdir(): MemFs {
   return fs;
 }
 
-/** Opens what a crash left, checks it against what was promised, and goes on writing. */
+/** Opens the crashed disk, checks it against the promised progress, and continues writing. */
 function checkCrashed(fs: MemFs, bootId: string, promised: Progress, what: string): void {
   const loaded = loadManifest(fs, WORKDIR, bootId);
   if (loaded === undefined) {
@@ -78,7 +78,7 @@ function checkCrashed(fs: MemFs, bootId: string, promised: Progress, what: strin
 }
 
 describe('ManifestLog on the simulated disk', () => {
-  it('keeps every synced edit when the process or the power ends around each operation', () => {
+  it('keeps every synced edit after a kill or a power loss around each operation', () => {
     const fs = emptyWorkdir();
     const progress: Progress = { durable: -1, begun: 0 };
     let crashes = 0;

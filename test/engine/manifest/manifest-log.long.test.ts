@@ -39,7 +39,7 @@ interface Built {
   versions: Version[];
 }
 
-/** A manifest of the snapshot and the program; synced after every edit when asked. */
+/** Builds a manifest from the snapshot and the program, optionally with a sync after every edit. */
 function built(isSynced: boolean): Built {
   const { fs, log } = created();
   const ends = [log.bytes];
@@ -59,7 +59,7 @@ function withFile(fs: FakeFs, path: string, bytes: Uint8Array): FakeFs {
   return next;
 }
 
-/** How many edits recovery and inspection find; every outcome but an error must be a right version. */
+/** Returns how many edits recovery and inspection find. Every outcome other than an error must be a correct version. */
 function recover(
   fs: FakeFs,
   bootId: string,
@@ -82,7 +82,7 @@ function recover(
 function eachDamage(bytes: Uint8Array, visit: (bad: Uint8Array, at: number) => void): void {
   for (let at = 0; at < bytes.length; at++) {
     const byte = bytes[at] as number;
-    // All values at the framing and the start; a few inside the JSON, whose checksum is one for all.
+    // Try all masks in the framing and at the start, but only a few inside the JSON, which one checksum covers.
     const masks =
       at < 400 ? [1, 2, 4, 8, 16, 32, 64, 128, byte, byte ^ 0xff] : [1 << (at % 8), byte ^ 0xff];
     for (const mask of masks) {
@@ -95,7 +95,7 @@ function eachDamage(bytes: Uint8Array, visit: (bad: Uint8Array, at: number) => v
 }
 
 describe('ManifestLog', () => {
-  it('starts with a snapshot and gives back every edit after a reopen, unsynced ones after a process crash', () => {
+  it('starts with a snapshot and replays every edit after a reopen, including unsynced ones after a process crash', () => {
     const { fs, log } = created();
     for (const one of PROGRAM) log.append(one);
     const loaded = load(fs.afterProcessCrash());
@@ -120,7 +120,7 @@ describe('ManifestLog', () => {
     expect(other.isRewriteDue).toBe(false);
   });
 
-  it('cuts a torn tail at open, durably, and goes on behind it', () => {
+  it('durably truncates a torn tail at open, and appends after it', () => {
     const good = built(true);
     const fs = withFile(good.fs, MANIFEST, good.bytes.subarray(0, good.bytes.length - 5));
     const log = ManifestLog.open(fs, WORKDIR, load(fs));
@@ -160,7 +160,7 @@ describe('ManifestLog', () => {
     expect(log.failure).toBeInstanceOf(IoError);
   });
 
-  it('replaces the left-over of a creation that a crash ended', () => {
+  it('replaces the partial file of a creation that a crash interrupted', () => {
     const fs = new FakeFs();
     fs.put(MANIFEST, new Uint8Array([1, 2, 3]));
     fs.put('w/CURRENT.tmp', new Uint8Array([1]));
@@ -172,7 +172,7 @@ describe('ManifestLog', () => {
 });
 
 describe('ManifestLog.rewrite', () => {
-  it('keeps the version, names the new file, says what it continues and removes the old one', () => {
+  it('keeps the version, points to the new file, records its predecessor and removes the old one', () => {
     const good = built(true);
     const log = ManifestLog.open(good.fs, WORKDIR, load(good.fs));
     const { bytes, version } = log;
@@ -211,7 +211,7 @@ describe('ManifestLog.rewrite', () => {
     expect(opened.isRewriteDue).toBe(true);
   });
 
-  it('lets a sync of the old file end in peace, even a failing one', async () => {
+  it('lets a pending sync of the old file complete, even if it fails', async () => {
     const { fs, log } = created();
     log.append(edit({ lastSeq: 5 }));
     fs.holdsSyncs = true;
@@ -250,7 +250,7 @@ describe('ManifestLog.rewrite', () => {
         const { version } = load(crashed, 'boot-b');
         expect(plain({ ...version, isCleanClose: false, nextFileNumber: 0 }), what).toEqual(want);
       }
-      // Either still in use, and then for good, or latched.
+      // The log is either still fully usable, or has latched its failure.
       if (log.failure !== undefined) {
         expect(() => log.append(edit({ lastSeq: 777 })), what).toThrow(ReadOnlyError);
         continue;
@@ -265,7 +265,7 @@ describe('ManifestLog.rewrite', () => {
     expect(failAt).toBeGreaterThan(10);
   });
 
-  it('leaves a right manifest behind when the process or the power ends before each of its operations', () => {
+  it('leaves a correct manifest after a kill or a power loss before each of its operations', () => {
     class Crash extends Error {}
     for (let crashAt = 1; ; crashAt++) {
       const good = built(true);
@@ -322,7 +322,7 @@ describe('loadManifest', () => {
     });
   });
 
-  it('after a power loss refuses a changed byte before the last synced place that a record tells of', () => {
+  it('after a power loss refuses a changed byte before the last offset that a record marks as synced', () => {
     const good = built(true);
     const told = good.ends.at(-2) as number;
     eachDamage(good.bytes, (bad, at) => {
@@ -332,7 +332,7 @@ describe('loadManifest', () => {
     });
   });
 
-  it('refuses a valid part shorter than is known from elsewhere', () => {
+  it('refuses a valid prefix that is shorter than the known length', () => {
     const good = built(true);
     const fs = withFile(good.fs, MANIFEST, good.bytes.subarray(0, good.ends[2]));
     expect(load(fs, 'boot-b', good.ends[2]).edits).toBe(3);
@@ -371,7 +371,7 @@ describe('loadManifest', () => {
 });
 
 describe('readOnManifest', () => {
-  it('comes to what a whole reading finds, from every length to every length', () => {
+  it('finds the same as a full read, from every length to every length', () => {
     const good = built(true);
     const whole = load(good.fs);
     for (let length = good.ends[0] as number; length <= good.bytes.length; length++) {
@@ -388,7 +388,7 @@ describe('readOnManifest', () => {
     }
   });
 
-  it('leaves it to a whole reading when the manifest is another one, shorter, or not the same any more', () => {
+  it('falls back to a full read if the manifest was replaced, truncated or modified', () => {
     const good = built(true);
     const before = load(good.fs);
     const cut = withFile(good.fs, MANIFEST, good.bytes.subarray(0, before.tail.bytes - 1));
@@ -405,7 +405,7 @@ describe('readOnManifest', () => {
     expect(readOnManifest(good.fs, WORKDIR, load(good.fs, 'boot-b'))).toBeUndefined();
   });
 
-  it('does not take another file of that name and length for the same', () => {
+  it('does not mistake another file of the same name and length for the known one', () => {
     const { fs } = created();
     const other = new FakeFs();
     ManifestLog.create(other, WORKDIR, { ...INIT, identity: 'ffffffffffffffff' }, 1000).close();
@@ -445,7 +445,7 @@ describe('CURRENT', () => {
 });
 
 describe('readManifest', () => {
-  it('lists every edit with its place', () => {
+  it('lists every edit with its offset', () => {
     const good = built(true);
     const inspection = readManifest(good.fs, WORKDIR);
     expect(inspection).toMatchObject({
@@ -460,7 +460,7 @@ describe('readManifest', () => {
     );
   });
 
-  it('reads up to the damage, says where it is, and finds a manifest without CURRENT', () => {
+  it('reads up to the corruption, reports its offset, and finds a manifest without CURRENT', () => {
     const good = built(true);
     const bad = good.bytes.slice();
     const at = (good.ends[2] as number) + 30;
@@ -489,7 +489,7 @@ describe('checkManifestContinues', () => {
     continues,
   });
 
-  it('accepts every synced place of the current manifest and refuses any other', () => {
+  it('accepts every synced position of the current manifest and refuses any other', () => {
     const { fs, log } = created();
     const places = [log.syncedPosition()];
     for (const one of PROGRAM) {

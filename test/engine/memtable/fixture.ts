@@ -85,7 +85,7 @@ export class EntryWriter {
 export class Fixture {
   readonly memtable: Memtable;
   readonly writer: EntryWriter;
-  /** In internal order. */
+  /** The expected entries, in internal key order. */
   readonly model: ModelEntry[];
 
   constructor(kind: MemtableKind, dataBytes = 1 << 20, indexBytes = indexBytesFor(kind, 10_000)) {

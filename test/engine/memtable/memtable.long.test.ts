@@ -38,7 +38,7 @@ function visibleInModel(
   return entry?.at ?? 0;
 }
 
-/** A random program; every check tells the seed. */
+/** Fills a memtable with a random program. Every check reports the seed. */
 function filled(kind: (typeof KINDS)[number], seed: number, steps: number): Fixture {
   const fixture = new Fixture(kind);
   const random = new Prng(seed);
@@ -153,7 +153,7 @@ describe.each(KINDS)('Memtable (%s)', (kind) => {
   });
 
   it.each(SEEDS)(
-    'keeps cursors in order, skipping nothing, while entries come (seed %i)',
+    'keeps cursors in order and skips nothing while entries are inserted (seed %i)',
     (seed) => {
       const fixture = filled(kind, seed, 100);
       const random = new Prng(3000 + seed);
@@ -269,7 +269,7 @@ describe.each(KINDS)('Memtable (%s)', (kind) => {
     expect(cursor.valid).toBe(false);
   });
 
-  it('keeps its figures and lists range tombstones aside', () => {
+  it('keeps its statistics, and lists range tombstones separately', () => {
     const fixture = new Fixture(kind);
     const { memtable } = fixture;
     expect(memtable.metrics()).toEqual({
@@ -328,7 +328,7 @@ describe.each(KINDS)('Memtable (%s)', (kind) => {
     expect(new Uint8Array(arena.index).subarray(128)).toEqual(before.subarray(128));
   });
 
-  it('takes and orders keys of the greatest length, that differ early, late or in length', () => {
+  it('accepts and orders keys of the maximum length that differ early, late or in length', () => {
     const fixture = new Fixture(kind, 4 << 20);
     const plain = new Uint8Array(KEY_BYTES_MAX).fill(0x61);
     const late = plain.slice();
@@ -347,7 +347,7 @@ describe.each(KINDS)('Memtable (%s)', (kind) => {
     expect(restForwards(cursor)).toEqual(fixture.model.map((entry) => entry.at));
   });
 
-  it('takes keys that nest deeper than any stack was made for', () => {
+  it('accepts keys that nest deeper than any preallocated stack', () => {
     const fixture = new Fixture(kind, 4 << 20);
     const deep = 'a'.repeat(700);
     for (let length = 1; length <= 700; length++)
@@ -358,7 +358,7 @@ describe.each(KINDS)('Memtable (%s)', (kind) => {
     for (const entry of fixture.model) expect(find(fixture.memtable, entry.key)).toBe(entry.at);
   });
 
-  it('goes back through many versions of one key without walking them again and again', () => {
+  it('iterates backwards through many versions of one key without walking them repeatedly', () => {
     const fixture = new Fixture(kind, 8 << 20);
     const writer = fixture.writer;
     for (let seq = 1; seq <= 100_000; seq++) fixture.memtable.insert(writer.put(key('hot'), seq));
@@ -375,7 +375,7 @@ const ADVERSARIES: Readonly<Record<string, (i: number) => Uint8Array>> = {
   // Every node gets one child after the other, all nodes in step: each outgrows every type.
   'nodes growing in step': (i) =>
     keyOf([(i % 61) + 2, 0x61, ((i / 61) % 250) + 2, i / (61 * 250) + 2]),
-  // 117 groups: at 2000 keys every one has just outgrown its second node, and none was used again.
+  // With 117 groups and 2000 keys, every group has just outgrown its second node, and no node was reused.
   'seventeen children each, in step': (i) => keyOf([(i % 117) + 2, i / 117 + 2]),
   'seventeen children each': (i) =>
     keyOf([((i / 17 / 200) % 200) + 2, ((i / 17) % 200) + 2, (i % 17) + 2]),
@@ -438,7 +438,7 @@ describe.each(KINDS)('Memtable.hasRoomFor (%s)', (kind) => {
     }
   });
 
-  it('takes nothing for new versions of known keys', () => {
+  it('needs no index space for new versions of existing keys', () => {
     const fixture = new Fixture(kind, 1 << 20);
     fixture.insert(key('a'), 1);
     fixture.insert(key('b'), 2);

@@ -9,7 +9,7 @@ async function openLetters() {
 }
 
 describe('DbIterator', () => {
-  it('seeks to the row at or behind a key, and at or before it', async () => {
+  it('seeks to the row at or after a key, and at or before it', async () => {
     const { db } = await openLetters();
     const iterator = db.iterator();
     expect(iterator.valid).toBe(false);
@@ -41,7 +41,7 @@ describe('DbIterator', () => {
     await db.close();
   });
 
-  it('sees one moment while writes, flush and compaction go on', async () => {
+  it('keeps its snapshot through writes, a flush and a compaction', async () => {
     const { db } = await openLetters();
     const iterator = db.iterator();
     expect(iterator.seek('d')).toBe(true);
@@ -54,7 +54,7 @@ describe('DbIterator', () => {
     await db.close();
   });
 
-  it('refuses to go on when it, or the database, is closed', async () => {
+  it('refuses to move once it or the database is closed', async () => {
     const { db } = await openLetters();
     const closed = db.iterator();
     closed.close();
@@ -76,7 +76,7 @@ describe('DbIterator', () => {
 });
 
 describe('Db.storedEntries', () => {
-  it('tells every version and delete of every family, newest first per key', async () => {
+  it('lists every version and delete of every family, newest first per key', async () => {
     const { db } = await openSim({ ...TINY, valueThreshold: 100 });
     await db.put('k', 'one');
     await db.flush();

@@ -1,4 +1,4 @@
-/** What readers of ranges do when a table can not be read on the way. */
+/** Tests how scans and iterators behave when they reach a table that cannot be read. */
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { ClosedError, CorruptionError } from '../../../src/base/errors.js';
 import type { Db } from '../../../src/engine/db.js';
@@ -36,7 +36,7 @@ function failureOf(call: () => unknown): unknown {
 let opened: OpenedDb;
 let db: Db;
 
-/** Some tables of one level; a block in the middle is damaged. Rows [0, good) come before it. */
+/** The tables of one level have a corrupt block in the middle. Rows [0, good) come before it. */
 let good: number;
 
 beforeEach(async () => {
@@ -62,7 +62,7 @@ describe.each<[string, (use: (iterator: DbIterator) => void) => void]>([
   ['a database', (use) => use(db.iterator())],
   ['a transaction', (use) => db.view((txn) => use(txn.iterator()))],
 ])('an iterator of %s', (_, withIterator) => {
-  /** It stands on no row, does not go on behind the gap, and can be used again. */
+  /** Checks that the iterator is invalid, does not skip the corrupt block, and can be positioned again. */
   function expectNowhere(iterator: DbIterator): void {
     expect(iterator.valid).toBe(false);
     expect(() => iterator.key).toThrow(RangeError);
@@ -73,7 +73,7 @@ describe.each<[string, (use: (iterator: DbIterator) => void) => void]>([
     iterator.close();
   }
 
-  it('stands on no row after next failed', () => {
+  it('is invalid after next has failed', () => {
     withIterator((iterator) => {
       expect(iterator.seek(name(good - 2))).toBe(true);
       expect(iterator.next() && text(iterator.key)).toBe(name(good - 1));
@@ -82,7 +82,7 @@ describe.each<[string, (use: (iterator: DbIterator) => void) => void]>([
     });
   });
 
-  it('stands on no row after prev failed', () => {
+  it('is invalid after prev has failed', () => {
     withIterator((iterator) => {
       expect(iterator.last()).toBe(true);
       const down = (): void => {
@@ -96,7 +96,7 @@ describe.each<[string, (use: (iterator: DbIterator) => void) => void]>([
   it.each<[string, (iterator: DbIterator) => void]>([
     ['seek', (iterator) => iterator.seek(name(DAMAGED))],
     ['seekForPrev', (iterator) => iterator.seekForPrev(name(DAMAGED))],
-  ])('stands on no row after %s failed', (_name, move) => {
+  ])('is invalid after %s has failed', (_name, move) => {
     withIterator((iterator) => {
       expect(iterator.seek(name(5))).toBe(true);
       expect(() => move(iterator)).toThrow(CorruptionError);
@@ -106,7 +106,7 @@ describe.each<[string, (use: (iterator: DbIterator) => void) => void]>([
 });
 
 describe('an iterator over a table whose range tombstones can not be read', () => {
-  it('stands on no row, in either direction', async () => {
+  it('is invalid, in either direction', async () => {
     await db.close();
     opened = await openSim({ ...TINY, autoCompaction: false, cacheBytes: 0 });
     db = opened.db;
@@ -141,7 +141,7 @@ describe.each<[string, (use: (scan: Scan) => void) => void]>([
   ['a database', (use) => use(db.scan())],
   ['a transaction', (use) => db.view((txn) => use(txn.scan()))],
 ])('a scan of %s', (_, withScan) => {
-  it('takes fewer rows than asked for at the end only, and throws the failure again and again', () => {
+  it('returns a short batch only at the end, and throws the failure on every later call', () => {
     withScan((scan) => {
       expect(keysOf(scan.take(100))).toEqual(names(0, 100));
       const failure = failureOf(() => scan.take(1000));
@@ -184,7 +184,7 @@ describe('a scan', () => {
     expect(db.stats().readers.scans).toBe(0);
   });
 
-  it('does not go on behind the damage in reverse', () => {
+  it('does not skip the corrupt block in reverse', () => {
     const scan = db.scan({ reverse: true });
     const rows: Row[] = [];
     expect(() => {
@@ -196,20 +196,20 @@ describe('a scan', () => {
     expect(() => scan.next()).toThrow(CorruptionError);
   });
 
-  it('closed before it comes to the damage says nothing of it', () => {
+  it('reports no error if it is closed before the corrupt block', () => {
     const scan = db.scan({ gte: name(good - 4) });
     expect(text(scan.next()?.key)).toBe(name(good - 4));
     scan.close();
     expect(scan.next()).toBeUndefined();
   });
 
-  it('with a limit before the damage comes to its end', () => {
+  it('ends normally if its limit comes before the corrupt block', () => {
     const scan = db.scan({ limit: good });
     expect(keysOf(scan.take(1000))).toEqual(names(0, good));
     expect(scan.next()).toBeUndefined();
   });
 
-  it('tells that the database was closed before it came to the damage', async () => {
+  it('reports that the database was closed before it reached the corrupt block', async () => {
     const scan = db.scan({ gte: name(good - 4) });
     scan.next();
     await db.close();

@@ -4,7 +4,7 @@ import { openSim, text, TINY } from '../db-fixture.js';
 
 const key = (name: string): Uint8Array => Buffer.from(name);
 
-it('EntryReader tells value, expiry and sequence number, wherever the entry lies', async () => {
+it('EntryReader returns value, expiry and sequence number, wherever the entry is stored', async () => {
   const { db, env } = await openSim({ ...TINY, valueThreshold: 100 });
   const expiresAt = env.clock.nowMs() + 1000;
   await db.put('small', 'v');
@@ -29,7 +29,7 @@ it('EntryReader tells value, expiry and sequence number, wherever the entry lies
   expect(reader.visibleSeq).toBe(2);
 });
 
-it('EntryReader judges expiry at the moment it is given', async () => {
+it('EntryReader evaluates expiry at the given time', async () => {
   const { db, env } = await openSim();
   const expiresAt = env.clock.nowMs() + 1000;
   await db.put('a', 'v', { expiresAt });
@@ -42,7 +42,7 @@ it('EntryReader judges expiry at the moment it is given', async () => {
   }
 });
 
-it('has answers as get does, of deletes, range deletes, snapshots and versions', async () => {
+it('has agrees with get for deletes, range deletes, snapshots and versions', async () => {
   const { db } = await openSim({ ...TINY, valueThreshold: 100 });
   for (let i = 0; i < 20; i++) await db.put(`k${i}`, 'v'.repeat(i * 20), { version: i + 1 });
   const snapshot = db.snapshot();

@@ -4,7 +4,7 @@ import type { Db } from '../../../src/engine/db.js';
 import { AT_END, AT_GONE, AT_KEY } from '../../../src/engine/read/key-walk.js';
 import { openSim } from '../db-fixture.js';
 
-/** What a walk tells, with `-` before keys at which it stopped because they are gone. */
+/** Returns the keys of a walk. A deleted key at which the walk stopped is prefixed with `-`. */
 function walked(db: Db, after: string | undefined, goneMax: number): string[] {
   const walk = db.entryReader().walk(after === undefined ? {} : { gt: after });
   const told: string[] = [];
@@ -16,7 +16,7 @@ function walked(db: Db, after: string | undefined, goneMax: number): string[] {
   return told;
 }
 
-it('KeyWalk stops where more keys are gone than it may pass, and goes on from there', async () => {
+it('KeyWalk stops at its limit of deleted keys, and resumes from there', async () => {
   const { db } = await openSim();
   for (const key of 'abcdefgh') await db.put(key, 'v');
   for (const key of 'bcdefh') await db.del(key);
@@ -25,7 +25,7 @@ it('KeyWalk stops where more keys are gone than it may pass, and goes on from th
   expect(walked(db, 'd', 0)).toEqual(['-e', '-f', 'g', '-h']);
   const walk = db.entryReader().walk({ gt: 'a' });
   expect(walk.step(0)).toBe(AT_GONE);
-  // It tells what was there when it began.
+  // The walk reads from the snapshot of its start.
   await db.put('c', 'new');
   expect(walk.step(10)).toBe(AT_KEY);
   expect(Buffer.from(walk.key).toString()).toBe('g');
@@ -33,7 +33,7 @@ it('KeyWalk stops where more keys are gone than it may pass, and goes on from th
   expect(() => walk.step(10)).toThrow('closed');
 });
 
-it('KeyWalk tells the keys of an iterator, however short its steps are', async () => {
+it('KeyWalk returns the same keys as an iterator, however short its steps are', async () => {
   for (let seed = 1; seed <= 30; seed++) {
     const random = new Prng(seed);
     const { db } = await openSim();

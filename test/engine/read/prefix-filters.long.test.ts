@@ -1,4 +1,4 @@
-/** Parts of keys in filters: which they are, what a range can be asked for, and that no answer changes by it. */
+/** Tests prefix filters: which part of a key they index, which ranges can use them, and that they change no result. */
 import { describe, expect, it } from 'vitest';
 import { compareArrays } from '../../../src/base/bytes.js';
 import { Prng } from '../../../src/base/prng.js';
@@ -23,7 +23,7 @@ function partOf(filters: readonly PrefixFilter[], key: string, family = FAMILY_D
 }
 
 describe('PrefixRules', () => {
-  it('takes the first bytes of a key, or all up to the delimiter behind its prefix', () => {
+  it('extracts a fixed number of bytes, or everything up to the delimiter after its prefix', () => {
     expect(partOf([{ length: 3 }], 'abcdef')).toBe('abc');
     expect(partOf([{ length: 3 }], 'abc')).toBe('abc');
     expect(partOf([{ length: 3 }], 'ab')).toBeUndefined();
@@ -40,7 +40,7 @@ describe('PrefixRules', () => {
     expect(partOf([{ prefix: '\x00', delimiter: ':' }], '\x00\x01:z')).toBe('\x01\x01\x01\x02:');
   });
 
-  it('knows of a range its part exactly when all of its keys have that one: random rules, keys and bounds', () => {
+  it('returns the part of a range exactly if all its keys share that part, for random rules, keys and bounds', () => {
     const seed = 20;
     const random = new Prng(seed);
     const letters = ['\x00', '\x01', '\x02', 'a', 'b', ':', '\x7f'];
@@ -79,7 +79,7 @@ describe('the option prefixFilters', () => {
     }
   };
 
-  it('takes rules whose prefixes are apart, or whose families are', () => {
+  it('accepts rules with disjoint prefixes or different families', () => {
     expect(refusal([])).toBeUndefined();
     expect(
       refusal([
@@ -94,7 +94,7 @@ describe('the option prefixFilters', () => {
     expect(refusal(families)).toBeUndefined();
   });
 
-  it('refuses two rules for the same keys, and what no rule can be', () => {
+  it('refuses two rules for the same keys, and invalid rules', () => {
     const nested = [
       { prefix: 'ab', length: 2 },
       { prefix: 'a', delimiter: ':' },
@@ -128,7 +128,7 @@ function drawFilters(random: Prng, word: (max: number) => string): PrefixFilter[
       resolveOptions({ prefixFilters: filters });
       return filters;
     } catch {
-      continue; // two rules for the same keys
+      continue; // Two of the rules cover the same keys.
     }
   }
 }
@@ -149,7 +149,7 @@ const FILTERS: OpenOptions = {
   ],
 };
 
-/** By a scan of the one key. */
+/** Checks whether a key exists by scanning only that key. */
 function isThere(db: Db, key: string): boolean {
   return db.scan({ gte: key, lte: key, keysOnly: true, limit: 1 }).take(1).length > 0;
 }
@@ -159,7 +159,7 @@ describe('Db.scan with prefixFilters', () => {
     for (let seed = 1; seed <= 6; seed++) await compareRuns(seed);
   });
 
-  it('passes tables by that have nothing with the prefix, and finds what others have', async () => {
+  it('skips tables without the prefix, and finds the rows in the others', async () => {
     const opened = await openSim({ ...FILTERS, autoCompaction: false });
     const { db } = opened;
     for (let table = 0; table < 4; table++) {
@@ -180,7 +180,7 @@ describe('Db.scan with prefixFilters', () => {
     expect(rowsOf(db.scan({ prefix: 'u' }))).toHaveLength(8);
     expect(db.stats().lsm.range_filter.filter_candidates).toBe(12);
     await db.close();
-    // Tables say by themselves what their filter holds.
+    // Each table records which rules its filter was built with.
     const plain = await reopen(opened, { ...TINY, autoCompaction: false });
     expect(rowsOf(plain.db.scan({ prefix: 'u2:' }))).toEqual(['u2:1=1', 'u2:2=2']);
     await plain.db.put('u2:3', '3');
@@ -195,7 +195,7 @@ describe('Db.scan with prefixFilters', () => {
     await again.db.close();
   });
 
-  it('does not open tables beside the range, and asks the filter for a single key', async () => {
+  it('does not open tables outside the range, and consults the filter for a single key', async () => {
     const { db } = await openSim({ ...TINY, autoCompaction: false });
     for (const letter of 'abcd') {
       await db.put(`${letter}1`, '');
@@ -219,7 +219,7 @@ describe('Db.scan with prefixFilters', () => {
     const { db } = await openSim({ ...TINY, autoCompaction: false, cacheBytes: 0 });
     for (let i = 0; i < 40; i++) await db.put(`k${10 + i}`, 'old');
     await db.compact();
-    // Not in the order of their keys.
+    // The tables are not written in key order.
     for (const table of [2, 0, 3, 1]) {
       for (let i = 0; i < 10; i += 2) await db.put(`k${10 + 10 * table + i}`, `${table}`);
       await db.del(`k${10 + 10 * table + 1}`);
@@ -236,7 +236,7 @@ describe('Db.scan with prefixFilters', () => {
     expect(rowsOf(db.scan({ gte: 'k28', lt: 'k33' }))).toEqual(expected.slice(16, 20));
     const { reads } = db.stats().cache.readahead;
     expect(rowsOf(db.scan({ gte: 'k30', limit: 1 }))).toEqual(['k30=2']);
-    // One of the table of L0 that has it, and one of the level below.
+    // One read goes to the L0 table that has the key, and one to the level below.
     expect(db.stats().cache.readahead).toMatchObject({ reads: reads + 2 });
     await db.put('k15', 'overlaps the first table');
     await db.put('k45', 'and the last');
@@ -272,7 +272,7 @@ describe('Db.scan with prefixFilters', () => {
     await db.close();
   });
 
-  it('does not let a range tombstone of a table that is passed by go unseen', async () => {
+  it('still applies a range tombstone of a table that is skipped', async () => {
     const { db } = await openSim({ ...FILTERS, autoCompaction: false });
     await db.put('u1:a', '1');
     await db.put('u1:b', '2');
@@ -289,7 +289,7 @@ describe('Db.scan with prefixFilters', () => {
   });
 });
 
-/** The same random program with and without filters; every answer must be the same. */
+/** Runs the same random program with and without filters. Every result must be the same. */
 async function compareRuns(seed: number): Promise<void> {
   const random = new Prng(seed);
   let filtered = await openSim({ ...FILTERS, filterBitsPerKey: 10 });

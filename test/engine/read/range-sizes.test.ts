@@ -1,4 +1,4 @@
-/** What lies where is known before it is in tables, and hardly changes when it goes there. */
+/** The size of a range is known while its rows are in memtables, and hardly changes when they are flushed. */
 import { expect, it } from 'vitest';
 import { openClusterDb } from '../../../src/engine/region/cluster-db.js';
 import { KIND_PUT } from '../../../src/engine/entry.js';

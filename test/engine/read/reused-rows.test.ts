@@ -19,9 +19,9 @@ async function openRows(): Promise<Db> {
   return db;
 }
 
-describe('rows whose memory is used again', () => {
+describe('rows with reused memory', () => {
   it.each([{}, { reverse: true }, { limit: 77 }, { prefix: 'key3' }, { keysOnly: true }])(
-    'are the same until the next one is read (%j)',
+    'stay valid until the next one is read (%j)',
     async (options) => {
       const db = await openRows();
       expect(rowsOf(db.scan({ ...options, reuse: true }))).toEqual(rowsOf(db.scan(options)));
@@ -29,7 +29,7 @@ describe('rows whose memory is used again', () => {
     },
   );
 
-  it('stay for the whole of what was taken at once', async () => {
+  it('stay valid for a whole batch of take', async () => {
     const db = await openRows();
     const [scan, plain] = [db.scan({ reuse: true }), db.scan()];
     for (const count of [1, 3, 250, 7, 500]) {
@@ -38,7 +38,7 @@ describe('rows whose memory is used again', () => {
     await db.close();
   });
 
-  it('come to who awaits them, too', async () => {
+  it('also work with async iteration', async () => {
     const db = await openRows();
     const rows: (string | undefined)[] = [];
     for await (const { value } of db.scan({ reuse: true })) rows.push(text(value));
@@ -46,7 +46,7 @@ describe('rows whose memory is used again', () => {
     await db.close();
   });
 
-  it('are not taken by another scan, also when theirs has come to its limit', async () => {
+  it('are not overwritten by another scan, even after their own has reached its limit', async () => {
     const db = await openRows();
     const last = db.scan({ limit: 5, reuse: true }).take(5);
     const outer = db.scan({ gte: 'key110', reuse: true });
@@ -116,10 +116,10 @@ describe('rows whose memory is used again', () => {
     await db.close();
   });
 
-  it('are their own where the rows between them are gone, and blocks lie where others were', async () => {
+  it('are correct if the rows between them are deleted and block buffers are reused', async () => {
     const prng = new Prng(6);
     const { db } = await openSim({ blockBytes: 4096, cacheBytes: 0, autoCompaction: false });
-    // All of one length, so that values lie at the same places of their blocks.
+    // All values have the same length, so they are at the same offsets in their blocks.
     for (let i = 10_000; i < 12_000; i++) await db.put(`key${i}`, `${i}`.repeat(100));
     await db.flush();
     for (let i = 10_000; i < 12_000; i++) {

@@ -30,7 +30,7 @@ describe('ValueMemory', () => {
     }
   });
 
-  it('adds more to the heap with large values, which bring less there, unless it is told how much', () => {
+  it('adds more heap ballast for large values, which allocate less there, unless the amount is given', () => {
     expect(ballastOf(KIB)).toBe(32 * KIB);
     expect(ballastOf(4 * KIB)).toBe(48 * KIB);
     expect([ballastOf(KIB, 100), ballastOf(4 * KIB, 100)]).toEqual([800, 800]);

@@ -1,6 +1,6 @@
 /**
- * A sync fails once, the database turns read-only, and is closed and opened again on the same machine, as the docs say. What is
- * acknowledged from then on has to survive a power loss, and what was there must not keep the database from opening.
+ * After one failed sync the database turns read-only, and is closed and reopened on the same machine, as the docs advise. Later
+ * acknowledged writes must survive a power loss, and the earlier data must not prevent the next open.
  */
 import { describe, expect, it } from 'vitest';
 import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
@@ -10,7 +10,7 @@ import { openOn, SMALL } from '../../crash/simulation.js';
 
 describe.each(['MANIFEST', '.wal', '.vlog'])('a failed sync of %s', (path) => {
   it.each(['at once', 'after a flush', 'after a close'])(
-    'is made good by the next open: %s',
+    'is repaired by the next open: %s',
     async (when) => {
       const fs = new MemFs({ seed: 1 });
       const first = await openOn(fs, SMALL);
@@ -29,7 +29,7 @@ describe.each(['MANIFEST', '.wal', '.vlog'])('a failed sync of %s', (path) => {
       await db.put('z', 'new', { durability: 'disk' });
       if (when === 'after a flush') await db.flush();
       if (when === 'after a close') await db.close();
-      // All that was found was acknowledged once, and z behind it.
+      // The reopened database has all recovered keys, followed by z.
       const { db: after } = await openOn(fs.crashClone(LOSE_UNSYNCED), SMALL);
       expect([...readContent(after).keys()]).toEqual([...before.keys(), 'z']);
       await after.close();

@@ -1,4 +1,4 @@
-/** A database that takes no more edits leaves no file for each write that it refuses. */
+/** A database whose manifest refuses all edits does not leave a file behind for each refused write. */
 import { expect, it } from 'vitest';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { filesBelow, openOn, SMALL, WORKDIR } from '../../crash/simulation.js';

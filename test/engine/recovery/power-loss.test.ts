@@ -1,4 +1,4 @@
-/** What is synced in which order, and what a power loss between may leave: values, logs, and directories. */
+/** Tests the order in which values, logs and directories are synced, and what a power loss between the syncs may leave. */
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../../src/engine/db.js';
 import { startJob } from '../../../src/engine/jobs.js';
@@ -31,15 +31,15 @@ async function completeSyncs(fs: MemFs, part: string): Promise<void> {
   await turns();
 }
 
-/** All is kept but the unsynced part of the value log. */
+/** Cuts the power, and loses only the unsynced part of the value log. */
 function withoutUnsyncedValues(fs: MemFs): MemFs {
   return fs.crashClone({
     choose: ({ path, count }) => (path.endsWith('.vlog') ? 0 : count - 1),
   });
 }
 
-describe('a record whose value is not durable is not called durable', () => {
-  it('not by the record behind it', async () => {
+describe('a record whose value is not durable is not marked as durable', () => {
+  it('not by the next record', async () => {
     const { db, env } = await openSim(SEPARATED);
     const { fs } = env;
     await db.put('k', value('o'), { durability: 'disk' });
@@ -50,7 +50,7 @@ describe('a record whose value is not durable is not called durable', () => {
     void db.put('k', value('n'));
     await turns();
     await completeSyncs(fs, '.vlog');
-    // It takes the record of the second write along, whose value came too late for the sync before.
+    // This sync also covers the record of the second write, whose value came too late for the previous sync.
     await completeSyncs(fs, '.wal');
     await durable;
     void db.put('z', '1');
@@ -112,7 +112,7 @@ describe('a record whose value is not durable is not called durable', () => {
 
 describe('while a power loss is recovered', () => {
   it.each(['read', 'open'] as const)(
-    'a value that could not be %s is not taken for a lost one',
+    'a value that could not be %s is not mistaken for a lost one',
     async (op) => {
       const { db, env } = await openSim();
       await db.put('a', value('x', 5000), { durability: 'disk' });
@@ -126,7 +126,7 @@ describe('while a power loss is recovered', () => {
     },
   );
 
-  it('the value of a refused write is not taken for that of the write in its place', async () => {
+  it('the value of a refused write is not mistaken for that of the write that replaced it', async () => {
     const { db, env } = await openSim(SEPARATED);
     await db.put('seed', value('s'), { durability: 'disk' });
     const fault = env.fs.injectFault({ op: 'write', path: '.wal', errno: 'ENOSPC' });
@@ -159,8 +159,8 @@ describe('while a power loss is recovered', () => {
   });
 });
 
-describe('the name of the workdir is durable with what was written', () => {
-  it('and those of the parents that were made for it', async () => {
+describe('the directory entry of the workdir is as durable as its writes', () => {
+  it('including those of the parent directories that were created for it', async () => {
     const env = createSimEnv(1, undefined, { startJob });
     const db = await openDb(env, '/new/sub/db', {});
     await db.put('a', '1', { durability: 'disk' });
@@ -169,7 +169,7 @@ describe('the name of the workdir is durable with what was written', () => {
   });
 
   it.each([WORKDIR, '/new/sub/db'])(
-    'when an open was killed that had just made it: %s',
+    'if an open was killed just after creating it: %s',
     async (workdir) => {
       const env = createSimEnv(1, undefined, { startJob });
       env.fs.makeDirectory(workdir);

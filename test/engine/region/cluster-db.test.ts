@@ -1,4 +1,4 @@
-/** Rows of a database that joined a cluster go to another replica: readers find there what they find here. */
+/** The rows of a database that joined a cluster are transferred to another replica, where every read returns the same result. */
 import { describe, expect, it } from 'vitest';
 import { ClosedError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
@@ -23,13 +23,13 @@ import { carry } from './exported-tables.js';
 
 const OPTIONS = { ...TINY, valueThreshold: 200 };
 const KEYS = Array.from({ length: 60 }, (_, i) => `k${String(i).padStart(2, '0')}`);
-/** Above all sequence numbers, as timestamps are. */
+/** This version is above all sequence numbers, as real timestamps are. */
 const FIRST_VERSION = 2 ** 40;
-/** Whatever expires has expired. */
+/** A time at which every row with an expiry has expired. */
 const EVER = 2 ** 50;
 const utf8 = new TextEncoder();
 
-/** What an application left: ordinary rows, some deleted, some that expire. */
+/** Creates an application's database of ordinary rows, of which some are deleted and some expire. */
 async function embedded(seed: number, random: Prng): Promise<SimEnv> {
   const env = createSimEnv(seed, undefined, { startJob });
   const db = await openDb(env, WORKDIR, OPTIONS);
@@ -73,7 +73,7 @@ function readAll(db: ClusterDb, versions: readonly number[], atMs: number): stri
 }
 
 describe('rows of a replica', () => {
-  it('are those of every family of a region, locks and outcomes of transactions included', async () => {
+  it('include every family of a region, with locks and commit records', async () => {
     const simEnv = (seed: number): SimEnv => createSimEnv(seed, undefined, { startJob });
     const [here, there] = [simEnv(1), simEnv(2)];
     const replicaWith = async (env: SimEnv, value: string): Promise<ClusterDb> => {
@@ -181,7 +181,7 @@ describe('rows of a replica', () => {
     await to.db.close();
   });
 
-  it('take the place of what another one has between two keys', async () => {
+  it('replace the rows that another replica has between two keys', async () => {
     for (let seed = 1; seed <= 15; seed++) {
       const random = new Prng(seed);
       const here = await embedded(seed, random);
@@ -200,7 +200,7 @@ describe('rows of a replica', () => {
       const exporting = from
         .beginExport(undefined, end, safePoint)
         .then((rows) => carry(rows, here, there));
-      // What comes later is not in it.
+      // Later writes are not part of the export.
       await writeVersions(from, random, 30);
       await from.db.compact();
       const paths = await exporting;

@@ -9,8 +9,8 @@ import { temporaryDirectory } from '../../env/temp-directory.js';
 const LIBRARY = pathToFileURL(`${ROOT}/dist/index.js`).href;
 
 /**
- * Each batch gives the rows of a group one value, and the counter the next number. So whatever a reader sees of a group at one
- * moment is alike, and the counter never falls. READS calls in each of two threads; one thread is terminated in the middle.
+ * Each batch gives all rows of a group one value, and increments the counter. A snapshot of a group must therefore have equal values, and
+ * the counter never decreases. Two threads make READS calls each, and one thread is terminated midway.
  */
 const READER = `
   Promise.all([import('node:worker_threads')]).then(async ([{ workerData, parentPort }]) => {

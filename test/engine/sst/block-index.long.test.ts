@@ -71,7 +71,7 @@ describe('BlockIndex', () => {
     expect(index.offsets[separators.length]).toBe(dataEnd);
   });
 
-  it('says where the blocks lie without separators, in a fraction of the memory', () => {
+  it('can hold only the block offsets, without separators, in a fraction of the memory', () => {
     const offsets = BlockIndex.decodeOffsets(payload, dataEnd, separators.length, 'x', 0);
     const index = BlockIndex.decode(payload, dataEnd, separators.length, 'x', 0);
     expect(offsets.offsets).toEqual(index.offsets);

@@ -45,7 +45,7 @@ function buildSmall(options: Partial<TableBuilderOptions>): Small {
   return { meta, content: file.content, entries };
 }
 
-/** Reads everything; throws on damage, fails the test on a wrong answer. */
+/** Reads everything. It throws on corruption, and fails the test on a wrong result. */
 function readAll(table: Small, what: string): void {
   const reader = openBuilt(table, new BlockCache(1 << 17));
   const key = new KeyBuffer();
@@ -65,7 +65,7 @@ function readAll(table: Small, what: string): void {
   if (!isSame || reader.rangeTombstones().length !== 1) throw new Error(`${what}: wrong scan`);
 }
 
-/** True when reading met damage; a wrong answer or any other error fails. */
+/** True if reading detects corruption. A wrong result or any other error fails the test. */
 function meetsDamage(table: Small, what: string): boolean {
   try {
     readAll(table, what);
@@ -79,14 +79,14 @@ function meetsDamage(table: Small, what: string): boolean {
 describe.each([
   ['plain', { blockBytes: 100 }],
   ['compressed', { blockBytes: 300, codec: LZ4 }],
-])('a damaged table (%s)', (_name, options: Partial<TableBuilderOptions>) => {
+])('a corrupt table (%s)', (_name, options: Partial<TableBuilderOptions>) => {
   const small = buildSmall(options);
   const propertiesAt = new DataView(small.content.buffer).getUint32(
     small.content.length - FOOTER_BYTES + 56,
     true,
   );
 
-  it('is sound before', () => {
+  it('is intact before the corruption', () => {
     readAll(small, 'sound');
     expect(openBuilt(small).verify()).toEqual([]);
   });
@@ -100,7 +100,7 @@ describe.each([
         content[at] = byte;
         const what = `byte ${at} = ${byte}`;
         const isProperty = at >= propertiesAt && at < content.length - FOOTER_BYTES;
-        // Properties are for people: reads do not look at them, verify does.
+        // Properties are informational, so only verify checks them, and reads do not.
         if (meetsDamage({ ...small, content }, what) === isProperty) throw new Error(what);
         if (isProperty) expect(openBuilt({ ...small, content }).verify().length, what).toBe(1);
       }
@@ -164,7 +164,7 @@ describe('TableReader.open', () => {
     expect(cursor.valid).toBe(false);
   });
 
-  it('frees the cache slot of a block that turned out damaged, and throws again at the next read', () => {
+  it('frees the cache slot of a corrupt block, and throws again at the next read', () => {
     const entry = put(encodeKey(FAMILY_DEFAULT, 'a'), 1, new Uint8Array(3));
     const built = build([entry]);
     built.content[12] = (built.content[12] as number) ^ 1;
@@ -194,7 +194,7 @@ class BareCursor extends BlockCursor {
   }
 }
 
-/** A copy with a few bytes changed, sometimes cut. */
+/** Returns a copy with a few bytes changed, which is sometimes truncated. */
 function mutated(random: Prng, bytes: Uint8Array): Uint8Array {
   const copy = bytes.slice(0, random.chance(1, 4) ? random.below(bytes.length) : bytes.length);
   for (let i = 1 + random.below(4); i > 0 && copy.length > 0; i--)
@@ -202,7 +202,7 @@ function mutated(random: Prng, bytes: Uint8Array): Uint8Array {
   return copy;
 }
 
-describe('decoders behind the checksum', () => {
+describe('the decoders that run after the checksum', () => {
   const small = buildSmall({ blockBytes: 4000 });
   const view = new DataView(small.content.buffer);
   const footerAt = small.content.length - FOOTER_BYTES;
@@ -215,7 +215,7 @@ describe('decoders behind the checksum', () => {
   const key = new KeyBuffer();
   key.encode(FAMILY_DEFAULT, 'ab');
 
-  it('give CorruptionError or an answer for mutated bytes, nothing else', () => {
+  it('either return a result or throw CorruptionError for mutated bytes', () => {
     const cursor = new BareCursor();
     const decoders: [string, Uint8Array, (bytes: Uint8Array) => unknown][] = [
       [

@@ -184,7 +184,7 @@ describe('TableBuilder.add', () => {
 });
 
 describe('TableReader.verify', () => {
-  it('lists every damaged block and goes on behind it, with progress to the end', () => {
+  it('lists every corrupt block and continues after it, with progress to the end', () => {
     const entries = randomEntries(new Prng(8), 300, 1, 100);
     const built = build(entries, { blockBytes: 500 });
     const offsets = [...openBuilt(built).blocks()].map((block) => block.offset);
@@ -202,7 +202,7 @@ describe('TableReader.verify', () => {
     expect(done).toBe(built.meta.bytes);
   });
 
-  it('notices a manifest that tells another story', () => {
+  it('detects a manifest entry that disagrees with the table', () => {
     const built = build(randomEntries(new Prng(8), 50, 1, 10));
     const wrong = [
       { entries: 49 },

@@ -285,7 +285,7 @@ describe('TableReader.get', () => {
 });
 
 describe('TableReader.dropIndex', () => {
-  it('frees the memory, and the next use loads the index again; cursors go on', () => {
+  it('frees the memory, and the next use loads the index again; open cursors keep working', () => {
     const entries = randomEntries(new Prng(6), 300, 2, 100);
     const reader = openBuilt(build(entries));
     expect(reader.indexBytes).toBe(0);

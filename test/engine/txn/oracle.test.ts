@@ -1,4 +1,4 @@
-/** Commits that meet a full memory, a full disk, a failed sync. */
+/** Tests commits under full memtables, a full disk and a failed sync. */
 import { describe, expect, it } from 'vitest';
 import { hasCode } from '../../../src/base/errors.js';
 import type { Db } from '../../../src/engine/db.js';
@@ -26,7 +26,7 @@ describe('a commit', () => {
     await db.close();
   });
 
-  it('that meets a full disk leaves nothing, and the next one may succeed', async () => {
+  it('that fails on a full disk leaves nothing, and the next one may succeed', async () => {
     const { db, env } = await openSim(TINY);
     const txn = db.begin();
     txn.put('k', 'lost');

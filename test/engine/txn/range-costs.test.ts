@@ -77,7 +77,7 @@ describe('RecentWrites', () => {
     expect(calls.compares).toBeLessThan(4000 * 40 + 10_000 * 50);
   });
 
-  it('tells the newest write of a key, be it one of the key or of a range', () => {
+  it('returns the newest write of a key, whether to the key itself or to a range', () => {
     const recent = new RecentWrites(MIB);
     const [lower, key, upper] = [encoded('a'), encoded('b'), encoded('c')];
     const seqOf = (since: number): number | undefined =>

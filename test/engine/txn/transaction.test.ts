@@ -25,7 +25,7 @@ async function conflictOf(work: Promise<unknown>): Promise<ConflictError> {
   return error as ConflictError;
 }
 
-/** What a call is refused with. */
+/** Returns the code of the error that a call throws. */
 function codeOf(call: () => unknown): string | undefined {
   try {
     call();
@@ -55,7 +55,7 @@ describe('a transaction', () => {
     expect(txn.commitSeq).toBeGreaterThan(0);
   });
 
-  it('hides what it deletes, point and range, from its reads, and writes above a range delete stand', async () => {
+  it('hides its point and range deletes from its reads, and shows its writes after a range delete', async () => {
     for (const key of ['a', 'b', 'c', 'd', 'e']) await db.put(key, '1');
     const txn = db.begin();
     txn.put('bb', 'gone');
@@ -76,7 +76,7 @@ describe('a transaction', () => {
     expect(rowsOf(db.scan())).toEqual(['a=1', 'c=2', 'd=1']);
   });
 
-  it('has iterators that turn round over its own writes, and scans that keep what was there', async () => {
+  it('has iterators that change direction over its own writes, and scans that ignore later writes', async () => {
     for (const key of ['b', 'd', 'f']) await db.put(key, '1');
     const txn = db.begin();
     txn.put('a', '2');
@@ -108,7 +108,7 @@ describe('a transaction', () => {
     txn.rollback();
   });
 
-  it('goes back to a savepoint: writes, deletes and range deletes; again and again', () => {
+  it('rolls back writes, deletes and range deletes to a savepoint, repeatedly', () => {
     const txn = db.begin();
     txn.put('a', '1');
     txn.put('b', '1');
@@ -148,7 +148,7 @@ describe('a transaction', () => {
     expect(get('t')).toBeUndefined();
   });
 
-  it('owns copies of what it was given, and gives copies away', async () => {
+  it('copies its arguments and its results', async () => {
     const key = Buffer.from('key');
     const value = Buffer.from('value');
     const txn = db.begin();
@@ -161,7 +161,7 @@ describe('a transaction', () => {
     expect(get('key')).toBe('value');
   });
 
-  it('refuses every call once it is over, its scans and iterators included', async () => {
+  it('refuses every call once it has ended, including those of its scans and iterators', async () => {
     await db.put('a', '1');
     const txn = db.begin();
     const scan = txn.scan();
@@ -190,7 +190,7 @@ describe('a transaction', () => {
     expect(db.stats().readers).toMatchObject({ snapshots: 0, scans: 0 });
   });
 
-  it('refuses names that it does not know, and reads of another view', () => {
+  it('refuses unknown options, and reads from another snapshot', () => {
     const txn = db.begin();
     const bad = { snapshot: 1, durability: 'disk', ttl: 5 } as object;
     expect(() => txn.get('a', bad)).toThrow(TypeError);
@@ -212,7 +212,7 @@ describe('a transaction', () => {
     expect(get('a')).toBe('1');
   });
 
-  it('that reads only refuses writes, sees one moment, and never conflicts', async () => {
+  it('that is read-only refuses writes, sees one snapshot, and never conflicts', async () => {
     await db.put('a', '1');
     const txn = db.begin({ readOnly: true });
     expect(text(txn.get('a'))).toBe('1');
@@ -267,7 +267,7 @@ describe('conflicts', () => {
     }
   });
 
-  it('name the key, and the two moments', async () => {
+  it('name the key and both sequence numbers', async () => {
     const txn = db.begin();
     txn.put('key', '1');
     txn.put(Uint8Array.of(1, 255), '1');
@@ -280,7 +280,7 @@ describe('conflicts', () => {
     expect((await conflictOf(again.commit())).details).toMatchObject({ key: '0x01ff' });
   });
 
-  it('a range is what was looked at: rows that appear, change or go in it, and no more', async () => {
+  it('cover exactly the scanned range, including rows that appear, change or disappear in it', async () => {
     const looks: readonly [string, (txn: ReturnType<Db['begin']>) => void, string, string][] = [
       ['a scan to its end', (txn) => rowsOf(txn.scan({ prefix: 'r' })), 'rzz', 's'],
       ['a scan with a limit', (txn) => rowsOf(txn.scan({ prefix: 'r', limit: 2 })), 'r15', 'r25'],
@@ -326,7 +326,7 @@ describe('conflicts', () => {
     }
   });
 
-  it('are found against writes that were under way when it began', async () => {
+  it('are detected against writes that were in flight when the transaction began', async () => {
     await db.put('k', '0');
     for (const durability of ['os', 'disk'] as const) {
       const written = db.put('k', 'other', { durability });
@@ -369,7 +369,7 @@ describe('conflicts', () => {
     expect(get('k')).toBe('mine');
   });
 
-  it('an own write that was read is no read of the database', async () => {
+  it('do not arise from reading an own write', async () => {
     const txn = db.begin();
     txn.put('k', '1');
     txn.rollbackTo(txn.savepoint());
@@ -412,7 +412,7 @@ describe('conflicts', () => {
 });
 
 describe('the end of a transaction', () => {
-  it('calls back exactly once, whatever the end', async () => {
+  it('calls back exactly once, whatever the outcome', async () => {
     const calls: string[] = [];
     const watch = (name: string, txn: ReturnType<Db['begin']>): typeof txn => {
       txn.onCommit((seq) => calls.push(`${name} committed ${seq > 0}`));
@@ -459,7 +459,7 @@ describe('the end of a transaction', () => {
     expect(env.log.of('transaction callback failed')).toHaveLength(1);
   });
 
-  it('comes by itself after its time, and the snapshot is let go', async () => {
+  it('comes automatically after the timeout, and releases the snapshot', async () => {
     await db.close();
     ({ db, env } = await openSim({ ...TINY, transactionTimeoutMs: 1000 }));
     const txn = db.begin();
@@ -479,7 +479,7 @@ describe('the end of a transaction', () => {
     expect(readers.snapshots).toBe(1);
   });
 
-  it('keeps what it sees through flushes and compactions, and not longer', async () => {
+  it('releases its snapshot, which flushes and compactions have preserved until then', async () => {
     await db.put('k', 'old');
     const txn = db.begin();
     for (let i = 0; i < 5; i++) await db.put('k', `new${i}`);
@@ -491,7 +491,7 @@ describe('the end of a transaction', () => {
     expect(db.stats().entries).toBe(1);
   });
 
-  it('closing the database ends it; one that is being committed is finished', async () => {
+  it('comes when the database closes, but a commit in progress completes', async () => {
     const open = db.begin();
     const committing = db.begin();
     open.put('a', '1');
@@ -505,7 +505,7 @@ describe('the end of a transaction', () => {
     await expect(db.update(() => 1)).rejects.toMatchObject({ code: 'NOKV_CLOSED' });
   });
 
-  it('a database that is open read-only has transactions that read', async () => {
+  it('a read-only database has read-only transactions', async () => {
     await db.put('a', '1');
     const reader = (await openSim({ readOnly: true }, { clock: env.clock }).catch(() => undefined))
       ?.db;
@@ -519,7 +519,7 @@ describe('the end of a transaction', () => {
 });
 
 describe('Db.transaction, update and view', () => {
-  it('transaction runs again after a conflict, and gives the result', async () => {
+  it('transaction retries after a conflict, and returns the result', async () => {
     await db.put('n', '0');
     let attempts = 0;
     const increment = (): Promise<number> =>
@@ -549,7 +549,7 @@ describe('Db.transaction, update and view', () => {
     await expect(db.transaction(() => 1, { retries: -1 })).rejects.toThrow(RangeError);
   });
 
-  it('what the function throws rolls back, and is not repeated', async () => {
+  it('an exception in the function rolls back, and is not retried', async () => {
     let attempts = 0;
     const run = db.transaction((txn) => {
       attempts++;
@@ -560,7 +560,7 @@ describe('Db.transaction, update and view', () => {
     expect([attempts, get('k'), db.stats().txns_active]).toEqual([1, undefined, 0]);
   });
 
-  it('update has one attempt; view gives what the function gives and ends with it', async () => {
+  it('update makes one attempt; view returns the result of the function and then ends', async () => {
     const run = db.update(async (txn) => {
       txn.put('k', 'mine');
       await db.put('k', 'other');

@@ -15,7 +15,7 @@ const put = (writes: WriteSet, key: string, bytes = 0): void =>
   writes.put(keyOf(key), new Uint8Array(bytes), 0, 0);
 
 describe('WriteSet', () => {
-  it('refuses one entry too many, and is as it was; a key written again is no other entry', () => {
+  it('refuses one entry too many and stays unchanged; a rewritten key is not a new entry', () => {
     const writes = new WriteSet(3);
     for (const key of ['a', 'b', 'a', 'c']) put(writes, key);
     expect(() => put(writes, 'd')).toThrow(TransactionTooLargeError);
@@ -27,7 +27,7 @@ describe('WriteSet', () => {
     put(writes, 'c', 10);
   });
 
-  it('refuses a byte too many, and gives room back with what is replaced, deleted or rolled back', () => {
+  it('refuses one byte too many, and frees the space of entries that are replaced, deleted or rolled back', () => {
     const writes = new WriteSet(100, 11_000);
     put(writes, 'a', 8000);
     expect(() => put(writes, 'b', 2000)).toThrow(TransactionTooLargeError);
@@ -48,7 +48,7 @@ describe('WriteSet', () => {
 describe('the memory of a WriteSet', () => {
   const MIB = 1024 * 1024;
 
-  it('counts what an operation takes beside its bytes: 1 GiB are about 1.6 million small ones', () => {
+  it('includes the overhead of each operation, so that 1 GiB holds about 1.6 million small ones', () => {
     const fill = (write: (writes: WriteSet, key: string) => void): number => {
       const writes = new WriteSet(Number.POSITIVE_INFINITY, 16 * MIB);
       for (let i = 0; ; i++) {
@@ -72,7 +72,7 @@ describe('the memory of a WriteSet', () => {
     }
   });
 
-  it('counts what is kept to go back to a savepoint, by every way that it is replaced', () => {
+  it('includes the entries that are kept for a savepoint, however they are replaced', () => {
     const replacings: readonly ((writes: WriteSet) => void)[] = [
       (writes) => put(writes, 'a', 1),
       (writes) => writes.del(keyOf('a'), 0),
@@ -91,7 +91,7 @@ describe('the memory of a WriteSet', () => {
     }
   });
 
-  it('keeps nothing of a key that is written again and again behind one savepoint', () => {
+  it('does not grow if a key is rewritten repeatedly after one savepoint', () => {
     const writes = new WriteSet(100, 10_000);
     put(writes, 'a', 10);
     const point = writes.savepoint();
@@ -133,7 +133,7 @@ describe('ReadSet', () => {
     expect(() => reads.addPoint(keyOf('d'))).toThrow(TransactionTooLargeError);
   });
 
-  it('refuses a byte too many, of points and of ranges; what it knows takes no more', () => {
+  it('refuses one byte too many for points and ranges, and does not count a repeated read', () => {
     const reads = new ReadSet(1000, 3000);
     reads.addPoint(keyOf('a'.repeat(1000)));
     const { bytes } = reads;
@@ -153,7 +153,7 @@ describe('ReadSet', () => {
     expect(reads.count).toBe(3);
   });
 
-  it('counts 130 bytes for a point of 30, and for ranges what is left of them when they are joined', () => {
+  it('counts 130 bytes for a key of 30, and ranges as they are after merging', () => {
     const reads = new ReadSet();
     reads.addPoint(keyOf('k'.repeat(28)));
     expect(reads.bytes).toBe(126);
@@ -176,7 +176,7 @@ describe('ReadSet', () => {
     ]);
   });
 
-  it('counts the bounds of what a cursor has looked at, forward and in reverse', async () => {
+  it('counts the bounds of the range that a cursor has read, forward and in reverse', async () => {
     const { db } = await openSim({});
     const long = (letter: string): string => letter.repeat(10_000);
     for (const letter of ['c', 'e']) await db.put(long(letter), '1');

@@ -35,7 +35,7 @@ describe('getMany of values in the value log', () => {
     expect(reads.matches).toBe(calls);
   });
 
-  it('fails for a damaged value only when that value is asked for', async () => {
+  it('fails for a corrupt value only when that value is read', async () => {
     const { db, fs, path } = await openWith(KEYS);
     fs.rot(path, 4500, 1);
     expect(() => db.getMany(['k1', 'k2'])).toThrow(CorruptionError);
@@ -89,7 +89,7 @@ describe('a very large value', () => {
     expect(text(new Uint8Array(moved))).toBe(valueOf(key, LENGTH));
   });
 
-  it('is refused when any part of its record is damaged or missing', async () => {
+  it('is refused if any part of its record is corrupt or missing', async () => {
     const { db, fs, path } = await openWith(['k'], LENGTH);
     for (const at of [...Array(40).keys(), 70_000, LENGTH + 28]) {
       fs.rot(path, VALUE_LOG_HEADER_BYTES + at, 1);

@@ -21,7 +21,7 @@ function openWriter() {
 
 describe('ValueLogWriter', () => {
   it.each(['after the sync', 'while it runs'])(
-    'syncs again what was written where it was wound back to, %s',
+    'syncs again what was written after a rewind, %s',
     async (when) => {
       const { fs, writer, append } = openWriter();
       const mark = append();
@@ -43,7 +43,7 @@ describe('ValueLogWriter', () => {
     },
   );
 
-  it('syncs again when it was wound back to the end of what is durable', async () => {
+  it('syncs again after a rewind to the end of the durable data', async () => {
     const { fs, writer, append } = openWriter();
     const mark = append();
     await writer.sync();
@@ -51,7 +51,7 @@ describe('ValueLogWriter', () => {
     writer.rewind(mark);
     fs.syncMode = 'manual';
     const sync = writer.sync();
-    // What was cut off must not come back behind a sealed end.
+    // The truncated data must not reappear after the end of a sealed segment.
     expect(fs.pendingSyncs.map(({ path }) => path)).toEqual(['/1']);
     fs.completeSyncs();
     await sync;
@@ -59,7 +59,7 @@ describe('ValueLogWriter', () => {
     expect(fs.pendingSyncs).toEqual([]);
   });
 
-  it('trusts no sync that was under way when another one failed', async () => {
+  it('trusts no sync that was in flight when another one failed', async () => {
     const { fs, writer, append } = openWriter();
     append();
     fs.syncMode = 'manual';
@@ -75,7 +75,7 @@ describe('ValueLogWriter', () => {
 });
 
 describe('Db', () => {
-  it('takes no more writes when a flush could not make values durable', async () => {
+  it('refuses further writes if a flush could not make values durable', async () => {
     const { db, env } = await openSim({ ...TINY, valueThreshold: 100 });
     await db.put('first', VALUE);
     env.fs.injectFault({ op: 'sync', path: '.vlog', errno: 'EIO', times: 1 });

@@ -40,7 +40,7 @@ interface Segment {
   rows: string[][];
 }
 
-/** A segment of four records; synced after the given ones. */
+/** Builds a segment of four records, with a sync after each of the given ones. */
 function segment(syncedAfter: readonly number[] = []): Segment {
   const fs = new FakeFs();
   const wal = WalWriter.create(fs, WAL_PATH, WAL_INIT);
@@ -61,7 +61,7 @@ function disk(bytes: Uint8Array): FakeFs {
   return fs;
 }
 
-/** Recovers changed bytes: the error, or how many whole records came back and what was reported torn. */
+/** Recovers modified bytes. Returns the error, or the number of recovered records and what was reported as torn. */
 function recover(
   bytes: Uint8Array,
   context: WalContext,
@@ -83,7 +83,7 @@ function recover(
   }
 }
 
-/** Calls `visit` for every bit flip, 0x00 and 0xff at every byte that changes something. */
+/** Calls `visit` for every bit flip, and for every byte replaced by 0x00 and 0xff where that changes it. */
 function eachDamage(bytes: Uint8Array, visit: (bad: Uint8Array, at: number) => void): void {
   for (let at = 0; at < bytes.length; at++) {
     const byte = bytes[at] as number;
@@ -102,7 +102,7 @@ function eachDamage(bytes: Uint8Array, visit: (bad: Uint8Array, at: number) => v
 }
 
 describe('replayWal', () => {
-  it('gives back every entry of every batch in order, and counts records by type', () => {
+  it('replays every entry of every batch in order, and counts records by type', () => {
     const { rows, replay } = readRows(disk(segment().bytes), SAME_BOOT);
     expect(rows).toEqual([
       '1 \u0010a.=one 1@1 x0 26',
@@ -118,7 +118,7 @@ describe('replayWal', () => {
     ]);
   });
 
-  it('passes raft records on unread and refuses unknown types', () => {
+  it('passes Raft records on unparsed and refuses unknown types', () => {
     const fs = new FakeFs();
     const wal = WalWriter.create(fs, WAL_PATH, WAL_INIT);
     const buffer = new Uint8Array(64);
@@ -142,7 +142,7 @@ describe('replayWal', () => {
     }
   });
 
-  it('takes a file cut inside its header for a torn creation only when nothing refers to it', () => {
+  it('treats a truncated header as a torn creation only if nothing refers to the file', () => {
     const good = segment();
     for (let length = 0; length < 128; length++) {
       expect(recover(good.bytes.subarray(0, length), SAME_BOOT, good, false)).toEqual({
@@ -162,7 +162,7 @@ describe('replayWal', () => {
     expect(recover(zeroHeader, OTHER_BOOT, good, false)).toBeInstanceOf(CorruptionError);
   });
 
-  it('after a power loss takes a lost header for a torn creation unless a record calls something synced', () => {
+  it('after a power loss treats a lost header as a torn creation, unless a record proves a sync', () => {
     const never = segment().bytes;
     const synced = segment([1]).bytes;
     const load = (bytes: Uint8Array, wasSynced: boolean, isPowerLoss: boolean): boolean =>
@@ -219,8 +219,8 @@ describe('replayWal', () => {
     );
   });
 
-  it('after a power loss refuses damage before a place that a later record calls synced, and cuts the rest', () => {
-    // Synced after record 2, which records 3 and 4 say.
+  it('after a power loss refuses corruption before an offset that a later record marks as synced, and truncates the rest', () => {
+    // Records 3 and 4 state that the log was synced after record 2.
     const good = segment([2]);
     const synced = good.ends[2] as number;
     eachDamage(good.bytes, (bad, at) => {
@@ -237,7 +237,7 @@ describe('replayWal', () => {
     });
   });
 
-  it('after a power loss refuses lost sectors before a synced place, also when they hold record headers', () => {
+  it('after a power loss refuses lost sectors before a synced offset, also if they hold record headers', () => {
     const good = segment([2]);
     const synced = good.ends[2] as number;
     for (let from = 128; from < synced; from += 3) {
@@ -248,8 +248,8 @@ describe('replayWal', () => {
     }
   });
 
-  it('after a power loss believes a record behind the damage also when a torn tail follows it', () => {
-    // Only record 3 is whole behind the damage: it is proven by the damaged header itself.
+  it('after a power loss trusts a record after the corruption, even if a torn tail follows it', () => {
+    // Only record 3 is intact after the corruption, and the corrupt header itself validates it.
     const one = segment([2]);
     const oneTorn = one.bytes.slice(0, (one.ends[3] as number) + 5);
     eachDamage(oneTorn.slice(0, one.ends[2]), (bad, at) => {
@@ -257,13 +257,13 @@ describe('replayWal', () => {
       torn.set(bad);
       expect(recover(torn, OTHER_BOOT, one), `byte ${at}`).toBeInstanceOf(CorruptionError);
     });
-    // Records 2 and 3 are whole behind a header that is gone: they prove each other.
+    // Records 2 and 3 are intact after a lost header, and validate each other.
     const two = segment([1]);
     const twoTorn = two.bytes.slice(0, (two.ends[3] as number) + 5).fill(0, 128, 148);
     expect(recover(twoTorn, OTHER_BOOT, two)).toBeInstanceOf(CorruptionError);
   });
 
-  it('after a power loss without any sync cuts at the first damage', () => {
+  it('after a power loss without any sync truncates at the first corruption', () => {
     const good = segment();
     eachDamage(good.bytes.slice(), (bad, at) => {
       const result = recover(bad, OTHER_BOOT, good);
@@ -273,7 +273,7 @@ describe('replayWal', () => {
     });
   });
 
-  it('without boot ids cuts only what reaches to the end', () => {
+  it('without boot ids truncates only corruption that extends to the end', () => {
     const good = segment();
     eachDamage(good.bytes, (bad, at) => {
       const result = recover(bad, NO_BOOT, good);
@@ -285,7 +285,7 @@ describe('replayWal', () => {
     expect(recover(zeroTail, NO_BOOT, good)).toMatchObject({ records: 1 });
   });
 
-  it('refuses an end before a place that is known to be synced from elsewhere', () => {
+  it('refuses a log that ends before an offset that is known to be synced', () => {
     const good = segment();
     const cut = good.bytes.subarray(0, good.ends[2]);
     for (const bootId of ['boot-a', 'boot-b', '']) {
@@ -299,7 +299,7 @@ describe('replayWal', () => {
     }
   });
 
-  it('does not take a copy of another log inside a value for records of this one', () => {
+  it('does not mistake a copy of another log inside a value for its own records', () => {
     const inner = segment([1, 2, 3]).bytes;
     const fs = new FakeFs();
     const wal = WalWriter.create(fs, WAL_PATH, { ...WAL_INIT, identity: 'ffffffffffffffff' });
@@ -316,7 +316,7 @@ describe('replayWal', () => {
     });
   });
 
-  it('never throws anything but a NokvError on random bytes behind a header', () => {
+  it('throws only NokvError on random bytes after a header', () => {
     for (const seed of [1, 2, 3]) {
       const random = new Prng(seed);
       const header = segment().bytes.subarray(0, 128);

@@ -106,7 +106,7 @@ describe('slowdown', () => {
         },
       },
     );
-    // The first table moves down at once; the second waits for its compaction, the third behind it.
+    // The first table moves down at once. The second waits for its compaction, and the third waits for the second.
     for (const value of ['one', 'two', 'three']) {
       await db.put('first', value);
       await db.flush();

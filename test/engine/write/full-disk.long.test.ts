@@ -15,7 +15,7 @@ const ONE_MEMTABLE: OpenOptions = { valueThreshold: 100_000, compression: 'none'
 
 const keyOf = (i: number): string => `k${String(i).padStart(5, '0')}`;
 
-/** Writes until it is refused, and goes on to be; returns how many rows there are. */
+/** Writes until writes are refused persistently, and returns the number of stored rows. */
 async function fill({ db, env }: Opened): Promise<number> {
   let rows = 0;
   for (let refusals = 0; refusals < 20;) {
@@ -130,7 +130,7 @@ describe('a disk that others have filled', () => {
     for (const write of [() => again.db.put('a', '1'), () => again.db.del(keyOf(1))]) {
       await expect(write()).rejects.toMatchObject({ code: 'NOKV_NO_SPACE', outcome: 'none' });
     }
-    // What was not written then does not turn up after another kill.
+    // A write that was refused then must not appear after another kill.
     const killed = await openOn(disk.killClone(), SMALL);
     expect(readContent(killed.db).size).toBe(100);
     await killed.db.close();

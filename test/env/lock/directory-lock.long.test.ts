@@ -63,7 +63,7 @@ function lockError(call: () => unknown): LockedError {
 }
 
 describe('NodeFs.lockDirectory', () => {
-  it('writes who holds the lock, and removes the file at release', () => {
+  it('records the holder of the lock, and removes the file at release', () => {
     const directory = temporaryDirectory();
     const lock = new NodeFs().lockDirectory(directory);
     expect(holderOf(directory)).toMatchObject({ pid: process.pid, host: hostname() });
@@ -105,7 +105,7 @@ describe.each(VARIANTS)(
   ({ mechanisms, native }) => {
     const bundle = (): string => bundleFixture('lock-holder', temporaryDirectory(), native);
 
-    /** In this process, by the same mechanisms (the native package is always there). */
+    /** Takes the lock in this process by the same mechanisms, except that the native package is always loaded. */
     function take(directory: string): { release(): void } {
       if (mechanisms === 'all') return new NodeFs().lockDirectory(directory);
       return takeLockFile(join(directory, 'LOCK'), directory, lockSite());
@@ -167,27 +167,24 @@ describe.each(VARIANTS)(
 );
 
 describe('holderState', () => {
-  it.runIf(hasLinux())(
-    'takes a process for dead that its parent has not collected yet',
-    async () => {
-      const host = createNodeHost();
-      // The shell turns into a program that never waits for its child; only then the child is killed.
-      const parent = spawn('sh', ['-c', 'sleep 60 & echo $!; exec sleep 60'], {
-        stdio: ['ignore', 'pipe', 'inherit'],
-      });
-      onTestFinished(() => void parent.kill('SIGKILL'));
-      const [line] = (await once(parent.stdout, 'data')) as [Buffer];
-      const pid = Number(line.toString());
-      const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
-      while (readFileSync(`/proc/${parent.pid}/comm`, 'utf8') !== 'sleep\n') await turn();
-      process.kill(pid, 'SIGKILL');
-      while (processStartTime(pid) !== 'dead') await turn();
-      const record = { ...ownLockRecord(host), pid };
-      expect(holderState({ ...record, startTime: '' }, host)).toBe('dead');
-      expect(holderState({ ...record, startTime: '77' }, host)).toBe('dead');
-      expect(holderState(ownLockRecord(host), host)).toBe('alive');
-    },
-  );
+  it.runIf(hasLinux())('considers a zombie process dead', async () => {
+    const host = createNodeHost();
+    // The shell turns into a program that never waits for its child; only then the child is killed.
+    const parent = spawn('sh', ['-c', 'sleep 60 & echo $!; exec sleep 60'], {
+      stdio: ['ignore', 'pipe', 'inherit'],
+    });
+    onTestFinished(() => void parent.kill('SIGKILL'));
+    const [line] = (await once(parent.stdout, 'data')) as [Buffer];
+    const pid = Number(line.toString());
+    const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+    while (readFileSync(`/proc/${parent.pid}/comm`, 'utf8') !== 'sleep\n') await turn();
+    process.kill(pid, 'SIGKILL');
+    while (processStartTime(pid) !== 'dead') await turn();
+    const record = { ...ownLockRecord(host), pid };
+    expect(holderState({ ...record, startTime: '' }, host)).toBe('dead');
+    expect(holderState({ ...record, startTime: '77' }, host)).toBe('dead');
+    expect(holderState(ownLockRecord(host), host)).toBe('alive');
+  });
 });
 
 describe('NodeFs.lockDirectory within a process', () => {

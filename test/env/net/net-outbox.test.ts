@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { NetOutbox, type OutboxSocket } from '../../../src/env/net/net-outbox.js';
 
-/** A socket that takes everything, or holds it back; tells what it was given, in order, over all sockets. */
+/** Returns a socket that accepts all data, or retains it if it is slow. All sockets record their writes in `log`, in order. */
 function socketOf(name: string, log: string[], isSlow = false): OutboxSocket & { held: number } {
   const socket = {
     held: 0,
@@ -34,7 +34,7 @@ function outboxOf(): { outbox: NetOutbox; endTurn: () => void } {
 }
 
 describe('NetOutbox', () => {
-  it('holds what is written while input is read until the turn ends, in order; the bytes may be reused', () => {
+  it('buffers writes during input until the turn ends, keeps their order, and lets the caller reuse the bytes', () => {
     const { outbox, endTurn } = outboxOf();
     const log: string[] = [];
     const [a, b] = [socketOf('a', log), socketOf('b', log)];
@@ -51,7 +51,7 @@ describe('NetOutbox', () => {
     expect(log.slice(3)).toEqual(['a:4']);
   });
 
-  it('writes at once, behind what it holds, when no input is read, and what is long', () => {
+  it('writes at once, after the buffered data, if no input is being read or the data is long', () => {
     const { outbox, endTurn } = outboxOf();
     const log: string[] = [];
     const a = socketOf('a', log);
@@ -67,7 +67,7 @@ describe('NetOutbox', () => {
     expect(log).toHaveLength(4);
   });
 
-  it('goes on with another buffer when a slow socket has kept the full one', () => {
+  it('switches to another buffer if a slow socket has retained the full one', () => {
     const { outbox, endTurn } = outboxOf();
     const log: string[] = [];
     const [slow, fast] = [socketOf('s', log, true), socketOf('f', log)];
@@ -79,7 +79,7 @@ describe('NetOutbox', () => {
     expect(log).toHaveLength(41);
   });
 
-  it('takes no more than its buffer', () => {
+  it('buffers no more than its capacity', () => {
     const { outbox, endTurn } = outboxOf();
     const log: string[] = [];
     const a = socketOf('a', log);
@@ -93,7 +93,7 @@ describe('NetOutbox', () => {
     );
   });
 
-  it('leaves a slow socket the bytes that it still holds, and sends it nothing out of order', () => {
+  it('does not overwrite the bytes that a slow socket retains, and sends it nothing out of order', () => {
     const { outbox, endTurn } = outboxOf();
     const log: string[] = [];
     const slow = socketOf('slow', log, true);
@@ -111,7 +111,7 @@ describe('NetOutbox', () => {
     expect(given.map((bytes) => Buffer.from(bytes).toString())).toEqual(['first', 'second']);
   });
 
-  it('forgets what is for a socket that was destroyed', () => {
+  it('drops the data of a destroyed socket', () => {
     const { outbox, endTurn } = outboxOf();
     const log: string[] = [];
     const gone = socketOf('gone', log);
@@ -121,7 +121,7 @@ describe('NetOutbox', () => {
     expect(log).toEqual([]);
   });
 
-  it('writes past the stream of a socket in which nothing waits, and leaves it what the system does not take', () => {
+  it('bypasses the stream of a socket with nothing queued, and gives the stream what the kernel does not accept', () => {
     const log: string[] = [];
     const later: (() => void)[] = [];
     let room = Infinity;

@@ -17,7 +17,7 @@ import { temporaryDirectory } from '../temp-directory.js';
 const LOOPBACK: ListenAddress = { host: '127.0.0.1', port: 0 };
 const pem = (name: string): Buffer => readFileSync(`test/cli/fixtures/tls/${name}.pem`);
 
-/** What one side hears; everything is kept in order. */
+/** Records the events at one end of a connection, in order. */
 class End implements ConnectionHandler {
   readonly connection: Connection;
   text = '';
@@ -103,13 +103,13 @@ describe('NodeNet.dial', () => {
     await talk(await dial({ path }));
   });
 
-  it('connects with TLS, and with a certificate of its own where that is asked for', async () => {
+  it('connects with TLS, and with a client certificate if the server requires one', async () => {
     const [cert, key] = [pem('cert'), pem('key')];
     const { port } = await serve({ cert, key });
     await talk(await dial({ host: 'localhost', port }, { ca: cert }));
     const mutual = await serve({ cert, key, ca: cert });
     await talk(await dial({ host: 'localhost', port: mutual.port }, { ca: cert, cert, key }));
-    // TLS 1.3 tells who has no certificate only afterwards.
+    // TLS 1.3 rejects a client without a certificate only after the handshake.
     const without = await dial({ host: 'localhost', port: mutual.port }, { ca: cert });
     without.connection.write(Buffer.from('hello'));
     await without.until(() => without.events.length > 0);
@@ -125,7 +125,7 @@ describe('NodeNet.dial', () => {
     await expect(dial(LOOPBACK, { ca: pem('key') })).rejects.toMatchObject({
       code: 'NOKV_INVALID',
     });
-    // The certificate is of another name.
+    // The certificate is for another name.
     const { port } = await serve({ cert, key: pem('key') }, { host: '127.0.0.2', port: 0 });
     const wrongName = dial({ host: '127.0.0.2', port }, { ca: cert });
     await expect(wrongName).rejects.toMatchObject({ code: 'NOKV_REFUSED' });

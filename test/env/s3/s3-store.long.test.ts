@@ -126,7 +126,7 @@ describe.runIf(hasS3Server())('an S3 store', () => {
     await expect(store.get('a')).rejects.toMatchObject({ code: 'NOKV_CLOSED' });
   });
 
-  it('never takes a partial listing, or a page of another service, for a whole one', async () => {
+  it('never mistakes a partial listing, or a page of another service, for a complete listing', async () => {
     const truncated = '<ListBucketResult><IsTruncated>true</IsTruncated></ListBucketResult>';
     for (const body of [truncated, '<html><body>It works</body></html>', '']) {
       proxy.inject(/list-type/, () => ({ status: 200, body }));

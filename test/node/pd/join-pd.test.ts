@@ -2,14 +2,14 @@ import { expect, it } from 'vitest';
 import { PD_REGION } from '../../../src/rpc/pd-region.js';
 import { PdWorld } from '../../pd/pd-world.js';
 
-/** How many members have rows and vote, as each of them has it. */
+/** Returns the number of voters in the region metadata of each member. */
 const votersOf = (pd: PdWorld): number[] =>
   [...pd.members.values()].map(({ store }) => {
     const [peer] = [...store.peers].filter(({ regionId }) => regionId === PD_REGION);
     return peer?.region.members.voters.length ?? 0;
   });
 
-it('a member that lost its disk takes part again, once it is told to', async () => {
+it('a member that lost its disk rejoins once it is told to', async () => {
   const pd = new PdWorld(1);
   await pd.startAll();
   const client = pd.client(undefined, 3000);
@@ -25,7 +25,7 @@ it('a member that lost its disk takes part again, once it is told to', async () 
   pd.machine(lost).die({ kind: 'kill' });
   await pd.settled(pd.start(lost, false, undefined, true));
   await pd.until(() => votersOf(pd).join() === '3,3,3');
-  // Now one of the others may go.
+  // The group now tolerates the loss of another member.
   pd.crash((lost % 3) + 1, 60_000);
   await pd.settled(pd.ask(client));
   expect(pd.judge).toMatchObject({ count: 2, problem: '' });

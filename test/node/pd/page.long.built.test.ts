@@ -87,7 +87,7 @@ async function openPage(): Promise<void> {
   const alarms = [{ kind: 'disk-slow', regionId: 0, detail: HTML, ageMs: 0 }];
   const status = { ...statusOf(1, regions()), host: HTML, alarms };
   report = () => asking.report(status, 0);
-  // An election is under way.
+  // Wait until the election has finished.
   while (
     !(await report().then(
       () => true,

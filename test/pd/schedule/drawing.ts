@@ -2,7 +2,7 @@
  * A cluster drawn as text:
  *
  *     store 1 host=a silent=40m drained free=1000
- *     region 7 20 on 1* 2 3! 4?       20 MiB; store 1 leads, does not hear store 3, store 4 learns
+ *     region 7 20 on 1* 2 3! 4?       20 MiB; store 1 leads and gets no response from store 3; store 4 is a learner
  *                                     (3x: store 3 runs, and has lost its replica); young=10s when its members changed 10 s ago
  *                                     rows=900 a second, for clients; split=10m when its range changed 10 min ago
  *                                     3+: store 3 is silent towards PD, but answers the leader; stale: no current leader reports

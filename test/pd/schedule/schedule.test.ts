@@ -13,7 +13,7 @@ import { runDataDriven } from '../../datadriven.js';
 import { operatorText, readDrawing, readMs, refusalText } from './drawing.js';
 
 describe('schedule', () => {
-  it('decides what each drawing needs, and says why', () => {
+  it('plans the operators that each described cluster needs, and says why', () => {
     runDataDriven(new URL('testdata/schedule', import.meta.url), ({ args, input }) => {
       const options = {
         replicas: Number(args.get('replicas') ?? 3),
@@ -35,21 +35,21 @@ describe('schedule', () => {
     });
   });
 
-  it.each([1, 2, 3, 4, 5])('evens out 200 regions on 5 stores, and then rests: seed %i', (seed) => {
+  it.each([1, 2, 3, 4, 5])('balances 200 regions on 5 stores, and then stops: seed %i', (seed) => {
     const random = new Prng(seed);
     const begun = randomPicture(random, 5, 200);
     const { picture, steps } = settle(begun);
     for (const shares of [sizesOf(picture), leadersOf(picture)]) {
       expect(Math.max(...shares) / Math.min(...shares)).toBeLessThanOrEqual(1.1);
     }
-    // Nothing goes twice.
+    // No region is moved twice.
     const moved = steps
       .filter(({ kind }) => kind === 'move')
       .map(({ regionId, from }) => `${regionId} ${from}`);
     expect(new Set(moved).size).toBe(moved.length);
   });
 
-  it.each([1, 2, 3])('shares the work of busy regions: seed %i', (seed) => {
+  it.each([1, 2, 3])('spreads the load of busy regions: seed %i', (seed) => {
     const random = new Prng(seed);
     const { picture: still } = settle(randomPicture(random, 3, 100));
     const regions = still.regions.map((region) => ({
@@ -58,7 +58,7 @@ describe('schedule', () => {
     }));
     const { picture } = settle({ ...still, regions });
     const loads = sharesOf(picture, ({ leader, load }, id) => (leader === id ? load : 0));
-    // None has a busy region more than another.
+    // The loads of the stores differ by less than one busy region.
     expect(Math.max(...loads) - Math.min(...loads)).toBeLessThan(2_500);
     const leaders = leadersOf(picture);
     expect(Math.max(...leaders) - Math.min(...leaders)).toBeLessThanOrEqual(1);
@@ -85,7 +85,7 @@ const storeOf = (storeId: number): ClusterSnapshot['stores'][number] => ({
   freeBytes: undefined,
 });
 
-/** All regions are on the first three stores at first, and those of the first one lead most. */
+/** Builds a cluster whose regions are all on the first three stores, with most leaders on the first. */
 function randomPicture(random: Prng, stores: number, regions: number): ClusterSnapshot {
   return {
     stores: Array.from({ length: stores }, (_, i) => storeOf(i + 1)),
@@ -105,7 +105,7 @@ function randomPicture(random: Prng, stores: number, regions: number): ClusterSn
   };
 }
 
-/** Does what is planned, over and over, until nothing is. */
+/** Applies the planned operators until the scheduler plans no more. */
 function settle(begun: ClusterSnapshot): { picture: ClusterSnapshot; steps: readonly Operator[] } {
   let picture = begun;
   const steps: Operator[] = [];

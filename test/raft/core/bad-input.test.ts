@@ -167,7 +167,7 @@ describe('an append before the commit index', () => {
 });
 
 describe('2^53', () => {
-  it('is not passed by a proposal: it is refused, and the replica goes on', () => {
+  it('is not exceeded by a proposal, which is refused while the replica keeps working', () => {
     const storage = new MemoryStorage();
     storage.applySnapshot(new Snapshot(INDEX_MAX - 2, 1, new ConfState([1]), NO_DATA));
     const raft = new RaftNode(config(storage));
@@ -183,7 +183,7 @@ describe('2^53', () => {
     expect(raft.ready().entries.map(({ index }) => index)).toEqual([INDEX_MAX]);
   });
 
-  it('is not passed by a term: there is no campaign after the last one', () => {
+  it('is not exceeded by a term, because there is no campaign after the last one', () => {
     const storage = new MemoryStorage();
     storage.applySnapshot(new Snapshot(5, 1, new ConfState([1]), NO_DATA));
     storage.setHardState(new HardState(TERM_MAX, 0, 5));
@@ -281,7 +281,7 @@ describe('options', () => {
     expect(reasonOf(() => new RaftNode(config(new MemoryStorage(), options)))).toBe('invalid');
   });
 
-  it('refuse data that is no bytes, as a wrong argument', () => {
+  it('refuse data that is not bytes, as an invalid argument', () => {
     const { raft } = newNode(1, [1]);
     expect(() => raft.propose('text' as unknown as Uint8Array)).toThrow(TypeError);
     expect(reasonOf(() => raft.transferLeader(-1))).toBe('invalid');

@@ -27,7 +27,7 @@ describe('scripts', () => {
 });
 
 describe('replayText', () => {
-  it('tells the kinds of scripts by their commands', () => {
+  it('recognizes the kinds of scripts by their commands', () => {
     expect(replayText('simple\nv1\n----\n').kind).toBe('confchange');
     expect(replayText('vote cfg=(1) votes=(y)\n----\nVoteWon\n')).toMatchObject({
       kind: 'quorum',

@@ -1,4 +1,4 @@
-/** Bugs that random groups (test/raft/sim) found in the core, each in as few steps as it takes. */
+/** Minimal reproductions of the bugs that the random simulation (test/raft/sim) found in the core. */
 import { describe, expect, it } from 'vitest';
 import {
   CONF_ADD_LEARNER,
@@ -39,7 +39,7 @@ function roleOf({ raft }: Member): number {
   return raft.basicStatus().softState.raftState;
 }
 
-/** Durable, with nothing sent or applied. */
+/** Persists a Ready, without sending or applying anything. */
 function write({ raft, storage }: Member): void {
   const ready = raft.ready();
   storage.append(ready.entries);
@@ -83,7 +83,7 @@ describe('a read', () => {
     expect(cluster.member(1).reads).toEqual([]);
   });
 
-  it('waits on an only voter until it has committed in its term: its commit index may be old', () => {
+  it('waits on a sole voter until it has committed in its term, because its commit index may be stale', () => {
     const before = newNode(1, [1]);
     before.storage.append([3, 4, 5].map((index) => new Entry(ENTRY_NORMAL, 1, index, NO_DATA)));
     const again = restarted(before);
@@ -101,7 +101,7 @@ describe('a read', () => {
 });
 
 describe('a snapshot', () => {
-  it('is not taken while a conf change is being applied, which would be made on top of it', () => {
+  it('is not installed while a conf change is being applied, which would then apply on top of it', () => {
     const { raft, storage } = newNode(3, [1, 2, 3]);
     const change = confChange(CONF_ADD_LEARNER, 4);
     const entries = [new Entry(ENTRY_CONF_CHANGE, 1, 3, encodeConfChange(change))];
@@ -121,14 +121,14 @@ describe('a snapshot', () => {
 });
 
 describe('a vote', () => {
-  it('is refused with the commit index by who cannot lead itself', () => {
+  it('is refused with the commit index by a node that cannot lead itself', () => {
     const stranger = newNode(4, [1, 2, 3]);
     stranger.raft.step(message(MSG_VOTE, 1, 4, { term: 2, index: 1, logTerm: 1 }));
     const [answer] = stranger.raft.ready().messages;
     expect(answer).toMatchObject({ type: MSG_VOTE_RESP, reject: true, index: 2, logTerm: 1 });
   });
 
-  it('before an election is refused so that the candidate listens, whose term is later than ours', () => {
+  it('in a pre-vote is refused in a way that a candidate with a higher term does not ignore', () => {
     const candidate = newNode(1, [1, 2, 3], { preVote: true });
     candidate.storage.setHardState(new HardState(7, 0, 2));
     const later = restarted(candidate);
@@ -146,7 +146,7 @@ describe('a vote', () => {
     write(node);
     node.raft.campaign();
     write(node);
-    // A member asks: it hears our own campaign.
+    // This candidate is a member, so it learns the term from this node's own campaign.
     node.raft.step(message(MSG_VOTE, 2, 4, { term: 2, index: 9, logTerm: 1 }));
     expect(node.raft.hasReady()).toBe(false);
     node.raft.step(message(MSG_VOTE, 1, 4, { term: 2, index: 9, logTerm: 1 }));
@@ -163,7 +163,7 @@ describe('a vote', () => {
     expect(raft.hasReady()).toBe(false);
   });
 
-  it('that is refused brings a committed conf change to a candidate, which then does not go on', () => {
+  it('that is refused carries a committed conf change to the candidate, which then stops campaigning', () => {
     const node = newNode(1, [1, 2, 3]);
     const data = encodeConfChange(confChange(CONF_REMOVE_NODE, 2));
     const entries = [new Entry(ENTRY_CONF_CHANGE, 1, 3, data)];
@@ -193,7 +193,7 @@ describe('a vote', () => {
 describe('a leader of an older term', () => {
   const heartbeat = message(MSG_HEARTBEAT, 2, 4, { term: 2, commit: 0 });
 
-  it('is told ours by who never campaigns, and would go on for ever', () => {
+  it('learns the new term from a node that never campaigns, because it would otherwise lead forever', () => {
     const { raft } = newNode(4, [1, 2, 3]);
     raft.step(message(MSG_VOTE, 1, 4, { term: 3, index: 2, logTerm: 1 }));
     raft.ready();

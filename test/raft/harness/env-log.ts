@@ -37,7 +37,7 @@ export class EnvLog implements RaftLogger {
     if (!this.isQuiet) this.#text += text;
   }
 
-  /** What `run` writes is indented by two, line by line; also when it throws. */
+  /** Indents each line that `run` writes by two spaces, also if it throws. */
   indented(run: () => void): void {
     const before = this.#text;
     this.#text = '';

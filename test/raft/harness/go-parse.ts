@@ -7,7 +7,7 @@ export class ScriptError extends Error {
   override readonly name = 'ScriptError';
 }
 
-/** What the original returns as an error; its text is output. */
+/** An error that the Go original returns. Its text becomes the output. */
 export class ReportedError extends Error {
   override readonly name = 'ReportedError';
 }

@@ -1,6 +1,6 @@
 /**
- * Replicas, their storage and the messages between them, moved by hand: what interaction scripts
- * drive. Everything that happens is written to `log`. Nodes are numbered from 1, as in scripts.
+ * The replicas, storage and messages that interaction scripts drive step by step. Every event is written to `log`. Nodes are numbered from
+ * 1, as in the scripts.
  */
 import { NokvError } from '../../../src/base/errors.js';
 import {
@@ -32,13 +32,13 @@ import { ReportedError, ScriptError } from './go-parse.js';
 /** Options of a node, without what the environment decides. */
 export type NodeOptions = Omit<Partial<RaftConfig>, 'id' | 'storage' | 'random' | 'logger'>;
 
-/** Which messages a delivery is about; type -1: every type. */
+/** Selects the messages of a delivery. Type -1 matches every type. */
 export interface Recipient {
   readonly id: number;
   readonly isDropped: boolean;
 }
 
-/** Asked for a snapshot, it gives the latest state of the appending state machine. */
+/** A storage whose snapshot is the latest state of the appending state machine. */
 class EnvStorage extends MemoryStorage {
   readonly history: Snapshot[];
 
@@ -75,10 +75,10 @@ class EnvNode {
 export class InteractionEnv {
   readonly log = new EnvLog();
   readonly nodes: EnvNode[] = [];
-  /** In flight. */
+  /** The messages in flight. */
   messages: Message[] = [];
 
-  /** @throws ScriptError when there is none. */
+  /** Returns a node. @throws ScriptError if it does not exist. */
   node(id: number): EnvNode {
     const node = this.nodes[id - 1];
     if (node === undefined) throw new ScriptError(`no node ${id}`);
@@ -106,7 +106,7 @@ export class InteractionEnv {
         ...options,
         id,
         storage,
-        // The shortest timeout; scripts that care set their own.
+        // This selects the shortest election timeout. Scripts that depend on it set their own.
         random: { u32: () => 0 },
         logger: this.log,
       };
@@ -114,7 +114,7 @@ export class InteractionEnv {
     }
   }
 
-  /** Drops the log up to and with `index`, and prints what is left. */
+  /** Drops the log up to and including `index`, and prints the rest. */
   compact(id: number, index: number): void {
     this.node(id).storage.compact(index);
     this.raftLog(id);
@@ -219,7 +219,7 @@ export class InteractionEnv {
     }
   }
 
-  /** Delivers, or drops, what is in flight to these nodes; returns how many messages that were. */
+  /** Delivers or drops the messages in flight to these nodes, and returns their number. */
   deliver(type: number, recipients: readonly Recipient[]): number {
     let count = 0;
     for (const { id, isDropped } of recipients) {
@@ -276,7 +276,7 @@ export class InteractionEnv {
     }
   }
 
-  /** Order is kept. Messages of a node to itself and its threads are never dropped. */
+  /** Partitions the messages, keeping their order. A node's messages to itself and its threads are never dropped. */
   #split(to: number, type: number, isDropped: boolean): { matching: Message[]; rest: Message[] } {
     const matching: Message[] = [];
     const rest: Message[] = [];
@@ -306,7 +306,7 @@ function append(
   storage.applySnapshot(snapshot);
 }
 
-/** An error that the original returns, as opposed to one where it panics. */
+/** True for an error that etcd's raft returns, as opposed to one on which it panics. */
 export function isRefusal(error: unknown): error is Error {
   if (error instanceof ReportedError) return true;
   return error instanceof NokvError && error.details['reason'] !== 'failed';

@@ -1,9 +1,9 @@
 /**
- * Replays scripts: `npm run raft:replay -- DIR ...`. Walks folders for *.txt, tells by its commands
- * what each is, prints a verdict per file and the first difference. Exit status 1 on any difference,
- * on a file that is no script, and when there is none.
+ * Replays scripts: `npm run raft:replay -- DIR ...`. It searches the folders for *.txt, recognizes the kind of each script by its commands,
+ * and prints a verdict per file with the first difference. The exit status is 1 for any difference, for a file that is not a script, or if
+ * there are no scripts.
  *
- * `--rewrite` writes the actual outputs into the files instead; the difference is reviewed like code.
+ * `--rewrite` writes the actual outputs into the files instead. Review the resulting diff like code.
  */
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,7 +14,7 @@ import { QUORUM_COMMANDS, runQuorum } from './quorum-script.js';
 
 export type ScriptKind = 'interaction' | 'confchange' | 'quorum';
 
-/** Where a script and the replay part; lines count from 1. */
+/** The place where the replay differs from a script. Lines count from 1. */
 export interface Difference {
   readonly line: number;
   readonly command: string;
@@ -30,14 +30,14 @@ export interface Replayed {
   readonly rewritten: string;
 }
 
-/** What kind of script this is, by its first command. */
+/** Returns the kind of a script, based on its first command. */
 export function kindOf(cases: readonly ScriptCase[]): ScriptKind {
   const first = cases[0]?.command ?? '';
   if (CONFCHANGE_COMMANDS.includes(first)) return 'confchange';
   return QUORUM_COMMANDS.includes(first) ? 'quorum' : 'interaction';
 }
 
-/** Runs all of a script. @throws Error when it is no script. */
+/** Runs a whole script. @throws Error if the text is not a script. */
 export function replayText(text: string): Replayed {
   const cases = parseScript(text);
   if (cases.length === 0) throw new Error('no commands');
@@ -80,7 +80,7 @@ function differenceOf(one: ScriptCase, actual: string): Difference | undefined {
   };
 }
 
-/** Every *.txt at or below `path`, sorted; none when nothing is there. */
+/** Returns every *.txt at or below `path`, sorted. The result is empty if the path does not exist. */
 export function scriptsBelow(path: string): string[] {
   const stat = statSync(path, { throwIfNoEntry: false });
   if (stat === undefined) return [];
@@ -91,7 +91,7 @@ export function scriptsBelow(path: string): string[] {
     .sort();
 }
 
-/** The command; returns the exit status. */
+/** Runs the command, and returns the exit status. */
 export function main(args: readonly string[]): number {
   const isRewriting = args.includes('--rewrite');
   const paths = args.filter((arg) => arg !== '--rewrite');

@@ -43,7 +43,7 @@ describe('RaftLog', () => {
     }
   });
 
-  it('survives a power loss after it has gone on in the old segment of a failed rotation', async () => {
+  it('survives a power loss after it has continued in the old segment of a failed rotation', async () => {
     const { env, log } = openLog();
     log.append(1, entries(1, 30, 1), undefined);
     log.write();
@@ -57,7 +57,7 @@ describe('RaftLog', () => {
     }
   });
 
-  it('gives back entries, hard state and offset after a kill', async () => {
+  it('recovers entries, hard state and offset after a kill', async () => {
     const { env, log } = openLog();
     log.append(1, entries(1, 5, 1), new HardState(1, 7, 3));
     log.append(2, entries(1, 2, 4), new HardState(4, 0, 0));
@@ -92,7 +92,7 @@ describe('RaftLog', () => {
     expect(() => openLog(disk, position)).toThrow(CorruptionError);
   });
 
-  it('has what it was copying out of an old segment when there was no room', async () => {
+  it('keeps the entries that it was copying out of an old segment when the disk filled up', async () => {
     const { env, log } = openLog();
     log.append(1, entries(1, 30, 1), new HardState(1, 0, 0));
     log.write();
@@ -119,7 +119,7 @@ describe('RaftLog', () => {
     expect(read()).toEqual(before);
   });
 
-  it('gives up an old segment in which a region that rests has much', async () => {
+  it('releases an old segment in which a hibernating region has many entries', async () => {
     const { env, log } = openLog(undefined, undefined, { segmentBytes: 1e6, cacheBytes: 1e6 });
     const resting = entries(1, 40, 1, 60_000);
     log.append(1, resting, new HardState(1, 0, 0));
@@ -139,7 +139,7 @@ describe('RaftLog', () => {
     expect(again.entries(1, 41, Infinity).map(textOf)).toEqual(resting.map(textOf));
   });
 
-  it('has every entry at its place when a segment holds the oldest and the newest ones', async () => {
+  it('finds every entry if one segment holds both the oldest and the newest ones', async () => {
     const { env, log } = openLog();
     const keep = (): Promise<void> => Promise.resolve();
     const append = (regionId: number, first: number, bytes = 100): void => {
@@ -149,7 +149,7 @@ describe('RaftLog', () => {
     append(1, 1);
     await log.rotate(keep);
     append(1, 11);
-    // Too much to be copied, so that this segment stays for now.
+    // This is too much to copy, so the segment stays for now.
     append(2, 1, 120_000);
     await log.rotate(keep);
     append(1, 21);
@@ -174,7 +174,7 @@ describe('RaftLog', () => {
     expect(openLog(env.fs.killClone()).log.region(1).lastIndex()).toBe(2);
   });
 
-  it('is what an obvious model is, over segments, copies, kills and power cuts', async () => {
+  it('matches a simple model across segments, copying, kills and power losses', async () => {
     for (let seed = 1; seed <= 60; seed++) await runProgram(seed);
   });
 });
@@ -184,7 +184,7 @@ interface ModelRegion {
   entries: string[];
 }
 
-/** Two regions written to at random; the second one rarely, so that its entries keep old segments. */
+/** Writes randomly to two regions. The second is written rarely, so that its entries retain old segments. */
 async function runProgram(seed: number): Promise<void> {
   const random = new Prng(seed);
   let { env, log } = openLog();
@@ -212,7 +212,7 @@ async function runProgram(seed: number): Promise<void> {
       region.entries.splice(0, count);
       region.offset += count;
     } else if (choice === 7) {
-      // Without room for all of it some old entries lie behind newer ones.
+      // If the copy runs out of space, some old entries end up after newer ones.
       const nth = 1 + random.below(4);
       const fault = env.fs.injectFault({ op: 'write', errno: 'ENOSPC', nth });
       await log.free().catch(() => undefined);

@@ -1,10 +1,10 @@
-/** Runs many seeds, adds up what happened, and describes the first violation with its short trace. */
+/** Runs many seeds, sums their event counts, and describes the first violation with a shrunk trace. */
 import { Counts } from './counts.js';
 import { runSteps, stepsOf, type Failure } from './run-seed.js';
 import { shrinkSteps } from './shrink-steps.js';
 
 export interface SimSettings {
-  /** The others follow it. */
+  /** The first of the consecutive seeds. */
   readonly firstSeed: number;
   readonly seeds: number;
   /** Steps of each seed. */
@@ -21,16 +21,16 @@ export interface SimResult {
 export interface SeedViolation {
   readonly seed: number;
   readonly failure: Failure;
-  /** What is left of the steps that break the same invariant, and what happens in them. */
+  /** The number of steps that remain after shrinking and still violate the same invariant, and their trace. */
   readonly shrunkSteps: number;
   readonly trace: readonly string[];
   readonly replay: string;
 }
 
-/** Lines of the trace that are shown, from its end. */
+/** The number of final trace lines that are shown. */
 const TRACE_LINES = 80;
 
-/** Stops at the first violation. `onSeed` is told after each seed that passed. */
+/** Runs the seeds, and stops at the first violation. `onSeed` is called after each seed that passed. */
 export function checkSeeds(
   settings: SimSettings,
   onSeed: (done: number, counts: Counts) => void = () => undefined,
@@ -68,7 +68,7 @@ function describe(seed: number, settings: SimSettings, failure: Failure): SeedVi
   };
 }
 
-/** Text for people. */
+/** Formats a violation for display. */
 export function violationText(violation: SeedViolation): string {
   const { seed, failure, shrunkSteps, trace, replay } = violation;
   return [
@@ -80,7 +80,7 @@ export function violationText(violation: SeedViolation): string {
   ].join('\n');
 }
 
-/** What a seed of a thousand steps must come to on average; less is a run that proves little. */
+/** The minimum average counts for a seed of a thousand steps. A run with fewer proves little. */
 const LEAST: Readonly<Partial<Record<keyof Counts, number>>> = {
   leaders: 3,
   commits: 100,
@@ -90,10 +90,10 @@ const LEAST: Readonly<Partial<Record<keyof Counts, number>>> = {
   restores: 1,
   crashes: 3,
 };
-/** Fewer seeds say nothing about averages. */
+/** Averages are not checked in a run with fewer seeds than this. */
 const SEEDS_FOR_AVERAGES = 50;
 
-/** What there was too little of; empty when the run was worth something. */
+/** Lists the events that occurred too rarely. The list is empty if the coverage was sufficient. */
 export function coverageProblems({ counts, seedsDone }: SimResult, steps: number): string[] {
   if (seedsDone < SEEDS_FOR_AVERAGES) return [];
   const problems: string[] = [];

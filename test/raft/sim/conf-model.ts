@@ -1,6 +1,6 @@
 /**
- * What conf changes do to members, written a second time from the rules instead of from the core:
- * what the checker believes. Pure functions over ConfState.
+ * The checker's model of configuration changes, written from the rules independently of the core. All functions are pure functions over
+ * ConfState.
  */
 import {
   CONF_ADD_LEARNER,
@@ -20,7 +20,7 @@ interface Sets {
   readonly learnersNext: Set<number>;
 }
 
-/** The members after the change; undefined when it does not fit and must be rejected. */
+/** Returns the configuration after the change, or undefined if the change must be rejected. */
 export function changed(before: ConfState, change: AnyConfChange): ConfState | undefined {
   const singles: readonly ConfChangeSingle[] = change.version === 1 ? [change] : change.changes;
   const transition = change.version === 1 ? TRANSITION_AUTO : change.transition;
@@ -59,7 +59,7 @@ function apply(sets: Sets, { type, nodeId }: ConfChangeSingle): void {
   } else if (type === CONF_ADD_LEARNER) {
     if (learners.has(nodeId)) return;
     voters.delete(nodeId);
-    // It still votes in the old half, and becomes a learner with the end of it.
+    // The node still votes in the outgoing half, and becomes a learner when the joint configuration ends.
     if (isVoting && outgoing.has(nodeId)) learnersNext.add(nodeId);
     else learners.add(nodeId);
   } else if (type === CONF_REMOVE_NODE) {
@@ -87,7 +87,7 @@ function distance(before: readonly number[], after: ReadonlySet<number>): number
 
 const ascending = (a: number, b: number): number => a - b;
 
-/** A majority of the voters and, while a joint change is under way, of the voters before it. */
+/** True for a majority of the voters and, in a joint configuration, also of the outgoing voters. */
 export function isQuorum(conf: ConfState, has: (id: number) => boolean): boolean {
   return isMajority(conf.voters, has) && isMajority(conf.votersOutgoing, has);
 }
@@ -99,12 +99,12 @@ function isMajority(ids: readonly number[], has: (id: number) => boolean): boole
   return count * 2 > ids.length;
 }
 
-/** In any role. */
+/** True if the node is a member in any role. */
 export function isMember(conf: ConfState, id: number): boolean {
   return conf.voters.includes(id) || conf.learners.includes(id) || conf.votersOutgoing.includes(id);
 }
 
-/** One line; equal states give equal lines. */
+/** Formats a configuration as one line. Equal configurations give equal lines. */
 export function confText(conf: ConfState): string {
   const part = (name: string, ids: readonly number[]): string =>
     ids.length === 0 ? '' : ` ${name}=${ids.join(',')}`;

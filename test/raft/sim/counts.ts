@@ -1,4 +1,4 @@
-/** What happened, added up: whether a run was worth anything is seen here. */
+/** Counts the events of a run, which show whether the run exercised enough. */
 
 export class Counts {
   leaders = 0;

@@ -41,7 +41,7 @@ export function main({ settings, isJson }: SimArguments): number {
   return result.violation === undefined && problems.length === 0 ? 0 : 1;
 }
 
-/** @throws RangeError for what is no positive integer, TypeError for an unknown flag */
+/** Parses the flags. @throws RangeError for a value that is not a positive integer, TypeError for an unknown flag */
 export function readSettings(args: string[]): SimArguments {
   const { values } = parseArgs({
     args,

@@ -1,7 +1,6 @@
 /**
- * Messages between simulated nodes: kept in the order they were sent, taken out in any. Links are
- * one-way and may be cut. Snapshots that are lost are reported to `onSnapshotLost`, as the duty of a
- * transport is.
+ * Holds the messages between simulated nodes in send order, and delivers them in any order. Links are one-way and may be cut. A lost
+ * snapshot is reported to `onSnapshotLost`, as a real transport must do.
  */
 import type { Prng } from '../../../src/base/prng.js';
 import { Message, MSG_SNAP } from '../../../src/raft/core/index.js';
@@ -12,7 +11,7 @@ interface InFlight {
 }
 
 const IN_FLIGHT_MAX = 300;
-/** One of so many messages that arrive is kept, to arrive once more much later; so many are kept. */
+/** One delivered message in KEPT_OF is kept for a much later duplicate delivery, up to KEPT_MAX messages. */
 const KEPT_OF = 4;
 const KEPT_MAX = 64;
 
@@ -22,7 +21,7 @@ export class Network {
   #taken = 0;
   readonly #cut = new Set<number>();
   readonly #ageMax: number;
-  /** Cut links keep what is on them until they are healed; else it is lost. */
+  /** If true, a cut link holds its messages until it heals. Otherwise they are lost. */
   readonly #isHolding: boolean;
   readonly #onSnapshotLost: (m: Message) => void;
   /** Ticks of the fastest clock. */
@@ -43,12 +42,12 @@ export class Network {
     if (this.#queue.length > IN_FLIGHT_MAX) this.drop(0);
   }
 
-  /** Place of the first message that is meant, or -1. */
+  /** Returns the position of the first matching message, or -1. */
   find(isMeant: (m: Message) => boolean): number {
     return this.#queue.findIndex(({ message }) => isMeant(message));
   }
 
-  /** Takes the message out; undefined when its link is cut, or it is too old. */
+  /** Removes and returns a message. Returns undefined if its link is cut or the message is too old. */
   take(at: number): Message | undefined {
     const taken = this.#queue[at] as InFlight;
     if (at === 0) this.#queue.shift();
@@ -70,13 +69,13 @@ export class Network {
     if (dropped !== undefined) this.#lose(dropped.message);
   }
 
-  /** The copy is the youngest, with the age of its original. */
+  /** Appends a duplicate to the queue, with the age of its original. */
   duplicate(at: number): void {
     const { message, sentAt } = this.#queue[at] as InFlight;
     this.#queue.push({ message: copyOf(message), sentAt });
   }
 
-  /** Sends one again that arrived some time ago. */
+  /** Sends a message again that was delivered some time ago. */
   repeat(random: Prng): void {
     if (this.#kept.length === 0) return;
     const { message, sentAt } = this.#kept[random.below(this.#kept.length)] as InFlight;
@@ -106,7 +105,7 @@ export class Network {
   }
 }
 
-/** A receiver owns its message, so a repeated one needs two. */
+/** Copies a message for a repeated delivery, because a receiver owns its message. */
 function copyOf(m: Message): Message {
   return Object.assign(new Message(m.type, m.to), m);
 }

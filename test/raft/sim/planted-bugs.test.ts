@@ -28,7 +28,7 @@ describe(`a bug is found within ${SEEDS} seeds`, () => {
 });
 
 describe('a violation', () => {
-  it('is shrunk to a few steps and told with a trace and the command that repeats it', () => {
+  it('is shrunk to a few steps, and reported with a trace and the command that reproduces it', () => {
     const bug = PLANTED_BUGS.find(({ name }) => name === 'two conf changes are in flight');
     const undo = bug?.plant();
     try {

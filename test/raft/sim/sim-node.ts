@@ -1,7 +1,6 @@
 /**
- * A simulated node: the replica with its disk, its state machine and the work it has taken on. Does
- * the duties of an embedder stage by stage, and may stop between any two of them, or crash. After
- * every call of the replica the checker looks.
+ * A simulated node: a replica with its disk, its state machine and its pending work. It performs the duties of an embedder in stages, and
+ * may pause or crash between any two. The checker runs after every call into the replica.
  */
 import { RaftError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
@@ -35,10 +34,10 @@ const SEND = 3;
 const APPLY = 4;
 const ADVANCE = 5;
 
-/** Stages or items of work in one go; a node that still has more goes on later. */
+/** The most stages or work items in one turn. A node that has more continues later. */
 const WORK_MAX = 24;
 
-/** What a node does to the world around it. */
+/** The node's interface to the simulation. */
 export interface World {
   readonly checker: Checker;
   readonly counts: Counts;
@@ -53,7 +52,7 @@ export class SimNode implements Watched {
   readonly #world: World;
   readonly #core: CoreOptions;
   readonly #options: NodeOptions;
-  /** Election timeouts; goes on across restarts. */
+  /** Draws election timeouts, and keeps its state across restarts. */
   readonly #random: Prng;
   app = new StateMachine(0, 0, new ConfState());
   confInForce = new ConfState();
@@ -64,7 +63,7 @@ export class SimNode implements Watched {
   #stage = IDLE;
   #ready: Ready | undefined = undefined;
   #appendWork: Message[] = [];
-  /** Written, and not yet synced. */
+  /** The work that is written but not yet synced. */
   #writtenWork: Message[] = [];
   #applyWork: Message[] = [];
 
@@ -81,7 +80,7 @@ export class SimNode implements Watched {
     };
   }
 
-  /** A new group: every member has this state, durable and applied. */
+  /** Installs the initial state of a new group, which is durable and applied on every member. */
   install(snapshot: Snapshot): void {
     this.disk.write({ snapshot, hardState: new HardState(snapshot.term, 0, snapshot.index) });
     this.disk.sync();
@@ -116,7 +115,7 @@ export class SimNode implements Watched {
     this.raft.bootstrap(peers);
     this.confInForce = new ConfState(peers.map((peer) => peer.id));
     this.#world.checker.observe(this);
-    // Durable before the node counts as started: a crash before would be a start from nothing.
+    // The state must be durable before the node counts as started, because an earlier crash would restart it empty.
     this.work(this.#random, 0, true);
   }
 
@@ -145,7 +144,7 @@ export class SimNode implements Watched {
     };
   }
 
-  /** Calls the replica; what it refuses as a matter of course is no error. Does nothing when crashed. */
+  /** Calls the replica, and ignores the refusals that are expected. Does nothing if the node has crashed. */
   call(what: (raft: RaftNode) => void): boolean {
     const { raft } = this;
     if (raft === undefined) return false;
@@ -172,7 +171,7 @@ export class SimNode implements Watched {
     );
   }
 
-  /** Does what there is to do, stopping before any part of it by chance. `isUrgent`: slow disks, too. */
+  /** Does the pending work, and may randomly pause before any part. If `isUrgent` is set, slow disks work too. */
   work(random: Prng, pausePercent: number, isUrgent: boolean): void {
     const { diskPercent } = this.#options;
     const isDiskUp = isUrgent || diskPercent === 100 || random.chance(diskPercent, 100);
@@ -187,7 +186,7 @@ export class SimNode implements Watched {
     }
   }
 
-  /** A snapshot of what is applied, and the log without what it holds, `kept` entries excepted. */
+  /** Takes a snapshot of the applied state, and truncates the log up to it, except for `kept` entries. */
   compact(kept: number): boolean {
     const { applied } = this.app;
     const { visible } = this.disk;
@@ -199,7 +198,7 @@ export class SimNode implements Watched {
     return true;
   }
 
-  /** Applied its own removal, or never was a member. */
+  /** True if the node has applied its own removal, or never was a member. */
   get isStranger(): boolean {
     return !isMember(this.confInForce, this.id);
   }
@@ -252,7 +251,7 @@ export class SimNode implements Watched {
     }
   }
 
-  /** False when there is nothing to do but what the disk does not get on with. */
+  /** Returns false if all remaining work is blocked by the disk. */
   #workAsync(random: Prng, isDiskUp: boolean): boolean {
     const raft = this.#mustRun();
     const choice = random.below(4);
@@ -287,7 +286,7 @@ export class SimNode implements Watched {
     this.#writtenWork.push(m);
   }
 
-  /** One sync for everything that was written; then the acknowledgements. */
+  /** Syncs everything that was written, and then sends the acknowledgements. */
   #finishWritten(): void {
     const done = this.#writtenWork;
     this.#writtenWork = [];
@@ -371,7 +370,7 @@ export class SimNode implements Watched {
   }
 }
 
-/** Proposals without a leader, and answers of strangers: they happen. */
+/** True for errors that occur in normal operation: proposals without a leader, and responses from unknown peers. */
 function isExpected(error: unknown): boolean {
   if (error instanceof RaftError) return error.reason === 'unknown-peer';
   return error instanceof Error && error.name === 'ProposalDroppedError';

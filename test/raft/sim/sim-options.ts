@@ -1,4 +1,4 @@
-/** What a seed decides before the first step: members, options of the core, clocks, disks, network. */
+/** The settings that a seed determines before the first step: members, core options, clocks, disks and network. */
 import type { Prng } from '../../../src/base/prng.js';
 import { NO_LIMIT, READ_ONLY_LEASE_BASED, type RaftConfig } from '../../../src/raft/core/index.js';
 
@@ -6,34 +6,34 @@ export type CoreOptions = Omit<RaftConfig, 'id' | 'storage' | 'random' | 'applie
 
 export interface NodeOptions {
   readonly isAsync: boolean;
-  /** The state machine is durable with every entry; else it restarts from the last snapshot. */
+  /** If true, the state machine is durable after every entry. Otherwise it restarts from the last snapshot. */
   readonly isAppDurable: boolean;
-  /** A Ready is one write; else entries come before the hard state. */
+  /** If true, a Ready is one atomic write. Otherwise the entries are written before the hard state. */
   readonly hasAtomicWrites: boolean;
-  /** Percent: the disk gets on with asynchronous writes while the node works. */
+  /** The probability in percent that the disk makes progress on asynchronous writes while the node works. */
   readonly diskPercent: number;
 }
 
 export interface SimOptions {
-  /** All there are, members or not yet: ids 1 ... nodeCount. */
+  /** The number of nodes, including those that are not members yet. Their ids are 1 ... nodeCount. */
   readonly nodeCount: number;
   readonly voters: readonly number[];
   readonly learners: readonly number[];
-  /** The group starts with bootstrap(); else from a snapshot. */
+  /** If true, the group starts with bootstrap(). Otherwise it starts from a snapshot. */
   readonly isBootstrapped: boolean;
   readonly nodes: readonly NodeOptions[];
   readonly core: CoreOptions;
   /** All clocks tick together. */
   readonly isLockstep: boolean;
-  /** Older messages are lost, ticks. Only matters to leases. */
+  /** Messages older than this many ticks are lost. This matters only for leases. */
   readonly messageAgeMax: number;
-  /** What is on a cut link arrives after all, when the link is healed. */
+  /** If true, the messages on a cut link are delivered when the link heals. */
   readonly isCutHolding: boolean;
-  /** Percent: a node with something to do does it in a step. */
+  /** The probability in percent that a node does its pending work in a step. */
   readonly workPercent: number;
-  /** Percent: it stops between two stages of handling a Ready. */
+  /** The probability in percent that a node pauses between two stages of handling a Ready. */
   readonly pausePercent: number;
-  /** Percent: the next message delivered is any, instead of the oldest. */
+  /** The probability in percent that a random message is delivered instead of the oldest. */
   readonly reorderPercent: number;
   /** Most messages delivered in one step. */
   readonly burst: number;
@@ -80,7 +80,7 @@ function drawCore(random: Prng, isLease: boolean): CoreOptions {
   const inflightBytesMax = pick(random, NO_LIMIT, NO_LIMIT, 256, 1000);
   return {
     heartbeatTicks,
-    // Short timeouts for leases, so that they run out while the group is cut apart.
+    // Leases get short timeouts, so that they expire during a partition.
     electionTicks: heartbeatTicks + (isLease ? pick(random, 2, 3) : pick(random, 2, 3, 4, 6, 10)),
     preVote: random.chance(1, 3),
     checkQuorum: isLease || random.chance(1, 3),
@@ -99,7 +99,7 @@ export function pick<T>(random: Prng, ...choices: readonly T[]): T {
   return choices[random.below(choices.length)] as T;
 }
 
-/** One line. */
+/** Formats the options as one line. */
 export function optionsText(options: SimOptions): string {
   return JSON.stringify(options, (_, value: unknown) => (value === NO_LIMIT ? 'none' : value));
 }

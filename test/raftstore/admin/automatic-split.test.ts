@@ -65,7 +65,7 @@ const THREE_FAILURES = [1, 2, 3].map(() => 'automatic split failed and will be r
 it.each<[string, Partial<AutoSplitterHost>]>([
   ['a store is unreachable', { isReachable: (storeId) => storeId === 1 }],
   ['PD is down', { pd: { ids: () => Promise.reject(new Error('no PD')) } }],
-])('creates no replica and goes on with the other regions when %s', async (_, host) => {
+])('creates no replica and continues with the other regions when %s', async (_, host) => {
   expect(await checkOnce(host)).toEqual({ requests: [], events: THREE_FAILURES });
 });
 

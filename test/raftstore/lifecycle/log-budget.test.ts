@@ -6,7 +6,7 @@ import { type RegionLog, SLOT_BYTES } from '../../../src/raft/log/region-log.js'
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';
 import { LogBudget, logLimitsFor } from '../../../src/raftstore/lifecycle/log-budget.js';
 
-/** With entries of one byte each. */
+/** Returns a fake log whose entries have one byte each. */
 const logOf = (dataBytes: number): RegionLog =>
   ({ dataBytes, length: dataBytes, indexWithin: (bytes: number) => bytes }) as unknown as RegionLog;
 

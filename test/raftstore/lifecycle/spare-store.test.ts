@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
 import { StoreGroup } from '../store-group.js';
 
-it('a store that has none of the first regions waits to be added, also behind a restart', async () => {
+it('a store that has none of the initial regions waits to be added, also after a restart', async () => {
   const region = { regionId: 1, start: undefined, end: undefined, members: [1, 2] };
   const group = new StoreGroup(1, { regions: [region] });
   await group.start(3, true);
-  // It hears of the members before these have agreed.
+  // The store receives the peers' bootstrap messages before they have agreed.
   for (const storeId of region.members) {
     const note = { regionId: 1, storeId, peerId: 10 + storeId, kept: undefined, isStarted: false };
     group.stores.get(3)?.store.receive(storeId, [{ kind: 'first-start', note }]);

@@ -1,4 +1,4 @@
-/** A read names the moment that it shows, also when the engine is ahead of what the region knows to be applied. */
+/** A read returns the timestamp of its snapshot, also if the engine is ahead of the region's applied state. */
 import { expect, it } from 'vitest';
 import { openClusterDb } from '../../../src/engine/region/cluster-db.js';
 import { openDb } from '../../../src/engine/db.js';
@@ -11,7 +11,7 @@ import { RegionReader, TIME_UNKNOWN } from '../../../src/raftstore/read/region-r
 
 const utf8 = new TextEncoder();
 
-it('shows nothing that came later than the moment it names', async () => {
+it('shows no write later than the timestamp that it returns', async () => {
   const first = createSimEnv(1, undefined, { startJob });
   await (await openDb(first, '/db')).close();
   writeMode(first.fs, '/db', { mode: 'cluster' });
@@ -33,7 +33,7 @@ it('shows nothing that came later than the moment it names', async () => {
     return result.values.map((found) => found && new TextDecoder().decode(found.value));
   };
   expect(read(100, false)).toEqual(['old', 'old', undefined]);
-  // The next entry is in the engine, and its region has not heard of it.
+  // The next entry is already in the engine, but its region does not know that yet.
   await write('a', 'new', 200);
   await write('b', '', 200);
   await write('c', 'new', 200);

@@ -1,4 +1,4 @@
-/** Two regions on three stores, whose rows lie in one table per store, and the means to corrupt that table. */
+/** Two regions on three stores, whose rows are in one table per store, and helpers that corrupt that table. */
 import { expect } from 'vitest';
 import { CorruptionError } from '../../../src/base/errors.js';
 import { encodeKey, FAMILY_DEFAULT } from '../../../src/engine/key.js';

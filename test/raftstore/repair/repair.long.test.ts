@@ -1,4 +1,4 @@
-/** A store that meets corruption gives up its leaderships, and fetches the affected replicas again. */
+/** A store that detects corruption gives up its leaderships, and fetches the affected replicas again. */
 import { describe, expect, it } from 'vitest';
 import { CorruptionError, IoError } from '../../../src/base/errors.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM, locksOf } from '../../../src/engine/key.js';
@@ -65,7 +65,7 @@ describe('a bad sector', () => {
     await world.close();
   });
 
-  it('is quarantined when the export of a snapshot meets it', async () => {
+  it('is quarantined when the export of a snapshot reads it', async () => {
     const world = await new CorruptGroup(1).start();
     const { path } = world.table(1);
     world.disk(1).injectFault({ op: 'read', path, errno: 'EIO', times: Infinity });
@@ -75,7 +75,7 @@ describe('a bad sector', () => {
     await world.close();
   });
 
-  it('is quarantined when a compaction meets it', async () => {
+  it('is quarantined when a compaction reads it', async () => {
     const world = await new CorruptGroup(1, { engine: { autoCompaction: true } }).start();
     const { path } = world.table(2);
     world.disk(2).injectFault({ op: 'read', path, errno: 'EIO', times: Infinity });
@@ -173,7 +173,7 @@ describe('a repair', () => {
     };
     store.repair.replace(1, 'its digest differs');
     await group.until(() => offers.length > 0);
-    // The truncation notes an applied index above that of the snapshot, and its sync outlasts the whole repair.
+    // The truncation records an applied index above that of the snapshot, and its sync outlasts the whole repair.
     const sync = db.db.sync.bind(db.db);
     const syncs: (() => void)[] = [];
     const index = world.peerOn(1, 1)?.region.applied ?? 0;
@@ -246,7 +246,7 @@ describe('a repair', () => {
     await world.close();
   });
 
-  it('starts when a compaction meets the corruption, and compaction goes on', async () => {
+  it('starts when a compaction detects the corruption, and compaction continues', async () => {
     const engine = { autoCompaction: true, l0CompactionTrigger: 3 };
     const world = await new CorruptGroup(9, { engine }).start();
     world.corruptBlock(2, 'a20');
@@ -260,7 +260,7 @@ describe('a repair', () => {
     await world.close();
   });
 
-  it('starts when the export of a snapshot meets the corruption', async () => {
+  it('starts when the export of a snapshot detects the corruption', async () => {
     const world = await new CorruptGroup(10).start();
     world.corruptBlock(1, 'a20');
     world.store(2).store.repair.replace(1, 'its digest differs');
@@ -360,7 +360,7 @@ describe('a corrupt table stays as it is', () => {
     await world.close();
   });
 
-  it('if it is the only copy', async () => {
+  it('if it belongs to the only replica', async () => {
     const world = await new CorruptGroup(17).start();
     const voters = (): number | undefined => world.peerOn(1, 1)?.region.stores.size;
     for (const storeId of [3, 2]) {

@@ -49,7 +49,7 @@ async function started() {
 }
 
 describe('the scrub', () => {
-  it('reads every file of a sound store past the caches, and finds nothing', async () => {
+  it('reads every file of an intact store, bypassing the caches, and finds nothing', async () => {
     const { db, disk, pathOf, scrub } = await started();
     const before = db.db.stats().cache;
     const { found, metrics } = await scrub();
@@ -73,7 +73,7 @@ describe('the scrub', () => {
     expect((await scrub()).files).toEqual([pathOf(ending)]);
   });
 
-  it('does not take one failed read of the Raft log for corruption', async () => {
+  it('does not mistake one failed read of the Raft log for corruption', async () => {
     const { disk, pathOf, scrub } = await started();
     const fault = disk.injectFault({ op: 'read', path: pathOf('.rlog'), errno: 'EIO' });
     expect([(await scrub()).found, fault.hits]).toEqual([[], 1]);
@@ -106,7 +106,7 @@ describe('the scrub', () => {
     expect((await scrub()).found).toEqual([]);
   });
 
-  it('takes an unreadable sector and a missing file for corruption, but not a lack of descriptors', async () => {
+  it('treats an unreadable sector and a missing file as corruption, but not a lack of descriptors', async () => {
     const { disk, pathOf, scrub } = await started();
     const table = pathOf('.sst');
     const short = disk.injectFault({ op: 'open', path: table, errno: 'EMFILE', times: Infinity });

@@ -148,7 +148,7 @@ describe('a snapshot transfer', () => {
   });
 });
 
-describe('the log behind a snapshot', () => {
+describe('the log after a snapshot', () => {
   const GIVEN_UP = 'cannot keep the log for a replica that catches up';
 
   /** Writes during the transfer, and delays the appends after it. Returns the group once the new replica votes. */

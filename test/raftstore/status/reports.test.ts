@@ -5,7 +5,7 @@ import type { Pd } from '../../../src/rpc/messages/pd.js';
 import type { NodeStatus } from '../../../src/rpc/messages/status.js';
 import { regionOf, statusOf } from '../../pd/reports.js';
 
-/** Reports within twelve seconds, of a store with so many regions. */
+/** Counts the reports that a store with this many regions sends within twelve seconds. */
 async function reportsWith(regions: number): Promise<number> {
   const clock = new SimClock();
   let reports = 0;
@@ -30,7 +30,7 @@ async function reportsWith(regions: number): Promise<number> {
   return reports;
 }
 
-it('a store with many regions tells of them less often', async () => {
+it('a store with many regions reports less often', async () => {
   expect(await reportsWith(3)).toBe(12);
   expect(await reportsWith(2_000)).toBe(6);
   expect(await reportsWith(10_000)).toBe(3);

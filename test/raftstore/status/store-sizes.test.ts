@@ -5,7 +5,7 @@ import { StoreSizes } from '../../../src/raftstore/status/store-sizes.js';
 import { type OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
 import { StoreGroup } from '../store-group.js';
 
-it('a replica that waits for its first copy takes nothing of what its store holds', async () => {
+it("a replica that waits for its first snapshot counts none of its store's data as its size", async () => {
   const group = new StoreGroup(1);
   await group.startAll();
   for (let i = 0; i < 20; i++) await group.put(`k${i}`, 'v'.repeat(1000));

@@ -50,7 +50,7 @@ describe('the confirmed time', () => {
     expect(clocks.confirmedBy(() => [1, 2, 3]).nowMs()).toBe(SIM_START_MS);
   });
 
-  it('includes the largest offset that it has heard', () => {
+  it('includes the largest offset that it has received', () => {
     const clocks = new NodeClocks(new SimClock(), 1, 5);
     clocks.raiseOffset(DAY_MS);
     clocks.raiseOffset(7);

@@ -79,7 +79,7 @@ describe('a hibernating region', () => {
     expect((await two.group.ask(follower, digest)).failure?.code).toBe('NOKV_CHANGED');
     expect(await two.lock(two.transaction(old, 'b'), 'b', 'x')).toBe('NOKV_CONFLICT');
     expect(await two.read('a', old)).toBe('NOKV_CONFLICT');
-    // Region 2 has not woken, and the restarted stores never hear the safe point again.
+    // Region 2 has not woken, and the restarted stores never receive the safe point again.
     two.pd.points = { safePoint: 0, released: 0 };
     for (const id of IDS) two.group.kill(id, id);
     await two.group.startAll(false);

@@ -1,4 +1,4 @@
-/** What each rule of transactions over several regions is for. */
+/** Shows that each safety rule of transactions over several regions is necessary. */
 import { describe, expect, it } from 'vitest';
 import { RULES, type Rule } from './transaction-rules.js';
 import { TwoRegions } from '../two-regions.js';

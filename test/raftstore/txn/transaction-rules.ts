@@ -1,6 +1,6 @@
 /**
- * The rules that transactions over several regions rest on: for each a short story in which it matters, and a way to switch it off from
- * outside, so that the story ends differently.
+ * The rules on which transactions over several regions depend. Each rule has a scenario in which it matters, and a patch that disables the
+ * rule so that the scenario ends differently.
  */
 import { EntryReader } from '../../../src/engine/read/entry-reader.js';
 import { FAMILY_DEFAULT, commitRecordsOf } from '../../../src/engine/key.js';
@@ -16,15 +16,15 @@ import { patch, type Undo } from '../../patch.js';
 import type { TwoRegions } from '../two-regions.js';
 
 export interface Rule {
-  /** What happens. */
+  /** The description of the scenario. */
   readonly story: string;
-  /** What is seen at its end. */
+  /** Runs the scenario, and returns its observations. */
   readonly run: (two: TwoRegions) => Promise<readonly string[]>;
   readonly expected: readonly string[];
   readonly switchOff: () => Undo;
 }
 
-/** Versions follow what the region knows, without a question. */
+/** Makes a region assign timestamps from its own state, without a request to PD. */
 export const askNobody = (): Undo =>
   patch(StoreTimestamps.prototype, 'next', () => (_, above) => Promise.resolve(Math.max(1, above)));
 
@@ -50,7 +50,7 @@ export const RULES: readonly Rule[] = [
     story: 'a snapshot does not show a later write without the earlier one of another region',
     run: async (two) => {
       const early = await two.timestamp();
-      // The second region has heard of a later moment, and the first one has not.
+      // The second region has seen a later timestamp than the first.
       await two.read('z', await two.timestamp());
       await two.write('z', 'earlier');
       await two.write('a', 'later');
@@ -76,7 +76,7 @@ export const RULES: readonly Rule[] = [
       'an old moment is refused when a region has written on its own since, under another leader',
     run: async (two) => {
       await two.write('a', '1');
-      // Clocks of stores are behind that of the control plane.
+      // The clocks of the stores lag behind that of PD.
       two.pd.last = timestampOf(two.group.clock.nowMs() + 4_000);
       const moment = await two.timestamp();
       const before = await two.read('a', moment);

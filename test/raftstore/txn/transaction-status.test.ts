@@ -1,4 +1,4 @@
-/** What a region answers about a transaction of which it has no record, and about a timestamp that it has not heard of. */
+/** Tests how a region responds about a transaction of which it has no record, and about a timestamp that it has not seen. */
 import { expect, it, vi } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { timestampOf, wallMsOf } from '../../../src/raftstore/region/timestamp.js';
@@ -48,7 +48,7 @@ it('does not report a rollback for a commit whose record is compacted away', asy
   await two.close();
 });
 
-it('takes a read from below the safe point for changed, because a delete may be gone', async () => {
+it('treats a read from below the safe point as changed, because a delete may have been dropped', async () => {
   const two = await new TwoRegions(3).start();
   await two.write('a', 'old');
   const since = await two.timestamp();
@@ -105,7 +105,7 @@ it('asks PD before it refuses a timestamp as invented', async () => {
   const two = await new TwoRegions(4).start();
   await two.write('a', 'old');
   const aheadBy = (ms: number): number => timestampOf(two.group.clock.nowMs() + ms);
-  // A new leader of PD continues a minute later, and the stores have not heard of that.
+  // A new leader of PD continues a minute later, and the stores do not know that yet.
   two.pd.last = aheadBy(60_000);
   const valid = two.pd.last;
   two.pd.isAway = true;

@@ -1,4 +1,4 @@
-/** Ranges that are emptied by a write: whole, or not at all. */
+/** A write clears key ranges atomically. */
 import { expect, it } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import type { RpcResponse } from '../../../src/rpc/messages/calls.js';
@@ -16,7 +16,7 @@ function clear(stores: StoreGroup, start?: string, end?: string): Promise<RpcRes
   return stores.do({ kind: 'write', conditions: [], clears, operations }, stores.name());
 }
 
-it('a write empties a range, with what is in flight, before its own operations', async () => {
+it('a write clears a range, including writes in flight, before its own operations', async () => {
   const stores = new StoreGroup(4);
   await stores.startAll();
   for (const key of ['a', 'b', 'last']) await stores.put(key, 'first');
@@ -29,7 +29,7 @@ it('a write empties a range, with what is in flight, before its own operations',
   await stores.closeAll();
 });
 
-it('refuses to clear more than goes into one write, and has done nothing then', async () => {
+it('refuses to clear more rows than fit in one write, and changes nothing', async () => {
   const stores = new StoreGroup(5);
   await stores.startAll();
   const value = new Uint8Array(0);

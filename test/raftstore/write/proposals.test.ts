@@ -62,7 +62,7 @@ describe('Proposals', () => {
     expect(settled.map(({ isApplied }) => isApplied)).toEqual([false, true]);
   });
 
-  it('goes on behind a proposal that never got into the log', () => {
+  it('continues after a proposal that never got into the log', () => {
     const proposals = new Proposals();
     const [lost, kept] = [propose(proposals, 'lost'), propose(proposals, 'kept')];
     place(proposals, kept, 4, 2);

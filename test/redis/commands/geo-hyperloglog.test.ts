@@ -1,4 +1,4 @@
-/** Large geo sets and HyperLogLogs, against plain models and a real redis-server. SEED=n runs another seed, RUNS=n so many. */
+/** Compares large geo sets and HyperLogLogs with simple models and a real redis-server. SEED=n runs another seed, and RUNS=n runs n. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { coveringRanges, distanceWithin } from '../../../src/redis/commands/geo/area.js';

@@ -44,7 +44,7 @@ describe('keysWithFlags', () => {
 });
 
 describe('keySpecsOf', () => {
-  it('fits the command: who writes says so, and all keys of its entry are told', () => {
+  it('matches the command: writes are flagged, and all keys of its entry are listed', () => {
     for (const { command } of table.entries) {
       const specs = keySpecsOf(command);
       expect(specs.length > 0, command.name).toBe(command.keys[0] > 0);

@@ -7,7 +7,7 @@ const BORDERS = [0, 4096, 8192, 61_440, 65_536, 69_632, 262_144, 266_240, 528_38
 const LENGTHS = [0, 1, 2, 9, 4095, 4096, 4097, 9000, 70_000];
 const TYPES = ['u1', 'u8', 'i13', 'u63', 'i64'];
 
-/** With few keys, most commands meet a large string. */
+/** There are few keys, so that most commands hit a large string. */
 const key = (random: Prng): string => pick(random, KEYS.slice(0, 4));
 const near = (random: Prng, unit: number): number =>
   Math.max(

@@ -1,6 +1,6 @@
 /**
- * Random stream commands. None of them waits. Most ids are `5-n`, so that commands meet each other's entries. An entry
- * is idle for moments or for decades.
+ * Generates random stream commands that never block. Most ids are `5-n`, so that commands hit each other's entries. An entry is idle either
+ * very briefly or for decades.
  */
 import type { Prng } from '../../../src/base/prng.js';
 import type { Answer } from './command-runner.js';
@@ -162,7 +162,7 @@ const VARYING = new Set([
   'active-time',
 ]);
 
-/** An answer of XINFO or XPENDING with nil for times, and for sizes of Redis' own structures. */
+/** Replaces the times and the sizes of Redis' internal structures with nil in a reply of XINFO or XPENDING. */
 export function withoutStreamTimes(answer: Answer): Answer {
   if (!Array.isArray(answer)) return answer;
   const items = answer as readonly Answer[];

@@ -76,7 +76,7 @@ export class RespClient {
     return Array.from({ length: Number(rest) * (type === '%' ? 2 : 1) }, () => this.#value());
   }
 
-  /** So many bytes, and the line end behind them. */
+  /** Consumes `length` bytes and the line end after them. */
   #take(length: number): Buffer {
     const start = this.#at;
     if (length < 0 || start + length + 2 > this.#input.length) throw INCOMPLETE;

@@ -1,6 +1,6 @@
 /**
- * One seed of random commands over sockets, to nokv and to a real Redis: in RESP2 or RESP3, in two databases, plain, in MULTI
- * and in scripts. scripts/drivers/redis-fuzz.mjs runs it.
+ * Sends one seed of random commands over sockets to nokv and to a real Redis. It uses RESP2 or RESP3 and two databases, and runs commands
+ * directly, in MULTI and in scripts. scripts/drivers/redis-fuzz.mjs runs it.
  */
 import { Prng } from '../../../src/base/prng.js';
 import { quoted } from './command-runner.js';
@@ -15,7 +15,7 @@ const PIPELINES = 8;
 const PIPELINE_CALLS = 50;
 const SCRIPT = 'return redis.pcall(unpack(ARGV))';
 
-/** What is sent, and the command whose answer comes back. */
+/** The request that is sent, and the command whose reply it returns. */
 interface Call {
   readonly sent: readonly Buffer[];
   readonly meant: readonly Buffer[];
@@ -32,9 +32,9 @@ function drawCalls(random: Prng, seed: number): Call[] {
   if (chance === 2) return [plain('COPY', key(random), key(random), 'DB', db, 'REPLACE')];
   if (chance === 3) return [random.chance(1, 4) ? plain('FLUSHDB') : plain('SWAPDB', '0', db)];
   const meant = commandsOfSeed(seed)(random);
-  // Redis counts what has expired and was not looked at since.
+  // Redis counts expired keys until they are accessed.
   if (String(meant[0]) === 'DBSIZE') return [plain('TOUCH', ...KEYS), plain('DBSIZE')];
-  // SORT of Redis looks at an errno that an earlier command may have left. Reading a score clears it.
+  // Redis' SORT checks an errno that an earlier command may have left. Parsing a score clears it.
   if (/^sort/i.test(String(meant[0])))
     return [plain('ZADD', 'none', 'XX', '1.5', 'm'), { sent: meant, meant }];
   if (chance < 14) return [{ sent: [...wordsOf('EVAL', SCRIPT, '0'), ...meant], meant }];

@@ -1,4 +1,4 @@
-/** What a comparison with Redis cannot show of sorted sets: scans in steps, chance, events and RESP3. */
+/** Tests the aspects of sorted sets that a comparison with Redis cannot show: incremental scans, randomness, events and RESP3. */
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { ALL_KEYS } from '../../../src/redis/backend.js';

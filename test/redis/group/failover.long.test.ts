@@ -128,7 +128,7 @@ describe('Sentinel on a cluster', () => {
     );
   });
 
-  it('takes the handshake of StackExchange.Redis for a data connection or for a Sentinel connection', async () => {
+  it('accepts the handshake of StackExchange.Redis for a data connection or for a Sentinel connection', async () => {
     const world = new GroupWorld(1, []);
     await world.startAll(2);
     const shown = async (n: number, ...commands: string[]) => {

@@ -28,7 +28,7 @@ describe.each([
   ['a cluster', (): Promise<Backend> => cluster.serve()],
   ['a cluster of four regions', (): Promise<Backend> => split.serve()],
 ])('on %s', (_, open) => {
-  it('FLUSHDB leaves other databases alone, also their writes that are under way', async () => {
+  it('FLUSHDB leaves other databases alone, including their writes in flight', async () => {
     const backend = await open();
     await Promise.all([0, 1, 2].map((db) => run(backend, db, 'MSET', '', 'e', ...pairs(1500))));
     const answers = await Promise.all([
@@ -50,7 +50,7 @@ describe.each([
     expect(await run(backend, 0, 'RANDOMKEY')).toBe('nil');
   });
 
-  it('a key that looks like a row of another database is a key of its own', async () => {
+  it('a key that looks like a row of another database is a separate key', async () => {
     const backend = await open();
     const lookalike = textOf(rowKeyOf(3, bytes('a')));
     await run(backend, 3, 'SET', 'a', 'three');
@@ -104,7 +104,7 @@ describe.each([
     expect(await read(backend, 0, 'replaced')).toBe('string');
   });
 
-  it('a body that reads a thousand keys that it has not named runs a few times', async () => {
+  it('a command closure that reads a thousand undeclared keys runs only a few times', async () => {
     const backend = await open();
     await run(backend, 0, 'MSET', ...pairs(1000));
     const drawn: number[] = [];

@@ -45,7 +45,7 @@ describe('blocked clients', () => {
     expect(await long.read()).toMatch(/^UNBLOCKED/);
   });
 
-  it('take nothing, and run nothing more, when they have gone', async () => {
+  it('pop nothing and run no further command once they have disconnected', async () => {
     const { peers, client } = await embedded();
     await peers.blocked('BLPOP a 0');
     const ended = await peers.blocked('BLPOP a 0', 'SET late 1');
@@ -59,7 +59,7 @@ describe('blocked clients', () => {
     expect([...peers.gateway.waitLines.all()]).toEqual([]);
   });
 
-  it('take nothing if they leave while CLIENT PAUSE holds their pop back', async () => {
+  it('pop nothing if they disconnect while CLIENT PAUSE delays their pop', async () => {
     const { peers, client } = await embedded();
     await client.ask('RPUSH a 1', 'CLIENT PAUSE 10000 WRITE');
     const worker = await peers.blocked('BLPOP a 0', 'SET late 1');
@@ -78,7 +78,7 @@ describe('blocked clients', () => {
     expect(await waiter.read(2)).toBe('OK, closed');
   });
 
-  it('get no element of a commit that fails, and do not sleep beside one that is back', async () => {
+  it('get no element of a failed commit, and are woken for an element that it restores', async () => {
     const { peers, client, env } = await embedded();
     await client.ask('RPUSH back 1');
     const served = await peers.blocked('BLPOP a 0');
@@ -90,7 +90,7 @@ describe('blocked clients', () => {
     expect(await late.read()).toBe('[back 1]');
   });
 
-  it('cost no body for other keys, and two for an element, when they are 10,000', async () => {
+  it('cost no command closure for other keys and two for an element, even if there are 10,000', async () => {
     const { peers, client, backend } = await embedded({ clientsMax: 20_000 });
     for (let i = 0; i < 10_000; i++) peers.connect().send(`BLPOP shared own${i} 0`);
     const bodies = vi.spyOn(backend, 'updateAtOnce');
@@ -100,7 +100,7 @@ describe('blocked clients', () => {
     expect(bodies).toHaveBeenCalledTimes(5);
   });
 
-  it('of a consumer group are not tried behind one that has found nothing', async () => {
+  it('of a consumer group are not tried after one that has found nothing', async () => {
     const { peers, client, backend } = await embedded();
     await client.ask('XGROUP CREATE s g $ MKSTREAM', 'XGROUP CREATE s h $');
     for (let i = 0; i < 50; i++)
@@ -113,7 +113,7 @@ describe('blocked clients', () => {
   });
 
   it.each(['DEL s', 'SET s v', 'RENAME s t', 'FLUSHALL', 'PEXPIRE s 50', 'SWAPDB 0 1'])(
-    'of a consumer group learn that the stream is gone after %s; plain readers wait on',
+    'of a consumer group learn that the stream is gone after %s; plain readers keep waiting',
     async (command) => {
       const { peers, client, env } = await embedded();
       await client.ask('XGROUP CREATE s g $ MKSTREAM');

@@ -42,12 +42,12 @@ export class Peer {
     readonly step: () => Promise<void>,
   ) {}
 
-  /** In one piece. Arguments have a space between them. */
+  /** Sends the commands in one chunk. Their arguments are separated by spaces. */
   send(...commands: string[]): void {
     this.socket.send(Buffer.concat(commands.map((command) => request(...command.split(' ')))));
   }
 
-  /** The next reply, if it is there. */
+  /** Returns the next reply, if it has arrived. */
   take(): string | undefined {
     this.#text += this.socket.takeReceived().toString('latin1');
     const [shown, end = 0] = parse(this.#text, 0) ?? [];

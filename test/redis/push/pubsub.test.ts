@@ -51,7 +51,7 @@ describe('publish and subscribe', () => {
     expect(await listener.read()).toBe('[pmessage * a kept]');
   });
 
-  it('cuts off who reads too little: at once above the hard limit, later above the soft one', async () => {
+  it('disconnects a slow reader at once above the hard limit, and later above the soft one', async () => {
     const { peers, client, env } = await embedded({ timeoutSeconds: 1 });
     peers.gateway.config.setAll([['client-output-buffer-limit', 'pubsub 100kb 30kb 5']]);
     const hard = await peers.after('PSUBSCRIBE *');
@@ -87,7 +87,7 @@ describe('publish and subscribe', () => {
 });
 
 describe('keyspace events', () => {
-  it('tells the chosen classes, with the database, and keys that expire', async () => {
+  it('publishes the chosen event classes with the database, including expired keys', async () => {
     const { peers, client, env } = await embedded();
     const listener = await peers.after('CONFIG SET notify-keyspace-events EKx$', 'PSUBSCRIBE *');
     await client.ask('SELECT 3', 'SET k v PX 150');

@@ -6,7 +6,7 @@ import { Peers } from './peers.js';
 
 async function delayed(options: string) {
   const { env, backend } = await serve();
-  /** Each runs between a body and the arrival of its result. */
+  /** Each delay runs between a command closure and the arrival of its result. */
   const delays: (() => Promise<unknown>)[] = [];
   const update = backend.update.bind(backend) as (...args: unknown[]) => unknown;
   const overrides: Record<string | symbol, unknown> = {

@@ -61,7 +61,7 @@ it('no random command changes a key without an invalidation', async () => {
   }
 });
 
-it('an invalidation comes once, behind the stale reply', async () => {
+it('an invalidation comes once, after the stale reply', async () => {
   const { cache } = await tracked();
   expect(await cache.ask('MULTI', 'GET a', 'SET a 1', 'EXEC')).toBe('OK, QUEUED, QUEUED, [nil OK]');
   expect(await heard(cache)).toBe('[a]');

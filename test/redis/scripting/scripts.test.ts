@@ -72,7 +72,7 @@ describe.each([
     return f;
   }
 
-  it('tells others BUSY, and undoes a script that is killed', async () => {
+  it('answers other clients with BUSY, and undoes a script that is killed', async () => {
     const f = await openSlow();
     f.send('EVAL', FOR_EVER, '0');
     f.send('GET', 'a');

@@ -1,4 +1,4 @@
-/** Long lists against an array, and what their commands cost in rows. RUNS=n runs so many seeds. */
+/** Compares long lists with an array, and counts the rows that their commands access. RUNS=n runs n seeds. */
 import { beforeAll, describe, expect, it } from 'vitest';
 import { crc32Of } from '../../../src/base/crc32.js';
 import { Prng } from '../../../src/base/prng.js';

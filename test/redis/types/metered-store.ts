@@ -14,7 +14,7 @@ type Word = string | number;
 export interface Cost {
   reads: number;
   bytesRead: number;
-  /** Deletes count, too. */
+  /** The number of writes, including deletes. */
   writes: number;
   bytesWritten: number;
 }
@@ -27,7 +27,7 @@ function asText(reply: Reply): unknown {
   return Array.isArray(reply) ? (reply as Reply[]).map(asText) : reply;
 }
 
-/** The reply, with text for bytes. @throws RedisError */
+/** Runs a command, and returns its reply with bytes converted to text. @throws RedisError */
 export function runOn(keyspace: Keyspace, words: readonly Word[]): unknown {
   const command = DATA_COMMANDS.find(({ name }) => name === words[0]) as DataCommand;
   return asText(
@@ -53,7 +53,7 @@ export class MeteredStore {
     return this.inKeyspace((keyspace) => runOn(keyspace, words));
   }
 
-  /** The average of so many runs. */
+  /** Returns the average cost of `times` runs. */
   costOf(work: (i: number) => unknown, times = 1): Cost {
     const cost = (this.#cost = noCost());
     for (let i = 0; i < times; i++) work(i);

@@ -1,4 +1,4 @@
-/** Long streams against a model, what their commands cost in rows, and how reads wait. RUNS=n runs so many seeds. */
+/** Compares long streams with a model, counts the rows that their commands access, and tests blocking reads. RUNS=n runs n seeds. */
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { NIL_ARRAY } from '../../../src/redis/protocol/reply.js';

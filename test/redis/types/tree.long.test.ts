@@ -1,4 +1,4 @@
-/** The counted tree against a sorted array, and what its operations cost. RUNS=n runs so many seeds. */
+/** Compares the counted tree with a sorted array, and measures the cost of its operations. RUNS=n runs n seeds. */
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { NO_BYTES, PAGE_BYTES_MAX, VALUE_BYTES_MAX } from '../../../src/redis/types/tree/page.js';

@@ -50,7 +50,7 @@ function randomHistory(random: Prng): RegisterOperation[] {
   let state: Value;
   let at = 0;
   while (operations.length < 7) {
-    // Each call happens at `at`, and lasts a while before and behind.
+    // Each call takes effect at `at`, and its interval extends before and after that.
     at += 4;
     const isLie = random.chance(1, liesOneIn);
     const kind = random.below(3);

@@ -21,7 +21,7 @@ const known = (
 ): KnownTransaction => ({ id, client: 'c', ops, began, ended, end });
 const row = (key: string, version: number, value: string): WrittenRow => ({ key, version, value });
 
-/** What it says of them, or ''. */
+/** Returns the violation that the checker reports, or ''. */
 function judged(all: readonly KnownTransaction[], rows: readonly WrittenRow[]): string {
   try {
     new TransactionHistory(all).check(rows, true);
@@ -32,7 +32,7 @@ function judged(all: readonly KnownTransaction[], rows: readonly WrittenRow[]): 
 }
 
 describe('TransactionHistory', () => {
-  it('lets the disks say what became of commits whose client died', () => {
+  it('uses the disks to decide the outcome of commits whose client died', () => {
     const all = [
       known(1, 1, undefined, [write('x'), write('y', 1)]),
       known(2, 2, undefined, [write('x')]),
@@ -45,7 +45,7 @@ describe('TransactionHistory', () => {
     );
   });
 
-  it('finds what was acknowledged and is lost, unless another one of that moment may hide it', () => {
+  it('finds a lost acknowledged write, unless another write with the same timestamp may hide it', () => {
     const rows = [row('x', 7, '2.0')];
     const hiding = known(2, 3, 6, [write('x')]);
     expect(judged([known(1, 1, 4, [write('x')]), hiding], rows)).toBe('');
@@ -57,7 +57,7 @@ describe('TransactionHistory', () => {
     );
   });
 
-  it('finds what came to nothing and is there', () => {
+  it('finds a write that was refused but is stored', () => {
     const refused = known(1, 1, 2, [write('x')], 'none');
     expect(judged([refused], [])).toBe('');
     expect(judged([refused], [row('x', 7, '1.0')])).toBe(
@@ -73,7 +73,7 @@ describe('TransactionHistory', () => {
       const key = `k${id % 2}`;
       const ops = [read(key, Math.max(0, id - 2)), write(key)];
       all.push(known(id, 10 * id, 10 * id + 5, ops));
-      // Hidden by the one of the same moment.
+      // The other write with the same timestamp hides this one.
       all.push(known(COUNT + id, 10 * id + 1, 10 * id + 4, [write(key)]));
       rows.push(row(key, id, `${id}.0`));
     }

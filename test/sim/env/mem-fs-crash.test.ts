@@ -67,7 +67,7 @@ describe('MemFs.crashClone', () => {
     expect(fs.unsynced()).toEqual([]);
   });
 
-  it('keeps or drops each sector by itself', () => {
+  it('keeps or drops each sector independently', () => {
     const fs = createDisk();
     const file = createDurable(fs, '/db/file', 1024, 1);
     put(file, 0, 1024, 2);
@@ -94,7 +94,7 @@ describe('MemFs.crashClone', () => {
     expect(everyState(fs, ['/db/file'])).toEqual(['512*1', '512*1 512*0', '512*1 512*2']);
   });
 
-  it('fills a dropped sector of a grown file with garbage when asked', () => {
+  it('optionally fills a dropped sector of a grown file with garbage', () => {
     const fs = createDisk();
     const file = createDurable(fs, '/db/file', 512, 1);
     put(file, 512, 512, 2);
@@ -123,7 +123,7 @@ describe('MemFs.crashClone', () => {
     expect(everyState(fs, ['/db/file'])).toEqual(['512*1']);
   });
 
-  it('tears a sector when asked', () => {
+  it('optionally tears a sector', () => {
     const fs = createDisk();
     const file = createDurable(fs, '/db/file', 1024, 1);
     put(file, 0, 1024, 2);
@@ -179,7 +179,7 @@ describe('MemFs.crashClone', () => {
     expect(fs.usedBytes).toBe(0);
   });
 
-  it('does a rename whole or not at all, replacement included', () => {
+  it('renames atomically, including the replacement of the target', () => {
     const fs = createDisk();
     createDurable(fs, '/db/current', 5, 1);
     createDurable(fs, '/db/temp', 5, 2);
@@ -187,7 +187,7 @@ describe('MemFs.crashClone', () => {
     expect(everyState(fs, ['/db/current', '/db/temp'])).toEqual(['5*1 | 5*2', '5*2 | absent']);
   });
 
-  it('keeps or undoes each change of a directory by itself', () => {
+  it('keeps or undoes each change of a directory independently', () => {
     const fs = createDisk();
     createDurable(fs, '/db/a', 1, 1);
     createDurable(fs, '/db/b', 1, 2);
@@ -235,7 +235,7 @@ describe('MemFs.crashClone', () => {
     expect(fs.crashClone({ seed: 3 }).unsynced()).toEqual([]);
   });
 
-  it('refuses an answer that is not one', () => {
+  it('refuses an invalid choice of the policy', () => {
     const fs = createDisk();
     fs.open('/db/new', 'create');
     expect(() => fs.crashClone({ choose: () => 2 })).toThrow(RangeError);
@@ -333,7 +333,7 @@ describe('MemFs.killClone and clone', () => {
     expect([bootCount, processCount]).toEqual([2, 3]);
   });
 
-  it('give back the storage of removed files that only a handle kept', () => {
+  it('free the storage of removed files that only a handle kept', () => {
     const fs = createDisk({ capacity: 10 * 512 });
     const file = createDurable(fs, '/db/file', 1024, 1);
     fs.remove('/db/file');

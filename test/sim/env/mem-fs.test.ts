@@ -120,7 +120,7 @@ describe('MemFs.injectFault', () => {
     expect(log.size()).toBe(5);
   });
 
-  it('ends when cancelled, and may go on for ever by chance', () => {
+  it('ends when cancelled, and may strike randomly without end', () => {
     const fs = new MemFs({ seed: 5 });
     const file = fs.open('/file', 'create');
     write(file, 10, 0);
@@ -185,7 +185,7 @@ describe('MemFs capacity', () => {
     expect(write(second, 576, 1024)).toBe(576);
   });
 
-  it('counts storage, not size: holes are free, a truncation gives back', () => {
+  it('counts storage, not size: holes are free, and a truncation frees space', () => {
     const fs = new MemFs({ capacity: 1024 });
     const file = fs.open('/file', 'create');
     file.truncate(1_000_000);
@@ -206,7 +206,7 @@ describe('MemFs capacity', () => {
   });
 });
 
-describe('MemFs damage', () => {
+describe('MemFs corruption', () => {
   it('flips bits of what is read at one place, until told otherwise', () => {
     const fs = new MemFs();
     const file = fs.open('/file', 'create');

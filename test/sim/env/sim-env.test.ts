@@ -109,7 +109,7 @@ describe('InlineExecutor', () => {
     expect(new Set([first, ...others]).size).toBeGreaterThan(2);
   });
 
-  it('moves a manual job by the steps it is told', async () => {
+  it('advances a manual job by the given number of steps', async () => {
     const { executor, lines } = createCounting(RUN_MANUALLY);
     const done = executor.run('flush', { name: 'a', steps: 3 });
     await Promise.resolve();
@@ -142,7 +142,7 @@ describe('InlineExecutor', () => {
     await expect(executor.run('flush', { f: () => 1 })).rejects.toThrow(/could not be cloned/);
   });
 
-  it('close waits for the running job and rejects those behind it', async () => {
+  it('close waits for the running job and rejects the queued ones', async () => {
     const { executor, lines } = createCounting({ pause: () => 'turn', steps: () => 1 });
     const running = executor.run('flush', { name: 'a', steps: 3 });
     const waiting = executor.run('flush', { name: 'b', steps: 1 }).catch((error: unknown) => error);
@@ -185,7 +185,7 @@ describe('createSimEnv', () => {
     ]);
   });
 
-  it('tells a power loss from a kill by the boot id', () => {
+  it('distinguishes a power loss from a kill by the boot id', () => {
     const env = createSimEnv(1);
     const killed = createSimEnv(2, env.fs.killClone());
     const cut = createSimEnv(3, env.fs.crashClone(LOSE_UNSYNCED));

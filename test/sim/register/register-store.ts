@@ -1,6 +1,6 @@
 /**
- * A small replicated store on the consensus core: keys with values, everything in one log, nothing ever compacted. It is
- * there to test the simulator, which must find what is wrong with it when one of the bugs is in.
+ * A small replicated key-value store on the Raft core, with one log that is never compacted. It exists to test the simulator, which must
+ * find each bug that is planted in it.
  */
 import type { Connection, ConnectionHandler, Env } from '../../../src/base/env.js';
 import { ProposalDroppedError } from '../../../src/base/errors.js';
@@ -29,12 +29,12 @@ export interface Command {
   readonly number: number;
   readonly kind: 'get' | 'set' | 'swap';
   readonly key: string;
-  /** null: no row. */
+  /** Null means that there is no row. */
   readonly expected: string | null;
   readonly value: string | null;
 }
 
-/** `isDone` of a swap; `value` of a get. Without `ok` nothing was done here. */
+/** A swap returns `isDone`, and a get returns `value`. Without `ok`, this store did nothing. */
 export interface Reply {
   readonly id: number;
   readonly ok: boolean;
@@ -85,7 +85,7 @@ export class RegisterStore {
   readonly #raft: RaftNode;
   readonly #rows: Rows;
   readonly #peers: Map<number, Connection | 'calling'>;
-  /** Proposed, by data; then by index. */
+  /** The waiting requests, first by their proposed data and then by log index. */
   readonly #proposed: Map<Uint8Array, Respond>;
   readonly #waiting: Map<number, Waiter>;
   readonly #reads: Map<string, { key: string; respond: Respond; index: number }>;
@@ -127,7 +127,7 @@ export class RegisterStore {
     });
   }
 
-  /** Rejects when the store cannot go on. */
+  /** Runs the store, and rejects when it cannot continue. */
   async run(): Promise<never> {
     const [host = '', port] = (this.#start.stores.get(this.#start.storeId) ?? '').split(':');
     await this.#env.net?.listen({ host, port: Number(port) }, undefined, (connection) =>
@@ -193,7 +193,7 @@ export class RegisterStore {
   #work(): void {
     if (this.#isWorking) return;
     this.#isWorking = true;
-    // After a failure it works no more.
+    // After a failure, the store does no more work.
     this.#handle().then(
       () => (this.#isWorking = false),
       (error: unknown) => this.#fail(error),

@@ -27,7 +27,7 @@ describe('a simulated cluster', TIMEOUT, () => {
       counts.add(some);
     }
     expect(counts.undecided).toBe(0);
-    // What this program has not: transactions, a log that ends, other members, a past as a database, several regions.
+    // The toy store has no transactions, log truncation, membership changes, migrations or multiple regions.
     const members = ['removals', 'additions', 'replacements', 'moves'];
     const migration = ['migrations', 'rollbacks'];
     const regions = [

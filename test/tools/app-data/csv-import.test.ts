@@ -1,4 +1,4 @@
-/** CSV and JSON Lines on their way into a store. The store is a map, so that each case costs no database. */
+/** Tests the import of CSV and JSON Lines. The store is a map, so that no case needs a database. */
 import { Readable } from 'node:stream';
 import { expect, it } from 'vitest';
 import type { RowWrite } from '../../../src/api/row-store.js';
@@ -108,7 +108,7 @@ it.each<[string, string | Buffer]>([
   expect((await imported(file, BY_ID)).rows).toEqual(ROWS);
 });
 
-it('finds the delimiter by the key column, and never takes a row for the header', async () => {
+it('finds the delimiter by the key column, and never mistakes a row for the header', async () => {
   expect((await imported('ID;price, net, EUR\n1;2,5\n', BY_ID)).rows).toEqual([
     '1 {"ID":"1","price, net, EUR":"2,5"}',
   ]);
@@ -200,7 +200,7 @@ it('never cuts a cell at a decimal comma', async () => {
   await expect(imported('key,value,\na,1,5\n', {})).rejects.toThrow('text in column 3');
 });
 
-it('warns of a guessed charset, takes a named one, and refuses a mixture', async () => {
+it('warns of a guessed charset, accepts a named one, and refuses a mixture', async () => {
   const cyrillic = Buffer.from('key,value\na,\xe4\xe0\n', 'latin1');
   expect((await imported(cyrillic, {})).notes).toEqual([
     expect.stringContaining('line 2 is not UTF-8'),
@@ -337,7 +337,7 @@ it('applies the limit of a key to its stored bytes, not to its JSON', async () =
   await expect(importKey('x'.repeat(65_535))).rejects.toThrow('more than 65535 bytes');
 });
 
-it('takes objects as values, with all their digits, and any JSON under an encoding', async () => {
+it('accepts objects as values, with all their digits, and any JSON under an encoding', async () => {
   const object =
     '{"value": {"b": 12345678901234567890, "1": ["x }\\"", {"value": 1.0}]}, "key": "a"}';
   expect((await imported(object, undefined)).rows).toEqual([

@@ -34,11 +34,11 @@ describe('the health of a playground', () => {
     ['s3 does not hear the leader', [[leader], [follower], [lonely]]],
     ['s3: no disk', [[leader], [follower], [{ ...follower, problem: 'no disk' }]]],
     ['s1: waits for others', [[starting], [starting], [starting]]],
-    // A region that was never born has no keys.
+    // A region that was never initialized has no keys.
     ['', [[leader, { ...late, regionId: 2 }], [follower, { ...late, regionId: 2 }], [follower]]],
-    // One that waits to be added is as it should be.
+    // A replica that waits to be added is healthy.
     ['', [[leader], [follower], [follower], [late]]],
-  ] as [string, Nodes][])('"%s" is what is missing', (problem, nodes) => {
+  ] as [string, Nodes][])('reports "%s"', (problem, nodes) => {
     expect(healthProblem(statusesOf(...nodes))).toBe(problem);
   });
 
@@ -49,11 +49,11 @@ describe('the health of a playground', () => {
     ['s2 does not answer', 's2', [[leader], undefined, [follower]]],
     ['s2: waits for others', 's2', [[leader], [starting]]],
     ['', 's2', [[lonely], [late]]],
-  ] as [string, string, Nodes][])('"%s" is what %s alone misses', (problem, only, nodes) => {
+  ] as [string, string, Nodes][])('reports "%s" if only %s is checked', (problem, only, nodes) => {
     expect(healthProblem(statusesOf(...nodes), only)).toBe(problem);
   });
 
-  it('looks at every region, and at those of one node', () => {
+  it('checks every region, or only those of one node', () => {
     const statuses = statusesOf(
       [leaderStatus(4, LOW, [1, 2]), regionStatus(7, HIGH, [1, 2], { leaderStore: 0 })],
       [regionStatus(4, LOW, [1, 2]), regionStatus(7, HIGH, [1, 2], { leaderStore: 0 })],
@@ -64,7 +64,7 @@ describe('the health of a playground', () => {
     expect(healthProblem(statuses, 's3')).toBe('');
   });
 
-  it('needs the control plane', () => {
+  it('needs PD', () => {
     const storeId = pdStoreId(1);
     const pd = (regions: readonly RegionStatus[]): NodeStatus => {
       return { clusterId: 'c', storeId, host: '', freeBytes: 0, stores: [], regions };

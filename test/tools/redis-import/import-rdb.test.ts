@@ -25,7 +25,7 @@ function fileOf(...records: Buffer[]): Buffer {
   return Buffer.concat([bytes, new Crc64().update(bytes).digest()]);
 }
 
-/** A key with a short name, as it stands in a file. */
+/** Returns the RDB record of a key with a short name. */
 async function recordOf(ask: Ask, key: Buffer): Promise<Buffer> {
   const dump = (await ask('DUMP', key)) as Buffer;
   const expiresAt = (await ask('PEXPIRETIME', key)) as number;
@@ -204,7 +204,7 @@ describe('collections larger than a batch', () => {
     const served = await serve();
     await askBackend(served.backend)('SET', KEY, 'old');
     await new Promise((resolve, reject) => {
-      // The import stands still from here on.
+      // The import hangs from here on.
       importFile(served.backend, list, { nearEnd: () => new Promise(resolve) }).catch(reject);
     });
     const { backend } = await killAndServe(served);

@@ -97,7 +97,7 @@ it('names the commands that it cannot run', async () => {
 });
 
 it.each(['\0\0', 'SET a 1\r\n', '*0\r\n', '*1\r\n$1\r\nab\r\n', '*1\r\n$-1\r\n', '*1\r\n*1\r\n'])(
-  'takes %j for corruption',
+  'treats %j as corruption',
   (text) => {
     expect(() => new AofReader(0).read(Buffer.from(text))).toThrow('other than a command');
   },

@@ -1,4 +1,4 @@
-/** ImportPositionStore: where an import goes on, given what batches in flight left behind. */
+/** ImportPositionStore decides where an import resumes, given the positions that its batches in flight have stored. */
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../../src/engine/db.js';
 import { SYSTEM_FAMILY } from '../../../src/engine/requests.js';
@@ -21,7 +21,7 @@ const at = (ordinal: number): ImportPosition => ({
   crc: 4_000_000_000 + ordinal,
 });
 
-/** Where an import goes on when these batches were written, in this order, behind the start. */
+/** Returns where an import resumes if these batches were written after the start, in this order. */
 async function loadedAfter(ordinals: readonly number[]): Promise<ImportPosition | undefined> {
   const db = await openDb(createSimEnv(1, undefined, { startJob }), '/db');
   const store = new ImportPositionStore(new DbRows(db).notes, 'rows', 'default');
@@ -45,7 +45,7 @@ describe('ImportPositionStore', () => {
     ['before a third one that failed, when all behind the start were replaced', [1, 2, 4, 5, 6], 0],
     ['where every batch before is known to be there', [1, 2, 3, 4, 6, 7, 8], 1],
     ['the same, when two failed', [1, 2, 3, 4, 5, 8], 3],
-  ])('goes on %s', async (_what, ordinals, expected) => {
+  ])('resumes %s', async (_what, ordinals, expected) => {
     expect(await loadedAfter(ordinals)).toEqual(expected === 0 ? START : at(expected));
   });
 
@@ -58,7 +58,7 @@ describe('ImportPositionStore', () => {
     ['only one is there, and three may be missing before it', [4], 0],
     ['all slots are filled', [5, 6, 7, 8], 8],
     ['all slots are filled, with a gap', [5, 6, 8, 11], 6],
-  ])('continues what a former version cut when %s', async (_what, ordinals, expected) => {
+  ])('resumes an import that an older version began when %s', async (_what, ordinals, expected) => {
     const db = await openDb(createSimEnv(1, undefined, { startJob }), '/db');
     const store = new ImportPositionStore(new DbRows(db).notes, 'rows', 'default');
     for (const ordinal of ordinals) {

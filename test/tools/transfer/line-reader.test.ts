@@ -59,7 +59,7 @@ describe('LineReader', () => {
     }
   });
 
-  it('counts a last line without line end, and none behind the last line end', () => {
+  it('counts a last line without a line end, and no line after the last line end', () => {
     const texts = (text: string): string[] => readAll([Buffer.from(text)]).map((line) => line.text);
     expect(texts('a\nb')).toEqual(['a', 'b']);
     expect(texts('a\n\nb\n')).toEqual(['a', '', 'b']);

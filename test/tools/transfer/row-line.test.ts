@@ -28,7 +28,7 @@ describe('encodeRow', () => {
     expect(encodeRow({ key, value })).toBe(line);
   });
 
-  it('writes when a row expires, and nothing of one that never does', () => {
+  it('writes the expiry time of a row, and omits it for a row without one', () => {
     const row = { key: bytes('k'), value: bytes('v') };
     expect(encodeRow({ ...row, expiresAt: 0 })).toBe('{"key":"k","value":"v"}');
     expect(encodeRow({ ...row, expiresAt: 1766031554000 })).toBe(
@@ -62,7 +62,7 @@ describe('parseRow', () => {
     },
   );
 
-  it('gives back what encodeRow was given, and encodeRow the same line again', () => {
+  it('round-trips rows and lines with encodeRow', () => {
     for (const seed of [1, 2, 3]) {
       const random = new Prng(seed);
       const some = (lengthMin: number): Uint8Array => {
@@ -85,12 +85,12 @@ describe('parseRow', () => {
     }
   });
 
-  it('takes spaces, any order of the fields and any escapes', () => {
+  it('accepts spaces, any field order and any escapes', () => {
     const line = String.raw` { "value" : "\u0041" , "key" : "k" } `;
     expect(parseRow(line)).toEqual({ key: 'k', value: 'A', expiresAt: 0 });
   });
 
-  it('takes the lines of scan --json, whose bytes count', () => {
+  it('accepts the lines of scan --json, and uses their base64 fields', () => {
     const both = '"key":"AP8=","value":"YQ==","value_utf8":"a"';
     const line = `{${both},"key_base64":"AP8=","value_base64":"YQ==","expires_at":1766031554000}`;
     expect(parseRow(line)).toEqual({
@@ -98,20 +98,20 @@ describe('parseRow', () => {
       value: Buffer.from('a'),
       expiresAt: 1766031554000,
     });
-    // What it means is plain: the text, and its bytes.
+    // This line is unambiguous, because it has both the text and its bytes.
     expect(parseRow('{"key":"a","key_base64":"YQ==","value":""}')).toMatchObject({
       key: Buffer.from('a'),
     });
   });
 
-  it('takes a time of expiry, or none', () => {
+  it('accepts an optional expiry time', () => {
     const lineOf = (time: string): string => `{"key":"a","value":"b","expires_at":${time}}`;
     expect(parseRow(lineOf('1766031554000'))).toMatchObject({ expiresAt: 1766031554000 });
     expect(parseRow(lineOf('null'))).toMatchObject({ expiresAt: 0 });
     expect(parseRow(lineOf('0'))).toMatchObject({ expiresAt: 0 });
   });
 
-  it('takes names of fields, quotes and escapes within keys and values for what they are', () => {
+  it('treats field names, quotes and escapes inside keys and values as data', () => {
     for (const text of [
       'key',
       '"key":',
@@ -129,7 +129,7 @@ describe('parseRow', () => {
     }
   });
 
-  it('takes the last line of export --json for what it is', () => {
+  it('recognizes the last line of export --json', () => {
     expect(parseRow('{"end":true,"rows":2}')).toBe(TRAILER);
   });
 

@@ -1,4 +1,4 @@
-/** What every RowStore must do, whatever keeps the rows. `open` gives one without rows, and the clock that it goes by. */
+/** The conformance tests for every RowStore. `open` returns an empty store and its clock. */
 import { expect, it } from 'vitest';
 import type { RowRange, RowStore, StoredRow } from '../../../src/api/row-store.js';
 
@@ -21,7 +21,7 @@ async function scanned(store: RowStore, range: RowRange): Promise<(string | unde
 }
 
 export function rowStoreCases(open: () => Promise<OpenedStore>): void {
-  it('reads what was put, with the time at which it is gone', async () => {
+  it('reads what was put, with its expiry time', async () => {
     const { store, nowMs } = await open();
     const expiresAt = nowMs() + 60_000;
     await store.put(bytes('a'), bytes('1'));
@@ -35,7 +35,7 @@ export function rowStoreCases(open: () => Promise<OpenedStore>): void {
     await store.close();
   });
 
-  it('writes batches in their order, also when they are under way together', async () => {
+  it('writes batches in order, also if they are in flight together', async () => {
     const { store } = await open();
     const batches = Array.from({ length: 20 }, (_, i) =>
       store.batch([
@@ -80,7 +80,7 @@ export function rowStoreCases(open: () => Promise<OpenedStore>): void {
     await store.close();
   });
 
-  it('scans as of the moment at which it began', async () => {
+  it('scans the snapshot of its start', async () => {
     const { store } = await open();
     const keys = Array.from({ length: 1000 }, (_, i) => String(i).padStart(4, '0'));
     await store.batch(keys.map((key) => ({ type: 'put', key, value: 'old' })));

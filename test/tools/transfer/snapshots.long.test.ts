@@ -61,7 +61,7 @@ it.each([[[]], [['n']]])(
   },
 );
 
-it('goes on region by region when outages of PD enclose its snapshot', async () => {
+it('continues region by region if outages of PD enclose its snapshot', async () => {
   const world = await new SplitWorld(1, ['g', 'n'], { times: TIMES }, [1]).start();
   const [db, env] = [await world.connect(), world.clientEnv()];
   const open = async (asOf?: number) =>

@@ -54,7 +54,7 @@ describe('a gateway on a full disk', () => {
   it.each([
     ['small', SMALL],
     ['large', LARGE],
-  ])('takes FLUSHALL, and reclaims the space of %s values', async (_size, value) => {
+  ])('accepts FLUSHALL, and reclaims the space of %s values', async (_size, value) => {
     const { client, count, reclaim } = await full(value);
     expect(await client.ask('FLUSHALL', 'DBSIZE')).toBe('OK, 0');
     await reclaim();
@@ -64,7 +64,7 @@ describe('a gateway on a full disk', () => {
   it.each([
     ['small', SMALL, 0.95],
     ['large', LARGE, 0.5],
-  ])('takes DEL, and reclaims the space of %s values', async (_size, value, share) => {
+  ])('accepts DEL, and reclaims the space of %s values', async (_size, value, share) => {
     const { client, count, reclaim } = await full(value);
     const deleted = Math.floor(share * count);
     for (let from = 0; from < deleted; from += 100) {
@@ -88,7 +88,7 @@ describe('a gateway on a full disk', () => {
     );
   });
 
-  it('starts although it has to count the keys again, and takes a delete as the first command', async () => {
+  it('starts although it has to count the keys again, and accepts a delete as the first command', async () => {
     const before = await full(LARGE);
     await before.db.del('k1');
     const opened = await killAndReopen(before);

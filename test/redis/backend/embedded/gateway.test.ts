@@ -29,7 +29,7 @@ async function connected({ env, backend }: Served): Promise<Connected> {
   return { gateway, client: net.connect('/socket') };
 }
 
-/** Sends lines, and waits until so many lines have come back. */
+/** Sends lines, and waits until `count` lines have come back. */
 async function ask(served: Served, client: MemClient, count: number, ...lines: string[]) {
   client.send(lines.map((line) => `${line}\r\n`).join(''));
   let text = '';
@@ -75,7 +75,7 @@ describe('a gateway on an embedded database', () => {
     expect(await ask(served, client, 2, ...sets(2))).toBe('+OK\r\n+OK\r\n');
   });
 
-  it('GET sees what is pending, and is part of transactions, figures and the slow log as any command', async () => {
+  it('GET sees pending writes, and takes part in transactions, statistics and the slow log like any command', async () => {
     const served = await serve();
     const { client, gateway } = await connected(served);
     const get = '*2\r\n$3\r\nGET\r\n$1\r\na\r\n';
@@ -101,7 +101,7 @@ describe('a gateway on an embedded database', () => {
     expect(served.backend.lookups).toEqual({ hits: 8, misses: 6 });
   });
 
-  it('tells how many keys there are on a full disk, also when some have expired', async () => {
+  it('reports the number of keys on a full disk, also if some have expired', async () => {
     const served = await serve();
     const { env } = served;
     const { client, gateway } = await connected(served);
@@ -112,7 +112,7 @@ describe('a gateway on an embedded database', () => {
     while ((await ask(served, client, 1, 'SET a 1')) === '+OK\r\n') continue;
     env.clock.advance(1001);
     expect(await ask(served, client, 1, 'DBSIZE')).toBe(':4\r\n');
-    // Expired keys are being counted out, in vain.
+    // The background removal of expired keys runs, but fails.
     gateway.start();
     await env.clock.run(1000);
     client.send('DBSIZE\r\nINFO keyspace\r\nRANDOMKEY\r\nSCAN 0\r\n');
@@ -131,7 +131,7 @@ describe('a gateway on an embedded database', () => {
     expect(await ask(again, other, 1, 'DBSIZE')).toBe(':5\r\n');
   });
 
-  it('a transaction is whole after the process was killed', async () => {
+  it('a transaction is complete after the process was killed', async () => {
     const served = await serve();
     const { client } = await connected(served);
     const lines = ['SET n 41', 'MULTI', 'INCR n', 'SET a 1', 'DEL a', 'SET b 1', 'EXEC'];
@@ -145,7 +145,7 @@ describe('a gateway on an embedded database', () => {
     );
   });
 
-  it('counts hits and misses of reads, and not what writes look at beside', async () => {
+  it('counts the hits and misses of reads, but not the lookups of writes', async () => {
     const served = await serve();
     const { client } = await connected(served);
     const figures = async (): Promise<string[]> =>
@@ -172,7 +172,7 @@ describe('a gateway on an embedded database', () => {
     expect(await figures()).toEqual(['0', '0']);
   });
 
-  it('a key is there in the last millisecond of its time, and gone in the next', async () => {
+  it('a key exists in the last millisecond of its TTL, and is gone in the next', async () => {
     const served = await serve();
     const { client } = await connected(served);
     const { clock } = served.env;
@@ -215,7 +215,7 @@ describe('a gateway on an embedded database', () => {
       expect(client.takeReceived().toString(), command).toBe('');
       expect(await ask(served, client, 2, '')).toMatch(answer);
     }
-    // SCAN comes back sooner than it has found something.
+    // SCAN returns early, even if it has found nothing yet.
     const pages: string[] = [];
     for (let cursor = '0'; pages.length === 0 || cursor !== '0';) {
       const page = await ask(served, client, 4, `SCAN ${cursor}`);

@@ -9,7 +9,7 @@ const key = (text: string): [Buffer, number] => {
   return [bytes, keyHash(bytes, 5)];
 };
 
-it('KnownKeys never says of a key what was not told of it', () => {
+it('KnownKeys never reports anything about a key that was not recorded for it', () => {
   const random = new Prng(11);
   const known = new KnownKeys();
   const told = new Set<string>();

@@ -1,4 +1,4 @@
-/** Bits and parts of large values, and what they cost. */
+/** Tests bit and range operations on large values, and their cost. */
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../../src/base/prng.js';
 import { ALL_KEYS } from '../../../../src/redis/backend.js';
@@ -14,7 +14,7 @@ function run(backend: EmbeddedBackend, ...words: string[]): Promise<unknown> {
 }
 
 describe('LargeValues', () => {
-  it('gives a value out as long as its entry is the newest of the key', () => {
+  it('returns a value as long as its entry is the newest of the key', () => {
     const values = new LargeValues();
     const large = new Uint8Array(MIB);
     values.keep('a', 7, large);
@@ -25,7 +25,7 @@ describe('LargeValues', () => {
     expect(values.isEmpty).toBe(true);
   });
 
-  it('holds 64 MiB, those used last', () => {
+  it('holds the most recently used 64 MiB', () => {
     const values = new LargeValues();
     for (let i = 0; i < 64; i++) values.keep(`k${i}`, i, new Uint8Array(MIB));
     values.find('k0', 0);
@@ -70,12 +70,12 @@ describe('bits of a large value', () => {
     const alter = (at: number): unknown =>
       backend.update([], (view) => view.alterByte?.(bytes('bits'), at, 0x80, true));
     expect(await Promise.all([alter(5), alter(5), alter(6)])).toEqual([0, 0x80, 0]);
-    // It is in the log: the next one makes a new value.
+    // The value is in the log now, so the next change creates a new value.
     expect(alter(7)).toBeUndefined();
     expect(await run(backend, 'BITCOUNT', 'bits')).toBe(3);
   });
 
-  it('that were told do not change, nor those of a copy, nor what a failed body altered', async () => {
+  it('do not change in a value that was returned or copied, or through a failed command closure', async () => {
     const { backend } = await serve();
     void run(backend, 'SETBIT', 'a', '7', '1');
     const told = run(backend, 'GETRANGE', 'a', '0', '-1');
@@ -93,7 +93,7 @@ describe('bits of a large value', () => {
     expect(await run(backend, 'GETRANGE', 'b', '0', '-1')).toEqual(Buffer.from([1]));
   });
 
-  it('are those of a plain array through random writes, copies, batches and reopening', async () => {
+  it('match a plain array through random writes, copies, batches and reopening', async () => {
     for (let seed = 1; seed <= 5; seed++) {
       const random = new Prng(seed);
       let served = await serve();

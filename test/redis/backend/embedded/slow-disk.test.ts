@@ -84,7 +84,7 @@ describe('a gateway on a slow disk', () => {
     expect(await ask(client)).toBe(':2\r\n');
   });
 
-  it('answers a failed read with an error, and goes on', async () => {
+  it('answers a failed read with an error, and keeps serving', async () => {
     const { fs, client } = await start(true);
     fs.injectFault({ op: 'read', errno: 'EIO' });
     expect(await ask(client, 'GET n', 'GET n')).toMatch(/^-.*NOKV_IO.*\r\n\$1\r\n1\r\n$/);

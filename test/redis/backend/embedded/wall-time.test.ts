@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { SimClock } from '../../../../src/sim/env/sim-clock.js';
 import { WallTime } from '../../../../src/redis/backend/embedded/wall-time.js';
 
-it('WallTime follows the wall, and goes on by the monotonic clock when the wall is set back', () => {
+it('WallTime follows the wall clock, and continues by the monotonic clock when the wall clock is set back', () => {
   const clock = new SimClock(1_000_000);
   const time = new WallTime(clock);
   clock.advance(500);

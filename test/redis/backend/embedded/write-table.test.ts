@@ -6,13 +6,13 @@ import { WriteTable } from '../../../../src/redis/backend/embedded/write-table.j
 
 const VALUE = new Uint8Array(0);
 
-/** Few hashes, so that many keys meet. */
+/** Uses few distinct hashes, so that many keys collide. */
 function writeOf(family: number, name: string): PendingWrite {
   const key = Buffer.from(name);
   return new PendingWrite(1, family, key, VALUE, 0, keyHash(key, 3) & 0xff);
 }
 
-it('WriteTable finds the last write of each key, and what was there when writes are taken back', () => {
+it('WriteTable finds the last write of each key, and the previous one after writes are undone', () => {
   const random = new Prng(5);
   const table = new WriteTable(0);
   const model = new Map<string, PendingWrite>();
