@@ -2,7 +2,7 @@
  * Makes the overlapping plain writes of one client take effect in the order of their calls, although the caller awaits none of them.
  *
  * The *predecessors* of a write are the unfinished earlier writes with which it shares a key. A write that waited for all of them would
- * cost a hot key one round trip each. It is therefore sent *early*, as soon as each predecessor is in progress as a single request. It names
+ * cost a hot key one round trip each. It is therefore sent *early*, as soon as each predecessor runs as a single request. It names
  * their request ids, and the leader evaluates it only after all of them (raftstore/write/request-evaluator.ts). So the order does not
  * depend on routes, leaders or connections. Stores before protocol version 5 get no such ids, and keep only the order of arrival.
  *
