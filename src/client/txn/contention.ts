@@ -81,7 +81,8 @@ export class Contention {
    */
   #rangeOfMovingKey({ family, rows }: Unchanged): Unchanged[] {
     const region = 'key' in rows ? this.#host.calls.rangeOf(rows.key) : undefined;
-    if (!('key' in rows) || region === undefined) return [];
+    // The turn of a large write has no time limit, so it must not hold up the writers of other keys.
+    if (!('key' in rows) || region === undefined || this.isLarge) return [];
     const { key } = rows;
     let shared = -1;
     for (const { family: otherFamily, rows: other } of this.#rows) {

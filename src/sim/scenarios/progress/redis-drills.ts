@@ -17,7 +17,7 @@ const LARGE_MSET = [
 ];
 /** The script exceeds `largeWriteRows`, and so moves to a worker. */
 const MOVING_SCRIPT = `for i = 0, ${LARGE_WRITE_KNOBS.largeWriteRows} do redis.call('SET', ARGV[1] .. i, 1) end`;
-/** As many scripts as a gateway has workers. */
+/** The number of slow scripts, which equals the number of a gateway's workers. */
 const SLOW_SCRIPTS = ['a-slow/', 'b-slow/', 'c-slow/'];
 
 const withLargeWrites = ({ env }: Side, random: Prng): Env => {
