@@ -5,7 +5,7 @@ import { RUNNING_MAX } from '../../src/client/routing/call-queue.js';
 import { TurnSlots } from '../../src/client/txn/turn-slots.js';
 import { CLIENT_COST_MAX } from '../../src/rpc/request-cost.js';
 import { LEASE_MS_MAX } from '../../src/rpc/messages/txn.js';
-import { intercept, refusal } from './intercept.js';
+import { intercept, refusal, text } from './intercept.js';
 import { SplitWorld } from './split-world.js';
 
 it.each([
@@ -46,21 +46,51 @@ it.each([
   },
 );
 
+it('gives a turn to a batch while the calls that wait for another region take all slots', async () => {
+  const world = await new SplitWorld(1, ['g', 'p'], {}, [1]).start();
+  const db = await world.connect();
+  await world.settled(db.getMany(['a', 'h', 'z']));
+  let resume = (): void => undefined;
+  const resumed = new Promise<void>((resolve) => (resume = resolve));
+  let waiting = 0;
+  intercept(async (call, handle) => {
+    const [read] = call.kind === 'reserve' ? call.reads : [];
+    if (read !== undefined && 'key' in read.rows && text(read.rows.key)!.startsWith('a')) {
+      waiting++;
+      await resumed;
+    }
+    if (call.kind !== 'lock' || call.holder !== undefined) return handle();
+    const reservedKey = Buffer.from(call.operations[0]!.key).toString('hex');
+    return refusal('NOKV_CONFLICT', { details: { reservedKey } });
+  });
+  const write = (key: string, value: string) =>
+    db.batch([
+      { type: 'put', key, value },
+      { type: 'del', key: `z${key}` },
+    ]);
+  const stalled = Array.from({ length: 6 }, (_, i) => write(`a${i}`, 'v'.repeat(3 * MIB)));
+  await world.until(() => waiting >= 4);
+  await world.settled(write('h', ''), 1000);
+  expect(waiting).toBe(4);
+  resume();
+  await world.settled(Promise.all(stalled));
+});
+
 async function fullSlots() {
   const world = new SplitWorld(1);
   const { clock } = world.clientEnv();
   const slots = new TurnSlots(clock);
-  const taking = Array.from({ length: 4 }, () => slots.take(100 * MIB, Infinity));
+  const taking = Array.from({ length: 4 }, () => slots.take(1, 100 * MIB, Infinity));
   return { world, clock, slots, taken: await world.settled(Promise.all(taking), 1) };
 }
 
 it('hands a freed slot to the first waiter whose deadline has not passed', async () => {
   const { world, clock, slots, taken } = await fullSlots();
   const [late, first] = [clock.monotonicMs() + 200, Infinity].map((end) =>
-    slots.take(MIB * 3, end),
+    slots.take(1, MIB * 3, end),
   );
   let isSecondServed = false;
-  const second = slots.take(1, Infinity).then(() => (isSecondServed = true));
+  const second = slots.take(1, 1, Infinity).then(() => (isSecondServed = true));
   expect(await world.settled(late!, 400)).toBeUndefined();
   // A second release of the same slot must not free more.
   for (let i = 0; i < 2; i++) taken[0]!();
@@ -74,6 +104,6 @@ it('hands a freed slot to the first waiter whose deadline has not passed', async
 it('takes a slot back after the longest lease, because its holder may await a call that needs one', async () => {
   const { world, clock, slots } = await fullSlots();
   const startMs = clock.monotonicMs();
-  expect(await world.settled(slots.take(1, Infinity), LEASE_MS_MAX + 200)).toBeDefined();
+  expect(await world.settled(slots.take(1, 1, Infinity), LEASE_MS_MAX + 200)).toBeDefined();
   expect(clock.monotonicMs() - startMs).toBeGreaterThan(LEASE_MS_MAX - 10);
 });

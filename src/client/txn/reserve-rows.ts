@@ -51,7 +51,9 @@ export async function reserveRows(
   request: ReserveRequest,
   endMs: number,
 ): Promise<Reserved | undefined> {
-  const freeSlot = await regions.turnSlots.take(request.bytes, endMs);
+  // The rows on which the call has lost come first.
+  const [lostIn] = split(regions, request.reads.slice(0, 1));
+  const freeSlot = await regions.turnSlots.take(lostIn?.route.regionId ?? 0, request.bytes, endMs);
   if (freeSlot === undefined) return undefined;
   // All clients reserve regions in key order, so that they do not wait for each other in a cycle.
   const parts = split(regions, request.reads).toSorted((a, b) =>

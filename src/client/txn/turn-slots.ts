@@ -1,6 +1,9 @@
 /**
  * Limits the calls of one client that wait in the leaders' queues or hold a reservation. The requests of such a call bypass flow control
  * (`isKeepAlive`), because other calls may be waiting for its turn to end. The call therefore waits here instead, before it holds anything.
+ *
+ * The calls that wait for a stalled region or a lasting lock would take all slots, and starve the calls of other regions. Each region
+ * therefore has its own line. A free slot goes to the region that has the fewest, and a region gets its first slot even beyond the limits.
  */
 import type { Clock } from '../../base/env.js';
 import { LEASE_MS_MAX } from '../../rpc/messages/txn.js';
@@ -24,11 +27,17 @@ interface Waiter {
   readonly resolve: (release: (() => void) | undefined) => void;
 }
 
+interface Line {
+  readonly slots: Set<Slot>;
+  /** In the order of their arrival. */
+  readonly waiting: Set<Waiter>;
+}
+
 export class TurnSlots {
   readonly #clock: Clock;
-  readonly #slots = new Set<Slot>();
-  /** In the order of their arrival. */
-  readonly #waiting = new Set<Waiter>();
+  /** The lines that have a slot or a waiter, by region id. */
+  readonly #lines = new Map<number, Line>();
+  #count = 0;
   #bytes = 0;
   #isPolling = false;
 
@@ -36,30 +45,50 @@ export class TurnSlots {
     this.#clock = clock;
   }
 
-  /** Waits for a slot for a write of `bytes`. Resolves to a function that frees it, or to undefined at the monotonic time `endMs`. */
-  take(bytes: number, endMs: number): Promise<(() => void) | undefined> {
+  /**
+   * Waits for a slot for a write of `bytes` that has lost in this region. Resolves to a function that frees the slot, or to undefined at
+   * the monotonic time `endMs`.
+   */
+  take(regionId: number, bytes: number, endMs: number): Promise<(() => void) | undefined> {
     return new Promise((resolve) => {
-      this.#waiting.add({ bytes: Math.min(bytes, SLOT_BYTES_MAX), endMs, resolve });
+      const line = this.#lines.get(regionId) ?? { slots: new Set(), waiting: new Set() };
+      this.#lines.set(regionId, line);
+      line.waiting.add({ bytes: Math.min(bytes, SLOT_BYTES_MAX), endMs, resolve });
       this.#grant();
       if (!this.#isPolling) void this.#poll();
     });
   }
 
+  /** Returns the line that has a waiter and the fewest slots. It also forgets the lines that are no longer used. */
+  #nextLine(): Line | undefined {
+    let next: Line | undefined;
+    for (const [regionId, line] of this.#lines) {
+      if (line.waiting.size + line.slots.size === 0) this.#lines.delete(regionId);
+      if (line.waiting.size > 0 && line.slots.size < (next?.slots.size ?? Infinity)) next = line;
+    }
+    return next;
+  }
+
   #grant(): void {
-    for (const waiter of this.#waiting) {
-      if (this.#slots.size >= RUNNING_MAX || this.#bytes >= CLIENT_COST_MAX) return;
+    for (;;) {
+      const line = this.#nextLine();
+      const isFull = this.#count >= RUNNING_MAX || this.#bytes >= CLIENT_COST_MAX;
+      if (line === undefined || (isFull && line.slots.size > 0)) return;
+      const waiter = line.waiting.values().next().value as Waiter;
       const slot = { bytes: waiter.bytes, untilMs: this.#clock.monotonicMs() + LEASE_MS_MAX };
-      this.#waiting.delete(waiter);
-      this.#slots.add(slot);
+      line.waiting.delete(waiter);
+      line.slots.add(slot);
+      this.#count++;
       this.#bytes += slot.bytes;
       waiter.resolve(() => {
-        this.#free(slot);
+        this.#free(line, slot);
       });
     }
   }
 
-  #free(slot: Slot): void {
-    if (!this.#slots.delete(slot)) return;
+  #free(line: Line, slot: Slot): void {
+    if (!line.slots.delete(slot)) return;
+    this.#count--;
     this.#bytes -= slot.bytes;
     this.#grant();
   }
@@ -67,15 +96,17 @@ export class TurnSlots {
   /** Unlike a timer, the sleep keeps the process alive for the waiting calls. */
   async #poll(): Promise<void> {
     this.#isPolling = true;
-    while (this.#waiting.size > 0) {
+    while (this.#nextLine() !== undefined) {
       await this.#clock.sleep(POLL_MS);
       const nowMs = this.#clock.monotonicMs();
-      for (const waiter of this.#waiting) {
-        if (waiter.endMs > nowMs) continue;
-        this.#waiting.delete(waiter);
-        waiter.resolve(undefined);
+      for (const line of this.#lines.values()) {
+        for (const waiter of line.waiting) {
+          if (waiter.endMs > nowMs) continue;
+          line.waiting.delete(waiter);
+          waiter.resolve(undefined);
+        }
+        for (const slot of line.slots) if (slot.untilMs <= nowMs) this.#free(line, slot);
       }
-      for (const slot of this.#slots) if (slot.untilMs <= nowMs) this.#free(slot);
     }
     this.#isPolling = false;
   }
