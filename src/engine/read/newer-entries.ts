@@ -1,6 +1,6 @@
 /** Checks whether a range was written after a given version. Only memtables and tables with a higher maximum version are read. */
 import { compareArrays, compareBytes } from '../../base/bytes.js';
-import { KIND_DELETE } from '../entry.js';
+import { KIND_DELETE, NO_EXPIRY } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { userKeyOf } from '../key.js';
 import type { ReadState } from './read-view.js';
@@ -37,20 +37,22 @@ export function hasNewerEntry(
 }
 
 /**
- * Returns the user keys of an encoded range that have an entry above `since`. Returns undefined if one of those entries is a delete, or if
- * there are more than PUT_KEYS_MAX keys.
+ * Returns the user keys of an encoded range that have an entry above `since`. Returns undefined if one of those entries is a delete or
+ * has expired by the wall time `atMs`, or if there are more than PUT_KEYS_MAX keys.
  * @throws CorruptionError, IoError
  */
 export function keysPutSince(
   state: ReadState,
   { lower, upper }: { readonly lower: Uint8Array; readonly upper: Uint8Array },
   since: number,
+  atMs: number,
 ): Uint8Array[] | undefined {
   const keys: Uint8Array[] = [];
-  const endsSearch = ({ kind, keyBytes, keyStart, keyLength }: EntryCursor): boolean => {
+  const endsSearch = ({ kind, expiresAt, keyBytes, keyStart, keyLength }: EntryCursor): boolean => {
     const [key, last] = [userKeyOf(keyBytes.subarray(keyStart, keyStart + keyLength)), keys.at(-1)];
     if (last === undefined || compareArrays(key, last) !== 0) keys.push(key);
-    return kind === KIND_DELETE || keys.length > PUT_KEYS_MAX;
+    const hasExpired = expiresAt !== NO_EXPIRY && expiresAt <= atMs;
+    return kind === KIND_DELETE || hasExpired || keys.length > PUT_KEYS_MAX;
   };
   return hasNewerEntry(state, lower, upper, since, endsSearch) ? undefined : keys;
 }

@@ -98,7 +98,7 @@ export class WriteRows extends CallRows {
     if (this.#unapplied(family, rows.key) !== undefined) return false;
     // Compaction may have dropped a delete below the safe point, so an older read cannot be validated.
     if (since < region.safePoint || !isLive(read.expiresAt, this.nowMs)) return false;
-    return this.fromEngine(() => reader.isUnchanged(read));
+    return this.fromEngine(() => reader.isUnchanged(read, this.#timeMs));
   }
 
   /** Checks that the row may be read, and returns its last change that is not applied yet. */

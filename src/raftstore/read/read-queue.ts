@@ -519,16 +519,16 @@ export class ReadQueue {
     checkReadSetInRegion(region, unchanged);
     const unknown = rules.admit(startTs, region) ?? rules.admit(commitTs, region);
     if (unknown !== undefined) return unknown;
-    const blocker = rules.blockerOfValidation(call, clock.nowMs(), (read, key) =>
-      reader.isListed(read, key),
+    const atMs = wallMsOf(commitTs);
+    const blocker = rules.blockerOfValidation(call, clock.nowMs(), (read, lock) =>
+      reader.isUpdate(read, lock.key, lock.putExpiresAt, atMs),
     );
     if (blocker !== undefined) return blocker;
-    const atMs = wallMsOf(commitTs);
     const unmet = unchanged.findIndex((read) => {
       const isLive = read.expiresAt === 0 || read.expiresAt > atMs;
       // Compaction may have dropped a delete below the safe point, and a write without PD may lie below a refused timestamp.
       const isCheckable = read.since >= region.safePoint && !order.refuses(read.since);
-      return !isLive || !isCheckable || !reader.isUnchanged(read);
+      return !isLive || !isCheckable || !reader.isUnchanged(read, atMs);
     });
     return { kind: 'write', unmet };
   }

@@ -117,7 +117,7 @@ export class ReadRules {
   blockerOfValidation(
     { unchanged, startTs, commitTs }: ValidateCall,
     nowMs: number,
-    isListed: (read: Unchanged, key: Uint8Array) => boolean,
+    isUpdate: (read: Unchanged, lock: HeldLock) => boolean,
   ): Proposal | undefined {
     const blockerIn = this.#rangeBlockers(rangesIn(unchanged), commitTs, startTs, nowMs);
     for (const read of unchanged) {
@@ -126,7 +126,7 @@ export class ReadRules {
         'key' in rows
           ? this.#blockerOf({ family, key: rows.key }, commitTs, startTs, nowMs)
           : blockerIn({ family, ...rows }, (locks) =>
-              locks.findChange(read, ({ isPut, key }) => isPut === true && isListed(read, key)),
+              locks.findChange(read, (lock) => isUpdate(read, lock)),
             );
       if (blocker !== undefined) return blocker;
     }

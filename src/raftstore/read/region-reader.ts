@@ -157,16 +157,32 @@ export class RegionReader {
     }
   }
 
-  isUnchanged(read: Unchanged): boolean {
+  /** True if no applied write invalidates the read for a commit at the wall time `atMs`. */
+  isUnchanged(read: Unchanged, atMs: number): boolean {
     const { family, rows, since, listedAtMs } = read;
     if ('key' in rows) return this.#db.reader.newestVersion(family, rows.key) <= since;
     if (listedAtMs === undefined) return !this.#db.hasNewerRow(family, rows.start, rows.end, since);
-    const keys = keysPutSince(this.#db.reader.state, rangeIn(family, rows.start, rows.end), since);
-    return keys?.every((key) => this.isListed(read, key)) === true;
+    const range = rangeIn(family, rows.start, rows.end);
+    const keys = keysPutSince(this.#db.reader.state, range, since, atMs);
+    return keys?.every((key) => this.#isListed(read, key)) === true;
   }
 
-  /** True if the read is a set of keys that has this key. A put of the key then leaves the read valid. */
-  isListed({ family, since, listedAtMs }: Unchanged, key: Uint8Array): boolean {
+  /**
+   * True if the read is a set of keys that a write of `key` leaves valid for a commit at the wall time `atMs`. `putExpiresAt` is undefined
+   * for a delete. A put that has expired by then has removed the key too, and other clients may have seen that.
+   */
+  isUpdate(
+    read: Unchanged,
+    key: Uint8Array,
+    putExpiresAt: number | undefined,
+    atMs: number,
+  ): boolean {
+    return (
+      putExpiresAt !== undefined && !hasExpired(putExpiresAt, atMs) && this.#isListed(read, key)
+    );
+  }
+
+  #isListed({ family, since, listedAtMs }: Unchanged, key: Uint8Array): boolean {
     return listedAtMs !== undefined && this.#db.reader.has(family, key, listedAtMs, since);
   }
 

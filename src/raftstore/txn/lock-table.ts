@@ -28,8 +28,8 @@ export interface HeldLock {
   readonly primaryKey: Uint8Array;
   /** The region time at which the lock expires, in wall milliseconds. */
   readonly untilMs: number;
-  /** True if the commit stores a value, and does not delete the key. */
-  readonly isPut?: boolean;
+  /** The expiry time of the value that the commit stores, or 0 for never. It is undefined if the commit deletes the key. */
+  readonly putExpiresAt?: number | undefined;
 }
 
 /** The changes that a draft or an entry in flight makes to locks and commit records. */
@@ -227,11 +227,20 @@ export class LockTable {
       primaryKey: stored,
       untilMs,
       value: written,
+      expiresAt,
     } = decodeLock(value, 'a lock');
     const shared = this.#byStart.get(start)?.primaryKey;
     const isShared = shared !== undefined && compareArrays(shared, stored) === 0;
     const primaryKey = isShared ? shared : new Uint8Array(stored);
-    return { family, key, start, primaryFamily, primaryKey, untilMs, isPut: written !== undefined };
+    return {
+      family,
+      key,
+      start,
+      primaryFamily,
+      primaryKey,
+      untilMs,
+      putExpiresAt: written && expiresAt,
+    };
   }
 }
 

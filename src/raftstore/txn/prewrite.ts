@@ -98,7 +98,6 @@ export function putLock(
   const value = encodeLock(lock);
   draft.add({ kind: KIND_PUT, family: locksOf(family), key, value, expiresAt: 0, version });
   const name = rowName(family, key);
-  const isPut = lock.value !== undefined;
   draft.changes.lock(name, {
     family,
     key,
@@ -106,7 +105,7 @@ export function putLock(
     primaryFamily,
     primaryKey,
     untilMs,
-    isPut,
+    putExpiresAt: lock.value && lock.expiresAt,
   });
   draft.lockRows.set(name, value);
 }

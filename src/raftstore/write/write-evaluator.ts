@@ -238,9 +238,8 @@ export class WriteEvaluator {
       if ('key' in rows) check(this.#locks.on({ family, key: rows.key }, changes));
       else
         check(
-          others.findChange(
-            read,
-            ({ isPut, key }) => isPut === true && this.#reader.isListed(read, key),
+          others.findChange(read, ({ key, putExpiresAt }) =>
+            this.#reader.isUpdate(read, key, putExpiresAt, timeMs),
           ),
         );
     }
@@ -341,9 +340,11 @@ export class WriteEvaluator {
           draft.lastChangeOf(rowName(family, rows.key)) !== undefined
         : inFlight.findChange(
             read,
-            ({ kind, key }) => kind === KIND_PUT && this.#reader.isListed(read, key),
+            (put) =>
+              put.kind === KIND_PUT &&
+              this.#reader.isUpdate(read, put.key, put.expiresAt, draft.timeMs),
           ) !== undefined;
-    return !isWritten && this.#reader.isUnchanged(read);
+    return !isWritten && this.#reader.isUnchanged(read, draft.timeMs);
   }
 
   /** Returns the row of a key as of the draft, including its changes and judged at its time. */

@@ -89,7 +89,7 @@ export interface Unchanged {
   readonly expiresAt: number;
   /**
    * Set for a range of which only the keys were read. It is the time by which that listing has judged expiry. A put of a listed key then
-   * does not count as a write. It needs cluster version 3.
+   * does not count as a write, unless that put has expired by the commit. It needs cluster version 3.
    */
   readonly listedAtMs?: number | undefined;
 }

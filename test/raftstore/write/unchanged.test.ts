@@ -114,21 +114,23 @@ describe('a write that depends on a set of keys', () => {
     const rows = { start: undefined, end: utf8.encode('d') };
     return { family, rows, since, expiresAt: NEVER, listedAtMs: timeMs };
   };
-  const put = (key: string): RowOperation => {
+  const [PAST, FUTURE] = [1, 2 ** 45];
+  const put = (key: string, expiresAt = NEVER): RowOperation => {
     return {
       type: 'put',
       family,
       key: utf8.encode(key),
       value: utf8.encode('new'),
       ttlMs: 0,
-      expiresAt: NEVER,
+      expiresAt,
     };
   };
   const del = (key: string): RowOperation => ({ type: 'del', family, key: utf8.encode(key) });
 
   describe.each(['in flight', 'applied', 'flushed'])('beside changes that are %s', (state) => {
     it.each([
-      ['updates', [put('a'), put('c')], -1],
+      ['updates', [put('a'), put('c', FUTURE)], -1],
+      ['an update that has expired', [put('a', PAST)], 0],
       ['an insert outside the range', [put('e')], -1],
       ['an insert', [put('a'), put('b\0')], 0],
       ['a delete', [put('a'), del('b')], 0],
@@ -143,8 +145,21 @@ describe('a write that depends on a set of keys', () => {
     });
   });
 
+  it('fails a validation at a commitTs by which an update has expired', async () => {
+    const stores = await group();
+    const at = await momentOf(stores);
+    await stores.do({ kind: 'write', conditions: [], operations: [put('a', PAST)] }, stores.name());
+    const { version } = await momentOf(stores);
+    const times = { startTs: version + 1, commitTs: version + 2 };
+    const { result } = await stores.do({ kind: 'validate', unchanged: [keySet(at)], ...times });
+    expect(result).toEqual({ kind: 'write', unmet: 0 });
+    await stores.closeAll();
+  });
+
   it.each([
     ['an update', put('a'), undefined],
+    ['an update that expires later', put('a', FUTURE), undefined],
+    ['an update that has expired', put('a', PAST), 'NOKV_KEY_LOCKED'],
     ['an insert', put('aa'), 'NOKV_KEY_LOCKED'],
     ['a delete', del('a'), 'NOKV_KEY_LOCKED'],
   ])('meets the lock of %s', async (_name, operation, code) => {
