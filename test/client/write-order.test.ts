@@ -64,8 +64,8 @@ class Writes {
   async running(): Promise<string> {
     await setImmediate();
     const shown = Array.from(this.#sent, ([id, { attempts }]) => {
-      const names = attempts.predecessors.map((number) => this.#numbered[number - 1]);
-      return names.length === 0 ? id : `${id}<${names.join()}`;
+      const names = attempts.predecessors?.map((number) => this.#numbered[number - 1]);
+      return names === undefined ? id : `${id}<${names.join()}`;
     });
     return shown.join(' ');
   }

@@ -20,8 +20,6 @@ export interface CallOwner {
   onConnectionLost(pending: PendingCall, reason: Error): void;
 }
 
-const NO_PREDECESSORS: readonly number[] = [];
-
 export const isOutOfOrderFailure = ({ details }: Pick<Failure | NokvError, 'details'>): boolean =>
   details['reason'] === OUT_OF_ORDER.details['reason'];
 
@@ -39,15 +37,15 @@ export class WriteAttempts {
   isInDoubt = false;
   /** True once a two-phase commit has used the timestamp of the write's reads as its startTs. */
   hasUsedReadTs = false;
-  /** The sequence numbers of the unfinished writes that must take effect before this one (write-order.ts). */
-  predecessors = NO_PREDECESSORS;
+  /** The sequence numbers of the unfinished writes that must take effect before this one, if there are any (write-order.ts). */
+  predecessors: readonly number[] | undefined = undefined;
   /** Called whenever the write has entered the call queue as a single request. */
   onQueued: (() => void) | undefined = undefined;
 
   /** Only a single request can name its predecessors. @throws the refusal that `isOutOfOrder` recognizes, if the write has any */
   checkNoPredecessors(): void {
     const { message, details } = OUT_OF_ORDER;
-    if (this.predecessors.length > 0) throw new NokvError('NOKV_REFUSED', message, { details });
+    if (this.predecessors !== undefined) throw new NokvError('NOKV_REFUSED', message, { details });
   }
 
   /**

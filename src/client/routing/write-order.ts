@@ -54,6 +54,14 @@ class Pipeline {
   get hasRoom(): boolean {
     return this.running < this.limit;
   }
+
+  /** Removes and returns the oldest stalled write, if there is room for it. */
+  takeStalled(): Write | undefined {
+    if (this.stalled.size === 0 || !this.hasRoom) return undefined;
+    const [oldest] = this.stalled;
+    this.stalled.delete(oldest as Write);
+    return oldest;
+  }
 }
 
 /** One call of `put`, `del`, `add`, `min`, `max`, `batch`, `deleteRange` or `clear`. `name` says which. */
@@ -97,8 +105,8 @@ class Write {
   /** Adds a predecessor to this write, which must be the newest. */
   follow(earlier: Write | undefined): void {
     if (earlier === undefined || earlier === this || earlier.followers?.at(-1) === this) return;
-    (earlier.followers ??= []).push(this);
-    (this.predecessors ??= []).push(earlier);
+    earlier.followers = appended(earlier.followers, this);
+    this.predecessors = appended(this.predecessors, earlier);
     this.awaited++;
     earlier.pipeline ??= this.pipeline ?? new Pipeline();
     this.pipeline ??= earlier.pipeline;
@@ -107,8 +115,10 @@ class Write {
   /** Drops the finished predecessors from the list, and from the requests that have yet to be sent. */
   updatePredecessors(): void {
     if (this.predecessors === undefined || this.awaited > PREDECESSORS_MAX) return;
-    this.predecessors = this.predecessors.filter(({ state }) => state !== 'finished');
-    this.sent.predecessors = this.predecessors.map(({ sent }) => sent.number);
+    if (this.awaited === 0) this.predecessors = undefined;
+    else if (this.awaited < this.predecessors.length)
+      this.predecessors = this.predecessors.filter(({ state }) => state !== 'finished');
+    this.sent.predecessors = this.predecessors?.map(({ sent }) => sent.number);
   }
 
   /** Returns true if the write may be sent although it has predecessors. A write that lacks only room joins the stalled ones. */
@@ -119,6 +129,12 @@ class Write {
     if (!hasRoom) stalled.add(this);
     return hasRoom;
   }
+}
+
+/** Most lists keep one element, and a push to an empty array would allocate room for 17. */
+function appended(writes: Write[] | undefined, write: Write): Write[] {
+  writes?.push(write);
+  return writes ?? [write];
 }
 
 /** The names in [start, end), and the latest write that deletes them. */
@@ -171,8 +187,9 @@ export class WriteOrder {
     return new Promise((resolve, reject) => {
       write.resolve = resolve;
       write.reject = reject;
-      if (write.awaited === 0) this.#send(write);
-      else this.#advance([write]);
+      if (write.awaited > 0 && !write.mayStartEarly()) return;
+      write.updatePredecessors();
+      this.#send(write);
     });
   }
 
@@ -223,8 +240,8 @@ export class WriteOrder {
 
   /** Starts or finishes the given writes as far as possible, and then those that depend on them. */
   #advance(writes: readonly Write[]): void {
-    for (const write of writes) this.#changed.push(write);
-    if (this.#isAdvancing) return;
+    for (const write of writes) if (write.state !== 'running') this.#changed.push(write);
+    if (this.#isAdvancing || this.#changed.length === 0) return;
     this.#isAdvancing = true;
     // The list grows during the loop. Recursion could overflow the stack, because each write of a hot key starts the next one.
     for (const write of this.#changed) {
@@ -294,6 +311,8 @@ export class WriteOrder {
       this.#spans = this.#spans.filter((span) => span.write !== write);
     const { followers = NO_WRITES, pipeline } = write;
     if (pipeline === undefined) return;
+    // A dead write in the old generation would otherwise keep all later writes of its key alive until the next full collection.
+    write.followers = undefined;
     const endMs = write.hasTimedOut ? write.endMs : this.#nextEndMs();
     for (const later of followers) {
       later.awaited--;
@@ -301,9 +320,8 @@ export class WriteOrder {
       later.updatePredecessors();
     }
     pipeline.limit = Math.min(RUNNING_MAX, pipeline.limit + 1);
-    const [stalled] = pipeline.hasRoom ? pipeline.stalled : NO_WRITES;
+    const stalled = pipeline.takeStalled();
     const next = stalled === undefined ? followers : [...followers, stalled];
-    if (stalled !== undefined) pipeline.stalled.delete(stalled);
     for (const later of next) later.endMs = Math.max(later.endMs, endMs);
     this.#advance(next);
   }

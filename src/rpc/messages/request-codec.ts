@@ -59,7 +59,7 @@ export function writeRequest(
 }
 
 function writePredecessors(writer: FrameWriter, numbers: readonly number[] | undefined): void {
-  if (numbers === undefined || numbers.length === 0) return;
+  if (numbers === undefined) return;
   writer.u8(CALL_AFTER);
   writer.varint(numbers.length);
   for (const number of numbers) writer.varint(number);
