@@ -177,7 +177,8 @@ export class CallQueue implements CallOwner {
     const pending = new PendingCall(this, what, resolve, reject);
     pending.deadlineMs = Math.min(what.deadlineMs, latestMs);
     this.#calls.add(pending);
-    if (pending.deadlineMs < latestMs) this.#shortDeadlines.add(pending);
+    // The caller has read the clock a moment earlier. That alone delays the expiry by one poll at most.
+    if (pending.deadlineMs < latestMs - 1) this.#shortDeadlines.add(pending);
     this.#bytes += bytes;
     if (isExempt) this.#send(pending);
     else this.#slots.admit(pending);
@@ -327,7 +328,7 @@ export class CallQueue implements CallOwner {
       this.#nodes?.recordLeaderHint(response, connection, pending.regionId) ?? false;
     if (response.result !== undefined) {
       this.#settle(pending);
-      pending.resolve(response.result);
+      pending.succeed(response.result);
       return;
     }
     if (response.outcome === 'unknown') pending.write.isInDoubt = true;

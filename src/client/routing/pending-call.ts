@@ -69,12 +69,16 @@ export type CallPlan = Pick<
 > &
   Partial<Pick<PendingCall, 'clocks' | 'rangeVersion'>>;
 
+const ignore = (): void => undefined;
+const NO_CALL: Call = { kind: 'status' };
+const NO_WRITE = new WriteAttempts();
+
 export class PendingCall implements PendingRequest {
-  readonly call: Call;
+  call: Call;
   /** The operation's name in error messages, such as "put". */
   readonly name: string;
   /** The request id and state of a write. For other calls its number is 0. */
-  readonly write: WriteAttempts;
+  write: WriteAttempts;
   readonly bytes: number;
   /** The work that the call means for a store. */
   readonly cost: number;
@@ -86,8 +90,8 @@ export class PendingCall implements PendingRequest {
   deadlineMs: number;
   /** For the start of a watch: the time of each node's clock when the watch began. */
   readonly clocks: ReadonlyMap<Caller, number> | undefined;
-  readonly resolve: (result: Result) => void;
-  readonly reject: (error: Error) => void;
+  resolve: (result: Result) => void;
+  reject: (error: Error) => void;
   readonly #owner: CallOwner;
   /** The connection of the attempt in flight. `attemptId` identifies the attempt on that connection, so that it can be cancelled. */
   connection: ClientConnection | undefined;
@@ -135,6 +139,17 @@ export class PendingCall implements PendingRequest {
     this.lastFailure = undefined;
     this.hasRun = false;
     this.isSettled = false;
+  }
+
+  /**
+   * Delivers the result of a settled call, and lets go of its payload. V8 keeps the outgrown tables of a Set or Map linked to each other
+   * until the next full collection, so all that a former member refers to would be promoted to the old generation.
+   */
+  succeed(result: Result): void {
+    this.resolve(result);
+    this.call = NO_CALL;
+    this.write = NO_WRITE;
+    this.resolve = this.reject = ignore;
   }
 
   /** True if the call continues work that has begun: it is a retry, or the commit of a transaction that has read. */

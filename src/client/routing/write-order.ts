@@ -37,6 +37,8 @@ export interface OrderHost {
 }
 
 const NO_KEY = new Uint8Array(0);
+const NO_CALL: WriteCall = { kind: 'write', conditions: [], operations: [] };
+const NO_ROWS: readonly string[] = [];
 const NO_WRITES: readonly Write[] = [];
 
 /**
@@ -67,10 +69,10 @@ class Pipeline {
 /** One call of `put`, `del`, `add`, `min`, `max`, `batch`, `deleteRange` or `clear`. `name` says which. */
 class Write {
   readonly name: string;
-  readonly call: WriteCall;
+  call: WriteCall;
   readonly bytes: number;
   /** The `rowName` of each operation. Every condition is on one of these rows. */
-  readonly rows: readonly string[];
+  rows: readonly string[];
   readonly sent = new WriteAttempts();
   readonly send: SendWrite;
   /** A write that has settled finishes only after its predecessors, because its followers must still wait for those. */
@@ -110,6 +112,14 @@ class Write {
     this.awaited++;
     earlier.pipeline ??= this.pipeline ?? new Pipeline();
     this.pipeline ??= earlier.pipeline;
+  }
+
+  /** A dead write in the old generation must not keep its payload and all later writes of its key alive (see `PendingCall.succeed`). */
+  finish(): void {
+    this.state = 'finished';
+    this.call = NO_CALL;
+    this.rows = NO_ROWS;
+    this.followers = this.sent.onQueued = undefined;
   }
 
   /** Drops the finished predecessors from the list, and from the requests that have yet to be sent. */
@@ -303,16 +313,14 @@ export class WriteOrder {
   }
 
   #finish(write: Write): void {
-    write.state = 'finished';
     this.#count--;
     this.#bytes -= write.bytes;
     for (const row of write.rows) if (this.#latest.get(row) === write) this.#latest.delete(row);
     if ((write.call.clears?.length ?? 0) > 0)
       this.#spans = this.#spans.filter((span) => span.write !== write);
     const { followers = NO_WRITES, pipeline } = write;
+    write.finish();
     if (pipeline === undefined) return;
-    // A dead write in the old generation would otherwise keep all later writes of its key alive until the next full collection.
-    write.followers = undefined;
     const endMs = write.hasTimedOut ? write.endMs : this.#nextEndMs();
     for (const later of followers) {
       later.awaited--;
