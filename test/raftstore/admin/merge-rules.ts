@@ -56,6 +56,7 @@ const takeAnyTie = (): Undo => {
         const spoken = {
           regionId,
           isLeader,
+          requests: peer.requests,
           region: { ...row, dependsOn: latest },
           setMergeStalled: () => undefined,
         };
