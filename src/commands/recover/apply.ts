@@ -1,6 +1,6 @@
 import { string as stringArgument } from '@oclif/core/args';
 import { boolean } from '@oclif/core/flags';
-import type { RecoveryReport } from '../../backup/recover/apply.js';
+import type { RecoveryReport } from '../../client/admin/recover/apply.js';
 import { NokvError } from '../../base/errors.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { clusterFlags, durationFlag } from '../../cli/flags/common-flags.js';
@@ -44,7 +44,7 @@ export default class RecoverApply extends InspectingCommand<typeof RecoverApply>
   };
 
   override async run(): Promise<object> {
-    const { applyRecoveryAt, readPlanFile } = await import('../../backup/recover/recover-at.js');
+    const { applyRecoveryAt, readPlanFile } = await import('../../client/admin/recover/recover-at.js');
     const { flags, args, signal } = this;
     const plan = readPlanFile(args.file);
     if (!flags.yes) {

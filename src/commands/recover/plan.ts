@@ -1,6 +1,6 @@
 import { parse, resolve } from 'node:path';
 import { boolean, custom, string } from '@oclif/core/flags';
-import type { PlannedRange, RecoveryPlan } from '../../backup/recover/plan.js';
+import type { PlannedRange, RecoveryPlan } from '../../client/admin/recover/plan.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { clusterFlags } from '../../cli/flags/common-flags.js';
 import { formatCountOf, formatTime } from '../../cli/format/units.js';
@@ -48,7 +48,7 @@ export default class RecoverPlan extends InspectingCommand<typeof RecoverPlan> {
   };
 
   override async run(): Promise<object> {
-    const { writePlanFile } = await import('../../backup/recover/recover-at.js');
+    const { writePlanFile } = await import('../../client/admin/recover/recover-at.js');
     const { flags, signal } = this;
     const options = { signal, allowUnknownStores: flags['allow-unknown-stores'] };
     const plan = await this.keepAlive(

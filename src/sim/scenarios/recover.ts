@@ -2,8 +2,8 @@
  * The scenario `recover`. A bank runs under splits, merges and replica moves until most stores are lost at once, usually while a survivor
  * lags. An operator then recovers the cluster, and both the command and the survivors crash meanwhile. recover-checks.ts has the checks.
  */
-import { applyRecovery, type RecoveryReport } from '../../backup/recover/apply.js';
-import { planRecovery, type RecoveryPlan } from '../../backup/recover/plan.js';
+import { applyRecovery, type RecoveryReport } from '../../client/admin/recover/apply.js';
+import { planRecovery, type RecoveryPlan } from '../../client/admin/recover/plan.js';
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import type { Prng } from '../../base/prng.js';

@@ -1,10 +1,10 @@
 /** Tests the choice of the replica from which each key is recovered, and of the ids of the new regions. */
 import { expect, it } from 'vitest';
-import { assess, type Replica } from '../../../src/backup/recover/assessment.js';
-import { shownSpan, spanText } from '../../../src/backup/recover/plan.js';
-import { rebuildSteps } from '../../../src/backup/recover/rebuild-steps.js';
-import { Prng } from '../../../src/base/prng.js';
-import type { RangeCopy } from '../../../src/rpc/messages/recover.js';
+import { assess, type Replica } from '../../../../src/client/admin/recover/assessment.js';
+import { shownSpan, spanText } from '../../../../src/client/admin/recover/plan.js';
+import { rebuildSteps } from '../../../../src/client/admin/recover/rebuild-steps.js';
+import { Prng } from '../../../../src/base/prng.js';
+import type { RangeCopy } from '../../../../src/rpc/messages/recover.js';
 
 /** `range` is such as "a-m", where a missing key is an open bound. The peer of region R on store S has the id 10 R + S. */
 function replica(

@@ -1,6 +1,6 @@
 /** Surveys the survivors repeatedly, and tells the ranges that need a recovery from those that are only between two leaders. */
-import type { AdminSession } from '../../client/admin/admin-session.js';
-import type { StoreAddress } from '../../rpc/messages/status.js';
+import type { AdminSession } from '../admin-session.js';
+import type { StoreAddress } from '../../../rpc/messages/status.js';
 import { assess, type Assessment, type UnservedRange } from './assessment.js';
 import { sendStep } from './survivors.js';
 

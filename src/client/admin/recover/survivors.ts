@@ -1,18 +1,18 @@
 /** Finds the stores that have survived, checks that the others are really gone, and sends the steps of a recovery to a survivor. */
-import { NokvError } from '../../base/errors.js';
-import type { AdminSession } from '../../client/admin/admin-session.js';
-import { readSettings } from '../../client/admin/cluster-settings.js';
-import { LIST_STORES } from '../../client/admin/stores.js';
-import { addressOf } from '../../rpc/address.js';
+import { NokvError } from '../../../base/errors.js';
+import type { AdminSession } from '../admin-session.js';
+import { readSettings } from '../cluster-settings.js';
+import { LIST_STORES } from '../stores.js';
+import { addressOf } from '../../../rpc/address.js';
 import {
   CLUSTER_VERSION_MIN,
   CLUSTER_VERSION_OF_PROTOCOL_4,
   type ClusterRecord,
   mergeRecords,
-} from '../../rpc/messages/cluster-record.js';
-import type { RecoverResult, RecoverStep } from '../../rpc/messages/recover.js';
-import type { NodeStatus, StoreAddress } from '../../rpc/messages/status.js';
-import { isPdStore } from '../../rpc/pd-region.js';
+} from '../../../rpc/messages/cluster-record.js';
+import type { RecoverResult, RecoverStep } from '../../../rpc/messages/recover.js';
+import type { NodeStatus, StoreAddress } from '../../../rpc/messages/status.js';
+import { isPdStore } from '../../../rpc/pd-region.js';
 
 export interface Survivors {
   readonly clusterId: string;

@@ -1,8 +1,8 @@
 /** Runs the steps of a recovery for the command line, with the plan in a file. */
-import { type ClusterFlags, credentialsOf, seedAddressesOf } from '../../client/connect-to.js';
-import { replaceText } from '../../engine/files/mode-file.js';
-import { readInputFile } from '../../env/input-file.js';
-import { createNodeEnv } from '../../env/node-env.js';
+import { type ClusterFlags, credentialsOf, seedAddressesOf } from '../../connect-to.js';
+import { replaceText } from '../../../engine/files/mode-file.js';
+import { readInputFile } from '../../../env/input-file.js';
+import { createNodeEnv } from '../../../env/node-env.js';
 import { type ApplyOptions, applyRecovery, type RecoveryReport } from './apply.js';
 import { decodePlan, encodePlan } from './plan-file.js';
 import { type PlanOptions, planRecovery, type RecoveryPlan } from './plan.js';

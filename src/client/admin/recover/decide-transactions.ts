@@ -2,11 +2,11 @@
  * Decides the transactions whose primary key is in a frozen range and that still hold a lock somewhere. No reader and no lock janitor can
  * roll them back meanwhile, because only the region of the primary key decides, and that region returns together with these decisions.
  */
-import type { AdminSession } from '../../client/admin/admin-session.js';
-import { containsKey } from '../../raftstore/region/contains.js';
-import { transactionName } from '../../raftstore/row-name.js';
-import type { KeySpan, TxnDecision, TxnEvidence } from '../../rpc/messages/recover.js';
-import type { StoreAddress } from '../../rpc/messages/status.js';
+import type { AdminSession } from '../admin-session.js';
+import { containsKey } from '../../../raftstore/region/contains.js';
+import { transactionName } from '../../../raftstore/row-name.js';
+import type { KeySpan, TxnDecision, TxnEvidence } from '../../../rpc/messages/recover.js';
+import type { StoreAddress } from '../../../rpc/messages/status.js';
 import type { UnservedRange } from './assessment.js';
 import { sendStep } from './survivors.js';
 

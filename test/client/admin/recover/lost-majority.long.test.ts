@@ -4,25 +4,25 @@ import {
   type ApplyOptions,
   applyRecovery,
   type RecoveryReport,
-} from '../../../src/backup/recover/apply.js';
-import { planRecovery, type RecoveryPlan } from '../../../src/backup/recover/plan.js';
-import type { Env } from '../../../src/base/env.js';
-import { diagnoseCluster } from '../../../src/cli/doctor/cluster-checks.js';
-import { AdminSession } from '../../../src/client/admin/admin-session.js';
-import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
-import { connectWithEnv } from '../../../src/client/index.js';
-import type { ClusterFlags } from '../../../src/client/connect-to.js';
-import type { RebuildStep } from '../../../src/rpc/messages/recover.js';
-import type { Store } from '../../../src/sim/cluster.js';
-import { NOKV_PROGRAM } from '../../../src/sim/nokv/program.js';
-import { drawPlan, type Plan } from '../../../src/sim/plan.js';
-import { RECOVER } from '../../../src/sim/scenarios/recover.js';
-import { runScenario, type ScenarioRun } from '../../../src/sim/scenarios/scenario.js';
-import type { Machine } from '../../../src/sim/world/machine.js';
-import { ClusterSurveyor } from '../../../src/tools/diagnose/cluster-surveyor.js';
-import { reachCluster } from '../../../src/client/routing/reach-cluster.js';
-import { ClusterBackend } from '../../../src/redis/backend/cluster/cluster-backend.js';
-import { run as runRedis } from '../../redis/keyspace/keyspace-fixture.js';
+} from '../../../../src/client/admin/recover/apply.js';
+import { planRecovery, type RecoveryPlan } from '../../../../src/client/admin/recover/plan.js';
+import type { Env } from '../../../../src/base/env.js';
+import { diagnoseCluster } from '../../../../src/cli/doctor/cluster-checks.js';
+import { AdminSession } from '../../../../src/client/admin/admin-session.js';
+import { ClusterAdmin } from '../../../../src/client/admin/cluster-admin.js';
+import { connectWithEnv } from '../../../../src/client/index.js';
+import type { ClusterFlags } from '../../../../src/client/connect-to.js';
+import type { RebuildStep } from '../../../../src/rpc/messages/recover.js';
+import type { Store } from '../../../../src/sim/cluster.js';
+import { NOKV_PROGRAM } from '../../../../src/sim/nokv/program.js';
+import { drawPlan, type Plan } from '../../../../src/sim/plan.js';
+import { RECOVER } from '../../../../src/sim/scenarios/recover.js';
+import { runScenario, type ScenarioRun } from '../../../../src/sim/scenarios/scenario.js';
+import type { Machine } from '../../../../src/sim/world/machine.js';
+import { ClusterSurveyor } from '../../../../src/tools/diagnose/cluster-surveyor.js';
+import { reachCluster } from '../../../../src/client/routing/reach-cluster.js';
+import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
+import { run as runRedis } from '../../../redis/keyspace/keyspace-fixture.js';
 
 const OPERATOR = '10.0.4.1';
 const OPTIONS = { faults: [], stormMs: 1000 };

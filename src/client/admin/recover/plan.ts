@@ -1,14 +1,14 @@
 /** `nokv recover plan`: says which ranges have lost their majority, and what a recovery would keep of them. It changes nothing. */
-import type { Env } from '../../base/env.js';
-import { NokvError } from '../../base/errors.js';
-import { readableKey } from '../../base/escaped-text.js';
-import { type AdminCredentials, AdminSession } from '../../client/admin/admin-session.js';
-import { drawIdentity } from '../../raftstore/region/cluster-identity.js';
-import { NODE_SILENCE_MS_MAX } from '../../rpc/format.js';
-import { identityText } from '../../rpc/messages/cluster-record.js';
-import type { KeySpan } from '../../rpc/messages/recover.js';
-import type { NodeClock, StoreAddress } from '../../rpc/messages/status.js';
-import { isPdStore } from '../../rpc/pd-region.js';
+import type { Env } from '../../../base/env.js';
+import { NokvError } from '../../../base/errors.js';
+import { readableKey } from '../../../base/escaped-text.js';
+import { type AdminCredentials, AdminSession } from '../admin-session.js';
+import { drawIdentity } from '../../../raftstore/region/cluster-identity.js';
+import { NODE_SILENCE_MS_MAX } from '../../../rpc/format.js';
+import { identityText } from '../../../rpc/messages/cluster-record.js';
+import type { KeySpan } from '../../../rpc/messages/recover.js';
+import type { NodeClock, StoreAddress } from '../../../rpc/messages/status.js';
+import { isPdStore } from '../../../rpc/pd-region.js';
 import type { UnservedRange } from './assessment.js';
 import { findSurvivors, storesText, type Survivors } from './survivors.js';
 import { POLL_MS, RangeWatch, type Survey } from './watch-ranges.js';

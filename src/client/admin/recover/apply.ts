@@ -7,11 +7,11 @@
  *
  * The command keeps no state of its own. Each round starts from what the stores report, so another run continues wherever one stopped.
  */
-import type { Env } from '../../base/env.js';
-import { hasCode, NokvError } from '../../base/errors.js';
-import { readableKey } from '../../base/escaped-text.js';
-import { AdminSession } from '../../client/admin/admin-session.js';
-import type { RebuildStep } from '../../rpc/messages/recover.js';
+import type { Env } from '../../../base/env.js';
+import { hasCode, NokvError } from '../../../base/errors.js';
+import { readableKey } from '../../../base/escaped-text.js';
+import { AdminSession } from '../admin-session.js';
+import type { RebuildStep } from '../../../rpc/messages/recover.js';
 import type { Replica } from './assessment.js';
 import { checkAddresses, checkEmptyRanges, checkRanges, checkSurvivors } from './check-plan.js';
 import { decideTransactions } from './decide-transactions.js';

@@ -1,7 +1,7 @@
 /** Refuses a plan that is for another cluster, or that no longer says what the recovery would lose. */
-import { NokvError } from '../../base/errors.js';
-import type { AdminSession } from '../../client/admin/admin-session.js';
-import { identityText } from '../../rpc/messages/cluster-record.js';
+import { NokvError } from '../../../base/errors.js';
+import type { AdminSession } from '../admin-session.js';
+import { identityText } from '../../../rpc/messages/cluster-record.js';
 import { comparePositions } from './assessment.js';
 import { isSameSpan, type RecoveryPlan, shownSpan, spanText } from './plan.js';
 import type { Survivors } from './survivors.js';

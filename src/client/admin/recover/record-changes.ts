@@ -1,12 +1,12 @@
 /** The changes that a recovery makes to the cluster record. PD and the clients learn of them from the survivors. */
-import type { AdminSession } from '../../client/admin/admin-session.js';
+import type { AdminSession } from '../admin-session.js';
 import {
   CLUSTER_VERSION_OF_PROTOCOL_4,
   type ClusterRecord,
   mergeRecords,
-} from '../../rpc/messages/cluster-record.js';
-import type { StoreAddress } from '../../rpc/messages/status.js';
-import { abandonedAfterLoss } from '../restore/restore-session.js';
+} from '../../../rpc/messages/cluster-record.js';
+import type { StoreAddress } from '../../../rpc/messages/status.js';
+import { abandonedAfterLoss } from '../../../backup/restore/restore-session.js';
 import type { RecoveryPlan } from './plan.js';
 import { onEach, sendStep, type Survivors } from './survivors.js';
 

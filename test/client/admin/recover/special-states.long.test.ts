@@ -1,35 +1,35 @@
 /** A majority is lost while the cluster is being upgraded, ingests rows, restores a backup or has corrupt rows. */
 import { afterEach, expect, it, vi } from 'vitest';
-import { ingestIntoCluster } from '../../../src/backup/ingest-into-cluster.js';
-import { applyRecovery } from '../../../src/backup/recover/apply.js';
-import { planRecovery } from '../../../src/backup/recover/plan.js';
-import { abandonRestore, restoreIntoCluster } from '../../../src/backup/restore/restore-cluster.js';
-import { CorruptionError } from '../../../src/base/errors.js';
-import { MIB } from '../../../src/base/limits.js';
-import { connectWithEnv } from '../../../src/client/index.js';
-import { reachCluster } from '../../../src/client/routing/reach-cluster.js';
-import { openTarget } from '../../../src/engine/backup/target.js';
-import { keyRangeOf } from '../../../src/engine/region/lost-ranges.js';
-import { writeWhole } from '../../../src/log/write-whole.js';
-import type * as Identity from '../../../src/raftstore/region/cluster-identity.js';
-import { Store } from '../../../src/raftstore/store.js';
-import type * as Records from '../../../src/rpc/messages/cluster-record.js';
-import { SplitWorld } from '../../client/split-world.js';
-import { patch } from '../../patch.js';
-import { tableOf } from '../plain-tables.js';
-import { linesOfCluster, sampleRows, writeBackup } from '../restore-fixture.js';
+import { ingestIntoCluster } from '../../../../src/backup/ingest-into-cluster.js';
+import { applyRecovery } from '../../../../src/client/admin/recover/apply.js';
+import { planRecovery } from '../../../../src/client/admin/recover/plan.js';
+import { abandonRestore, restoreIntoCluster } from '../../../../src/backup/restore/restore-cluster.js';
+import { CorruptionError } from '../../../../src/base/errors.js';
+import { MIB } from '../../../../src/base/limits.js';
+import { connectWithEnv } from '../../../../src/client/index.js';
+import { reachCluster } from '../../../../src/client/routing/reach-cluster.js';
+import { openTarget } from '../../../../src/engine/backup/target.js';
+import { keyRangeOf } from '../../../../src/engine/region/lost-ranges.js';
+import { writeWhole } from '../../../../src/log/write-whole.js';
+import type * as Identity from '../../../../src/raftstore/region/cluster-identity.js';
+import { Store } from '../../../../src/raftstore/store.js';
+import type * as Records from '../../../../src/rpc/messages/cluster-record.js';
+import { SplitWorld } from '../../split-world.js';
+import { patch } from '../../../patch.js';
+import { tableOf } from '../../../backup/plain-tables.js';
+import { linesOfCluster, sampleRows, writeBackup } from '../../../backup/restore-fixture.js';
 
 /** While this is set, a cluster starts as one of an earlier release: at version 1, and with no identity. */
 const past = vi.hoisted(() => ({ isLegacy: false }));
 
-vi.mock('../../../src/rpc/messages/cluster-record.js', async (original) => {
+vi.mock('../../../../src/rpc/messages/cluster-record.js', async (original) => {
   const records = await original<typeof Records>();
   const newClusterRecord: typeof records.newClusterRecord = (identity) =>
     past.isLegacy ? records.LEGACY_RECORD : records.newClusterRecord(identity);
   return { ...records, newClusterRecord };
 });
 
-vi.mock('../../../src/raftstore/region/cluster-identity.js', async (original) => {
+vi.mock('../../../../src/raftstore/region/cluster-identity.js', async (original) => {
   const identity = await original<typeof Identity>();
   const nextAgreementStep: typeof identity.nextAgreementStep = (...args) =>
     past.isLegacy ? { kind: 'wait' } : identity.nextAgreementStep(...args);

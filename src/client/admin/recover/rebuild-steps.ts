@@ -1,9 +1,9 @@
 /** Turns the frozen ranges into one `rebuild` step for each store, and chooses the ids, epoch and timestamp of the new regions. */
-import type { Random } from '../../base/env.js';
-import { WHOLE_REGION } from '../../raftstore/region/initial-regions.js';
-import { EPOCH_MS, timestampOf } from '../../raftstore/region/timestamp.js';
-import type { RebuildStep, RebuiltRegion, TxnDecision } from '../../rpc/messages/recover.js';
-import type { NodeClock, StoreAddress } from '../../rpc/messages/status.js';
+import type { Random } from '../../../base/env.js';
+import { WHOLE_REGION } from '../../../raftstore/region/initial-regions.js';
+import { EPOCH_MS, timestampOf } from '../../../raftstore/region/timestamp.js';
+import type { RebuildStep, RebuiltRegion, TxnDecision } from '../../../rpc/messages/recover.js';
+import type { NodeClock, StoreAddress } from '../../../rpc/messages/status.js';
 import { comparePositions, type Replica, type UnservedRange } from './assessment.js';
 import { rangeOf } from './decide-transactions.js';
 import type { Survey } from './watch-ranges.js';
