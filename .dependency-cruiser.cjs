@@ -21,7 +21,7 @@ const LAYERS = [
   'client', // the cluster client and cluster administration
   'pd', // the placement driver
   'redis', // the Redis gateway and its backends
-  'backup', // backup and restore of clusters, undo
+  'cluster-backup', // backup and restore of clusters, undo
   'node', // composition of a store node, a PD node and a Redis node
   'tools', // inspection, diagnosis, the playground, import and export
   'migrate', // from an embedded database to a cluster

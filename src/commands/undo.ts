@@ -1,5 +1,5 @@
 import { boolean, integer, string } from '@oclif/core/flags';
-import type { LeftKey, UndoCounts, UndoOptions, UndoResult } from '../backup/undo/undo.js';
+import type { LeftKey, UndoCounts, UndoOptions, UndoResult } from '../cluster-backup/undo/undo.js';
 import { hasCode, NokvError } from '../base/errors.js';
 import { InspectingCommand } from '../cli/command/inspecting-command.js';
 import { encodingFlags, formatFor, redisDatabaseFlag } from '../cli/flags/app-flags.js';
@@ -112,7 +112,7 @@ export default class Undo extends InspectingCommand<typeof Undo> {
     const options = this.#options(codec);
     if (!codec.isPlain && this.flags.prefix === '' && options.database === undefined)
       this.#noteOmissions();
-    const { undoRange } = await import('../backup/undo/undo.js');
+    const { undoRange } = await import('../cluster-backup/undo/undo.js');
     const { withClusterAt } = await import('../client/connect-to.js');
     const result = await withClusterAt(this.flags, async (env, cluster) => {
       await this.#startProgress(

@@ -7,7 +7,7 @@ import { connect } from '../../src/client/index.js';
 import { planRestoreAt } from '../../src/engine/backup/log/restore-plan.js';
 import { openTarget } from '../../src/engine/backup/target.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
-import { apply, type Rows } from '../backup/followed-world.js';
+import { apply, type Rows } from '../cluster-backup/followed-world.js';
 import { ServerProcess } from './server-process.js';
 import { startSmallCluster } from './small-cluster.js';
 import { nokv, type Run } from './spawn.js';

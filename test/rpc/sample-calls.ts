@@ -6,7 +6,7 @@ import type { Call } from '../../src/rpc/messages/calls.js';
 import { LEGACY_RECORD } from '../../src/rpc/messages/cluster-record.js';
 import { EVALUATOR_REDIS } from '../../src/rpc/messages/execute.js';
 import { NO_REPLICA } from '../../src/rpc/messages/status.js';
-import { tableOf } from '../backup/plain-tables.js';
+import { tableOf } from '../cluster-backup/plain-tables.js';
 
 /** The input of an `execute` call with one Redis command. */
 const INCREMENT = ((writer) => {

@@ -99,7 +99,7 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     breaks: ['restored-whole'],
     edits: [
       edit(
-        'backup/follow/history-marker.ts',
+        'cluster-backup/follow/history-marker.ts',
         'if (counter < this.#proof.counter) throw',
         'if (false) throw',
       ),
@@ -109,7 +109,7 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     name: 'backup: a full backup mixes two histories of a cluster that was rolled back',
     scenario: 'rollback',
     breaks: ['restored-whole'],
-    edits: [edit('backup/backup-cluster.ts', '() => witness.check()', 'async () => true')],
+    edits: [edit('cluster-backup/backup-cluster.ts', '() => witness.check()', 'async () => true')],
   },
   {
     name: 'locks: the commit of a guarded transaction does not check the holder',

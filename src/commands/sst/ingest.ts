@@ -137,7 +137,7 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
     calls: ClusterCalls,
     files: readonly string[],
   ): Promise<BuiltTable[]> {
-    const { ingestFilesIntoCluster } = await import('../../backup/ingest-files.js');
+    const { ingestFilesIntoCluster } = await import('../../cluster-backup/ingest-files.js');
     const { flags, signal } = this;
     const total = files.reduce((sum, file) => sum + (env.fs.stat(file)?.bytes ?? 0), 0);
     const progress = await startProgress({

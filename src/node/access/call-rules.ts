@@ -16,7 +16,7 @@ import { isEmptyRange, isInRange } from '../../engine/key-range.js';
 import type { Call, Request } from '../../rpc/messages/calls.js';
 import { type ClusterRecord, mergeRecords } from '../../rpc/messages/cluster-record.js';
 import type { RowRange, Unchanged, WriteCall } from '../../rpc/messages/kv.js';
-import { isMarkerPutOf } from '../../backup/follow/log-marker.js';
+import { isMarkerPutOf } from '../../cluster-backup/follow/log-marker.js';
 import { TIMESTAMP_BATCH_MAX } from '../../rpc/messages/pd.js';
 
 /** A permission that a caller lacks, worded to follow "needs". */

@@ -1,5 +1,5 @@
 /** The process behind `nokv backup follow`: the target, the metrics endpoint, and the follower of a cluster. */
-import { followCluster } from '../../backup/follow/follow-cluster.js';
+import { followCluster } from '../../cluster-backup/follow/follow-cluster.js';
 import type { LogLevel } from '../../base/env.js';
 import type { S3Options } from '../../base/object-store.js';
 import { type ClusterFlags, credentialsOf, seedAddressesOf } from '../../client/connect-to.js';

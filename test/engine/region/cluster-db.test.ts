@@ -17,7 +17,7 @@ import {
 } from '../../../src/engine/key.js';
 import { writeMode } from '../../../src/engine/files/mode-file.js';
 import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
-import { tableOf } from '../../backup/plain-tables.js';
+import { tableOf } from '../../cluster-backup/plain-tables.js';
 import { text, TINY, WORKDIR } from '../db-fixture.js';
 import { carry } from './exported-tables.js';
 

@@ -17,7 +17,7 @@ import { MEASURES } from '../../../src/pd/dashboard/traffic-history.js';
 import { WAITS_TO_BE_ADDED } from '../../../src/raftstore/region/bootstrap-agreement.js';
 import type { Call, Request } from '../../../src/rpc/messages/calls.js';
 import { BLANK_RECORD } from '../../../src/rpc/messages/cluster-record.js';
-import { ANY_READER, markerPut } from '../../../src/backup/follow/log-marker.js';
+import { ANY_READER, markerPut } from '../../../src/cluster-backup/follow/log-marker.js';
 import { ClientConnection } from '../../../src/rpc/net/client-connection.js';
 import { serveRpc } from '../../../src/rpc/net/server.js';
 import { TurnOutbox } from '../../../src/rpc/net/turn-outbox.js';

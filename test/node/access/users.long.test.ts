@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { CATALOG_KEY, encodeCatalog } from '../../../src/auth/catalog-codec.js';
 import * as edits from '../../../src/auth/catalog-edits.js';
-import { followCluster } from '../../../src/backup/follow/follow-cluster.js';
+import { followCluster } from '../../../src/cluster-backup/follow/follow-cluster.js';
 import { Prng } from '../../../src/base/prng.js';
 import type { ClusterClient } from '../../../src/client/index.js';
 import { CallQueue } from '../../../src/client/routing/call-queue.js';

@@ -6,7 +6,7 @@ import {
   mergeRecords,
 } from '../../../rpc/messages/cluster-record.js';
 import type { StoreAddress } from '../../../rpc/messages/status.js';
-import { abandonedAfterLoss } from '../../../backup/restore/restore-session.js';
+import { abandonedAfterLoss } from '../../../cluster-backup/restore/restore-session.js';
 import type { RecoveryPlan } from './plan.js';
 import { onEach, sendStep, type Survivors } from './survivors.js';
 

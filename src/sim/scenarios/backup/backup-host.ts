@@ -1,6 +1,6 @@
 /** The machine that holds the backups of a run. Its process follows the cluster, and takes and prunes full backups beside that. */
-import { backupCluster } from '../../../backup/backup-cluster.js';
-import { followCluster } from '../../../backup/follow/follow-cluster.js';
+import { backupCluster } from '../../../cluster-backup/backup-cluster.js';
+import { followCluster } from '../../../cluster-backup/follow/follow-cluster.js';
 import type { Env } from '../../../base/env.js';
 import { hasCode } from '../../../base/errors.js';
 import type { ObjectStore } from '../../../base/object-store.js';

@@ -1,5 +1,5 @@
 /** Restores the backups of a run into a workdir or into a new cluster, with crashes in between, and returns the rows. */
-import { restoreIntoCluster } from '../../../backup/restore/restore-cluster.js';
+import { restoreIntoCluster } from '../../../cluster-backup/restore/restore-cluster.js';
 import type { Env } from '../../../base/env.js';
 import { hasCode } from '../../../base/errors.js';
 import type { Prng } from '../../../base/prng.js';

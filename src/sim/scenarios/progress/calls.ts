@@ -2,8 +2,8 @@
  * The kinds of call that the scenario `progress` runs against each other. A new method of the client does not compile until it has an
  * entry here, and is then paired with every other kind.
  */
-import { ingestIntoCluster } from '../../../backup/ingest-into-cluster.js';
-import { tableOfRows } from '../../../backup/restore/table-of-rows.js';
+import { ingestIntoCluster } from '../../../cluster-backup/ingest-into-cluster.js';
+import { tableOfRows } from '../../../cluster-backup/restore/table-of-rows.js';
 import type { Env } from '../../../base/env.js';
 import { hasCode } from '../../../base/errors.js';
 import type { ClusterClient, ClusterTransaction } from '../../../client/index.js';

@@ -9,7 +9,7 @@ import { exportedPages } from '../../../../src/api/redis-empty-key.js';
 import { restoreWith } from '../../../../src/api/restore-workdir.js';
 import type { RowRange, RowSnapshot, RowStore } from '../../../../src/api/row-store.js';
 import { repairWorkdir } from '../../../../src/api/salvage.js';
-import { restoreIntoCluster } from '../../../../src/backup/restore/restore-cluster.js';
+import { restoreIntoCluster } from '../../../../src/cluster-backup/restore/restore-cluster.js';
 import { SILENT_LOG } from '../../../../src/base/env.js';
 import { Prng } from '../../../../src/base/prng.js';
 import { ClusterAdmin } from '../../../../src/client/admin/cluster-admin.js';
@@ -46,7 +46,7 @@ import { withCollections } from '../../../../src/tools/transfer/export-collectio
 import { importLines } from '../../../../src/tools/transfer/import.js';
 import { encodeRow } from '../../../../src/tools/transfer/row-line.js';
 import { StoreSnapshot } from '../../../../src/tools/transfer/store-snapshot.js';
-import { FollowedWorld } from '../../../backup/followed-world.js';
+import { FollowedWorld } from '../../../cluster-backup/followed-world.js';
 import { SplitWorld } from '../../../client/split-world.js';
 import { patch } from '../../../patch.js';
 import { ENGINE } from '../../../simulated-world.js';

@@ -1,6 +1,6 @@
 /** What the follower of a cluster costs while nothing happens, which writes reach its log, and when it starts again. */
 import { expect, it } from 'vitest';
-import { ingestIntoCluster } from '../../src/backup/ingest-into-cluster.js';
+import { ingestIntoCluster } from '../../src/cluster-backup/ingest-into-cluster.js';
 import { MIB } from '../../src/base/limits.js';
 import { Prng } from '../../src/base/prng.js';
 import { resultOf } from '../../src/client/routing/cluster-calls.js';

@@ -1,9 +1,9 @@
 /** The follower of a cluster either logs a write or reports a gap, and the target restores what the cluster had. */
 import { describe, expect, it } from 'vitest';
-import { backupCluster } from '../../src/backup/backup-cluster.js';
+import { backupCluster } from '../../src/cluster-backup/backup-cluster.js';
 import { applyRecovery } from '../../src/client/admin/recover/apply.js';
 import { planRecovery } from '../../src/client/admin/recover/plan.js';
-import { restoreIntoCluster } from '../../src/backup/restore/restore-cluster.js';
+import { restoreIntoCluster } from '../../src/cluster-backup/restore/restore-cluster.js';
 import { Prng } from '../../src/base/prng.js';
 import { reachCluster } from '../../src/client/routing/reach-cluster.js';
 import { openTarget } from '../../src/engine/backup/target.js';

@@ -1,9 +1,9 @@
 /** Undo on simulated clusters, as clients and Redis gateways see it. */
 import { describe, expect, it } from 'vitest';
-import { ingestIntoCluster } from '../../src/backup/ingest-into-cluster.js';
-import { tableOfRows } from '../../src/backup/restore/table-of-rows.js';
-import { STAGING_MS } from '../../src/backup/undo/collections.js';
-import { type LeftKey, type UndoOptions, undoRange } from '../../src/backup/undo/undo.js';
+import { ingestIntoCluster } from '../../src/cluster-backup/ingest-into-cluster.js';
+import { tableOfRows } from '../../src/cluster-backup/restore/table-of-rows.js';
+import { STAGING_MS } from '../../src/cluster-backup/undo/collections.js';
+import { type LeftKey, type UndoOptions, undoRange } from '../../src/cluster-backup/undo/undo.js';
 import { Prng } from '../../src/base/prng.js';
 import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import { reachCluster } from '../../src/client/routing/reach-cluster.js';

@@ -1,9 +1,9 @@
 /** The pure parts of a cluster's follower: what a round reads, and how it is sorted in bounded memory. */
 import { describe, expect, it } from 'vitest';
-import { bytesOf, sortedRuns } from '../../src/backup/follow/change-sorter.js';
-import { checkSameEra, decodePosition, encodePosition } from '../../src/backup/follow/era.js';
-import { catchUpSpan, floorsOf, planRound } from '../../src/backup/follow/round-plan.js';
-import { type ResolvedRange, SurveyAnswers } from '../../src/backup/follow/survey-answers.js';
+import { bytesOf, sortedRuns } from '../../src/cluster-backup/follow/change-sorter.js';
+import { checkSameEra, decodePosition, encodePosition } from '../../src/cluster-backup/follow/era.js';
+import { catchUpSpan, floorsOf, planRound } from '../../src/cluster-backup/follow/round-plan.js';
+import { type ResolvedRange, SurveyAnswers } from '../../src/cluster-backup/follow/survey-answers.js';
 import { Prng } from '../../src/base/prng.js';
 import { timestampOf } from '../../src/raftstore/region/timestamp.js';
 

@@ -1,8 +1,8 @@
 /** Undo on a simulated cluster, with the old state taken from its backups. */
 import { expect, it } from 'vitest';
-import { backupCluster } from '../../src/backup/backup-cluster.js';
-import { followCluster } from '../../src/backup/follow/follow-cluster.js';
-import { type UndoOptions, undoRange } from '../../src/backup/undo/undo.js';
+import { backupCluster } from '../../src/cluster-backup/backup-cluster.js';
+import { followCluster } from '../../src/cluster-backup/follow/follow-cluster.js';
+import { type UndoOptions, undoRange } from '../../src/cluster-backup/undo/undo.js';
 import { Prng } from '../../src/base/prng.js';
 import { reachCluster } from '../../src/client/routing/reach-cluster.js';
 import { openTarget } from '../../src/engine/backup/target.js';

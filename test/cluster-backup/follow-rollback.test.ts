@@ -1,6 +1,6 @@
 /** The follower of a cluster continues its log exactly if the cluster still has the history that the log holds. */
 import { describe, expect, it } from 'vitest';
-import { connectAndBackUp } from '../../src/backup/backup-cluster.js';
+import { connectAndBackUp } from '../../src/cluster-backup/backup-cluster.js';
 import { openTarget } from '../../src/engine/backup/target.js';
 import { FAMILY_NOTES } from '../../src/engine/key.js';
 import { verifyStore } from '../../src/engine/backup/verify-backups.js';

@@ -1,11 +1,11 @@
 /** A restore fills an empty cluster with exactly the rows of a backup, and no client sees a part of them. */
 import { describe, expect, it } from 'vitest';
-import { backupCluster } from '../../src/backup/backup-cluster.js';
+import { backupCluster } from '../../src/cluster-backup/backup-cluster.js';
 import {
   abandonRestore,
   type ClusterRestoreOptions,
   restoreIntoCluster,
-} from '../../src/backup/restore/restore-cluster.js';
+} from '../../src/cluster-backup/restore/restore-cluster.js';
 import type { Env } from '../../src/base/env.js';
 import { MIB } from '../../src/base/limits.js';
 import type { ObjectStore } from '../../src/base/object-store.js';

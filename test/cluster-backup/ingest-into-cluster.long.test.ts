@@ -1,6 +1,6 @@
 /** A cluster ingests tables through Raft, and the rows behave like those of any other write. */
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { ingestIntoCluster } from '../../src/backup/ingest-into-cluster.js';
+import { ingestIntoCluster } from '../../src/cluster-backup/ingest-into-cluster.js';
 import { NokvError } from '../../src/base/errors.js';
 import { MIB } from '../../src/base/limits.js';
 import { Prng } from '../../src/base/prng.js';

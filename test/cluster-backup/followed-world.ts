@@ -2,7 +2,7 @@
 import {
   followCluster,
   type FollowClusterOptions,
-} from '../../src/backup/follow/follow-cluster.js';
+} from '../../src/cluster-backup/follow/follow-cluster.js';
 import type { Env } from '../../src/base/env.js';
 import type { ObjectStore } from '../../src/base/object-store.js';
 import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { planMoves, splitKeysOf } from '../../src/backup/restore/spread-regions.js';
+import { planMoves, splitKeysOf } from '../../src/cluster-backup/restore/spread-regions.js';
 
 it('cuts between the tables of all column families, never twice at one key or at the empty key', () => {
   const tables = ['', 'c', 'e', '', 'c'].map((key) => ({ first: Buffer.from(key), bytes: 10 }));
