@@ -12,7 +12,8 @@ const LAYERS = [
   'locks', // locks and leader election, for the embedded database and the client
   'env', // Env on the real machine
   'metrics', // the HTTP endpoint, Prometheus text, the profiler
-  'api', // the embedded API, backups, opening a workdir
+  'backup', // backup targets and formats, the change log, restore and salvage
+  'api', // `open`, its views and the public types
   'index.ts', // what `import 'nokv'` exports
   'raft', // consensus and the Raft log
   'rpc', // messages, codecs, connections

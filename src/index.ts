@@ -98,7 +98,7 @@ export {
   pruneBackups,
   restoreBackup,
   verifyBackups,
-} from './api/backups.js';
+} from './backup/backups.js';
 /** Loads options from a TOML file: `open(dir, await loadOptions('nokv.toml'))`. Only this call loads the TOML parser. */
 export { loadOptions } from './api/open-workdir.js';
 /** Like `open`, but with a custom environment: the caller supplies the log, file system, clock and executor. */
@@ -135,20 +135,20 @@ export type {
   Timer,
   TlsMaterial,
 } from './base/env.js';
-export type { BackupOptions, BackupResult } from './engine/backup/create-backup.js';
+export type { BackupOptions, BackupResult } from './backup/create-backup.js';
 export type {
   BackupEntry,
   BackupInfo,
   DescribeOptions,
   TargetDescription,
-} from './engine/backup/list-backups.js';
-export type { PruneOptions, PruneResult } from './engine/backup/prune-backups.js';
-export type { BackupDamage, VerifyOptions, VerifyReport } from './engine/backup/verify-backups.js';
+} from './backup/list-backups.js';
+export type { PruneOptions, PruneResult } from './backup/prune-backups.js';
+export type { BackupDamage, VerifyOptions, VerifyReport } from './backup/verify-backups.js';
 export type { S3Options } from './base/object-store.js';
-export type { BackupFollower, FollowBackupOptions } from './engine/backup/log/follow-database.js';
-export type { FollowerStats } from './engine/backup/log/follower-stats.js';
-export type { RestoreOptions } from './api/restore-workdir.js';
-export type { RestoredBackup } from './engine/backup/restore/restore-result.js';
+export type { BackupFollower, FollowBackupOptions } from './backup/log/follow-database.js';
+export type { FollowerStats } from './engine/backup-log-stats.js';
+export type { RestoreOptions } from './backup/restore/restore-workdir.js';
+export type { RestoredBackup } from './backup/restore/restore-result.js';
 export type { StoredEntry } from './engine/read/entry-scan.js';
 export type { Db } from './api/open.js';
 export type {

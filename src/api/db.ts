@@ -7,12 +7,12 @@ import {
   type BackupOptions,
   type BackupResult,
   createBackup,
-} from '../engine/backup/create-backup.js';
+} from '../backup/create-backup.js';
 import {
   type BackupFollower,
   followBackup,
   type FollowBackupOptions,
-} from '../engine/backup/log/follow-database.js';
+} from '../backup/log/follow-database.js';
 import { EncodedDb } from './encoded-db.js';
 
 export class Db extends EncodedDb {

@@ -4,7 +4,7 @@
  */
 import { ClosedError } from '../base/errors.js';
 import { runAll } from '../base/run-all.js';
-import type { BackupFollower } from '../engine/backup/log/follow-database.js';
+import type { BackupFollower } from '../backup/log/follow-database.js';
 import type { DbParts } from '../engine/parts.js';
 import type { Hold } from '../engine/read/read-view.js';
 import { rejectedWith } from '../engine/requests.js';

@@ -1,7 +1,7 @@
 /** Runs a cluster's backup for the command line: it connects, opens the target, and closes both. */
 import { type ClusterFlags, credentialsOf } from '../client/connect-to.js';
-import type { ClusterBackupRecord } from '../engine/backup/cluster-backup.js';
-import { type TargetOptions, withTarget } from '../engine/backup/target.js';
+import type { ClusterBackupRecord } from '../backup/cluster-backup.js';
+import { type TargetOptions, withTarget } from '../backup/target/target.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { type ClusterBackupOptions, connectAndBackUp } from './backup-cluster.js';
 

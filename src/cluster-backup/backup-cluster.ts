@@ -14,7 +14,7 @@ import { type HistoryHold, holdHistory, isHistoryGone } from '../client/history-
 import { resultOf } from '../client/routing/cluster-calls.js';
 import type { Credentials } from '../client/credentials.js';
 import { reachCluster, type ReachedCluster } from '../client/routing/reach-cluster.js';
-import { neededNames, readCatalog } from '../engine/backup/catalog.js';
+import { neededNames, readCatalog } from '../backup/catalog.js';
 import {
   type BackupTable,
   type ClusterBackupRecord,
@@ -22,10 +22,10 @@ import {
   decodeClusterRecord,
   encodeClusterRecord,
   tableName,
-} from '../engine/backup/cluster-backup.js';
-import { recordName, TABLES_FOLDER } from '../engine/backup/format.js';
-import { isOwnName } from '../engine/backup/own-names.js';
-import { claimTarget, locationOf, type TargetClaim } from '../engine/backup/target.js';
+} from '../backup/cluster-backup.js';
+import { recordName, TABLES_FOLDER } from '../backup/format.js';
+import { isOwnName } from '../backup/target/own-names.js';
+import { claimTarget, locationOf, type TargetClaim } from '../backup/target/target.js';
 import { noteLastBackup } from './last-backup.js';
 import { sumOfTotals } from '../engine/digest/backup-digest.js';
 import { newIdentity } from '../engine/files/unique-identity.js';

@@ -23,7 +23,7 @@ import {
 } from '../tools/transfer/damaged-collections.js';
 import { isWholeFamily, withCollections } from '../tools/transfer/export-collections.js';
 import { type ExportSource, openSnapshot } from '../tools/transfer/open-snapshot.js';
-import { salvageRows, type SalvageReport } from '../api/salvage.js';
+import { salvageRows, type SalvageReport } from '../backup/salvage.js';
 import { exportedPages } from '../api/redis-empty-key.js';
 import { encodeRow } from '../tools/transfer/row-line.js';
 import type { RowPages, RowRange } from '../api/row-store.js';

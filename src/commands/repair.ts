@@ -6,7 +6,7 @@ import { keepDoubtfulFlag, keyFormatFlag, workdirFlag } from '../cli/flags/commo
 import { formatCountOf } from '../cli/format/units.js';
 import { startProgress } from '../cli/io/progress.js';
 import { salvageError, salvageLines } from '../cli/reports/salvage-text.js';
-import { type RepairReport, repairWorkdir } from '../api/salvage.js';
+import { type RepairReport, repairWorkdir } from '../backup/salvage.js';
 import { hasNewLayout } from '../redis/backend/embedded/import-check.js';
 
 export default class Repair extends BaseCommand<typeof Repair> {

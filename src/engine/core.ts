@@ -5,7 +5,7 @@
 import type { DirectoryLock, Env } from '../base/env.js';
 import { hasCode, IoError } from '../base/errors.js';
 import { runAll } from '../base/run-all.js';
-import type { FollowerStats } from './backup/log/follower-stats.js';
+import type { FollowerStats } from './backup-log-stats.js';
 import type { BlockCache } from './cache/block-cache.js';
 import type { TableCache } from './cache/table-cache.js';
 import { bucketName, VALUE_LOG_DIRECTORY, walName } from './files/file-names.js';

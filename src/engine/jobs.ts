@@ -6,8 +6,8 @@
 import { unreachable } from '../base/assert.js';
 import type { JobEnv } from '../base/env.js';
 import { KIB, MIB } from '../base/limits.js';
-import { type BackupFileJob, runBackupFile } from './backup/file-copy.js';
-import { type RangeTable, type RangeTableJob, runRangeTable } from './backup/range-table-job.js';
+import { type BackupFileJob, runBackupFile } from './copy/file-copy.js';
+import { type RangeTable, type RangeTableJob, runRangeTable } from './copy/range-table-job.js';
 import { BlockCache } from './cache/block-cache.js';
 import { runCompaction } from './compaction/job.js';
 import type { CompactionJob, FlushJob, TableSettings } from './compaction/job-spec.js';

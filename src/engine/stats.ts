@@ -3,7 +3,7 @@
  * closed workdir is inspected, the metrics that only a running process has are null.
  */
 import { type Background, SLOWDOWN_BYTES_PER_MS } from './background/background.js';
-import { backupLogStats } from './backup/log/follower-stats.js';
+import { backupLogStats } from './backup-log-stats.js';
 import type { CompactionRunner } from './background/compaction-runner.js';
 import { DurationHistogram } from '../base/duration-histogram.js';
 import { KIB } from '../base/limits.js';

@@ -6,7 +6,7 @@ import { planRecovery } from '../../src/client/admin/recover/plan.js';
 import { restoreIntoCluster } from '../../src/cluster-backup/restore/restore-cluster.js';
 import { Prng } from '../../src/base/prng.js';
 import { reachCluster } from '../../src/client/routing/reach-cluster.js';
-import { openTarget } from '../../src/engine/backup/target.js';
+import { openTarget } from '../../src/backup/target/target.js';
 import type { Peer } from '../../src/raftstore/peer.js';
 import { SeedHooks } from '../../src/sim/hooks.js';
 import { intercept } from '../client/intercept.js';

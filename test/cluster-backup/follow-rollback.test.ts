@@ -1,9 +1,9 @@
 /** The follower of a cluster continues its log exactly if the cluster still has the history that the log holds. */
 import { describe, expect, it } from 'vitest';
 import { connectAndBackUp } from '../../src/cluster-backup/backup-cluster.js';
-import { openTarget } from '../../src/engine/backup/target.js';
+import { openTarget } from '../../src/backup/target/target.js';
 import { FAMILY_NOTES } from '../../src/engine/key.js';
-import { verifyStore } from '../../src/engine/backup/verify-backups.js';
+import { verifyStore } from '../../src/backup/verify-backups.js';
 import { intercept, refusal } from '../client/intercept.js';
 import { FollowedWorld, rowsOf } from './followed-world.js';
 

@@ -9,17 +9,17 @@ import {
   type BackupTable,
   encodeClusterRecord,
   tableName,
-} from '../../src/engine/backup/cluster-backup.js';
-import { recordName } from '../../src/engine/backup/format.js';
+} from '../../src/backup/cluster-backup.js';
+import { recordName } from '../../src/backup/format.js';
 import type {
   ChangeSource,
   LoggedChange,
   LoggedTransaction,
-} from '../../src/engine/backup/log/change-source.js';
-import { startFollower } from '../../src/engine/backup/log/follower.js';
-import { scanOf } from '../../src/api/database-sink.js';
-import { wholeRangeOf } from '../../src/engine/backup/restore/restore-parts.js';
-import { claimTarget } from '../../src/engine/backup/target.js';
+} from '../../src/backup/log/change-source.js';
+import { startFollower } from '../../src/backup/log/follower.js';
+import { scanOf } from '../../src/backup/restore/database-sink.js';
+import { wholeRangeOf } from '../../src/backup/restore/restore-parts.js';
+import { claimTarget } from '../../src/backup/target/target.js';
 import type { Db } from '../../src/engine/db.js';
 import { BackupDigest, sumOfTotals } from '../../src/engine/digest/backup-digest.js';
 import { encodeKey, FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_NOTES } from '../../src/engine/key.js';

@@ -1,8 +1,8 @@
 /** The backup of a cluster, and a point in time, become an ordinary workdir. */
 import { describe, expect, it } from 'vitest';
-import { restoreWith, type RestoreOptions } from '../../src/api/restore-workdir.js';
-import { openBorrowing } from '../../src/api/database-sink.js';
-import { openTarget } from '../../src/engine/backup/target.js';
+import { restoreWith, type RestoreOptions } from '../../src/backup/restore/restore-workdir.js';
+import { openBorrowing } from '../../src/backup/restore/database-sink.js';
+import { openTarget } from '../../src/backup/target/target.js';
 import { checkWorkdir } from '../../src/engine/inspect/check-workdir.js';
 import { FAMILY_DEFAULT, FAMILY_NOTES } from '../../src/engine/key.js';
 import { totalKeysOf } from '../../src/redis/keyspace/key-counts.js';

@@ -1,7 +1,7 @@
 /** A new database compresses its tables and its value log, and no call of the API can tell. */
 import { describe, expect, it } from 'vitest';
 import { type Db, openDb } from '../../src/api/open.js';
-import { restoreWith } from '../../src/api/restore-workdir.js';
+import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
 import { Prng } from '../../src/base/prng.js';
 import { CLUSTER, writeMode } from '../../src/engine/files/mode-file.js';
 import { checkWorkdir } from '../../src/engine/inspect/check-workdir.js';

@@ -18,7 +18,7 @@ import {
   type LoggedTransaction,
   type LogPoint,
   type SourceIdentity,
-} from '../../engine/backup/log/change-source.js';
+} from '../../backup/log/change-source.js';
 import { newIdentity } from '../../engine/files/unique-identity.js';
 import { wallMsOf } from '../../raftstore/region/timestamp.js';
 import type { ChangedRow } from '../../rpc/messages/changes.js';

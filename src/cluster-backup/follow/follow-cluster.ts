@@ -9,7 +9,7 @@ import {
   type FollowerOptions,
   type LogFollower,
   startFollower,
-} from '../../engine/backup/log/follower.js';
+} from '../../backup/log/follower.js';
 import {
   ClientRecord,
   CLUSTER_VERSION_OF_PROTOCOL_4,

@@ -3,14 +3,14 @@ import type { Env } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
 import { clearedRange, clearRange } from '../../client/ranges.js';
 import type { ClusterCalls } from '../../client/routing/cluster-calls.js';
-import type { LoggedChange } from '../../engine/backup/log/change-source.js';
-import { bytesOf } from '../../engine/backup/restore/restore-meter.js';
+import type { LoggedChange } from '../../backup/log/change-source.js';
+import { bytesOf } from '../../backup/restore/restore-meter.js';
 import type {
   RestoreRange,
   RestoreTable,
   TableSink,
   TimedTotals,
-} from '../../engine/backup/restore/restore-parts.js';
+} from '../../backup/restore/restore-parts.js';
 import { digestText, NO_ROWS, sumOf } from '../../engine/digest/row-digest.js';
 import { familyNameOf, NO_ROWS as NO_KEYS } from '../../raftstore/read/region-reader.js';
 import { rowName } from '../../raftstore/row-name.js';

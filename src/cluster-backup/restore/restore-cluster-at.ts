@@ -1,7 +1,7 @@
 /** Runs a restore into a cluster for the command line: it opens the target, connects, and closes both. */
 import { type ClusterFlags, credentialsOf, seedAddressesOf } from '../../client/connect-to.js';
-import type { RestoredBackup } from '../../engine/backup/restore/restore-result.js';
-import { type TargetOptions, withTarget } from '../../engine/backup/target.js';
+import type { RestoredBackup } from '../../backup/restore/restore-result.js';
+import { type TargetOptions, withTarget } from '../../backup/target/target.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import {
   type AbandonOptions,

@@ -13,25 +13,25 @@ import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import type { ObjectStore } from '../../base/object-store.js';
 import { timeText } from '../../base/time-text.js';
-import { BACKUP_FAMILIES } from '../../engine/backup/cluster-backup.js';
-import type { RestorePlan } from '../../engine/backup/log/restore-plan.js';
-import { type MeterOptions, RestoreMeter } from '../../engine/backup/restore/restore-meter.js';
+import { BACKUP_FAMILIES } from '../../backup/cluster-backup.js';
+import type { RestorePlan } from '../../backup/log/restore-plan.js';
+import { type MeterOptions, RestoreMeter } from '../../backup/restore/restore-meter.js';
 import {
   loadTables,
   type RestoreTable,
   tablesOf,
   wholeRangeOf,
-} from '../../engine/backup/restore/restore-parts.js';
+} from '../../backup/restore/restore-parts.js';
 import {
   type RestoredBackup,
   restoredBackupOf,
-} from '../../engine/backup/restore/restore-result.js';
+} from '../../backup/restore/restore-result.js';
 import {
   chooseSource,
   type RestoreChoice,
   type RestoreSource,
-} from '../../engine/backup/restore/restore-source.js';
-import { RestorePin } from '../../engine/backup/restore-pin.js';
+} from '../../backup/restore/restore-source.js';
+import { RestorePin } from '../../backup/restore-pin.js';
 import type { BackupTotals } from '../../engine/digest/backup-digest.js';
 import { timestampOf, wallMsOf } from '../../raftstore/region/timestamp.js';
 import {

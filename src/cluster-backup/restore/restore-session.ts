@@ -15,8 +15,8 @@ import {
 import type { Credentials } from '../../client/credentials.js';
 import { reachCluster, type ReachedCluster } from '../../client/routing/reach-cluster.js';
 import { RetryPause } from '../../client/routing/retry-pause.js';
-import { BACKUP_FAMILIES } from '../../engine/backup/cluster-backup.js';
-import { wholeRangeOf } from '../../engine/backup/restore/restore-parts.js';
+import { BACKUP_FAMILIES } from '../../backup/cluster-backup.js';
+import { wholeRangeOf } from '../../backup/restore/restore-parts.js';
 import { FAMILY_NOTES } from '../../engine/key.js';
 import { ClientRecord } from '../../rpc/messages/cluster-record.js';
 import type { ReadSnapshot } from '../../rpc/messages/kv.js';

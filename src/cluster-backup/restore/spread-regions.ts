@@ -11,7 +11,7 @@ import { observedRegions } from '../../client/admin/cluster-status.js';
 import { changePeers } from '../../client/admin/conf-change.js';
 import { splitRegion } from '../../client/admin/split.js';
 import { callPd, LIST_STORES } from '../../client/admin/stores.js';
-import type { RestoreTable } from '../../engine/backup/restore/restore-parts.js';
+import type { RestoreTable } from '../../backup/restore/restore-parts.js';
 import { dividesGroup, keyBetween, OVERLOAD_MAX } from '../../raftstore/region/split-key.js';
 import type { ReportedStore } from '../../rpc/messages/pd.js';
 

@@ -7,17 +7,17 @@ import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import type { ObjectStore } from '../../base/object-store.js';
 import { lockPatiently } from '../../base/patient-lock.js';
-import { BACKUP_FAMILIES } from '../../engine/backup/cluster-backup.js';
-import type { BackupRecord } from '../../engine/backup/format.js';
-import { copyBackup } from '../../engine/backup/restore/copy-backup.js';
-import { openBorrowing, scanOf } from '../../api/database-sink.js';
-import { removeDirectory } from '../../engine/backup/restore/restore-directory.js';
-import type { RestoreMeter } from '../../engine/backup/restore/restore-meter.js';
+import { BACKUP_FAMILIES } from '../../backup/cluster-backup.js';
+import type { BackupRecord } from '../../backup/format.js';
+import { copyBackup } from '../../backup/restore/copy-backup.js';
+import { openBorrowing, scanOf } from '../../backup/restore/database-sink.js';
+import { removeDirectory } from '../../backup/restore/restore-directory.js';
+import type { RestoreMeter } from '../../backup/restore/restore-meter.js';
 import {
   type RestoreRange,
   type RestoreTable,
   wholeRangeOf,
-} from '../../engine/backup/restore/restore-parts.js';
+} from '../../backup/restore/restore-parts.js';
 import type { Db } from '../../engine/db.js';
 import { ContentDigest } from '../../engine/digest/content-digest.js';
 import { digestText } from '../../engine/digest/row-digest.js';

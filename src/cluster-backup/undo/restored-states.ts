@@ -1,10 +1,10 @@
 /** Gives an undo the past states that the cluster no longer has. Each is an ordinary restore into a temporary workdir. */
-import { scanOf } from '../../api/database-sink.js';
-import { restoreWith } from '../../api/restore-workdir.js';
+import { scanOf } from '../../backup/restore/database-sink.js';
+import { restoreWith } from '../../backup/restore/restore-workdir.js';
 import type { Env } from '../../base/env.js';
 import { NokvError, refineHint } from '../../base/errors.js';
-import { type ChosenBackup, chooseSource } from '../../engine/backup/restore/restore-source.js';
-import { type TargetOptions, withTarget } from '../../engine/backup/target.js';
+import { type ChosenBackup, chooseSource } from '../../backup/restore/restore-source.js';
+import { type TargetOptions, withTarget } from '../../backup/target/target.js';
 import type { Db } from '../../engine/db.js';
 import {
   CLUSTER_VERSION_OF_PROTOCOL_4,

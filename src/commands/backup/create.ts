@@ -6,8 +6,8 @@ import { targetFlags } from '../../cli/flags/common-flags.js';
 import { rateLimitFlag } from '../../cli/flags/rate-flag.js';
 import { formatBytes, formatCountOf, formatDuration } from '../../cli/format/units.js';
 import { type Progress, startProgress } from '../../cli/io/progress.js';
-import { backupWorkdir } from '../../api/backups.js';
-import { tableBytesOf } from '../../engine/backup/cluster-backup.js';
+import { backupWorkdir } from '../../backup/backups.js';
+import { tableBytesOf } from '../../backup/cluster-backup.js';
 
 /** The result, as --json prints it. */
 interface Summary extends ReportedBackup {

@@ -11,7 +11,7 @@ import {
 import { BaseCommand } from '../../cli/command/base-command.js';
 import { backupTargetFlags, targetOptionsOf } from '../../cli/flags/backup-target-flags.js';
 import { tableLines } from '../../cli/format/table.js';
-import { describeBackups } from '../../api/backups.js';
+import { describeBackups } from '../../backup/backups.js';
 
 interface Report {
   backups: (ListedBackupReport | { id: number; error: string })[];

@@ -4,7 +4,7 @@ import { BaseCommand } from '../../cli/command/base-command.js';
 import { backupTargetFlags, targetOptionsOf } from '../../cli/flags/backup-target-flags.js';
 import { formatBytes, formatCountOf } from '../../cli/format/units.js';
 import { startProgress } from '../../cli/io/progress.js';
-import { pruneBackups } from '../../api/backups.js';
+import { pruneBackups } from '../../backup/backups.js';
 
 interface Report {
   kept: readonly number[];

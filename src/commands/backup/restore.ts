@@ -1,5 +1,5 @@
 import { boolean, custom, string } from '@oclif/core/flags';
-import { describeBackups, restoreBackup } from '../../api/backups.js';
+import { describeBackups, restoreBackup } from '../../backup/backups.js';
 import { NokvError, refineHint } from '../../base/errors.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
 import { backupTargetFlags, targetOptionsOf } from '../../cli/flags/backup-target-flags.js';
@@ -9,8 +9,8 @@ import { parseTime } from '../../cli/flags/time-flag.js';
 import { formatBytes, formatCountOf } from '../../cli/format/units.js';
 import { startProgress } from '../../cli/io/progress.js';
 import { idFlag, type ReportedBackup, reportedBackup } from '../../cli/reports/backup-text.js';
-import type { RestoreOptions } from '../../api/restore-workdir.js';
-import type { RestoredBackup } from '../../engine/backup/restore/restore-result.js';
+import type { RestoreOptions } from '../../backup/restore/restore-workdir.js';
+import type { RestoredBackup } from '../../backup/restore/restore-result.js';
 
 interface RestoreReport extends ReportedBackup {
   at?: string;

@@ -11,7 +11,7 @@ import { backupTargetFlags, targetOptionsOf } from '../../cli/flags/backup-targe
 import { rateLimitFlag } from '../../cli/flags/rate-flag.js';
 import { formatBytes, formatCountOf } from '../../cli/format/units.js';
 import { startProgress } from '../../cli/io/progress.js';
-import { verifyBackups } from '../../api/backups.js';
+import { verifyBackups } from '../../backup/backups.js';
 
 interface Report {
   is_sound: boolean;

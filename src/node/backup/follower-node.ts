@@ -4,9 +4,9 @@ import type { LogLevel } from '../../base/env.js';
 import type { S3Options } from '../../base/object-store.js';
 import { type ClusterFlags, credentialsOf, seedAddressesOf } from '../../client/connect-to.js';
 import { tlsStats } from '../../config/tls-stats.js';
-import { backupLogStats } from '../../engine/backup/log/follower-stats.js';
-import type { LogFollower } from '../../engine/backup/log/follower.js';
-import { openTarget } from '../../engine/backup/target.js';
+import { backupLogStats } from '../../engine/backup-log-stats.js';
+import type { LogFollower } from '../../backup/log/follower.js';
+import { openTarget } from '../../backup/target/target.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import type {
   MetricsServer,

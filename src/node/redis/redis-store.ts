@@ -1,7 +1,7 @@
 /** Opens the storage behind `nokv redis`, an embedded database or a cluster, together with its gateway backend. */
 import { NokvError } from '../../base/errors.js';
 import { type ConnectOptions, reachCluster } from '../../client/routing/reach-cluster.js';
-import type { FollowBackupOptions } from '../../engine/backup/log/follow-database.js';
+import type { FollowBackupOptions } from '../../backup/log/follow-database.js';
 import { type Db, openDb } from '../../engine/db.js';
 import type { OpenOptions } from '../../engine/options.js';
 import type { createNodeEnv } from '../../env/node-env.js';
@@ -69,7 +69,7 @@ export async function openDatabaseStore(
   try {
     if (backup !== undefined) {
       // The follower starts before the backend, because the times of earlier writes would be unknown.
-      const { followBackup } = await import('../../engine/backup/log/follow-database.js');
+      const { followBackup } = await import('../../backup/log/follow-database.js');
       const { target, ...rest } = backup;
       await followBackup(db.parts, target, rest, true);
     }

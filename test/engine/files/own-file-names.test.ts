@@ -1,6 +1,6 @@
 /** A workdir may hold the user's files, also in subdirectories whose names NoKV uses itself. No clean-up deletes them. */
 import { expect, it } from 'vitest';
-import { RUN_NOTE_NAME } from '../../../src/engine/backup/log/run-note.js';
+import { RUN_NOTE_NAME } from '../../../src/backup/log/run-note.js';
 import { openDb } from '../../../src/engine/db.js';
 import { initWorkdir, rollBackWorkdir } from '../../../src/migrate/migrate-workdir.js';
 import type { SimEnv } from '../../../src/sim/env/sim-env.js';

@@ -1,7 +1,7 @@
 /** A workdir keeps its format until its owner upgrades it or uses a feature that needs a newer one. */
 import { describe, expect, it } from 'vitest';
 import { type Db, openDb } from '../../../src/api/open.js';
-import { restoreWith } from '../../../src/api/restore-workdir.js';
+import { restoreWith } from '../../../src/backup/restore/restore-workdir.js';
 import { openClusterDb } from '../../../src/engine/region/cluster-db.js';
 import { openDb as openEngine } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
@@ -12,7 +12,7 @@ import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
 import { encodeHead } from '../../../src/redis/keyspace/head.js';
 import { rowKeyOf } from '../../../src/redis/keyspace/row-keys.js';
 import { openEmbeddedBackend } from '../../../src/redis/backend/embedded/embedded-backend.js';
-import { drive } from '../backup/log/log-fixture.js';
+import { drive } from '../../backup/log/log-fixture.js';
 import { text, WORKDIR } from '../db-fixture.js';
 import { diskOf } from './golden-disk.js';
 

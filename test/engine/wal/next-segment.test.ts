@@ -1,7 +1,7 @@
 /** The WAL segment of the next memtable is prepared in the background, and a full memtable costs no blocking sync. */
 import { describe, expect, it } from 'vitest';
 import type { Env, FsFile } from '../../../src/base/env.js';
-import { createBackup } from '../../../src/engine/backup/create-backup.js';
+import { createBackup } from '../../../src/backup/create-backup.js';
 import { type Db, openDb } from '../../../src/engine/db.js';
 import { checkWorkdir } from '../../../src/engine/inspect/check-workdir.js';
 import { startJob } from '../../../src/engine/jobs.js';

@@ -5,7 +5,7 @@ import { SILENT_LOG } from '../../../src/base/env.js';
 import { MIB } from '../../../src/base/limits.js';
 import type { S3Options } from '../../../src/base/object-store.js';
 import { Prng } from '../../../src/base/prng.js';
-import { checkTarget, claimTarget } from '../../../src/engine/backup/target.js';
+import { checkTarget, claimTarget } from '../../../src/backup/target/target.js';
 import { createNodeEnv } from '../../../src/env/node-env.js';
 import { s3SettingsOf } from '../../../src/env/s3/s3-settings.js';
 import { S3Store, type S3Tuning } from '../../../src/env/s3/s3-store.js';

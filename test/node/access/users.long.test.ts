@@ -11,7 +11,7 @@ import type { ClusterClient } from '../../../src/client/index.js';
 import { CallQueue } from '../../../src/client/routing/call-queue.js';
 import { resultOf } from '../../../src/client/routing/cluster-calls.js';
 import type { ReachedCluster } from '../../../src/client/routing/reach-cluster.js';
-import { openTarget } from '../../../src/engine/backup/target.js';
+import { openTarget } from '../../../src/backup/target/target.js';
 import { FAMILY_DEFAULT, FAMILY_NOTES } from '../../../src/engine/key.js';
 import { decideLocks } from '../../../src/engine/region/stored-locks.js';
 import { findEvidence } from '../../../src/raftstore/recovery/txn-evidence.js';

@@ -3,10 +3,10 @@
  * Then the cluster is lost. Full backups and random points in time are restored into workdirs and into another cluster.
  */
 import type { Prng } from '../../../base/prng.js';
-import { describeWith } from '../../../engine/backup/list-backups.js';
-import type { CoveredWindow } from '../../../engine/backup/log/coverage.js';
-import type { RestoreChoice } from '../../../engine/backup/restore/restore-source.js';
-import { verifyWith } from '../../../engine/backup/verify-backups.js';
+import { describeWith } from '../../../backup/list-backups.js';
+import type { CoveredWindow } from '../../../backup/log/coverage.js';
+import type { RestoreChoice } from '../../../backup/restore/restore-source.js';
+import { verifyWith } from '../../../backup/verify-backups.js';
 import { Storm } from '../../faults/storm.js';
 import { pick } from '../../pick.js';
 import { drawPlan, type FaultKind, type Plan } from '../../plan.js';

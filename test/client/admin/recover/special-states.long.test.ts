@@ -8,7 +8,7 @@ import { CorruptionError } from '../../../../src/base/errors.js';
 import { MIB } from '../../../../src/base/limits.js';
 import { connectWithEnv } from '../../../../src/client/index.js';
 import { reachCluster } from '../../../../src/client/routing/reach-cluster.js';
-import { openTarget } from '../../../../src/engine/backup/target.js';
+import { openTarget } from '../../../../src/backup/target/target.js';
 import { keyRangeOf } from '../../../../src/engine/region/lost-ranges.js';
 import { writeWhole } from '../../../../src/log/write-whole.js';
 import type * as Identity from '../../../../src/raftstore/region/cluster-identity.js';

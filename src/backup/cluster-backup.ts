@@ -1,0 +1,250 @@
+/**
+ * The record of a cluster's backup, which is version 2 of a backup record. See docs/internals/formats/cluster-backup.md.
+ *
+ *   line 1       JSON: the version, the id, the snapshot, the cluster, the ranges and the totals
+ *   one a table  JSON: the table's name, keys, size, checksum and totals
+ *   last line    CRC-32 of the lines above, as in version 1
+ *
+ * The first and the last line have the form of version 1, so that older releases report a newer format instead of corruption.
+ * Keys are in base64.
+ */
+import { TextDecoder, TextEncoder } from 'node:util';
+import { compareArrays } from '../base/bytes.js';
+import { crc32Of } from '../base/crc32.js';
+import { CorruptionError, FormatError, NokvError } from '../base/errors.js';
+import type { ObjectStore } from '../base/object-store.js';
+import { type BackupTotals, sumOfTotals } from '../engine/digest/backup-digest.js';
+import { ROW_FAMILIES } from '../engine/key.js';
+import { recordName, TABLES_FOLDER } from './format.js';
+
+export const CLUSTER_RECORD_VERSION = 2;
+/** The column families of a backup, in the order of its tables. Of FAMILY_NOTES, a backup holds only the empty Redis key. */
+export const BACKUP_FAMILIES: readonly number[] = ROW_FAMILIES;
+
+/** An external table with the visible rows of one column family in one key range. It has at least one row. */
+export interface BackupTable extends BackupTotals {
+  /** The name of the object in the target, such as `tables/<run>/000001.sst`. */
+  readonly name: string;
+  /** One of BACKUP_FAMILIES. */
+  readonly family: number;
+  /** The user keys of the first and the last row. */
+  readonly first: Uint8Array;
+  readonly last: Uint8Array;
+  readonly bytes: number;
+  /** CRC-32 of the whole object. */
+  readonly crc32: number;
+  /** The earliest expiry time of any row in wall milliseconds, or 0 if no row expires. */
+  readonly earliestExpiry: number;
+}
+
+/** The keys from `start` up to but excluding `end`. An undefined bound is open. */
+export interface BackupRange {
+  readonly start: Uint8Array | undefined;
+  readonly end: Uint8Array | undefined;
+}
+
+export interface ClusterBackupRecord extends BackupTotals {
+  readonly id: number;
+  /** The wall time of the snapshot, in milliseconds. Rows that had expired by then are not in the backup. */
+  readonly createdMs: number;
+  /** The MVCC version of the snapshot. */
+  readonly timestamp: number;
+  readonly clusterId: string;
+  /** The identity in the cluster record. */
+  readonly identity: number;
+  /** The ranges that were read, in key order. They cover all keys without gaps, and follow the borders of the regions. */
+  readonly ranges: readonly BackupRange[];
+  /** Sorted by family and then by key. The tables of one family do not overlap. */
+  readonly tables: readonly BackupTable[];
+}
+
+/** The last line has eight digits and a newline. */
+const CRC_BYTES = 9;
+const TABLE_NAME = /^tables\/[0-9a-f]{1,64}\/\d{1,15}\.sst$/;
+const DIGEST = /^[0-9a-f]{16}$/;
+
+export const tableName = (run: string, number: number): string =>
+  `${TABLES_FOLDER}${run}/${String(number).padStart(6, '0')}.sst`;
+
+export const isTableName = (name: string): boolean => TABLE_NAME.test(name);
+
+/** The order of the tables in a record. */
+export const compareTables = (a: BackupTable, b: BackupTable): number =>
+  a.family - b.family || compareArrays(a.first, b.first);
+
+/** The total size of a backup's tables. */
+export const tableBytesOf = ({ tables }: ClusterBackupRecord): number =>
+  tables.reduce((sum, { bytes }) => sum + bytes, 0);
+
+const hexOf = (crc32: number): string => crc32.toString(16).padStart(8, '0');
+const textOf = (key: Uint8Array): string => Buffer.from(key).toString('base64');
+
+export function encodeClusterRecord({
+  ranges,
+  tables,
+  ...fields
+}: ClusterBackupRecord): Uint8Array {
+  const head = {
+    version: CLUSTER_RECORD_VERSION,
+    ...fields,
+    ranges: ranges.map(({ start, end }) => [start && textOf(start), end && textOf(end)]),
+  };
+  const rest = tables.map((one) => ({ ...one, first: textOf(one.first), last: textOf(one.last) }));
+  const text = [head, ...rest].map((line) => `${JSON.stringify(line)}\n`).join('');
+  const utf8 = new TextEncoder();
+  return utf8.encode(`${text}${hexOf(crc32Of(utf8.encode(text)))}\n`);
+}
+
+/** True if the bytes begin like a record of version 2. This function checks nothing else. */
+export function isClusterRecord(bytes: Uint8Array): boolean {
+  const prefix = `{"version":${CLUSTER_RECORD_VERSION},`;
+  return new TextDecoder().decode(bytes.subarray(0, prefix.length)) === prefix;
+}
+
+/** `file` names the record in errors. @throws CorruptionError, FormatError */
+export function decodeClusterRecord(bytes: Uint8Array, file: string): ClusterBackupRecord {
+  const offset = Math.max(0, bytes.length - CRC_BYTES);
+  const utf8 = new TextDecoder();
+  const expected = utf8.decode(bytes.subarray(offset));
+  const actual = hexOf(crc32Of(bytes.subarray(0, offset)));
+  if (expected !== `${actual}\n`) {
+    const place = { file, offset, expected: expected.trim(), actual };
+    throw new CorruptionError('checksum of the backup differs', place);
+  }
+  const [first = '', ...lines] = utf8.decode(bytes.subarray(0, offset)).trimEnd().split('\n');
+  const head = new Fields(first, file);
+  const found = head.number('version');
+  if (found !== CLUSTER_RECORD_VERSION) {
+    const message = `Cannot read ${file}: a cluster backup cannot have backup format ${found}`;
+    throw new FormatError(message, { file, found, supported: CLUSTER_RECORD_VERSION });
+  }
+  const record = {
+    id: head.number('id'),
+    createdMs: head.number('createdMs'),
+    timestamp: head.number('timestamp'),
+    clusterId: head.text('clusterId'),
+    identity: head.number('identity'),
+    ranges: head.ranges(),
+    tables: lines.map((line) => tableOf(new Fields(line, file))),
+    rows: head.number('rows'),
+    digest: head.text('digest', DIGEST),
+  };
+  const flaw = flawOf(record);
+  if (flaw !== undefined) throw new CorruptionError(flaw, { file, offset: 0 });
+  return record;
+}
+
+function tableOf(fields: Fields): BackupTable {
+  return {
+    name: fields.text('name', TABLE_NAME),
+    family: fields.number('family'),
+    first: keyOf(fields.text('first')),
+    last: keyOf(fields.text('last')),
+    bytes: fields.number('bytes'),
+    crc32: fields.number('crc32'),
+    rows: fields.number('rows'),
+    digest: fields.text('digest', DIGEST),
+    earliestExpiry: fields.number('earliestExpiry'),
+  };
+}
+
+const keyOf = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text, 'base64'));
+
+/** Returns the reason why a record cannot describe a whole backup, or undefined if it can. */
+function flawOf({ ranges, tables, rows, digest }: ClusterBackupRecord): string | undefined {
+  const isClosed = ranges[0]?.start !== undefined || ranges.at(-1)?.end !== undefined;
+  const hasGap = ranges.slice(1).some(({ start }, i) => {
+    const { end } = ranges[i] as BackupRange;
+    return start === undefined || end === undefined || compareArrays(start, end) !== 0;
+  });
+  if (ranges.length === 0 || isClosed || hasGap) return 'backup does not cover all keys';
+  for (const [i, { family, first, last }] of tables.entries()) {
+    if (!BACKUP_FAMILIES.includes(family)) return 'backup has a table of an unknown column family';
+    const before = tables[i - 1];
+    const order = before ? before.family - family || compareArrays(before.last, first) : -1;
+    if (order >= 0 || compareArrays(first, last) > 0) return 'tables of the backup overlap';
+  }
+  const sum = sumOfTotals(tables);
+  return sum.rows === rows && sum.digest === digest ? undefined : 'backup lacks a table';
+}
+
+/** The fields of one line. Each method throws CorruptionError if its field is missing or has the wrong type. */
+class Fields {
+  readonly #values: Readonly<Record<string, unknown>>;
+  readonly #file: string;
+
+  constructor(line: string, file: string) {
+    this.#file = file;
+    try {
+      this.#values = (JSON.parse(line) ?? {}) as Record<string, unknown>;
+    } catch (cause) {
+      throw new CorruptionError('not JSON', { file, offset: 0 }, { cause });
+    }
+  }
+
+  number(name: string): number {
+    const value = this.#values[name];
+    if (typeof value === 'number' && Number.isSafeInteger(value) && value >= 0) return value;
+    throw this.#invalid(name);
+  }
+
+  text(name: string, pattern?: RegExp): string {
+    const value = this.#values[name];
+    if (typeof value === 'string' && pattern?.test(value) !== false) return value;
+    throw this.#invalid(name);
+  }
+
+  ranges(): BackupRange[] {
+    const listOf = (value: unknown): readonly unknown[] => {
+      if (Array.isArray(value)) return value;
+      throw this.#invalid('ranges');
+    };
+    const boundOf = (value: unknown): Uint8Array | undefined => {
+      if (value === null) return undefined;
+      if (typeof value === 'string') return keyOf(value);
+      throw this.#invalid('ranges');
+    };
+    const pairs = listOf(this.#values['ranges']).map(listOf);
+    return pairs.map(([start, end]) => ({ start: boundOf(start), end: boundOf(end) }));
+  }
+
+  #invalid(name: string): CorruptionError {
+    return new CorruptionError(`backup lacks the field ${name}`, { file: this.#file, offset: 0 });
+  }
+}
+
+/** @throws (rejects) NokvError NOKV_NOT_FOUND; CorruptionError, FormatError; the errors of the store */
+export async function readClusterRecord(
+  store: ObjectStore,
+  id: number,
+  signal?: AbortSignal,
+): Promise<ClusterBackupRecord> {
+  const bytes = await store.get(recordName(id), signal);
+  if (bytes !== undefined) {
+    return { ...decodeClusterRecord(bytes, `${store.location}/${recordName(id)}`), id };
+  }
+  throw new NokvError('NOKV_NOT_FOUND', `Cannot read backup ${id}: ${store.location} has none`, {
+    hint: 'List the backups with "nokv backup list"',
+  });
+}
+
+/**
+ * Returns the content of a table.
+ * @throws (rejects) CorruptionError if it is missing or differs from the record; the errors of the store
+ */
+export async function readTable(
+  store: ObjectStore,
+  table: BackupTable,
+  signal?: AbortSignal,
+): Promise<Uint8Array> {
+  const bytes = await store.get(table.name, signal);
+  const place = { file: `${store.location}/${table.name}`, offset: 0 };
+  if (bytes === undefined) throw new CorruptionError('table of the backup is missing', place);
+  if (bytes.length !== table.bytes) {
+    const lengths = { expected: table.bytes, actual: bytes.length };
+    throw new CorruptionError('length of the table differs', { ...place, ...lengths });
+  }
+  const sums = { expected: hexOf(table.crc32), actual: hexOf(crc32Of(bytes)) };
+  if (sums.actual === sums.expected) return bytes;
+  throw new CorruptionError('checksum of the table differs', { ...place, ...sums });
+}

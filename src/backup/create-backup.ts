@@ -1,0 +1,314 @@
+/**
+ * Adds a backup of an open database to a backup target:
+ *
+ *   1. Flush the memtables, if the disk allows it, and pin the resulting state.
+ *   2. Write whatever is still in memtables to tables that belong to the backup.
+ *   3. Verify and share the files that earlier backups already have. Verify each other file, and link, copy or upload it.
+ *   4. Store the record. From this point the backup exists.
+ *   5. Delete the files that no backup needs.
+ *
+ * A backup that is interrupted before step 4 leaves complete files, which the next backup reuses, and temporary ones, which it
+ * deletes.
+ */
+import { CHECKSUM_XXH64, checksum } from '../base/checksum.js';
+import { CHECKSUM_CRC32 } from '../base/crc32.js';
+import type { Env, Fs } from '../base/env.js';
+import { ClosedError, hasCode, NokvError } from '../base/errors.js';
+import { LEVEL_COUNT } from '../base/limits.js';
+import type { ObjectStore } from '../base/object-store.js';
+import { shellWord } from '../base/shell-word.js';
+import { segmentPath } from '../engine/files/file-names.js';
+import { FIRST_RECORD_AT, type LoggedMemtable } from '../engine/write/logged-memtable.js';
+import { creationTimeOf } from '../engine/manifest/manifest-reader.js';
+import { EMPTY_VERSION, snapshotEdit, type Version } from '../engine/manifest/version.js';
+import { readMode, STANDALONE } from '../engine/files/mode-file.js';
+import type { DbParts } from '../engine/parts.js';
+import { settledPath } from '../engine/files/settled-path.js';
+import type { TableMeta } from '../engine/table-meta.js';
+import { BackupDirectory } from './target/backup-directory.js';
+import type { Destination } from './target/destination.js';
+import { FileTaker, type Source } from './file-taker.js';
+import { type BackupInfo, infoOf } from './list-backups.js';
+import { readRunNote } from './log/run-note.js';
+import { writeMemtable } from '../engine/copy/memtable-table.js';
+import { ObjectDestination } from './target/object-destination.js';
+import { type HeldSegment, type PinnedState, pinState } from '../engine/copy/pinned-state.js';
+import { checkTargetOptions, type TransferOptions, withTarget } from './target/target.js';
+
+export interface BackupOptions extends TransferOptions {
+  /** Aborts the backup, which then rejects with the signal's reason. The next backup reuses the files that were already copied. */
+  readonly signal?: AbortSignal | undefined;
+  /** Called after each file with the bytes done so far and the total bytes. */
+  readonly onProgress?: ((bytesDone: number, bytesTotal: number) => void) | undefined;
+  /** If false, every file is copied, even where a hard link is possible. Default true. */
+  readonly link?: boolean | undefined;
+  /** If true, files of earlier backups are shared without being read, so corruption in them is not detected. Default false. */
+  readonly quick?: boolean | undefined;
+}
+
+export interface BackupResult extends BackupInfo {
+  /** The files that no earlier backup had: their number, the bytes that were copied, and the bytes that were hard-linked. */
+  readonly newFiles: number;
+  readonly copiedBytes: number;
+  readonly linkedBytes: number;
+  /** New files that an earlier backup had, too, but with a wrong checksum or unreadable. */
+  readonly replacedFiles: number;
+}
+
+const OPTION_NAMES = new Set(['signal', 'onProgress', 'link', 'quick', 'bytesPerSecond', 's3']);
+
+/** `refresh` brings a read-only database up to date. @throws the errors of `Db.backup` */
+export async function createBackup(
+  parts: DbParts,
+  refresh: () => void,
+  target: string,
+  options: BackupOptions = {},
+): Promise<BackupResult> {
+  checkTargetOptions(options, OPTION_NAMES);
+  return withTarget(parts.env, target, options, (store) =>
+    backupToStore(parts, refresh, store, options),
+  );
+}
+
+/** Like `createBackup`, for an open target. */
+export async function backupToStore(
+  parts: DbParts,
+  refresh: () => void,
+  store: ObjectStore,
+  options: BackupOptions = {},
+): Promise<BackupResult> {
+  if (parts.state() === undefined) throw new ClosedError('back up');
+  options.signal?.throwIfAborted();
+  const { env, workdir } = parts;
+  mustBeStandalone(env.fs, workdir);
+  const { directory } = store;
+  if (directory !== undefined) mustBeApart(env.fs, workdir, directory);
+  const backups = await (directory === undefined
+    ? ObjectDestination.claim(env, store, options.signal)
+    : BackupDirectory.claim(env, directory));
+  const run = new BackupRun(parts, backups, options);
+  try {
+    return await run.run(refresh);
+  } finally {
+    run.end();
+    await backups.close();
+  }
+}
+
+class BackupRun {
+  readonly #parts: DbParts;
+  readonly #env: Env;
+  readonly #backups: Destination;
+  readonly #options: BackupOptions;
+  readonly #cancel: Int32Array<SharedArrayBuffer>;
+  readonly #onAbort: () => void;
+  #pinned: PinnedState | undefined;
+
+  constructor(parts: DbParts, backups: Destination, options: BackupOptions) {
+    this.#parts = parts;
+    this.#env = parts.env;
+    this.#backups = backups;
+    this.#options = options;
+    this.#cancel = new Int32Array(new SharedArrayBuffer(4));
+    this.#onAbort = () => {
+      Atomics.store(this.#cancel, 0, 1);
+    };
+    options.signal?.addEventListener('abort', this.#onAbort, { once: true });
+    this.#pinned = undefined;
+  }
+
+  async run(refresh: () => void): Promise<BackupResult> {
+    try {
+      return await this.#run(refresh);
+    } catch (error) {
+      // Keep the complete files for the next backup, unless the target is full.
+      if (hasCode(error, 'NOKV_NO_SPACE')) await this.#backups.undo();
+      this.#options.signal?.throwIfAborted();
+      throw error;
+    }
+  }
+
+  /** Releases the pinned state and the abort listener. */
+  end(): void {
+    this.#options.signal?.removeEventListener('abort', this.#onAbort);
+    this.#pinned?.release();
+  }
+
+  async #run(refresh: () => void): Promise<BackupResult> {
+    const pinned = await pinState(this.#parts, refresh, this.#onAbort);
+    this.#pinned = pinned;
+    const follower = readRunNote(this.#env.fs, this.#parts.workdir);
+    const { link, quick, bytesPerSecond, signal } = this.#options;
+    signal?.throwIfAborted();
+    const options = { mayLink: link !== false, isQuick: quick === true, bytesPerSecond, signal };
+    const taker = new FileTaker(this.#parts, this.#backups, pinned, options, this.#cancel);
+    const recent = await this.#takeMemtables(pinned, taker);
+    pinned.releaseMemtables();
+    const version = versionOf(pinned, recent);
+    const sources = this.#sourcesOf(version, pinned, new Set(recent));
+    if (this.#backups.wasCutOff) await taker.removeUnused(sources);
+    await this.#takeAll(sources, taker);
+    const { createdMs } = pinned;
+    const head = {
+      id: this.#backups.nextId(),
+      createdMs,
+      workdir: this.#parts.workdir,
+      database: this.#parts.tree.manifest.identity,
+      databaseCreatedMs: creationTimeOf(this.#env.fs, this.#parts.workdir),
+      workdirFormat: this.#parts.tree.formatVersion,
+      follower,
+      files: taker.files,
+    };
+    await this.#backups.add(head, snapshotEdit(version, createdMs, 'backup'));
+    if (this.#backups.wasCutOff) await this.#backups.removeUnused(() => false);
+    this.#backups.finish();
+    const { newFiles, copiedBytes, linkedBytes, replacedFiles } = taker;
+    return { ...infoOf(head), newFiles, copiedBytes, linkedBytes, replacedFiles };
+  }
+
+  async #takeAll(sources: readonly Source[], taker: FileTaker): Promise<void> {
+    const total = sources.reduce((sum, { bytes }) => sum + bytes, 0);
+    let done = 0;
+    for (const source of sources) {
+      await taker.take(source);
+      done += source.bytes;
+      this.#options.onProgress?.(done, total);
+    }
+  }
+
+  /** Writes the memtables to tables in the backup. Each takes the number of its WAL segment, which no real table has. */
+  async #takeMemtables(pinned: PinnedState, taker: FileTaker): Promise<TableMeta[]> {
+    const fs = this.#backups.scratch;
+    const { blockBytes, filterBitsPerKey } = this.#parts.options;
+    const { createdMs, seq } = pinned;
+    const metas: TableMeta[] = [];
+    for (const logged of pinned.memtables) {
+      const { logNumber: fileNumber, memtable } = logged;
+      const identity = contentIdentity(logged, seq);
+      const known = await taker.shareTable(fileNumber, identity);
+      if (known !== undefined) {
+        metas.push(known);
+        continue;
+      }
+      const path = taker.temporary({ fileNumber, identity });
+      const options = {
+        fileNumber,
+        identity,
+        createdMs,
+        blockBytes,
+        filterBitsPerKey,
+      };
+      const table = await taker.inSteps(writeMemtable(memtable, seq, fs, path, options));
+      if (table === undefined) continue;
+      metas.push(table);
+      await taker.take({
+        kind: 'sst',
+        fileNumber,
+        identity,
+        bytes: table.bytes,
+        path,
+        table,
+      });
+    }
+    return metas;
+  }
+
+  #sourcesOf(
+    version: Version,
+    { segments }: PinnedState,
+    recent: ReadonlySet<TableMeta>,
+  ): Source[] {
+    const { tree, workdir } = this.#parts;
+    const sources: Source[] = [];
+    for (const table of version.levels.flat()) {
+      if (recent.has(table)) continue;
+      const { fileNumber, identity, bytes } = table;
+      sources.push({
+        kind: 'sst',
+        fileNumber,
+        identity,
+        bytes,
+        path: tree.tablePath(fileNumber),
+        table,
+      });
+    }
+    for (const [fileNumber, { bucket, identity }] of version.valueLog) {
+      const { bytes, isSealed } = segments.get(fileNumber) as HeldSegment;
+      const path = segmentPath(this.#env.fs, workdir, fileNumber, bucket);
+      sources.push({
+        kind: isSealed ? 'vlog' : 'part',
+        fileNumber,
+        identity,
+        bytes,
+        path,
+      });
+    }
+    return sources;
+  }
+}
+
+/** Derives a table identity from a memtable's contents, so that the backups of an idle database share the same table. */
+function contentIdentity({ data, cursor }: LoggedMemtable, seq: number): string {
+  const sums = [CHECKSUM_CRC32, CHECKSUM_XXH64].map((type) => {
+    return checksum(type, data, FIRST_RECORD_AT, cursor - FIRST_RECORD_AT, seq >>> 0);
+  });
+  return sums.map((sum) => sum.toString(16).padStart(8, '0')).join('');
+}
+
+/** Returns the version that describes the backup. It omits value-log segments that no table points into. */
+function versionOf(
+  { seq, levels, segments, nextFileNumber }: PinnedState,
+  recent: readonly TableMeta[],
+): Version {
+  const all = Array.from({ length: LEVEL_COUNT }, (_, level) => [...(levels[level] ?? [])]);
+  all[0]?.unshift(...recent);
+  const pointedTo = new Set(
+    all.flat().flatMap(({ valueLog }) => valueLog.map(({ fileNumber }) => fileNumber)),
+  );
+  const valueLog = new Map(
+    [...segments]
+      .filter(([fileNumber]) => pointedTo.has(fileNumber))
+      .map(([fileNumber, { bytes, isSealed: _, ...state }]) => [
+        fileNumber,
+        { ...state, sealedBytes: bytes },
+      ]),
+  );
+  return {
+    ...EMPTY_VERSION,
+    levels: all,
+    valueLog,
+    nextFileNumber,
+    lastSeq: seq,
+  };
+}
+
+/** @throws NokvError NOKV_MODE */
+export function mustBeStandalone(fs: Fs, workdir: string): void {
+  const { mode } = readMode(fs, workdir);
+  if (mode === STANDALONE) return;
+  throw new NokvError(
+    'NOKV_MODE',
+    `Cannot back up ${workdir}: it is in mode "${mode}", a replica, and restoring a copy would roll back its Raft votes and log`,
+    {
+      hint: 'Back up the whole cluster with "nokv backup create --cluster HOST:PORT"',
+      details: { workdir, found: mode },
+    },
+  );
+}
+
+/** @throws NokvError NOKV_INVALID */
+export function mustBeApart(fs: Fs, workdir: string, directory: string): void {
+  const place = settledPath(fs, workdir);
+  for (let path = directory; ; path = fs.join(path, '..')) {
+    if (path === place) break;
+    if (path === fs.join(path, '..') || path === '.' || path.startsWith('..')) return;
+  }
+  throw new NokvError(
+    'NOKV_INVALID',
+    `Cannot back up into ${directory}: it is in the database itself`,
+    {
+      hint: `Name a directory outside of ${shellWord(workdir)}, better on another disk`,
+      details: { workdir, directory },
+    },
+  );
+}

@@ -1,0 +1,322 @@
+/**
+ * Puts the files of a pinned state into a backup target. Files that are already there are verified and shared, and the others are
+ * linked, copied or uploaded.
+ *
+ * The active value-log segment grows from one backup to the next. The pieces that earlier backups have are compared with it, and
+ * only the new tail is copied. Once the segment is sealed, it is stored as a whole.
+ */
+import type { Env, Fs, FsFile, OpenMode } from '../base/env.js';
+import { ClosedError, CorruptionError } from '../base/errors.js';
+import { RateLimiter } from '../base/rate-limiter.js';
+import type { DbParts } from '../engine/parts.js';
+import type { TableMeta } from '../engine/table-meta.js';
+import type { Destination, Transfer } from './target/destination.js';
+import {
+  type BackupFileJob,
+  type BackupFileResult,
+  type CopyFs,
+  runBackupFile,
+} from '../engine/copy/file-copy.js';
+import { type StoredFile, type StoredKind, storedName } from './format.js';
+import type { PinnedState } from '../engine/copy/pinned-state.js';
+import { checkValuesBehind } from '../engine/copy/value-check.js';
+
+/** A table or segment that a backup needs. `part`: it is still written to. */
+export interface Source extends Pick<StoredFile, 'kind' | 'fileNumber' | 'identity' | 'bytes'> {
+  readonly path: string;
+  readonly table?: TableMeta;
+}
+
+interface TakerOptions {
+  readonly mayLink: boolean;
+  readonly isQuick: boolean;
+  readonly bytesPerSecond: number | undefined;
+  readonly signal: AbortSignal | undefined;
+}
+
+const BACKUP_LANE = 'backup';
+/** A segment that is stored in this many pieces is copied again as one. */
+const PIECES_MAX = 64;
+
+export class FileTaker {
+  /** The files of this backup, by name. */
+  readonly files: Map<string, StoredFile>;
+  newFiles: number;
+  replacedFiles: number;
+  copiedBytes: number;
+  linkedBytes: number;
+  readonly #parts: DbParts;
+  readonly #env: Env;
+  readonly #backups: Destination;
+  readonly #pinned: PinnedState;
+  readonly #mayLink: boolean;
+  readonly #isQuick: boolean;
+  readonly #cancel: Int32Array<SharedArrayBuffer>;
+  /** The files of earlier backups, including interrupted ones. A key has several if a replacement got a different checksum. */
+  readonly #known: Map<string, StoredFile[]>;
+  readonly #pieces: StoredFile[];
+  readonly #transfer: Transfer;
+
+  /** A non-zero `cancel` makes the running call throw a ClosedError. */
+  constructor(
+    parts: DbParts,
+    backups: Destination,
+    pinned: PinnedState,
+    { mayLink, isQuick, bytesPerSecond, signal }: TakerOptions,
+    cancel: Int32Array<SharedArrayBuffer>,
+  ) {
+    this.files = new Map();
+    this.newFiles = 0;
+    this.replacedFiles = 0;
+    this.copiedBytes = 0;
+    this.linkedBytes = 0;
+    this.#parts = parts;
+    this.#env = parts.env;
+    this.#backups = backups;
+    this.#pinned = pinned;
+    this.#mayLink = mayLink;
+    this.#isQuick = isQuick;
+    this.#cancel = cancel;
+    this.#known = new Map();
+    this.#pieces = [];
+    const limiter = new RateLimiter(parts.env.clock, bytesPerSecond);
+    this.#transfer = {
+      run: (job, fileNumber) => this.#run({ ...job, cancel: cancel.buffer }, fileNumber),
+      fileOf: (fileNumber) => {
+        pinned.mustBeHeld();
+        return pinned.fileOf(fileNumber);
+      },
+      pace: async (bytes) => {
+        await limiter.take(bytes, signal);
+        pinned.mustBeHeld();
+      },
+    };
+    for (const stored of backups.stored()) {
+      if (stored.kind === 'part') this.#pieces.push(stored);
+      else this.#known.set(keyOf(stored), [...this.#knownAs(stored), stored]);
+    }
+  }
+
+  /** Returns the temporary path of a file, from which it is renamed when complete. */
+  temporary({ fileNumber, identity }: Pick<Source, 'fileNumber' | 'identity'>): string {
+    return this.#backups.pathOf(`${fileNumber}-${identity}.tmp`);
+  }
+
+  /** Adds a table that the target already has to this backup. Returns undefined if there is no intact copy. */
+  async shareTable(fileNumber: number, identity: string): Promise<TableMeta | undefined> {
+    const table = { kind: 'sst', fileNumber, identity } as const;
+    const stored = await this.#firstSound(this.#knownAs(table));
+    if (stored === undefined) {
+      // The caller will call `take` next, which need not read the corrupt copies again.
+      this.#known.delete(keyOf(table));
+      return undefined;
+    }
+    this.#share(stored);
+    return this.#backups.metaOf(stored, this.#transfer);
+  }
+
+  /** Adds a file to the backup. @throws CorruptionError if the file is corrupt; IoError, ClosedError */
+  async take(source: Source): Promise<void> {
+    if (source.kind === 'part') return this.#takePieces(source);
+    const known = this.#knownAs(source).filter(({ bytes }) => bytes === source.bytes);
+    await this.#shareOrStore(known, source, 0);
+  }
+
+  #knownAs(file: Parameters<typeof keyOf>[0]): readonly StoredFile[] {
+    return this.#known.get(keyOf(file)) ?? [];
+  }
+
+  async #shareOrStore(known: readonly StoredFile[], source: Source, start: number): Promise<void> {
+    const sound = await this.#firstSound(known);
+    // A replacement is a copy: earlier backups must not come to depend on the files of the database.
+    if (sound === undefined) await this.#store(source, start, known.length === 0);
+    else this.#share(sound);
+  }
+
+  /** Returns the first intact copy of a file. If there is none, the caller must take the file from the database. */
+  async #firstSound(copies: readonly StoredFile[]): Promise<StoredFile | undefined> {
+    const [first] = copies;
+    if (first === undefined || (this.#isQuick && copies.length === 1)) return first;
+    for (const copy of copies) if (await this.#backups.isSound(copy, this.#transfer)) return copy;
+    const file = this.#backups.pathOf(storedName(first));
+    this.#env.log.write('warn', 'file of an earlier backup is corrupt', { file });
+    this.replacedFiles++;
+    return undefined;
+  }
+
+  async #takePieces(source: Source): Promise<void> {
+    const shared: StoredFile[] = [];
+    let end = 0;
+    for (
+      let next = this.#pieceAt(source, 0);
+      next !== undefined;
+      next = this.#pieceAt(source, end)
+    ) {
+      const { crc32 } = await this.#run(
+        { ...this.#jobOf(source, end), to: undefined, bytes: next.bytes },
+        source.fileNumber,
+      );
+      // The piece may differ from the segment, because the bytes of a failed write can be overwritten later.
+      if (crc32 !== next.crc32) break;
+      shared.push(next);
+      end += next.bytes;
+    }
+    if (shared.length >= PIECES_MAX) [shared.length, end] = [0, 0];
+    for (const piece of shared) {
+      await this.#shareOrStore(
+        [piece],
+        { ...source, bytes: piece.start + piece.bytes },
+        piece.start,
+      );
+    }
+    if (end < source.bytes) await this.#store(source, end);
+  }
+
+  /** The longest known piece of a segment that begins there. */
+  #pieceAt({ fileNumber, identity, bytes }: Source, start: number): StoredFile | undefined {
+    let longest: StoredFile | undefined;
+    for (const piece of this.#pieces) {
+      if (piece.fileNumber !== fileNumber || piece.identity !== identity || piece.start !== start)
+        continue;
+      if (piece.bytes > 0 && start + piece.bytes <= bytes && piece.bytes > (longest?.bytes ?? 0))
+        longest = piece;
+    }
+    return longest;
+  }
+
+  #share(stored: StoredFile): void {
+    this.files.set(storedName(stored), stored);
+  }
+
+  /** Links or copies a file from `start` on, and gives it its name. */
+  async #store(source: Source, start: number, isNew = true): Promise<void> {
+    const { kind, fileNumber, identity } = source;
+    const job = { ...this.#jobOf(source, start), ...(isNew ? {} : { mayLink: false }) };
+    const { crc32, isLinked, soundBytes } = await this.#backups.prepare(
+      job,
+      fileNumber,
+      this.#transfer,
+    );
+    if (job.segment !== undefined && soundBytes < job.bytes) {
+      const { tables } = this.#pinned;
+      await this.inSteps(checkValuesBehind(tables, this.#parts.valueLog, fileNumber, soundBytes));
+    }
+    const stored = {
+      kind,
+      fileNumber,
+      identity,
+      start,
+      bytes: job.bytes,
+      crc32,
+    };
+    await this.#backups.keep(job, stored, this.#transfer);
+    this.#share(stored);
+    this.newFiles++;
+    if (isLinked) this.linkedBytes += job.bytes;
+    else this.copiedBytes += job.bytes;
+  }
+
+  #jobOf(source: Source, start: number): BackupFileJob {
+    const { kind, fileNumber, identity, bytes, path, table } = source;
+    const to = this.temporary(source);
+    return {
+      kind: 'backup',
+      from: path,
+      to,
+      start,
+      bytes: bytes - start,
+      mayLink: kind !== 'part' && path !== to && this.#mayLink,
+      table,
+      segment: kind === 'vlog' ? { fileNumber, identity } : undefined,
+      cancel: this.#cancel.buffer,
+    };
+  }
+
+  /**
+   * Runs a job in a worker or, for a read-only database, in this thread, which has the files open. Without `fileNumber`, the job
+   * reads a file of the backup directory.
+   */
+  async #run(job: BackupFileJob, fileNumber?: number): Promise<BackupFileResult> {
+    this.#pinned.mustBeHeld();
+    try {
+      const { tree, options } = this.#parts;
+      const { executor, fs } = this.#env;
+      if (!options.readOnly) {
+        return (await tree.runJob(() => executor.run(BACKUP_LANE, job))) as BackupFileResult;
+      }
+      const open =
+        fileNumber === undefined
+          ? fs
+          : withOpenFile(fs, job, () => this.#pinned.fileOf(fileNumber));
+      return await this.inSteps(runBackupFile(job, open));
+    } catch (error) {
+      // The linked path may name a different file by now. Retry by copying, which reads the open file.
+      if (!job.mayLink || !(error instanceof CorruptionError)) throw error;
+      return this.#run({ ...job, mayLink: false }, fileNumber);
+    }
+  }
+
+  /** Runs a generator, and yields to the event loop between its steps. @throws ClosedError if the backup is cancelled */
+  async inSteps<T>(steps: Generator<void, T, void>): Promise<T> {
+    for (let step = steps.next(); ; step = steps.next()) {
+      if (step.done === true) return step.value;
+      await this.#env.clock.nextTurn();
+      if (Atomics.load(this.#cancel, 0) !== 0) steps.throw(new ClosedError('back up'));
+    }
+  }
+
+  /** Deletes the files of an interrupted backup that this backup cannot reuse. */
+  removeUnused(sources: readonly Source[]): Promise<void> {
+    const wanted = new Set(sources.map((source) => `${source.fileNumber} ${source.identity}`));
+    return this.#backups.removeUnused((stored) => {
+      return (
+        this.files.has(storedName(stored)) || wanted.has(`${stored.fileNumber} ${stored.identity}`)
+      );
+    });
+  }
+}
+
+/** Returns the key that identifies a file. Its number is unique within a database, and its random identity across databases. */
+function keyOf({
+  kind,
+  fileNumber,
+  identity,
+}: {
+  kind: StoredKind;
+  fileNumber: number;
+  identity: string;
+}): string {
+  return `${fileNumber}-${identity}.${kind}`;
+}
+
+/** Wraps `fs` so that opening the job's source returns the already open file, whose path the writer may have deleted. */
+function withOpenFile(fs: Fs, { from, to }: BackupFileJob, fileOf: () => FsFile): CopyFs {
+  const open = (path: string, mode: OpenMode): FsFile => {
+    if (path !== from || from === to) return fs.open(path, mode);
+    const file = fileOf();
+    return {
+      path,
+      read: (...range) => file.read(...range),
+      write: (...range) => file.write(...range),
+      truncate: (size) => {
+        file.truncate(size);
+      },
+      size: () => file.size(),
+      sync: () => file.sync(),
+      syncBlocking: () => {
+        file.syncBlocking();
+      },
+      close: () => undefined,
+    };
+  };
+  return {
+    open,
+    link: (a, b) => {
+      fs.link(a, b);
+    },
+    remove: (path) => {
+      fs.remove(path);
+    },
+    stat: (path) => fs.stat(path),
+  };
+}

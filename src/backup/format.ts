@@ -1,0 +1,299 @@
+/**
+ * The file formats of a backup directory. See docs/internals/formats/backup.md.
+ *
+ *   NOKV-BACKUPS                                          marks the directory as a backup directory
+ *   000007.backup                                         the record of one backup, written atomically after its files
+ *   files/000012-<identity>-<bytes>-<crc>.sst             a table, as in the workdir; .vlog for a value-log segment
+ *   files/000012-<identity>-<start>+<bytes>-<crc>.part    a piece of a segment that was still being written
+ *   LOCK, UNFINISHED, *.tmp                               belong to a backup that is running or was interrupted
+ *
+ * A file's name describes it completely, so a later backup can reuse the files of an interrupted one.
+ */
+import { TextDecoder, TextEncoder } from 'node:util';
+import { crc32Of } from '../base/crc32.js';
+import { CorruptionError, FormatError } from '../base/errors.js';
+import {
+  FORMAT_VERSION,
+  FORMAT_VERSION_COMPATIBLE,
+  FORMAT_VERSION_WRITTEN_MIN,
+} from '../log/format-version.js';
+import { decodeEdit, encodeEdit, type VersionEdit } from '../engine/manifest/version-edit.js';
+import {
+  applyEdit,
+  EMPTY_VERSION,
+  ImpossibleEditError,
+  type Version,
+} from '../engine/manifest/version.js';
+
+export const BACKUP_FORMAT = 1;
+/**
+ * The version in the record of a workdir whose format is newer than FORMAT_VERSION_COMPATIBLE. Release 880dfc0 ignores `workdirFormat`,
+ * and this version makes it refuse the backup. Version 2 is the record of a cluster.
+ */
+const RECORD_FORMAT_OF_NEWER_WORKDIR = 3;
+export const FILES_DIRECTORY = 'files';
+export const FILES_FOLDER = `${FILES_DIRECTORY}/`;
+/** Holds one folder for the tables of each cluster backup. */
+export const TABLES_FOLDER = 'tables/';
+/** Exists while the directory is being changed. */
+export const UNFINISHED_NAME = 'UNFINISHED';
+export const TEMPORARY = /\.tmp$/;
+
+const MARKER_WORD = 'nokv-backups';
+const utf8 = new TextEncoder();
+
+/** A table, a sealed value-log segment, or a piece of one that was not sealed yet. */
+export type StoredKind = 'sst' | 'vlog' | 'part';
+
+/** A file in `files/`, as its name describes it. */
+export interface StoredFile {
+  readonly kind: StoredKind;
+  /** The number of the file in the workdir. */
+  readonly fileNumber: number;
+  readonly identity: string;
+  /** The offset in the workdir's file at which this file starts. It is 0 except for pieces. */
+  readonly start: number;
+  readonly bytes: number;
+  /** CRC-32 of the whole file. */
+  readonly crc32: number;
+}
+
+/** The first line of a backup record. */
+export interface BackupHead {
+  readonly id: number;
+  /** The wall-clock time of the backed-up state, in milliseconds. */
+  readonly createdMs: number;
+  /** The path of the database that was backed up. */
+  readonly workdir: string;
+  /** The identity of the database's manifest. Undefined in records of builds that did not store it. */
+  readonly database: string | undefined;
+  /** The wall-clock time at which the database was created empty, if its manifest still records that. */
+  readonly databaseCreatedMs: number | undefined;
+  /** The format version of the workdir. Undefined in records without `database`. */
+  readonly workdirFormat: number | undefined;
+  /** The run of the change log's follower that the database had, if any (log/run-note.ts). */
+  readonly follower?: string | undefined;
+  /** The files of the backup, by their names in `files/`. */
+  readonly files: ReadonlyMap<string, StoredFile>;
+}
+
+/** One backup. */
+export interface BackupRecord extends BackupHead {
+  /** The tables and value-log segments of the database. A backup has no WAL. */
+  readonly version: Version;
+}
+
+export function recordName(id: number): string {
+  return `${String(id).padStart(6, '0')}.backup`;
+}
+
+/** The number of a backup by the name of its record; undefined for other files. */
+export function recordId(name: string): number | undefined {
+  const match = /^(\d{6,15})\.backup$/.exec(name);
+  return match === null ? undefined : Number(match[1]);
+}
+
+export function storedName(file: StoredFile): string {
+  const { kind, fileNumber, identity, start, bytes, crc32 } = file;
+  const extent = kind === 'part' ? `${start}+${bytes}` : String(bytes);
+  const sum = crc32.toString(16).padStart(8, '0');
+  return `${String(fileNumber).padStart(6, '0')}-${identity}-${extent}-${sum}.${kind}`;
+}
+
+const STORED =
+  /^(\d{6,10})-([0-9a-f]{16})-(?:(\d{1,10})\+)?(\d{1,16})-([0-9a-f]{8})\.(sst|vlog|part)$/;
+
+/** Parses the name of a stored file. Returns undefined for any other name. */
+export function parseStoredName(name: string): StoredFile | undefined {
+  const match = STORED.exec(name);
+  if (match === null) return undefined;
+  const [, fileNumber = '', identity = '', start, bytes = '', sum = '', kind] = match;
+  if ((kind === 'part') !== (start !== undefined)) return undefined;
+  return {
+    kind: kind as StoredKind,
+    fileNumber: Number(fileNumber),
+    identity,
+    start: Number(start ?? 0),
+    bytes: Number(bytes),
+    crc32: Number.parseInt(sum, 16),
+  };
+}
+
+export function encodeMarker(): Uint8Array {
+  return utf8.encode(`${JSON.stringify({ format: MARKER_WORD, version: BACKUP_FORMAT })}\n`);
+}
+
+/** @throws CorruptionError, FormatError */
+export function checkMarker(bytes: Uint8Array, file: string): void {
+  const { format, version } = objectOf(bytes, file);
+  if (format !== MARKER_WORD)
+    throw new CorruptionError('not the marker of a backup directory', {
+      file,
+      offset: 0,
+    });
+  checkVersion(version, file);
+}
+
+/** Encodes a record as three lines: the head, an edit that builds the state from an empty version, and the CRC-32 of both. */
+export function encodeRecord({ files, ...head }: BackupHead, edit: VersionEdit): Uint8Array {
+  const isNewer = (head.workdirFormat ?? 0) > FORMAT_VERSION_COMPATIBLE;
+  const version = isNewer ? RECORD_FORMAT_OF_NEWER_WORKDIR : BACKUP_FORMAT;
+  const first = utf8.encode(`${JSON.stringify({ version, ...head, files: [...files.keys()] })}\n`);
+  const state = encodeEdit(edit);
+  const sum = crc32Of(NEWLINE, crc32Of(state, crc32Of(first)));
+  const last = utf8.encode(crcLine(sum));
+  const bytes = new Uint8Array(first.length + state.length + 1 + last.length);
+  bytes.set(first);
+  bytes.set(state, first.length);
+  bytes.set(NEWLINE, first.length + state.length);
+  bytes.set(last, first.length + state.length + 1);
+  return bytes;
+}
+
+const NEWLINE = Uint8Array.of(0x0a);
+/** The last line: eight digits and a newline. */
+const CRC_BYTES = 9;
+
+function crcLine(sum: number): string {
+  return `${sum.toString(16).padStart(8, '0')}\n`;
+}
+
+/** @throws CorruptionError, FormatError */
+function decodeHead(bytes: Uint8Array, file: string): BackupHead {
+  const at = Math.max(0, bytes.length - CRC_BYTES);
+  const expected = new TextDecoder().decode(bytes.subarray(at));
+  const actual = crcLine(crc32Of(bytes.subarray(0, at)));
+  if (actual !== expected) {
+    const what = 'checksum of the backup differs';
+    throw new CorruptionError(what, {
+      file,
+      offset: at,
+      expected: expected.trim(),
+      actual: actual.trim(),
+    });
+  }
+  const fields = objectOf(bytes.subarray(0, bytes.indexOf(0x0a)), file);
+  if (fields['version'] !== RECORD_FORMAT_OF_NEWER_WORKDIR) checkVersion(fields['version'], file);
+  const { id, createdMs, workdir, database, databaseCreatedMs, workdirFormat, files } = fields;
+  if (
+    !Number.isSafeInteger(id) ||
+    !Number.isSafeInteger(createdMs) ||
+    typeof workdir !== 'string' ||
+    !Array.isArray(files)
+  ) {
+    throw new CorruptionError('backup lacks a field', { file, offset: 0 });
+  }
+  return {
+    id: id as number,
+    createdMs: createdMs as number,
+    workdir,
+    database: typeof database === 'string' && IDENTITY.test(database) ? database : undefined,
+    databaseCreatedMs: typeof databaseCreatedMs === 'number' ? databaseCreatedMs : undefined,
+    workdirFormat: checkedWorkdirFormat(workdirFormat, file),
+    follower: typeof fields['follower'] === 'string' ? fields['follower'] : undefined,
+    files: storedFilesOf(files, file),
+  };
+}
+
+const IDENTITY = /^[0-9a-f]{16}$/;
+
+/** @throws FormatError when the tables of the backup may hold what this build cannot read */
+function checkedWorkdirFormat(found: unknown, file: string): number | undefined {
+  if (typeof found !== 'number' || !Number.isSafeInteger(found)) return undefined;
+  if (found <= FORMAT_VERSION) return Math.max(found, FORMAT_VERSION_WRITTEN_MIN);
+  throw new FormatError(`Cannot read ${file}: workdir format ${found} is newer than this build`, {
+    file,
+    found,
+    supported: FORMAT_VERSION,
+  });
+}
+
+/** @throws CorruptionError, FormatError */
+export function decodeRecord(bytes: Uint8Array, file: string): BackupRecord {
+  const head = decodeHead(bytes, file);
+  const start = bytes.indexOf(0x0a) + 1;
+  const version = versionOf(bytes, start, bytes.length - CRC_BYTES - 1 - start, file);
+  const record = { ...head, version };
+  mustBeWhole(record, file);
+  return record;
+}
+
+function versionOf(bytes: Uint8Array, start: number, length: number, file: string): Version {
+  try {
+    return applyEdit(EMPTY_VERSION, decodeEdit(bytes, start, length, file, start));
+  } catch (error) {
+    if (!(error instanceof ImpossibleEditError)) throw error;
+    throw new CorruptionError(error.message, { file, offset: 0 }, { cause: error });
+  }
+}
+
+function storedFilesOf(names: readonly unknown[], file: string): Map<string, StoredFile> {
+  const files = new Map<string, StoredFile>();
+  for (const name of names) {
+    const stored = typeof name === 'string' ? parseStoredName(name) : undefined;
+    if (stored === undefined) {
+      throw new CorruptionError('backup has an invalid file name', {
+        file,
+        offset: 0,
+        actual: String(name),
+      });
+    }
+    files.set(name as string, stored);
+  }
+  return files;
+}
+
+/** Checks that the files cover everything that the version names, and that pieces are contiguous. @throws CorruptionError */
+function mustBeWhole({ version, files }: BackupRecord, file: string): void {
+  const ends = new Map<string, number>();
+  for (const [name, { fileNumber, identity, start, bytes }] of files) {
+    const key = `${fileNumber} ${identity}`;
+    if (start !== (ends.get(key) ?? 0)) {
+      throw new CorruptionError('backup lacks a piece before this one', {
+        file,
+        offset: 0,
+        actual: name,
+      });
+    }
+    ends.set(key, start + bytes);
+  }
+  const needed = [
+    ...version.levels.flat().map((meta) => [meta.fileNumber, meta.identity, meta.bytes] as const),
+    ...[...version.valueLog].map(
+      ([fileNumber, { identity, sealedBytes }]) => [fileNumber, identity, sealedBytes] as const,
+    ),
+  ];
+  for (const [fileNumber, identity, bytes] of needed) {
+    const end = ends.get(`${fileNumber} ${identity}`);
+    if (end === bytes) continue;
+    throw new CorruptionError('backup lacks a file that it needs', {
+      file,
+      offset: 0,
+      expected: `${fileNumber} with ${bytes} bytes`,
+      actual: end ?? 'none',
+    });
+  }
+}
+
+function objectOf(bytes: Uint8Array, file: string): Readonly<Record<string, unknown>> {
+  try {
+    return (JSON.parse(new TextDecoder().decode(bytes)) ?? {}) as Record<string, unknown>;
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw error;
+    throw new CorruptionError('not JSON', { file, offset: 0 }, { cause: error });
+  }
+}
+
+function checkVersion(version: unknown, file: string): void {
+  if (version === BACKUP_FORMAT) return;
+  if (!Number.isSafeInteger(version))
+    throw new CorruptionError('no format version', { file, offset: 0 });
+  throw new FormatError(
+    `Cannot read ${file}: backup format ${version as number} is newer than this build`,
+    {
+      file,
+      found: version as number,
+      supported: BACKUP_FORMAT,
+    },
+  );
+}

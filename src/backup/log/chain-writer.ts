@@ -1,0 +1,228 @@
+/**
+ * Appends to one chain of the change log. Each chunk is stored before the next one is begun, so a chain has no gaps. After any error
+ * the outcome of the last put is unknown: the caller must drop the writer, and resume from what the target has.
+ */
+import { TextEncoder } from 'node:util';
+import { unlessAborted } from '../../base/aborted.js';
+import { ByteWriter } from '../../base/byte-writer.js';
+import type { Env } from '../../base/env.js';
+import type { ObjectStore, TargetLock } from '../../base/object-store.js';
+import type { RateLimiter } from '../../base/rate-limiter.js';
+import { newIdentity } from '../../engine/files/unique-identity.js';
+import { type Chain, encodeChain } from './chain.js';
+import {
+  BATCH_BYTES,
+  type ChangeBatch,
+  type LoggedTransaction,
+  type LogPoint,
+  type SourceIdentity,
+  type Stretch,
+} from './change-source.js';
+import {
+  type Chunk,
+  type ChunkHeader,
+  type ClosedChunk,
+  encodeChunk,
+  writeChange,
+  writeTransaction,
+} from './chunk.js';
+import {
+  chainId,
+  chainName,
+  chunkFolder,
+  endName,
+  folderOf,
+  headName,
+  unknownName,
+  unprovenName,
+} from './layout.js';
+
+/** A chunk of this size is stored even in the middle of a transaction. A single change is never split. */
+const CHUNK_BYTES_MAX = 2 * BATCH_BYTES;
+const NO_BYTES = new Uint8Array(0);
+
+export interface WriterParts {
+  readonly env: Env;
+  readonly store: ObjectStore;
+  readonly lock: TargetLock;
+  readonly run: string;
+  readonly workdirFormat?: () => number | undefined;
+  readonly limiter: RateLimiter;
+  readonly signal: AbortSignal;
+  /** Called after each chunk with its size. */
+  readonly onChunk: (bytes: number) => void;
+}
+
+export class ChainWriter {
+  readonly chain: string;
+  /** The newest point that the target has. */
+  stored: LogPoint;
+  /** The checkpoint of the last point that was added. */
+  checkpointMs: number;
+  readonly #parts: WriterParts;
+  /** The number of the next chunk, and the sum of the last one. */
+  #number = 0;
+  #previous = 0;
+  #lastMs = 0;
+  #unknown: Stretch | undefined;
+  #body = new ByteWriter();
+  /** The point at the end of `#body`, if there is one. */
+  #point: LogPoint | undefined;
+  /** True if changes were added since the last closed chunk. */
+  #hasChanges = false;
+
+  private constructor(parts: WriterParts, chain: string, point: LogPoint) {
+    this.chain = chain;
+    this.stored = point;
+    this.checkpointMs = point.checkpointMs;
+    this.#parts = parts;
+    this.#point = point;
+  }
+
+  /** Creates a chain that starts at `point`. `counter` must be above that of every chain in the target. */
+  static async begin(
+    parts: WriterParts,
+    counter: number,
+    source: SourceIdentity,
+    point: LogPoint,
+  ): Promise<ChainWriter> {
+    const writer = new ChainWriter(parts, chainId(counter, newIdentity(parts.env.random)), point);
+    await put(parts, chainName(writer.chain), encodeChain(source));
+    await writer.#storeChunk();
+    return writer;
+  }
+
+  /** Continues a chain after its tip. @throws (rejects) CorruptionError if the tip is corrupt */
+  static async resume(parts: WriterParts, chain: Chain, tip: ClosedChunk): Promise<ChainWriter> {
+    const { header, bytes } = await chain.read(tip);
+    await parts.store.discardUnfinished(chunkFolder(chain.id, folderOf(tip.number)), parts.signal);
+    // The head is about to be replaced, but it may be the only proof that a full backup belongs to the chain (bases.ts).
+    if (chain.isHead(tip)) await put(parts, tip.name, bytes);
+    const writer = new ChainWriter(parts, chain.id, header.point as LogPoint);
+    writer.#number = tip.number + 1;
+    writer.#previous = tip.sum;
+    writer.#lastMs = header.lastMs;
+    writer.#unknown = header.unknown;
+    writer.#dropPassedStretch();
+    if (!chain.isHead(tip)) await writer.#storeHead();
+    return writer;
+  }
+
+  /** The stored checkpoint, or the start of the stretch of unknown time in which it lies. No time within a stretch can be restored. */
+  get coveredMs(): number {
+    return Math.min(this.stored.checkpointMs, this.#unknown?.afterMs ?? Infinity);
+  }
+
+  /** The size of the changes that wait for `flush`. */
+  get pendingBytes(): number {
+    return this.#body.length;
+  }
+
+  /** True if `flush` would store no more than a later checkpoint. */
+  get isIdle(): boolean {
+    return !this.#hasChanges && this.#unknown === undefined;
+  }
+
+  async add({ transactions, point, unknown, isInterleaved }: ChangeBatch): Promise<void> {
+    if (unknown !== undefined) await this.#markUnknown(unknown);
+    for (const transaction of transactions) {
+      const earliestMs = Math.max(this.checkpointMs + 1, isInterleaved === true ? 0 : this.#lastMs);
+      const timeMs = Math.max(transaction.timeMs, earliestMs);
+      for (let at = 0; at < transaction.changes.length;) {
+        if (this.#body.length >= CHUNK_BYTES_MAX) await this.#storeChunk();
+        at = this.#write(transaction, timeMs, at);
+      }
+    }
+    if (point === undefined) return;
+    this.checkpointMs = Math.max(this.checkpointMs, point.checkpointMs);
+    const { sequence, position } = point;
+    this.#point = { checkpointMs: this.checkpointMs, sequence, position };
+  }
+
+  /** Writes changes from index `from` on until the chunk is full, and returns the index of the next one. */
+  #write({ sequence, changes }: LoggedTransaction, timeMs: number, from: number): number {
+    this.#point = undefined;
+    this.#hasChanges = true;
+    this.#lastMs = Math.max(timeMs, this.#lastMs);
+    writeTransaction(this.#body, timeMs, sequence);
+    let at = from;
+    do writeChange(this.#body, changes[at++] as (typeof changes)[number]);
+    while (at < changes.length && this.#body.length < CHUNK_BYTES_MAX);
+    return at;
+  }
+
+  async #markUnknown(stretch: Stretch): Promise<void> {
+    // The times up to the checkpoint are known, whatever the source has forgotten.
+    const afterMs = this.#unknown?.afterMs ?? Math.max(stretch.afterMs, this.checkpointMs);
+    const beforeMs = Math.max(this.#unknown?.beforeMs ?? 0, stretch.beforeMs);
+    if (afterMs === this.#unknown?.afterMs && beforeMs === this.#unknown.beforeMs) return;
+    if (beforeMs - afterMs <= 1) return;
+    await put(this.#parts, unknownName(this.chain, afterMs, beforeMs), NO_BYTES);
+    this.#unknown = { afterMs, beforeMs };
+  }
+
+  /** Stores everything up to the last point, unless changes were added after it. An idle chain only gets a new head. */
+  async flush(): Promise<void> {
+    if (this.#point === undefined) return;
+    await (this.isIdle ? this.#storeHead() : this.#storeChunk());
+  }
+
+  async #storeChunk(): Promise<void> {
+    const { limiter, signal, onChunk } = this.#parts;
+    const { info, bytes } = this.#encode(this.#body.bytes.subarray(0, this.#body.length));
+    // A new buffer releases the memory of a large value.
+    this.#body = new ByteWriter();
+    await limiter.take(bytes.length, signal);
+    await put(this.#parts, info.name, bytes);
+    onChunk(bytes.length);
+    this.#number++;
+    this.#previous = info.sum;
+    if (this.#point === undefined) return;
+    this.#hasChanges = false;
+    this.#dropPassedStretch();
+    // The head names its predecessor, so a reader notices if the last chunks are lost.
+    await this.#storeHead();
+  }
+
+  async #storeHead(): Promise<void> {
+    await put(this.#parts, headName(this.chain), this.#encode(NO_BYTES).bytes);
+    this.stored = this.#point as LogPoint;
+  }
+
+  #encode(body: Uint8Array): Chunk {
+    const header: ChunkHeader = {
+      chain: this.chain,
+      number: this.#number,
+      previous: this.#previous,
+      run: this.#parts.run,
+      point: this.#point,
+      lastMs: this.#lastMs,
+      unknown: this.#unknown,
+      workdirFormat: this.#parts.workdirFormat?.(),
+    };
+    return encodeChunk(header, body);
+  }
+
+  #dropPassedStretch(): void {
+    if (this.checkpointMs >= (this.#unknown?.beforeMs ?? 0)) this.#unknown = undefined;
+  }
+}
+
+/** Records that no follower continues a chain. The chain's windows stay restorable. */
+export function endChain(parts: WriterParts, chain: string, reason: string): Promise<void> {
+  return put(parts, endName(chain), new TextEncoder().encode(reason));
+}
+
+/** Records that the full backup with this sequence number must not become a base of a chain. */
+export function markUnproven(parts: WriterParts, chain: string, sequence: number): Promise<void> {
+  return put(parts, unprovenName(chain, sequence), NO_BYTES);
+}
+
+async function put(
+  { store, lock, signal }: WriterParts,
+  name: string,
+  bytes: Uint8Array,
+): Promise<void> {
+  await unlessAborted(lock.confirm(), signal);
+  await store.put(name, bytes, signal);
+}

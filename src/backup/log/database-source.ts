@@ -1,0 +1,259 @@
+/**
+ * The change source of an open database. It is a listener of the watch hub with an empty range: the hub retains the WAL from its position
+ * on, and reports each group of writes as it becomes visible. The position is a watch token, whose checksum reveals a power loss that has
+ * taken back logged writes, and a workdir that was replaced.
+ */
+import { CorruptionError, hasCode, NokvError } from '../../base/errors.js';
+import { KIB, MIB } from '../../base/limits.js';
+import { newIdentity } from '../../engine/files/unique-identity.js';
+import type { DbParts } from '../../engine/parts.js';
+import { hubOf, type Listener, type WatchHub } from '../../engine/watch/hub.js';
+import { LogReader } from '../../engine/watch/log-reader.js';
+import { isBefore, type Place, placeOf, tokenOf } from '../../engine/watch/place.js';
+import { placeAfter } from '../../engine/watch/resume.js';
+import type {
+  ChangeBatch,
+  ChangeSource,
+  LoggedTransaction,
+  LogPoint,
+  SourceIdentity,
+  Stretch,
+} from './change-source.js';
+import { writeRunNote } from './run-note.js';
+import { gap, HISTORY_LIMIT, WalChanges } from './wal-changes.js';
+import { type TimeMark, WriteTimes } from './write-times.js';
+
+/** The usual and the largest size of a batch. The follower yields to the event loop after each one. */
+const TURN_BYTES = 256 * KIB;
+const CATCH_UP_BYTES_MAX = 64 * MIB;
+/** After a smaller step back of the wall clock, writes carry the latest time so far until the clock has caught up. */
+const CLOCK_STEP_MAX_MS = 5000;
+const NO_KEYS = Uint8Array.of(0xff);
+
+export class DatabaseSource implements ChangeSource, Listener {
+  readonly identity: SourceIdentity;
+  readonly run: string;
+  readonly lower = NO_KEYS;
+  readonly upper = NO_KEYS;
+  /** The segment of the last point that the target has. */
+  neededLog = 0;
+  /** Writes raise it too, because the clock may go ahead and back between two batches. */
+  latestMs = 0;
+  readonly #parts: DbParts;
+  readonly #hub: WatchHub;
+  readonly #backUp: (signal: AbortSignal) => Promise<unknown>;
+  /** Undefined while the hub does not report to this source. */
+  #times: WriteTimes | undefined;
+  #changes: WalChanges | undefined;
+  /** The visible sequence number at the last batch, if that batch left changes unread. */
+  #behindSeq: number | undefined;
+  /** A gap that is reported once the transactions before it have been returned. */
+  #gap: NokvError | undefined;
+
+  /** Records times from now on, until `end`. @throws ClosedError, ReadOnlyError, IoError */
+  constructor(parts: DbParts, backUp: (signal: AbortSignal) => Promise<unknown>) {
+    this.identity = { kind: 'database', id: parts.tree.manifest.identity, name: parts.workdir };
+    this.run = newIdentity(parts.env.random);
+    this.#parts = parts;
+    this.#hub = hubOf(parts);
+    this.#backUp = backUp;
+    this.#listen(true);
+  }
+
+  get workdirFormat(): number {
+    return this.#parts.tree.formatVersion;
+  }
+
+  #listen(forgetsTimes: boolean): void {
+    const hub = this.#hub;
+    const { clock } = this.#parts.env;
+    if (this.#times === undefined) hub.add(this);
+    else if (!forgetsTimes) return;
+    const times = new WriteTimes(hub.visible, clock.nowMs());
+    this.#times = times;
+    hub.onAdvance = (place) => {
+      this.latestMs = Math.max(this.latestMs, clock.nowMs());
+      times.note(place, this.latestMs);
+    };
+  }
+
+  push(): void {
+    // The range is empty.
+  }
+
+  readOn(): void {
+    // The range is empty.
+  }
+
+  end(): void {
+    this.#hub.onAdvance = undefined;
+    this.#hub.remove(this);
+    this.#times = undefined;
+    this.#readFrom(undefined, 0);
+  }
+
+  /** @throws (rejects) NokvError NOKV_INVALID if the database has custom versions that can hide later writes */
+  begin(): Promise<LogPoint> {
+    return promised(() => {
+      mustHaveNoHighVersions(this.#parts);
+      this.#listen(true);
+      this.latestMs = this.#parts.env.clock.nowMs();
+      const { visible } = this.#hub;
+      this.#readFrom(visible, this.#parts.visibleSeq());
+      this.#changes?.skipEnds(visible);
+      return this.#point();
+    });
+  }
+
+  resume({ checkpointMs, sequence, position }: LogPoint): Promise<void> {
+    return promised(() => {
+      this.#listen(false);
+      const lost = 'a power loss has taken back logged writes, or the workdir was replaced';
+      if (this.#parts.visibleSeq() < sequence) throw gap(lost);
+      let place: Place;
+      try {
+        place = placeAfter(this.#parts, new LogReader(this.#parts), position);
+      } catch (error) {
+        if (hasCode(error, 'NOKV_INVALID')) throw gap(lost, error);
+        if (hasCode(error, 'NOKV_HISTORY_GONE')) throw gap(`${HISTORY_LIMIT}; or ${lost}`, error);
+        throw asGap(error) ?? error;
+      }
+      this.latestMs = Math.max(this.latestMs, checkpointMs);
+      this.#checkClock();
+      this.#readFrom(place, sequence);
+    });
+  }
+
+  #readFrom(place: Place | undefined, sequence: number): void {
+    this.#changes?.free();
+    this.#changes = place && new WalChanges(this.#parts, place, sequence);
+    this.#gap = undefined;
+    this.#behindSeq = undefined;
+    if (place === undefined) return;
+    this.neededLog = place.log;
+    this.#writeNote();
+  }
+
+  next(): Promise<ChangeBatch> {
+    return promised(() => {
+      if (this.#gap !== undefined) throw this.#gap;
+      if (this.#changes === undefined)
+        throw new NokvError('NOKV_CHANGED', 'Cannot read changes: the WAL could not be followed');
+      this.#checkClock();
+      return this.#readBatch(this.#changes, this.#times as WriteTimes);
+    });
+  }
+
+  #readBatch(changes: WalChanges, times: WriteTimes): ChangeBatch {
+    const transactions: LoggedTransaction[] = [];
+    const { visible } = this.#hub;
+    const isFull = this.#batchLimit(changes);
+    let unknown: Stretch | undefined;
+    try {
+      changes.skipEnds(visible);
+      for (let bytes = 0; !isFull(bytes) && !this.#isAtEnd(changes); changes.skipEnds(visible)) {
+        const { timeMs, unknownAfterMs } = times.after(changes.place) as TimeMark;
+        if (unknown !== undefined && unknown.beforeMs !== timeMs) break;
+        const piece = changes.read(TURN_BYTES);
+        bytes += piece.bytes;
+        if (piece.changes.length === 0) continue;
+        transactions.push({ timeMs, sequence: piece.sequence, changes: piece.changes });
+        if (unknownAfterMs !== undefined) unknown = { afterMs: unknownAfterMs, beforeMs: timeMs };
+      }
+    } catch (error) {
+      this.#gap = asGap(error);
+      if (this.#gap === undefined) throw error;
+    }
+    const point = changes.isInTransaction ? undefined : this.#point();
+    const hasMore = this.#gap !== undefined || !this.#isAtEnd(changes);
+    this.#behindSeq = hasMore ? this.#parts.visibleSeq() : undefined;
+    return { transactions, point, hasMore, unknown };
+  }
+
+  /**
+   * Returns a function that tells by the bytes read whether a batch is complete. A batch is normally small, to keep the event loop
+   * responsive. But a bulk writer adds far more in one turn, so a follower that is behind reads twice what was written since its
+   * last batch.
+   */
+  #batchLimit(changes: WalChanges): (bytes: number) => boolean {
+    const visibleSeq = this.#parts.visibleSeq();
+    const goal = changes.sequence + 2 * (visibleSeq - (this.#behindSeq ?? visibleSeq));
+    // A batch may end after the last part of a large transaction, so that the follower gets a point there.
+    const wasInTransaction = changes.isInTransaction;
+    return (bytes) => {
+      const mayEnd = bytes >= TURN_BYTES || (wasInTransaction && !changes.isInTransaction);
+      return bytes >= CATCH_UP_BYTES_MAX || (mayEnd && changes.sequence >= goal);
+    };
+  }
+
+  #isAtEnd({ place }: WalChanges): boolean {
+    return !isBefore(place, this.#hub.visible);
+  }
+
+  /** More writes may follow in the current millisecond, so the checkpoint is the millisecond before the next write. */
+  #point(): LogPoint {
+    const changes = this.#changes as WalChanges;
+    const next = this.#times?.after(changes.place);
+    // Rejected writes use up sequence numbers. A full backup has the last of them, and the log must reach that number too.
+    if (next === undefined) changes.sequence = this.#parts.visibleSeq();
+    const checkpointMs = next?.unknownAfterMs ?? (next?.timeMs ?? this.latestMs) - 1;
+    return { checkpointMs, sequence: changes.sequence, position: tokenOf(changes.place) };
+  }
+
+  #checkClock(): void {
+    const nowMs = this.#parts.env.clock.nowMs();
+    const stepMs = this.latestMs - nowMs;
+    if (stepMs > CLOCK_STEP_MAX_MS) throw gap(`the clock was set back by ${stepMs} ms`);
+    this.latestMs = Math.max(this.latestMs, nowMs);
+  }
+
+  stored({ position }: LogPoint): void {
+    const place = placeOf(position);
+    this.neededLog = place.log;
+    this.#times?.forget(place);
+  }
+
+  async fullBackup(signal: AbortSignal): Promise<unknown> {
+    writeRunNote(this.#parts.env.fs, this.#parts.workdir, this.run);
+    return this.#backUp(signal);
+  }
+
+  /** The log must go on when the database's own disk is full. Without the note, other backups merely are no bases. */
+  #writeNote(): void {
+    try {
+      writeRunNote(this.#parts.env.fs, this.#parts.workdir, this.run);
+    } catch (error) {
+      if (!hasCode(error, 'NOKV_NO_SPACE')) throw error;
+    }
+  }
+}
+
+function promised<T>(work: () => T): Promise<T> {
+  return new Promise((resolve) => resolve(work()));
+}
+
+/** Returns the gap that an error of reading stands for, or undefined if a retry may succeed. */
+function asGap(error: unknown): NokvError | undefined {
+  if (error instanceof CorruptionError) return gap(error.message, error);
+  if (!hasCode(error, 'NOKV_HISTORY_GONE')) return undefined;
+  return 'token' in (error as NokvError).details ? gap(HISTORY_LIMIT, error) : (error as NokvError);
+}
+
+/** An entry whose version is above all sequence numbers hides later writes of its key, but a replay of the log would show them. */
+function mustHaveNoHighVersions(parts: DbParts): void {
+  const state = parts.state();
+  if (state === undefined) return;
+  const versions = [
+    ...state.tree.version.levels.flat().map(({ maxVersion }) => maxVersion),
+    ...[state.active, ...state.sealed].map(({ memtable }) => memtable.maxVersion()),
+  ];
+  if (versions.every((version) => version <= parts.visibleSeq())) return;
+  throw new NokvError(
+    'NOKV_INVALID',
+    `Cannot log the changes of ${parts.workdir}: it has rows with custom versions`,
+    {
+      hint: 'Take full backups instead; they keep all versions',
+      details: { workdir: parts.workdir },
+    },
+  );
+}

@@ -1,0 +1,441 @@
+/**
+ * The follow loop that a database and a cluster share. About once a second it stores the source's new changes as a chunk. Every error is
+ * handled in the same way: the loop waits, reads the tip of the chain from the target, and resumes the source there. A gap in the source's
+ * history ends the chain and begins a new one. See docs/internals/backups.md.
+ */
+import { unlessAborted } from '../../base/aborted.js';
+import type { Env } from '../../base/env.js';
+import { ClosedError, CorruptionError, hasCode, IoError, NokvError } from '../../base/errors.js';
+import type { ObjectStore, TargetLock } from '../../base/object-store.js';
+import { RateLimiter } from '../../base/rate-limiter.js';
+import { ThrottledLog } from '../../base/throttled-log.js';
+import { ensureTarget } from '../target/target.js';
+import { BaseKeeper } from './base-keeper.js';
+import { backupsOf, isSameSource, readFullBackups } from './bases.js';
+import { ChainWriter, endChain, markUnproven, type WriterParts } from './chain-writer.js';
+import { Chain, chainIds } from './chain.js';
+import { BATCH_BYTES, type ChangeSource } from './change-source.js';
+import { NO_RUN } from './chunk.js';
+import type { FollowerStats } from '../../engine/backup-log-stats.js';
+import { counterOf, LOG_FOLDER } from './layout.js';
+import { backoffMs, Pause } from './pause.js';
+
+const CHUNK_EVERY_MS = 1000;
+/** While nothing changes, the head is replaced at this interval. */
+const IDLE_EVERY_MS = 3000;
+const RETRY_FIRST_MS = 250;
+const RETRY_MAX_MS = 4000;
+/** Each gap costs a full backup, so gaps that follow each other within this time are answered with growing pauses, up to this time. */
+const GAP_PAUSE_MAX_MS = 600_000;
+const START_WAIT_MS = 3000;
+const STOP_TIMEOUT_MS = 10_000;
+const ALIVE_SLEEP_MS = 100;
+
+export interface FollowerOptions {
+  /** Takes a full backup whenever the newest one is this old. Default: only when the log needs one. */
+  readonly fullBackupEveryMs?: number | undefined;
+  /** Limits the rate at which chunks are written. */
+  readonly bytesPerSecond?: number | undefined;
+  /** Ends the follower at once, without a last chunk. */
+  readonly signal?: AbortSignal | undefined;
+  /** If false, the follower keeps the process alive only while a caller waits for it. Default true. */
+  readonly keepsAlive?: boolean | undefined;
+  /** If true, the follower also starts while the target is down, full or slow, for a server that must not depend on its backups. */
+  readonly outlastsOutage?: boolean | undefined;
+}
+
+export interface LogFollower {
+  /** Resolves when the follower has ended and released its lock. It rejects only after an error that is not a NokvError. */
+  readonly done: Promise<void>;
+  stats(): FollowerStats;
+  /**
+   * Resolves when the target can restore everything that was written before the call, with a time that has this state. It waits for the
+   * first full backup, and through outages of the target. @throws (rejects) ClosedError if the follower ends first
+   */
+  checkpoint(options?: { readonly signal?: AbortSignal | undefined }): Promise<number>;
+  /**
+   * Waits for a checkpoint for up to 10 seconds, and then ends the follower. Idempotent.
+   * @throws (rejects) NokvError NOKV_TIMEOUT if the target lacks the last changes. The follower has ended nevertheless.
+   */
+  stop(): Promise<void>;
+}
+
+/**
+ * Locks the log of a target, and continues its newest chain or begins one. Later errors are logged and retried until the follower is
+ * stopped. The caller closes the store and the source after `done`.
+ * @throws (rejects) LockedError if another follower is running; the errors of the store and the source
+ */
+export async function startFollower(
+  env: Env,
+  store: ObjectStore,
+  source: ChangeSource,
+  options: FollowerOptions = {},
+): Promise<LogFollower> {
+  const follower = new Follower(env, store, source, options);
+  await follower.start();
+  return follower;
+}
+
+interface Waiter {
+  timeMs: number;
+  /** If false, the waiter needs only the log, and no full backup. */
+  readonly needsBase: boolean;
+  readonly resolve: (timeMs: number) => void;
+}
+
+class Follower implements LogFollower {
+  done: Promise<void> = Promise.resolve();
+  readonly #env: Env;
+  readonly #store: ObjectStore;
+  readonly #source: ChangeSource;
+  readonly #options: FollowerOptions;
+  readonly #abort = new AbortController();
+  readonly #limiter: RateLimiter;
+  readonly #warnings: ThrottledLog;
+  readonly #pause: Pause;
+  readonly #keeper: BaseKeeper;
+  readonly #waiters = new Set<Waiter>();
+  readonly #counts = { chunks: 0, bytes: 0, fullBackups: 0, gaps: 0, errors: 0 };
+  readonly #startMs: number;
+  #lock: TargetLock | undefined;
+  /** Undefined after an error, until the chain has been opened again. */
+  #writer: ChainWriter | undefined;
+  /** Undefined after a gap, until the next chain has begun. */
+  #chain: string | undefined;
+  /** The newest time that the target covers in `#chain`, and that time of any chain that had a base. */
+  #storedMs = 0;
+  #restorableMs: number | undefined;
+  /** Monotonic times. */
+  #flushedMs = -Infinity;
+  #chainBeganMs = -Infinity;
+  /** The failed rounds in a row, the gaps in quick succession, and the rounds since a waiter came. */
+  #failures = 0;
+  #quickGaps = 0;
+  #polls = 0;
+  #lastError: string | undefined;
+  #isKeptAlive = false;
+  #stopping: Promise<void> | undefined;
+
+  constructor(env: Env, store: ObjectStore, source: ChangeSource, options: FollowerOptions) {
+    this.#env = env;
+    this.#store = store;
+    this.#source = source;
+    this.#options = options;
+    this.#limiter = new RateLimiter(env.clock, options.bytesPerSecond);
+    this.#warnings = new ThrottledLog(env.log, env.clock, 4);
+    this.#pause = new Pause(env.clock);
+    this.#startMs = env.clock.nowMs();
+    this.#keeper = new BaseKeeper({
+      env,
+      store,
+      signal: this.#abort.signal,
+      fullBackupEveryMs: options.fullBackupEveryMs ?? Infinity,
+      chain: () => this.#chain,
+      fullBackup: () => this.#fullBackup(),
+      onChecked: () => this.#publish(),
+      reopen: () => void (this.#writer = undefined),
+      onError: (error) => this.#warn('full backup failed; will retry', error),
+    });
+  }
+
+  async start(): Promise<void> {
+    const { signal } = this.#options;
+    signal?.throwIfAborted();
+    const onAbort = (): void => this.#end(signal?.reason);
+    signal?.addEventListener('abort', onAbort);
+    const release = async (): Promise<void> => {
+      signal?.removeEventListener('abort', onAbort);
+      await this.#lock?.release();
+    };
+    const opening = this.#open();
+    try {
+      await (this.#options.outlastsOutage === true ? this.#unlessOutage(opening) : opening);
+    } catch (error) {
+      await release();
+      throw error;
+    }
+    // If the first attempt fails later, the loop meets the error again and reports it.
+    const run = (): Promise<void> => this.#runLoops();
+    this.done = opening.then(run, run).finally(release);
+    this.done.catch(() => undefined);
+    void this.#keepAlive();
+  }
+
+  /** Rejects only if `opening` fails soon, with an error that no retry can cure. */
+  #unlessOutage(opening: Promise<unknown>): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const timer = this.#env.clock.setTimer(START_WAIT_MS, resolve);
+      const fail = (error: Error): void =>
+        error instanceof NokvError && error.retryable ? resolve() : reject(error);
+      void opening.finally(() => timer.cancel()).then(() => resolve(), fail);
+    });
+  }
+
+  stats(): FollowerStats {
+    const checkpointMs = this.#restorableMs;
+    const lagMs = Math.max(0, this.#env.clock.nowMs() - (checkpointMs ?? this.#startMs));
+    return { lagMs, checkpointMs, ...this.#counts, lastError: this.#lastError };
+  }
+
+  checkpoint({ signal }: { readonly signal?: AbortSignal | undefined } = {}): Promise<number> {
+    return this.#waitForLog(true, signal);
+  }
+
+  stop(): Promise<void> {
+    return (this.#stopping ??= this.#stop());
+  }
+
+  async #stop(): Promise<void> {
+    const timer = this.#env.clock.setTimer(STOP_TIMEOUT_MS, () => this.#end(this.#timeout()));
+    try {
+      if (this.#abort.signal.aborted) return;
+      await this.checkpoint();
+    } finally {
+      timer.cancel();
+      this.#end();
+      await this.done;
+    }
+  }
+
+  #timeout(): NokvError {
+    const hasBase = this.#chain !== undefined && this.#keeper.basedChain === this.#chain;
+    const why = this.#lastError ?? (hasBase ? 'it is behind' : 'its full backup is unfinished');
+    const message = `Cannot complete the change log in ${this.#store.location}: ${why}`;
+    const hint = 'The source is not harmed; follow it again to complete the log';
+    return new NokvError('NOKV_TIMEOUT', message, { hint });
+  }
+
+  #end(reason: unknown = new ClosedError('wait for a checkpoint', 'follower')): void {
+    this.#abort.abort(reason);
+    this.#pause.wake();
+    this.#keeper.wake();
+  }
+
+  async #runLoops(): Promise<void> {
+    const loops = [this.#follow(), this.#keeper.run()];
+    try {
+      await Promise.all(loops);
+    } catch (error) {
+      this.#lastError = String(error);
+      this.#env.log.write('error', 'change log stopped', { message: this.#lastError });
+      this.#end(error);
+      await Promise.allSettled(loops);
+      throw error;
+    }
+  }
+
+  async #keepAlive(): Promise<void> {
+    if (this.#isKeptAlive) return;
+    this.#isKeptAlive = true;
+    const isWanted = (): boolean =>
+      this.#options.keepsAlive !== false || [...this.#waiters].some((one) => one.needsBase);
+    while (!this.#abort.signal.aborted && isWanted()) await this.#env.clock.sleep(ALIVE_SLEEP_MS);
+    this.#isKeptAlive = false;
+  }
+
+  async #follow(): Promise<void> {
+    while (!this.#abort.signal.aborted) await this.#pause.wait(await this.#tryRound());
+  }
+
+  /** Returns the pause before the next round. */
+  async #tryRound(): Promise<number> {
+    const { clock } = this.#env;
+    const startMs = clock.monotonicMs();
+    try {
+      if (!(await this.#round(this.#writer ?? (await this.#open()))))
+        return backoffMs(this.#quickGaps - 1, CHUNK_EVERY_MS, GAP_PAUSE_MAX_MS);
+      if (this.#failures > 0) this.#env.log.write('info', 'change log is written again', {});
+      this.#failures = 0;
+      if (this.#isAwaited()) return backoffMs(++this.#polls, 1, RETRY_FIRST_MS);
+      return Math.max(0, startMs + CHUNK_EVERY_MS - clock.monotonicMs());
+    } catch (error) {
+      if (this.#abort.signal.aborted) return 0;
+      if (!(error instanceof NokvError)) throw error;
+      this.#writer = undefined;
+      this.#warn('change log not written; will retry', error);
+      // ESTALE means that the locked directory was removed or replaced. Every call in it fails until the lock is released.
+      if (hasCode(error, 'NOKV_LOCKED') || (error instanceof IoError && error.errno === 'ESTALE')) {
+        await this.#lock?.release();
+        this.#lock = undefined;
+      }
+      return backoffMs(++this.#failures, RETRY_FIRST_MS, RETRY_MAX_MS);
+    }
+  }
+
+  /** Stores changes until the source has no more. Returns false after a gap. */
+  async #round(writer: ChainWriter): Promise<boolean> {
+    const { clock } = this.#env;
+    for (let hasMore = true; hasMore;) {
+      let batch;
+      try {
+        batch = await this.#source.next(this.#abort.signal);
+      } catch (error) {
+        if (!hasCode(error, 'NOKV_HISTORY_GONE')) throw error;
+        await this.#flush(writer);
+        await this.#gap(writer.chain, error as NokvError);
+        return false;
+      }
+      await writer.add(batch);
+      ({ hasMore } = batch);
+      const ageMs = clock.monotonicMs() - this.#flushedMs;
+      const isDue = writer.isIdle
+        ? ageMs >= IDLE_EVERY_MS - CHUNK_EVERY_MS / 2
+        : !hasMore || ageMs >= CHUNK_EVERY_MS || writer.pendingBytes >= BATCH_BYTES;
+      if (isDue || this.#isAwaited(writer.checkpointMs)) await this.#flush(writer);
+      if (hasMore) await clock.nextTurn();
+      this.#abort.signal.throwIfAborted();
+    }
+    return true;
+  }
+
+  async #flush(writer: ChainWriter): Promise<void> {
+    const before = writer.stored;
+    await writer.flush();
+    if (writer.stored === before) return;
+    this.#flushedMs = this.#env.clock.monotonicMs();
+    this.#source.stored(writer.stored);
+    this.#storedMs = writer.coveredMs;
+    this.#publish();
+  }
+
+  /** Continues the newest chain if it belongs to the source and the source still has its changes. Otherwise it begins a chain. */
+  async #open(): Promise<ChainWriter> {
+    const { signal } = this.#abort;
+    await ensureTarget(this.#store, signal);
+    this.#lock ??= await this.#store.lock(LOG_FOLDER, signal);
+    const newest = (await chainIds(this.#store, signal)).at(-1);
+    let writer = newest === undefined ? undefined : await this.#resume(newest);
+    if (writer === undefined) {
+      const point = await this.#source.begin(signal);
+      const counter = newest === undefined ? 1 : counterOf(newest) + 1;
+      writer = await ChainWriter.begin(this.#writerParts(), counter, this.#source.identity, point);
+      this.#chainBeganMs = this.#env.clock.monotonicMs();
+      // The base of this chain will have all earlier writes, and the clock may have been set back since a waiter came.
+      for (const waiter of this.#waiters) waiter.timeMs = point.checkpointMs + 1;
+    }
+    const isNew = writer.chain !== this.#chain;
+    this.#writer = writer;
+    this.#chain = writer.chain;
+    this.#storedMs = writer.coveredMs;
+    this.#publish();
+    if (isNew) this.#keeper.wake();
+    return writer;
+  }
+
+  async #resume(id: string): Promise<ChainWriter | undefined> {
+    const { signal } = this.#abort;
+    let writer: ChainWriter;
+    let chain: Chain | undefined;
+    try {
+      chain = await Chain.open(this.#store, id, signal);
+      if (chain?.tip === undefined || chain.endReason !== undefined) return undefined;
+      if (!isSameSource(chain.source, this.#source.identity)) return undefined;
+      writer = await ChainWriter.resume(this.#writerParts(), chain, chain.tip);
+    } catch (error) {
+      if (!(error instanceof CorruptionError)) throw error;
+      await this.#gap(id, error);
+      return undefined;
+    }
+    try {
+      await this.#source.resume(writer.stored, signal);
+      await this.#excludeUnproven(chain, writer.stored.sequence);
+      return writer;
+    } catch (error) {
+      if (!hasCode(error, 'NOKV_HISTORY_GONE')) throw error;
+      await this.#gap(id, error as NokvError);
+      return undefined;
+    }
+  }
+
+  /** The source may have been rolled back to a state between the end of the log and a later full backup, which the log cannot notice. */
+  async #excludeUnproven(chain: Chain, position: number): Promise<void> {
+    if (this.#source.mayHaveLost === undefined) return;
+    const { backups } = await readFullBackups(this.#store, this.#abort.signal);
+    for (const { sequence, createdMs } of backupsOf(chain, backups)) {
+      if (sequence > position && this.#source.mayHaveLost(createdMs))
+        await markUnproven(this.#writerParts(), chain.id, sequence);
+    }
+  }
+
+  async #gap(chain: string, { message }: NokvError): Promise<void> {
+    await endChain(this.#writerParts(), chain, message);
+    const isQuick = this.#env.clock.monotonicMs() - this.#chainBeganMs < GAP_PAUSE_MAX_MS;
+    this.#quickGaps = isQuick ? this.#quickGaps + 1 : 1;
+    this.#writer = undefined;
+    this.#chain = undefined;
+    this.#counts.gaps++;
+    this.#lastError = message;
+    const fields = { target: this.#store.location, message };
+    this.#env.log.write('warn', 'change log has a gap; a new full backup follows', fields);
+  }
+
+  #writerParts(): WriterParts {
+    return {
+      env: this.#env,
+      store: this.#store,
+      lock: this.#lock as TargetLock,
+      run: this.#source.run ?? NO_RUN,
+      limiter: this.#limiter,
+      signal: this.#abort.signal,
+      workdirFormat: () => this.#source.workdirFormat,
+      onChunk: (bytes) => {
+        this.#counts.chunks++;
+        this.#counts.bytes += bytes;
+      },
+    };
+  }
+
+  async #fullBackup(): Promise<void> {
+    await this.#source.fullBackup(this.#abort.signal);
+    this.#counts.fullBackups++;
+    this.#env.log.write('debug', 'full backup for the change log taken', {
+      target: this.#store.location,
+    });
+    await this.#waitForLog(false, undefined);
+  }
+
+  async #waitForLog(needsBase: boolean, signal: AbortSignal | undefined): Promise<number> {
+    // After the clock was set back, recent writes carry a time just above the checkpoint, or the latest one so far.
+    const checkpointMs = this.#writer?.checkpointMs ?? this.#storedMs;
+    const timeMs = Math.max(this.#env.clock.nowMs(), checkpointMs + 1, this.#source.latestMs ?? 0);
+    let waiter: Waiter | undefined;
+    const reached = new Promise<number>((resolve) => {
+      this.#waiters.add((waiter = { timeMs, needsBase, resolve }));
+    });
+    this.#polls = 0;
+    this.#pause.wake();
+    void this.#keepAlive();
+    try {
+      const wait = unlessAborted(reached, this.#abort.signal);
+      return await (signal === undefined ? wait : unlessAborted(wait, signal));
+    } finally {
+      this.#waiters.delete(waiter as Waiter);
+      // Settling the promise removes the abort listeners.
+      waiter?.resolve(timeMs);
+    }
+  }
+
+  /** True if a waiter needs a checkpoint that the target lacks, and that is at most `checkpointMs`. */
+  #isAwaited(checkpointMs = Infinity): boolean {
+    return [...this.#waiters].some(
+      ({ timeMs }) => timeMs > this.#storedMs && timeMs <= checkpointMs,
+    );
+  }
+
+  /** Updates the lag, and resolves the waiters that the target now satisfies. */
+  #publish(): void {
+    if (this.#chain === undefined) return;
+    const hasBase = this.#keeper.basedChain === this.#chain;
+    if (hasBase) this.#restorableMs = this.#storedMs;
+    if (hasBase && this.#writer !== undefined && this.#failures === 0) this.#lastError = undefined;
+    for (const { timeMs, needsBase, resolve } of this.#waiters)
+      if (timeMs <= this.#storedMs && (hasBase || !needsBase)) resolve(this.#storedMs);
+  }
+
+  #warn(event: string, { code, message }: NokvError): void {
+    this.#counts.errors++;
+    this.#lastError = message;
+    const fields = { target: this.#store.location, lagMs: this.stats().lagMs, message };
+    this.#warnings.write(event + code, 'warn', event, fields);
+  }
+}

@@ -1,0 +1,152 @@
+/**
+ * The change log's part of `prune`. The caller holds the lock of the target, so no full backup is added meanwhile. A follower may be
+ * running: it continues only the newest chain, and this module never removes that chain, or a chunk after one of its bases.
+ *
+ * The floor of a chain is raised before its chunks are removed. An interrupted prune therefore leaves no gap, and the next one finishes.
+ */
+import type { ObjectStore, StoredObject } from '../../base/object-store.js';
+import { backupsOf, firstBase, readFullBackups } from './bases.js';
+import { type Chain, openChains } from './chain.js';
+import { type ChunkInfo, isClosed, parseChunkName } from './chunk.js';
+import {
+  chainFolder,
+  chainName,
+  chunkFolder,
+  FLOOR_NAME,
+  floorName,
+  folderOf,
+  UNKNOWN_NAME,
+} from './layout.js';
+import { isOwnName } from '../target/own-names.js';
+import { readAhead } from '../target/read-ahead.js';
+
+export interface PruneLogOptions {
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface PrunedLog {
+  readonly chunks: number;
+  readonly bytes: number;
+}
+
+/** The floor of a chain that is being removed. */
+const ABOVE_ALL = Number.MAX_SAFE_INTEGER;
+
+/**
+ * Returns the ids of further backups that must stay, so that every covered time since a source's oldest kept backup stays covered, and
+ * the newest chain keeps a base. `keptIds` are the intact backups that stay anyway. A backup in `damagedIds` cannot serve as a base.
+ */
+export async function backupsNeededByLog(
+  store: ObjectStore,
+  keptIds: ReadonlySet<number>,
+  { signal, damagedIds }: PruneLogOptions & { readonly damagedIds?: ReadonlySet<number> } = {},
+): Promise<Set<number>> {
+  const needed = new Set<number>();
+  const { chains } = await openChains(store, signal);
+  if (chains.length === 0) return needed;
+  const all = (await readFullBackups(store, signal)).backups;
+  const backups = all.filter(({ id }) => damagedIds?.has(id) !== true);
+  for (const chain of chains) {
+    const newestFirst = backupsOf(chain, backups).reverse();
+    const kept = newestFirst.filter(({ id }) => keptIds.has(id));
+    const keptFromMs = kept.at(-1)?.createdMs ?? Infinity;
+    const earlier = newestFirst.filter(({ createdMs }) => createdMs <= keptFromMs);
+    const isReached = chain.tip !== undefined && chain.tip.end.checkpointMs >= keptFromMs;
+    let base = isReached ? await firstBase(chain, earlier) : undefined;
+    if (base === undefined && chain === chains.at(-1))
+      base = (await firstBase(chain, kept)) ?? (await firstBase(chain, newestFirst));
+    if (base !== undefined && !keptIds.has(base.backup.id)) needed.add(base.backup.id);
+  }
+  return needed;
+}
+
+/** Removes the chunks and chains that none of the backups in `keptIds` needs. It removes nothing while any record is unreadable. */
+export async function pruneLog(
+  store: ObjectStore,
+  keptIds: ReadonlySet<number>,
+  options: PruneLogOptions = {},
+): Promise<PrunedLog> {
+  const pruner = new Pruner(store, options);
+  const { chains } = await openChains(store, options.signal);
+  if (chains.length === 0) return pruner.result;
+  const { backups, problems } = await readFullBackups(store, options.signal);
+  if (problems.length > 0) return pruner.result;
+  const kept = backups.filter(({ id }) => keptIds.has(id));
+  for (const chain of chains) {
+    const base = await firstBase(chain, backupsOf(chain, kept));
+    if (base !== undefined)
+      await pruner.removeBelow(chain, await floorAt(chain, base.start), base.backup.createdMs);
+    else if (chain !== chains.at(-1)) await pruner.removeChain(chain);
+  }
+  return pruner.result;
+}
+
+/**
+ * Returns the number of the newest closed chunk up to `start` that all later paths share. `start` itself may be the head, which the
+ * follower will replace, or may lie on a dead branch.
+ */
+async function floorAt(chain: Chain, start: ChunkInfo): Promise<number> {
+  for await (const chunk of chain.backFrom(start)) {
+    if (!isClosed(chunk) || chain.isHead(chunk)) continue;
+    const listed = await chain.chunksIn(folderOf(chunk.number));
+    if (listed.filter(({ number }) => number === chunk.number).length === 1) return chunk.number;
+  }
+  return chain.floor;
+}
+
+class Pruner {
+  readonly result = { chunks: 0, bytes: 0 };
+  readonly #store: ObjectStore;
+  readonly #signal: AbortSignal | undefined;
+
+  constructor(store: ObjectStore, { signal }: PruneLogOptions) {
+    this.#store = store;
+    this.#signal = signal;
+  }
+
+  /** Removes the chunks below `floor`, and the marks that concern only them or times before `baseMs`. */
+  async removeBelow({ id, floor: before }: Chain, floor: number, baseMs: number): Promise<void> {
+    if (floor === 0) return;
+    if (floor > before) await this.#mark(floorName(id, floor));
+    const list = (folder: number): Promise<StoredObject[]> =>
+      this.#store.listDirect(chunkFolder(id, folder), this.#signal);
+    // Folders are emptied in ascending order, so those that an interrupted prune has left end at the old floor.
+    let first = folderOf(before);
+    while (first > 0 && (await list(first - 1)).length > 0) first--;
+    for (let folder = first; folder <= folderOf(floor); folder++) {
+      const objects = await list(folder);
+      await this.#remove(objects.filter((one) => (parseChunkName(one)?.number ?? floor) < floor));
+    }
+    const marks = await this.#store.listDirect(chainFolder(id), this.#signal);
+    await this.#remove(
+      marks.filter(
+        ({ name }) =>
+          Number(FLOOR_NAME.exec(name)?.[1]) < floor ||
+          Number(UNKNOWN_NAME.exec(name)?.[2]) <= baseMs,
+      ),
+    );
+  }
+
+  async removeChain({ id }: Chain): Promise<void> {
+    const last = floorName(id, ABOVE_ALL);
+    await this.#mark(last);
+    await this.#store.discardUnfinished(chainFolder(id), this.#signal);
+    const objects = await this.#store.list(chainFolder(id), this.#signal);
+    await this.#remove(objects.filter(({ name }) => name !== last));
+    for (const name of [last, chainName(id)]) await this.#remove([{ name, bytes: 0 }]);
+  }
+
+  async #mark(name: string): Promise<void> {
+    await this.#store.put(name, new Uint8Array(0), this.#signal);
+  }
+
+  async #remove(objects: readonly StoredObject[]): Promise<void> {
+    const remove = ({ name }: StoredObject): Promise<void> =>
+      this.#store.remove(name, this.#signal);
+    const own = objects.filter(({ name }) => isOwnName(name));
+    for await (const [object] of readAhead(own, remove, () => 0)) {
+      if (parseChunkName(object) !== undefined) this.result.chunks++;
+      this.result.bytes += object.bytes;
+    }
+  }
+}

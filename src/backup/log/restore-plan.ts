@@ -1,0 +1,282 @@
+/**
+ * Plans a restore to a point in time: a full backup, and the logged changes after it. Planning lists the chunks in between, so a missing
+ * one is found before anything is written. A corrupt one is found when the changes are read.
+ */
+import { NokvError } from '../../base/errors.js';
+import type { ObjectStore } from '../../base/object-store.js';
+import { timeText } from '../../base/time-text.js';
+import {
+  backupsOf,
+  firstBase,
+  type FullBackup,
+  type FullBackups,
+  isSameSource,
+  lostBaseOf,
+  readFullBackups,
+  traceBack,
+} from './bases.js';
+import { type Chain, openChains } from './chain.js';
+import type { LoggedChange, SourceIdentity, Stretch } from './change-source.js';
+import { type Chunk, type ChunkInfo, corruptLog, transactionsOf } from './chunk.js';
+import { type CoveredWindow, windowsOf } from './coverage.js';
+import { folderOf } from './layout.js';
+import { readAhead } from '../target/read-ahead.js';
+
+const WINDOWS_SHOWN = 5;
+/** A running follower passes each full backup within seconds. A log that ends this long before one has been abandoned. */
+const ABANDONED_MS = 60_000;
+
+export interface PlanOptions {
+  /** The full backup to start from. Default: the newest one before the time. */
+  readonly backupId?: number | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface ReplayOptions {
+  readonly signal?: AbortSignal | undefined;
+  readonly onProgress?: ((bytesDone: number, bytesTotal: number) => void) | undefined;
+}
+
+export interface RestorePlan {
+  readonly backupId: number;
+  readonly timeMs: number;
+  readonly source: SourceIdentity;
+  /** The size of the chunks that `changes` reads. */
+  readonly logBytes: number;
+  /** The format that a workdir needs for the changes that were yielded so far, or 0 if the log does not say. */
+  readonly workdirFormat: number;
+  /**
+   * Yields the changes to apply to the backup, in order. A page is not a transaction, but the whole stream ends between two
+   * transactions. Applying the stream again from its start, on top of any part of it, gives the same state.
+   * @throws CorruptionError if a chunk is missing, corrupt or misplaced; FormatError; the errors of the store
+   */
+  changes(options?: ReplayOptions): AsyncIterable<readonly LoggedChange[]>;
+}
+
+/**
+ * `time` is wall time in milliseconds, or 'latest' for the end of the last window.
+ * @throws (rejects) NokvError NOKV_NOT_FOUND if the time is not covered, NOKV_INVALID if several sources cover it, or if a full backup
+ * is much newer than the end of the log; CorruptionError if the log is damaged before that time; the errors of the store
+ */
+export async function planRestoreAt(
+  store: ObjectStore,
+  time: number | 'latest',
+  { backupId, signal }: PlanOptions = {},
+): Promise<RestorePlan> {
+  const { chains, problems } = await openChains(store, signal);
+  const all = await readFullBackups(store, signal);
+  const backups = all.backups.filter(({ id }) => backupId === undefined || id === backupId);
+  const { timeMs, among } =
+    time === 'latest'
+      ? await latestOf(store, chains, problems, { ...all, backups }, backupId !== undefined)
+      : { timeMs: time, among: chains };
+  const plans: Plan[] = [];
+  for (const chain of among) {
+    const plan = await planIn(chain, backups, timeMs);
+    if (plan !== undefined) plans.push(plan);
+  }
+  // Two chains of a source cover the same time only after a clock was set back. The newer chain has the corrected times.
+  const best = plans.at(-1);
+  if (best === undefined) {
+    const found = await windowsOf(chains, backups, Infinity);
+    const reaching = chains.filter(
+      ({ tip }) => tip !== undefined && tip.end.checkpointMs >= timeMs,
+    );
+    const damage = found.problems.find(({ message }) =>
+      reaching.some(({ id }) => message.includes(id)),
+    );
+    const [lost] = reaching.at(-1) === chains.at(-1) ? await lostBaseOf(chains, all.backups) : [];
+    throw notCovered(store, timeText(timeMs), found.windows, problems[0] ?? damage ?? lost);
+  }
+  mustBeOneSource(store, plans);
+  if (time === 'latest') mustNotBeAbandoned(store, best, backups);
+  return best;
+}
+
+/**
+ * Returns the end of the last window, and its chain. It refuses if damage may hide later changes, because the caller would otherwise take
+ * an older state for the last one. If the caller has named the full backup, only the chains that it is a base of count.
+ */
+async function latestOf(
+  store: ObjectStore,
+  chains: readonly Chain[],
+  unreadableChains: readonly NokvError[],
+  { backups, problems: unreadableRecords }: FullBackups,
+  isBackupNamed: boolean,
+): Promise<{ readonly timeMs: number; readonly among: readonly Chain[] }> {
+  const windows: CoveredWindow[] = [];
+  let among: Chain[] = [];
+  let damage: NokvError | undefined;
+  for (const chain of chains) {
+    const found = await windowsOf([chain], backups);
+    windows.push(...found.windows);
+    const endMs = found.windows.at(-1)?.toMs;
+    if (endMs !== undefined) [among, damage] = [[chain], undefined];
+    else if (isBackupNamed) continue;
+    if (endMs !== chain.tip?.end.checkpointMs) damage ??= found.problems[0] ?? unreadableRecords[0];
+  }
+  const last = windows.at(-1);
+  damage ??= unreadableChains[0];
+  if (!isBackupNamed) damage ??= (await lostBaseOf(chains, backups))[0];
+  if (last === undefined || damage !== undefined)
+    throw notCovered(store, 'the end of the log', windows, damage);
+  mustBeOneSource(store, windows);
+  return { timeMs: last.toMs, among };
+}
+
+/** Refuses the end of a log whose follower stopped long before a later full backup of the same source. */
+function mustNotBeAbandoned(
+  { location }: ObjectStore,
+  { backupId, timeMs, source }: Plan,
+  backups: readonly FullBackup[],
+): void {
+  const newer = backups.findLast(
+    (one) =>
+      one.id > backupId &&
+      one.createdMs > timeMs + ABANDONED_MS &&
+      isSameSource(one.source, source),
+  );
+  if (newer === undefined) return;
+  throw new NokvError(
+    'NOKV_INVALID',
+    `Cannot restore the latest state: the change log in ${location} ends at ${timeText(timeMs)}, and backup ${newer.id} is newer`,
+    {
+      hint: `Restore backup ${newer.id} of ${timeText(newer.createdMs)} by its id alone, or give the time at which the log ends`,
+      details: { directory: location, latestMs: timeMs, id: newer.id },
+    },
+  );
+}
+
+async function planIn(
+  chain: Chain,
+  backups: readonly FullBackup[],
+  timeMs: number,
+): Promise<Plan | undefined> {
+  if (chain.tip === undefined || chain.tip.end.checkpointMs < timeMs) return undefined;
+  if (chain.unknown.some((stretch) => isIn(stretch, timeMs))) return undefined;
+  const earlier = backupsOf(chain, backups).filter(({ createdMs }) => createdMs <= timeMs);
+  const backup = (await firstBase(chain, earlier.reverse()))?.backup;
+  if (backup === undefined) return undefined;
+  const last = await chain.first(
+    ({ checkpointMs, sequence }) => checkpointMs >= timeMs && sequence >= backup.sequence,
+  );
+  if (last === undefined) return undefined;
+  const plan = new Plan(chain, backup, timeMs);
+  const start = await traceBack(chain, last, backup, (chunk) => plan.prepend(chunk));
+  return start === undefined ? undefined : plan;
+}
+
+const isIn = ({ afterMs, beforeMs }: Stretch, timeMs: number): boolean =>
+  afterMs < timeMs && timeMs < beforeMs;
+
+class Plan implements RestorePlan {
+  readonly backupId: number;
+  readonly timeMs: number;
+  readonly source: SourceIdentity;
+  logBytes = 0;
+  workdirFormat = 0;
+  readonly backup: FullBackup;
+  readonly #chain: Chain;
+  /** The path through the chain, newest folder first. Only its ends in each folder are kept, so that a long log needs little memory. */
+  readonly #legs: { readonly last: ChunkInfo; from: number }[] = [];
+
+  constructor(chain: Chain, backup: FullBackup, timeMs: number) {
+    this.backupId = backup.id;
+    this.timeMs = timeMs;
+    this.source = chain.source;
+    this.backup = backup;
+    this.#chain = chain;
+  }
+
+  prepend(chunk: ChunkInfo): void {
+    const leg = this.#legs.at(-1);
+    if (leg !== undefined && folderOf(leg.from) === folderOf(chunk.number)) leg.from = chunk.number;
+    else this.#legs.push({ last: chunk, from: chunk.number });
+    this.logBytes += chunk.bytes;
+  }
+
+  async *changes({ signal, onProgress }: ReplayOptions = {}): AsyncGenerator<LoggedChange[]> {
+    const read = (info: ChunkInfo): Promise<Chunk> => this.#chain.read(info, signal);
+    let done = 0;
+    for (const { last, from } of [...this.#legs].reverse()) {
+      const path = await this.#path(last, from);
+      for await (const [info, chunk] of readAhead(path, read, ({ bytes }) => bytes)) {
+        signal?.throwIfAborted();
+        const changes = this.#changesOf(chunk);
+        if (changes.length > 0) {
+          this.workdirFormat = Math.max(this.workdirFormat, chunk.header.workdirFormat ?? 0);
+          yield changes;
+        }
+        onProgress?.((done += info.bytes), this.logBytes);
+      }
+    }
+  }
+
+  async #path(last: ChunkInfo, from: number): Promise<ChunkInfo[]> {
+    const path: ChunkInfo[] = [];
+    for await (const chunk of this.#chain.backFrom(last)) {
+      path.push(chunk);
+      if (chunk.number === from) return path.reverse();
+    }
+    throw this.#chain.missingBefore(path.at(-1) ?? last);
+  }
+
+  #changesOf(chunk: Chunk): LoggedChange[] {
+    const file = this.#chain.locationOf(chunk.info.name);
+    const { unknown } = chunk.header;
+    // Planning has checked the marks. This check remains in case a mark was lost.
+    if (unknown !== undefined && isIn(unknown, this.timeMs)) {
+      const hint = `Restore to ${timeText(unknown.afterMs)} or ${timeText(unknown.beforeMs)}`;
+      throw corruptLog(
+        'the times of these changes are unknown, but the log lacks that mark',
+        file,
+        hint,
+      );
+    }
+    return transactionsOf(chunk, file)
+      .filter(({ timeMs, sequence }) => timeMs <= this.timeMs && sequence > this.backup.sequence)
+      .flatMap(({ changes }) => changes);
+  }
+}
+
+function mustBeOneSource(
+  { location }: ObjectStore,
+  candidates: readonly { readonly source: SourceIdentity }[],
+): void {
+  const first = candidates[0]?.source;
+  const other = candidates.find(({ source }) => first && !isSameSource(source, first))?.source;
+  if (first === undefined || other === undefined) return;
+  throw new NokvError(
+    'NOKV_INVALID',
+    `Cannot choose a log in ${location}: it has logs of several sources, ${first.name} and ${other.name}`,
+    {
+      hint: 'Give a time that only one of them covers, or the id of the full backup to start from; see "nokv backup list"',
+      details: { directory: location },
+    },
+  );
+}
+
+function notCovered(
+  { location }: ObjectStore,
+  time: string,
+  windows: readonly CoveredWindow[],
+  damage: NokvError | undefined,
+): NokvError {
+  const shown = windows
+    .slice(-WINDOWS_SHOWN)
+    .map(({ fromMs, toMs }) => `${timeText(fromMs)} to ${timeText(toMs)}`);
+  const more = windows.length > WINDOWS_SHOWN ? ', and earlier windows' : '';
+  const covers = shown.length === 0 ? 'covers no time' : `covers only ${shown.join(', ')}${more}`;
+  const message = `Cannot restore to ${time}: the change log in ${location} ${covers}`;
+  const details = { directory: location, latestMs: windows.at(-1)?.toMs ?? null };
+  const hint =
+    shown.length === 0
+      ? 'Restore a full backup instead; a log needs "nokv backup follow" and its first full backup'
+      : 'Choose a time that "nokv backup list" shows as covered, or restore a full backup by its id';
+  if (damage === undefined) return new NokvError('NOKV_NOT_FOUND', message, { hint, details });
+  return new NokvError('NOKV_CORRUPTION', `${message}. ${damage.message}`, {
+    hint,
+    details,
+    cause: damage,
+  });
+}

@@ -1,0 +1,207 @@
+/**
+ * Reads a database's changes for the change log, from the WAL and the history that watchers use (docs/internals/architecture.md). A
+ * transaction here is one WAL record or one ingest. Of the system family, only the empty Redis key is logged.
+ */
+import type { Change } from '../../base/change.js';
+import { compareArrays } from '../../base/bytes.js';
+import { NokvError } from '../../base/errors.js';
+import { RECORD_HEADER_BYTES } from '../../log/record-log.js';
+import { REDIS_EMPTY_KEY } from '../../engine/digest/empty-key.js';
+import {
+  entryBytes,
+  entryKeyLength,
+  entryKeyStart,
+  entryKind,
+  entrySeq,
+  entryValueStart,
+  KIND_RANGE_DELETE,
+  KIND_VALUE_POINTER,
+  NO_EXPIRY,
+} from '../../engine/entry.js';
+import { DATA_FAMILIES, encodeKey, FAMILY_NOTES, FAMILY_SYSTEM, keySuccessor } from '../../engine/key.js';
+import type { DbParts } from '../../engine/parts.js';
+import { pointerFileNumber } from '../../engine/vlog/value-pointer.js';
+import { BATCH_COUNT_BYTES } from '../../engine/wal/format.js';
+import { changeOf } from '../../engine/watch/change-of.js';
+import { rangeAt } from '../../engine/watch/hub.js';
+import type { KeptIngest } from '../../engine/watch/index-file.js';
+import { changesOfIngest } from '../../engine/watch/ingest-reader.js';
+import { endOf, logAfter, type LogBytes, LogReader, memtableOf } from '../../engine/watch/log-reader.js';
+import { behind, isBefore, type Place } from '../../engine/watch/place.js';
+import { holds, meets } from '../../engine/watch/range-index.js';
+import type { LoggedChange } from './change-source.js';
+
+const ENCODED_EMPTY_KEY = encodeKey(FAMILY_SYSTEM, REDIS_EMPTY_KEY);
+const EMPTY_KEY_RANGE = { lower: ENCODED_EMPTY_KEY, upper: keySuccessor(ENCODED_EMPTY_KEY) };
+/** What an entry costs beside its key and value. */
+const ENTRY_BYTES = 32;
+
+export const HISTORY_LIMIT =
+  'the database no longer has all changes since the last checkpoint; see changeHistoryBytes and changeHistoryMs';
+
+/** Returns the error that ends a chain. */
+export function gap(why: string, cause?: unknown): NokvError {
+  return new NokvError('NOKV_HISTORY_GONE', `Cannot continue the change log: ${why}`, {
+    hint: 'The follower begins a new log from a new full backup',
+    cause,
+  });
+}
+
+/** A transaction, or a part of one. */
+export interface Piece {
+  readonly sequence: number;
+  readonly changes: LoggedChange[];
+  readonly bytes: number;
+}
+
+interface OpenTransaction {
+  readonly sequence: number;
+  /** Yields undefined for an entry that is not logged. Returns the place after the transaction, and its last sequence number. */
+  readonly changes: Generator<LoggedChange | undefined, readonly [Place, number], void>;
+}
+
+export class WalChanges {
+  /** The position before the transaction that is being read. */
+  place: Place;
+  /** Every write with a sequence number of at most this is before `place`. */
+  sequence: number;
+  /** True if `read` has returned a part of the transaction after `place`. */
+  isInTransaction = false;
+  readonly #parts: DbParts;
+  readonly #reader: LogReader;
+  #open: OpenTransaction | undefined;
+
+  constructor(parts: DbParts, place: Place, sequence: number) {
+    this.place = place;
+    this.sequence = sequence;
+    this.#parts = parts;
+    this.#reader = new LogReader(parts);
+  }
+
+  /**
+   * Moves over the ends of segments, up to the next transaction. This also leaves an old segment when no write follows it, so that the
+   * position of an idle database stays valid after that segment has been dropped. `visible` is the end of the visible writes.
+   * @throws NokvError NOKV_HISTORY_GONE
+   */
+  skipEnds(visible: Place): void {
+    const { history } = this.#parts.core;
+    for (;;) {
+      const { log, bytes } = this.place;
+      // A segment that has been dropped is not missed if nothing was written after the position.
+      const end = endOf(this.#parts, log) ?? (isBefore(this.place, visible) ? undefined : bytes);
+      if (end === undefined || isBefore(this.place, history.wholeFrom)) throw gap(HISTORY_LIMIT);
+      const next = bytes < end ? undefined : logAfter(this.#parts, log);
+      if (next === undefined || history.ingestAt(next) !== undefined) return;
+      this.place = this.#reader.start(next);
+    }
+  }
+
+  /**
+   * Reads about `bytesMax` of the next transaction, which must be visible. Call `skipEnds` first.
+   * @throws NokvError NOKV_HISTORY_GONE; CorruptionError, IoError
+   */
+  read(bytesMax: number): Piece {
+    const open = (this.#open ??= this.#openNext());
+    const changes: LoggedChange[] = [];
+    let bytes = 0;
+    while (bytes < bytesMax) {
+      const { done, value } = open.changes.next();
+      if (done === true) {
+        [this.place, this.sequence] = value;
+        this.#open = undefined;
+        break;
+      }
+      bytes += ENTRY_BYTES + (value === undefined ? 0 : bytesOf(value));
+      if (value !== undefined) changes.push(value);
+    }
+    this.isInTransaction = this.#open !== undefined;
+    return { sequence: open.sequence, changes, bytes };
+  }
+
+  /** Releases the files and buffers. The reader must not be used again if it is in a transaction. */
+  free(): void {
+    this.#open?.changes.return([this.place, this.sequence]);
+    this.#reader.free();
+  }
+
+  #openNext(): OpenTransaction {
+    const { log, bytes } = this.place;
+    let open: OpenTransaction;
+    if (bytes < (endOf(this.#parts, log) ?? 0)) {
+      const record = this.#reader.recordAt(this.place);
+      const first = record.start + RECORD_HEADER_BYTES + BATCH_COUNT_BYTES;
+      const { view, from } = this.#reader.entryAt(log, first);
+      open = {
+        sequence: entrySeq(view, first - from),
+        changes: this.#entries(first, behind(record)),
+      };
+    } else {
+      const ingest = this.#parts.core.history.ingestAt(logAfter(this.#parts, log) ?? 0);
+      if (ingest === undefined) throw gap(HISTORY_LIMIT);
+      open = { sequence: ingest.seq, changes: this.#ingested(ingest) };
+    }
+    if (open.sequence <= this.sequence) throw gap('the database has reused a sequence number');
+    return open;
+  }
+
+  /** Looks each entry up again, because its memtable may be flushed and reused while the generator is suspended. */
+  *#entries(first: number, end: Place): OpenTransaction['changes'] {
+    let sequence = 0;
+    for (let offset = first; offset < end.bytes;) {
+      const source = this.#reader.entryAt(end.log, offset);
+      const at = offset - source.from;
+      offset += entryBytes(source.view, at);
+      sequence = entrySeq(source.view, at);
+      yield this.#changeAt(end.log, source, at);
+    }
+    return [end, sequence];
+  }
+
+  #changeAt(log: number, { bytes, view }: LogBytes, at: number): LoggedChange | undefined {
+    const kind = entryKind(view, at);
+    const keyStart = entryKeyStart(view, at);
+    let family = bytes[keyStart] as number;
+    if (!DATA_FAMILIES.includes(family)) {
+      if (kind === KIND_RANGE_DELETE) {
+        const { lower, upper } = rangeAt(bytes, view, at);
+        if (!meets(EMPTY_KEY_RANGE, lower, upper)) return undefined;
+        return { type: 'del', family: FAMILY_NOTES, key: REDIS_EMPTY_KEY };
+      }
+      if (!holds(EMPTY_KEY_RANGE, bytes, keyStart, entryKeyLength(view, at))) return undefined;
+      family = FAMILY_NOTES;
+    }
+    if (kind === KIND_VALUE_POINTER && memtableOf(this.#parts, log) === undefined) {
+      const fileNumber = pointerFileNumber(bytes, entryValueStart(view, at));
+      if (!this.#parts.tree.current.version.valueLog.has(fileNumber)) throw gap(HISTORY_LIMIT);
+    }
+    return loggedChange(family, changeOf(bytes, view, at, this.#parts.valueLog, '', false));
+  }
+
+  *#ingested({ log, seq, tables }: KeptIngest): OpenTransaction['changes'] {
+    for (const family of DATA_FAMILIES) {
+      const range = { lower: Uint8Array.of(family), upper: Uint8Array.of(family + 1) };
+      for (const change of changesOfIngest(this.#parts, tables, range))
+        yield loggedChange(family, change);
+    }
+    return [this.#reader.start(log), seq];
+  }
+}
+
+/** @throws NokvError NOKV_HISTORY_GONE for a write with a custom version, because the order of the log would not decide what it hides */
+function loggedChange(family: number, change: Change): LoggedChange | undefined {
+  if (change.version !== undefined) throw gap('a write has a custom version, which is not logged');
+  if (change.type === 'del') return { type: 'del', family, key: change.key };
+  if (change.type === 'put') {
+    const { key, value, expiresAt = NO_EXPIRY } = change;
+    return { type: 'put', family, key, value, expiresAt };
+  }
+  const { start, end } = change;
+  // Bounds that differ when encoded may enclose no key.
+  if (end !== undefined && compareArrays(start, end) >= 0) return undefined;
+  return { type: 'deleteRange', family, start, end };
+}
+
+function bytesOf(change: LoggedChange): number {
+  if (change.type === 'deleteRange') return change.start.length + (change.end?.length ?? 0);
+  return change.key.length + (change.type === 'put' ? change.value.length : 0);
+}

@@ -1,0 +1,184 @@
+/**
+ * Removes old backups from a target. The records go first, and then every object that no remaining record needs, which includes the
+ * objects of interrupted backups. An interrupted prune therefore leaves only unreferenced objects, and the next prune removes them.
+ */
+import { checkNumeric } from '../base/arguments.js';
+import type { Env } from '../base/env.js';
+import { CorruptionError, NokvError, typeError } from '../base/errors.js';
+import type { ObjectStore, TargetLock } from '../base/object-store.js';
+import { type Catalog, neededNames, neededObjects, readCatalog } from './catalog.js';
+import { recordName, UNFINISHED_NAME } from './format.js';
+import { idsToKeep } from './lineage.js';
+import { backupsNeededByLog, pruneLog } from './log/prune-log.js';
+import { isOwnName } from './target/own-names.js';
+import { readAhead } from './target/read-ahead.js';
+import { pinnedIds } from './restore-pin.js';
+import {
+  checkTarget,
+  checkTargetOptions,
+  claimTarget,
+  type TargetOptions,
+  withTarget,
+} from './target/target.js';
+import { storedLengths } from './verify-backups.js';
+
+export interface PruneResult {
+  readonly kept: readonly number[];
+  readonly removed: readonly number[];
+  /** The total size of the files that were deleted. */
+  readonly removedBytes: number;
+  /** The kept backups with a file that is missing or has the wrong size. Absent if there are none. */
+  readonly damaged?: readonly number[];
+  /** The older backups that stay because the change log needs them. Absent if there are none. */
+  readonly keptForLog?: readonly number[];
+  /** The older backups that stay because a restore is reading them, or was interrupted in the last three days. Absent if there are none. */
+  readonly keptForRestore?: readonly number[];
+  /** The number of deleted chunks of the change log, which count towards `removedBytes`. Absent if there are none. */
+  readonly removedChunks?: number;
+}
+
+export interface PruneOptions extends TargetOptions {
+  /**
+   * If true, `keep` counts the backups of all databases together, which also removes those of an abandoned database. Default
+   * false.
+   */
+  readonly acrossDatabases?: boolean | undefined;
+  /** Stops the prune. The next prune finishes it. */
+  readonly signal?: AbortSignal | undefined;
+  /** Called after each deleted file with the bytes deleted so far and the total bytes. */
+  readonly onProgress?: ((bytesDone: number, bytesTotal: number) => void) | undefined;
+}
+
+const PRUNE_NAMES = new Set(['acrossDatabases', 'signal', 'onProgress', 's3']);
+
+/**
+ * Removes all backups but the newest `keep` of each database or cluster. A backup with a missing file, or a file of the wrong size,
+ * does not count towards `keep`. A corrupt record is removed once it is older than the newest `keep` backups. A record that is
+ * unreadable for another reason, such as a newer format, stays. The change log stays from the oldest kept backup on.
+ * @throws (rejects) the errors of `openTarget` and `claimTarget`
+ */
+export async function pruneWith(
+  env: Env,
+  target: string,
+  keep: number,
+  options: PruneOptions = {},
+): Promise<PruneResult> {
+  checkTargetOptions(options, PRUNE_NAMES);
+  return withTarget(env, target, options, (store) => pruneStore(env, store, keep, options));
+}
+
+/** Like `pruneWith`, for an open target. */
+export async function pruneStore(
+  { clock }: Pick<Env, 'clock'>,
+  store: ObjectStore,
+  keep: number,
+  options: PruneOptions = {},
+): Promise<PruneResult> {
+  const { acrossDatabases = false, signal } = options;
+  if (typeof acrossDatabases !== 'boolean') {
+    throw typeError('Cannot prune: acrossDatabases must be true or false');
+  }
+  checkNumeric(keep, 'Cannot prune: keep');
+  if (!Number.isSafeInteger(keep) || keep < 1) {
+    throw new NokvError(
+      'NOKV_INVALID',
+      `Cannot keep ${keep} backups: it must be a whole number of at least 1`,
+    );
+  }
+  await checkTarget(store, signal);
+  const claim = await claimTarget(store, signal);
+  try {
+    // After an interruption, this marker makes the next backup into a directory delete the unreferenced files too.
+    const isMarked = store.directory !== undefined;
+    if (isMarked) await store.put(UNFINISHED_NAME, new Uint8Array(0), signal);
+    const result = await pruneLocked(store, claim, keep, clock.nowMs(), options);
+    if (isMarked) await store.remove(UNFINISHED_NAME);
+    return result;
+  } finally {
+    await claim.release();
+  }
+}
+
+async function pruneLocked(
+  store: ObjectStore,
+  lock: TargetLock,
+  keep: number,
+  nowMs: number,
+  options: PruneOptions,
+): Promise<PruneResult> {
+  const { acrossDatabases = false, signal } = options;
+  const catalog = await readCatalog(store, signal);
+  const lengths = await storedLengths(store, signal);
+  const incomplete = incompleteIds(catalog, lengths);
+  const keptIds = idsToKeep(catalog, keep, incomplete, acrossDatabases);
+  const intact = new Set([...keptIds].filter((id) => !incomplete.has(id)));
+  const forLog = await backupsNeededByLog(store, intact, { signal, damagedIds: incomplete });
+  const keptForLog = catalog.map(({ id }) => id).filter((id) => forLog.has(id) && !keptIds.has(id));
+  for (const id of keptForLog) keptIds.add(id);
+  const oldest = catalog.filter(({ kind }) => kind !== 'unreadable').at(-keep)?.id ?? 0;
+  for (const entry of catalog) {
+    if (entry.kind !== 'unreadable') continue;
+    if (!(entry.error instanceof CorruptionError) || entry.id > oldest) keptIds.add(entry.id);
+  }
+  // The pins are read last, so that they include a restore that has begun meanwhile.
+  const pinned = await pinnedIds(store, nowMs, signal);
+  const keptForRestore = catalog
+    .map(({ id }) => id)
+    .filter((id) => pinned.has(id) && !keptIds.has(id));
+  for (const id of keptForRestore) keptIds.add(id);
+  const remaining = catalog.filter(({ id }) => keptIds.has(id));
+  const removed = catalog.map(({ id }) => id).filter((id) => !keptIds.has(id));
+  for (const id of removed) {
+    await lock.confirm();
+    await store.remove(recordName(id), signal);
+  }
+  const bytes = await removeAll(store, lock, unusedObjects(remaining, lengths), options);
+  await lock.confirm();
+  const log = await pruneLog(store, keptIds, { signal });
+  const kept = remaining.map(({ id }) => id);
+  const damaged = kept.filter((id) => incomplete.has(id));
+  return {
+    kept,
+    removed,
+    removedBytes: bytes + log.bytes,
+    ...(damaged.length === 0 ? {} : { damaged }),
+    ...(keptForLog.length === 0 ? {} : { keptForLog }),
+    ...(keptForRestore.length === 0 ? {} : { keptForRestore }),
+    ...(log.chunks === 0 ? {} : { removedChunks: log.chunks }),
+  };
+}
+
+/** Returns the ids of the backups with an object that is missing or has the wrong size. */
+function incompleteIds(catalog: Catalog, lengths: ReadonlyMap<string, number>): Set<number> {
+  const incomplete = catalog.filter((entry) =>
+    neededObjects(entry).some(({ name, bytes }) => lengths.get(name) !== bytes),
+  );
+  return new Set(incomplete.map(({ id }) => id));
+}
+
+/** Returns the names and lengths of the objects to delete. An object with a name that nokv never gives is left alone. */
+function unusedObjects(catalog: Catalog, lengths: ReadonlyMap<string, number>): [string, number][] {
+  const needed = neededNames(catalog);
+  if (needed === undefined) return [];
+  return [...lengths].filter(([name]) => isOwnName(name) && !needed.has(name));
+}
+
+/** Returns the total size. */
+async function removeAll(
+  store: ObjectStore,
+  lock: TargetLock,
+  objects: readonly [string, number][],
+  { signal, onProgress }: PruneOptions,
+): Promise<number> {
+  const total = objects.reduce((sum, [, bytes]) => sum + bytes, 0);
+  const remove = async ([name]: [string, number]): Promise<void> => {
+    await lock.confirm();
+    await store.remove(name, signal);
+  };
+  let done = 0;
+  for await (const [[, bytes]] of readAhead(objects, remove, () => 0)) {
+    done += bytes;
+    onProgress?.(done, total);
+  }
+  return total;
+}

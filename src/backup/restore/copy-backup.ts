@@ -1,0 +1,55 @@
+/**
+ * Turns the backup of a workdir into a database again. Every file is copied, never linked, and is verified as it is written. So the new
+ * database cannot affect the backup or the original database.
+ */
+import type { Env } from '../../base/env.js';
+import type { ObjectStore } from '../../base/object-store.js';
+import { writeWhole } from '../../log/write-whole.js';
+import { segmentPath, tableName, VALUE_LOG_DIRECTORY } from '../../engine/files/file-names.js';
+import { FORMAT_VERSION_COMPATIBLE } from '../../log/format-version.js';
+import { ManifestLog } from '../../engine/manifest/manifest-log.js';
+import { manifestInit } from '../../engine/tree.js';
+import { type BackupRecord, FILES_FOLDER } from '../format.js';
+import { readObject } from '../target/read-object.js';
+import type { RestoreMeter } from './restore-meter.js';
+
+/** Writes the files into the empty directory `workdir`, then the manifest, and CURRENT last. @throws (rejects) CorruptionError, IoError */
+export async function copyBackup(
+  env: Env,
+  store: ObjectStore,
+  { files, version, database, workdirFormat }: BackupRecord,
+  workdir: string,
+  meter: RestoreMeter,
+): Promise<void> {
+  const { fs, clock } = env;
+  const directories = new Set([workdir]);
+  meter.expect([...files.values()].reduce((sum, { bytes }) => sum + bytes, 0));
+  for (const [name, stored] of files) {
+    const { kind, fileNumber, start, bytes } = stored;
+    const path =
+      kind === 'sst'
+        ? fs.join(workdir, tableName(fileNumber))
+        : segmentPath(fs, workdir, fileNumber, version.valueLog.get(fileNumber)?.bucket ?? 0);
+    const parent = fs.join(path, '..');
+    if (!directories.has(parent)) fs.makeDirectory(parent);
+    directories.add(parent);
+    const file = fs.open(path, start === 0 ? 'create' : 'update');
+    const take = (piece: Uint8Array, offset: number): Promise<void> => {
+      writeWhole(file, piece, 0, piece.length, start + offset);
+      return meter.pace(piece.length);
+    };
+    try {
+      await readObject(store, { ...stored, name: FILES_FOLDER + name }, take, meter.signal);
+      await file.sync();
+    } finally {
+      file.close();
+    }
+    meter.add(bytes);
+  }
+  for (const directory of directories) fs.syncDirectory(directory);
+  if (version.valueLog.size > 0) fs.syncDirectory(fs.join(workdir, VALUE_LOG_DIRECTORY));
+  const fresh = manifestInit(env, version.nextFileNumber);
+  const formatVersion = workdirFormat ?? FORMAT_VERSION_COMPATIBLE;
+  const init = { ...fresh, identity: database ?? fresh.identity, formatVersion };
+  ManifestLog.create(fs, workdir, init, clock.nowMs(), undefined, version).close();
+}

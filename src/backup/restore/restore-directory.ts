@@ -1,0 +1,130 @@
+/**
+ * The life of a directory into which a backup is restored:
+ *
+ *   1. Check that the directory is empty, lock it, and create the marker RESTORING.
+ *   2. Write and sync the files of the database.
+ *   3. Write CURRENT last. From this point the directory is a database.
+ *
+ * If the restore is interrupted before step 3, every open rejects the directory, and the next restore starts over in it.
+ */
+import type { Env, Fs } from '../../base/env.js';
+import { NokvError } from '../../base/errors.js';
+import { lockPatiently } from '../../base/patient-lock.js';
+import { makeDurableDirectory, syncDirectoryNames } from '../../engine/files/durable-directory.js';
+import { CURRENT_NAME, CURRENT_TEMP_NAME, RESTORING_NAME } from '../../engine/files/file-names.js';
+import { settledPath } from '../../engine/files/settled-path.js';
+import { isCutOffRestore } from '../../engine/recovery/cut-off-restore.js';
+import { othersIn } from '../target/directory-store.js';
+
+/** The subdirectory in which a restore builds a database that it has to open. No open of the directory itself sees that database. */
+export const BUILD_DIRECTORY = 'restoring.tmp';
+
+const isDataName = (name: string): boolean =>
+  /^(?:\d+\.(?:sst|vlog|wal)|MANIFEST-\d+|vlog|bucket-\d+)$/.test(name);
+
+/**
+ * Calls `fill` with the absolute path of the directory. `fill` performs steps 2 and 3. If it fails, the directory is emptied again.
+ * @throws (rejects) NokvError NOKV_INVALID if the directory is not empty; LockedError, IoError; the errors of `fill`
+ */
+export async function restoreIntoDirectory<T>(
+  env: Env,
+  target: string,
+  fill: (workdir: string) => Promise<T>,
+): Promise<T> {
+  const { fs } = env;
+  const workdir = settledPath(fs, target);
+  mustBeFree(fs, workdir);
+  if (fs.stat(workdir) === undefined) makeDurableDirectory(fs, workdir);
+  else syncDirectoryNames(fs, workdir);
+  const lock = await lockPatiently(() => fs.lockDirectory(workdir), env.clock, env.log);
+  try {
+    mustBeFree(fs, workdir);
+    const mark = fs.join(workdir, RESTORING_NAME);
+    if (fs.stat(mark) === undefined) fs.open(mark, 'create').close();
+    else removeUnfinished(fs, workdir);
+    fs.syncDirectory(workdir);
+    const result = await fill(workdir);
+    fs.remove(mark);
+    fs.syncDirectory(workdir);
+    return result;
+  } catch (error) {
+    undo(env, workdir);
+    throw error;
+  } finally {
+    lock.release();
+  }
+}
+
+/** Moves the closed database in BUILD_DIRECTORY into the workdir itself, and CURRENT last. @throws IoError */
+export function publishBuild(fs: Fs, workdir: string): void {
+  const build = fs.join(workdir, BUILD_DIRECTORY);
+  for (const name of fs.list(build).filter(isDataName)) {
+    fs.rename(fs.join(build, name), fs.join(workdir, name));
+  }
+  const current = fs.join(workdir, CURRENT_TEMP_NAME);
+  fs.rename(fs.join(build, CURRENT_NAME), current);
+  fs.syncDirectory(workdir);
+  removeDirectory(fs, build);
+  fs.syncDirectory(workdir);
+  fs.rename(current, fs.join(workdir, CURRENT_NAME));
+  fs.syncDirectory(workdir);
+}
+
+/** Removes a directory with all that it holds, if it exists. It follows no symbolic link. @throws IoError */
+export function removeDirectory(fs: Fs, directory: string): void {
+  const stat = fs.lstat(directory);
+  if (stat === undefined) return;
+  if (!stat.isDirectory) {
+    fs.remove(directory);
+    return;
+  }
+  for (const name of fs.list(directory)) removeDirectory(fs, fs.join(directory, name));
+  fs.removeDirectory(directory);
+}
+
+/** Checks that the target is empty or holds only an interrupted restore, so nothing is overwritten. @throws NokvError NOKV_INVALID */
+function mustBeFree(fs: Fs, workdir: string): void {
+  const stat = fs.stat(workdir);
+  if (stat === undefined) return;
+  const found = stat.isDirectory ? othersIn(fs, workdir) : workdir;
+  if (found === undefined || isCutOffRestore(fs, workdir)) return;
+  throw new NokvError(
+    'NOKV_INVALID',
+    `Cannot restore into ${workdir}: ${stat.isDirectory ? 'it is not empty' : 'it is a file'}`,
+    {
+      hint: 'Name a directory that is empty or absent; nothing is ever overwritten',
+      details: { workdir, found },
+    },
+  );
+}
+
+/** Empties the directory after an error, unless it already is a database. If that fails, the marker makes every open reject it. */
+function undo({ fs, log }: Env, workdir: string): void {
+  try {
+    if (!isCutOffRestore(fs, workdir)) return;
+    removeUnfinished(fs, workdir);
+    fs.remove(fs.join(workdir, RESTORING_NAME));
+  } catch (error) {
+    if (!(error instanceof NokvError)) throw error;
+    log.write('warn', 'restore not cleaned up', { workdir, message: error.message });
+  }
+}
+
+/** Deletes the files of an unfinished restore, either this one or an earlier one. No CURRENT refers to them. */
+function removeUnfinished(fs: Fs, workdir: string): void {
+  removeDirectory(fs, fs.join(workdir, BUILD_DIRECTORY));
+  removeBelow(fs, workdir, (name) => isDataName(name) || name === CURRENT_TEMP_NAME);
+}
+
+function removeBelow(fs: Fs, directory: string, isOurs: (name: string) => boolean): void {
+  for (const name of fs.list(directory)) {
+    if (!isOurs(name)) continue;
+    const path = fs.join(directory, name);
+    if (fs.stat(path)?.isDirectory !== true) {
+      fs.remove(path);
+      continue;
+    }
+    removeBelow(fs, path, isOurs);
+    if (fs.list(path).length === 0) fs.removeDirectory(path);
+  }
+}

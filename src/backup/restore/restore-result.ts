@@ -1,0 +1,28 @@
+/** What a restore returns. */
+import type { BackupTotals } from '../../engine/digest/backup-digest.js';
+import { type BackupInfo, clusterInfoOf, infoOf } from '../list-backups.js';
+import type { RestoreSource } from './restore-source.js';
+
+/** The description of the full backup that was restored. */
+export interface RestoredBackup extends BackupInfo {
+  /** The wall time of the restored state in milliseconds. Present for a restore to a point in time. */
+  readonly atMs?: number;
+  /**
+   * The rows of the full backup whose digest this run has compared. Rows that have expired do not count. Absent if the restore has only
+   * copied files and checked their checksums, or if an earlier run has compared the digests.
+   */
+  readonly compared?: BackupTotals;
+  /** Present if an earlier call had finished this restore, so that nothing was written. */
+  readonly wasRestored?: true;
+}
+
+export function restoredBackupOf(
+  { backup, log }: RestoreSource,
+  compared: BackupTotals | undefined,
+): RestoredBackup {
+  return {
+    ...(backup.kind === 'cluster' ? clusterInfoOf(backup.record) : infoOf(backup.record)),
+    ...(log === undefined ? {} : { atMs: log.timeMs }),
+    ...(compared === undefined ? {} : { compared }),
+  };
+}

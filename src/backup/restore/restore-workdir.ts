@@ -1,0 +1,164 @@
+/**
+ * Restores a backup of either shape into an ordinary workdir. The backup of a workdir is copied file by file. A cluster's tables, and the
+ * changes up to a point in time, need an open database. That database is built in a subdirectory, and moved into place at the end.
+ */
+import type { Env } from '../../base/env.js';
+import { FormatError, hasCode, NokvError } from '../../base/errors.js';
+import type { Db } from '../../engine/db.js';
+import type { BackupTotals } from '../../engine/digest/backup-digest.js';
+import { CURRENT_NAME } from '../../engine/files/file-names.js';
+import { settledPath } from '../../engine/files/settled-path.js';
+import { FAMILY_SYSTEM } from '../../engine/key.js';
+import type { OpenOptions } from '../../engine/options.js';
+import { SYSTEM_FAMILY } from '../../engine/requests.js';
+import { FORMAT_VERSION } from '../../log/format-version.js';
+import { tableBytesOf } from '../cluster-backup.js';
+import { copyBackup } from './copy-backup.js';
+import { DatabaseSink, openBorrowing } from './database-sink.js';
+import {
+  BUILD_DIRECTORY,
+  publishBuild,
+  restoreIntoDirectory,
+} from './restore-directory.js';
+import { type MeterOptions, RestoreMeter } from './restore-meter.js';
+import { loadTables, tablesOf } from './restore-parts.js';
+import { type RestoredBackup, restoredBackupOf } from './restore-result.js';
+import {
+  chooseSource,
+  type RestoreChoice,
+  type RestoreSource,
+} from './restore-source.js';
+import { RestorePin } from '../restore-pin.js';
+import { checkTargetOptions, type TransferOptions, withTarget } from '../target/target.js';
+
+export interface RestoreOptions extends TransferOptions, RestoreChoice, MeterOptions {
+  /** Aborts the restore and deletes what it has written. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+const OPTION_NAMES = new Set(['id', 'at', 'signal', 'onProgress', 'bytesPerSecond', 's3']);
+/** The system row with the id of the restore that has built the database. */
+const RESTORE_KEY = Buffer.from('restore/id');
+
+/**
+ * Implements `restoreBackup` with an environment of the caller's choice. `engine` applies while a database is being built.
+ * The caller closes the environment's executor.
+ */
+export async function restoreWith(
+  env: Env,
+  location: string,
+  target: string,
+  options: RestoreOptions = {},
+  engine: OpenOptions = {},
+): Promise<RestoredBackup> {
+  checkTargetOptions(options, OPTION_NAMES);
+  if (typeof target !== 'string' || target === '') {
+    throw new NokvError(
+      'NOKV_INVALID',
+      'Cannot restore: the target must be the path of a directory',
+    );
+  }
+  options.signal?.throwIfAborted();
+  return withTarget(env, location, options, async (store) => {
+    const source = await chooseSource(store, options);
+    const destination = `${env.host.name} ${settledPath(env.fs, target)}`;
+    const pin = new RestorePin(env, store, destination, options.signal);
+    let isShared = false;
+    try {
+      return await pin.holdDuring(source.backup.id, () =>
+        restoreFrom(env, source, target, new RestoreMeter(env.clock, options), engine),
+      );
+    } catch (error) {
+      // The restore that has locked the directory shares the pin.
+      isShared = hasCode(error, 'NOKV_LOCKED');
+      throw error;
+    } finally {
+      if (!isShared) await pin.remove();
+    }
+  });
+}
+
+async function restoreFrom(
+  env: Env,
+  source: RestoreSource,
+  target: string,
+  meter: RestoreMeter,
+  engine: OpenOptions,
+): Promise<RestoredBackup> {
+  const { store, backup, log } = source;
+  if (backup.kind === 'workdir' && log === undefined) {
+    await restoreIntoDirectory(env, target, (workdir) =>
+      copyBackup(env, store, backup.record, workdir, meter),
+    );
+    return restoredBackupOf(source, undefined);
+  }
+  if (await isRestored(env, target, source))
+    return { ...restoredBackupOf(source, undefined), wasRestored: true };
+  return restoreIntoDirectory(env, target, async (workdir) => {
+    const directory = env.fs.join(workdir, BUILD_DIRECTORY);
+    const compared = await build(env, source, directory, meter, engine);
+    publishBuild(env.fs, workdir);
+    return restoredBackupOf(source, compared);
+  });
+}
+
+/** Builds and closes the database. Returns the totals that were compared, if the backup has a digest. */
+async function build(
+  env: Env,
+  { store, backup, log, restoreId }: RestoreSource,
+  directory: string,
+  meter: RestoreMeter,
+  engine: OpenOptions,
+): Promise<BackupTotals | undefined> {
+  env.fs.makeDirectory(directory);
+  meter.expect(log?.logBytes ?? 0);
+  if (backup.kind === 'workdir') await copyBackup(env, store, backup.record, directory, meter);
+  else meter.expect(tableBytesOf(backup.record));
+  const db = await openBorrowing(env, directory, engine);
+  try {
+    const sink = new DatabaseSink(env, db);
+    const tables = backup.kind === 'cluster' ? tablesOf(store, backup.record) : undefined;
+    const compared = tables && (await loadTables(env, tables, sink, meter));
+    for await (const changes of log === undefined ? [] : meter.changesOf(log)) {
+      await sink.apply(changes);
+    }
+    db.parts.tree.requireFormat(formatOf(log?.workdirFormat), 'upgraded after the full backup');
+    // This row is newer than a key count of the Redis gateway, which therefore rebuilds its counts and its expiry index.
+    await db.put(RESTORE_KEY, String(restoreId), { columnFamily: SYSTEM_FAMILY });
+    await db.flush();
+    await db.close();
+    return compared;
+  } catch (error) {
+    // A failure to close is only a consequence of the original error, so it is not reported.
+    await db.close().catch(() => undefined);
+    throw error;
+  }
+}
+
+/** @throws FormatError if a later release has logged the changes */
+function formatOf(found = 0): number {
+  if (found <= FORMAT_VERSION) return found;
+  const message = `Cannot restore: the changes have workdir format ${found}, which is newer than this build`;
+  throw new FormatError(message, { file: 'change log', found, supported: FORMAT_VERSION });
+}
+
+/** True if this restore has built the database in `target`, and nothing has been written to it since. */
+async function isRestored(env: Env, target: string, source: RestoreSource): Promise<boolean> {
+  const { fs, clock } = env;
+  if (fs.stat(target)?.isDirectory !== true) return false;
+  if (fs.stat(fs.join(target, CURRENT_NAME)) === undefined) return false;
+  let db: Db | undefined;
+  try {
+    db = await openBorrowing(env, target, { readOnly: true });
+    const reader = db.entryReader();
+    const found = reader.get(FAMILY_SYSTEM, RESTORE_KEY, clock.nowMs());
+    const isOurs =
+      found !== undefined && Buffer.from(found).toString() === String(source.restoreId);
+    return isOurs && reader.seq === reader.visibleSeq;
+  } catch (error) {
+    if (error instanceof NokvError) return false;
+    throw error;
+  } finally {
+    await db?.close();
+  }
+}

@@ -1,0 +1,244 @@
+/** Salvages the readable rows of a corrupt workdir, as a stream or into a new database. The corrupt workdir is never modified. */
+import { CATALOG_KEY } from '../auth/catalog-codec.js';
+import type { Env } from '../base/env.js';
+import { IoError, NokvError } from '../base/errors.js';
+import { MIB } from '../base/limits.js';
+import {
+  BUILD_DIRECTORY,
+  publishBuild,
+  restoreIntoDirectory,
+} from './restore/restore-directory.js';
+import type { Core } from '../engine/core.js';
+import { Db } from '../engine/db.js';
+import { REDIS_EMPTY_KEY } from '../engine/digest/empty-key.js';
+import { mustHoldFiles } from '../engine/inspect/check-workdir.js';
+import type { Finding } from '../engine/inspect/findings.js';
+import { withBadSectors } from '../engine/inspect/bad-sectors.js';
+import { openInspection } from '../engine/inspect/open-inspection.js';
+import { type LossListener, Salvage, type SalvagedRow } from '../engine/inspect/salvage.js';
+import { readMode, STANDALONE, wrongMode } from '../engine/files/mode-file.js';
+import type { FamilyName } from '../engine/options.js';
+import { openFor } from '../engine/recovery/recovery.js';
+import {
+  type BatchInput,
+  familyOf,
+  nameOfFamily,
+  rangeOf,
+  SYSTEM_FAMILY,
+} from '../engine/requests.js';
+import { FORMAT_REDIS_7_4 } from '../engine/write/format-gate.js';
+import { createNodeEnv } from '../env/node-env.js';
+import { FORMAT_VERSION_COMPATIBLE } from '../log/format-version.js';
+import { asRedisRow, coversEmptyKey } from '../api/redis-empty-key.js';
+import type { RowRange, StoredRow } from '../api/row-store.js';
+import { isStrayName } from '../base/stray-names.js';
+import { DATA_FAMILIES } from '../engine/key.js';
+
+/** What could not be read, and what that means for the rest. */
+export interface SalvageReport {
+  /** Number of rows that may be stale, because a newer value or a delete may have been lost. */
+  readonly doubtful_rows: number;
+  /** Rows whose value cannot be read. */
+  readonly lost_values: number;
+  readonly findings: readonly Finding[];
+}
+
+export interface SalvagedRows {
+  readonly pages: Iterable<readonly StoredRow[]>;
+  /** Reads another range. */
+  readonly scan: (range: RowRange) => Iterable<readonly StoredRow[]>;
+  /** Returns the report, which is complete once all pages have been read. */
+  report(): SalvageReport;
+  close(): void;
+}
+
+export interface RepairReport extends SalvageReport {
+  readonly workdir: string;
+  readonly out: string;
+  readonly rows: number;
+}
+
+export interface RepairOptions {
+  /** Keeps rows that may be stale. */
+  readonly keepDoubtful: boolean;
+  readonly signal: AbortSignal;
+  readonly onProgress: (rows: number) => void;
+  /** Recognizes the Redis values that need format 5. A workdir that has lost its manifest shows its format only by them. */
+  readonly hasNewLayout?: (value: Uint8Array) => boolean;
+}
+
+const PAGE_ROWS = 256;
+const PAGE_BYTES = MIB;
+
+/** The rows of a range; `keepDoubtful` as in RepairOptions. Ascending only. @throws NokvError NOKV_NOT_FOUND, ModeError */
+export function salvageRows(
+  workdir: string,
+  range: RowRange,
+  keepDoubtful: boolean,
+  onLoss?: LossListener,
+): SalvagedRows {
+  const opened = openSalvage(workdir, keepDoubtful, onLoss);
+  const { limit = Infinity } = range;
+  return {
+    pages: pagesOf(exportedRows(opened.salvage, range), limit),
+    scan: (other) => pagesOf(opened.salvage.read(rangeOf(familyOf(other), other)), Infinity),
+    report: () => reportOf(opened.salvage),
+    close: opened.close,
+  };
+}
+
+function* exportedRows(salvage: Salvage, range: RowRange): Generator<SalvagedRow> {
+  if (coversEmptyKey(range)) yield* systemRow(salvage, REDIS_EMPTY_KEY).map(asRedisRow);
+  yield* salvage.read(rangeOf(familyOf(range), range));
+}
+
+/** Returns a list with one row of the system family, or an empty list. */
+function systemRow(salvage: Salvage, key: Uint8Array): SalvagedRow[] {
+  const family = familyOf({ columnFamily: SYSTEM_FAMILY });
+  return [...salvage.read(rangeOf(family, { gte: key, lte: key }))];
+}
+
+/**
+ * Writes the readable rows into a new database at `out`. It has the format of the corrupt workdir, so that a repair does not prevent a
+ * rollback, but at least FORMAT_VERSION_COMPATIBLE and the format that its rows need.
+ *
+ * The directory is filled as in a restore. It stays locked until a failure has been cleaned up, and becomes a database only at the end.
+ * @throws the errors of `salvageRows`; NokvError NOKV_INVALID if `out` exists and is not empty
+ */
+export async function repairWorkdir(
+  workdir: string,
+  out: string,
+  options: RepairOptions,
+): Promise<RepairReport> {
+  const env = createNodeEnv();
+  const { salvage, format, close } = openSalvage(workdir, options.keepDoubtful);
+  try {
+    mustBeEmpty(env, out);
+    await restoreIntoDirectory(env, out, async (directory) => {
+      const build = env.fs.join(directory, BUILD_DIRECTORY);
+      const make = (core: Core): Db => new Db(env, core.workdir, core.options, core);
+      const db = await openFor(env, build, { errorIfExists: true }, make, [STANDALONE], format);
+      await writeRows(salvage, db, options).finally(() => db.close());
+      publishBuild(env.fs, directory);
+    }).catch((error: unknown) => {
+      removeIfEmpty(env, out);
+      throw error;
+    });
+    return { workdir, out, rows: salvage.rows, ...reportOf(salvage) };
+  } finally {
+    close();
+  }
+}
+
+async function writeRows(
+  salvage: Salvage,
+  db: Db,
+  { signal, onProgress, hasNewLayout }: RepairOptions,
+): Promise<void> {
+  const write = (page: readonly SalvagedRow[], columnFamily: FamilyName): Promise<void> => {
+    if (page.some(({ value }) => hasNewLayout?.(value) === true))
+      db.parts.tree.requireFormat(FORMAT_REDIS_7_4, 'a Redis layout');
+    return db.batch(page.map((row) => putOf(row, columnFamily)));
+  };
+  for (const family of DATA_FAMILIES) {
+    const rows = salvage.read(rangeOf(family, {}));
+    for (const page of pagesOf(rows, Infinity)) {
+      signal.throwIfAborted();
+      await write(page, nameOfFamily(family));
+      onProgress(salvage.rows);
+    }
+  }
+  for (const row of systemRow(salvage, REDIS_EMPTY_KEY)) await write([row], SYSTEM_FAMILY);
+  // Without its users, the gateway of the repaired workdir would give all rights to the default user.
+  for (const row of systemRow(salvage, CATALOG_KEY)) {
+    db.parts.tree.requireFormat(FORMAT_REDIS_7_4, 'Redis users');
+    await write([row], SYSTEM_FAMILY);
+  }
+  await db.flush();
+}
+
+function openSalvage(
+  workdir: string,
+  keepDoubtful: boolean,
+  onLoss?: LossListener,
+): { readonly salvage: Salvage; readonly format: number; readonly close: () => void } {
+  const env = createNodeEnv({ keepAccessTimes: true });
+  const readable = { ...env, fs: withBadSectors(env.fs) };
+  const inspection = openInspection(readable, workdir, { withoutCurrent: true });
+  try {
+    mustHoldFiles(inspection, 'read');
+    inspection.findings.attempt(() => mustBeStandalone(readable, workdir));
+    const salvage = new Salvage(inspection, keepDoubtful, onLoss);
+    const close = (): void => {
+      salvage.close();
+      inspection.close();
+    };
+    const found = inspection.manifest.header?.formatVersion ?? 0;
+    return { salvage, format: Math.max(found, FORMAT_VERSION_COMPATIBLE), close };
+  } catch (error) {
+    inspection.close();
+    throw error;
+  }
+}
+
+/** A cluster store is not a complete database, so it cannot be salvaged. It is rebuilt from the other replicas instead. */
+function mustBeStandalone({ fs }: Env, workdir: string): void {
+  const found = readMode(fs, workdir);
+  if (found.mode !== STANDALONE) throw wrongMode(workdir, found, [STANDALONE]);
+}
+
+function mustBeEmpty({ fs }: Env, out: string): void {
+  const stat = fs.stat(out);
+  if (stat === undefined || (stat.isDirectory && fs.list(out).every(isStrayName))) return;
+  throw new NokvError('NOKV_INVALID', `Cannot repair into ${out}: it is not empty`, {
+    hint: 'Name a directory that does not exist',
+    details: { path: out },
+  });
+}
+
+function removeIfEmpty({ fs }: Env, out: string): void {
+  try {
+    fs.removeDirectory(out);
+  } catch (error) {
+    if (!(error instanceof IoError)) throw error;
+  }
+}
+
+function reportOf({ doubtfulRows, lostValues, findings }: Salvage): SalvageReport {
+  return { doubtful_rows: doubtfulRows, lost_values: lostValues, findings };
+}
+
+function* pagesOf(
+  rows: Iterable<SalvagedRow>,
+  limit: number,
+): Generator<readonly SalvagedRow[], void, void> {
+  let page: SalvagedRow[] = [];
+  let bytes = 0;
+  let left = limit;
+  if (left === 0) return;
+  for (const row of rows) {
+    page.push(row);
+    bytes += row.key.length + row.value.length;
+    left--;
+    if (left > 0 && page.length < PAGE_ROWS && bytes < PAGE_BYTES) continue;
+    yield page;
+    if (left === 0) return;
+    page = [];
+    bytes = 0;
+  }
+  if (page.length > 0) yield page;
+}
+
+function putOf(
+  { key, value, expiresAt, version }: SalvagedRow,
+  columnFamily: FamilyName,
+): BatchInput {
+  return {
+    type: 'put',
+    key,
+    value,
+    columnFamily,
+    ...(expiresAt > 0 ? { expiresAt } : {}),
+    ...(version === undefined ? {} : { version }),
+  };
+}

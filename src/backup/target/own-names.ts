@@ -1,0 +1,32 @@
+/**
+ * Recognizes the names that NoKV gives to the objects of a backup target. A target may also hold the user's files, so the code that
+ * deletes what a listing shows must first check the name here.
+ */
+import { BACKUPS_NAME } from '../../engine/files/file-names.js';
+import { isTableName } from '../cluster-backup.js';
+import { FILES_FOLDER, parseStoredName, recordId, TEMPORARY, UNFINISHED_NAME } from '../format.js';
+import { parseChunkName } from '../log/chunk.js';
+import { CHAIN_NAME, MARK_NAME } from '../log/layout.js';
+import { PIN_NAME } from '../restore-pin.js';
+
+/** The name of a file in `files/` while it is copied and its checksum is not known yet. */
+const COPY_NAME = /^files\/\d{1,10}-[0-9a-f]{16}\.tmp$/;
+
+/** `name` is relative to the target. */
+export function isOwnName(name: string): boolean {
+  if (name.startsWith(FILES_FOLDER))
+    return parseStoredName(name.slice(FILES_FOLDER.length)) !== undefined;
+  return (
+    name === BACKUPS_NAME ||
+    name === UNFINISHED_NAME ||
+    recordId(name) !== undefined ||
+    isTableName(name) ||
+    parseChunkName({ name, bytes: 0 }) !== undefined ||
+    [CHAIN_NAME, MARK_NAME, PIN_NAME].some((pattern) => pattern.test(name))
+  );
+}
+
+/** True for the temporary file under which a directory holds an unfinished object. */
+export function isOwnTemporary(name: string): boolean {
+  return COPY_NAME.test(name) || (TEMPORARY.test(name) && isOwnName(name.replace(TEMPORARY, '')));
+}

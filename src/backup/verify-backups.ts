@@ -1,0 +1,179 @@
+/** Reads every object of a target's backups, and reports those that are missing or corrupt. It changes nothing and takes no lock. */
+import type { Env } from '../base/env.js';
+import { CorruptionError, IoError, NokvError } from '../base/errors.js';
+import type { ObjectStore } from '../base/object-store.js';
+import { RateLimiter } from '../base/rate-limiter.js';
+import {
+  type Catalog,
+  type NeededObject,
+  neededObjects,
+  readCatalog,
+  readEntry,
+} from './catalog.js';
+import { FILES_FOLDER, TABLES_FOLDER } from './format.js';
+import { hasLog } from './log/coverage.js';
+import { type LogReport, verifyLog } from './log/verify-log.js';
+import { MISSING_FILE, readObject } from './target/read-object.js';
+import {
+  backupIds,
+  checkTarget,
+  checkTargetOptions,
+  locationOf,
+  type TransferOptions,
+  withTarget,
+} from './target/target.js';
+
+export interface VerifyOptions extends TransferOptions {
+  /** Only this backup. Default: all backups, and the change log. */
+  readonly id?: number | undefined;
+  readonly signal?: AbortSignal | undefined;
+  readonly onProgress?: ((bytesDone: number, bytesTotal: number) => void) | undefined;
+}
+
+/** A corrupt or missing file of a backup. */
+export interface BackupDamage {
+  readonly file: string;
+  readonly what: string;
+  /** The ids of the backups that need the file. */
+  readonly backups: readonly number[];
+}
+
+export interface VerifyReport {
+  readonly isSound: boolean;
+  readonly backups: readonly number[];
+  readonly files: number;
+  readonly bytes: number;
+  readonly damage: readonly BackupDamage[];
+  /** The change log, with the windows that its intact chunks cover. Absent if there is none, or if only one backup was verified. */
+  readonly log?: LogReport;
+}
+
+const VERIFY_NAMES = new Set(['id', 'signal', 'onProgress', 'bytesPerSecond', 's3']);
+
+/** @throws (rejects) the errors of `openTarget` and `checkTarget`; NokvError NOKV_NOT_FOUND for an unknown id or no complete backup */
+export async function verifyWith(
+  env: Env,
+  target: string,
+  options: VerifyOptions = {},
+): Promise<VerifyReport> {
+  checkTargetOptions(options, VERIFY_NAMES);
+  return withTarget(env, target, options, (store) => verifyStore(env, store, options));
+}
+
+/** Like `verifyWith`, for an open target. */
+export async function verifyStore(
+  env: Env,
+  store: ObjectStore,
+  options: VerifyOptions = {},
+): Promise<VerifyReport> {
+  const { id, signal, bytesPerSecond } = options;
+  await checkTarget(store, signal);
+  const report = await verifyFullBackups(env, store, options);
+  if (id !== undefined || !(await hasLog(store, signal))) return unlessEmpty(store, report);
+  // The size of the log is not known in advance.
+  const onProgress = (done: number): void =>
+    options.onProgress?.(report.bytes + done, report.bytes + done);
+  const log = await verifyLog(env, store, { signal, onProgress, bytesPerSecond });
+  const isSound = report.isSound && log.problems.length === 0;
+  return unlessEmpty(store, { ...report, isSound, log });
+}
+
+/** A target without a full backup restores nothing, even if it has a change log. @throws NokvError NOKV_NOT_FOUND */
+function unlessEmpty({ location: directory }: ObjectStore, report: VerifyReport): VerifyReport {
+  if (report.backups.length > 0 || !report.isSound) return report;
+  const message = `Cannot verify ${directory}: it has no complete backup, so nothing can be restored`;
+  const hint = 'Run "nokv backup create", or wait until the running backup has finished';
+  throw new NokvError('NOKV_NOT_FOUND', message, { hint, details: { directory } });
+}
+
+async function verifyFullBackups(
+  env: Env,
+  store: ObjectStore,
+  options: VerifyOptions,
+): Promise<VerifyReport> {
+  const { signal } = options;
+  const catalog = await chosenEntries(store, options);
+  const found = corruptRecords(catalog);
+  const needed = objectsOf(catalog);
+  const lengths = await storedLengths(store, signal);
+  const total = needed.reduce((sum, { object }) => sum + object.bytes, 0);
+  const limiter = new RateLimiter(env.clock, options.bytesPerSecond);
+  let done = 0;
+  for (const { object, by } of needed) {
+    const what = await faultOf(store, object, lengths.get(object.name), limiter, signal);
+    if (what !== undefined) found.push({ file: locationOf(store, object.name), what, backups: by });
+    done += object.bytes;
+    options.onProgress?.(done, total);
+  }
+  // A prune may have removed a backup meanwhile. It deletes the record first, so the missing files of such a backup are no damage.
+  const remaining = new Set(await backupIds(store, signal));
+  const damage = found
+    .map((one) => ({ ...one, backups: one.backups.filter((id) => remaining.has(id)) }))
+    .filter(({ backups }) => backups.length > 0);
+  const backups = catalog.map(({ id }) => id).filter((id) => remaining.has(id));
+  return { isSound: damage.length === 0, backups, files: needed.length, bytes: total, damage };
+}
+
+/** Returns the length of every object that a backup could need. */
+export async function storedLengths(
+  store: ObjectStore,
+  signal: AbortSignal | undefined,
+): Promise<Map<string, number>> {
+  const lengths = new Map<string, number>();
+  for (const folder of [FILES_FOLDER, TABLES_FOLDER])
+    for (const { name, bytes } of await store.list(folder, signal)) lengths.set(name, bytes);
+  return lengths;
+}
+
+async function chosenEntries(store: ObjectStore, { id, signal }: VerifyOptions): Promise<Catalog> {
+  if (id === undefined) return readCatalog(store, signal);
+  const entry = await readEntry(store, id, signal);
+  if (entry !== undefined) return [entry];
+  const directory = store.location;
+  const message = `Cannot read backup ${id} of ${directory}: it is not there`;
+  const details = { directory, id };
+  throw new NokvError('NOKV_NOT_FOUND', message, { hint: 'See "nokv backup list"', details });
+}
+
+/** @throws the error of a record that is unreadable for another reason than corruption */
+function corruptRecords(catalog: Catalog): BackupDamage[] {
+  return catalog.flatMap((entry) => {
+    if (entry.kind !== 'unreadable') return [];
+    const { id, error } = entry;
+    if (!(error instanceof CorruptionError)) throw error;
+    return [{ file: error.file, what: String(error.details['what']), backups: [id] }];
+  });
+}
+
+/** Returns each object once, with the ids of the backups that need it. */
+function objectsOf(catalog: Catalog): { readonly object: NeededObject; readonly by: number[] }[] {
+  const needed = new Map<string, { readonly object: NeededObject; readonly by: number[] }>();
+  for (const entry of catalog) {
+    for (const object of neededObjects(entry)) {
+      const known = needed.get(object.name);
+      if (known === undefined) needed.set(object.name, { object, by: [entry.id] });
+      else known.by.push(entry.id);
+    }
+  }
+  return [...needed.values()];
+}
+
+async function faultOf(
+  store: ObjectStore,
+  object: NeededObject,
+  length: number | undefined,
+  limiter: RateLimiter,
+  signal: AbortSignal | undefined,
+): Promise<string | undefined> {
+  if (length === undefined) return MISSING_FILE;
+  if (length !== object.bytes) return `file has ${length} bytes instead of ${object.bytes}`;
+  try {
+    await readObject(store, object, (piece) => limiter.take(piece.length, signal), signal);
+    return undefined;
+  } catch (error) {
+    if (error instanceof CorruptionError) return String(error.details['what']);
+    // A sector that cannot be read.
+    if (error instanceof IoError && error.errno === 'EIO') return 'file cannot be read';
+    throw error;
+  }
+}

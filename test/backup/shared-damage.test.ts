@@ -1,0 +1,75 @@
+/** A new backup does not inherit the corruption of an earlier one. */
+import { expect, it, vi } from 'vitest';
+import { IoError } from '../../src/base/errors.js';
+import { listWith } from '../../src/backup/list-backups.js';
+import { verifyWith } from '../../src/backup/verify-backups.js';
+import { BACKUPS, flip, openOn, restoredRows, rowsOf } from './backup-fixture.js';
+
+const LARGE = { memtableBytes: 1 << 20, valueLogFileBytes: 65_536 };
+
+/** A database with one backup, and the path of a file in that backup. */
+async function backedUp(kind: string, { link = false, readOnly = false, inMemory = false } = {}) {
+  const writer = await openOn(undefined, 1, LARGE);
+  for (let i = 0; i < 90; i++) await writer.db.put(`k${i}`, `${i}.`.repeat(400));
+  if (!inMemory) await writer.db.compact();
+  const { db, env } = readOnly ? await openOn(writer.env.fs, 2, { ...LARGE, readOnly }) : writer;
+  await db.backup(BACKUPS, { link });
+  const name = env.fs.list(`${BACKUPS}/files`).find((one) => one.endsWith(kind));
+  return { db, env, file: `${BACKUPS}/files/${String(name)}` };
+}
+
+it.each([
+  ['sst', false],
+  ['vlog', false],
+  ['part', false],
+  ['vlog', true],
+  ['part', true],
+])('replaces a corrupt .%s file, for earlier backups too (reader: %s)', async (kind, readOnly) => {
+  const { db, env, file } = await backedUp(kind, { readOnly });
+  flip(env.fs, file, 100);
+  expect(await db.backup(BACKUPS)).toMatchObject({ newFiles: 1, replacedFiles: 1, linkedBytes: 0 });
+  expect(await verifyWith(env, BACKUPS)).toMatchObject({ isSound: true });
+  expect(await restoredRows(env.fs)).toEqual(rowsOf(db));
+  expect(await db.backup(BACKUPS)).toMatchObject({ newFiles: 0, replacedFiles: 0 });
+});
+
+it('writes the table of a memtable again, and never reuses the corrupt one', async () => {
+  const { db, env, file } = await backedUp('sst', { readOnly: true, inMemory: true });
+  flip(env.fs, file, 100);
+  // With another time of creation, the table has another checksum and name.
+  env.clock.advance(1000);
+  expect(await db.backup(BACKUPS)).toMatchObject({ newFiles: 1, replacedFiles: 1 });
+  for (const quick of [false, true]) {
+    expect(await db.backup(BACKUPS, { quick })).toMatchObject({ newFiles: 0, replacedFiles: 0 });
+  }
+  expect((await verifyWith(env, BACKUPS)).damage).toMatchObject([{ file, backups: [1] }]);
+  expect(await restoredRows(env.fs)).toEqual(rowsOf(db));
+});
+
+it('replaces a file that cannot be read', async () => {
+  const { db, env, file } = await backedUp('sst');
+  const open = env.fs.open.bind(env.fs);
+  vi.spyOn(env.fs, 'open').mockImplementation((path, mode) => {
+    if (path === file) throw new IoError({ op: 'open', path, errno: 'EIO' });
+    return open(path, mode);
+  });
+  expect(await db.backup(BACKUPS)).toMatchObject({ replacedFiles: 1 });
+  await db.put('still', 'writable');
+});
+
+it.each(['sst', 'vlog'])('names the database if a linked .%s file is corrupt', async (kind) => {
+  const { db, env, file } = await backedUp(kind, { link: true });
+  flip(env.fs, file, 100);
+  await expect(db.backup(BACKUPS)).rejects.toMatchObject({
+    code: 'NOKV_CORRUPTION',
+    file: expect.stringMatching(/^\/db\//) as string,
+  });
+  expect(listWith(env, BACKUPS)).toHaveLength(1);
+  expect(env.fs.stat(file)).toBeDefined();
+});
+
+it('does not read shared files with quick', async () => {
+  const { db, env, file } = await backedUp('sst');
+  flip(env.fs, file, 100);
+  expect(await db.backup(BACKUPS, { quick: true })).toMatchObject({ newFiles: 0 });
+});
