@@ -24,7 +24,9 @@ const LAYERS = [
   'redis', // the Redis gateway and its backends
   'cluster-backup', // backup and restore of clusters, undo
   'node', // composition of a store node, a PD node and a Redis node
-  'tools', // inspection, diagnosis, the playground, import and export
+  'transfer', // the rows of the data commands, import and export
+  'diagnose', // surveys, the doctor's checks, explanations, inspection of workdirs
+  'playground', // a cluster on one machine
   'migrate', // from an embedded database to a cluster
   'level', // the abstract-level adapter
   'keyv', // the Keyv adapter

@@ -13,7 +13,7 @@ import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import type { Statuses } from '../../src/client/admin/cluster-status.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
 import { isPdStore, PD_REGION } from '../../src/rpc/pd-region.js';
-import { healthProblem } from '../../src/tools/playground/playground-health.js';
+import { healthProblem } from '../../src/diagnose/readiness.js';
 import { type ClusterOptions, type ClusterPlan, type Node, planCluster } from './cluster-plan.js';
 import { addressOf, HOST } from './proxy.js';
 

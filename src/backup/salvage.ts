@@ -29,8 +29,8 @@ import {
 import { FORMAT_REDIS_7_4 } from '../engine/write/format-gate.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { FORMAT_VERSION_COMPATIBLE } from '../log/format-version.js';
-import { asRedisRow, coversEmptyKey } from '../api/redis-empty-key.js';
-import type { RowRange, StoredRow } from '../api/row-store.js';
+import { asRedisRow, coversEmptyKey } from '../transfer/redis-empty-key.js';
+import type { RowRange, StoredRow } from '../transfer/rows/row-store.js';
 import { isStrayName } from '../base/stray-names.js';
 import { DATA_FAMILIES } from '../engine/key.js';
 

@@ -2,7 +2,7 @@ import { formatBytes, formatCountOf } from '../cli/format/units.js';
 import { keyFormatFlag, workdirFlag } from '../cli/flags/common-flags.js';
 import { InspectingCommand } from '../cli/command/inspecting-command.js';
 import { startProgress } from '../cli/io/progress.js';
-import { checkWorkdir } from '../tools/inspect/workdir.js';
+import { checkWorkdir } from '../diagnose/inspect/workdir.js';
 
 type Report = Awaited<ReturnType<typeof checkWorkdir>>;
 

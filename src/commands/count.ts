@@ -5,9 +5,9 @@ import { formatCountOf } from '../cli/format/units.js';
 import { startProgress } from '../cli/io/progress.js';
 import { keyRangeOf, rangeFlags } from '../cli/flags/range-flags.js';
 import { readTimeFlag } from '../cli/flags/time-flag.js';
-import { collectionNotes } from '../tools/app-data/collection-notes.js';
-import { openAppView } from '../tools/app-data/open-view.js';
-import { openRowsToRead } from '../tools/open-rows.js';
+import { collectionNotes } from '../transfer/app-data/collection-notes.js';
+import { openAppView } from '../transfer/app-data/open-view.js';
+import { openRowsToRead } from '../transfer/rows/open-rows.js';
 
 export default class Count extends BaseCommand<typeof Count> {
   static override summary = 'Count the rows in a key range.';

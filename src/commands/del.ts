@@ -14,10 +14,10 @@ import {
 } from '../cli/flags/common-flags.js';
 import { formatCountOf } from '../cli/format/units.js';
 import { formatKey, parseBound, parseKey } from '../cli/format/key-format.js';
-import { type KeyCodec, openKeyCodec } from '../tools/app-data/open-view.js';
-import { openRowsToRead, openRowsToWrite } from '../tools/open-rows.js';
-import { deletePrefix } from '../tools/transfer/delete-prefix.js';
-import type { RowStore } from '../api/row-store.js';
+import { type KeyCodec, openKeyCodec } from '../transfer/app-data/open-view.js';
+import { openRowsToRead, openRowsToWrite } from '../transfer/rows/open-rows.js';
+import { deletePrefix } from '../transfer/delete-prefix.js';
+import type { RowStore } from '../transfer/rows/row-store.js';
 
 /** The result, as --json prints it. */
 type DelResult = { keys: { key: Uint8Array }[] } | { prefix: Uint8Array; rows: number };

@@ -107,13 +107,13 @@ export default class Doctor extends InspectingCommand<typeof Doctor> {
 
   async #diagnoseCluster(bundle?: Bundle): Promise<Diagnosis> {
     const [{ ClusterSurveyor }, { exposedFilesOf }] = await Promise.all([
-      import('../tools/diagnose/cluster-surveyor.js'),
-      import('../tools/diagnose/node-summaries.js'),
+      import('../diagnose/cluster-surveyor.js'),
+      import('../diagnose/node-summaries.js'),
     ]);
     const surveyor = new ClusterSurveyor(this.flags);
     const survey = await surveyor.examine();
     if (bundle !== undefined) {
-      const { clusterParts } = await import('../tools/diagnose/bundle-parts.js');
+      const { clusterParts } = await import('../diagnose/bundle-parts.js');
       bundle.parts = await clusterParts(surveyor.admin, survey, bundle.onMissing);
     }
     const exposedFiles = await exposedFilesOf(surveyor.admin, survey);
@@ -122,7 +122,7 @@ export default class Doctor extends InspectingCommand<typeof Doctor> {
 
   async #diagnoseWorkdir(workdir: string, bundle?: Bundle): Promise<Diagnosis> {
     const { quick: isQuick, quiet: isQuiet } = this.flags;
-    const { surveyWorkdir } = await import('../tools/inspect/survey-workdir.js');
+    const { surveyWorkdir } = await import('../diagnose/inspect/survey-workdir.js');
     const progress = await startProgress({ label: 'Checking', format: formatBytes, isQuiet });
     try {
       // An absolute path makes the suggested commands work from any directory. surveyWorkdir rejects an empty one.
@@ -132,7 +132,7 @@ export default class Doctor extends InspectingCommand<typeof Doctor> {
         onProgress: (done) => progress.update(done),
       });
       if (bundle !== undefined) {
-        const { workdirParts } = await import('../tools/diagnose/bundle-parts.js');
+        const { workdirParts } = await import('../diagnose/bundle-parts.js');
         bundle.parts = await workdirParts(survey, bundle.onMissing);
       }
       return diagnoseWorkdir(survey, isQuick);

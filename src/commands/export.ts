@@ -12,21 +12,21 @@ import { readTimeFlag } from '../cli/flags/time-flag.js';
 import { rateLimitFlag } from '../cli/flags/rate-flag.js';
 import { commitExport } from '../cli/io/export-checksum.js';
 import { gapFields, gapLines } from '../cli/reports/store-gaps.js';
-import { type AppView, shownPages } from '../tools/app-data/app-view.js';
-import { collectionNotes, exportOmissions } from '../tools/app-data/collection-notes.js';
-import type { ScanSource } from '../tools/app-data/collections.js';
-import { isRedisView, openAppView, openRowCodec, PLAIN_VIEW } from '../tools/app-data/open-view.js';
-import { rateLimiterOf, workdirOf } from '../tools/open-rows.js';
+import { type AppView, shownPages } from '../transfer/app-data/app-view.js';
+import { collectionNotes, exportOmissions } from '../transfer/app-data/collection-notes.js';
+import type { ScanSource } from '../transfer/app-data/collections.js';
+import { isRedisView, openAppView, openRowCodec, PLAIN_VIEW } from '../transfer/app-data/open-view.js';
+import { rateLimiterOf, workdirOf } from '../transfer/rows/open-rows.js';
 import {
   type DamagedCollection,
   DamagedCollections,
-} from '../tools/transfer/damaged-collections.js';
-import { isWholeFamily, withCollections } from '../tools/transfer/export-collections.js';
-import { type ExportSource, openSnapshot } from '../tools/transfer/open-snapshot.js';
+} from '../transfer/damaged-collections.js';
+import { isWholeFamily, withCollections } from '../transfer/export-collections.js';
+import { type ExportSource, openSnapshot } from '../transfer/open-snapshot.js';
 import { salvageRows, type SalvageReport } from '../backup/salvage.js';
-import { exportedPages } from '../api/redis-empty-key.js';
-import { encodeRow } from '../tools/transfer/row-line.js';
-import type { RowPages, RowRange } from '../api/row-store.js';
+import { exportedPages } from '../transfer/redis-empty-key.js';
+import { encodeRow } from '../transfer/lines/row-line.js';
+import type { RowPages, RowRange } from '../transfer/rows/row-store.js';
 
 /** The result with --out, as --json prints it. */
 interface ExportSummary extends Partial<SalvageReport> {

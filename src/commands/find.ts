@@ -10,7 +10,7 @@ import {
   VERSION_COLUMNS,
   versionCells,
 } from '../cli/reports/found-key-text.js';
-import type { FoundKey } from '../tools/inspect/find-key.js';
+import type { FoundKey } from '../diagnose/inspect/find-key.js';
 
 export default class Find extends InspectingCommand<typeof Find> {
   static override summary = 'Show every stored version of a key.';
@@ -44,7 +44,7 @@ export default class Find extends InspectingCommand<typeof Find> {
   override async run(): Promise<FoundKey> {
     const { workdir, limit, 'key-format': format, 'column-family': family } = this.flags;
     const key = parseKey(this.args.key, format);
-    const { findKey } = await import('../tools/inspect/find-key.js');
+    const { findKey } = await import('../diagnose/inspect/find-key.js');
     const found = await findKey(workdir, key, family, limit);
     const shown = formatKey(key, format, process.stdout.isTTY);
     for (const [i, one] of found.families.entries()) {

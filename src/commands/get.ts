@@ -16,11 +16,11 @@ import {
   type TextFormat,
 } from '../cli/format/key-format.js';
 import { readTimeFlag } from '../cli/flags/time-flag.js';
-import type { ShownRow } from '../tools/app-data/app-view.js';
-import { collectionNotes } from '../tools/app-data/collection-notes.js';
-import { openAppView } from '../tools/app-data/open-view.js';
-import { openRowsToRead } from '../tools/open-rows.js';
-import { keyField, valueFields } from '../tools/transfer/row-line.js';
+import type { ShownRow } from '../transfer/app-data/app-view.js';
+import { collectionNotes } from '../transfer/app-data/collection-notes.js';
+import { openAppView } from '../transfer/app-data/open-view.js';
+import { openRowsToRead } from '../transfer/rows/open-rows.js';
+import { keyField, valueFields } from '../transfer/lines/row-line.js';
 
 /** The size of each write of a raw value to standard output. */
 const PIECE_BYTES = MIB;

@@ -16,14 +16,14 @@ import { formatBytes, formatCount, formatCountOf, formatDuration } from '../cli/
 import { startProgress, type Progress } from '../cli/io/progress.js';
 import { openSource, peeked, type Source } from '../cli/io/source.js';
 import { checkExport } from '../cli/io/export-checksum.js';
-import { openRowCodec } from '../tools/app-data/open-view.js';
-import { type ImportInput, openImportInput } from '../tools/app-data/import-input.js';
-import { canonicalLines } from '../tools/transfer/canonical-lines.js';
-import { openRowsToWrite } from '../tools/open-rows.js';
+import { openRowCodec } from '../transfer/app-data/open-view.js';
+import { type ImportInput, openImportInput } from '../transfer/app-data/import-input.js';
+import { canonicalLines } from '../transfer/lines/canonical-lines.js';
+import { openRowsToWrite } from '../transfer/rows/open-rows.js';
 import { checkRedisRows } from '../redis/backend/embedded/import-check.js';
-import { START, type ImportPosition } from '../tools/transfer/import-position.js';
-import { importLines, type ImportResult } from '../tools/transfer/import.js';
-import type { RowStore } from '../api/row-store.js';
+import { START, type ImportPosition } from '../transfer/import-position.js';
+import { importLines, type ImportResult } from '../transfer/import.js';
+import type { RowStore } from '../transfer/rows/row-store.js';
 
 /** The maximum number of invalid lines to report. The rest are counted. */
 const BAD_LINES_NAMED_MAX = 10;

@@ -8,7 +8,7 @@ import { keyRangeOf, rangeFlags } from '../cli/flags/range-flags.js';
 import { shortened } from '../cli/format/table.js';
 import { type Db, openDb } from '../engine/db.js';
 import { createNodeEnv } from '../index.js';
-import { findLargest, type Largest as Found } from '../tools/transfer/largest.js';
+import { findLargest, type Largest as Found } from '../transfer/largest.js';
 
 /** The maximum widths of prefixes and keys in the tables. */
 const PREFIX_WIDTH = 32;

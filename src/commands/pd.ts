@@ -183,7 +183,7 @@ export default class Pd extends BaseCommand<typeof Pd> {
 /** Connects the cluster page to the doctor's checks. */
 async function loadOverview(): Promise<ServePdOptions['overview']> {
   const [{ overviewOf }, { diagnoseCluster }] = await Promise.all([
-    import('../tools/diagnose/cluster-overview.js'),
+    import('../diagnose/cluster-overview.js'),
     import('../cli/doctor/cluster-checks.js'),
   ]);
   return (host) => {

@@ -18,8 +18,8 @@ import {
 } from '../cli/flags/common-flags.js';
 import { parseKey, parseText, type TextFormat } from '../cli/format/key-format.js';
 import { readWhole } from '../cli/io/source.js';
-import { openRowCodec } from '../tools/app-data/open-view.js';
-import { openRowsToWrite } from '../tools/open-rows.js';
+import { openRowCodec } from '../transfer/app-data/open-view.js';
+import { openRowsToWrite } from '../transfer/rows/open-rows.js';
 
 const DAY_MS = 24 * 60 * 60 * 1000;
 /** About 270,000 years. Up to this TTL, the expiry time is a safe integer. */

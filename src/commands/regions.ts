@@ -11,10 +11,10 @@ import {
   type KeyGap,
   REGION_MEASURES,
   TOP_REGIONS,
-} from '../tools/diagnose/choose-regions.js';
+} from '../diagnose/choose-regions.js';
 import { REGION_PROBLEMS } from '../client/admin/replica-health.js';
-import type { ReportedRegion } from '../tools/diagnose/region-report.js';
-import type { StoredRegion } from '../tools/inspect/stored-regions.js';
+import type { ReportedRegion } from '../diagnose/region-report.js';
+import type { StoredRegion } from '../diagnose/inspect/stored-regions.js';
 
 /** The state numbers in JSON: 0 is a replica that waits for its first start or to be added, 1 is running, and 3 is removed. */
 const STATES = { empty: 0, waiting: 0, live: 1, gone: 3 } as const;
@@ -67,7 +67,7 @@ export default class Regions extends InspectingCommand<typeof Regions> {
   }
 
   async #ofWorkdir(workdir: string): Promise<object> {
-    const { readRegions } = await import('../tools/inspect/stored-regions.js');
+    const { readRegions } = await import('../diagnose/inspect/stored-regions.js');
     const { clusterId, storeId, regions: all } = await readRegions(workdir);
     const { region: id, 'key-format': format } = this.flags;
     const key = this.#key();
@@ -100,8 +100,8 @@ export default class Regions extends InspectingCommand<typeof Regions> {
     const [{ ClusterAdmin }, { reportRegions }, { chooseRegions, gapsIn }, connect] =
       await Promise.all([
         import('../client/admin/cluster-admin.js'),
-        import('../tools/diagnose/region-report.js'),
-        import('../tools/diagnose/choose-regions.js'),
+        import('../diagnose/region-report.js'),
+        import('../diagnose/choose-regions.js'),
         import('../client/connect-to.js'),
       ]);
     const { region: id, problem: problems, top } = this.flags;

@@ -9,11 +9,11 @@ import { keyRangeOf, rangeFlags } from '../cli/flags/range-flags.js';
 import { jsonRowPieces } from '../cli/format/row-json.js';
 import { valuePieces } from '../cli/format/row-text.js';
 import { readTimeFlag } from '../cli/flags/time-flag.js';
-import type { ShownRow } from '../tools/app-data/app-view.js';
-import { collectionNotes } from '../tools/app-data/collection-notes.js';
-import { openAppView } from '../tools/app-data/open-view.js';
-import { openRowsToRead } from '../tools/open-rows.js';
-import { encodeListedRow } from '../tools/transfer/row-line.js';
+import type { ShownRow } from '../transfer/app-data/app-view.js';
+import { collectionNotes } from '../transfer/app-data/collection-notes.js';
+import { openAppView } from '../transfer/app-data/open-view.js';
+import { openRowsToRead } from '../transfer/rows/open-rows.js';
+import { encodeListedRow } from '../transfer/lines/row-line.js';
 
 const JSON_HINT = 'Omit --json, or give --keys-only';
 

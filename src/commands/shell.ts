@@ -19,9 +19,9 @@ import { CommandStopped, promptForCommands } from '../cli/shell/prompt.js';
 import { runScript } from '../cli/shell/script.js';
 import { Shell as Interpreter, type ShellMode } from '../cli/shell/shell.js';
 import type { ShellStore } from '../cli/shell/shell-store.js';
-import type { AppView } from '../tools/app-data/app-view.js';
-import { openShellStore } from '../tools/shell-store.js';
-import { encodeListedRow } from '../tools/transfer/row-line.js';
+import type { AppView } from '../transfer/app-data/app-view.js';
+import { openShellStore } from '../transfer/rows/shell-store.js';
+import { encodeListedRow } from '../transfer/lines/row-line.js';
 
 type Store = ShellStore & { readonly view: AppView };
 

@@ -1,8 +1,8 @@
 import { workdirFlag } from '../cli/flags/common-flags.js';
 import { formatBytes, formatDuration, formatPercent } from '../cli/format/units.js';
 import { InspectingCommand } from '../cli/command/inspecting-command.js';
-import { keptHistoryOf } from '../tools/inspect/kept-history.js';
-import { readSpace } from '../tools/inspect/workdir.js';
+import { keptHistoryOf } from '../diagnose/inspect/kept-history.js';
+import { readSpace } from '../diagnose/inspect/workdir.js';
 
 type Report = ReturnType<typeof readSpace> & { history_window_ms?: number };
 

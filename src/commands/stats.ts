@@ -6,7 +6,7 @@ import { InspectingCommand } from '../cli/command/inspecting-command.js';
 import { levelTables, type ShownStats, statsLines } from '../cli/reports/stats-text.js';
 import { lazyLogin } from '../config/secret-file.js';
 import { lazyClientTls } from '../config/tls-files.js';
-import { readStats } from '../tools/inspect/workdir.js';
+import { readStats } from '../diagnose/inspect/workdir.js';
 
 export default class Stats extends InspectingCommand<typeof Stats> {
   static override summary = 'Print the levels, logs, caches and activity of a database.';

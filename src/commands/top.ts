@@ -75,7 +75,7 @@ export default class Top extends BaseCommand<typeof Top> {
       const tls = lazyClientTls(this.flags);
       return this.#watch(processView(() => fetchExpvar(expvar, tls, lazyLogin(this.flags))));
     }
-    const { ClusterSurveyor } = await import('../tools/diagnose/cluster-surveyor.js');
+    const { ClusterSurveyor } = await import('../diagnose/cluster-surveyor.js');
     const surveyor = new ClusterSurveyor(this.flags);
     return this.#watch(clusterView(() => surveyor.survey()));
   }

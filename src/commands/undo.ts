@@ -11,8 +11,8 @@ import { formatKey, parseText } from '../cli/format/key-format.js';
 import { formatCount, formatCountOf, formatTime } from '../cli/format/units.js';
 import { confirm } from '../cli/io/confirm.js';
 import { type Progress, startProgress } from '../cli/io/progress.js';
-import type { RowCodec, ShownRange } from '../tools/app-data/app-view.js';
-import { checkRedisView, isRedisView, openRowCodec } from '../tools/app-data/open-view.js';
+import type { RowCodec, ShownRange } from '../transfer/app-data/app-view.js';
+import { checkRedisView, isRedisView, openRowCodec } from '../transfer/app-data/open-view.js';
 
 export default class Undo extends InspectingCommand<typeof Undo> {
   static override summary = 'Put the keys of a prefix back as they were at an earlier time.';

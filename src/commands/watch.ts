@@ -12,9 +12,9 @@ import {
 import { formatTime } from '../cli/format/units.js';
 import { formatKey, formatPieces, parseText, type TextFormat } from '../cli/format/key-format.js';
 import { connectTo, seedAddressesOf } from '../client/connect-to.js';
-import type { RowCodec, ShownRow } from '../tools/app-data/app-view.js';
-import { openRowCodec } from '../tools/app-data/open-view.js';
-import { encodeListedRow } from '../tools/transfer/row-line.js';
+import type { RowCodec, ShownRow } from '../transfer/app-data/app-view.js';
+import { openRowCodec } from '../transfer/app-data/open-view.js';
+import { encodeListedRow } from '../transfer/lines/row-line.js';
 
 const NO_VALUE = new Uint8Array(0);
 

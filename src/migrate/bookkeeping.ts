@@ -10,7 +10,7 @@ import { KIND_PUT } from '../engine/entry.js';
 import { FAMILY_NOTES, FAMILY_SYSTEM } from '../engine/key.js';
 import { NOTES_FAMILY, SYSTEM_FAMILY } from '../engine/requests.js';
 import { CATALOG_COPY_KEY } from '../raftstore/region/store-rows.js';
-import { IMPORT_PREFIX } from '../tools/transfer/import-position.js';
+import { IMPORT_PREFIX } from '../transfer/import-position.js';
 import {
   COUNT_KEY,
   EMPTY_KEY,

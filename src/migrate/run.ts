@@ -12,7 +12,7 @@ import { sharedSecretOf } from '../env/shared-secret.js';
 import { addressOf, isWildcard } from '../rpc/address.js';
 import { checkReach, isLoopback } from '../rpc/net/server.js';
 import { newClusterId } from '../config/cluster-id.js';
-import { Playground } from '../tools/playground/playground.js';
+import { Playground } from '../playground/playground.js';
 import { type ServedNode, serve } from '../node/store/serve.js';
 import { REPLICAS } from '../config/topology-file.js';
 import { type ClusterFlags, credentialsOf } from '../client/connect-to.js';

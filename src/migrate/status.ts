@@ -21,7 +21,7 @@ import { type Plan, planMigration } from './plan.js';
 import { readProgress, resumeHint, type StoredProgress } from './progress-file.js';
 import type { NodeStatus } from '../rpc/messages/status.js';
 import { ClusterAdmin } from '../client/admin/cluster-admin.js';
-import { readRegions } from '../tools/inspect/stored-regions.js';
+import { readRegions } from '../diagnose/inspect/stored-regions.js';
 import type { Credentials } from '../client/credentials.js';
 
 /** The running node to query. If `address` is undefined, only the files are read. */

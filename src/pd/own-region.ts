@@ -5,7 +5,7 @@
 import { unreachable } from '../base/assert.js';
 import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
-import type { ControlPlaneMember } from '../base/survey.js';
+import type { ControlPlaneMember } from '../diagnose/survey.js';
 import { FAMILY_DEFAULT } from '../engine/key.js';
 import { voterStores } from '../raftstore/region/metadata.js';
 import type { NodeClocks } from '../raftstore/time/node-clocks.js';

@@ -13,7 +13,7 @@ import {
   writeCa,
   writeClientCertificate,
   writeNodeCertificate,
-} from '../../src/tools/certificates.js';
+} from '../../src/config/certificates.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 import { freePorts } from '../ports.js';
 import { ServerProcess } from './server-process.js';

@@ -15,7 +15,7 @@ import { diagnosisLines } from '../../src/cli/doctor/diagnosis-text.js';
 import { type Diagnosis, errorOf } from '../../src/cli/doctor/diagnosis.js';
 import { diagnoseWorkdir } from '../../src/cli/doctor/workdir-checks.js';
 import type * as Library from '../../src/index.js';
-import { surveyWorkdir } from '../../src/tools/inspect/survey-workdir.js';
+import { surveyWorkdir } from '../../src/diagnose/inspect/survey-workdir.js';
 import { shellHome } from './in-shell.js';
 import { ROOT, runNode } from './spawn.js';
 

@@ -8,7 +8,7 @@ import { RUN_MANUALLY } from '../../src/sim/env/inline-executor.js';
 import { timestampOf } from '../../src/raftstore/region/timestamp.js';
 import type { ReportedOperator, StoresReport, StoreState } from '../../src/rpc/messages/pd.js';
 import type { RegionStatus } from '../../src/rpc/messages/status.js';
-import { clusterSurvey, type ControlPlaneAnswer } from '../../src/tools/diagnose/cluster-survey.js';
+import { clusterSurvey, type ControlPlaneAnswer } from '../../src/diagnose/cluster-survey.js';
 import type { Statuses } from '../../src/client/admin/cluster-status.js';
 import { type OpenedDb, openSim, TINY } from '../engine/db-fixture.js';
 import { leaderStatus, regionStatus, statusesOf } from '../client/admin/node-statuses.js';

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { hasCode } from '../../src/base/errors.js';
 import type { Db } from '../../src/index.js';
-import { checkWorkdir, readManifestState, readStats } from '../../src/tools/inspect/workdir.js';
+import { checkWorkdir, readManifestState, readStats } from '../../src/diagnose/inspect/workdir.js';
 import { open } from '../../src/index.js';
 import { cleanEnv, ROOT } from './spawn.js';
 

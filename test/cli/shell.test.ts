@@ -9,7 +9,7 @@ import { ShellHistory, withoutSecrets } from '../../src/cli/shell/history.js';
 import { CommandStopped, promptForCommands, type PromptHost } from '../../src/cli/shell/prompt.js';
 import { Shell, type ShellSettings } from '../../src/cli/shell/shell.js';
 import { wordsOf } from '../../src/cli/shell/words.js';
-import { openShellStore } from '../../src/tools/shell-store.js';
+import { openShellStore } from '../../src/transfer/rows/shell-store.js';
 
 const PLACE = {
   cluster: undefined,

@@ -6,7 +6,7 @@ import { processView } from '../../src/cli/top/process-view.js';
 import { readings } from '../../src/cli/top/readings.js';
 import { graphLines } from '../../src/cli/top/view.js';
 import { NO_TRAFFIC } from '../../src/rpc/messages/status.js';
-import { clusterSurvey } from '../../src/tools/diagnose/cluster-survey.js';
+import { clusterSurvey } from '../../src/diagnose/cluster-survey.js';
 import { openSim, reopen, TINY } from '../engine/db-fixture.js';
 import { leaderStatus, regionStatus, statusesOf } from '../client/admin/node-statuses.js';
 

@@ -22,7 +22,7 @@ import { pruneStore, pruneWith } from '../../src/backup/prune-backups.js';
 import { startNode } from '../../src/node/store/node.js';
 import { ClusterState } from '../../src/raftstore/cluster/cluster-state.js';
 import { StoreTimestamps } from '../../src/raftstore/time/store-timestamps.js';
-import { ClusterSurveyor } from '../../src/tools/diagnose/cluster-surveyor.js';
+import { ClusterSurveyor } from '../../src/diagnose/cluster-surveyor.js';
 import { SplitWorld } from '../client/split-world.js';
 import { all, patch } from '../patch.js';
 import { ENGINE, regionsCutAt, type SimulatedWorld } from '../simulated-world.js';

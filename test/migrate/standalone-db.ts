@@ -9,7 +9,7 @@ import { createSimEnv, type SimEnv } from '../../src/sim/env/sim-env.js';
 import type { Pd } from '../../src/rpc/messages/pd.js';
 import { silentTransport } from '../../src/rpc/net/silent-transport.js';
 import { openStore, type OpenedStore } from '../../src/raftstore/lifecycle/open-store.js';
-import type { StoredRow } from '../../src/api/row-store.js';
+import type { StoredRow } from '../../src/transfer/rows/row-store.js';
 import { putCall } from '../raftstore/store-group.js';
 import { TINY } from '../engine/db-fixture.js';
 

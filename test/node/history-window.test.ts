@@ -9,7 +9,7 @@ import { timestampOf } from '../../src/raftstore/region/timestamp.js';
 import { SafePoint } from '../../src/raftstore/txn/safe-point.js';
 import { BLANK_RECORD } from '../../src/rpc/messages/cluster-record.js';
 import { SeedHooks } from '../../src/sim/hooks.js';
-import { readKeptHistory } from '../../src/tools/inspect/kept-history.js';
+import { readKeptHistory } from '../../src/diagnose/inspect/kept-history.js';
 import { text } from '../client/intercept.js';
 import { SplitWorld } from '../client/split-world.js';
 

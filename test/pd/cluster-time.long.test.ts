@@ -6,7 +6,7 @@ import { Registry } from '../../src/pd/registry.js';
 import { ALL_KEYS } from '../../src/redis/backend.js';
 import { ClusterBackend } from '../../src/redis/backend/cluster/cluster-backend.js';
 import { callOnce } from '../../src/rpc/net/call-once.js';
-import { clusterSurvey } from '../../src/tools/diagnose/cluster-survey.js';
+import { clusterSurvey } from '../../src/diagnose/cluster-survey.js';
 import { patch } from '../patch.js';
 import { addressOf, TimeWorld } from './time-world.js';
 

@@ -3,7 +3,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
 import { observedRegions } from '../../../src/client/admin/cluster-status.js';
-import { healthProblem } from '../../../src/tools/playground/playground-health.js';
+import { healthProblem } from '../../../src/diagnose/readiness.js';
 import { type Cluster, withCluster } from '../../lib/cluster.js';
 import { addressOf } from '../../lib/proxy.js';
 import type { Fault } from './faults.js';

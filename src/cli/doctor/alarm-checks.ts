@@ -1,5 +1,5 @@
 /** Turns the alarms of nodes into the doctor's findings, one for each kind. The id of a finding is that kind. */
-import type { AlarmSurvey } from '../../base/survey.js';
+import type { AlarmSurvey } from '../../diagnose/survey.js';
 import { formatDuration } from '../format/units.js';
 import type { Finding } from './diagnosis.js';
 

@@ -3,7 +3,7 @@
  * explains the first of them.
  */
 import { shellWord } from '../../base/shell-word.js';
-import type { ClusterSurvey, RegionTrouble } from '../../base/survey.js';
+import type { ClusterSurvey, RegionTrouble } from '../../diagnose/survey.js';
 import { formatCountOf, formatDuration } from '../format/units.js';
 import { alarmFindings } from './alarm-checks.js';
 import { type Diagnosis, diagnosisOf, type Finding } from './diagnosis.js';

@@ -1,5 +1,5 @@
 /** Checks the free disk space of a workdir, process or store, with the thresholds of the alert rules. */
-import type { DiskSurvey } from '../../base/survey.js';
+import type { DiskSurvey } from '../../diagnose/survey.js';
 import { formatBytes } from '../format/units.js';
 import type { Finding } from './diagnosis.js';
 

@@ -1,6 +1,6 @@
 /** Derives the doctor's findings from the stats of a process, without I/O. The thresholds match monitoring/nokv-rules.yml. */
 import { shellWord } from '../../base/shell-word.js';
-import type { AlarmSurvey } from '../../base/survey.js';
+import type { AlarmSurvey } from '../../diagnose/survey.js';
 import { formatCountOf, formatDuration } from '../format/units.js';
 import { p99Ms, syncHistograms } from '../reports/latency.js';
 import { numberAt, type ShownStats, textAt, valueAt } from '../reports/stats-text.js';

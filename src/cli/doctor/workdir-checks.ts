@@ -4,7 +4,7 @@
  */
 import { MIB } from '../../base/limits.js';
 import { shellWord } from '../../base/shell-word.js';
-import type { WorkdirSurvey } from '../../base/survey.js';
+import type { WorkdirSurvey } from '../../diagnose/survey.js';
 import { formatBytes, formatPercent } from '../format/units.js';
 import { type Diagnosis, diagnosisOf, type Finding } from './diagnosis.js';
 import { checkDisk } from './disk-check.js';

@@ -1,5 +1,5 @@
 /** The `nokv top` view of a cluster: its stores, and the unhealthy or busiest regions. */
-import type { ClusterSurvey, RegionSurvey, StoreSurvey } from '../../base/survey.js';
+import type { ClusterSurvey, RegionSurvey, StoreSurvey } from '../../diagnose/survey.js';
 import { formatBytes, formatCountOf } from '../format/units.js';
 import { bytes } from '../reports/stats-text.js';
 import { shortened } from '../format/table.js';

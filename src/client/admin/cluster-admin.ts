@@ -8,7 +8,7 @@
  */
 import type { Catalog } from '../../auth/catalog.js';
 import type { Env } from '../../base/env.js';
-import type { ControlPlaneMember } from '../../base/survey.js';
+import type { ControlPlaneMember } from '../../diagnose/survey.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import type { Call, Result } from '../../rpc/messages/calls.js';
 import type { DefaultIsolation } from '../../rpc/messages/cluster-record.js';

@@ -16,7 +16,7 @@ import {
   readText,
 } from '../../cli/command/measuring-command.js';
 import { ClusterAdmin } from '../../client/admin/cluster-admin.js';
-import { reportRegions } from '../../tools/diagnose/region-report.js';
+import { reportRegions } from '../../diagnose/region-report.js';
 import { connectTo } from '../../client/connect-to.js';
 import { loadOptions } from '../../api/open-workdir.js';
 

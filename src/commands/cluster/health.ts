@@ -20,7 +20,7 @@ export default class ClusterHealth extends InspectingCommand<typeof ClusterHealt
   };
 
   override async run(): Promise<{ is_healthy: boolean; problem: string }> {
-    const { Playground } = await import('../../tools/playground/playground.js');
+    const { Playground } = await import('../../playground/playground.js');
     const cluster = Playground.open(this.flags.home);
     const problem = await cluster.untilHealthy(this.flags.wait);
     if (problem === '') await this.text('healthy');

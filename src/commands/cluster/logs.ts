@@ -29,8 +29,8 @@ export default class ClusterLogs extends BaseCommand<typeof ClusterLogs> {
 
   override async run(): Promise<void> {
     const [{ Playground }, { LogTail }] = await Promise.all([
-      import('../../tools/playground/playground.js'),
-      import('../../tools/playground/log-tail.js'),
+      import('../../playground/playground.js'),
+      import('../../playground/log-tail.js'),
     ]);
     const cluster = Playground.open(this.flags.home);
     const { node } = this.args;

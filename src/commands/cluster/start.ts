@@ -14,7 +14,7 @@ export default class ClusterStart extends InspectingCommand<typeof ClusterStart>
   static override flags = { home: homeFlag };
 
   override async run(): Promise<{ started: readonly string[] }> {
-    const { Playground } = await import('../../tools/playground/playground.js');
+    const { Playground } = await import('../../playground/playground.js');
     const cluster = Playground.open(this.flags.home);
     const { node } = this.args;
     const started = await cluster.start(node);

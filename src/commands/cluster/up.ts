@@ -10,7 +10,7 @@ import {
 } from '../../cli/flags/cluster-flags.js';
 import { durationFlag } from '../../cli/flags/common-flags.js';
 import { formatDuration } from '../../cli/format/units.js';
-import type { PlaygroundNode } from '../../tools/playground/playground.js';
+import type { PlaygroundNode } from '../../playground/playground.js';
 
 interface Result {
   readonly home: string;
@@ -61,8 +61,8 @@ export default class ClusterUp extends BaseCommand<typeof ClusterUp> {
     const { flags, signal } = this;
     const startMs = performance.now();
     const [{ Playground }, { watchNodes }, { cacheOptionsOf }] = await Promise.all([
-      import('../../tools/playground/playground.js'),
-      import('../../tools/playground/watch-nodes.js'),
+      import('../../playground/playground.js'),
+      import('../../playground/watch-nodes.js'),
       import('../../node/redis/cache-options.js'),
     ]);
     if (process.env['NOKV_SECRET'] || process.env['NOKV_SECRET_FILE']) {

@@ -1,7 +1,7 @@
 import { formatBytes } from '../../cli/format/units.js';
 import { workdirFlag } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
-import { checkManifest } from '../../tools/inspect/workdir.js';
+import { checkManifest } from '../../diagnose/inspect/workdir.js';
 
 export default class ManifestCheck extends InspectingCommand<typeof ManifestCheck> {
   static override summary = 'Check the manifest and the files that it references.';

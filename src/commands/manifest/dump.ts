@@ -3,7 +3,7 @@ import { formatBytes, formatTime } from '../../cli/format/units.js';
 import { keyFormatFlag, workdirFlag } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { formatRange } from '../../cli/format/key-format.js';
-import { dumpManifest } from '../../tools/inspect/workdir.js';
+import { dumpManifest } from '../../diagnose/inspect/workdir.js';
 
 type Dump = ReturnType<typeof dumpManifest>;
 type Edit = Dump['edits'][number];

@@ -1,7 +1,7 @@
 import { formatBytes } from '../../cli/format/units.js';
 import { workdirFlag } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
-import { readManifestState } from '../../tools/inspect/workdir.js';
+import { readManifestState } from '../../diagnose/inspect/workdir.js';
 
 type Report = ReturnType<typeof readManifestState>;
 

@@ -42,7 +42,7 @@ export default class MigratePlan extends InspectingCommand<typeof MigratePlan> {
   }
 
   async #check(): Promise<readonly Finding[]> {
-    const { checkWorkdir } = await import('../../tools/inspect/workdir.js');
+    const { checkWorkdir } = await import('../../diagnose/inspect/workdir.js');
     const { findings } = await checkWorkdir(this.flags.workdir, { signal: this.signal });
     return findings;
   }

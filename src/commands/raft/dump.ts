@@ -1,7 +1,7 @@
 import { integer } from '@oclif/core/flags';
 import { workdirFlag } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
-import type { DumpedPart } from '../../tools/inspect/raft-dump.js';
+import type { DumpedPart } from '../../diagnose/inspect/raft-dump.js';
 
 export default class RaftDump extends InspectingCommand<typeof RaftDump> {
   static override summary = 'Print every record of the Raft log of a node.';
@@ -22,7 +22,7 @@ export default class RaftDump extends InspectingCommand<typeof RaftDump> {
   };
 
   override async run(): Promise<void> {
-    const { dumpRaftLog } = await import('../../tools/inspect/raft-dump.js');
+    const { dumpRaftLog } = await import('../../diagnose/inspect/raft-dump.js');
     const records = dumpRaftLog(this.flags.workdir).slice(0, this.flags.limit);
     for (const record of records) {
       this.signal.throwIfAborted();

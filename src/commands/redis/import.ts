@@ -11,21 +11,21 @@ import { formatBytes, formatCount, formatCountOf, formatDuration } from '../../c
 import { startProgress } from '../../cli/io/progress.js';
 import { openSource } from '../../cli/io/source.js';
 import { StoredSource } from '../../cli/io/stored-source.js';
-import { type AofFiles, isBaseName } from '../../tools/redis-import/aof-files.js';
+import { type AofFiles, isBaseName } from '../../transfer/redis-import/aof-files.js';
 import {
   type Survey,
   type SurveyOptions,
   surveyForTarget,
   surveyRdb,
   writeRdb,
-} from '../../tools/redis-import/import-rdb.js';
+} from '../../transfer/redis-import/import-rdb.js';
 import {
   aofFilesOf,
   downloadFrom,
   openTarget,
   replayFiles,
-} from '../../tools/redis-import/open-import.js';
-import { parseRedisUrl, type RedisUrl } from '../../tools/redis-import/redis-url.js';
+} from '../../transfer/redis-import/open-import.js';
+import { parseRedisUrl, type RedisUrl } from '../../transfer/redis-import/redis-url.js';
 import type { RedisStore } from '../../node/redis/redis-store.js';
 
 const SOURCE = 'SOURCE';

@@ -8,7 +8,7 @@ import { digestText } from '../../engine/digest/row-digest.js';
 import { openDb } from '../../engine/db.js';
 import { createNodeEnv } from '../../index.js';
 import type { KeySpan } from '../../client/admin/compare-replicas.js';
-import { digestDatabase } from '../../api/digest-database.js';
+import { digestDatabase } from '../../migrate/digest-database.js';
 import { FAMILIES, type FamilyTotals, sumOfFamilies } from '../../engine/digest/family-totals.js';
 import type { ClusterFlags } from '../../client/connect-to.js';
 import type { ClusterDigest, NodeDigest } from '../../client/admin/digest-regions.js';

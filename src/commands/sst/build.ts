@@ -21,9 +21,9 @@ import {
   openTableWriter,
   type TableWriterOptions,
 } from '../../index.js';
-import { buildTables } from '../../tools/transfer/build-tables.js';
-import { DbRows } from '../../tools/transfer/db-rows.js';
-import { importLines } from '../../tools/transfer/import.js';
+import { buildTables } from '../../transfer/build-tables.js';
+import { DbRows } from '../../transfer/rows/db-rows.js';
+import { importLines } from '../../transfer/import.js';
 
 /** The result, as --json prints it. */
 interface BuildSummary {

@@ -5,7 +5,7 @@ import { columnFamilyFlag, keyFormatFlag, valueFormatFlag } from '../../cli/flag
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { checkJsonBytes } from '../../cli/format/json-limit.js';
 import { parseBound, parseKey } from '../../cli/format/key-format.js';
-import { dumpTable } from '../../tools/inspect/workdir.js';
+import { dumpTable } from '../../diagnose/inspect/workdir.js';
 
 const JSON_HINT = 'Omit --json, or give --keys-only';
 

@@ -168,7 +168,7 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
     try {
       const { env, tree } = db.parts;
       if (tree.formatVersion < FORMAT_REDIS_7_4) {
-        const { refuseNewLayoutsIn } = await import('../../tools/transfer/check-layouts.js');
+        const { refuseNewLayoutsIn } = await import('../../transfer/check-layouts.js');
         await refuseNewLayoutsIn(env, files, signal);
       }
       return await db.ingest(files, { move, verify, signal });

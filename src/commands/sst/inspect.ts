@@ -4,7 +4,7 @@ import { formatBytes, formatCount, formatTime } from '../../cli/format/units.js'
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { formatRange } from '../../cli/format/key-format.js';
 import { requireWorkdir } from '../../cli/flags/one-of.js';
-import { readTableFile, readTables } from '../../tools/inspect/workdir.js';
+import { readTableFile, readTables } from '../../diagnose/inspect/workdir.js';
 
 type Report = ReturnType<typeof readTables>;
 type Table = Report['tables'][number];

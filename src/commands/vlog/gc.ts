@@ -3,7 +3,7 @@ import { optionsFlag, ratioFlag, workdirFlag } from '../../cli/flags/common-flag
 import { formatBytes } from '../../cli/format/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { SEGMENT_COLUMNS, segmentRow } from '../../cli/reports/segment-table.js';
-import { collectValueLog, planCollection } from '../../tools/inspect/workdir.js';
+import { collectValueLog, planCollection } from '../../diagnose/inspect/workdir.js';
 
 type Collection = Awaited<ReturnType<typeof collectValueLog>>;
 

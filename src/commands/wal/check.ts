@@ -3,7 +3,7 @@ import { optionalWorkdirFlag } from '../../cli/flags/common-flags.js';
 import { formatBytes, formatCount } from '../../cli/format/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { requireWorkdir } from '../../cli/flags/one-of.js';
-import { checkLogFile, checkLogs } from '../../tools/inspect/workdir.js';
+import { checkLogFile, checkLogs } from '../../diagnose/inspect/workdir.js';
 
 type Report = ReturnType<typeof checkLogs>;
 

@@ -10,7 +10,7 @@ import { formatCountOf } from '../../cli/format/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { checkJsonBytes } from '../../cli/format/json-limit.js';
 import { requireWorkdir } from '../../cli/flags/one-of.js';
-import { dumpLogFile, dumpLogs } from '../../tools/inspect/workdir.js';
+import { dumpLogFile, dumpLogs } from '../../diagnose/inspect/workdir.js';
 
 type Dump = ReturnType<typeof dumpLogs>;
 type DumpedRecord = Dump['records'] extends Iterable<infer Item> ? Item : never;

@@ -2,7 +2,7 @@
 import { reachCluster } from '../../client/routing/reach-cluster.js';
 import { DATABASES } from '../../redis/keyspace/row-keys.js';
 import { RedisError } from '../../redis/protocol/reply.js';
-import type { RespReply, RedisConnection } from '../../tools/redis-import/redis-connection.js';
+import type { RespReply, RedisConnection } from '../../transfer/redis-import/redis-connection.js';
 import { Counter } from '../check/counter.js';
 import { connectToRedis, outcomeOfError, serveRedis } from '../nokv/gateway.js';
 import { REDIS_PREFIX, secondaryOf } from '../workloads/keys.js';

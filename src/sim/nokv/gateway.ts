@@ -12,7 +12,7 @@ import { GatewayConfig, type GatewayConfigInput } from '../../redis/config.js';
 import { Gateway } from '../../redis/gateway.js';
 import type { RedisError } from '../../redis/protocol/reply.js';
 import type { ServerFacts } from '../../redis/session/client.js';
-import { RedisConnection, type RedisServer } from '../../tools/redis-import/redis-connection.js';
+import { RedisConnection, type RedisServer } from '../../transfer/redis-import/redis-connection.js';
 
 const ADDRESS = { host: '127.0.0.1', port: 6379 };
 const SERVER: RedisServer = {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { digestText } from '../../../src/engine/digest/row-digest.js';
 import type { Db } from '../../../src/engine/db.js';
-import { digestDatabase } from '../../../src/api/digest-database.js';
+import { digestDatabase } from '../../../src/migrate/digest-database.js';
 import { type FamilyTotals, sumOfFamilies } from '../../../src/engine/digest/family-totals.js';
 import { type DigestNodes, digestRegions } from '../../../src/client/admin/digest-regions.js';
 import type { Call, RpcResponse } from '../../../src/rpc/messages/calls.js';

@@ -1,7 +1,7 @@
 /** What the diagnostic commands tell a user who lacks the role monitor. */
 import { expect, it } from 'vitest';
 import { diagnoseCluster } from '../../../src/cli/doctor/cluster-checks.js';
-import { ClusterSurveyor } from '../../../src/tools/diagnose/cluster-surveyor.js';
+import { ClusterSurveyor } from '../../../src/diagnose/cluster-surveyor.js';
 import { credentialsOf, SecuredWorld } from './secured-world.js';
 
 it('denies a survey, instead of reporting that PD is down', async () => {

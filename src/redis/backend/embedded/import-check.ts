@@ -5,7 +5,7 @@ import { NO_EXPIRY } from '../../backend.js';
 import { idOfValue, isChunkedHead, isHead } from '../../keyspace/head.js';
 import { LIBRARY_ROWS } from '../../keyspace/row-keys.js';
 import { earliestExpiryOf } from '../../types/table/table-body.js';
-import type { RowStore, RowWrite } from '../../../api/row-store.js';
+import type { RowStore, RowWrite } from '../../../transfer/rows/row-store.js';
 import { familyOfRow } from '../local-rows.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
 import { isLocalId } from '../../keyspace/element-keys.js';

@@ -2,7 +2,7 @@
  * The workload of the backup scenario, and the audit of a restored state. Each transfer of a bank also writes a receipt in another column
  * family and replaces a ticket in the third, so that a lost, torn or misplaced change shows in the rows.
  */
-import type { RowStore } from '../../../api/row-store.js';
+import type { RowStore } from '../../../transfer/rows/row-store.js';
 import type { Env } from '../../../base/env.js';
 import type { Prng } from '../../../base/prng.js';
 import { type ClusterClient, connectWithEnv } from '../../../client/index.js';

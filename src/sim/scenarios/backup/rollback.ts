@@ -4,7 +4,7 @@
  */
 import type { Prng } from '../../../base/prng.js';
 import { connectWithEnv } from '../../../client/index.js';
-import { ClusterRows } from '../../../tools/cluster-rows.js';
+import { ClusterRows } from '../../../transfer/rows/cluster-rows.js';
 import { Storm } from '../../faults/storm.js';
 import { pick } from '../../pick.js';
 import { Violation } from '../../violation.js';

@@ -5,7 +5,7 @@ import { reachCluster, type ReachedCluster } from '../../../client/routing/reach
 import { type ByteClient, EncodedClient } from '../../../client/typed/encoded-client.js';
 import type { Workers } from '../../../redis/backend/worker/worker-call.js';
 import { RedisError } from '../../../redis/protocol/reply.js';
-import type { RedisConnection } from '../../../tools/redis-import/redis-connection.js';
+import type { RedisConnection } from '../../../transfer/redis-import/redis-connection.js';
 import { connectToRedis, type ServedRedis, serveRedis } from '../../nokv/gateway.js';
 import type { ScenarioRun } from '../scenario.js';
 import type { Caller } from './calls.js';

@@ -5,7 +5,7 @@
 import { NokvError } from '../../../base/errors.js';
 import type { Prng } from '../../../base/prng.js';
 import { RedisError } from '../../../redis/protocol/reply.js';
-import type { Call, RespReply } from '../../../tools/redis-import/redis-connection.js';
+import type { Call, RespReply } from '../../../transfer/redis-import/redis-connection.js';
 import { pick } from '../../pick.js';
 import { Ledger, type Operation } from './ledger.js';
 import type { Site, Workload } from './site.js';

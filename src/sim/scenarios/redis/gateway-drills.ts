@@ -1,6 +1,6 @@
 /** Drills in which a gateway must not destroy data on a guess. They need true clocks and an almost empty database, so they run first. */
 import { reachCluster } from '../../../client/routing/reach-cluster.js';
-import type { RedisConnection } from '../../../tools/redis-import/redis-connection.js';
+import type { RedisConnection } from '../../../transfer/redis-import/redis-connection.js';
 import { connectToRedis, serveRedis } from '../../nokv/gateway.js';
 import { Violation } from '../../violation.js';
 import type { Drill } from './drills.js';

@@ -2,7 +2,7 @@
  * A workload of the scenario `redis`. Producers push unique jobs to a list, and workers of both gateways wait for them without a timeout.
  * No job may arrive twice or vanish, and no worker may stay blocked while the list has a job.
  */
-import type { Call } from '../../../tools/redis-import/redis-connection.js';
+import type { Call } from '../../../transfer/redis-import/redis-connection.js';
 import { pick } from '../../pick.js';
 import { Violation } from '../../violation.js';
 import type { Site, Workload } from './site.js';

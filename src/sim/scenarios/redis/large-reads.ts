@@ -7,7 +7,7 @@ import type {
   Call,
   RedisConnection,
   RespReply,
-} from '../../../tools/redis-import/redis-connection.js';
+} from '../../../transfer/redis-import/redis-connection.js';
 import { connectToRedis, serveRedis } from '../../nokv/gateway.js';
 import { pick } from '../../pick.js';
 import { Violation } from '../../violation.js';

@@ -11,7 +11,7 @@ import type {
   Call,
   RedisConnection,
   RespReply,
-} from '../../../tools/redis-import/redis-connection.js';
+} from '../../../transfer/redis-import/redis-connection.js';
 import { connectToRedis, inlineWorkers, outcomeOfError, serveRedis } from '../../nokv/gateway.js';
 import { Violation } from '../../violation.js';
 import type { Machine } from '../../world/machine.js';

@@ -9,7 +9,7 @@ import type {
   Call,
   RedisConnection,
   RespReply,
-} from '../../../tools/redis-import/redis-connection.js';
+} from '../../../transfer/redis-import/redis-connection.js';
 import type { Store } from '../../cluster.js';
 import {
   connectToRedis,

@@ -19,7 +19,7 @@ import { drawPlan, type Plan } from '../../../../src/sim/plan.js';
 import { RECOVER } from '../../../../src/sim/scenarios/recover.js';
 import { runScenario, type ScenarioRun } from '../../../../src/sim/scenarios/scenario.js';
 import type { Machine } from '../../../../src/sim/world/machine.js';
-import { ClusterSurveyor } from '../../../../src/tools/diagnose/cluster-surveyor.js';
+import { ClusterSurveyor } from '../../../../src/diagnose/cluster-surveyor.js';
 import { reachCluster } from '../../../../src/client/routing/reach-cluster.js';
 import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
 import { run as runRedis } from '../../../redis/keyspace/keyspace-fixture.js';

@@ -11,7 +11,7 @@ import { parseLibrary } from '../../../../src/redis/scripting/functions/library.
 import {
   ImportLoader,
   storeLibraries,
-} from '../../../../src/tools/redis-import/import-libraries.js';
+} from '../../../../src/transfer/redis-import/import-libraries.js';
 import { ScriptFixture } from '../../scripting/script-fixture.js';
 import { OneNodeCluster } from './cluster-fixture.js';
 

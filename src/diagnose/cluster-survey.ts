@@ -1,0 +1,201 @@
+/** Builds the summary of a cluster for `nokv doctor` and `nokv top`, from the node statuses and PD's report. Pure. */
+import { readableKey } from '../base/escaped-text.js';
+import type {
+  ClusterSurvey,
+  ControlPlaneMember,
+  RegionSurvey,
+  RegionTrouble,
+  StoreSurvey,
+} from './survey.js';
+import { reserveFor } from '../engine/write/disk-room.js';
+import { WAITS_TO_BE_ADDED } from '../raftstore/region/bootstrap-agreement.js';
+import { wallMsOf } from '../raftstore/region/timestamp.js';
+import type { StoresReport } from '../rpc/messages/pd.js';
+import type { NodeStatus, RegionStatus } from '../rpc/messages/status.js';
+import { REGION_BYTES } from '../raftstore/admin/split.js';
+import { clockSurvey, timeOffsetOf } from './clock-survey.js';
+import { cutOffVoters, REPLICAS_WANTED } from './explain-replicas.js';
+import { explainRegion, OLD_LOCK_MS } from './explain-region.js';
+import {
+  addressesOf,
+  answeringStores,
+  replicaHealthOf,
+  problemsOf,
+} from '../client/admin/replica-health.js';
+import { leads } from './readiness.js';
+import {
+  type ObservedRegion,
+  observedRegions,
+  type Statuses,
+} from '../client/admin/cluster-status.js';
+import { alarmTexts, nodeNameOf } from '../rpc/messages/alarm-text.js';
+import { pdStoreId } from '../rpc/pd-region.js';
+import { gapsOf } from './key-gaps.js';
+import type { ProbeResult } from './probe-cluster.js';
+import { corruptRegions, stalledRepairs } from './stalled-repairs.js';
+
+/** PD's report, or the error that prevented it. Undefined if the cluster has no PD. */
+export type ControlPlaneAnswer = StoresReport | Error | undefined;
+
+/** What only the doctor collects, because it takes longer and wakes hibernating regions. */
+export interface Examination extends Omit<ProbeResult, 'statuses'> {
+  /** The statuses of the PD members that answer. */
+  readonly members: readonly NodeStatus[];
+  /** True if a recovery has ever banned stores of the cluster. */
+  readonly isRecovered?: boolean;
+}
+
+export function clusterSurvey(
+  statuses: Statuses,
+  answer: ControlPlaneAnswer,
+  wallMs: number,
+  controlPlaneMembers: readonly ControlPlaneMember[] = [],
+  examination?: Examination,
+): ClusterSurvey {
+  const nowMs = wallMs + timeOffsetOf(statuses);
+  const report = answer instanceof Error ? undefined : answer;
+  const operators = report?.operators ?? [];
+  const regions = observedRegions(statuses).filter(({ replicas }) =>
+    replicas.some(({ status }) => isInUse(status)),
+  );
+  const stores = storeSurveys(statuses, regions, report);
+  const controlPlane = report === undefined ? 'down' : 'up';
+  const surveyed = regionSurveys(statuses, regions, nowMs, examination?.isRecovered === true);
+  const nodes = [...statuses.values(), ...(examination?.members ?? [])].filter(
+    (node) => node !== undefined,
+  );
+  // When all stores answer, a gap may be a split that happened between their answers. An examination has ruled that out.
+  const areGapsReal =
+    examination !== undefined || regions.length === 0 || [...statuses.values()].includes(undefined);
+  return {
+    stores,
+    regions: surveyed,
+    gaps: areGapsReal ? gapsOf(regions) : [],
+    alarms: nodes.flatMap(({ storeId, alarms }) => alarmTexts(storeId, alarms)),
+    stalledRepairs: stalledRepairs(statuses, surveyed, operators),
+    corruptRegions: corruptRegions(statuses),
+    failedProbes: Array.from(examination?.failures ?? [], ([regionId, reason]) => ({
+      regionId,
+      reason,
+    })).sort((a, b) => a.regionId - b.regionId),
+    unchecked:
+      examination === undefined ? [] : uncheckedOf(nodes, examination, controlPlaneMembers),
+    controlPlane: answer === undefined ? 'none' : controlPlane,
+    controlPlaneError: answer instanceof Error ? answer.message : '',
+    controlPlaneMembers,
+    clocks: clockSurvey(statuses),
+    blockedMoves: operators
+      .filter(({ state }) => state === 'refused')
+      .map(({ regionId, reason }) => `region ${regionId}: ${reason}`),
+    explain: (regionId) =>
+      explainRegion(statuses, {
+        regionId,
+        cluster: '',
+        nowMs,
+        regionBytes: REGION_BYTES,
+        operators,
+      })?.findings.map(({ text }) => text) ?? [],
+  };
+}
+
+function uncheckedOf(
+  nodes: readonly NodeStatus[],
+  { notWritten, members }: Examination,
+  listed: readonly ControlPlaneMember[],
+): string[] {
+  const older = nodes
+    .filter(({ alarms }) => alarms === undefined)
+    .map(({ storeId }) => nodeNameOf(storeId));
+  const unreached = listed.filter(
+    ({ id, isUp }) => isUp && members.every(({ storeId }) => storeId !== pdStoreId(id)),
+  );
+  return [
+    ...(notWritten.length === 0
+      ? []
+      : [`writes to ${notWritten.length} of the regions, whose leaders have no contact with PD`]),
+    ...(older.length === 0
+      ? []
+      : [`the alarms of nodes that run an older release: ${older.join(', ')}`]),
+    ...unreached.map(
+      ({ id, address }) =>
+        `the alarms of PD member ${id}, which cannot be reached from here at ${address}`,
+    ),
+  ];
+}
+
+/** False for a replica that was removed, and for an uninitialized peer that waits for a split or to be added. */
+const isInUse = ({ role, problem }: RegionStatus): boolean =>
+  role !== 'removed' && problem !== WAITS_TO_BE_ADDED;
+
+function storeSurveys(
+  statuses: Statuses,
+  regions: readonly ObservedRegion[],
+  report: StoresReport | undefined,
+): StoreSurvey[] {
+  const reported = new Map(report?.stores.map((store) => [store.storeId, store]));
+  const addresses = new Map(addressesOf(statuses));
+  for (const [id, { address }] of reported) if (!addresses.has(id)) addresses.set(id, address);
+  const members = new Set(
+    regions.flatMap(({ best }) => best.status.members.map(({ storeId }) => storeId)),
+  );
+  const stores: StoreSurvey[] = [];
+  for (const [id, address] of addresses) {
+    const answer = statuses.get(address);
+    const status = answer?.storeId === id ? answer : undefined;
+    const state = reported.get(id)?.state;
+    // Nodes keep the addresses of stores that were drained and shut down. Those are not reported as down.
+    const isRetired = !members.has(id) && (state ?? 'drained') === 'drained';
+    if (status === undefined && isRetired) continue;
+    const own = status?.regions.filter(isInUse) ?? [];
+    const led = own.filter(({ role }) => role === 'leader');
+    const bytes = own.reduce((sum, region) => sum + region.bytes, 0);
+    stores.push({
+      id,
+      address,
+      state: status === undefined ? 'down' : (state ?? 'up'),
+      regions: own.length,
+      leaders: led.length,
+      bytes,
+      freeBytes: status === undefined || status.freeBytes === 0 ? null : status.freeBytes,
+      reserveBytes: reserveFor(bytes),
+      reads: led.reduce((sum, { traffic }) => sum + traffic.reads, 0),
+      writes: led.reduce((sum, { traffic }) => sum + traffic.writes, 0),
+    });
+  }
+  return stores.sort((a, b) => a.id - b.id);
+}
+
+function regionSurveys(
+  statuses: Statuses,
+  regions: readonly ObservedRegion[],
+  nowMs: number,
+  isRecovered: boolean,
+): RegionSurvey[] {
+  const [addresses, answering] = [addressesOf(statuses), answeringStores(statuses)];
+  return regions.map((region) => {
+    const { status, storeId } = region.best;
+    const { start, bytes, traffic, oldestLock } = status;
+    const members = replicaHealthOf(region, addresses, answering);
+    const isLed = leads(status);
+    // Replica problems are omitted for a region without a leader, because they cannot be fixed until it has one.
+    const troubles: RegionTrouble[] = [...problemsOf(isLed, isLed ? members : [])];
+    if (isLed && cutOffVoters(status, members).length > 0) troubles.push('cut-off-peer');
+    const voters = members.filter(({ isVoter }) => isVoter).length;
+    if (isLed && voters < Math.min(REPLICAS_WANTED, members.length)) troubles.push('few-voters');
+    // A recovery leaves too few stores, but no store that is down. PD does not report how many replicas it wants.
+    if (isLed && isRecovered && members.length < REPLICAS_WANTED) troubles.push('not-redundant');
+    else if (isLed && members.length < Math.min(REPLICAS_WANTED, answering.size))
+      troubles.push('few-replicas');
+    if (isLed && oldestLock !== 0 && nowMs - wallMsOf(oldestLock) >= OLD_LOCK_MS)
+      troubles.push('old-lock');
+    return {
+      id: region.regionId,
+      start: start === undefined ? '' : readableKey(start),
+      leader: isLed ? storeId : null,
+      bytes,
+      reads: traffic.reads,
+      writes: traffic.writes,
+      troubles,
+    };
+  });
+}

@@ -1,0 +1,146 @@
+/** Explains the state of one region in sentences, and suggests commands that fix its problems. Pure. */
+import { readableKey } from '../base/escaped-text.js';
+import { MIB } from '../base/limits.js';
+import { WAITS_TO_BE_ADDED } from '../raftstore/region/bootstrap-agreement.js';
+import { OVERLOAD_MAX } from '../raftstore/region/split-key.js';
+import { wallMsOf } from '../raftstore/region/timestamp.js';
+import { alarmTexts } from '../rpc/messages/alarm-text.js';
+import { explainLeader, explainReplicas } from './explain-replicas.js';
+import {
+  addressesOf,
+  answeringStores,
+  replicaHealthOf,
+} from '../client/admin/replica-health.js';
+import { explainScheduling } from './explain-scheduling.js';
+import type { ExplainRequest, Finding, RegionCase } from './region-case.js';
+import { observedRegions, type Statuses } from '../client/admin/cluster-status.js';
+
+export interface Explanation {
+  readonly region: number;
+  /** The region's range, stores, leader, size and traffic, in one line. */
+  readonly summary: string;
+  /** Troubles come before notes. Empty if nothing is wrong. */
+  readonly findings: readonly Finding[];
+}
+
+/** A lock that is older than this is reported. A live client may take this long for a transaction. */
+export const OLD_LOCK_MS = 60_000;
+const KEY_LENGTH_MAX = 60;
+
+/** Returns undefined if no node that answers has the region. */
+export function explainRegion(
+  statuses: Statuses,
+  request: ExplainRequest,
+): Explanation | undefined {
+  const region = observedRegions(statuses).find(({ regionId }) => regionId === request.regionId);
+  if (region === undefined) return undefined;
+  const addresses = addressesOf(statuses);
+  const answering = answeringStores(statuses);
+  const hosts = new Map(
+    [...statuses.values()].flatMap((status) => (status ? [[status.storeId, status.host]] : [])),
+  );
+  const members = replicaHealthOf(region, addresses, answering);
+  const found: RegionCase = { request, region, members, addresses, answering, hosts };
+  if (members.length === 0) return { ...explainUninitialized(found), region: request.regionId };
+  const findings = [
+    ...explainLeader(found),
+    ...explainAlarms(statuses, found),
+    ...explainReplicas(found),
+    ...explainMerge(found),
+    ...explainScheduling(found),
+    ...explainLocks(found),
+    ...explainSize(found),
+    ...explainHistory(found),
+  ];
+  const isTrouble = ({ kind }: Finding): number => Number(kind === 'trouble');
+  findings.sort((a, b) => isTrouble(b) - isTrouble(a));
+  return { region: request.regionId, summary: summaryOf(found), findings };
+}
+
+/** Lists the alarms about this region, and those that concern a whole store with one of its replicas. */
+function explainAlarms(statuses: Statuses, { region }: RegionCase): readonly Finding[] {
+  return region.replicas.flatMap(({ node, storeId }) => {
+    const alarms = statuses
+      .get(node)
+      ?.alarms?.filter(({ regionId }) => regionId === 0 || regionId === region.regionId);
+    return alarmTexts(storeId, alarms).map(({ kind, text }): Finding => ({
+      kind: 'trouble',
+      text: `Alarm ${kind}: ${text}.`,
+      run: '',
+    }));
+  });
+}
+
+/** Explains a region that has only uninitialized peers. */
+function explainUninitialized({ region }: RegionCase): Omit<Explanation, 'region'> {
+  const stores = region.replicas.map(({ storeId }) => storeId).join(', ');
+  const isLate = region.replicas.every(({ status }) => status.problem === WAITS_TO_BE_ADDED);
+  const text = isLate
+    ? 'The region has no keys: it was allocated for a split that did not happen, or its peers have not been added yet.'
+    : `The region is not initialized: ${region.best.status.problem}. All of its stores must be running for the first start.`;
+  const summary = `waits on store ${stores}`;
+  return { summary, findings: [{ kind: isLate ? 'note' : 'trouble', text, run: '' }] };
+}
+
+function summaryOf({ region }: RegionCase): string {
+  const { best } = region;
+  const { start, end, traffic, members, role } = best.status;
+  const from = start === undefined ? 'the first key' : shown(start);
+  const to = end === undefined ? 'the last one' : `before ${shown(end)}`;
+  const stores = members.map(({ storeId }) => storeId).sort((a, b) => a - b);
+  const some = stores.length === 1 ? 'store' : 'stores';
+  const leader = role === 'leader' ? `led by store ${best.storeId} at ${best.node}` : 'no leader';
+  const rates = `${traffic.writes} rows written and ${traffic.reads} read a second`;
+  const place = `from ${from} to ${to}, on ${some} ${stores.join(', ')}`;
+  return `${place}; ${leader}; ${sizeOf(bytesOf(region))}; ${rates}`;
+}
+
+const bytesOf = ({ replicas }: RegionCase['region']): number =>
+  Math.max(...replicas.map(({ status }) => status.bytes));
+
+const sizeOf = (bytes: number): string =>
+  bytes < MIB ? 'less than 1 MiB' : `${Math.round(bytes / MIB)} MiB`;
+
+function shown(key: Uint8Array): string {
+  const text = readableKey(key);
+  return text.length <= KEY_LENGTH_MAX ? text : `${text.slice(0, KEY_LENGTH_MAX)}...`;
+}
+
+function explainMerge({ region, members }: RegionCase): readonly Finding[] {
+  const { mergesInto } = region.best.status;
+  if (mergesInto === 0) return [];
+  const isWhole = members.every(({ condition }) => condition === 'well');
+  const text =
+    `The region is merging into region ${mergesInto}, and accepts no writes until the merge ends. ` +
+    'A merge is normally brief. It is rolled back if a replica of either region does not answer.';
+  return [{ kind: isWhole ? 'note' : 'trouble', text, run: '' }];
+}
+
+function explainLocks({ region, request }: RegionCase): readonly Finding[] {
+  const { oldestLock } = region.best.status;
+  const minutes = Math.floor((request.nowMs - wallMsOf(oldestLock)) / OLD_LOCK_MS);
+  if (oldestLock === 0 || minutes < 1) return [];
+  const text =
+    `A transaction that began ${minutes} min ago still has locks here. ` +
+    'They block requests for these rows and the removal of old versions. ' +
+    'A running client keeps its locks. If the client has died, a store resolves them within 30 seconds, provided that PD is reachable.';
+  return [{ kind: 'note', text, run: '' }];
+}
+
+function explainSize({ region, members, request }: RegionCase): readonly Finding[] {
+  const bytes = bytesOf(region);
+  if (bytes <= 1.5 * request.regionBytes) return [];
+  const isWhole = members.every(({ condition }) => condition !== 'silent');
+  const why = isWhole
+    ? `If the cluster has PD, the region splits automatically within seconds. One key group may grow ${OVERLOAD_MAX} times as large.`
+    : 'The region cannot split until all of its replicas answer.';
+  const text = `The region is larger than ${sizeOf(request.regionBytes)}, the split threshold unless --region-size sets another. ${why}`;
+  return [{ kind: 'note', text, run: '' }];
+}
+
+function explainHistory({ region, request }: RegionCase): readonly Finding[] {
+  if (!region.best.status.keepsHistory) return [];
+  const text = 'The region keeps all versions that an application wrote before the migration.';
+  const run = `nokv regions drop-history --region ${request.regionId} --cluster ${request.cluster}`;
+  return [{ kind: 'note', text, run }];
+}

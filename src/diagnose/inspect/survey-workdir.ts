@@ -1,0 +1,112 @@
+/**
+ * Collects the facts about a workdir for `nokv doctor`: its integrity, its use of space, and the process that has it open. It
+ * only reads.
+ */
+import type { Fs } from '../../base/env.js';
+import type { WorkdirSurvey } from '../survey.js';
+import { isCutOffRestore } from '../../engine/recovery/cut-off-restore.js';
+import { reserveFor, storedBytes } from '../../engine/write/disk-room.js';
+import { CURRENT_NAME, LOCK_NAME } from '../../engine/files/file-names.js';
+import { freeBytes } from '../../engine/write/free-bytes.js';
+import {
+  type CheckOptions,
+  listStrays,
+  mustHoldFiles,
+} from '../../engine/inspect/check-workdir.js';
+import { type Inspection, openInspection } from '../../engine/inspect/open-inspection.js';
+import { spaceReport } from '../../engine/inspect/space-report.js';
+import { PREPARING, readMode, STANDALONE } from '../../engine/files/mode-file.js';
+import { resolveOptions } from '../../engine/options.js';
+import { sightLock } from '../../env/lock/lock-sighting.js';
+import { createNodeEnv } from '../../env/node-env.js';
+import { isReadableByAll } from '../../env/private-files.js';
+import { checkWorkdir } from './workdir.js';
+
+export interface SurveyOptions extends CheckOptions {
+  /** Skips reading the contents of the tables, the value log and the Raft log. */
+  readonly isQuick?: boolean;
+}
+
+const LOCKED_STATES = {
+  alive: 'running',
+  dead: 'crashed',
+  unknown: 'locked',
+  copied: 'copied',
+} as const;
+
+/** `path` must be absolute. @throws NokvError NOKV_NOT_FOUND, ChangedError, IoError */
+export async function surveyWorkdir(
+  path: string,
+  options: SurveyOptions = {},
+): Promise<WorkdirSurvey> {
+  const env = createNodeEnv({ keepAccessTimes: true });
+  const isRestoring = env.fs.stat(path)?.isDirectory === true && isCutOffRestore(env.fs, path);
+  const check =
+    options.isQuick === true || isRestoring ? undefined : await checkWorkdir(path, options);
+  const inspection = openInspection(env, path, { withoutCurrent: true });
+  try {
+    if (!isRestoring) mustHoldFiles(inspection, 'check');
+    const lock = sightLock(env.fs.join(path, LOCK_NAME), env.host);
+    const state = lock === undefined ? unlockedState(inspection) : LOCKED_STATES[lock.state];
+    const role = roleOf(inspection);
+    listStrays(inspection);
+    const problems = isRestoring ? [] : (check?.findings ?? inspection.findings.all);
+    const orphans = new Set(
+      problems.filter(({ kind }) => kind === 'orphan').map(({ file }) => file),
+    );
+    const free = freeBytes(env, path);
+    return {
+      path,
+      sparePath: sparePath(env.fs, path),
+      state: isRestoring ? 'restoring' : state,
+      holder: lock?.holder ?? '',
+      role,
+      isReadableByAll: isReadableByAll(env.fs.join(path, CURRENT_NAME)),
+      problems,
+      freeBytes: free === Infinity ? null : free,
+      reserveBytes: reserveFor(storedBytes(inspection.version)),
+      totalBytes: sumBytes(inspection.files),
+      walBytes: inspection.wals.reduce((sum, wal) => sum + wal.validBytes, 0),
+      orphanBytes: sumBytes(inspection.files.filter(({ name }) => orphans.has(name))),
+      ...(check?.is_sound === true
+        ? reclaimable(inspection)
+        : { compactBytes: 0, collectBytes: 0 }),
+    };
+  } finally {
+    inspection.close();
+  }
+}
+
+function unlockedState({ manifest, version }: Inspection): WorkdirSurvey['state'] {
+  if (manifest.findings.some(({ kind }) => kind !== 'tail')) return 'unreadable';
+  return version.isCleanClose ? 'stopped' : 'crashed';
+}
+
+/** Derives the role from the mode file, which only nodes and migrations write. An unreadable mode file becomes a finding. */
+function roleOf({ fs, workdir, findings }: Inspection): WorkdirSurvey['role'] {
+  try {
+    const { mode } = readMode(fs, workdir);
+    if (mode === STANDALONE) return 'standalone';
+    if (mode === PREPARING) return 'migrating';
+  } catch (error) {
+    findings.addError(error);
+  }
+  return 'node';
+}
+
+function reclaimable(inspection: Inspection): Pick<WorkdirSurvey, 'compactBytes' | 'collectBytes'> {
+  const { actions } = spaceReport(inspection, resolveOptions({}).valueLogGcRatio);
+  const bytesOf = (name: string): number =>
+    actions.find(({ action }) => action === name)?.returns_bytes ?? 0;
+  return { compactBytes: bytesOf('compact'), collectBytes: bytesOf('vlog gc') };
+}
+
+function sparePath(fs: Fs, workdir: string): string {
+  let path = `${workdir}-repaired`;
+  for (let i = 2; fs.lstat(path) !== undefined; i++) path = `${workdir}-repaired-${i}`;
+  return path;
+}
+
+function sumBytes(files: Inspection['files']): number {
+  return files.reduce((sum, { bytes }) => sum + bytes, 0);
+}

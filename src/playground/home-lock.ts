@@ -1,0 +1,44 @@
+/**
+ * The lock that lets only one command at a time start, stop or delete the nodes of a playground. Two concurrent commands could
+ * start a node twice, or lose track of a process. The lock is released when its process exits.
+ */
+import type { DirectoryLock } from '../base/env.js';
+import { LockedError } from '../base/errors.js';
+import { createNodeEnv } from '../env/node-env.js';
+
+const { fs, clock } = createNodeEnv();
+
+/** The subfolder of the home folder that holds the lock's files. */
+export const HOME_LOCK_NAME = 'lock';
+
+/** How long to wait for the lock. Its holder may need this long to start a cluster. */
+const LOCK_TIMEOUT_MS = 60_000;
+const POLL_MS = 50;
+
+/**
+ * Creates the home folder if it is missing. @throws LockedError if another command holds the lock too long; IoError; what `work`
+ * throws
+ */
+export async function withHomeLock<T>(home: string, work: () => Promise<T>): Promise<T> {
+  const lock = await takeLock(home);
+  try {
+    return await work();
+  } finally {
+    lock.release();
+  }
+}
+
+async function takeLock(home: string): Promise<DirectoryLock> {
+  const endMs = clock.monotonicMs() + LOCK_TIMEOUT_MS;
+  const path = fs.join(home, HOME_LOCK_NAME);
+  for (;;) {
+    try {
+      // This is repeated, because the previous holder may have deleted the home folder.
+      fs.makeDirectory(path);
+      return fs.lockDirectory(path);
+    } catch (error) {
+      if (!(error instanceof LockedError) || clock.monotonicMs() >= endMs) throw error;
+    }
+    await clock.sleep(POLL_MS);
+  }
+}

@@ -1,0 +1,511 @@
+/**
+ * A playground is a cluster on this machine in which each node is a separate process; `nokv cluster` manages it. All its state is
+ * in a home folder, which stays until `nokv cluster down` deletes it:
+ *
+ *   raft_config.json      the topology file, in the same format as for real machines
+ *   redis_flags           the size limit of the Redis gateways, if one was given (cache-file.ts)
+ *   node-N/               a store
+ *   pd/, or pd-N/         a PD member
+ *   lock/                 held by a command while it starts, stops or deletes nodes; other commands wait
+ *
+ * Each node's folder holds:
+ *
+ *   data                  its workdir
+ *   log                   its output
+ *   pid                   its process id, and the start time of that process
+ *   member                marks that the node has been bootstrapped; from then on, an empty workdir means a lost disk
+ */
+import { NokvError } from '../base/errors.js';
+import { shellWord } from '../base/shell-word.js';
+import { hasDatabase } from '../engine/files/mode-file.js';
+import { settledPath } from '../engine/files/settled-path.js';
+import { createNodeEnv } from '../env/node-env.js';
+import {
+  isInside,
+  type KnownProcess,
+  processState,
+  signalProcess,
+  startDetached,
+} from '../env/node-processes.js';
+import { writeWhole } from '../log/write-whole.js';
+import { isPdStore, PD_REGION, pdStoreId } from '../rpc/pd-region.js';
+import { ClusterAdmin } from '../client/admin/cluster-admin.js';
+import { CACHE_FILE_NAME, cacheFileText, readCacheFile } from './cache-file.js';
+import { HOME_LOCK_NAME, withHomeLock } from './home-lock.js';
+import {
+  mustMatch,
+  newLocalTopology,
+  type PlaygroundSpec,
+  withOtherPorts,
+} from './local-topology.js';
+import { LogTail } from './log-tail.js';
+import { healthProblem } from '../diagnose/readiness.js';
+import { mustBeHome, removeHome } from './remove-home.js';
+import type { Statuses } from '../client/admin/cluster-status.js';
+import {
+  resolvePd,
+  type ResolvedStore,
+  resolveStore,
+  type Topology,
+} from '../config/topology.js';
+import {
+  readTopology,
+  replaceTopology,
+  TOPOLOGY_NAME,
+  writeTopology,
+} from '../config/topology-file.js';
+import { isStrayName } from '../base/stray-names.js';
+
+const { fs, clock, log } = createNodeEnv();
+
+/** Another process may take a port between the search and its use. A new cluster then tries other ports, up to this many times. */
+const PORT_ATTEMPTS = 8;
+const STOP_MS = 10_000;
+/** PD replaces a dead store after this time. The default of half an hour is too long for trying it out. */
+const DEAD_AFTER = '1m';
+
+export type NodeState = 'running' | 'stopped' | 'dead';
+
+export interface PlaygroundNode {
+  readonly name: string;
+  readonly kind: 'store' | 'pd';
+  /** Null if the node is not running. */
+  readonly pid: number | null;
+  readonly address: string;
+  readonly metrics: string | null;
+  /** The address of its Redis gateway. */
+  readonly redis: string | null;
+  readonly workdir: string;
+  readonly state: NodeState;
+}
+
+/** A node as the topology describes it. */
+interface KnownNode extends Omit<PlaygroundNode, 'pid' | 'state'> {
+  /** The store id that must answer at its address. */
+  readonly storeId: number;
+  /** The command that runs it, without --config. */
+  readonly command: readonly string[];
+}
+
+/** An existing workdir that is, or is about to become, the first replica of the cluster. */
+export interface AdoptedWorkdir {
+  readonly workdir: string;
+  /** If undefined, a random id is chosen. */
+  readonly clusterId: string | undefined;
+  readonly storeId: number;
+  /** True if the workdir is a replica already. */
+  readonly isMember: boolean;
+}
+
+/** The result of `Playground.up`. */
+export interface UpResult {
+  readonly cluster: Playground;
+  /** The names of the nodes that this call started. */
+  readonly started: readonly string[];
+  /** Why the cluster is not ready, or ''. */
+  readonly problem: string;
+}
+
+export class Playground {
+  readonly home: string;
+  readonly topology: Topology;
+  readonly stores: readonly ResolvedStore[];
+  readonly #known: readonly KnownNode[];
+  /** The nodes that this instance has started, each with the size of its log before the start. */
+  readonly #started: Map<string, number>;
+
+  private constructor(home: string, topology: Topology) {
+    this.home = home;
+    this.topology = topology;
+    this.stores = topology.stores.map((store) => resolveStore(topology, store, 'host'));
+    this.#known = [...this.stores.map(storeNode), ...pdNodes(topology)];
+    this.#started = new Map();
+  }
+
+  /** @throws NokvError NOKV_NOT_FOUND when there is no cluster */
+  static open(home: string): Playground {
+    const path = settledPath(fs, home);
+    if (fs.stat(fs.join(path, TOPOLOGY_NAME)) === undefined) {
+      throw new NokvError('NOKV_NOT_FOUND', `There is no cluster in ${path}`, {
+        hint: 'Start one with "nokv cluster up", or name its folder with --home',
+        details: { home: path },
+      });
+    }
+    return new Playground(path, readTopology(fs.join(path, TOPOLOGY_NAME)));
+  }
+
+  /**
+   * Opens or creates the cluster, starts the nodes that are not running, and waits until they are ready.
+   * @throws NokvError NOKV_INVALID, LockedError, IoError
+   */
+  static up(
+    home: string,
+    wanted: PlaygroundSpec,
+    waitMs: number,
+    signal: AbortSignal,
+  ): Promise<UpResult> {
+    const path = settledPath(fs, home);
+    checkHome(path);
+    return withHomeLock(path, async () => {
+      let cluster = await Playground.#openOrCreate(path, wanted);
+      if (wanted.cache !== undefined) cluster.#setCacheFile(cacheFileText(wanted.cache));
+      // Only a new cluster may move to other ports, because applications may know the addresses of an existing one.
+      const isNew = !cluster.#hasMembers();
+      for (let attempt = 1; ; attempt++) {
+        const started = await cluster.#startAll();
+        const problem = await cluster.untilHealthy(waitMs, undefined, signal);
+        const isLast = !isNew || attempt === PORT_ATTEMPTS || signal.aborted;
+        if (isLast || !cluster.#hasLostPort()) return { cluster, started, problem };
+        await cluster.#stopNodes(cluster.nodes(), STOP_MS);
+        const moved = await withOtherPorts(cluster.topology);
+        replaceTopology(fs.join(path, TOPOLOGY_NAME), moved);
+        cluster = new Playground(path, moved);
+      }
+    });
+  }
+
+  /**
+   * Opens or creates a cluster whose first store uses an existing workdir outside the home folder. No node is started.
+   * @throws as `toContinue`
+   */
+  static adopt(home: string, adopted: AdoptedWorkdir, nodes: number, pd = 0): Promise<Playground> {
+    const path = settledPath(fs, home);
+    checkHome(path);
+    return withHomeLock(path, async () => {
+      const { workdir, clusterId, storeId } = adopted;
+      const there = Playground.toContinue(path, adopted);
+      if (there !== undefined) return there;
+      const topology = await newLocalTopology(path, { nodes, pd });
+      const stores = topology.stores.map((store, i) => ({
+        ...store,
+        store_id: storeId + i,
+        ...(i === 0 ? { work_dir: workdir } : {}),
+      }));
+      const peers = stores.map(({ store_id: id }) => ({ store_id: id }));
+      const regions = [{ id: 1, peers }];
+      const cluster_id = clusterId ?? topology.cluster_id;
+      writeTopology(fs.join(path, TOPOLOGY_NAME), { ...topology, cluster_id, stores, regions });
+      const cluster = new Playground(path, readTopology(fs.join(path, TOPOLOGY_NAME)));
+      const name = storeName(storeId);
+      fs.makeDirectory(fs.join(path, name));
+      writeText(cluster.#file(name, 'member'), '');
+      return cluster;
+    });
+  }
+
+  /**
+   * Returns the cluster that an earlier `adopt` of this workdir has created, or undefined if the folder has none. It changes nothing.
+   * @throws NokvError NOKV_INVALID if the folder holds other files, another cluster, or a cluster that the workdir has left
+   */
+  static toContinue(home: string, adopted: AdoptedWorkdir): Playground | undefined {
+    const path = settledPath(fs, home);
+    checkHome(path);
+    if (fs.stat(fs.join(path, TOPOLOGY_NAME)) === undefined) return undefined;
+    const there = Playground.open(path);
+    const { workdir, isMember, clusterId = there.topology.cluster_id } = adopted;
+    const hint = 'Name a new folder with --home';
+    if (there.stores.every((store) => store.workdir !== workdir))
+      throw new NokvError('NOKV_INVALID', `The cluster in ${path} does not use this workdir`, {
+        hint,
+      });
+    // A migration starts the other nodes only after it has converted the workdir, so their data is from before a rollback.
+    const hasOldData =
+      !isMember &&
+      there.#known.some((node) => node.workdir !== workdir && hasDatabase(fs, node.workdir));
+    if (!hasOldData && clusterId === there.topology.cluster_id) return there;
+    const down = `, or delete that cluster with "nokv cluster down --yes --home ${shellWord(path)}", which keeps this workdir`;
+    throw new NokvError(
+      'NOKV_INVALID',
+      `Cannot migrate ${workdir}: it has left the cluster in ${path}`,
+      {
+        hint: isInside(path, workdir) ? hint : hint + down,
+      },
+    );
+  }
+
+  /** The caller must hold the lock of the home folder. */
+  static async #openOrCreate(path: string, wanted: PlaygroundSpec): Promise<Playground> {
+    checkHome(path);
+    if (fs.stat(fs.join(path, TOPOLOGY_NAME)) !== undefined) {
+      const there = Playground.open(path);
+      mustMatch(path, there.topology, wanted);
+      return there;
+    }
+    const topology = await newLocalTopology(path, wanted);
+    writeTopology(fs.join(path, TOPOLOGY_NAME), topology);
+    return new Playground(path, topology);
+  }
+
+  /** @throws NokvError NOKV_INVALID if a running gateway has another limit */
+  #setCacheFile(text: string): void {
+    if (text === readCacheFile(fs, this.home)) return;
+    if (this.nodes().some(({ redis, state }) => redis !== null && state === 'running')) {
+      throw new NokvError('NOKV_INVALID', 'Cannot change --maxmemory while the cluster runs', {
+        hint: `Run "nokv cluster stop --home ${this.home}" first`,
+      });
+    }
+    writeText(fs.join(this.home, CACHE_FILE_NAME), text);
+  }
+
+  #hasMembers(): boolean {
+    return this.#known.some(({ name }) => fs.stat(this.#file(name, 'member')) !== undefined);
+  }
+
+  #hasLostPort(): boolean {
+    return this.#exitedNodes().some((node) => this.#lastError(node).includes('EADDRINUSE'));
+  }
+
+  nodes(): PlaygroundNode[] {
+    return this.#known.map(({ storeId: _id, command: _command, ...node }) => {
+      const pid = this.#pidOf(node.name);
+      const isRunning = pid !== undefined && processState(pid) !== 'ended';
+      const state = isRunning ? 'running' : pid === undefined ? 'stopped' : 'dead';
+      return { ...node, pid: isRunning ? pid.pid : null, state };
+    });
+  }
+
+  /** Starts the named node, or all nodes, unless they are running. Returns the names of those that it started. */
+  start(name?: string): Promise<readonly string[]> {
+    this.#named(name);
+    return withHomeLock(this.home, () => this.#startAll(name));
+  }
+
+  async #startAll(name?: string): Promise<readonly string[]> {
+    await this.#forgetForeignPids(this.#named(name));
+    const due = this.#named(name).filter(({ state }) => state !== 'running');
+    for (const node of due) {
+      this.#started.set(node.name, fs.stat(this.logFile(node.name))?.bytes ?? 0);
+      this.#spawn(node);
+    }
+    return due.map((node) => node.name);
+  }
+
+  /** Stops nodes with SIGTERM, and with SIGKILL after `graceMs`. Killing a node loses no acknowledged write. */
+  stop(names: readonly string[] | undefined, graceMs: number): Promise<readonly string[]> {
+    const named = (): readonly PlaygroundNode[] =>
+      names === undefined ? this.nodes() : names.flatMap((name) => this.#named(name));
+    named();
+    return withHomeLock(this.home, () => this.#stopNodes(named(), graceMs));
+  }
+
+  async #stopNodes(nodes: readonly PlaygroundNode[], graceMs: number): Promise<readonly string[]> {
+    const foreign = await this.#forgetForeignPids(nodes);
+    const running = nodes.filter(({ state, name }) => state === 'running' && !foreign.has(name));
+    for (const { name } of running) this.#signal(name, 'SIGTERM');
+    const endMs = clock.monotonicMs() + graceMs;
+    const isLeft = (): boolean => running.some((node) => this.#isRunning(node.name));
+    while (isLeft() && clock.monotonicMs() < endMs) await clock.sleep(50);
+    for (const node of running) {
+      this.#signal(node.name, 'SIGKILL');
+      if (fs.stat(this.#file(node.name, 'pid')) !== undefined)
+        fs.remove(this.#file(node.name, 'pid'));
+    }
+    return running.map((node) => node.name);
+  }
+
+  #signal(name: string, signal: 'SIGTERM' | 'SIGKILL'): void {
+    const pid = this.#pidOf(name);
+    if (pid !== undefined) signalProcess(pid, signal);
+  }
+
+  /**
+   * If the system cannot verify a recorded pid, the pid counts as the node's only while the node answers at its address. This
+   * method deletes the other unverified pid files, and returns the names of their nodes.
+   */
+  async #forgetForeignPids(nodes: readonly PlaygroundNode[]): Promise<ReadonlySet<string>> {
+    const unverified = nodes.filter(({ name }) => {
+      const pid = this.#pidOf(name);
+      return pid !== undefined && processState(pid) === 'unverified';
+    });
+    if (unverified.length === 0) return new Set();
+    const statuses = await this.statuses();
+    const silent = unverified.filter(({ name }) => statuses.get(name) === undefined);
+    for (const { name, pid } of silent) {
+      log.write('warn', 'unverified_pid_ignored', { node: name, pid: pid ?? 0 });
+      fs.remove(this.#file(name, 'pid'));
+    }
+    return new Set(silent.map(({ name }) => name));
+  }
+
+  /**
+   * Waits until all nodes, or the named one, pass `healthProblem`. Returns the remaining problem, or '' if there is none. It
+   * returns early if a node that this instance started has exited.
+   */
+  async untilHealthy(waitMs: number, name?: string, signal?: AbortSignal): Promise<string> {
+    const endMs = clock.monotonicMs() + waitMs;
+    for (;;) {
+      const statuses = await this.statuses();
+      this.#markBootstrapped(statuses);
+      const ended = this.#exitProblem();
+      const problem = ended === '' ? healthProblem(statuses, name) : ended;
+      const isOver = clock.monotonicMs() >= endMs || signal?.aborted === true;
+      if (problem === '' || ended !== '' || isOver) return problem;
+      await clock.sleep(100);
+    }
+  }
+
+  /** Returns the error that a command reports for `problem`. */
+  unhealthy(problem: string): NokvError {
+    const where = `--home ${this.home}`;
+    const hint = problem.includes('EADDRINUSE')
+      ? `Another program uses the port: stop it, or change the port in ${fs.join(this.home, TOPOLOGY_NAME)}`
+      : `"nokv cluster start ${where}" starts the stopped nodes, and "nokv cluster logs ${where}" shows their logs`;
+    return new NokvError('NOKV_UNHEALTHY', `The cluster is not healthy: ${problem}`, { hint });
+  }
+
+  #exitProblem(): string {
+    const [ended] = this.#exitedNodes();
+    if (ended === undefined) return '';
+    const reason = this.#lastError(ended);
+    return `${ended.name} has ended${reason === '' ? '' : ': '}${reason}`;
+  }
+
+  /** Returns the nodes that this instance started and that have exited by themselves. */
+  #exitedNodes(): readonly PlaygroundNode[] {
+    return this.nodes().filter(({ state, name }) => state === 'dead' && this.#started.has(name));
+  }
+
+  /** Returns the last error that a node has logged since this instance started it, or ''. */
+  #lastError({ name }: PlaygroundNode): string {
+    const tail = new LogTail(name, this.logFile(name), Infinity, this.#started.get(name));
+    const last = tail.read().findLast((line) => line.startsWith(ERROR_PREFIX)) ?? '';
+    return last.slice(ERROR_PREFIX.length);
+  }
+
+  #markBootstrapped(statuses: Statuses): void {
+    for (const [name, status] of statuses) {
+      // One initialized replica is enough. From then on the node starts without --init, so it cannot vote again after losing its
+      // disk.
+      const isMember = status?.regions.some(({ members }) => members.length > 0) === true;
+      if (isMember) writeText(this.#file(name, 'member'), '');
+    }
+  }
+
+  /** Returns the status of each node by name, or undefined for a node that does not answer. */
+  async statuses(): Promise<Statuses> {
+    const { cluster_id: clusterId } = this.topology;
+    const admin = new ClusterAdmin([]);
+    const asked = this.#known.map(async ({ name, address, storeId }) => {
+      if (!this.#isRunning(name)) return [name, undefined] as const;
+      // A node of another cluster may have taken the port.
+      const expected = { clusterId, storeId };
+      // Without the id of its own region, a PD member would report the regions of the stores.
+      const options = { expected, regionId: isPdStore(storeId) ? PD_REGION : 0 };
+      return [name, await admin.nodeStatus(address, options).catch(() => undefined)] as const;
+    });
+    return new Map(await Promise.all(asked));
+  }
+
+  /** Returns the path of a node's log file. */
+  logFile(name: string): string {
+    return this.#file(this.#named(name)[0]?.name ?? name, 'log');
+  }
+
+  /**
+   * Stops all nodes, and deletes the cluster with all data. Returns the names of the other files in the home folder, which stay.
+   * @throws (rejects) the errors of `mustBeHome`
+   */
+  async down(graceMs: number): Promise<readonly string[]> {
+    mustBeHome(fs, this.home, this.#known);
+    return withHomeLock(this.home, async () => {
+      await this.#stopNodes(this.nodes(), graceMs);
+      return removeHome(fs, this.home, this.#known);
+    });
+  }
+
+  #named(name: string | undefined): readonly PlaygroundNode[] {
+    const nodes = this.nodes();
+    if (name === undefined) return nodes;
+    const found = nodes.filter((node) => node.name === name);
+    if (found.length > 0) return found;
+    throw new NokvError('NOKV_NOT_FOUND', `There is no node ${name}`, {
+      hint: `The nodes are ${nodes.map((node) => node.name).join(', ')}`,
+    });
+  }
+
+  #isRunning(name: string): boolean {
+    const pid = this.#pidOf(name);
+    return pid !== undefined && processState(pid) !== 'ended';
+  }
+
+  #file(name: string, file: string): string {
+    return fs.join(this.home, name, file);
+  }
+
+  #spawn({ name, redis }: PlaygroundNode): void {
+    fs.makeDirectory(fs.join(this.home, name));
+    const config = fs.join(this.home, TOPOLOGY_NAME);
+    const { command = [] } = this.#known.find((node) => node.name === name) ?? {};
+    const args = [...command, '--config', config];
+    if (redis !== null) args.push(...(readCacheFile(fs, this.home).match(/\S+/g) ?? []));
+    if (fs.stat(this.#file(name, 'member')) === undefined) args.push('--init');
+    const { pid, start } = startDetached(args, this.#file(name, 'log'), this.home);
+    writeText(this.#file(name, 'pid'), `${pid} ${start}\n`);
+  }
+
+  #pidOf(name: string): KnownProcess | undefined {
+    const path = this.#file(name, 'pid');
+    if (fs.stat(path) === undefined) return undefined;
+    const [pid, start = ''] = new TextDecoder().decode(fs.readFile(path)).trim().split(' ');
+    return { pid: Number(pid), start };
+  }
+}
+
+const ERROR_PREFIX = 'Error: ';
+
+const storeName = (storeId: number): string => `node-${storeId}`;
+
+/** Each store gets its own host name, because PD never puts two replicas of a region on one host. */
+function storeNode(store: ResolvedStore): KnownNode {
+  const { storeId, address, metrics, redis, workdir, host = `host-${storeId}` } = store;
+  return {
+    name: storeName(storeId),
+    kind: 'store',
+    address,
+    metrics: urlOf(metrics),
+    redis: redis ?? null,
+    workdir: workdir ?? '',
+    storeId,
+    command: ['serve', '--store', String(storeId), '--host', host],
+  };
+}
+
+function pdNodes(topology: Topology): readonly KnownNode[] {
+  const all = resolvePd(topology, 'host');
+  return all.map(({ id, address, http, workdir }) => ({
+    name: all.length === 1 ? 'pd' : `pd-${id}`,
+    kind: 'pd',
+    address,
+    metrics: urlOf(http),
+    redis: null,
+    workdir: workdir ?? '',
+    storeId: pdStoreId(id),
+    command: ['pd', '--id', String(id), '--dead-after', DEAD_AFTER],
+  }));
+}
+
+const urlOf = (address: string | undefined): string | null =>
+  address === undefined ? null : `http://${address}`;
+
+/** @throws NokvError NOKV_INVALID if the folder holds other files and no playground */
+function checkHome(path: string): void {
+  if (fs.stat(path) === undefined || fs.stat(fs.join(path, TOPOLOGY_NAME)) !== undefined) return;
+  if (fs.list(path).every((name) => name === HOME_LOCK_NAME || isStrayName(name))) return;
+  throw new NokvError('NOKV_INVALID', `Cannot create a cluster in ${path}: it holds other files`, {
+    hint: 'Name a new folder with --home',
+  });
+}
+
+/** Replaces a small file atomically, so that a concurrent reader sees either the old or the new content. */
+function writeText(path: string, text: string): void {
+  const draft = `${path}.new`;
+  if (fs.stat(draft) !== undefined) fs.remove(draft);
+  const file = fs.open(draft, 'create');
+  try {
+    const bytes = new TextEncoder().encode(text);
+    if (bytes.length > 0) writeWhole(file, bytes, 0, bytes.length, 0);
+  } finally {
+    file.close();
+  }
+  fs.rename(draft, path);
+}

@@ -1,0 +1,54 @@
+/**
+ * Deletes a playground from its home folder (playground.ts has the layout). A topology file does not prove that the folder is a playground,
+ * because `nokv config init` writes one into the user's project. The proof is the folder of a node that a playground has started.
+ */
+import type { Fs } from '../base/env.js';
+import { NokvError } from '../base/errors.js';
+import { isStrayName } from '../base/stray-names.js';
+import { TOPOLOGY_NAME } from '../config/topology-file.js';
+import { LOCK_NAME } from '../engine/files/file-names.js';
+import { removeTree, removeTreeInside } from '../env/node-processes.js';
+import { CACHE_FILE_NAME } from './cache-file.js';
+import { HOME_LOCK_NAME } from './home-lock.js';
+
+interface HomeNode {
+  readonly name: string;
+  readonly workdir: string;
+}
+
+/** The files at the top of a home folder, with their drafts. The topology comes last, so that an interrupted deletion can be repeated. */
+const FILES = [CACHE_FILE_NAME, TOPOLOGY_NAME].flatMap((name) => [`${name}.new`, name]);
+
+function wasStarted(fs: Fs, home: string, { name }: HomeNode): boolean {
+  if (fs.stat(fs.join(home, name))?.isDirectory !== true) return false;
+  return ['log', 'member'].some((file) => fs.stat(fs.join(home, name, file))?.isFile === true);
+}
+
+/** @throws NokvError NOKV_INVALID if the folder holds other files, and no playground has started a node in it */
+export function mustBeHome(fs: Fs, home: string, nodes: readonly HomeNode[]): void {
+  const isOwn = (name: string): boolean =>
+    FILES.includes(name) || name === HOME_LOCK_NAME || isStrayName(name);
+  if (nodes.some((node) => wasStarted(fs, home, node)) || fs.list(home).every(isOwn)) return;
+  const message = `Cannot delete ${home}: "nokv cluster up" has started no node there`;
+  throw new NokvError('NOKV_INVALID', message, {
+    hint: 'Name the folder of a local cluster with --home',
+    details: { home },
+  });
+}
+
+/**
+ * Deletes the files of the playground, and the folder if nothing else is in it. A workdir outside the folder stays. The caller holds the
+ * lock of the folder, and has stopped the nodes. Returns the names that remain in the folder.
+ */
+export function removeHome(fs: Fs, home: string, nodes: readonly HomeNode[]): readonly string[] {
+  for (const { name, workdir } of nodes.filter((node) => wasStarted(fs, home, node))) {
+    removeTreeInside(home, workdir);
+    removeTree(fs.join(home, name));
+  }
+  for (const name of FILES) removeTree(fs.join(home, name));
+  const lock = fs.join(home, HOME_LOCK_NAME);
+  if (fs.list(lock).every((name) => name.startsWith(LOCK_NAME))) removeTree(lock);
+  const kept = fs.list(home).sort();
+  if (kept.length === 0) removeTree(home);
+  return kept;
+}

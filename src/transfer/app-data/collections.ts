@@ -1,0 +1,102 @@
+/** Finds the collections of a database or a cluster. A collection is only a key prefix, so it exists while it has rows. */
+import type { RowRange, StoredRow } from '../rows/row-store.js';
+import { splitCollectionKey } from '../../base/collection-key.js';
+import { readableKey } from '../../base/escaped-text.js';
+import { COLLECTION_NAME_BYTES_MAX } from '../../base/limits.js';
+import {
+  behindName,
+  collectionPrefix,
+  innerPrefix,
+  isCollectionKey,
+} from '../../encoding/collection-prefix.js';
+import type { FamilyName } from '../../engine/options.js';
+import { createNodeEnv } from '../../env/node-env.js';
+import type { RowSource, ShownRange } from './app-view.js';
+
+/** The names of a collection and its ancestors, outermost first. The empty path is the database itself. */
+export type CollectionPath = readonly string[];
+export type ScanSource = Pick<RowSource, 'scan'>;
+
+/** The number of rows to read at once among keys that belong to no collection. */
+const STRAY_PAGE_ROWS = 1024;
+
+/** Returns the key prefix of the collection's own rows. @throws TypeError, RangeError for a bad name */
+export function prefixOfPath(path: CollectionPath): Uint8Array {
+  return path.reduce<Uint8Array>(collectionPrefix, new Uint8Array(0));
+}
+
+export function formatPath(path: CollectionPath): string {
+  return path.map((name) => readableKey(Buffer.from(name))).join(' > ');
+}
+
+/** True if a range at the top level runs on into the collections, which are at the end of the key space, without asking for them. */
+export function isOpenEnded({ prefix, gte, lt }: ShownRange): boolean {
+  return (prefix?.length ?? 0) === 0 && lt === undefined && !isCollectionKey(gte ?? '');
+}
+
+/** Reads the first rows of a range, without their values. */
+export async function firstRows(
+  source: ScanSource,
+  range: RowRange,
+): Promise<readonly StoredRow[]> {
+  for await (const page of source.scan({ ...range, keysOnly: true })) return page;
+  return [];
+}
+
+/**
+ * Yields the collections that lie within `parent` at any depth and have rows of their own, in key order. It reads one row of each.
+ * It yields undefined for each other key in their range, which a program that uses byte keys may have written.
+ */
+export async function* collectionsIn(
+  source: ScanSource,
+  parent: CollectionPath,
+  columnFamily: FamilyName,
+): AsyncGenerator<CollectionPath | undefined, void, void> {
+  const prefix = innerPrefix(prefixOfPath(parent));
+  let next: RowRange = { limit: 1 };
+  for (;;) {
+    const rows = await firstRows(source, { prefix, columnFamily, ...next });
+    if (rows.length === 0) return;
+    for (const { key } of rows) {
+      const path = pathOf(key);
+      yield path;
+      if (path === undefined) next = { gt: key, limit: STRAY_PAGE_ROWS };
+      else {
+        // This skips no other collection, because nested collections and longer names sort before a collection's own rows.
+        const name = path.at(-1) as string;
+        next = { gte: behindName(innerPrefix(prefixOfPath(path.slice(0, -1))), name), limit: 1 };
+        break;
+      }
+    }
+  }
+}
+
+/** Returns undefined unless the library could have written the key to a collection. */
+function pathOf(key: Uint8Array): CollectionPath | undefined {
+  const path = splitCollectionKey(key)?.names;
+  const isValid = path?.every((name) => Buffer.byteLength(name) <= COLLECTION_NAME_BYTES_MAX);
+  return isValid === true ? path : undefined;
+}
+
+/** Returns all collections that have rows of their own, sorted by their names, with each collection before those nested in it. */
+export async function listCollections(
+  source: ScanSource,
+  columnFamily: FamilyName,
+  signal: AbortSignal,
+): Promise<CollectionPath[]> {
+  const { clock } = createNodeEnv();
+  const paths: CollectionPath[] = [];
+  for await (const path of collectionsIn(source, [], columnFamily)) {
+    if (path !== undefined) paths.push(path);
+    // An embedded database answers without I/O, so Ctrl-C could not arrive otherwise.
+    await clock.nextTurn();
+    signal.throwIfAborted();
+  }
+  return paths.sort(comparePaths);
+}
+
+export function comparePaths(a: CollectionPath, b: CollectionPath): number {
+  const at = a.findIndex((name, i) => name !== b[i]);
+  if (at < 0 || at === b.length) return a.length - b.length;
+  return (a[at] as string) < (b[at] as string) ? -1 : 1;
+}

@@ -1,0 +1,100 @@
+/** The reading side of an import: it turns a JSON Lines or CSV source into the stored rows of a collection. */
+import { crc32Of } from '../../base/crc32.js';
+import { hasCode } from '../../base/errors.js';
+import type { CsvOptions, ObjectFields } from '../import-format.js';
+import { objectParser } from '../lines/object-line.js';
+import type { ImportOptions } from '../import.js';
+import { type ParsedLine, parseLine } from '../lines/parse-line.js';
+import type { EncodingFlags, RowCodec } from './app-view.js';
+
+export interface InputSource {
+  readonly name: string;
+  readonly chunks: AsyncIterable<Uint8Array>;
+}
+
+export interface ImportInput {
+  /** The input and the options for `importLines`. */
+  readonly lines: AsyncIterable<Uint8Array>;
+  readonly options: Pick<ImportOptions, 'parse' | 'variant'>;
+  /** Returns how many bytes of the source have been read. It exists only if the lines are not the source's own. */
+  readonly sourceBytes?: () => number;
+  close(): Promise<void>;
+}
+
+/** Without `format`, the source has the JSON Lines of an export. @throws (rejects) as `openCsvLines` */
+export async function openImportInput(
+  { name, chunks }: InputSource,
+  flags: EncodingFlags,
+  codec: RowCodec,
+  format: CsvOptions | ObjectFields | undefined,
+  onWarning: (text: string) => void,
+): Promise<ImportInput> {
+  const isObjects = format !== undefined && 'keyFields' in format;
+  const optionsOf = (parse: typeof parseLine): ImportInput['options'] => ({
+    parse: (reader) => storedRow(parse(reader, codec), codec),
+    variant: variantOf(flags, codec) + (isObjects ? `#${checksumOf(format)}` : ''),
+  });
+  if (format === undefined || isObjects) {
+    const parse = format && objectParser(format, codec);
+    const options = optionsOf((reader) => parseLine(reader, codec, parse));
+    return { lines: chunks, options, close: () => Promise.resolve() };
+  }
+  const { openCsvLines, parseCsvLine } = await import('../csv/csv-lines.js');
+  let bytes = 0;
+  const counted = (async function* () {
+    for await (const chunk of chunks) {
+      bytes += chunk.length;
+      yield chunk;
+    }
+  })();
+  // An open standard input would keep the process alive after an error.
+  const close = async (): Promise<void> => {
+    await counted.return();
+  };
+  try {
+    const lines = await openCsvLines({ name, chunks: counted, onWarning }, format, codec);
+    return {
+      lines,
+      options: optionsOf((reader) => parseCsvLine(reader, codec)),
+      sourceBytes: () => bytes,
+      close,
+    };
+  } catch (error) {
+    await close();
+    throw error;
+  }
+}
+
+function storedRow(row: ParsedLine, codec: RowCodec): ParsedLine {
+  if (codec.isPlain || typeof row !== 'object' || 'problem' in row) return row;
+  if (row.isRedis === true)
+    return { problem: 'it is a Redis key, which has no collection or encoding' };
+  const bytesOf = (field: string | Uint8Array): Uint8Array =>
+    typeof field === 'string' ? Buffer.from(field) : field;
+  try {
+    const key = bytesOf(row.key);
+    return {
+      key: codec.storedKey(key),
+      value: codec.storedValue(bytesOf(row.value), key),
+      expiresAt: row.expiresAt,
+    };
+  } catch (error) {
+    if (!hasCode(error, 'NOKV_INVALID')) throw error;
+    return { problem: (error as Error).message.replace(/^Cannot/, 'cannot') };
+  }
+}
+
+/** The same file may go into several collections, and each of those imports needs its own checkpoint. */
+function variantOf(flags: EncodingFlags, codec: RowCodec): string {
+  if (codec.isPlain) return '';
+  const target = [
+    flags.collection ?? [],
+    flags['key-encoding'] ?? 'bytes',
+    flags['value-encoding'] ?? 'bytes',
+  ];
+  return `#${checksumOf(target)}`;
+}
+
+function checksumOf(settings: object): string {
+  return crc32Of(Buffer.from(JSON.stringify(settings))).toString(16);
+}

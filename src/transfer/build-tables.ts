@@ -1,0 +1,102 @@
+/**
+ * Builds external tables from JSON Lines whose rows are sorted by key. It streams the input, so it needs only the memory of the
+ * table writer. An invalid or out-of-order line ends it with an error that names the line.
+ */
+import { NokvError } from '../base/errors.js';
+import { textChunks } from '../base/text.js';
+import type { FamilyName } from '../engine/options.js';
+import type { TableWriter } from '../engine/external/table-writer.js';
+import { LineReader } from './lines/line-reader.js';
+import { parseLine } from './lines/parse-line.js';
+import { isLocalRow } from './export-rows.js';
+
+export interface BuildOptions {
+  /** The name of the source in error messages. */
+  readonly source: string;
+  readonly columnFamily: FamilyName;
+  /** Returns the wall time in milliseconds. Rows that have already expired are counted and skipped. */
+  readonly nowMs: () => number;
+  readonly signal?: AbortSignal;
+  /** Called periodically with the number of source bytes that have been read. */
+  readonly onProgress?: (bytes: number) => void;
+}
+
+/**
+ * Adds every row of the input to the writer, which the caller must finish. Resolves to the number of expired rows that were
+ * skipped.
+ * @throws NokvError NOKV_INVALID, which names the line
+ */
+export async function buildTables(
+  input: AsyncIterable<Uint8Array>,
+  writer: TableWriter,
+  options: BuildOptions,
+): Promise<number> {
+  const reader = new LineReader(0, 0, 0);
+  let expired = 0;
+  const take = (): void => {
+    if (!takeLine(reader, writer, options)) expired++;
+  };
+  try {
+    for await (const chunk of textChunks(input, options.source)) {
+      options.signal?.throwIfAborted();
+      reader.push(chunk);
+      while (reader.next()) take();
+      options.onProgress?.(reader.offset);
+    }
+  } catch (error) {
+    // If the signal has destroyed the input stream, the signal's reason is clearer than the stream's error.
+    options.signal?.throwIfAborted();
+    throw error;
+  }
+  if (reader.finish()) take();
+  return expired;
+}
+
+/** Adds the row of the current line to the writer. Returns false if the row has expired. */
+function takeLine(
+  reader: LineReader,
+  writer: TableWriter,
+  { source, columnFamily, nowMs }: BuildOptions,
+): boolean {
+  const row = parseLine(reader);
+  if (typeof row !== 'object') return true;
+  const { line } = reader;
+  if ('problem' in row) {
+    throw new NokvError(
+      'NOKV_INVALID',
+      `Cannot build tables: line ${line} of ${source}: ${row.problem}`,
+      {
+        hint: 'Correct the line',
+        details: { source, line },
+      },
+    );
+  }
+  if (row.isRedis === true) {
+    throw new NokvError(
+      'NOKV_INVALID',
+      `Cannot build tables: line ${line} of ${source} is the empty key of Redis`,
+      { hint: 'Take the line out, and write it with "nokv import"', details: { source, line } },
+    );
+  }
+  const { key, value, expiresAt } = row;
+  // The row belongs to another column family, so it is out of order here.
+  if (columnFamily === 'default' && isLocalRow(key)) {
+    throw new NokvError(
+      'NOKV_INVALID',
+      `Cannot build tables: line ${line} of ${source} belongs to a Redis collection of a cluster`,
+      { hint: 'Give --sort', details: { source, line } },
+    );
+  }
+  if (expiresAt > 0 && expiresAt <= nowMs()) return false;
+  try {
+    writer.put(key, value, expiresAt === 0 ? { columnFamily } : { columnFamily, expiresAt });
+    return true;
+  } catch (error) {
+    if (!(error instanceof NokvError) || error.code !== 'NOKV_INVALID') throw error;
+    throw new NokvError('NOKV_INVALID', `Line ${line} of ${source}: ${error.message}`, {
+      hint: 'Sort the rows by the bytes of their keys, each key once, or give --sort',
+      details: { ...error.details, source, line },
+      cause: error,
+    });
+  }
+}

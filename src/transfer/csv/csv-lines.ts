@@ -1,0 +1,130 @@
+/**
+ * Converts a CSV file to JSON Lines as a stream, so that the import has one way to batch, resume and report bad lines. See
+ * docs/guides/application-data.md.
+ *
+ * Line n of the result belongs to line n of the file: the header, blank lines and the further lines of a record become empty lines. A
+ * record that is not a row becomes "!" and its problem as a JSON string. A resumed import compares the checksum of the converted lines,
+ * and so also notices options that would give other rows.
+ */
+import { NokvError } from '../../base/errors.js';
+import { MIB } from '../../base/limits.js';
+import type { LineReader } from '../lines/line-reader.js';
+import { type ParsedLine, parseLine } from '../lines/parse-line.js';
+import type { JsonParts } from '../lines/row-line.js';
+import { CellDecoder, openCsvBytes, readAhead, resumed, UTF8_BOM } from './charset.js';
+import type { CsvOptions } from '../import-format.js';
+import { BadRecord, Columns } from './columns.js';
+import { findLayout, HEAD_BYTES } from './layout.js';
+import { type CsvRecord, readRecords } from './records.js';
+
+const PROBLEM_MARK = '!';
+/** Old Windows programs end a text file with Ctrl-Z. */
+const END_OF_FILE = '\x1a';
+
+export interface CsvInput {
+  /** The name of the source, for errors. */
+  readonly name: string;
+  /** The caller ends the iterator. */
+  readonly chunks: AsyncIterator<Uint8Array>;
+  /** Called for a guess that the user should check. */
+  readonly onWarning: (text: string) => void;
+}
+
+/**
+ * Reads and checks the header, and returns the converted lines. `parts` tells whether keys and values are imported as JSON.
+ * @throws (rejects) NokvError NOKV_INVALID if the file is not CSV, or its header does not fit the options
+ */
+export async function openCsvLines(
+  { name, chunks, onWarning }: CsvInput,
+  options: CsvOptions,
+  parts: JsonParts,
+): Promise<AsyncIterable<Uint8Array>> {
+  const bytes = await openCsvBytes(chunks, name, options.charset);
+  const head = await readAhead(bytes.chunks, HEAD_BYTES + UTF8_BOM.length);
+  const layout = findLayout(head, options, name);
+  if (layout === undefined) return resumed(new Uint8Array(0), bytes.chunks);
+  const { delimiter, start, line } = layout;
+  if (layout.hasTitle) onWarning(`the header is in line ${line}; the lines above it are skipped`);
+  if (layout.rivalLine !== undefined)
+    onWarning(
+      `line ${layout.rivalLine} names the key column too, and is imported as a row; if line ${line} is a title, delete it from the file`,
+    );
+  const decoder = new CellDecoder(bytes.isUtf8, (first) =>
+    onWarning(
+      `line ${first} is not UTF-8, so the file is read as Windows-1252; --charset names another charset`,
+    ),
+  );
+  const batches = readRecords(resumed(head.subarray(start), bytes.chunks), layout, line, name);
+  const first = [...((await batches.next()).value ?? [])];
+  let [names, where, skipped] = [options.columns, '--columns', line - 1];
+  if (names === undefined) {
+    // The layout has found this record, so it exists.
+    const header = first.shift() as CsvRecord;
+    where = `the header in line ${line} of ${name}`;
+    const cells = cellsOf(header, decoder);
+    if (typeof cells === 'string')
+      throw new NokvError('NOKV_INVALID', `Cannot use ${where}: ${cells}`, {
+        hint: 'Correct the header',
+      });
+    names = cells;
+    skipped += header.lines;
+  }
+  const columns = new Columns(names, { ...options, delimiter }, parts, where);
+  return linesOf(skipped, first, batches, (record) => lineOf(record, decoder, columns));
+}
+
+/** Parses a line that `openCsvLines` has produced. */
+export function parseCsvLine(reader: LineReader, parts: JsonParts): ParsedLine {
+  const { bytes, start, end } = reader;
+  if (bytes[start] !== PROBLEM_MARK.charCodeAt(0)) return parseLine(reader, parts);
+  return { problem: JSON.parse(bytes.toString('utf8', start + 1, end)) as string };
+}
+
+async function* linesOf(
+  skipped: number,
+  first: readonly CsvRecord[],
+  rest: AsyncIterator<readonly CsvRecord[], void>,
+  convert: (record: CsvRecord) => string,
+): AsyncGenerator<Uint8Array, void, void> {
+  let text = '\n'.repeat(skipped);
+  for (
+    let records: readonly CsvRecord[] | void = first;
+    records !== undefined;
+    records = (await rest.next()).value
+  ) {
+    for (const record of records) {
+      text += convert(record) + '\n'.repeat(record.lines);
+      // Every line repeats the names of the columns, so a batch of short records may become long.
+      if (text.length < MIB) continue;
+      yield Buffer.from(text);
+      text = '';
+    }
+    yield Buffer.from(text);
+    text = '';
+  }
+}
+
+function lineOf(record: CsvRecord, decoder: CellDecoder, columns: Columns): string {
+  const cells = cellsOf(record, decoder);
+  try {
+    if (typeof cells === 'string') throw new BadRecord(cells);
+    return cells.every((cell) => cell.trim() === '' || cell === END_OF_FILE)
+      ? ''
+      : columns.lineOf(cells);
+  } catch (error) {
+    if (!(error instanceof BadRecord)) throw error;
+    const extent =
+      record.lines === 1 ? '' : ` (the record ends in line ${record.line + record.lines - 1})`;
+    return PROBLEM_MARK + JSON.stringify(error.message + extent);
+  }
+}
+
+/** Returns the text of the cells, or a clause that says what is wrong with them. */
+function cellsOf(
+  { cells, line, hasBrokenQuotes }: CsvRecord,
+  decoder: CellDecoder,
+): readonly string[] | string {
+  if (hasBrokenQuotes)
+    return 'a quoted cell has text outside its quotes, or a quote that is not doubled';
+  return decoder.decode(cells, line);
+}

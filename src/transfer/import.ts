@@ -1,0 +1,507 @@
+/**
+ * Imports JSON Lines into a RowStore in atomic batches. If the store supports it, each batch also records a checkpoint
+ * (import-position.ts), from which an interrupted import resumes. A cluster takes the rows of a batch region by region
+ * (region-streams.ts), and the checkpoint after them.
+ *
+ * Memory is bounded by one input chunk, the batch being read, and at most POSITION_SLOTS batches in flight, apart from the
+ * heads of Redis collections (held-heads.ts). An invalid line either ends the import after the rows before it have been written, or is
+ * counted and skipped.
+ */
+import { assert } from '../base/assert.js';
+import { crc32Of } from '../base/crc32.js';
+import { NokvError } from '../base/errors.js';
+import { MIB } from '../base/limits.js';
+import { textChunks } from '../base/text.js';
+import { REDIS_EMPTY_KEY } from '../engine/digest/empty-key.js';
+import { encodeKey, FAMILY_DEFAULT } from '../engine/key.js';
+import { shownKey } from '../engine/shown-key.js';
+import type { WriteOptions } from '../engine/requests.js';
+import type { Durability, FamilyName } from '../engine/options.js';
+import { dueRowsOf, HeldHeads, type IdChooser, type Publication } from './held-heads.js';
+import {
+  ImportPositionStore,
+  POSITION_SLOTS,
+  START,
+  type ImportPosition,
+} from './import-position.js';
+import { LineReader } from './lines/line-reader.js';
+import { type ParsedLine, parseLine } from './lines/parse-line.js';
+import type { ParsedRow } from './lines/row-line.js';
+import { dropUnowned, stateOf, storedIdOf } from './stored-collections.js';
+import type { RowStore, RowWrite } from './rows/row-store.js';
+import { dependsOnOtherRows, storedWrite } from './export-rows.js';
+
+/** A batch is submitted as soon as it reaches either limit. */
+const BATCH_BYTES_DEFAULT = MIB;
+const BATCH_ROWS = 16 * 1024;
+/** The limit on the total size of the batches in flight. A single batch may exceed it. */
+const IN_FLIGHT_BYTES_MAX = 16 * MIB;
+/** The room reserved for a checkpoint, whose key contains the path of the source. */
+const POSITION_BYTES_MAX = 8 * 1024;
+/** A smaller import does not flush, and leaves its rows in the WAL. */
+const FLUSH_BYTES_MIN = MIB;
+/** The most Redis collections that one write publishes. A head has at most 8 KiB, and its key occurs twice with at most 64 KiB. */
+const PUBLISH_COLLECTIONS = 100;
+
+export interface ImportOptions {
+  /** The name of the source. An interrupted import of the same name is resumed. */
+  readonly source: string;
+  /** Distinguishes the checkpoint from those of imports that make other rows of the same source. Default: none. */
+  readonly variant?: string;
+  /** Returns the stored row for the reader's current line. Default: `parseLine`. */
+  readonly parse?: (reader: LineReader) => ParsedLine;
+  readonly columnFamily: FamilyName;
+  /** The durability of the writes. Default: that of the store. */
+  readonly durability?: Durability;
+  /** Starts at the first byte and ignores any checkpoint. */
+  readonly isRestart: boolean;
+  /** Counts and skips invalid lines instead of failing. */
+  readonly isSkippingBad: boolean;
+  /** Writes the key of a Redis collection only at the end, and only if the source has all its rows. */
+  readonly isHoldingHeads?: boolean;
+  /** Returns the wall time in milliseconds. Rows that have already expired are counted and skipped. */
+  readonly nowMs: () => number;
+  /** The size of input lines at which a batch is submitted. Default: 1 MiB. */
+  readonly batchBytes?: number;
+  /** Stops the import between two chunks, after everything read so far has been written. */
+  readonly signal?: AbortSignal;
+  /** Awaited once, before the first byte is read. */
+  readonly onStart?: (from: ImportPosition) => Promise<void>;
+  /** Awaited before each batch is written, with its rows and held heads. If it throws, the import ends without that batch. */
+  readonly checkBatch?: (operations: readonly RowWrite[]) => Promise<void>;
+  /** Called periodically with the position after the lines that have been read. */
+  readonly onProgress?: (position: ImportPosition) => void;
+  /** Called for every skipped line. `problem` is a clause that describes what is wrong with it. */
+  readonly onBadLine?: (line: number, problem: string) => void;
+  /** Called if the import fails after it has read element rows, which then stay in the store without a key. */
+  readonly onElementsLeft?: () => void;
+}
+
+type ImportStore = Pick<RowStore, 'batch' | 'load' | 'batchBytesMax' | 'notes'> &
+  Partial<Pick<RowStore, 'get' | 'scan'>>;
+
+export interface ImportResult {
+  /** The position at which this run began, which is START unless it resumed an earlier run. */
+  readonly from: ImportPosition;
+  /** The end of the source. */
+  readonly to: ImportPosition;
+  readonly batches: number;
+}
+
+/**
+ * Imports every line of `input`. The input must start at the first byte of the source even when the import resumes: the part that
+ * was imported before is read again to verify its checksum.
+ * @throws NokvError NOKV_INVALID, which names an invalid line; NOKV_CONFLICT if the source has changed since the interruption;
+ * the errors of the store's `batch`
+ */
+export async function importLines(
+  store: ImportStore,
+  input: AsyncIterable<Uint8Array>,
+  options: ImportOptions,
+): Promise<ImportResult> {
+  const run = new ImportRun(store, options);
+  await run.begin();
+  try {
+    for await (const chunk of textChunks(input, options.source)) {
+      options.signal?.throwIfAborted();
+      await run.take(chunk);
+    }
+    return await run.end();
+  } catch (error) {
+    await run.stop();
+    // If the signal has destroyed the input stream, the signal's reason is clearer than the stream's error.
+    options.signal?.throwIfAborted();
+    throw error;
+  }
+}
+
+class ImportRun {
+  readonly #store: ImportStore;
+  readonly #options: ImportOptions;
+  readonly #write: WriteOptions;
+  readonly #parse: (reader: LineReader) => ParsedLine;
+  /** The checkpoint, or undefined if the store cannot keep one. */
+  readonly #positions: ImportPositionStore | undefined;
+  readonly #held: HeldHeads | undefined;
+  /** Makes the collection ids of this import differ from those of other imports of the source. */
+  #salt: number;
+  readonly #chooseId: IdChooser = (collection) =>
+    storedIdOf(this.#store, collection, this.#salt, this.#write);
+  /** The rows that the current batch has held back. */
+  #heldNow: RowWrite[] = [];
+  /** Reads the part of the source that an earlier run has imported, because that run has lost the heads that it held. */
+  readonly #replay = new LineReader(0, 0, 0);
+  #reader: LineReader;
+  #from: ImportPosition;
+  /** The position after the last line that was processed. Its `ordinal` is that of the last submitted batch. */
+  #position: ImportPosition;
+  /** The number of already imported bytes that remain to be skipped, and the checksum of those skipped so far. */
+  #skipBytes: number;
+  #skipCrc: number;
+  /** The batch that is being read. */
+  #operations: RowWrite[];
+  #operationBytes: number;
+  /** The number of processed lines that no submitted batch covers yet. */
+  #linesOpen: number;
+  #rows: number;
+  #bad: number;
+  #expired: number;
+  /** The batches in flight, oldest first. Their promises never reject. */
+  #inFlight: { readonly bytes: number; readonly done: Promise<void> }[];
+  #inFlightBytes: number;
+  #failure: { readonly error: unknown } | undefined;
+
+  constructor(store: ImportStore, options: ImportOptions) {
+    const { durability, source, variant = '', columnFamily } = options;
+    const { notes } = store;
+    this.#store = store;
+    this.#options = options;
+    this.#write = durability === undefined ? {} : { durability };
+    this.#parse = options.parse ?? parseLine;
+    this.#positions = notes && new ImportPositionStore(notes, source + variant, columnFamily);
+    this.#held =
+      options.isHoldingHeads === true && columnFamily === 'default' ? new HeldHeads() : undefined;
+    this.#salt = this.#held === undefined ? 0 : options.nowMs();
+    this.#reader = new LineReader(0, 0, 0);
+    this.#from = START;
+    this.#position = START;
+    this.#skipBytes = 0;
+    this.#skipCrc = 0;
+    this.#operations = [];
+    this.#operationBytes = 0;
+    this.#linesOpen = 0;
+    this.#rows = 0;
+    this.#bad = 0;
+    this.#expired = 0;
+    this.#inFlight = [];
+    this.#inFlightBytes = 0;
+    this.#failure = undefined;
+  }
+
+  /** Determines the starting position, and writes it to all slots of the checkpoint. */
+  async begin(): Promise<void> {
+    const { isRestart, onStart } = this.#options;
+    const positions = this.#positions;
+    if (positions !== undefined) positions.salt = this.#salt;
+    const from = isRestart ? START : ((await positions?.load()) ?? START);
+    this.#salt = positions?.salt ?? this.#salt;
+    if (positions !== undefined) await this.#store.batch(positions.reset(from), this.#write);
+    this.#reader = new LineReader(from.offset, from.line, from.crc);
+    this.#from = from;
+    this.#position = from;
+    this.#skipBytes = from.offset;
+    this.#rows = from.rows;
+    this.#bad = from.bad;
+    this.#expired = from.expired;
+    await onStart?.(from);
+  }
+
+  async take(chunk: Uint8Array): Promise<void> {
+    const reader = this.#reader;
+    const { batchBytes = BATCH_BYTES_DEFAULT } = this.#options;
+    reader.push(this.#skipBytes === 0 ? chunk : this.#skip(chunk));
+    const { batchBytesMax = Infinity } = this.#store;
+    while (reader.next()) {
+      const row = this.#parse(reader);
+      if (this.#operationBytes > 0 && this.#operationBytes + this.#sizeOf(row) > batchBytesMax) {
+        await this.#submit();
+      }
+      this.#takeLine(row);
+      if (this.#operationBytes >= batchBytes || this.#operations.length >= BATCH_ROWS) {
+        await this.#submit();
+      }
+    }
+    this.#options.onProgress?.(this.#position);
+  }
+
+  /** Finishes at the end of the source: writes the last batch, waits for all batches, and deletes the checkpoint. */
+  async end(): Promise<ImportResult> {
+    if (this.#skipBytes > 0) throw this.#changed('it is shorter now');
+    if (this.#reader.finish()) this.#takeLine(this.#parse(this.#reader));
+    await this.#submit();
+    await this.#settle();
+    this.#throwIfFailed();
+    if (this.#held !== undefined) await this.#publish(this.#held);
+    await this.#forget();
+    const { ordinal } = this.#position;
+    return { from: this.#from, to: this.#position, batches: ordinal - this.#from.ordinal };
+  }
+
+  /** Writes the heads of the collections, or none of them if one is not whole and must not be skipped. */
+  async #publish(held: HeldHeads): Promise<void> {
+    const { source, isSkippingBad, signal } = this.#options;
+    await held.chooseIds(this.#chooseId);
+    const lacking = held.takeLacking();
+    for (const { key, line, unusedId } of lacking) {
+      const problem = `the source lacks elements of ${collectionName(key)}`;
+      if (!isSkippingBad) throw lackingElements(source, line, problem, lacking.length);
+      if (unusedId !== undefined) await dropUnowned(this.#store, unusedId, this.#write);
+      this.#leaveOut(line, problem);
+    }
+    for (const id of held.takeUnusedCopies()) await dropUnowned(this.#store, id, this.#write);
+    let some: Publication[] = [];
+    for (const publication of held.publications()) {
+      if (some.push(publication) < PUBLISH_COLLECTIONS) continue;
+      signal?.throwIfAborted();
+      await this.#publishSome(some);
+      some = [];
+    }
+    await this.#publishSome(some);
+  }
+
+  async #publishSome(some: readonly Publication[]): Promise<void> {
+    const { source, isSkippingBad } = this.#options;
+    const states = await Promise.all(some.map((one) => stateOf(this.#store, one)));
+    const rows: ParsedRow[] = [];
+    for (const [i, { head, owner, isRenamed }] of some.entries()) {
+      if (states[i] === 'ready') rows.push(...(head === undefined ? [owner] : [head, owner]));
+      if (states[i] === 'ready' && head !== undefined)
+        rows.push(...dueRowsOf(head, isRenamed, this.#options.nowMs()));
+      if (states[i] !== 'gone' || head === undefined) continue;
+      const problem = `${collectionName(head.key)} was deleted or renamed during the import`;
+      // An interrupted run may have published the collection, and a client may have deleted it since.
+      if (!isSkippingBad && this.#from.offset === 0) throw takenAway(source, head.line, problem);
+      this.#leaveOut(head.line, problem);
+    }
+    if (rows.length > 0)
+      await this.#store.batch(
+        rows.map((row) => storedWrite(this.#writeOf(row))),
+        this.#write,
+      );
+  }
+
+  /** Counts a head that has been held as a bad line instead of a row. */
+  #leaveOut(line: number, problem: string): void {
+    const { rows, bad } = this.#position;
+    this.#position = { ...this.#position, rows: rows - 1, bad: bad + 1 };
+    this.#options.onBadLine?.(line, problem);
+  }
+
+  async #forget(): Promise<void> {
+    const positions = this.#positions;
+    if (positions === undefined) return;
+    // Closing would flush anyway. Flushing first means that the checkpoint still exists if the process is killed during the
+    // flush.
+    if (this.#position.offset - this.#from.offset >= FLUSH_BYTES_MIN) await positions.flush();
+    await this.#store.batch(positions.clear(), this.#write);
+  }
+
+  /** After a failure, writes the lines that precede it and waits for the batches in flight. It never rejects. */
+  async stop(): Promise<void> {
+    try {
+      await this.#submit();
+    } catch {
+      // The store accepts no more writes. The caller reports the original error instead of this one.
+    }
+    await this.#settle();
+    if (this.#held?.hasElements === true && this.#position.ordinal > 0)
+      this.#options.onElementsLeft?.();
+  }
+
+  /** Returns the part of a chunk that has not been imported yet. @throws NokvError if the imported part of the source has changed */
+  #skip(chunk: Uint8Array): Uint8Array {
+    const length = Math.min(this.#skipBytes, chunk.length);
+    this.#skipCrc = crc32Of(chunk.subarray(0, length), this.#skipCrc);
+    if (length === this.#skipBytes && this.#skipCrc !== this.#from.crc) {
+      throw this.#changed('the part that was already imported has changed');
+    }
+    this.#skipBytes -= length;
+    if (this.#held !== undefined) {
+      this.#replay.push(chunk.subarray(0, length));
+      while (this.#replay.next()) this.#replayLine(this.#held);
+      if (this.#skipBytes === 0 && this.#replay.finish()) this.#replayLine(this.#held);
+    }
+    return chunk.subarray(length);
+  }
+
+  #replayLine(held: HeldHeads): void {
+    const { bytes, start, end, line } = this.#replay;
+    // Parsing is slow, and every row of a collection has a field in base64.
+    if (held.isEmpty && !bytes.subarray(start, end).includes('_base64')) return;
+    const row = this.#parse(this.#replay);
+    if (typeof row !== 'object') return;
+    if ('problem' in row) held.skip(undefined);
+    else if (this.#isExpired(row)) return;
+    else if (this.#problemOf(row) === undefined) held.take(row, line, true);
+    else held.skip(row.key);
+  }
+
+  #changed(what: string): NokvError {
+    const { source } = this.#options;
+    return new NokvError('NOKV_CONFLICT', `Cannot continue import of ${source}: ${what}`, {
+      hint: 'Import the same source as the interrupted run, or begin again with --restart',
+      details: { source, offset: this.#from.offset, line: this.#from.line },
+    });
+  }
+
+  /** Adds the reader's current line to the batch. @throws NokvError NOKV_INVALID for an invalid line */
+  #takeLine(row: ParsedLine): void {
+    const reader = this.#reader;
+    if (typeof row === 'object' && 'problem' in row) this.#skipLine(row.problem);
+    else if (typeof row === 'object') this.#takeRow(row);
+    this.#linesOpen++;
+    const { ordinal } = this.#position;
+    const { offset, line, crc } = reader;
+    const [rows, bad, expired] = [this.#rows, this.#bad, this.#expired];
+    this.#position = { ordinal, offset, line, rows, bad, expired, crc };
+  }
+
+  #takeRow(row: ParsedRow): void {
+    if (this.#isExpired(row)) {
+      this.#expired++;
+      return;
+    }
+    const problem = this.#problemOf(row);
+    if (problem !== undefined) {
+      this.#skipLine(problem, row.key);
+      return;
+    }
+    const isHeld = this.#held?.take(row, this.#reader.line) === true;
+    (isHeld ? this.#heldNow : this.#operations).push(this.#writeOf(row));
+    this.#operationBytes += this.#sizeOf(row);
+    this.#rows++;
+  }
+
+  /** Returns an upper bound for the size of the current line's row. Only a collection or an encoding makes a row longer than its line. */
+  #sizeOf(row: ParsedLine): number {
+    const lineBytes = this.#reader.end - this.#reader.start;
+    if (typeof row !== 'object' || 'problem' in row) return lineBytes;
+    return Math.max(lineBytes, row.key.length + row.value.length);
+  }
+
+  #isExpired({ expiresAt }: ParsedRow): boolean {
+    return expiresAt > 0 && expiresAt <= this.#options.nowMs();
+  }
+
+  /** Returns why the store cannot take a row, or undefined. */
+  #problemOf({ key, value, isRedis }: ParsedRow): string | undefined {
+    const { notes, batchBytesMax = Infinity } = this.#store;
+    if (isRedis === true && notes === undefined)
+      return 'this store cannot hold the empty key of Redis';
+    const bytes = (isRedis === true ? REDIS_EMPTY_KEY : key).length + value.length;
+    return bytes > batchBytesMax ? `its ${bytes} bytes exceed ${batchBytesMax}` : undefined;
+  }
+
+  #writeOf({ key, value, expiresAt, isRedis }: ParsedRow): RowWrite {
+    const notes = isRedis === true ? this.#store.notes : undefined;
+    const { columnFamily } = notes ?? this.#options;
+    const put = {
+      type: 'put' as const,
+      key: notes === undefined ? key : REDIS_EMPTY_KEY,
+      value,
+      columnFamily,
+    };
+    return expiresAt === 0 ? put : { ...put, expiresAt };
+  }
+
+  #skipLine(problem: string, key?: ParsedRow['key']): void {
+    const { source, isSkippingBad, onBadLine } = this.#options;
+    const { line } = this.#reader;
+    if (!isSkippingBad) {
+      throw new NokvError('NOKV_INVALID', `Cannot import line ${line} of ${source}: ${problem}`, {
+        hint: 'Correct the line and run the import again, which continues there; or give --skip-bad',
+        details: { source, line, offset: this.#position.offset },
+      });
+    }
+    this.#bad++;
+    this.#held?.skip(key);
+    onBadLine?.(line, problem);
+  }
+
+  /** Submits the batch that has been read, as soon as the limits on batches in flight allow it. */
+  async #submit(): Promise<void> {
+    if (this.#linesOpen === 0) return;
+    const bytes = this.#operationBytes;
+    await this.#check().catch((error: unknown) => {
+      this.#failure ??= { error };
+    });
+    // `load` is neither atomic nor ordered with `batch`, so a batch that depends on earlier rows runs alone, after they have succeeded.
+    const isAlone = this.#store.load !== undefined && this.#operations.some(dependsOnOtherRows);
+    await (isAlone ? this.#settle() : this.#makeRoom(bytes));
+    this.#throwIfFailed();
+    this.#position = { ...this.#position, ordinal: this.#position.ordinal + 1 };
+    const load = isAlone ? undefined : this.#store.load;
+    const operations = this.#operations.map(storedWrite);
+    this.#operations = [];
+    this.#operationBytes = 0;
+    this.#linesOpen = 0;
+    const writing =
+      load === undefined ? this.#writeBatch(operations, bytes) : this.#loadBatch(load, operations);
+    const done = writing.catch((error: unknown) => {
+      this.#failure ??= { error };
+    });
+    this.#inFlight.push({ bytes, done });
+    this.#inFlightBytes += bytes;
+    if (isAlone) await this.#settle();
+  }
+
+  async #check(): Promise<void> {
+    const heads = this.#heldNow.splice(0);
+    await this.#options.checkBatch?.(this.#operations.concat(heads));
+    if (this.#held?.isEmpty !== false) return;
+    this.#operations = await this.#held.withStoredIds(this.#operations, this.#chooseId);
+  }
+
+  /** Writes a batch together with its position. If a large row leaves no room for the position, it follows in a second write. */
+  async #writeBatch(operations: RowWrite[], bytes: number): Promise<void> {
+    const { batchBytesMax = Infinity } = this.#store;
+    const position = this.#positions?.put(this.#position);
+    const isLarge = bytes + POSITION_BYTES_MAX > batchBytesMax;
+    if (position !== undefined && !isLarge) operations.push(position);
+    await this.#store.batch(operations, this.#write);
+    if (position !== undefined && isLarge) await this.#store.batch([position], this.#write);
+  }
+
+  /** Writes a batch that need not be atomic. Its position follows when all its rows are durable. */
+  async #loadBatch(load: NonNullable<RowStore['load']>, operations: RowWrite[]): Promise<void> {
+    const position = this.#positions?.put(this.#position);
+    await load(operations);
+    if (position !== undefined) await load([position]);
+  }
+
+  /** Waits until fewer than POSITION_SLOTS batches are in flight, because the next batch overwrites the oldest position. */
+  async #makeRoom(bytes: number): Promise<void> {
+    for (let oldest = this.#inFlight[0]; oldest !== undefined; oldest = this.#inFlight[0]) {
+      const isFull = this.#inFlight.length >= POSITION_SLOTS;
+      if (!isFull && this.#inFlightBytes + bytes <= IN_FLIGHT_BYTES_MAX) break;
+      await oldest.done;
+      this.#inFlight.shift();
+      this.#inFlightBytes -= oldest.bytes;
+    }
+    assert(this.#inFlight.length < POSITION_SLOTS, 'import: a position is replaced too early');
+  }
+
+  async #settle(): Promise<void> {
+    await Promise.all(this.#inFlight.map(({ done }) => done));
+    this.#inFlight = [];
+    this.#inFlightBytes = 0;
+  }
+
+  #throwIfFailed(): void {
+    if (this.#failure !== undefined) throw this.#failure.error;
+  }
+}
+
+const collectionName = (key: Uint8Array): string =>
+  `the Redis collection ${shownKey(encodeKey(FAMILY_DEFAULT, key))}`;
+
+function takenAway(source: string, line: number, problem: string): NokvError {
+  return new NokvError('NOKV_CONFLICT', `Cannot import line ${line} of ${source}: ${problem}`, {
+    hint: 'Another import has written the same collection. Import one source at a time, and begin again with --restart',
+    details: { source, line },
+  });
+}
+
+function lackingElements(source: string, line: number, problem: string, count: number): NokvError {
+  const others = count > 1 ? `, and of ${count - 1} more` : '';
+  return new NokvError(
+    'NOKV_INVALID',
+    `Cannot import line ${line} of ${source}: ${problem}${others}`,
+    {
+      hint:
+        'No large collection was imported, but all other rows were. The source was cut off, or is a key range from an earlier release. ' +
+        'Export again and import with --restart, or give --skip-bad to import the collections that are whole',
+      details: { source, line, collections: count },
+    },
+  );
+}

@@ -1,0 +1,116 @@
+/** The RowStore for a cluster. */
+import type { ClusterClient } from '../../client/cluster-client.js';
+import type { AsOf } from '../../client/options.js';
+import {
+  type DeleteOptions,
+  NOTES_FAMILY,
+  type PutOptions,
+  type ReadOptions,
+} from '../../engine/requests.js';
+import {
+  CLUSTER_VERSION_MIN,
+  CLUSTER_VERSION_OF_PROTOCOL_4,
+} from '../../rpc/messages/cluster-record.js';
+import { WRITE_BYTES_MAX } from '../../rpc/messages/kv.js';
+import type {
+  ImportNotes,
+  RowRange,
+  RowSnapshot,
+  RowStore,
+  RowWrite,
+  StoredRow,
+} from './row-store.js';
+import { readsOf } from './transaction-reads.js';
+import { type RegionStreams, withRetries } from './region-streams.js';
+
+export class ClusterRows implements RowStore {
+  readonly batchBytesMax = WRITE_BYTES_MAX;
+  readonly notes: ImportNotes;
+  readonly load: RowStore['load'];
+  readonly #client: ClusterClient;
+  readonly #past: AsOf;
+  readonly #version: () => number;
+  /** The completion of the last batch. */
+  #last: Promise<void>;
+
+  /**
+   * Takes ownership of `client`. `run` is a random positive number that distinguishes this import from others. `past` selects the
+   * state that reads see. `version` returns the cluster version. `streams` must use the connections of `client`.
+   */
+  constructor(
+    client: ClusterClient,
+    run: number,
+    past: AsOf = {},
+    version = (): number => CLUSTER_VERSION_MIN,
+    streams?: RegionStreams,
+  ) {
+    this.#client = client;
+    this.load = streams && ((operations) => streams.write(operations));
+    this.#past = past;
+    this.#version = version;
+    this.notes = {
+      columnFamily: NOTES_FAMILY,
+      run,
+      read: async (keys) => {
+        const found = await client.getMany(keys, { columnFamily: NOTES_FAMILY });
+        return found.filter((value) => value !== undefined);
+      },
+      // There is nothing to flush, because an acknowledged write is already synced.
+      flush: () => Promise.resolve(),
+    };
+    this.#last = Promise.resolve();
+  }
+
+  get hasOldFormat(): boolean {
+    return this.#version() < CLUSTER_VERSION_OF_PROTOCOL_4;
+  }
+
+  get(
+    key: Uint8Array,
+    options: Pick<ReadOptions, 'columnFamily'> = {},
+  ): Promise<StoredRow | undefined> {
+    return this.#client.scan({ ...options, ...this.#past, gte: key, lte: key, limit: 1 }).next();
+  }
+
+  async *scan(range: RowRange): AsyncGenerator<readonly StoredRow[], void, void> {
+    const scan = this.#client.scan({ ...range, ...this.#past });
+    try {
+      for (;;) {
+        const page = await scan.page();
+        if (page.length === 0) return;
+        yield page;
+      }
+    } finally {
+      scan.close();
+    }
+  }
+
+  async atSnapshot<T>(work: (rows: Omit<RowSnapshot, 'close'>) => Promise<T>): Promise<T> {
+    if (this.#past.asOf !== undefined) return work(this);
+    const transaction = this.#client.begin({ readOnly: true });
+    try {
+      return await work(readsOf(transaction, this.notes));
+    } finally {
+      transaction.rollback();
+    }
+  }
+
+  put(key: Uint8Array, value: Uint8Array, options: Omit<PutOptions, 'version'> = {}) {
+    return this.#client.put(key, value, options);
+  }
+
+  del(key: Uint8Array, options: Omit<DeleteOptions, 'version'> = {}): Promise<void> {
+    return this.#client.del(key, options);
+  }
+
+  /** Writes batches one at a time, because concurrent batches could be applied out of order. */
+  batch(operations: readonly RowWrite[]): Promise<void> {
+    const written = this.#last.then(() => withRetries(() => this.#client.batch(operations)));
+    this.#last = written.catch(() => undefined);
+    return written;
+  }
+
+  close(): Promise<void> {
+    return this.#client.close();
+  }
+}

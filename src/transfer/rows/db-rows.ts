@@ -1,0 +1,118 @@
+/** The RowStore for a database that this process has opened. */
+import type { Db } from '../../engine/db.js';
+import type { DbIterator } from '../../engine/read/db-iterator.js';
+import {
+  type DeleteOptions,
+  familyOf,
+  type PutOptions,
+  type ReadOptions,
+  SYSTEM_FAMILY,
+  type WriteOptions,
+} from '../../engine/requests.js';
+import { FORMAT_REDIS_7_4 } from '../../engine/write/format-gate.js';
+import type { ImportNotes, RowRange, RowStore, RowWrite, StoredRow } from './row-store.js';
+
+/** A page ends with the row that reaches either limit. */
+const PAGE_ROWS = 256;
+const PAGE_BYTES = 256 * 1024;
+/** The time argument that makes an entry reader use the current time. */
+const NOW = 0;
+const EMPTY = new Uint8Array(0);
+
+export class DbRows implements RowStore {
+  readonly notes: ImportNotes;
+  readonly #db: Db;
+
+  /** Takes ownership of `db`, and closes it in `close`. */
+  constructor(db: Db) {
+    this.#db = db;
+    this.notes = {
+      columnFamily: SYSTEM_FAMILY,
+      run: 0,
+      read: (keys) => {
+        const found = db.getMany(keys, { columnFamily: SYSTEM_FAMILY });
+        return Promise.resolve(found.filter((value) => value !== undefined));
+      },
+      flush: () => db.flush(),
+    };
+  }
+
+  get hasOldFormat(): boolean {
+    return this.#db.parts.tree.formatVersion < FORMAT_REDIS_7_4;
+  }
+
+  get(
+    key: Uint8Array,
+    options: Pick<ReadOptions, 'columnFamily'> = {},
+  ): Promise<StoredRow | undefined> {
+    const reader = this.#db.entryReader();
+    const value = reader.get(familyOf(options), key, NOW);
+    const row = value === undefined ? undefined : { key, value, expiresAt: reader.expiresAt };
+    return Promise.resolve(row);
+  }
+
+  *scan(range: RowRange): Generator<readonly StoredRow[], void, void> {
+    const {
+      limit = Infinity,
+      reverse = false,
+      keysOnly = false,
+      ...bounds
+    } = this.#db.parts.narrowScan(range);
+    if (limit === 0) return;
+    const iterator = this.#db.iterator(bounds);
+    try {
+      let left = limit;
+      let isOnRow = reverse ? iterator.last() : iterator.first();
+      while (isOnRow) {
+        const page: StoredRow[] = [];
+        try {
+          for (let bytes = 0; isOnRow && page.length < PAGE_ROWS && bytes < PAGE_BYTES; left--) {
+            const row = rowAt(iterator, keysOnly);
+            page.push(row);
+            bytes += row.key.length + row.value.length;
+            isOnRow = left > 1 && (reverse ? iterator.prev() : iterator.next());
+          }
+        } catch (error) {
+          if (page.length > 0) yield page;
+          throw error;
+        }
+        yield page;
+      }
+    } finally {
+      iterator.close();
+    }
+  }
+
+  put(
+    key: Uint8Array,
+    value: Uint8Array,
+    options: Omit<PutOptions, 'version'> = {},
+  ): Promise<void> {
+    return this.#db.put(key, value, options);
+  }
+
+  del(key: Uint8Array, options: Omit<DeleteOptions, 'version'> = {}): Promise<void> {
+    return this.#db.del(key, options);
+  }
+
+  batch(operations: readonly RowWrite[], options: WriteOptions = {}): Promise<void> {
+    return this.#db.batch(operations, options);
+  }
+
+  deleteRange(
+    start: Uint8Array,
+    end: Uint8Array,
+    options: Pick<DeleteOptions, 'columnFamily'> = {},
+  ): Promise<void> {
+    return this.#db.deleteRange(start, end, options);
+  }
+
+  close(): Promise<void> {
+    return this.#db.close();
+  }
+}
+
+function rowAt(iterator: DbIterator, keysOnly: boolean): StoredRow {
+  const value = keysOnly ? EMPTY : iterator.value;
+  return { key: iterator.key, value, expiresAt: iterator.expiresAt };
+}

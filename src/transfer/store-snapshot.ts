@@ -1,0 +1,202 @@
+/**
+ * The rows in the workdir of one store of a cluster. A store has only the regions of which it is a replica, and it keeps the writes of
+ * unfinished transactions in locks. This snapshot includes the locks of committed transactions, and reports what it lacks.
+ */
+import type { RowRange, RowSnapshot, StoredRow } from './rows/row-store.js';
+import { compareArrays } from '../base/bytes.js';
+import type { Env } from '../base/env.js';
+import { NokvError } from '../base/errors.js';
+import {
+  boundsOf,
+  intersectRanges,
+  isEmptyRange,
+  isInRange,
+  keyAfter,
+  type KeyRange,
+  keyRangeOf,
+} from '../engine/key-range.js';
+import {
+  COLLECTION_FAMILIES,
+  FAMILY_DEFAULT,
+  FAMILY_NOTES,
+  FAMILY_SYSTEM,
+} from '../engine/key.js';
+import { type ClusterDb, openClusterDb } from '../engine/region/cluster-db.js';
+import type { StoredLock } from '../engine/region/stored-locks.js';
+import { familyOf, NOTES_FAMILY, type ReadOptions } from '../engine/requests.js';
+import { RAFT_DIRECTORY } from '../log/raft-log-files.js';
+import { replayRaftLog } from '../raft/log/log-replay.js';
+import { decodeRegionMeta, type RegionMeta } from '../raftstore/region/metadata.js';
+import { decodeStoreRow, regionKey, STORE_KEY } from '../raftstore/region/store-rows.js';
+import { wallMsOf } from '../raftstore/region/timestamp.js';
+import { collectionIdOf, elementSpan } from '../redis/keyspace/element-keys.js';
+import { ownerKey } from '../redis/keyspace/ownership.js';
+import { DbRows } from './rows/db-rows.js';
+import { storedSpanOf } from '../redis/backend/local-rows.js';
+
+/** What the rows of one store lack. */
+export interface StoreGaps {
+  /** The key ranges of which the store has no replica. */
+  readonly missingRanges: readonly KeyRange[];
+  /** The regions whose Raft log has entries that the store has not applied. */
+  readonly incompleteRegions: readonly RegionMeta[];
+  /** The transactions whose outcome the store does not know, with the keys that they have locked here. Their writes are left out. */
+  readonly undecided: readonly {
+    readonly startTs: number;
+    readonly startMs: number;
+    readonly keys: readonly Uint8Array[];
+  }[];
+  /** The keys of Redis collections that were left out, because their elements lie in a missing range. */
+  readonly missingCollections: readonly Uint8Array[];
+}
+
+const NOTHING = new Uint8Array(0);
+
+export class StoreSnapshot implements RowSnapshot {
+  readonly notes = { columnFamily: NOTES_FAMILY };
+  readonly #env: Env;
+  readonly #db: ClusterDb;
+  readonly #rows: DbRows;
+  /** The live regions, in key order. */
+  readonly #regions: readonly RegionMeta[];
+  readonly #missing: readonly KeyRange[];
+  readonly #undecided: readonly StoredLock[];
+  readonly #missingCollections: Uint8Array[] = [];
+
+  private constructor(env: Env, db: ClusterDb, storeRow: Uint8Array) {
+    const { workdir } = db.db;
+    this.#env = env;
+    this.#db = db;
+    this.#rows = new DbRows(db.db);
+    this.#regions = decodeStoreRow(storeRow, workdir)
+      .regions.map((regionId) => db.reader.get(FAMILY_SYSTEM, regionKey(regionId), 1))
+      .flatMap((bytes) => (bytes === undefined ? [] : [decodeRegionMeta(bytes, workdir)]))
+      .filter(({ state }) => state === 'live')
+      .sort((a, b) => compareArrays(a.start ?? NOTHING, b.start ?? NOTHING));
+    this.#missing = gapsBetween(this.#regions);
+    const { undecided } = db.db.parts.showCommittedLocks();
+    this.#undecided = undecided.filter(({ key }) =>
+      this.#regions.some((region) => isInRange(region, key)),
+    );
+  }
+
+  /** Returns undefined if the store has not finished bootstrapping. @throws the errors of `openClusterDb`; CorruptionError */
+  static async open(env: Env, workdir: string): Promise<StoreSnapshot | undefined> {
+    const db = await openClusterDb(env, workdir, { readOnly: true });
+    let snapshot: StoreSnapshot | undefined;
+    try {
+      const storeRow = db.reader.get(FAMILY_SYSTEM, STORE_KEY, 1);
+      snapshot = storeRow && new StoreSnapshot(env, db, storeRow);
+      return snapshot;
+    } finally {
+      if (snapshot === undefined) await db.db.close();
+    }
+  }
+
+  get(
+    key: Uint8Array,
+    options: Pick<ReadOptions, 'columnFamily'> = {},
+  ): Promise<StoredRow | undefined> {
+    const [page] = this.scan({ ...options, gte: key, lte: key });
+    return Promise.resolve(page?.[0]);
+  }
+
+  /** Ascending only. Rows outside the live regions are skipped, because they are what is left of a replica that was removed. */
+  *scan(range: RowRange): Generator<readonly StoredRow[], void, void> {
+    const { columnFamily = 'default' } = range;
+    const [family, keys] = [familyOf({ columnFamily }), keyRangeOf(range)];
+    let left = range.limit ?? Infinity;
+    for (const region of this.#regions) {
+      const part = intersectRanges(keys, region);
+      if (isEmptyRange(part)) continue;
+      for (const page of this.#rows.scan({ columnFamily, ...boundsOf(part) })) {
+        const rows: StoredRow[] = [];
+        for (const row of page)
+          if (rows.length < left && this.#isWhole(family, row)) rows.push(row);
+        if (rows.length > 0) yield rows;
+        left -= rows.length;
+        if (left === 0) return;
+      }
+    }
+  }
+
+  /** False for the head of a collection whose other rows this store may lack. Its key is then added to the gaps. */
+  #isWhole(family: number, { key, value }: StoredRow): boolean {
+    const id =
+      family === FAMILY_DEFAULT || family === FAMILY_NOTES ? collectionIdOf(value) : undefined;
+    if (id === undefined) return true;
+    const spans = [elementSpan(id), { start: ownerKey(id), end: keyAfter(ownerKey(id)) }].map(
+      storedSpanOf,
+    );
+    if (!this.#missing.some((gap) => spans.some((span) => overlap(gap, span)))) return true;
+    this.#missingCollections.push(family === FAMILY_NOTES ? NOTHING : new Uint8Array(key));
+    return false;
+  }
+
+  /** Returns what a range lacks. Call it after the scans. */
+  gapsIn(range: RowRange): StoreGaps {
+    const [family, keys] = [
+      familyOf({ columnFamily: range.columnFamily ?? 'default' }),
+      keyRangeOf(range),
+    ];
+    const undecided = new Map<number, Uint8Array[]>();
+    for (const { family: locked, key, startTs } of this.#undecided) {
+      const shown = COLLECTION_FAMILIES.includes(locked) ? FAMILY_DEFAULT : locked;
+      if (shown !== family || !isInRange(keys, key)) continue;
+      if (!undecided.has(startTs)) undecided.set(startTs, []);
+      undecided.get(startTs)?.push(key);
+    }
+    const lastIndexes = this.#lastIndexes();
+    const incompleteRegions = this.#regions.filter(
+      (one) => overlap(one, keys) && (lastIndexes.get(one.regionId) ?? 0) > one.applied,
+    );
+    return {
+      missingRanges: this.#missing
+        .map((gap) => intersectRanges(gap, keys))
+        .filter((gap) => !isEmptyRange(gap)),
+      incompleteRegions,
+      undecided: Array.from(undecided, ([startTs, locked]) => ({
+        startTs,
+        startMs: wallMsOf(startTs),
+        keys: locked,
+      })),
+      missingCollections: this.#missingCollections,
+    };
+  }
+
+  /** The last index of each region's Raft log. An unreadable log must not fail the export of rows that are intact. */
+  #lastIndexes(): Map<number, number> {
+    const { fs } = this.#env;
+    try {
+      const { regions } = replayRaftLog(fs, fs.join(this.#db.db.workdir, RAFT_DIRECTORY), {
+        bootId: '',
+        synced: undefined,
+      });
+      return new Map(
+        regions.map(({ regionId, offset, slots }) => [regionId, offset + slots.length]),
+      );
+    } catch (error) {
+      if (error instanceof NokvError) return new Map();
+      throw error;
+    }
+  }
+
+  close(): Promise<void> {
+    return this.#rows.close();
+  }
+}
+
+const overlap = (a: KeyRange, b: KeyRange): boolean => !isEmptyRange(intersectRanges(a, b));
+
+/** Returns the keys that none of the sorted ranges covers. */
+function gapsBetween(ranges: readonly KeyRange[]): KeyRange[] {
+  const gaps: KeyRange[] = [];
+  let start: Uint8Array | undefined;
+  for (const range of ranges) {
+    gaps.push({ start, end: range.start ?? NOTHING });
+    start = range.end;
+    if (start === undefined) break;
+  }
+  if (start !== undefined || ranges.length === 0) gaps.push({ start, end: undefined });
+  return gaps.filter((gap) => !isEmptyRange(gap));
+}

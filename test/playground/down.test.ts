@@ -1,0 +1,42 @@
+/** `nokv cluster down` deletes what the playground has created, and nothing else in its home folder. */
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { newTopology, TOPOLOGY_NAME, writeTopology } from '../../src/config/topology-file.js';
+import { Playground } from '../../src/playground/playground.js';
+
+/** Creates a folder with a topology of two stores that do not run, and with the given files. */
+function homeWith(workdirTemplate: string, files: readonly string[]): string {
+  const home = mkdtempSync(join(tmpdir(), 'nokv-down-'));
+  onTestFinished(() => rmSync(home, { recursive: true, force: true }));
+  const topology = newTopology({ nodes: 2, host: '127.0.0.1', ports: [1, 2], workdirTemplate });
+  writeTopology(join(home, TOPOLOGY_NAME), topology);
+  for (const file of files) {
+    mkdirSync(dirname(join(home, file)), { recursive: true });
+    writeFileSync(join(home, file), '');
+  }
+  return home;
+}
+
+it('deletes a home folder that holds only the cluster', async () => {
+  const files = ['node-1/log', 'node-1/data/CURRENT', 'node-2/member', 'redis_flags'];
+  const home = homeWith('./node-{id}/data', files);
+  expect(await Playground.open(home).down(0)).toEqual([]);
+  expect(existsSync(home)).toBe(false);
+});
+
+it('keeps other files, and the workdirs of nodes that it never started', async () => {
+  const own = ['node-1/log', 'nokv-store-1/CURRENT'];
+  const others = ['backups/NOKV-BACKUPS', 'lock/notes.txt', 'nokv-store-2/CURRENT'];
+  const home = homeWith('./nokv-store-{id}', [...own, ...others]);
+  const kept = await Playground.open(home).down(0);
+  expect(others.filter((file) => existsSync(join(home, file)))).toEqual(others);
+  expect(kept).toEqual(['backups', 'lock', 'nokv-store-2']);
+});
+
+it('refuses a project that only has a topology file of "nokv config init"', async () => {
+  const home = homeWith('./nokv-store-{id}', ['index.js', 'nokv-store-1/CURRENT']);
+  await expect(Playground.open(home).down(0)).rejects.toMatchObject({ code: 'NOKV_INVALID' });
+  expect(readdirSync(home).sort()).toEqual(['index.js', 'nokv-store-1', TOPOLOGY_NAME]);
+});

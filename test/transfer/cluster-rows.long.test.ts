@@ -1,0 +1,111 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, describe, expect, it } from 'vitest';
+import { SILENT_LOG } from '../../src/base/env.js';
+import { TimeoutError } from '../../src/base/errors.js';
+import type { ClusterClient } from '../../src/client/cluster-client.js';
+import { connect } from '../../src/client/index.js';
+import { createNodeEnv } from '../../src/env/node-env.js';
+import { ClusterRows } from '../../src/transfer/rows/cluster-rows.js';
+import { type ClusterNode, startNode } from '../../src/node/store/node.js';
+import { WRITE_BYTES_MAX } from '../../src/rpc/messages/kv.js';
+import { importLines } from '../../src/transfer/import.js';
+import { rowStoreCases } from './row-store-cases.js';
+
+const running: { node: ClusterNode; workdir: string }[] = [];
+
+afterEach(async () => {
+  for (const { node, workdir } of running.splice(0)) {
+    await node.close();
+    rmSync(workdir, { recursive: true, force: true });
+  }
+});
+
+async function startCluster(): Promise<string> {
+  const workdir = mkdtempSync(join(tmpdir(), 'nokv-cluster-rows-'));
+  const node = await startNode(createNodeEnv({ log: SILENT_LOG }), {
+    workdir,
+    clusterId: 'c',
+    storeId: 1,
+    listen: { host: '127.0.0.1', port: 0 },
+    stores: [{ storeId: 1, address: '127.0.0.1:1' }],
+    isFirstStart: true,
+  });
+  running.push({ node, workdir });
+  return `127.0.0.1:${node.server.port}`;
+}
+
+describe('ClusterRows', () => {
+  rowStoreCases(async () => {
+    const client = await connect(await startCluster());
+    return { store: new ClusterRows(client, 1), nowMs: () => Date.now() };
+  });
+
+  it('continues an import that was cut, and then knows nothing of it', async () => {
+    const address = await startCluster();
+    const line = (i: number): string => `{"key":"k${i}","value":"${'.'.repeat(i)}"}\n`;
+    const lines = Array.from({ length: 100 }, (_, i) => line(i));
+    const runs: [number, string[]][] = [
+      [1, [...lines.slice(0, 50), 'no row\n']],
+      [2, lines],
+      [3, lines],
+    ];
+    const begins: number[] = [];
+    for (const [run, source] of runs) {
+      const store = new ClusterRows(await connect(address), run);
+      await importLines(store, chunksOf(source), {
+        source: 'rows',
+        columnFamily: 'default',
+        isRestart: false,
+        isSkippingBad: false,
+        nowMs: () => Date.now(),
+        batchBytes: 300,
+        onStart: async ({ line }) => void begins.push(line),
+      }).catch((error: unknown) => expect(error).toMatchObject({ code: 'NOKV_INVALID' }));
+      await store.close();
+    }
+    expect(begins).toEqual([0, 50, 0]);
+    const client = await connect(address);
+    expect(await client.scan({}).take(200)).toHaveLength(100);
+    await client.close();
+  });
+
+  it('repeats a batch that came to nothing in time, and none that may have been written', async () => {
+    const outcomes: ('none' | 'unknown')[] = ['none', 'none'];
+    let calls = 0;
+    const batch = (): Promise<void> => {
+      calls++;
+      const outcome = outcomes.shift();
+      return outcome === undefined
+        ? Promise.resolve()
+        : Promise.reject(new TimeoutError('Cannot commit', { outcome }));
+    };
+    const store = new ClusterRows({ batch } as unknown as ClusterClient, 1);
+    await store.batch([]);
+    expect(calls).toBe(3);
+    outcomes.push('unknown');
+    await expect(store.batch([])).rejects.toThrow('Cannot commit');
+    expect(calls).toBe(4);
+  });
+
+  it('imports a row that leaves no room for a position', async () => {
+    const store = new ClusterRows(await connect(await startCluster()), 1);
+    const value = 'v'.repeat(WRITE_BYTES_MAX - 1);
+    const source = [`{"key":"k","value":"${value}"}\n`, '{"key":"l","value":""}'];
+    const { to } = await importLines(store, chunksOf(source), {
+      source: 'rows',
+      columnFamily: 'default',
+      isRestart: false,
+      isSkippingBad: false,
+      nowMs: () => Date.now(),
+    });
+    expect(to.rows).toBe(2);
+    expect((await store.get(Buffer.from('k')))?.value.length).toBe(value.length);
+    await store.close();
+  });
+});
+
+async function* chunksOf(lines: readonly string[]): AsyncGenerator<Uint8Array, void, void> {
+  for (const line of lines) yield Buffer.from(line);
+}

@@ -1,0 +1,38 @@
+/** DbRows. */
+import { describe, expect, it } from 'vitest';
+import { openDb } from '../../src/engine/db.js';
+import { startJob } from '../../src/engine/jobs.js';
+import { createSimEnv } from '../../src/sim/env/sim-env.js';
+import { DbRows } from '../../src/transfer/rows/db-rows.js';
+import type { RowStore, StoredRow } from '../../src/transfer/rows/row-store.js';
+import { rowStoreCases } from './row-store-cases.js';
+
+describe('DbRows', () => {
+  rowStoreCases(async () => {
+    const env = createSimEnv(1, undefined, { startJob });
+    return { store: new DbRows(await openDb(env, '/db')), nowMs: () => env.clock.nowMs() };
+  });
+
+  it('gives the rows before one that cannot be read', async () => {
+    const env = createSimEnv(1, undefined, { startJob });
+    const db = await openDb(env, '/db', { valueThreshold: 100, compression: 'none' });
+    await db.put('a', 'sound');
+    await db.put('b', 'x'.repeat(5000));
+    await db.close();
+    for (const bucket of env.fs.list('/db/vlog')) {
+      for (const name of env.fs.list(`/db/vlog/${bucket}`)) {
+        const file = env.fs.open(`/db/vlog/${bucket}/${name}`, 'update');
+        if (file.size() > 5000) file.write(Uint8Array.of(1, 2, 3), 0, 3, 3000);
+        file.close();
+      }
+    }
+    const rows: RowStore = new DbRows(await openDb(env, '/db', { readOnly: true }));
+    const seen: StoredRow[] = [];
+    const reading = (async () => {
+      for await (const page of rows.scan({})) seen.push(...page);
+    })();
+    await expect(reading).rejects.toMatchObject({ code: 'NOKV_CORRUPTION' });
+    expect(seen.map(({ key }) => String(Buffer.from(key)))).toEqual(['a']);
+    await rows.close();
+  });
+});
