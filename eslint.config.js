@@ -14,7 +14,7 @@ const GLOBALS_BANNED = [
   ['clearTimeout', 'Call cancel() of the Timer that Env.clock.setTimer() returned.'],
   ['clearInterval', 'Call cancel() of the Timer that Env.clock.setTimer() returned.'],
   ['clearImmediate', 'Use Env.clock.nextTurn().'],
-  ['crypto', 'Take randomness from Env.random, checksums from src/base/crc32.ts.'],
+  ['crypto', 'Take randomness from Env.random, checksums from src/base/bytes/crc32.ts.'],
   ['process', 'Take what the process is from Env.host; only src/env, src/cli and bin see process.'],
   ['FinalizationRegistry', 'Close explicitly: release() or close() by the owner.'],
   ['WeakRef', 'Hold a reference and release it explicitly.'],
@@ -33,7 +33,7 @@ const MODULES_BANNED = [
   ['child_process', 'Hand a job (plain data) to Env.executor.run().'],
   ['perf_hooks', 'Take monotonic time from Env.clock.monotonicMs().'],
   ['process', 'Take what the process is from Env.host.'],
-  ['crypto', 'Take randomness from Env.random, checksums from src/base/crc32.ts.'],
+  ['crypto', 'Take randomness from Env.random, checksums from src/base/bytes/crc32.ts.'],
 ].flatMap(([name, message]) => [
   { name: `node:${name}`, message },
   { name, message },

@@ -8,7 +8,7 @@
  *   dist/THIRD-PARTY-NOTICES.txt       licences of what these contain of others (build/notices.mjs)
  *   oclif.manifest.json                what --help shows; tracked
  *   docs/reference/commands.md         the same as a page of the manual; tracked (build/command-reference.mjs)
- *   src/base/wasm-module.ts            the compiled form of wasm-module.wat; tracked (build/wasm.mjs)
+ *   src/base/bytes/wasm-module.ts            the compiled form of wasm-module.wat; tracked (build/wasm.mjs)
  *
  *   node scripts/build.mjs             everything, from a clean dist
  *   node scripts/build.mjs --dev       command line and manifest only, no type check: what bin/dev.js runs

@@ -114,7 +114,7 @@ export type {
   TypedDeleteRangeChange,
   Watch,
   WatchOptions,
-} from './base/change.js';
+} from './base/rows/change.js';
 export type {
   Clock,
   Connection,

@@ -58,18 +58,18 @@ const BANS: readonly Ban[] = [
   {
     pattern: /\b(read|write)U?Int(8|16|32)(LE|BE)?\(/,
     where: /^src\/(base|engine|raft|raftstore)\//,
-    instead: 'DataView (8 times faster), or base/codec.ts',
+    instead: 'DataView (8 times faster), or base/bytes/codec.ts',
   },
   {
     pattern: /\bBuffer\.(compare|concat)\b|\.equals\(/,
     where: /^src\/engine\/[\w-]+\//,
-    instead: 'compareBytes, equalBytes and copyBytes of base/bytes.ts',
+    instead: 'compareBytes, equalBytes and copyBytes of base/bytes/bytes.ts',
   },
   {
     // xxh64: the numbers of a WebAssembly module, and the slow way without it.
     pattern: /\bBigInt\b|\bgetBigU?[iI]nt64\b|\b\d+n\b/,
     where: /^src\/(base\/(?!xxh64)|engine\/|raft\/|raftstore\/)/,
-    instead: 'numbers below 2^53 as two u32: base/codec.ts (BigInt costs 20 times as much)',
+    instead: 'numbers below 2^53 as two u32: base/bytes/codec.ts (BigInt costs 20 times as much)',
   },
   {
     // In src/encoding, most such errors only become the cause of one that names the key.

@@ -1,12 +1,12 @@
 /**
- * Compiles src/base/wasm-module.wat into src/base/wasm-module.ts. The result is tracked, because the tests run from the sources
+ * Compiles src/base/bytes/wasm-module.wat into src/base/bytes/wasm-module.ts. The result is tracked, because the tests run from the sources
  * without a build.
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-const TEXT_FILE = 'src/base/wasm-module.wat';
-export const MODULE_FILE = 'src/base/wasm-module.ts';
+const TEXT_FILE = 'src/base/bytes/wasm-module.wat';
+export const MODULE_FILE = 'src/base/bytes/wasm-module.ts';
 
 /** Returns the content of MODULE_FILE for the text file in `root`. */
 export async function wasmModuleSource(root) {

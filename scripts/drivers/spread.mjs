@@ -44,7 +44,7 @@ const seconds = (startMs) => Math.round((performance.now() - startMs) / 1000);
 const { connect } = await import('../../dist/client/index.js');
 register();
 const { withCluster } = await import('../lib/cluster.ts');
-const { parseBytes } = await import('../../src/base/byte-size.ts');
+const { parseBytes } = await import('../../src/base/text/byte-size.ts');
 const rows = Math.round((Number(flags.mib) * 2 ** 20) / ROW_BYTES);
 const times = { filling: [], spreading: [], still: [], lost: [] };
 const errors = [];

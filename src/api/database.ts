@@ -5,7 +5,7 @@
  * This file has only types. A method with two overloads takes its types from the call's own encodings in the first one, and from the
  * database or collection in the second.
  */
-import type { Change, Watch, WatchOptions } from '../base/change.js';
+import type { Change, Watch, WatchOptions } from '../base/rows/change.js';
 import type { Encoding, Given } from '../encoding/encoding.js';
 import type {
   As,

@@ -2,10 +2,10 @@
  * A view of a database or of one collection that encodes and decodes keys and values. All views delegate to the same byte-level
  * database, so batches and transactions that span several views are atomic.
  */
-import type { Watch } from '../base/change.js';
+import type { Watch } from '../base/rows/change.js';
 import { ClosedError, rangeError, typeError } from '../base/errors.js';
 import { assert } from '../base/assert.js';
-import type { AtomicOperator } from '../base/row-update.js';
+import type { AtomicOperator } from '../base/rows/row-update.js';
 import {
   type CallOptions,
   collectionFormat,

@@ -2,7 +2,7 @@
  * Extends the engine's database with collections and per-call encodings. A call without encodings goes straight to the engine.
  * The signatures here use bytes; programs see the generic `Db` interface in open.ts.
  */
-import type { Watch, WatchOptions } from '../base/change.js';
+import type { Watch, WatchOptions } from '../base/rows/change.js';
 import type { EncodingOptions } from '../encoding/row-format.js';
 import type { Core } from '../engine/core.js';
 import type { DbIterator } from '../engine/read/db-iterator.js';

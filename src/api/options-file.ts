@@ -7,12 +7,12 @@
  * sequence of statements that contains the key.
  */
 import { parse, TomlDate, TomlError, type TomlTable } from 'smol-toml';
-import { parseBytes } from '../base/byte-size.js';
-import { closestName } from '../base/closest-name.js';
+import { parseBytes } from '../base/text/byte-size.js';
+import { closestName } from '../base/text/closest-name.js';
 import type { Fs } from '../base/env.js';
 import { type Details, NokvError } from '../base/errors.js';
 import { MIB } from '../base/limits.js';
-import { decodeText } from '../base/text.js';
+import { decodeText } from '../base/text/text.js';
 import { OPTION_RULES, type OpenOptions, resolveOptions, RULE_FIELDS } from '../engine/options.js';
 import { readInputFile } from '../env/input-file.js';
 

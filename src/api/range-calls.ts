@@ -1,5 +1,5 @@
 /** The range methods that databases and collections share. */
-import type { Change, Watch, WatchOptions } from '../base/change.js';
+import type { Change, Watch, WatchOptions } from '../base/rows/change.js';
 import type { CountOptions } from './count.js';
 import type { ClearOptions } from './clear.js';
 import type { As, Asked, CallEncodings, Range } from '../encoding/types.js';

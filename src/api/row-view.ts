@@ -2,7 +2,7 @@
  * Applies encodings on top of a database or transaction. Each method encodes its arguments, calls the byte-level method and
  * decodes the result. Keys and values are `unknown` here; the public types are in types.ts.
  */
-import type { AtomicOperator } from '../base/row-update.js';
+import type { AtomicOperator } from '../base/rows/row-update.js';
 import {
   atomicOptions,
   callFormat,

@@ -5,9 +5,9 @@
  *   role    = text name, (bytes prefix, u8 is writable)*
  *   user    = text name, (text role)*, bytes salt, int iterations, (32 bytes StoredKey, 32 bytes ServerKey)*, text Redis rules
  */
-import { ByteReader } from '../base/byte-reader.js';
-import { ByteWriter } from '../base/byte-writer.js';
-import { compareArrays } from '../base/bytes.js';
+import { ByteReader } from '../base/bytes/byte-reader.js';
+import { ByteWriter } from '../base/bytes/byte-writer.js';
+import { compareArrays } from '../base/bytes/bytes.js';
 import { NokvError } from '../base/errors.js';
 import {
   type Catalog,

@@ -2,7 +2,7 @@
  * The changes of users and roles. Each function returns a new catalog with the next revision, and leaves its input alone.
  * All throw NokvError NOKV_NOT_FOUND for an unknown user or role, and NOKV_INVALID for any other mistake.
  */
-import { compareArrays } from '../base/bytes.js';
+import { compareArrays } from '../base/bytes/bytes.js';
 import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import {

@@ -1,5 +1,5 @@
 /** What one identity may do, compiled from its roles. The checks of keys run for every request, and allocate nothing. */
-import { compareArrays } from '../base/bytes.js';
+import { compareArrays } from '../base/bytes/bytes.js';
 import { ADMIN_ROLE, type Catalog, MONITOR_ROLE, type User } from './catalog.js';
 
 const FIRST_KEY = new Uint8Array(0);

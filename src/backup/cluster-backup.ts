@@ -9,8 +9,8 @@
  * Keys are in base64.
  */
 import { TextDecoder, TextEncoder } from 'node:util';
-import { compareArrays } from '../base/bytes.js';
-import { crc32Of } from '../base/crc32.js';
+import { compareArrays } from '../base/bytes/bytes.js';
+import { crc32Of } from '../base/bytes/crc32.js';
 import { CorruptionError, FormatError, NokvError } from '../base/errors.js';
 import type { ObjectStore } from '../base/object-store.js';
 import { type BackupTotals, sumOfTotals } from '../engine/digest/backup-digest.js';

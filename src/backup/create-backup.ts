@@ -10,13 +10,13 @@
  * A backup that is interrupted before step 4 leaves complete files, which the next backup reuses, and temporary ones, which it
  * deletes.
  */
-import { CHECKSUM_XXH64, checksum } from '../base/checksum.js';
-import { CHECKSUM_CRC32 } from '../base/crc32.js';
+import { CHECKSUM_XXH64, checksum } from '../base/bytes/checksum.js';
+import { CHECKSUM_CRC32 } from '../base/bytes/crc32.js';
 import type { Env, Fs } from '../base/env.js';
 import { ClosedError, hasCode, NokvError } from '../base/errors.js';
 import { LEVEL_COUNT } from '../base/limits.js';
 import type { ObjectStore } from '../base/object-store.js';
-import { shellWord } from '../base/shell-word.js';
+import { shellWord } from '../base/text/shell-word.js';
 import { segmentPath } from '../engine/files/file-names.js';
 import { FIRST_RECORD_AT, type LoggedMemtable } from '../engine/write/logged-memtable.js';
 import { creationTimeOf } from '../engine/manifest/manifest-reader.js';

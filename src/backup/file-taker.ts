@@ -7,7 +7,7 @@
  */
 import type { Env, Fs, FsFile, OpenMode } from '../base/env.js';
 import { ClosedError, CorruptionError } from '../base/errors.js';
-import { RateLimiter } from '../base/rate-limiter.js';
+import { RateLimiter } from '../base/time/rate-limiter.js';
 import type { DbParts } from '../engine/parts.js';
 import type { TableMeta } from '../engine/table-meta.js';
 import type { Destination, Transfer } from './target/destination.js';

@@ -10,7 +10,7 @@
  * A file's name describes it completely, so a later backup can reuse the files of an interrupted one.
  */
 import { TextDecoder, TextEncoder } from 'node:util';
-import { crc32Of } from '../base/crc32.js';
+import { crc32Of } from '../base/bytes/crc32.js';
 import { CorruptionError, FormatError } from '../base/errors.js';
 import {
   FORMAT_VERSION,

@@ -12,7 +12,7 @@
 import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import type { ObjectStore } from '../base/object-store.js';
-import { xxh64 } from '../base/xxh64.js';
+import { xxh64 } from '../base/bytes/xxh64.js';
 
 const RENEWAL_MS = 86_400_000;
 const PIN_MS = 3 * RENEWAL_MS;

@@ -31,7 +31,7 @@ import { createNodeEnv } from '../env/node-env.js';
 import { FORMAT_VERSION_COMPATIBLE } from '../log/format-version.js';
 import { asRedisRow, coversEmptyKey } from '../transfer/redis-empty-key.js';
 import type { RowRange, StoredRow } from '../transfer/rows/row-store.js';
-import { isStrayName } from '../base/stray-names.js';
+import { isStrayName } from '../base/files/stray-names.js';
 import { DATA_FAMILIES } from '../engine/key.js';
 
 /** What could not be read, and what that means for the rest. */

@@ -2,7 +2,7 @@
 import type { Env } from '../base/env.js';
 import { CorruptionError, IoError, NokvError } from '../base/errors.js';
 import type { ObjectStore } from '../base/object-store.js';
-import { RateLimiter } from '../base/rate-limiter.js';
+import { RateLimiter } from '../base/time/rate-limiter.js';
 import {
   type Catalog,
   type NeededObject,

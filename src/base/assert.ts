@@ -2,7 +2,7 @@
  * Assertions for broken assumptions (bugs), as opposed to operating errors (errors.ts).
  * An assertion stays on in production; costly ones sit behind `if (INVARIANTS)`.
  */
-import { parseBoolean } from './boolean-text.js';
+import { parseBoolean } from './text/boolean-text.js';
 
 /** Thrown when an assumption of the program itself is broken; never caught, never part of the API. */
 export class AssertionError extends Error {

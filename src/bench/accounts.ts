@@ -4,7 +4,7 @@
  *
  *   key    start of its region, PREFIX, run, account        value    the balance as text, blanks up to the size
  */
-import { compareArrays } from '../base/bytes.js';
+import { compareArrays } from '../base/bytes/bytes.js';
 import { NokvError } from '../base/errors.js';
 import { type AttemptCounts, runCounted, type Transactional } from './counted-transaction.js';
 

@@ -2,7 +2,7 @@
  * Creates engines by name. All are loaded on demand, even NoKV, so that tests of the harness need no database. A rival is a
  * third-party engine that NoKV is compared with.
  */
-import { closestName } from '../base/closest-name.js';
+import { closestName } from '../base/text/closest-name.js';
 import type { ClusterClient } from '../client/cluster-client.js';
 import type { BenchEngine } from './engine.js';
 import { ClassicLevelEngine } from './engines/classic-level.js';

@@ -12,7 +12,7 @@
  * With `operations`, the work comes from a shared queue, one write or a few reads at a time, and `readers` share the reads.
  */
 import { assert } from '../base/assert.js';
-import { Histogram } from '../base/histogram.js';
+import { Histogram } from './histogram.js';
 import type { AttemptCounts } from './counted-transaction.js';
 import type { OperationStream } from './draw.js';
 import { type BenchEngine, touch } from './engine.js';

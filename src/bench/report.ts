@@ -2,7 +2,7 @@
  * Formats results as text, CSV and JSON. The table has the columns of the reference implementation; CSV and JSON have more. With
  * several rounds the values are medians, shown beside each round's throughput.
  */
-import { harmless } from '../base/harmless-text.js';
+import { harmless } from '../base/text/harmless-text.js';
 import type { Comparison } from './compare.js';
 import { formatChange } from './compare.js';
 import {

@@ -3,7 +3,7 @@
  * columns drives CSV and JSON, so that both have the same names: first those of the reference, in its
  * order, then ours.
  */
-import type { Histogram } from '../base/histogram.js';
+import type { Histogram } from './histogram.js';
 
 /** Percentiles kept for the latency curve. */
 export const CURVE_PERCENTS = [

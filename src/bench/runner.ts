@@ -7,9 +7,9 @@
  * operation to its last acknowledgement. What background work is left is waited for after either, and
  * reported, but not counted. With `settles: false`, it runs on during the next workload.
  */
-import { unlessAborted } from '../base/aborted.js';
+import { unlessAborted } from '../base/time/aborted.js';
 import { NokvError } from '../base/errors.js';
-import { Histogram } from '../base/histogram.js';
+import { Histogram } from './histogram.js';
 import { Prng } from '../base/prng.js';
 import type { ChooserOptions } from './choosers.js';
 import { type OperationStream, countInserts, drawStreams } from './draw.js';

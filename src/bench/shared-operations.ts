@@ -4,7 +4,7 @@
  *
  * Words of `control`: reads taken so far, which may pass their number; records acknowledged, all below included.
  */
-import type { HistogramData } from '../base/histogram.js';
+import type { HistogramData } from './histogram.js';
 import type { OperationStream } from './draw.js';
 import type { ReadMode } from './engine.js';
 import type { InsertOrder } from './keys.js';

@@ -2,7 +2,7 @@
  * Runs one timed phase of transfers. N clients each run one transfer at a time, while a reader repeatedly sums all accounts in a
  * snapshot. The first error or wrong total stops all of them.
  */
-import { Histogram } from '../base/histogram.js';
+import { Histogram } from './histogram.js';
 import { Prng } from '../base/prng.js';
 import type { Accounts } from './accounts.js';
 import type { AttemptCounts } from './counted-transaction.js';

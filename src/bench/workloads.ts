@@ -2,7 +2,7 @@
  * The workloads: which operations, in which shares, on which records. A to F are YCSB's, G is pure
  * insertion; users may give their own mix or a YCSB core property file (property-file.ts). Pure.
  */
-import { closestName } from '../base/closest-name.js';
+import { closestName } from '../base/text/closest-name.js';
 import { NokvError } from '../base/errors.js';
 
 /** Operation kinds as they stand in the drawn streams. */

@@ -15,7 +15,7 @@
  * typed/ adds encodings and collections on top of it.
  */
 import { checkCallbacks, checkObject } from '../base/arguments.js';
-import { detach } from '../base/bytes.js';
+import { detach } from '../base/bytes/bytes.js';
 import type { Env } from '../base/env.js';
 import { ClosedError, rangeError, typeError } from '../base/errors.js';
 import { KeyBuffer } from '../engine/key.js';

@@ -10,7 +10,7 @@
  */
 import { rangeError } from '../base/errors.js';
 import { checkNumeric } from '../base/arguments.js';
-import { compareArrays, detach } from '../base/bytes.js';
+import { compareArrays, detach } from '../base/bytes/bytes.js';
 import { MIB } from '../base/limits.js';
 import type { SimulationHooks } from '../base/simulation.js';
 import type { Result } from '../rpc/messages/calls.js';

@@ -12,7 +12,7 @@
 import type { Env, Timer } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import { FAMILY_DEFAULT } from '../engine/key.js';
-import { lastTimestampOf, wallMsOf } from '../raftstore/region/timestamp.js';
+import { lastTimestampOf, wallMsOf } from '../base/time/timestamp.js';
 import { defaultHistoryMs, HISTORY_MS } from '../rpc/messages/history-window.js';
 import type { GetResult, ReadSnapshot } from '../rpc/messages/kv.js';
 import { type ClusterCalls, isSnapshotUnavailable, resultOf } from './routing/cluster-calls.js';

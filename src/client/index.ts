@@ -108,7 +108,7 @@ export type {
 } from './txn/transaction.js';
 export type { TransactionScan } from './txn/transaction-scan.js';
 export type { ClusterWatch, ClusterWatchOptions } from './watch/cluster-watch.js';
-export type { Change, DeleteChange, PutChange } from '../base/change.js';
+export type { Change, DeleteChange, PutChange } from '../base/rows/change.js';
 export type { ClusterScan, Row } from './cluster-scan.js';
 export type {
   Election,

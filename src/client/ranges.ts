@@ -2,7 +2,7 @@
  * The range operations `clear`, `count` and `estimate`. Each holds at most two pages of keys in memory, however large the range
  * is.
  */
-import { unlessAborted } from '../base/aborted.js';
+import { unlessAborted } from '../base/time/aborted.js';
 import { NokvError, TimeoutError } from '../base/errors.js';
 import { MIB } from '../base/limits.js';
 import {

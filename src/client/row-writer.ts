@@ -1,8 +1,8 @@
 /** Turns the plain writes of a `ClusterClient` into calls. It validates their operations, and copies the caller's buffers. */
-import { detach } from '../base/bytes.js';
+import { detach } from '../base/bytes/bytes.js';
 import type { Clock } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
-import { type AtomicOperator, KEEP_EXPIRY } from '../base/row-update.js';
+import { type AtomicOperator, KEEP_EXPIRY } from '../base/rows/row-update.js';
 import { encodeKey } from '../engine/key.js';
 import {
   type AtomicOptions,

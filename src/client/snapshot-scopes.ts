@@ -7,7 +7,7 @@
  * lie within that route.
  */
 import { NokvError } from '../base/errors.js';
-import { containsRead } from '../raftstore/region/contains.js';
+import { containsRead } from '../base/key-range.js';
 import type { GetCall, ReadSnapshot, ScanCall } from '../rpc/messages/kv.js';
 import type { Route } from './routing/routes.js';
 

@@ -1,7 +1,7 @@
-/** The client's side of atomic operations and `keepExpiry` (base/row-update.ts), which the leader of a region resolves. */
+/** The client's side of atomic operations and `keepExpiry` (base/rows/row-update.ts), which the leader of a region resolves. */
 import { TimeoutError } from '../base/errors.js';
-import { combinedPut, type NumberUpdate, updatedValue } from '../base/row-update.js';
-import { decodeNumber } from '../base/stored-number.js';
+import { combinedPut, type NumberUpdate, updatedValue } from '../base/rows/row-update.js';
+import { decodeNumber } from '../base/rows/stored-number.js';
 import { atomicOperation, type AtomicInput, type RowEntry } from '../engine/requests.js';
 import type { FoundValue, PutOperation, RowOperation } from '../rpc/messages/kv.js';
 import { ownValue } from './cluster-scan.js';

@@ -4,12 +4,12 @@
  * The tables go to a folder of their own, and the record is written last. A backup without its record does not exist, so a run
  * that is killed harms nothing, and the next run deletes its tables.
  */
-import { unlessAborted } from '../base/aborted.js';
-import { detach } from '../base/bytes.js';
+import { unlessAborted } from '../base/time/aborted.js';
+import { detach } from '../base/bytes/bytes.js';
 import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import type { ObjectStore } from '../base/object-store.js';
-import { RateLimiter } from '../base/rate-limiter.js';
+import { RateLimiter } from '../base/time/rate-limiter.js';
 import { type HistoryHold, holdHistory, isHistoryGone } from '../client/history-hold.js';
 import { resultOf } from '../client/routing/cluster-calls.js';
 import type { Credentials } from '../client/credentials.js';

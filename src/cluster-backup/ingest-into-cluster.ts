@@ -4,11 +4,11 @@
  * A table that lies within one region and fits one Raft entry is sent as it is. Any other table is cut into parts, at the borders of the
  * regions and by size, and a value that is too large for a part is sent in pieces. Each part and each large value is written atomically.
  */
-import { compareBytes } from '../base/bytes.js';
+import { compareBytes } from '../base/bytes/bytes.js';
 import type { Env } from '../base/env.js';
 import { BusyError, TimeoutError } from '../base/errors.js';
 import { KIB, MIB } from '../base/limits.js';
-import type { RateLimiter } from '../base/rate-limiter.js';
+import type { RateLimiter } from '../base/time/rate-limiter.js';
 import { type ClusterCalls, resultOf } from '../client/routing/cluster-calls.js';
 import { WriteAttempts } from '../client/routing/pending-call.js';
 import { MemoryFile } from '../engine/external/memory-file.js';

@@ -4,8 +4,8 @@
  *
  * A few ranges are read at a time. Each has one table in transfer and one with the caller, which bounds the memory.
  */
-import { unlessAborted } from '../base/aborted.js';
-import { compareArrays, detach } from '../base/bytes.js';
+import { unlessAborted } from '../base/time/aborted.js';
+import { compareArrays, detach } from '../base/bytes/bytes.js';
 import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import { MIB } from '../base/limits.js';

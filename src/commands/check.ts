@@ -1,4 +1,4 @@
-import { formatBytes, formatCountOf } from '../cli/format/units.js';
+import { formatBytes, formatCountOf } from '../base/text/units.js';
 import { keyFormatFlag, workdirFlag } from '../cli/flags/common-flags.js';
 import { InspectingCommand } from '../cli/command/inspecting-command.js';
 import { startProgress } from '../cli/io/progress.js';

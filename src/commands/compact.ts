@@ -1,8 +1,8 @@
 import { boolean } from '@oclif/core/flags';
-import { aborted } from '../base/aborted.js';
+import { aborted } from '../base/time/aborted.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { optionsFlag, workdirFlag } from '../cli/flags/common-flags.js';
-import { formatBytes, formatCount, formatCountOf, formatDuration } from '../cli/format/units.js';
+import { formatBytes, formatCount, formatCountOf, formatDuration } from '../base/text/units.js';
 import { startProgress } from '../cli/io/progress.js';
 import { tableLines, type Column } from '../cli/format/table.js';
 import { rewriteFiles } from '../engine/background/rewrite-files.js';

@@ -1,7 +1,7 @@
 import { BaseCommand } from '../cli/command/base-command.js';
 import { formatFor, viewFlags } from '../cli/flags/app-flags.js';
 import { targetFlags } from '../cli/flags/common-flags.js';
-import { formatCountOf } from '../cli/format/units.js';
+import { formatCountOf } from '../base/text/units.js';
 import { startProgress } from '../cli/io/progress.js';
 import { keyRangeOf, rangeFlags } from '../cli/flags/range-flags.js';
 import { readTimeFlag } from '../cli/flags/time-flag.js';

@@ -12,7 +12,7 @@ import {
   optionsFlag,
   targetFlags,
 } from '../cli/flags/common-flags.js';
-import { formatCountOf } from '../cli/format/units.js';
+import { formatCountOf } from '../base/text/units.js';
 import { formatKey, parseBound, parseKey } from '../cli/format/key-format.js';
 import { type KeyCodec, openKeyCodec } from '../transfer/app-data/open-view.js';
 import { openRowsToRead, openRowsToWrite } from '../transfer/rows/open-rows.js';

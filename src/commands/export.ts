@@ -3,7 +3,7 @@ import { NokvError } from '../base/errors.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { formatFor, jsonEncodingsOf, viewFlags } from '../cli/flags/app-flags.js';
 import { keepDoubtfulFlag, targetFlags } from '../cli/flags/common-flags.js';
-import { formatBytes, formatCountOf } from '../cli/format/units.js';
+import { formatBytes, formatCountOf } from '../base/text/units.js';
 import { OutputFile } from '../cli/io/output-file.js';
 import { startProgress } from '../cli/io/progress.js';
 import { type KeyRange, keyRangeOf, rangeFlags } from '../cli/flags/range-flags.js';

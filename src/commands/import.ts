@@ -12,7 +12,7 @@ import {
   optionsFlag,
   targetFlags,
 } from '../cli/flags/common-flags.js';
-import { formatBytes, formatCount, formatCountOf, formatDuration } from '../cli/format/units.js';
+import { formatBytes, formatCount, formatCountOf, formatDuration } from '../base/text/units.js';
 import { startProgress, type Progress } from '../cli/io/progress.js';
 import { openSource, peeked, type Source } from '../cli/io/source.js';
 import { checkExport } from '../cli/io/export-checksum.js';

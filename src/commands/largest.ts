@@ -1,7 +1,7 @@
 import { integer } from '@oclif/core/flags';
 import { InspectingCommand } from '../cli/command/inspecting-command.js';
 import { workdirFlag } from '../cli/flags/common-flags.js';
-import { formatBytes, formatCount, formatCountOf, formatPercent } from '../cli/format/units.js';
+import { formatBytes, formatCount, formatCountOf, formatPercent } from '../base/text/units.js';
 import { formatKey } from '../cli/format/key-format.js';
 import { startProgress } from '../cli/io/progress.js';
 import { keyRangeOf, rangeFlags } from '../cli/flags/range-flags.js';

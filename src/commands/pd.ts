@@ -184,7 +184,7 @@ export default class Pd extends BaseCommand<typeof Pd> {
 async function loadOverview(): Promise<ServePdOptions['overview']> {
   const [{ overviewOf }, { diagnoseCluster }] = await Promise.all([
     import('../diagnose/cluster-overview.js'),
-    import('../cli/doctor/cluster-checks.js'),
+    import('../diagnose/checks/cluster-checks.js'),
   ]);
   return (host) => {
     const cluster = host.members.map(({ address }) => address).join(',');

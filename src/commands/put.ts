@@ -2,7 +2,7 @@ import { string } from '@oclif/core/args';
 import { boolean, string as stringFlag } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
 import { VALUE_BYTES_MAX } from '../base/limits.js';
-import { decodeText } from '../base/text.js';
+import { decodeText } from '../base/text/text.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { encodingFlags, formatFor } from '../cli/flags/app-flags.js';
 import {

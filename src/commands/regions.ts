@@ -1,7 +1,7 @@
 import { integer, option, string } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
 import { keyFormatFlag, targetFlags } from '../cli/flags/common-flags.js';
-import { formatBytes } from '../cli/format/units.js';
+import { formatBytes } from '../base/text/units.js';
 import { InspectingCommand } from '../cli/command/inspecting-command.js';
 import { type KeyFormat, parseKey } from '../cli/format/key-format.js';
 import { regionBound } from '../cli/format/region-bound.js';

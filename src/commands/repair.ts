@@ -3,7 +3,7 @@ import { string } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { keepDoubtfulFlag, keyFormatFlag, workdirFlag } from '../cli/flags/common-flags.js';
-import { formatCountOf } from '../cli/format/units.js';
+import { formatCountOf } from '../base/text/units.js';
 import { startProgress } from '../cli/io/progress.js';
 import { salvageError, salvageLines } from '../cli/reports/salvage-text.js';
 import { type RepairReport, repairWorkdir } from '../backup/salvage.js';

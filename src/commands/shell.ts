@@ -1,6 +1,6 @@
 import { createInterface } from 'node:readline';
 import { boolean, string } from '@oclif/core/flags';
-import { unlessAborted } from '../base/aborted.js';
+import { unlessAborted } from '../base/time/aborted.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { failureOf } from '../cli/command/failure.js';
 import { formatFor, viewFlags } from '../cli/flags/app-flags.js';

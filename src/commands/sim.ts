@@ -2,7 +2,7 @@ import { availableParallelism } from 'node:os';
 import { boolean, custom, integer, string } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
 import { BaseCommand } from '../cli/command/base-command.js';
-import { formatCount } from '../cli/format/units.js';
+import { formatCount } from '../base/text/units.js';
 import { startProgress } from '../cli/io/progress.js';
 import { FAULT_KINDS, type FaultKind } from '../sim/plan.js';
 import { perMinuteOf, plainCounts, plainReport } from '../sim/report-json.js';

@@ -1,5 +1,5 @@
 import { workdirFlag } from '../cli/flags/common-flags.js';
-import { formatBytes, formatDuration, formatPercent } from '../cli/format/units.js';
+import { formatBytes, formatDuration, formatPercent } from '../base/text/units.js';
 import { InspectingCommand } from '../cli/command/inspecting-command.js';
 import { keptHistoryOf } from '../diagnose/inspect/kept-history.js';
 import { readSpace } from '../diagnose/inspect/workdir.js';

@@ -1,10 +1,10 @@
 import { integer } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
-import { harmless } from '../base/harmless-text.js';
+import { harmless } from '../base/text/harmless-text.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { fetchExpvar } from '../cli/io/expvar.js';
 import { clusterFlags, durationFlag, expvarFlag } from '../cli/flags/common-flags.js';
-import { formatDuration } from '../cli/format/units.js';
+import { formatDuration } from '../base/text/units.js';
 import { clusterView } from '../cli/top/cluster-view.js';
 import { processView } from '../cli/top/process-view.js';
 import { type Reading, readings } from '../cli/top/readings.js';

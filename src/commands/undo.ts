@@ -8,7 +8,7 @@ import { clusterFlags, columnFamilyFlag, keyFormatFlag } from '../cli/flags/comm
 import { rateLimitFlag } from '../cli/flags/rate-flag.js';
 import { timeFlag } from '../cli/flags/time-flag.js';
 import { formatKey, parseText } from '../cli/format/key-format.js';
-import { formatCount, formatCountOf, formatTime } from '../cli/format/units.js';
+import { formatCount, formatCountOf, formatTime } from '../base/text/units.js';
 import { confirm } from '../cli/io/confirm.js';
 import { type Progress, startProgress } from '../cli/io/progress.js';
 import type { RowCodec, ShownRange } from '../transfer/app-data/app-view.js';

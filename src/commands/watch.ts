@@ -1,6 +1,6 @@
 import { string } from '@oclif/core/args';
 import { integer, string as text } from '@oclif/core/flags';
-import type { Change } from '../base/change.js';
+import type { Change } from '../base/rows/change.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { encodingFlags, formatFor } from '../cli/flags/app-flags.js';
 import {
@@ -9,7 +9,7 @@ import {
   keyFormatFlag,
   valueFormatFlag,
 } from '../cli/flags/common-flags.js';
-import { formatTime } from '../cli/format/units.js';
+import { formatTime } from '../base/text/units.js';
 import { formatKey, formatPieces, parseText, type TextFormat } from '../cli/format/key-format.js';
 import { connectTo, seedAddressesOf } from '../client/connect-to.js';
 import type { RowCodec, ShownRow } from '../transfer/app-data/app-view.js';

@@ -5,7 +5,7 @@
  * new connection, so nothing else has to learn of the reload. The object is plain data, which can be sent to a worker thread.
  */
 import type { ClientTls, Env, TlsMaterial } from '../base/env.js';
-import { compareArrays } from '../base/bytes.js';
+import { compareArrays } from '../base/bytes/bytes.js';
 import { NokvError } from '../base/errors.js';
 import { onReload } from '../base/reload.js';
 import { readInputFile } from '../env/input-file.js';

@@ -1,7 +1,7 @@
 /** Reads, generates and writes topology files. topology.ts describes their content. */
-import { compareArrays } from '../base/bytes.js';
+import { compareArrays } from '../base/bytes/bytes.js';
 import { NokvError } from '../base/errors.js';
-import { readableKey } from '../base/escaped-text.js';
+import { readableKey } from '../base/text/escaped-text.js';
 import { MIB } from '../base/limits.js';
 import { readInputFile } from '../env/input-file.js';
 import { createNodeEnv } from '../env/node-env.js';

@@ -2,11 +2,11 @@
  * Parses a topology file and checks the type of every field. An error names the path of the field, and suggests the closest known
  * name for an unknown one. topology-checks.ts checks that the fields are consistent with each other.
  */
-import { parseBytes } from '../base/byte-size.js';
-import { closestName } from '../base/closest-name.js';
+import { parseBytes } from '../base/text/byte-size.js';
+import { closestName } from '../base/text/closest-name.js';
 import { REGION_BYTES_MIN } from '../base/limits.js';
-import { jsonErrorReason } from '../base/secrets.js';
-import { decodeText } from '../base/text.js';
+import { jsonErrorReason } from '../base/text/secrets.js';
+import { decodeText } from '../base/text/text.js';
 import { addressOf } from '../rpc/address.js';
 import type { Topology } from './topology.js';
 import { checkTopology, invalid } from './topology-checks.js';

@@ -2,9 +2,9 @@
  * The topology of a cluster as stored in raft_config.json: its stores, PD members and initial regions. The functions here resolve
  * defaults and templates. topology-parse.ts reads the file, and docs/operations/cluster.md documents it.
  */
-import { compareArrays } from '../base/bytes.js';
-import { unescapeText } from '../base/escaped-text.js';
-import { type InitialRegion, wholeRegion } from '../raftstore/region/initial-regions.js';
+import { compareArrays } from '../base/bytes/bytes.js';
+import { unescapeText } from '../base/text/escaped-text.js';
+import { type InitialRegion, wholeRegion } from '../rpc/initial-regions.js';
 
 /** Selects the addresses and directories to use: those on the host, or those inside containers. */
 export type Scope = 'host' | 'docker';

@@ -1,5 +1,5 @@
 /** Filters the regions for `nokv regions`, and finds the key ranges that no known region covers. Pure. */
-import { compareArrays } from '../base/bytes.js';
+import { compareArrays } from '../base/bytes/bytes.js';
 import type { RegionProblem } from '../client/admin/replica-health.js';
 import type { ReportedRegion } from './region-report.js';
 

@@ -1,5 +1,5 @@
 /** Builds the summary of a cluster for `nokv doctor` and `nokv top`, from the node statuses and PD's report. Pure. */
-import { readableKey } from '../base/escaped-text.js';
+import { readableKey } from '../base/text/escaped-text.js';
 import type {
   ClusterSurvey,
   ControlPlaneMember,
@@ -9,7 +9,7 @@ import type {
 } from './survey.js';
 import { reserveFor } from '../engine/write/disk-room.js';
 import { WAITS_TO_BE_ADDED } from '../raftstore/region/bootstrap-agreement.js';
-import { wallMsOf } from '../raftstore/region/timestamp.js';
+import { wallMsOf } from '../base/time/timestamp.js';
 import type { StoresReport } from '../rpc/messages/pd.js';
 import type { NodeStatus, RegionStatus } from '../rpc/messages/status.js';
 import { REGION_BYTES } from '../raftstore/admin/split.js';

@@ -1,9 +1,9 @@
 /** Explains the state of one region in sentences, and suggests commands that fix its problems. Pure. */
-import { readableKey } from '../base/escaped-text.js';
+import { readableKey } from '../base/text/escaped-text.js';
 import { MIB } from '../base/limits.js';
 import { WAITS_TO_BE_ADDED } from '../raftstore/region/bootstrap-agreement.js';
 import { OVERLOAD_MAX } from '../raftstore/region/split-key.js';
-import { wallMsOf } from '../raftstore/region/timestamp.js';
+import { wallMsOf } from '../base/time/timestamp.js';
 import { alarmTexts } from '../rpc/messages/alarm-text.js';
 import { explainLeader, explainReplicas } from './explain-replicas.js';
 import {

@@ -1,5 +1,5 @@
 /** Finds the key ranges that no region covers. Pure. */
-import { readableKey } from '../base/escaped-text.js';
+import { readableKey } from '../base/text/escaped-text.js';
 import type { ObservedRegion } from '../client/admin/cluster-status.js';
 import { compareStarts } from '../config/topology.js';
 

@@ -1,6 +1,6 @@
 /** Converts the options of a call with encodings into options of the byte-level API. The database and the cluster client share it. */
-import { isAtomicOperator } from '../base/row-update.js';
-import { NUMBER_FORMAT } from '../base/stored-number.js';
+import { isAtomicOperator } from '../base/rows/row-update.js';
+import { NUMBER_FORMAT } from '../base/rows/stored-number.js';
 import { collectionPrefix } from './collection-prefix.js';
 import type { UsedFormats } from './conflict-key.js';
 import { BYTES } from './encoding.js';

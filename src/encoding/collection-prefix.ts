@@ -9,9 +9,9 @@
  */
 import { isUtf8 } from 'node:buffer';
 import { rangeError, typeError } from '../base/errors.js';
-import { COLLECTIONS_MARK, INNER, OWN } from '../base/collection-key.js';
+import { COLLECTIONS_MARK, INNER, OWN } from '../base/rows/collection-key.js';
 import { COLLECTION_NAME_BYTES_MAX } from '../base/limits.js';
-import { isUtf8Text } from '../base/utf8.js';
+import { isUtf8Text } from '../base/text/utf8.js';
 
 export { COLLECTIONS_MARK };
 

@@ -1,6 +1,6 @@
 /** Wraps a byte-level watch and decodes each change. The database and the cluster client share it. */
-import { compareArrays } from '../base/bytes.js';
-import type { Change, DeleteRangeChange, Watch } from '../base/change.js';
+import { compareArrays } from '../base/bytes/bytes.js';
+import type { Change, DeleteRangeChange, Watch } from '../base/rows/change.js';
 import type { RowFormat } from './row-format.js';
 
 type AnyChange = Change<unknown, unknown>;

@@ -9,11 +9,11 @@
  */
 import { isAscii } from 'node:buffer';
 import { typeError } from '../base/errors.js';
-import { bufferOver } from '../base/bytes.js';
-import { closestName } from '../base/closest-name.js';
+import { bufferOver } from '../base/bytes/bytes.js';
+import { closestName } from '../base/text/closest-name.js';
 import { isBytes } from '../base/realms.js';
-import type { NumberFormat } from '../base/stored-number.js';
-import { isUtf8Text } from '../base/utf8.js';
+import type { NumberFormat } from '../base/rows/stored-number.js';
+import { isUtf8Text } from '../base/text/utf8.js';
 import { checkJsonSize, endangeredHeapBytes } from './decoded-size.js';
 import { decodeMsgpack, encodeMsgpack } from './msgpack.js';
 import { decodeOrdered, encodeOrdered, type OrderedKey } from './ordered.js';

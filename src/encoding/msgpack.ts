@@ -19,9 +19,9 @@ import {
 } from 'node:util/types';
 import type * as Msgpackr from 'msgpackr';
 import * as pack from 'msgpackr/pack';
-import { bufferOver } from '../base/bytes.js';
+import { bufferOver } from '../base/bytes/bytes.js';
 import { isBytes, isError } from '../base/realms.js';
-import { isUtf8Text } from '../base/utf8.js';
+import { isUtf8Text } from '../base/text/utf8.js';
 import { checkMsgpackSize, endangeredHeapBytes } from './decoded-size.js';
 import { checkArrayLengths } from './msgpack-lengths.js';
 

@@ -15,7 +15,7 @@
 import { isDate } from 'node:util/types';
 import { KEY_TUPLES_DEPTH_MAX } from '../base/limits.js';
 import { isBytes } from '../base/realms.js';
-import { isUtf8Text } from '../base/utf8.js';
+import { isUtf8Text } from '../base/text/utf8.js';
 import { KeyReader } from './key-reader.js';
 import { KeyWriter } from './key-writer.js';
 import { readNumber, writeBigint, writeNumber } from './ordered-number.js';

@@ -3,12 +3,12 @@
  * the key. The code is pure; the database and the cluster client share it.
  */
 import { inspect } from 'node:util';
-import { detach } from '../base/bytes.js';
+import { detach } from '../base/bytes/bytes.js';
 import { NokvError, rangeError, typeError } from '../base/errors.js';
-import { readableKey } from '../base/escaped-text.js';
+import { readableKey } from '../base/text/escaped-text.js';
 import { SHOWN_KEY_LENGTH_MAX } from '../base/limits.js';
 import { isBytes, isError } from '../base/realms.js';
-import type { NumberFormat } from '../base/stored-number.js';
+import type { NumberFormat } from '../base/rows/stored-number.js';
 import { COLLECTIONS_MARK, isCollectionKey } from './collection-prefix.js';
 import { BYTES, type Coder, coderOf, type Encoding } from './encoding.js';
 

@@ -1,6 +1,6 @@
-/** The writes of `Db` that depend on the newest rows: those with a condition, and those with an update (base/row-update.ts). */
-import type { AtomicOperator, NumberUpdate } from '../base/row-update.js';
-import { decodeNumber } from '../base/stored-number.js';
+/** The writes of `Db` that depend on the newest rows: those with a condition, and those with an update (base/rows/row-update.ts). */
+import type { AtomicOperator, NumberUpdate } from '../base/rows/row-update.js';
+import { decodeNumber } from '../base/rows/stored-number.js';
 import type { BatchOperation } from './batch.js';
 import type { Durability } from './options.js';
 import type { DbParts } from './parts.js';

@@ -1,11 +1,11 @@
 /** The parts of an atomic batch: its operations, and the guard that can veto it just before it gets its sequence numbers. */
 
 import { rangeError } from '../base/errors.js';
-import { detach } from '../base/bytes.js';
+import { detach } from '../base/bytes/bytes.js';
 import { BATCH_BYTES_MAX, BATCH_ENTRIES_MAX, KEY_BYTES_MAX } from '../base/limits.js';
 import { isBytes } from '../base/realms.js';
-import type { RowUpdate } from '../base/row-update.js';
-import { NUMBER_BYTES_MAX } from '../base/stored-number.js';
+import type { RowUpdate } from '../base/rows/row-update.js';
+import { NUMBER_BYTES_MAX } from '../base/rows/stored-number.js';
 import { entrySize } from './entry.js';
 import { VALUE_POINTER_SIZE } from './vlog/value-pointer.js';
 

@@ -16,7 +16,7 @@
  *
  * Arena offset 0 is never an entry, so that 0 means "none".
  */
-import { getU64, putU64 } from '../base/codec.js';
+import { getU64, putU64 } from '../base/bytes/codec.js';
 import { ENCODED_KEY_BYTES_MIN } from '../base/limits.js';
 
 /** The entry kinds. These values are stored on disk and must not change. */

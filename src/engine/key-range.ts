@@ -1,6 +1,6 @@
 /** Ranges of user keys, with an inclusive start and an exclusive end. Scan bounds mean the same here as in the embedded database. */
 import { rangeError, typeError } from '../base/errors.js';
-import { compareArrays, detach } from '../base/bytes.js';
+import { compareArrays, detach } from '../base/bytes/bytes.js';
 import { KEY_BYTES_MAX } from '../base/limits.js';
 import { boundOf, familyOf, type Key, NAMES, type ScanOptions } from './requests.js';
 import { encodeKey } from './key.js';

@@ -14,7 +14,7 @@ import { TextEncoder } from 'node:util';
 import { rangeError, typeError } from '../base/errors.js';
 import { ENCODED_KEY_BYTES_MAX, ENCODED_KEY_BYTES_MIN, KEY_BYTES_MAX } from '../base/limits.js';
 import { isBytes } from '../base/realms.js';
-import { requireUtf8 } from '../base/utf8.js';
+import { requireUtf8 } from '../base/text/utf8.js';
 
 /** Column families; the byte is on disk, frozen. Byte 0xF0 and above are the engine's own. */
 export const FAMILY_DEFAULT = 0x10;

@@ -2,7 +2,7 @@
  * The options of `open()`, with their defaults, units and ranges. One table, OPTION_RULES, drives validation, the "did you mean"
  * suggestion for unknown names, and docs/reference/options.md. The caller's options object is never modified.
  */
-import { closestName } from '../base/closest-name.js';
+import { closestName } from '../base/text/closest-name.js';
 import { NokvError, typeError } from '../base/errors.js';
 import {
   GIB,
@@ -13,7 +13,7 @@ import {
   VALUE_LOG_FILE_BYTES_MAX,
 } from '../base/limits.js';
 import { isBytes } from '../base/realms.js';
-import { isUtf8Text } from '../base/utf8.js';
+import { isUtf8Text } from '../base/text/utf8.js';
 
 /** What an acknowledged write survives. `os`: a crash of the process (kill -9). `disk`: also a power loss. */
 export type Durability = 'os' | 'disk';

@@ -16,7 +16,7 @@
  * class is single-threaded: a lookup remembers its piece, so a cursor that moves in either direction needs one or two comparisons
  * instead of a search.
  */
-import { compareArrays, compareBytes, indexAbove } from '../base/bytes.js';
+import { compareArrays, compareBytes, indexAbove } from '../base/bytes/bytes.js';
 import { SEQ_MAX } from '../base/limits.js';
 
 /** One range tombstone. It deletes the entries of [lower, upper) that sort before (version, seq). */

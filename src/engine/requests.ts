@@ -4,8 +4,8 @@
  */
 import { rangeError, typeError } from '../base/errors.js';
 import { checkNumeric, checkObject, shownValue } from '../base/arguments.js';
-import { compareArrays } from '../base/bytes.js';
-import { closestName } from '../base/closest-name.js';
+import { compareArrays } from '../base/bytes/bytes.js';
+import { closestName } from '../base/text/closest-name.js';
 import { VALUE_BYTES_MAX } from '../base/limits.js';
 import { isBytes, isError } from '../base/realms.js';
 import {
@@ -13,9 +13,9 @@ import {
   atomicPut,
   isAtomicOperator,
   KEEP_EXPIRY,
-} from '../base/row-update.js';
-import { NUMBER_FORMAT, type NumberFormat } from '../base/stored-number.js';
-import { requireUtf8 } from '../base/utf8.js';
+} from '../base/rows/row-update.js';
+import { NUMBER_FORMAT, type NumberFormat } from '../base/rows/stored-number.js';
+import { requireUtf8 } from '../base/text/utf8.js';
 import { KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE, NO_EXPIRY } from './entry.js';
 import {
   encodeKey,

@@ -1,7 +1,7 @@
 /** Formats keys for error messages. */
-import { splitCollectionKey } from '../base/collection-key.js';
+import { splitCollectionKey } from '../base/rows/collection-key.js';
 import { type ConflictDetails, ConflictError } from '../base/errors.js';
-import { asciiOrHex, hexOf, printableText } from '../base/escaped-text.js';
+import { asciiOrHex, hexOf, printableText } from '../base/text/escaped-text.js';
 import { SHOWN_KEY_LENGTH_MAX } from '../base/limits.js';
 import { userKeyOf } from './key.js';
 

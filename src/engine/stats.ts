@@ -5,7 +5,7 @@
 import { type Background, SLOWDOWN_BYTES_PER_MS } from './background/background.js';
 import { backupLogStats } from './backup-log-stats.js';
 import type { CompactionRunner } from './background/compaction-runner.js';
-import { DurationHistogram } from '../base/duration-histogram.js';
+import { DurationHistogram } from '../base/time/duration-histogram.js';
 import { KIB } from '../base/limits.js';
 import { isError } from '../base/realms.js';
 import type { TreeShape } from './compaction/score.js';

@@ -5,7 +5,7 @@
  *
  * The tables must stay open while the run is in use. Lookups do not allocate. The class is single-threaded.
  */
-import { compareArrays, compareBytes, indexAbove } from '../base/bytes.js';
+import { compareArrays, compareBytes, indexAbove } from '../base/bytes/bytes.js';
 import { type RangeFragment, RangeTombstones, type TombstoneSet } from './range-tombstones.js';
 import type { TableMeta } from './table-meta.js';
 

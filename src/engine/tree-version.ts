@@ -3,7 +3,7 @@
  * its file stays on disk, until the last version that contains it is released.
  */
 import { assert } from '../base/assert.js';
-import { compareArrays, indexAbove } from '../base/bytes.js';
+import { compareArrays, indexAbove } from '../base/bytes/bytes.js';
 import type { KeyBuffer } from './key.js';
 import type { Version } from './manifest/version.js';
 import { RangeTombstones } from './range-tombstones.js';

@@ -2,7 +2,7 @@
 import { appendFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { Log } from '../base/env.js';
-import { logLine } from '../base/log-line.js';
+import { logLine } from '../base/text/log-line.js';
 import { toIoError } from './system-error.js';
 
 const OWNER_ONLY = { mode: 0o600 };

@@ -18,12 +18,12 @@ import {
 import { join } from 'node:path';
 import { type DirectoryLock, SILENT_LOG } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
-import { lockPatiently } from '../base/patient-lock.js';
+import { lockPatiently } from '../base/files/patient-lock.js';
 import { takeDirectoryLock } from './lock/directory-lock.js';
 import { NodeClock } from './node-clock.js';
 import { createNodeHost } from './node-host.js';
 import { realPathOf } from './real-path.js';
-import { isStrayName } from '../base/stray-names.js';
+import { isStrayName } from '../base/files/stray-names.js';
 
 const MARKER = 'BENCH.json';
 const MARK = '{"madeBy":"nokv bench ycsb"}\n';

@@ -1,5 +1,5 @@
 /** The environment of a real process. */
-import { parseBoolean } from '../base/boolean-text.js';
+import { parseBoolean } from '../base/text/boolean-text.js';
 import type { Env, Log, LogLevel } from '../base/env.js';
 import { NodeClock } from './node-clock.js';
 import { NodeExecutor } from './workers/node-executor.js';

@@ -3,7 +3,7 @@
  *
  *   NOKV_FAILPOINTS='before-commit=kill@3,before-split=sleep(500)'
  */
-import { closestName } from '../base/closest-name.js';
+import { closestName } from '../base/text/closest-name.js';
 import type { Log } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import { type Failpoint, FAILPOINTS, type Failpoints } from '../base/failpoints.js';

@@ -4,7 +4,7 @@
  */
 import { writeSync } from 'node:fs';
 import type { Log, LogFields, LogLevel } from '../base/env.js';
-import { isLogged, logLine } from '../base/log-line.js';
+import { isLogged, logLine } from '../base/text/log-line.js';
 
 const STANDARD_ERROR = 2;
 

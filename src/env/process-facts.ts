@@ -2,7 +2,7 @@
 // The library uses only a part of this file. With named imports, rollup would warn every application about the unused ones.
 import * as os from 'node:os';
 import { getHeapStatistics } from 'node:v8';
-import { findSecrets, type FoundSecret, hideSecrets } from '../base/secrets.js';
+import { findSecrets, type FoundSecret, hideSecrets } from '../base/text/secrets.js';
 import { availableMemory, readOpenFilesMax } from './node-host.js';
 
 export interface MemoryFigures {

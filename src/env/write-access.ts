@@ -3,7 +3,7 @@ import { accessSync, constants, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { IoError } from '../base/errors.js';
 import { errnoOf } from './system-error.js';
-import { isStrayName } from '../base/stray-names.js';
+import { isStrayName } from '../base/files/stray-names.js';
 
 /** The user id that a directory belongs to, when it is not the one that this process gives to new files. */
 export function foreignOwner(directory: string): number | undefined {

@@ -2,7 +2,7 @@
  * The stored keys of an adapter. keyv puts `NAMESPACE:` before each key, unless it is keyv 6 or has `useKeyPrefix: false`.
  * Such a bare key is stored as `NAMESPACE:`, byte 255, key. So a namespace is always one range. UTF-8 has no byte 255.
  */
-import { isUtf8Text } from '../base/utf8.js';
+import { isUtf8Text } from '../base/text/utf8.js';
 import type { Key } from '../engine/requests.js';
 
 const BARE = 0xff;

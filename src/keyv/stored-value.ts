@@ -4,7 +4,7 @@
  */
 import { TextDecoder } from 'node:util';
 import { deserialize, serialize } from 'node:v8';
-import { isUtf8Text } from '../base/utf8.js';
+import { isUtf8Text } from '../base/text/utf8.js';
 
 const V8_MARK = 0xff;
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });

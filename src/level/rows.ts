@@ -4,7 +4,7 @@
  */
 import type { Awaitable, DatabaseRow } from '../api/database.js';
 import type { Db } from '../api/open.js';
-import { compareArrays } from '../base/bytes.js';
+import { compareArrays } from '../base/bytes/bytes.js';
 import { KIB, MIB } from '../base/limits.js';
 import type { Row } from '../engine/read/row.js';
 import type { Scan } from '../engine/read/scan.js';

@@ -1,5 +1,5 @@
 /** Leader election. The leader is the holder of the lock with the election's name, and its value is stored in the holder row. */
-import { unlessAborted } from '../base/aborted.js';
+import { unlessAborted } from '../base/time/aborted.js';
 import { rangeError, typeError } from '../base/errors.js';
 import { KIB } from '../base/limits.js';
 import { checkNames } from '../engine/requests.js';

@@ -1,5 +1,5 @@
 /** The operations that locks need from an embedded database or a cluster client. All keys and values are bytes. */
-import type { Watch } from '../base/change.js';
+import type { Watch } from '../base/rows/change.js';
 import type { Env } from '../base/env.js';
 import type { BatchInput, WriteOptions } from '../engine/requests.js';
 import type { LocalEvents } from './local-events.js';

@@ -11,7 +11,7 @@
  *
  * The first condition of a holder's write is on the lease row. That gives the write priority on a cluster (rpc/request-cost.ts).
  */
-import type { Watch } from '../base/change.js';
+import type { Watch } from '../base/rows/change.js';
 import {
   ConflictError,
   NokvError,
@@ -19,7 +19,7 @@ import {
   rangeError,
   typeError,
 } from '../base/errors.js';
-import { isUtf8Text } from '../base/utf8.js';
+import { isUtf8Text } from '../base/text/utf8.js';
 import type { WriteOptions } from '../engine/requests.js';
 import type { LockHost, LockReads, LockWrite } from './host.js';
 import type { LocalEvents } from './local-events.js';

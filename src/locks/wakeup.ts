@@ -2,8 +2,8 @@
  * Lets a waiter or an observer sleep until a lock changes. It listens for the writes of this process, and on a cluster it also watches
  * one row. The caller polls as well, because expiry produces no change. Polling covers a watch that fails, so its errors are ignored.
  */
-import { compareArrays } from '../base/bytes.js';
-import type { Watch } from '../base/change.js';
+import { compareArrays } from '../base/bytes/bytes.js';
+import type { Watch } from '../base/rows/change.js';
 import { CLOSING } from './local-events.js';
 import type { LockRows } from './lock-rows.js';
 

@@ -7,7 +7,7 @@
  * corrupt.
  */
 import { assert } from '../base/assert.js';
-import { viewOf } from '../base/codec.js';
+import { viewOf } from '../base/bytes/codec.js';
 import { CorruptionError } from '../base/errors.js';
 import { hasLoss } from './lost-blocks.js';
 import { recordHeaderCrc } from './record-log-crc.js';

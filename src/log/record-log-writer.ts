@@ -9,8 +9,8 @@
  * (initially the checksum of the file header).
  */
 import { assert } from '../base/assert.js';
-import { checksum, newChecksumType } from '../base/checksum.js';
-import { crc32 } from '../base/crc32.js';
+import { checksum, newChecksumType } from '../base/bytes/checksum.js';
+import { crc32 } from '../base/bytes/crc32.js';
 import { ClosedError, IoError, type Outcome, ReadOnlyError } from '../base/errors.js';
 import type { Fs, FsFile } from '../base/env.js';
 import { writeWhole } from './write-whole.js';
@@ -31,7 +31,7 @@ import {
 export interface LogFile {
   readonly file: FsFile;
   readonly fileNumber: number;
-  /** The checksum type of the payloads (base/checksum.ts). */
+  /** The checksum type of the payloads (base/bytes/checksum.ts). */
   readonly checksumType: number;
   /** Checksum of the file header. */
   readonly headerChain: number;

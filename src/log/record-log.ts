@@ -28,9 +28,9 @@
  * Invariants: syncedThrough <= offset of its record; a file is shorter than 4 GiB.
  */
 import { assert } from '../base/assert.js';
-import { getU64, putU64, viewOf } from '../base/codec.js';
-import { checksum, isChecksumType, newChecksumType } from '../base/checksum.js';
-import { CHECKSUM_CRC32, crc32 } from '../base/crc32.js';
+import { getU64, putU64, viewOf } from '../base/bytes/codec.js';
+import { checksum, isChecksumType, newChecksumType } from '../base/bytes/checksum.js';
+import { CHECKSUM_CRC32, crc32 } from '../base/bytes/crc32.js';
 import { CorruptionError, FormatError } from '../base/errors.js';
 import { FILE_NUMBER_MAX } from '../base/limits.js';
 import { FORMAT_VERSION, FORMAT_VERSION_MIN } from './format-version.js';
@@ -78,7 +78,7 @@ export interface LogHeaderInit {
 
 export interface LogHeader extends LogHeaderInit {
   readonly formatVersion: number;
-  /** The checksum type of the payloads (base/checksum.ts). */
+  /** The checksum type of the payloads (base/bytes/checksum.ts). */
   readonly checksumType: number;
   readonly continues: LogPosition | undefined;
   /** The header's checksum: the chain value before the first record. */

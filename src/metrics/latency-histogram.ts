@@ -1,6 +1,6 @@
 /** A histogram of the execution times of one Redis command, with power-of-two buckets, as LATENCY HISTOGRAM reports it. */
 
-import type { DurationMetrics } from '../base/duration-histogram.js';
+import type { DurationMetrics } from '../base/time/duration-histogram.js';
 
 /** The first bound is 1.024 microseconds, and each further one doubles. The last bucket counts everything above half a second. */
 const BUCKETS = 21;

@@ -34,7 +34,7 @@ import {
   type ProfileAccess,
   profileAccess,
 } from './http-access.js';
-import { withoutKeyNames } from '../base/key-names.js';
+import { withoutKeyNames } from '../base/text/key-names.js';
 import { cpuProfile, heapSnapshot } from './profiler.js';
 import { prometheusText } from './prometheus.js';
 

@@ -2,7 +2,7 @@
  * Builders that turn fields of the stats object into the samples of a metric. Each selects a field by its dotted path, converts
  * it to base units and attaches labels. A missing or unknown value produces no sample.
  */
-import { DURATION_BOUNDS_MS, type DurationMetrics } from '../base/duration-histogram.js';
+import { DURATION_BOUNDS_MS, type DurationMetrics } from '../base/time/duration-histogram.js';
 
 export type Labels = Readonly<Record<string, string>>;
 

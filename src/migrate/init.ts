@@ -24,7 +24,7 @@ import { ConfState } from '../raft/core/index.js';
 import { drawIdentity } from '../raftstore/region/cluster-identity.js';
 import { encodeRegionMeta, NONE_REFUSED, type RegionMeta } from '../raftstore/region/metadata.js';
 import { KEPT_HISTORY_KEY, regionKey, STORE_KEY } from '../raftstore/region/store-rows.js';
-import { TIMESTAMP_MIN, timestampOf } from '../raftstore/region/timestamp.js';
+import { TIMESTAMP_MIN, timestampOf } from '../base/time/timestamp.js';
 import { systemDelete, systemPut } from '../raftstore/system-rows.js';
 import { clearDirectory } from '../raftstore/snapshot/clear-directory.js';
 import { recordPut, storePut } from '../raftstore/lifecycle/initial-metadata.js';

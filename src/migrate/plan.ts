@@ -3,7 +3,7 @@ import { CATALOG_KEY, decodeCatalog } from '../auth/catalog-codec.js';
 import type { Env } from '../base/env.js';
 import { CorruptionError, IoError, NokvError } from '../base/errors.js';
 import { MIB } from '../base/limits.js';
-import { shellWord } from '../base/shell-word.js';
+import { shellWord } from '../base/text/shell-word.js';
 import { storedBytes } from '../engine/write/disk-room.js';
 import { entryVersion } from '../engine/entry.js';
 import { freeBytes } from '../engine/write/free-bytes.js';
@@ -12,7 +12,7 @@ import { type Inspection, openInspection } from '../engine/inspect/open-inspecti
 import { Salvage } from '../engine/inspect/salvage.js';
 import { encodeKey, FAMILY_SYSTEM, keySuccessor } from '../engine/key.js';
 import { type Mode, PREPARING, readMode, STANDALONE } from '../engine/files/mode-file.js';
-import { timestampOf } from '../raftstore/region/timestamp.js';
+import { timestampOf } from '../base/time/timestamp.js';
 import { WRITE_BYTES_MAX } from '../rpc/messages/kv.js';
 import { findLargeValue } from './large-values.js';
 

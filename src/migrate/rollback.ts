@@ -3,7 +3,7 @@
  * current rows, including those written while it was part of a cluster. After a crash at any point, a second run continues the
  * rollback.
  */
-import { compareArrays } from '../base/bytes.js';
+import { compareArrays } from '../base/bytes/bytes.js';
 import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import type { BatchOperation } from '../engine/batch.js';
@@ -35,7 +35,7 @@ import {
   SAFE_POINT_KEY,
   TIME_OFFSET_KEY,
 } from '../raftstore/region/store-rows.js';
-import { TIMESTAMP_MIN } from '../raftstore/region/timestamp.js';
+import { TIMESTAMP_MIN } from '../base/time/timestamp.js';
 import { systemDelete, systemPut } from '../raftstore/system-rows.js';
 import { clearDirectory } from '../raftstore/snapshot/clear-directory.js';
 import { storedTimeOffset } from '../raftstore/time/clock-exchange.js';

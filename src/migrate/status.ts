@@ -3,7 +3,7 @@
  * and `report`.
  */
 import { NokvError } from '../base/errors.js';
-import { shellWord } from '../base/shell-word.js';
+import { shellWord } from '../base/text/shell-word.js';
 import {
   CLUSTER,
   type Mode,

@@ -15,7 +15,7 @@ import type { Peer } from '../raftstore/peer.js';
 import { NO_ROWS, RegionReader, TIME_UNKNOWN } from '../raftstore/read/region-reader.js';
 import type { Call, RequestId } from '../rpc/messages/calls.js';
 import type { RowOperation, ScanCall } from '../rpc/messages/kv.js';
-import type { InitialRegion } from '../raftstore/region/initial-regions.js';
+import type { InitialRegion } from '../rpc/initial-regions.js';
 import { PD_REGION, pdMemberOf } from '../rpc/pd-region.js';
 import { keyOf, type PdRow } from './pd-rows.js';
 

@@ -5,7 +5,7 @@
  * only from that row, so they agree even if stores of two clusters call an empty PD at once. A rebuilt PD learns it in the same way.
  */
 import type { EncodedCatalog } from '../auth/catalog-codec.js';
-import { compareArrays } from '../base/bytes.js';
+import { compareArrays } from '../base/bytes/bytes.js';
 import type { Env, Timer } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import type { ClusterState } from '../raftstore/cluster/cluster-state.js';

@@ -2,10 +2,10 @@
  * The encoding of PD's persistent state as rows of its region. The rows are in the default column family and have readable keys.
  * See docs/internals/formats/cluster-rows.md.
  */
-import { ByteReader } from '../base/byte-reader.js';
-import { ByteWriter } from '../base/byte-writer.js';
+import { ByteReader } from '../base/bytes/byte-reader.js';
+import { ByteWriter } from '../base/bytes/byte-writer.js';
 import { CorruptionError } from '../base/errors.js';
-import { checkRowFormat } from '../base/format-byte.js';
+import { checkRowFormat } from '../base/bytes/format-byte.js';
 import type { SafePoints } from '../rpc/messages/pd.js';
 import type { Member, StoreAddress } from '../rpc/messages/status.js';
 import type { Route } from './routes.js';

@@ -6,7 +6,7 @@
  *   3. The remaining locks of such transactions are resolved. When no region has one left, PD releases the safe point, and compaction
  *      may drop the versions below it. Dropping them earlier could remove the commit record that decides a lock.
  */
-import { EPOCH_MS, timestampOf } from '../raftstore/region/timestamp.js';
+import { EPOCH_MS, timestampOf } from '../base/time/timestamp.js';
 import { HISTORY_MS } from '../rpc/messages/history-window.js';
 import type { SafePoints } from '../rpc/messages/pd.js';
 import type { KnownRoute } from './routes.js';

@@ -1,8 +1,8 @@
 /** Creates and checks the topology of a playground, whose processes all listen on free ports of this machine. */
-import { parseBytes } from '../base/byte-size.js';
-import { compareArrays } from '../base/bytes.js';
+import { parseBytes } from '../base/text/byte-size.js';
+import { compareArrays } from '../base/bytes/bytes.js';
 import { NokvError } from '../base/errors.js';
-import { readableKey } from '../base/escaped-text.js';
+import { readableKey } from '../base/text/escaped-text.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { freePorts } from '../env/node-processes.js';
 import { pdMembersOf, regionsOf, type Topology } from '../config/topology.js';

@@ -16,7 +16,7 @@
  *   member                marks that the node has been bootstrapped; from then on, an empty workdir means a lost disk
  */
 import { NokvError } from '../base/errors.js';
-import { shellWord } from '../base/shell-word.js';
+import { shellWord } from '../base/text/shell-word.js';
 import { hasDatabase } from '../engine/files/mode-file.js';
 import { settledPath } from '../engine/files/settled-path.js';
 import { createNodeEnv } from '../env/node-env.js';
@@ -54,7 +54,7 @@ import {
   TOPOLOGY_NAME,
   writeTopology,
 } from '../config/topology-file.js';
-import { isStrayName } from '../base/stray-names.js';
+import { isStrayName } from '../base/files/stray-names.js';
 
 const { fs, clock, log } = createNodeEnv();
 

@@ -4,7 +4,7 @@
  */
 import type { Fs } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
-import { isStrayName } from '../base/stray-names.js';
+import { isStrayName } from '../base/files/stray-names.js';
 import { TOPOLOGY_NAME } from '../config/topology-file.js';
 import { LOCK_NAME } from '../engine/files/file-names.js';
 import { removeTree, removeTreeInside } from '../env/node-processes.js';

@@ -18,7 +18,7 @@ import {
   type RefusedTimestamps,
   type RegionMeta,
 } from './region/metadata.js';
-import { wallMsOf } from './region/timestamp.js';
+import { wallMsOf } from '../base/time/timestamp.js';
 import {
   EXPIRED,
   EXPIRED_UNKNOWN,

@@ -2,7 +2,7 @@
 import { NokvError } from '../base/errors.js';
 import { isEmptyRange } from '../engine/key-range.js';
 import type { GetCall, ReadSnapshot, ScanCall, Unchanged } from '../rpc/messages/kv.js';
-import { containsRange, containsKey, containsRead, type Range } from './region/contains.js';
+import { containsRange, containsKey, containsRead, type Range } from '../base/key-range.js';
 import type { RegionMeta, RegionDependency } from './region/metadata.js';
 
 /** @throws NokvError NOKV_EPOCH */

@@ -17,7 +17,7 @@ import { CorruptionError } from '../base/errors.js';
 import type { ReplicaRole } from '../rpc/messages/status.js';
 import { HardState, type Snapshot } from '../raft/core/index.js';
 import type { RaftLog } from '../raft/log/raft-log.js';
-import { overlaps } from './region/contains.js';
+import { overlaps } from '../base/key-range.js';
 import type { BootstrapAgreement } from './region/bootstrap-agreement.js';
 import { assignsOwnTimestamps, type RegionMeta, type RegionDependency } from './region/metadata.js';
 import { regionKey, type StoreRow } from './region/store-rows.js';

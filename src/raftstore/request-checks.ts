@@ -3,7 +3,7 @@
  * timestamp that it accepts, and it cannot move them back. So one invented timestamp would expire all rows, or use up the versions.
  */
 import type { Call } from '../rpc/messages/calls.js';
-import { wallMsOf } from './region/timestamp.js';
+import { wallMsOf } from '../base/time/timestamp.js';
 import { NOT_LEADER, refusedFor, type Reply } from './responses.js';
 import type { Peer } from './peer.js';
 import { tokenFromFuture } from './changefeed/region-changes.js';

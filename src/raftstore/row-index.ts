@@ -2,7 +2,7 @@
  * Finds a row of a range in an unsorted list, such as the locks of a region or its changes in flight. A transaction may have read
  * 200,000 ranges, and the list may have 100,000 rows, so the list is sorted once it has been searched a few times.
  */
-import { compareArrays } from '../base/bytes.js';
+import { compareArrays } from '../base/bytes/bytes.js';
 import { PUT_KEYS_MAX } from '../engine/read/newer-entries.js';
 import type { RowRange, Unchanged } from '../rpc/messages/kv.js';
 import type { RowKey } from '../rpc/messages/txn.js';

@@ -1,5 +1,5 @@
 /** The strings by which rows and transactions are found in a Map. */
-import { rowName } from '../base/row-name.js';
+import { rowName } from '../base/rows/row-name.js';
 import type { TransactionId } from '../rpc/messages/txn.js';
 import type { LockRecord } from '../engine/region/transaction-rows.js';
 

@@ -18,7 +18,7 @@ import type { Destroyer } from './lifecycle/destroy.js';
 import type { LogSyncer } from './lifecycle/log-syncer.js';
 import type { Peer } from './peer.js';
 import { assertDisjoint } from './region/invariants.js';
-import { wallMsOf } from './region/timestamp.js';
+import { wallMsOf } from '../base/time/timestamp.js';
 import type { Regions } from './regions.js';
 import { REJOIN_HINT } from './repair/corrupt-store.js';
 import type { Repair } from './repair/repair.js';

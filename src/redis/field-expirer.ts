@@ -5,7 +5,7 @@
  * Field due rows (keyspace/ownership.ts) name the hashes in the order of their earliest expiry. A frequent pass handles the rows whose
  * time has come. A slow sweep over all of them finds those that the passes have missed, and deletes those of deleted hashes.
  */
-import { compareArrays } from '../base/bytes.js';
+import { compareArrays } from '../base/bytes/bytes.js';
 import type { Clock, Log } from '../base/env.js';
 import { type Backend, COUNT_NONE } from './backend.js';
 import type { ClosureRunner } from './closure-runner.js';

@@ -4,7 +4,7 @@
  */
 import type { Clock, Connection, ConnectionHandler, Log, Random, Timer } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
-import { runSoon } from '../base/microtask.js';
+import { runSoon } from '../base/time/microtask.js';
 import { AccessControl } from './acl/access-control.js';
 import type { UserOptions } from './acl/user-store.js';
 import { DENIED, isOfThisMachine, USERS_UNKNOWN } from './session/admission.js';

@@ -1,7 +1,7 @@
 /** Parses node addresses of the form HOST:PORT. */
 import type { ListenAddress } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
-import { hidePassword } from '../base/secrets.js';
+import { hidePassword } from '../base/text/secrets.js';
 
 export function isAddress(text: string): boolean {
   try {

@@ -1,5 +1,5 @@
 /** Selects the regions for a status request that names keys. Stores and PD both answer such requests. */
-import { compareArrays } from '../base/bytes.js';
+import { compareArrays } from '../base/bytes/bytes.js';
 import type { NearKeys } from './messages/admin.js';
 
 /** The most regions on each side of the keys, for all keys of a request together. */

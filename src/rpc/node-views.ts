@@ -1,9 +1,9 @@
 /** The views that a store or PD member answers itself. It passes the names of all other views on to the PD leader. */
-import type { DurationMetrics } from '../base/duration-histogram.js';
+import type { DurationMetrics } from '../base/time/duration-histogram.js';
 
 /** The name of the view that returns a NodeSummary. Its size does not depend on the number of regions. */
 export const NODE_VIEW = 'node';
-/** The name of the view that returns the node's stats, without keys (base/redacted-copy.ts). */
+/** The name of the view that returns the node's stats, without keys (base/text/redacted-copy.ts). */
 export const NODE_STATS_VIEW = 'node-stats';
 
 /** Returns a view as JSON, or undefined if it is not one of the node's own. */

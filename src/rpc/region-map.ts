@@ -3,8 +3,8 @@
  * two regions claim the same key, the one with the higher epoch version wins, because a split or merge has produced it. Lookups
  * use binary search, since there may be thousands of regions.
  */
-import { compareArrays } from '../base/bytes.js';
-import { ChunkedList } from '../base/chunked-list.js';
+import { compareArrays } from '../base/bytes/bytes.js';
+import { ChunkedList } from './chunked-list.js';
 
 /** The user keys [start, end) of a region. An undefined bound is open. The range changes only together with the epoch version. */
 export interface RegionRange {

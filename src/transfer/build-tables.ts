@@ -3,7 +3,7 @@
  * table writer. An invalid or out-of-order line ends it with an error that names the line.
  */
 import { NokvError } from '../base/errors.js';
-import { textChunks } from '../base/text.js';
+import { textChunks } from '../base/text/text.js';
 import type { FamilyName } from '../engine/options.js';
 import type { TableWriter } from '../engine/external/table-writer.js';
 import { LineReader } from './lines/line-reader.js';

@@ -9,7 +9,7 @@ import type { ReachedCluster } from '../client/routing/reach-cluster.js';
 import { atWallTime, scanInRegion } from '../client/scan-in-region.js';
 import { isEmptyRange, keyRangeOf } from '../engine/key-range.js';
 import { familyOf, NOTES_FAMILY, type ReadOptions } from '../engine/requests.js';
-import { lastTimestampOf } from '../raftstore/region/timestamp.js';
+import { lastTimestampOf } from '../base/time/timestamp.js';
 import type { Result } from '../rpc/messages/calls.js';
 import type { ReadSnapshot, ScanCall } from '../rpc/messages/kv.js';
 import { COLLECTION_FAMILIES } from '../engine/key.js';

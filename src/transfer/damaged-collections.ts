@@ -4,7 +4,7 @@
  * loss is known by then.
  */
 import type { RowPages, StoredRow } from './rows/row-store.js';
-import { compareArrays } from '../base/bytes.js';
+import { compareArrays } from '../base/bytes/bytes.js';
 import type { LossListener } from '../engine/inspect/salvage.js';
 import { encodeKey, userKeyOf } from '../engine/key.js';
 import { collectionIdOf, elementSpan, idOfElementRow } from '../redis/keyspace/element-keys.js';

@@ -15,7 +15,7 @@ import {
   type RowSpan,
 } from '../redis/keyspace/row-keys.js';
 import { isLocalRow, scanRows } from './export-rows.js';
-import { compareArrays } from '../base/bytes.js';
+import { compareArrays } from '../base/bytes/bytes.js';
 
 /** Keys are kept as Latin-1 strings, which are compact and sort like their bytes. */
 const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin1');

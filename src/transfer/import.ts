@@ -8,10 +8,10 @@
  * counted and skipped.
  */
 import { assert } from '../base/assert.js';
-import { crc32Of } from '../base/crc32.js';
+import { crc32Of } from '../base/bytes/crc32.js';
 import { NokvError } from '../base/errors.js';
 import { MIB } from '../base/limits.js';
-import { textChunks } from '../base/text.js';
+import { textChunks } from '../base/text/text.js';
 import { REDIS_EMPTY_KEY } from '../engine/digest/empty-key.js';
 import { encodeKey, FAMILY_DEFAULT } from '../engine/key.js';
 import { shownKey } from '../engine/shown-key.js';

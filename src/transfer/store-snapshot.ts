@@ -3,7 +3,7 @@
  * unfinished transactions in locks. This snapshot includes the locks of committed transactions, and reports what it lacks.
  */
 import type { RowRange, RowSnapshot, StoredRow } from './rows/row-store.js';
-import { compareArrays } from '../base/bytes.js';
+import { compareArrays } from '../base/bytes/bytes.js';
 import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import {
@@ -28,7 +28,7 @@ import { RAFT_DIRECTORY } from '../log/raft-log-files.js';
 import { replayRaftLog } from '../raft/log/log-replay.js';
 import { decodeRegionMeta, type RegionMeta } from '../raftstore/region/metadata.js';
 import { decodeStoreRow, regionKey, STORE_KEY } from '../raftstore/region/store-rows.js';
-import { wallMsOf } from '../raftstore/region/timestamp.js';
+import { wallMsOf } from '../base/time/timestamp.js';
 import { collectionIdOf, elementSpan } from '../redis/keyspace/element-keys.js';
 import { ownerKey } from '../redis/keyspace/ownership.js';
 import { DbRows } from './rows/db-rows.js';

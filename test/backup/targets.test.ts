@@ -1,7 +1,7 @@
 /** Backups of a workdir in a target that is not a directory, and targets that hold backups of clusters. */
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../src/api/open.js';
-import { crc32Of } from '../../src/base/crc32.js';
+import { crc32Of } from '../../src/base/bytes/crc32.js';
 import type { Env } from '../../src/base/env.js';
 import type { ObjectStore } from '../../src/base/object-store.js';
 import { encodeClusterRecord, tableName } from '../../src/backup/cluster-backup.js';

@@ -1,6 +1,6 @@
 import { getEventListeners } from 'node:events';
 import { describe, expect, it } from 'vitest';
-import { aborted, unlessAborted } from '../../src/base/aborted.js';
+import { aborted, unlessAborted } from '../../src/base/time/aborted.js';
 
 describe('aborted', () => {
   it('rejects with the reason, whether it comes before or after', async () => {

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { copyBulk, copyBytes, copyThroughViews } from '../../src/base/bytes.js';
-import { viewOf } from '../../src/base/codec.js';
+import { copyBulk, copyBytes, copyThroughViews } from '../../src/base/bytes/bytes.js';
+import { viewOf } from '../../src/base/bytes/codec.js';
 
 it('copies in bulk into a view of shared memory', () => {
   const whole = new Uint8Array(new SharedArrayBuffer(8));

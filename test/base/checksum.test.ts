@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { checksum, CHECKSUM_XXH64, checksumOfParts } from '../../src/base/checksum.js';
-import { CHECKSUM_CRC32 } from '../../src/base/crc32.js';
+import { checksum, CHECKSUM_XXH64, checksumOfParts } from '../../src/base/bytes/checksum.js';
+import { CHECKSUM_CRC32 } from '../../src/base/bytes/crc32.js';
 import { Prng } from '../../src/base/prng.js';
 
 it.each([CHECKSUM_CRC32, CHECKSUM_XXH64])(

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { putVarint, varintLength, VarintReader } from '../../src/base/codec.js';
+import { putVarint, varintLength, VarintReader } from '../../src/base/bytes/codec.js';
 
 const EDGES = [0, 1, 127, 128, 2 ** 31, 2 ** 32 - 1, 2 ** 32, 2 ** 35, Number.MAX_SAFE_INTEGER];
 

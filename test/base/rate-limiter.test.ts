@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { RateLimiter } from '../../src/base/rate-limiter.js';
+import { RateLimiter } from '../../src/base/time/rate-limiter.js';
 import { SimClock } from '../../src/sim/env/sim-clock.js';
 
 describe('RateLimiter', () => {

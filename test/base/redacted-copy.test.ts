@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { redactedCopy } from '../../src/base/redacted-copy.js';
+import { redactedCopy } from '../../src/base/text/redacted-copy.js';
 
 it('keeps numbers and listed texts, and nothing that may hold a key', () => {
   const region = {

@@ -5,8 +5,8 @@ import {
   combinedPut,
   updatedValue,
   type UpdatingPut,
-} from '../../src/base/row-update.js';
-import { decodeNumber, encodeNumber, NUMBER_BYTES_MAX } from '../../src/base/stored-number.js';
+} from '../../src/base/rows/row-update.js';
+import { decodeNumber, encodeNumber, NUMBER_BYTES_MAX } from '../../src/base/rows/stored-number.js';
 import { encodeMsgpack } from '../../src/encoding/msgpack.js';
 
 const EDGES = [5, 7, 8, 15, 16, 31, 32, 52].flatMap((bits) =>

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { findSecrets, hideSecrets, redact } from '../../src/base/secrets.js';
+import { findSecrets, hideSecrets, redact } from '../../src/base/text/secrets.js';
 
 describe('hideSecrets', () => {
   it.each([

@@ -1,7 +1,7 @@
 /** decodeText and textChunks: one text in every form that it is saved in. */
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
-import { decodeText, textChunks } from '../../src/base/text.js';
+import { decodeText, textChunks } from '../../src/base/text/text.js';
 
 const LINES = ['{"a":1}', 'é 日本 😀', '', '\t x=y '];
 const LINE_ENDS = { LF: '\n', CRLF: '\r\n', CR: '\r' };

@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
-import { WASM, WINDOWS_BYTES, WINDOWS_START } from '../../src/base/wasm.js';
-import { slowXxh64, xxh64 } from '../../src/base/xxh64.js';
+import { WASM, WINDOWS_BYTES, WINDOWS_START } from '../../src/base/bytes/wasm.js';
+import { slowXxh64, xxh64 } from '../../src/base/bytes/xxh64.js';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const memory = WASM?.bytes as Uint8Array;

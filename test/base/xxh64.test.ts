@@ -1,7 +1,7 @@
 /** XXH64 against values of the reference implementation (libxxhash), and its two implementations against each other. */
 import { describe, expect, it, vi } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
-import { hasFastXxh64, slowXxh64, xxh64 } from '../../src/base/xxh64.js';
+import { hasFastXxh64, slowXxh64, xxh64 } from '../../src/base/bytes/xxh64.js';
 
 /** Length of `sample`, seed, low 32 bits. */
 const KNOWN: readonly (readonly [number, number, number])[] = [
@@ -127,7 +127,7 @@ describe.each([
     vi.stubGlobal('WebAssembly', api);
     vi.resetModules();
     try {
-      const bare = await import('../../src/base/checksum.js');
+      const bare = await import('../../src/base/bytes/checksum.js');
       expect(bare.newChecksumType()).toBe(1);
       const bytes = sample(100);
       expect(bare.checksum(bare.CHECKSUM_XXH64, bytes, 0, 103, 4)).toBe(xxh64(bytes, 0, 103, 4));

@@ -7,7 +7,7 @@ import { SILENT_PROGRESS } from '../../src/bench/machine.js';
 import { runTransferPhase, type TransferPhase } from '../../src/bench/transfers.js';
 import { runTransfers, type TransferRequest } from '../../src/bench/transfer.js';
 import { type GivenTransfers, transferSettings } from '../../src/bench/transfer-settings.js';
-import { compareArrays } from '../../src/base/bytes.js';
+import { compareArrays } from '../../src/base/bytes/bytes.js';
 import { connect } from '../../src/client/index.js';
 import { open } from '../../src/index.js';
 import { OneNodeCluster } from '../redis/backend/cluster/cluster-fixture.js';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { connect as connectTls } from 'node:tls';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import type { Diagnosis } from '../../src/cli/doctor/diagnosis.js';
+import type { Diagnosis } from '../../src/diagnose/checks/diagnosis.js';
 import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import { connect } from '../../src/client/index.js';
 import type { NodesView } from '../../src/pd/dashboard/view-types.js';

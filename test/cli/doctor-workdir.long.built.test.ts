@@ -10,10 +10,10 @@ import {
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
-import { shellWord } from '../../src/base/shell-word.js';
+import { shellWord } from '../../src/base/text/shell-word.js';
 import { diagnosisLines } from '../../src/cli/doctor/diagnosis-text.js';
-import { type Diagnosis, errorOf } from '../../src/cli/doctor/diagnosis.js';
-import { diagnoseWorkdir } from '../../src/cli/doctor/workdir-checks.js';
+import { type Diagnosis, errorOf } from '../../src/diagnose/checks/diagnosis.js';
+import { diagnoseWorkdir } from '../../src/diagnose/checks/workdir-checks.js';
 import type * as Library from '../../src/index.js';
 import { surveyWorkdir } from '../../src/diagnose/inspect/survey-workdir.js';
 import { shellHome } from './in-shell.js';

@@ -1,11 +1,11 @@
 /** Tests the findings for processes and clusters. doctor-workdir.long.built.test.ts tests those for workdirs. */
 import { describe, expect, it } from 'vitest';
-import { diagnoseCluster } from '../../src/cli/doctor/cluster-checks.js';
+import { diagnoseCluster } from '../../src/diagnose/checks/cluster-checks.js';
 import { diagnosisLines } from '../../src/cli/doctor/diagnosis-text.js';
-import { diagnoseProcess } from '../../src/cli/doctor/process-checks.js';
+import { diagnoseProcess } from '../../src/diagnose/checks/process-checks.js';
 import { alarmTexts } from '../../src/rpc/messages/alarm-text.js';
 import { RUN_MANUALLY } from '../../src/sim/env/inline-executor.js';
-import { timestampOf } from '../../src/raftstore/region/timestamp.js';
+import { timestampOf } from '../../src/base/time/timestamp.js';
 import type { ReportedOperator, StoresReport, StoreState } from '../../src/rpc/messages/pd.js';
 import type { RegionStatus } from '../../src/rpc/messages/status.js';
 import { clusterSurvey, type ControlPlaneAnswer } from '../../src/diagnose/cluster-survey.js';

@@ -7,7 +7,7 @@ import { openClusterDb } from '../../src/engine/region/cluster-db.js';
 import { KIND_PUT } from '../../src/engine/entry.js';
 import { FAMILY_DEFAULT, locksOf, commitRecordsOf } from '../../src/engine/key.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
-import { timestampOf } from '../../src/raftstore/region/timestamp.js';
+import { timestampOf } from '../../src/base/time/timestamp.js';
 import { encodeLock, encodeCommitRecord } from '../../src/engine/region/transaction-rows.js';
 import { writeClusterFile } from './cluster-at-own-ports.js';
 import { nokv } from './spawn.js';

@@ -12,7 +12,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { crc32 } from '../../src/base/crc32.js';
+import { crc32 } from '../../src/base/bytes/crc32.js';
 import { LOG_HEADER_BYTES } from '../../src/log/record-log.js';
 import { open } from '../../src/index.js';
 import { type DataCase, runDataDriven } from '../datadriven.js';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { printableText } from '../../src/base/escaped-text.js';
+import { printableText } from '../../src/base/text/escaped-text.js';
 import { NokvError } from '../../src/base/errors.js';
 import { MIB } from '../../src/base/limits.js';
 import { Prng } from '../../src/base/prng.js';

@@ -1,6 +1,6 @@
 import { PassThrough } from 'node:stream';
 import { describe, expect, it } from 'vitest';
-import { formatCount } from '../../src/cli/format/units.js';
+import { formatCount } from '../../src/base/text/units.js';
 import { startProgress, type Progress } from '../../src/cli/io/progress.js';
 
 interface Watched {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { parseBytes } from '../../src/base/byte-size.js';
+import { parseBytes } from '../../src/base/text/byte-size.js';
 import { NokvError } from '../../src/base/errors.js';
 import {
   formatBytes,
@@ -8,7 +8,7 @@ import {
   formatPercent,
   formatTime,
   parseDuration,
-} from '../../src/cli/format/units.js';
+} from '../../src/base/text/units.js';
 
 const MIB = 1024 * 1024;
 

@@ -2,8 +2,8 @@
  * Three nodes that share one state and respond like a replicated store. The leader can change, writes are deduplicated by request id, and a
  * test can choose the fate of each request. The cluster records protocol violations of clients.
  */
-import { compareArrays } from '../../src/base/bytes.js';
-import { crc32Of } from '../../src/base/crc32.js';
+import { compareArrays } from '../../src/base/bytes/bytes.js';
+import { crc32Of } from '../../src/base/bytes/crc32.js';
 import type { Env } from '../../src/base/env.js';
 import type { Prng } from '../../src/base/prng.js';
 import { type ClusterClient, connectWithEnv, type ConnectOptions } from '../../src/client/index.js';

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
 import { ReadSet } from '../../src/client/txn/read-set.js';
 import { FAMILY_DEFAULT, FAMILY_LOCK } from '../../src/engine/key.js';
-import { containsKey } from '../../src/raftstore/region/contains.js';
+import { containsKey } from '../../src/base/key-range.js';
 import { checkWrite } from '../../src/raftstore/write/write-evaluator.js';
 import { type Unchanged, UNCHANGED_MAX } from '../../src/rpc/messages/kv.js';
 import { SplitWorld } from './split-world.js';

@@ -1,5 +1,5 @@
 /** Writers that increase the value of each key, and watchers that rebuild the rows from the changes that they receive. */
-import type { Change } from '../../src/base/change.js';
+import type { Change } from '../../src/base/rows/change.js';
 import { NokvError } from '../../src/base/errors.js';
 import type { Prng } from '../../src/base/prng.js';
 import type { ClusterClient, ClusterWatch } from '../../src/client/index.js';

@@ -1,6 +1,6 @@
 /** `watch` on a cluster of simulated machines. */
 import { describe, expect, it } from 'vitest';
-import type { Change } from '../../src/base/change.js';
+import type { Change } from '../../src/base/rows/change.js';
 import { KEY_BYTES_MAX } from '../../src/base/limits.js';
 import type { ClusterWatch } from '../../src/client/index.js';
 import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';

@@ -8,7 +8,7 @@ import { reachCluster } from '../../src/client/routing/reach-cluster.js';
 import { REDIS_EMPTY_KEY } from '../../src/engine/digest/empty-key.js';
 import { FAMILY_NOTES } from '../../src/engine/key.js';
 import type { Peer } from '../../src/raftstore/peer.js';
-import { timestampOf } from '../../src/raftstore/region/timestamp.js';
+import { timestampOf } from '../../src/base/time/timestamp.js';
 import type { Call, Result } from '../../src/rpc/messages/calls.js';
 import type { ClusterRecord } from '../../src/rpc/messages/cluster-record.js';
 import { SeedHooks } from '../../src/sim/hooks.js';

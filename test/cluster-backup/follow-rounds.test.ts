@@ -5,7 +5,7 @@ import { checkSameEra, decodePosition, encodePosition } from '../../src/cluster-
 import { catchUpSpan, floorsOf, planRound } from '../../src/cluster-backup/follow/round-plan.js';
 import { type ResolvedRange, SurveyAnswers } from '../../src/cluster-backup/follow/survey-answers.js';
 import { Prng } from '../../src/base/prng.js';
-import { timestampOf } from '../../src/raftstore/region/timestamp.js';
+import { timestampOf } from '../../src/base/time/timestamp.js';
 
 /** The timestamp of a second after an arbitrary beginning. */
 const at = (second: number): number => timestampOf(1_800_000_000_000 + 1000 * second);

@@ -17,7 +17,7 @@ import { openTarget } from '../../src/backup/target/target.js';
 import { openDb } from '../../src/engine/db.js';
 import { FAMILY_DEFAULT, FAMILY_NOTES } from '../../src/engine/key.js';
 import { NOTES_FAMILY, SYSTEM_FAMILY } from '../../src/engine/requests.js';
-import { diagnoseCluster } from '../../src/cli/doctor/cluster-checks.js';
+import { diagnoseCluster } from '../../src/diagnose/checks/cluster-checks.js';
 import { pruneStore, pruneWith } from '../../src/backup/prune-backups.js';
 import { startNode } from '../../src/node/store/node.js';
 import { ClusterState } from '../../src/raftstore/cluster/cluster-state.js';

@@ -1,6 +1,6 @@
 /** Backups with chosen tables, change logs with chosen changes, and the rows of a restored database or cluster. */
 import type { Env } from '../../src/base/env.js';
-import { crc32Of } from '../../src/base/crc32.js';
+import { crc32Of } from '../../src/base/bytes/crc32.js';
 import type { ObjectStore } from '../../src/base/object-store.js';
 import { tableOfRows } from '../../src/cluster-backup/restore/table-of-rows.js';
 import type { ClusterCalls } from '../../src/client/routing/cluster-calls.js';
@@ -23,7 +23,7 @@ import { claimTarget } from '../../src/backup/target/target.js';
 import type { Db } from '../../src/engine/db.js';
 import { BackupDigest, sumOfTotals } from '../../src/engine/digest/backup-digest.js';
 import { encodeKey, FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_NOTES } from '../../src/engine/key.js';
-import { timestampOf } from '../../src/raftstore/region/timestamp.js';
+import { timestampOf } from '../../src/base/time/timestamp.js';
 
 export type Put = Extract<LoggedChange, { readonly type: 'put' }>;
 

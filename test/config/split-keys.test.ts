@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { compareArrays } from '../../src/base/bytes.js';
+import { compareArrays } from '../../src/base/bytes/bytes.js';
 import { evenSplitKeys } from '../../src/config/split-keys.js';
 
 const textsOf = (regions: number): string[] =>

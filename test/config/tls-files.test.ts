@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { beforeAll, expect, it, onTestFinished } from 'vitest';
 import { SILENT_LOG } from '../../src/base/env.js';
 import { reloadAll } from '../../src/base/reload.js';
-import { diagnoseProcess } from '../../src/cli/doctor/process-checks.js';
+import { diagnoseProcess } from '../../src/diagnose/checks/process-checks.js';
 import { fetchExpvar } from '../../src/cli/io/expvar.js';
 import { type NodeTls, tlsOf } from '../../src/config/tls-files.js';
 import { tlsStats } from '../../src/config/tls-stats.js';

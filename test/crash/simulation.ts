@@ -1,5 +1,5 @@
 /** Databases on simulated disks: how the crash tests open, list and fingerprint them. */
-import { crc32 } from '../../src/base/crc32.js';
+import { crc32 } from '../../src/base/bytes/crc32.js';
 import { type Db, openDb } from '../../src/engine/db.js';
 import {
   CURRENT_NAME,

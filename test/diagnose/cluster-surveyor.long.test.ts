@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { diagnoseCluster } from '../../src/cli/doctor/cluster-checks.js';
+import { diagnoseCluster } from '../../src/diagnose/checks/cluster-checks.js';
 import { ClusterSurveyor } from '../../src/diagnose/cluster-surveyor.js';
 import type { ClusterFlags } from '../../src/client/connect-to.js';
 import { SpreadingWorld } from '../pd/spreading-world.js';

@@ -1,8 +1,8 @@
 /** What `nokv doctor --cluster` finds beyond the statuses: probes, alarms and gaps. The cluster runs on simulated machines. */
 import { describe, expect, it } from 'vitest';
-import { diagnoseCluster } from '../../src/cli/doctor/cluster-checks.js';
-import type { Finding } from '../../src/cli/doctor/diagnosis.js';
-import { diagnoseProcess } from '../../src/cli/doctor/process-checks.js';
+import { diagnoseCluster } from '../../src/diagnose/checks/cluster-checks.js';
+import type { Finding } from '../../src/diagnose/checks/diagnosis.js';
+import { diagnoseProcess } from '../../src/diagnose/checks/process-checks.js';
 import { alarmTexts } from '../../src/rpc/messages/alarm-text.js';
 import type { ClusterFlags } from '../../src/client/connect-to.js';
 import { prometheusText } from '../../src/metrics/prometheus.js';

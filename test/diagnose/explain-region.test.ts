@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { WAITS_TO_BE_ADDED } from '../../src/raftstore/region/bootstrap-agreement.js';
-import { timestampOf } from '../../src/raftstore/region/timestamp.js';
+import { timestampOf } from '../../src/base/time/timestamp.js';
 import type { ReportedOperator } from '../../src/rpc/messages/pd.js';
 import type { NodeStatus, RegionStatus } from '../../src/rpc/messages/status.js';
 import { explainRegion } from '../../src/diagnose/explain-region.js';

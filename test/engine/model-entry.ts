@@ -1,5 +1,5 @@
 /** Entries as plain values, and the obvious way to read them: the model of iterator and compaction tests. */
-import { compareArrays } from '../../src/base/bytes.js';
+import { compareArrays } from '../../src/base/bytes/bytes.js';
 import { Prng } from '../../src/base/prng.js';
 import { KIND_DELETE, KIND_PUT, NO_EXPIRY } from '../../src/engine/entry.js';
 import type { EntryCursor } from '../../src/engine/iterators/entry-cursor.js';

@@ -1,7 +1,7 @@
 /** docs/reference/options.md against OPTION_RULES. */
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { formatBytes, formatCount } from '../../src/cli/format/units.js';
+import { formatBytes, formatCount } from '../../src/base/text/units.js';
 import { OPTION_RULES } from '../../src/engine/options.js';
 
 const page = readFileSync(new URL('../../docs/reference/options.md', import.meta.url), 'utf8');

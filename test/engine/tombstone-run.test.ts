@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { compareArrays } from '../../src/base/bytes.js';
+import { compareArrays } from '../../src/base/bytes/bytes.js';
 import type { Prng } from '../../src/base/prng.js';
 import { SEQ_MAX } from '../../src/base/limits.js';
 import { type RangeTombstone, RangeTombstones } from '../../src/engine/range-tombstones.js';

@@ -1,6 +1,6 @@
 /** A simulated cluster, and the check that extreme input has not harmed it. */
 import { expect } from 'vitest';
-import { wallMsOf } from '../../src/raftstore/region/timestamp.js';
+import { wallMsOf } from '../../src/base/time/timestamp.js';
 import { SplitWorld } from '../client/split-world.js';
 
 /** The cluster time may be this far ahead of the wall clock, because a store accepts timestamps of the next few seconds. */

@@ -5,7 +5,7 @@ import { KIND_PUT } from '../../src/engine/entry.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM, commitRecordsOf } from '../../src/engine/key.js';
 import { encodeRegionEntry, type RegionEntry } from '../../src/raftstore/region/entry.js';
 import { STORE_KEY } from '../../src/raftstore/region/store-rows.js';
-import { wallMsOf } from '../../src/raftstore/region/timestamp.js';
+import { wallMsOf } from '../../src/base/time/timestamp.js';
 import type { Peer } from '../../src/raftstore/peer.js';
 import { ExtremeWorld } from './extreme-world.js';
 

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { KEY_BYTES_MAX } from '../../src/base/limits.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM, locksOf } from '../../src/engine/key.js';
-import { timestampOf } from '../../src/raftstore/region/timestamp.js';
+import { timestampOf } from '../../src/base/time/timestamp.js';
 import { addressOf } from '../../src/rpc/address.js';
 import type { Call, Request, RpcResponse } from '../../src/rpc/messages/calls.js';
 import type { PrewriteCall, ResolveCall } from '../../src/rpc/messages/txn.js';

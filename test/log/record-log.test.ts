@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { FORMAT_VERSION } from '../../src/log/format-version.js';
-import { viewOf } from '../../src/base/codec.js';
-import { crc32, crc32Of } from '../../src/base/crc32.js';
+import { viewOf } from '../../src/base/bytes/codec.js';
+import { crc32, crc32Of } from '../../src/base/bytes/crc32.js';
 import { CorruptionError, FormatError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
 import { recordHeaderCrc } from '../../src/log/record-log-crc.js';

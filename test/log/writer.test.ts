@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { viewOf } from '../../src/base/codec.js';
+import { viewOf } from '../../src/base/bytes/codec.js';
 import { ClosedError, IoError, ReadOnlyError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
 import { createLogFile, RecordLogWriter } from '../../src/log/record-log-writer.js';

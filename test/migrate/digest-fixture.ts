@@ -1,6 +1,6 @@
 /** Databases with a bit of everything, and the digest of their rows by the letter of its definition. */
 import type { Prng } from '../../src/base/prng.js';
-import { slowXxh64 } from '../../src/base/xxh64.js';
+import { slowXxh64 } from '../../src/base/bytes/xxh64.js';
 import type { Db } from '../../src/engine/db.js';
 import { encodeKey, FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_WRITE } from '../../src/engine/key.js';
 import { TINY } from '../engine/db-fixture.js';

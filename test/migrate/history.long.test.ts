@@ -7,7 +7,7 @@ import type { OpenedStore } from '../../src/raftstore/lifecycle/open-store.js';
 import { initWorkdir, rollBackWorkdir } from '../../src/migrate/migrate-workdir.js';
 import type { Call, RpcResponse } from '../../src/rpc/messages/calls.js';
 import type { Pd, SafePoints, StoresReport } from '../../src/rpc/messages/pd.js';
-import { timestampOf } from '../../src/raftstore/region/timestamp.js';
+import { timestampOf } from '../../src/base/time/timestamp.js';
 import {
   during,
   ENGINE,

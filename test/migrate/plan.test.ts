@@ -1,6 +1,6 @@
 /** planMigration names every blocker and how to fix it, and does not change the disk. */
 import { describe, expect, it } from 'vitest';
-import { crc32 } from '../../src/base/crc32.js';
+import { crc32 } from '../../src/base/bytes/crc32.js';
 import { IoError } from '../../src/base/errors.js';
 import { MIB } from '../../src/base/limits.js';
 import { openDb } from '../../src/engine/db.js';

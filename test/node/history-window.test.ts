@@ -5,7 +5,7 @@ import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import { openInspection } from '../../src/engine/inspect/open-inspection.js';
 import { spaceReport } from '../../src/engine/inspect/space-report.js';
 import type { RegionMeta } from '../../src/raftstore/region/metadata.js';
-import { timestampOf } from '../../src/raftstore/region/timestamp.js';
+import { timestampOf } from '../../src/base/time/timestamp.js';
 import { SafePoint } from '../../src/raftstore/txn/safe-point.js';
 import { BLANK_RECORD } from '../../src/rpc/messages/cluster-record.js';
 import { SeedHooks } from '../../src/sim/hooks.js';

@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { diagnoseCluster } from '../../src/cli/doctor/cluster-checks.js';
+import { diagnoseCluster } from '../../src/diagnose/checks/cluster-checks.js';
 import type { TypedClient } from '../../src/client/index.js';
 import { reachCluster } from '../../src/client/routing/reach-cluster.js';
 import { Registry } from '../../src/pd/registry.js';

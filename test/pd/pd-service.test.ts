@@ -1,7 +1,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { PD_REGION, pdStoreId } from '../../src/rpc/pd-region.js';
 import { Registry } from '../../src/pd/registry.js';
-import { timestampOf } from '../../src/raftstore/region/timestamp.js';
+import { timestampOf } from '../../src/base/time/timestamp.js';
 import type { Call, RpcResponse } from '../../src/rpc/messages/calls.js';
 import type { NodeStatus } from '../../src/rpc/messages/status.js';
 import { PdWorld } from './pd-world.js';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
-import { wallMsOf } from '../../src/raftstore/region/timestamp.js';
+import { wallMsOf } from '../../src/base/time/timestamp.js';
 import type { PdLink } from '../../src/pd/link/pd-link.js';
 import { Timestamps } from '../../src/pd/tso/timestamps.js';
 import { all, patch, type Undo } from '../patch.js';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { type KnownRoute, Routes } from '../../src/pd/routes.js';
 import { nextSafePoints } from '../../src/pd/safe-points.js';
-import { timestampOf } from '../../src/raftstore/region/timestamp.js';
+import { timestampOf } from '../../src/base/time/timestamp.js';
 import type { RegionStatus } from '../../src/rpc/messages/status.js';
 import { regionOf } from './reports.js';
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { SIM_START_MS, SimClock } from '../../src/sim/env/sim-clock.js';
 import { Timestamps, TIMESTAMPS_MAX } from '../../src/pd/tso/timestamps.js';
-import { timestampOf } from '../../src/raftstore/region/timestamp.js';
+import { timestampOf } from '../../src/base/time/timestamp.js';
 
 const HOUR_MS = 3_600_000;
 const one = { count: 1, above: 0 };

@@ -3,7 +3,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { AssertionError } from '../../src/base/assert.js';
 import { bootstrappedRegion } from '../../src/raftstore/lifecycle/initial-metadata.js';
 import { Peer } from '../../src/raftstore/peer.js';
-import type { Range } from '../../src/raftstore/region/contains.js';
+import type { Range } from '../../src/base/key-range.js';
 import { assertAdvances, assertDisjoint } from '../../src/raftstore/region/invariants.js';
 import type { RegionMeta } from '../../src/raftstore/region/metadata.js';
 import { SnapshotInstaller } from '../../src/raftstore/snapshot/install.js';

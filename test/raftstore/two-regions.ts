@@ -1,6 +1,6 @@
 /** Three stores with two regions that are split at "m", and a PD that a test can make unavailable. */
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
-import { timestampOf, wallMsOf } from '../../src/raftstore/region/timestamp.js';
+import { timestampOf, wallMsOf } from '../../src/base/time/timestamp.js';
 import type { JoinCall } from '../../src/rpc/messages/admin.js';
 import type { Call, Result, RpcResponse } from '../../src/rpc/messages/calls.js';
 import type { ReadSnapshot, RowOperation, Unchanged } from '../../src/rpc/messages/kv.js';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { crc32 } from '../../src/base/crc32.js';
-import { readU32, writeU32 } from '../../src/base/codec.js';
+import { crc32 } from '../../src/base/bytes/crc32.js';
+import { readU32, writeU32 } from '../../src/base/bytes/codec.js';
 import { NokvError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
 import { readResponse, writeResponse } from '../../src/rpc/messages/response-codec.js';

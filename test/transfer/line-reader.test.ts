@@ -1,6 +1,6 @@
 /** LineReader. */
 import { describe, expect, it } from 'vitest';
-import { crc32Of } from '../../src/base/crc32.js';
+import { crc32Of } from '../../src/base/bytes/crc32.js';
 import { Prng } from '../../src/base/prng.js';
 import { LineReader } from '../../src/transfer/lines/line-reader.js';
 

@@ -2,8 +2,8 @@
  * Micro benchmark of the checksums: `npx tsx scripts/bench/micro/checksum.ts`. Both algorithms alternate on ranges of several lengths
  * inside a larger buffer, like blocks and log records. Prints the median nanoseconds per call and bytes per nanosecond.
  */
-import { crc32 } from '../../../src/base/crc32.js';
-import { xxh64 } from '../../../src/base/xxh64.js';
+import { crc32 } from '../../../src/base/bytes/crc32.js';
+import { xxh64 } from '../../../src/base/bytes/xxh64.js';
 
 const LENGTHS = [64, 256, 1024, 2048, 4096, 65_536, 1_048_576];
 const ROUNDS = 15;

@@ -3,7 +3,7 @@
  * Keys are `user` and 20 digits of a hashed number. Entries and lookup keys are encoded outside the
  * timed parts. Prints nanoseconds per operation: medians over fresh memtables, warm-up left out.
  */
-import { copyBytes } from '../../../src/base/bytes.js';
+import { copyBytes } from '../../../src/base/bytes/bytes.js';
 import { encodeKey, FAMILY_DEFAULT, KeyBuffer } from '../../../src/engine/key.js';
 import { entrySize, KIND_PUT, NO_EXPIRY, putEntryHeader } from '../../../src/engine/entry.js';
 import { Prng } from '../../../src/base/prng.js';

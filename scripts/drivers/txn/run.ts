@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { Prng } from '../../../src/base/prng.js';
-import { formatDuration } from '../../../src/cli/format/units.js';
+import { formatDuration } from '../../../src/base/text/units.js';
 import { type EpochHost, type Happened, NOTHING, runEpoch } from './epoch.js';
 
 export interface RunSettings extends Pick<

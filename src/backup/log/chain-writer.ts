@@ -3,11 +3,11 @@
  * the outcome of the last put is unknown: the caller must drop the writer, and resume from what the target has.
  */
 import { TextEncoder } from 'node:util';
-import { unlessAborted } from '../../base/aborted.js';
-import { ByteWriter } from '../../base/byte-writer.js';
+import { unlessAborted } from '../../base/time/aborted.js';
+import { ByteWriter } from '../../base/bytes/byte-writer.js';
 import type { Env } from '../../base/env.js';
 import type { ObjectStore, TargetLock } from '../../base/object-store.js';
-import type { RateLimiter } from '../../base/rate-limiter.js';
+import type { RateLimiter } from '../../base/time/rate-limiter.js';
 import { newIdentity } from '../../engine/files/unique-identity.js';
 import { type Chain, encodeChain } from './chain.js';
 import {

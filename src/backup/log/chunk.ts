@@ -9,10 +9,10 @@
  * different chunks never have the same name: a late or repeated put cannot replace anything.
  */
 import { TextDecoder, TextEncoder } from 'node:util';
-import { ByteReader } from '../../base/byte-reader.js';
-import type { ByteWriter } from '../../base/byte-writer.js';
-import { readU32, writeU32 } from '../../base/codec.js';
-import { crc32 } from '../../base/crc32.js';
+import { ByteReader } from '../../base/bytes/byte-reader.js';
+import type { ByteWriter } from '../../base/bytes/byte-writer.js';
+import { readU32, writeU32 } from '../../base/bytes/codec.js';
+import { crc32 } from '../../base/bytes/crc32.js';
 import { CorruptionError, FormatError } from '../../base/errors.js';
 import type { StoredObject } from '../../base/object-store.js';
 import type { LoggedChange, LoggedTransaction, LogPoint, Stretch } from './change-source.js';

@@ -3,11 +3,11 @@
  * handled in the same way: the loop waits, reads the tip of the chain from the target, and resumes the source there. A gap in the source's
  * history ends the chain and begins a new one. See docs/internals/backups.md.
  */
-import { unlessAborted } from '../../base/aborted.js';
+import { unlessAborted } from '../../base/time/aborted.js';
 import type { Env } from '../../base/env.js';
 import { ClosedError, CorruptionError, hasCode, IoError, NokvError } from '../../base/errors.js';
 import type { ObjectStore, TargetLock } from '../../base/object-store.js';
-import { RateLimiter } from '../../base/rate-limiter.js';
+import { RateLimiter } from '../../base/time/rate-limiter.js';
 import { ThrottledLog } from '../../base/throttled-log.js';
 import { ensureTarget } from '../target/target.js';
 import { BaseKeeper } from './base-keeper.js';

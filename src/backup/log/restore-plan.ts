@@ -4,7 +4,7 @@
  */
 import { NokvError } from '../../base/errors.js';
 import type { ObjectStore } from '../../base/object-store.js';
-import { timeText } from '../../base/time-text.js';
+import { timeText } from '../../base/text/time-text.js';
 import {
   backupsOf,
   firstBase,

@@ -2,7 +2,7 @@
 import type { Env } from '../../base/env.js';
 import type { NokvError } from '../../base/errors.js';
 import type { ObjectStore } from '../../base/object-store.js';
-import { RateLimiter } from '../../base/rate-limiter.js';
+import { RateLimiter } from '../../base/time/rate-limiter.js';
 import { lostBaseOf, readFullBackups } from './bases.js';
 import { Chain, isUnreadable, openChains } from './chain.js';
 import { type ChunkInfo, transactionsOf } from './chunk.js';

@@ -2,8 +2,8 @@
  * Reads a database's changes for the change log, from the WAL and the history that watchers use (docs/internals/architecture.md). A
  * transaction here is one WAL record or one ingest. Of the system family, only the empty Redis key is logged.
  */
-import type { Change } from '../../base/change.js';
-import { compareArrays } from '../../base/bytes.js';
+import type { Change } from '../../base/rows/change.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import { NokvError } from '../../base/errors.js';
 import { RECORD_HEADER_BYTES } from '../../log/record-log.js';
 import { REDIS_EMPTY_KEY } from '../../engine/digest/empty-key.js';

@@ -9,7 +9,7 @@
  */
 import type { Env, Fs } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
-import { lockPatiently } from '../../base/patient-lock.js';
+import { lockPatiently } from '../../base/files/patient-lock.js';
 import { makeDurableDirectory, syncDirectoryNames } from '../../engine/files/durable-directory.js';
 import { CURRENT_NAME, CURRENT_TEMP_NAME, RESTORING_NAME } from '../../engine/files/file-names.js';
 import { settledPath } from '../../engine/files/settled-path.js';

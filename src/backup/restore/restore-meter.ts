@@ -1,6 +1,6 @@
 /** The progress and the rate limit of one restore. */
 import type { Clock } from '../../base/env.js';
-import { RateLimiter } from '../../base/rate-limiter.js';
+import { RateLimiter } from '../../base/time/rate-limiter.js';
 import type { LoggedChange } from '../log/change-source.js';
 import type { RestorePlan } from '../log/restore-plan.js';
 

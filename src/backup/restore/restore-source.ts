@@ -1,7 +1,7 @@
 /** Chooses what a restore reads: a full backup of either shape and, for a point in time, the logged changes after it. */
 import { NokvError } from '../../base/errors.js';
 import type { ObjectStore } from '../../base/object-store.js';
-import { xxh64 } from '../../base/xxh64.js';
+import { xxh64 } from '../../base/bytes/xxh64.js';
 import { type CatalogEntry, readCatalog, readEntry } from '../catalog.js';
 import { mayBeOfOneSource } from '../lineage.js';
 import { planRestoreAt, type RestorePlan } from '../log/restore-plan.js';

@@ -1,5 +1,5 @@
 /** Reads an object of a backup piece by piece, and checks it against its record. */
-import { crc32Of } from '../../base/crc32.js';
+import { crc32Of } from '../../base/bytes/crc32.js';
 import { CorruptionError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import type { ObjectStore } from '../../base/object-store.js';

@@ -4,7 +4,7 @@
  * else is a bug (NOKV_INTERNAL).
  */
 import { stripVTControlCharacters } from 'node:util';
-import { closestName } from '../../base/closest-name.js';
+import { closestName } from '../../base/text/closest-name.js';
 import {
   NokvError,
   hasCode,

@@ -8,9 +8,9 @@ import { resolve, sep } from 'node:path';
 import type { Command } from '@oclif/core/command';
 import { integer, string } from '@oclif/core/flags';
 import type { NokvError } from '../../base/errors.js';
-import { decodeText } from '../../base/text.js';
+import { decodeText } from '../../base/text/text.js';
 import { BaseCommand } from './base-command.js';
-import { formatCount } from '../format/units.js';
+import { formatCount } from '../../base/text/units.js';
 import { Progress, type ProgressOptions } from '../io/progress.js';
 import { mustBeWritable, writeReport } from '../io/report-file.js';
 

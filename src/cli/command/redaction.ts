@@ -1,5 +1,5 @@
 /** Keeps the secrets in this command's arguments and variables out of its diagnostics. Rows on standard output are never changed. */
-import { findSecrets, redact } from '../../base/secrets.js';
+import { findSecrets, redact } from '../../base/text/secrets.js';
 
 export function redactText(text: string): string {
   return redact(text, findSecrets(process.argv, process.env));

@@ -1,6 +1,6 @@
 /** Ends the process of a server that cannot go on, so that its service manager restarts it. */
 import type { NokvError } from '../../base/errors.js';
-import { harmless } from '../../base/harmless-text.js';
+import { harmless } from '../../base/text/harmless-text.js';
 import { exitStatusOf } from './exit-status.js';
 
 /** The disk of a failed server may hang. The process then exits after this time without closing the rest. */

@@ -1,9 +1,9 @@
 /** The file that `nokv doctor --bundle` writes for a bug report. It is plain JSON, so that its owner can read it before sending it. */
 import { writeFileSync } from 'node:fs';
 import { IoError } from '../../base/errors.js';
-import { redactedCopy } from '../../base/redacted-copy.js';
+import { redactedCopy } from '../../base/text/redacted-copy.js';
 import { PACKAGE_VERSION } from '../../base/version.js';
-import type { Diagnosis } from './diagnosis.js';
+import type { Diagnosis } from '../../diagnose/checks/diagnosis.js';
 
 export class Bundle {
   readonly #missing: { readonly part: string; readonly code: string }[] = [];

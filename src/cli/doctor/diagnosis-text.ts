@@ -1,9 +1,9 @@
 /** Formats a diagnosis as text. Suggested commands are never wrapped, so that they can be copied. */
 import chalk from 'chalk';
-import { harmless } from '../../base/harmless-text.js';
+import { harmless } from '../../base/text/harmless-text.js';
 import { fold, LINE_WIDTH } from '../format/fold.js';
-import { formatCountOf } from '../format/units.js';
-import { type Diagnosis, type Finding, SEVERITIES } from './diagnosis.js';
+import { formatCountOf } from '../../base/text/units.js';
+import { type Diagnosis, type Finding, SEVERITIES } from '../../diagnose/checks/diagnosis.js';
 
 const LABEL_WIDTH = 9;
 const COLORS = { error: 'red', warning: 'yellow', note: 'cyan' } as const;

@@ -1,8 +1,8 @@
 /** Flags shared by the commands that create or configure a cluster. */
 import { custom, integer, option, string } from '@oclif/core/flags';
-import { parseBytes } from '../../base/byte-size.js';
+import { parseBytes } from '../../base/text/byte-size.js';
 import { NokvError } from '../../base/errors.js';
-import { readableKey } from '../../base/escaped-text.js';
+import { readableKey } from '../../base/text/escaped-text.js';
 import { MIB, REGION_BYTES_MIN } from '../../base/limits.js';
 import { keyFormatFlag } from './common-flags.js';
 import { type KeyFormat, parseBound } from '../format/key-format.js';

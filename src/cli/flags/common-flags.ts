@@ -1,8 +1,8 @@
 /** Flags that many commands share. Every flag has a description and a NOKV_* variable; a test checks this in the manifest. */
 import { boolean, custom, integer, option, string } from '@oclif/core/flags';
-import { parseBytes } from '../../base/byte-size.js';
+import { parseBytes } from '../../base/text/byte-size.js';
 import { NokvError } from '../../base/errors.js';
-import { formatBytes, formatDuration, parseDuration } from '../format/units.js';
+import { formatBytes, formatDuration, parseDuration } from '../../base/text/units.js';
 import { KEY_FORMATS } from '../format/key-format.js';
 
 /** `--workdir DIR`, required: the directory of a database. */

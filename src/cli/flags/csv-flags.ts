@@ -3,7 +3,7 @@ import { option, string } from '@oclif/core/flags';
 import type { InferredFlags } from '@oclif/core/interfaces';
 import { NokvError } from '../../base/errors.js';
 import type { CsvOptions, ObjectFields } from '../../transfer/import-format.js';
-import { textChunks } from '../../base/text.js';
+import { textChunks } from '../../base/text/text.js';
 import type { Source } from '../io/source.js';
 
 /** The number of leading bytes that tell JSON objects from CSV. */

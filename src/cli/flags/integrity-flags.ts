@@ -7,8 +7,8 @@ import {
   DEFAULT_COMPARE,
   DEFAULT_SCRUB,
   type SweepLimits,
-} from '../../base/sweep-limits.js';
-import { parseDuration } from '../format/units.js';
+} from '../../raftstore/scrub/sweep-limits.js';
+import { parseDuration } from '../../base/text/units.js';
 import { rateFlag } from './rate-flag.js';
 
 const helpGroup = 'BACKGROUND CHECKS';

@@ -1,6 +1,6 @@
 /** Flags that take a rate in bytes per second. */
 import { custom } from '@oclif/core/flags';
-import { parseBytes } from '../../base/byte-size.js';
+import { parseBytes } from '../../base/text/byte-size.js';
 import { NokvError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
 

@@ -1,7 +1,7 @@
 /** Flags shared by `serve` and `pd`: access control, logging, the Raft tick, and the addresses of the other nodes. */
 import { boolean, integer, option, string } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
-import { LOG_LEVELS } from '../../base/log-line.js';
+import { LOG_LEVELS } from '../../base/text/log-line.js';
 
 const ACCESS = 'ACCESS CONTROL';
 const LOGGING = 'LOGGING';

@@ -1,7 +1,7 @@
 /** Flags that take a time: an ISO date, milliseconds since 1970, or an offset from now. */
 import { custom } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
-import { parseDuration } from '../format/units.js';
+import { parseDuration } from '../../base/text/units.js';
 
 /** A time of day must have a zone. Otherwise its meaning would depend on the machine. */
 const ISO = /^\d{4}-\d\d-\d\d(T\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d))?$/;

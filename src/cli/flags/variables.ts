@@ -3,7 +3,7 @@
  * booleans, lists, and a note when a variable changes which rows a command works on.
  */
 import type { FlagInput } from '@oclif/core/interfaces';
-import { parseBoolean } from '../../base/boolean-text.js';
+import { parseBoolean } from '../../base/text/boolean-text.js';
 import { NokvError } from '../../base/errors.js';
 
 /**

@@ -1,5 +1,5 @@
 /** Formats the expiry time of a row. */
-import { formatDuration, formatTime } from './units.js';
+import { formatDuration, formatTime } from '../../base/text/units.js';
 
 /** Returns text such as "expires 2026-12-18T04:19:14.000Z, in 9 m 58 s". Both arguments are milliseconds since 1970. */
 export function formatExpiry(expiresAt: number, nowMs: number): string {

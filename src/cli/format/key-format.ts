@@ -21,9 +21,9 @@ import {
   isUnprintable,
   readableKey,
   unescapeText,
-} from '../../base/escaped-text.js';
+} from '../../base/text/escaped-text.js';
 import { KEY_BYTES_MAX } from '../../base/limits.js';
-import { jsonErrorReason } from '../../base/secrets.js';
+import { jsonErrorReason } from '../../base/text/secrets.js';
 
 export const KEY_FORMATS = ['auto', 'utf8', 'hex', 'base64', 'escaped'] as const;
 export type KeyFormat = (typeof KEY_FORMATS)[number];

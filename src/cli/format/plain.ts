@@ -3,7 +3,7 @@
  * printable text. A bigint becomes a string and a Set a list. A Map becomes an object if its keys are strings, and a list of
  * pairs otherwise.
  */
-import { printableText } from '../../base/escaped-text.js';
+import { printableText } from '../../base/text/escaped-text.js';
 
 /** Returns a copy of `value` that JSON.stringify prints without loss. `value` must have no cycles. */
 export function toPlain(value: unknown): unknown {

@@ -2,7 +2,7 @@
  * Borderless tables. Text in the last column is wrapped to the line width. The table library takes more than linear time, so a
  * long table is streamed instead, with the column widths of its first rows and without wrapping.
  */
-import { harmlessCell } from '../../base/harmless-text.js';
+import { harmlessCell } from '../../base/text/harmless-text.js';
 import { fold, LINE_WIDTH } from './fold.js';
 
 export interface Column {

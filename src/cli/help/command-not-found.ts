@@ -5,8 +5,8 @@
  */
 import type { Hook } from '@oclif/core/hooks';
 import type { Config } from '@oclif/core/interfaces';
-import { closestName } from '../../base/closest-name.js';
-import { harmless, harmlessJson } from '../../base/harmless-text.js';
+import { closestName } from '../../base/text/closest-name.js';
+import { harmless, harmlessJson } from '../../base/text/harmless-text.js';
 import { isJsonRequested, JSON_SCHEMA } from '../format/envelope.js';
 import { EXIT_UNKNOWN_COMMAND, EXIT_USAGE } from '../command/exit-status.js';
 import { redactText } from '../command/redaction.js';

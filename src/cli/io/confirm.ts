@@ -1,7 +1,7 @@
 /** Asks the user to confirm an irreversible action. */
 import { createInterface } from 'node:readline/promises';
 import { NokvError } from '../../base/errors.js';
-import { harmless } from '../../base/harmless-text.js';
+import { harmless } from '../../base/text/harmless-text.js';
 
 /**
  * Resolves if the user answers y or yes. `what` is the question, such as "Delete 5 rows", and `declined` is the error otherwise.

@@ -9,8 +9,8 @@
 import { createHash } from 'node:crypto';
 import { readFile, realpath, rm } from 'node:fs/promises';
 import { NokvError } from '../../base/errors.js';
-import { decodeText, textChunks } from '../../base/text.js';
-import { formatBytes, formatCount, formatCountOf } from '../format/units.js';
+import { decodeText, textChunks } from '../../base/text/text.js';
+import { formatBytes, formatCount, formatCountOf } from '../../base/text/units.js';
 import { OutputFile } from './output-file.js';
 import { startProgress } from './progress.js';
 import type { Source } from './source.js';

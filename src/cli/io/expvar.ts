@@ -2,7 +2,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { ClientTls } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
-import { lacksKeyNames } from '../../base/key-names.js';
+import { lacksKeyNames } from '../../base/text/key-names.js';
 
 const STATS_NAME = 'NoKV.Stats';
 const PATH = '/debug/vars';

@@ -2,7 +2,7 @@
  * Standard output for long listings, written in batches and with backpressure. When the reader closes the pipe, as `| head` does,
  * the next batch reports that to the caller. A signal ends the wait for a stalled reader.
  */
-import { harmless } from '../../base/harmless-text.js';
+import { harmless } from '../../base/text/harmless-text.js';
 
 /** The number of characters to buffer before a write. */
 const BATCH_LENGTH = 32 * 1024;

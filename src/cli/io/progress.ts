@@ -3,7 +3,7 @@
  * --quiet disables it. The spinner library is loaded only when needed.
  */
 import type { Ora } from 'ora';
-import { formatDuration, formatPercent } from '../format/units.js';
+import { formatDuration, formatPercent } from '../../base/text/units.js';
 
 const STEP_PERCENT = 10;
 const INTERVAL_MS = 30_000;

@@ -1,6 +1,6 @@
 /** The shared flags and output of the `nokv backup` commands. */
 import { integer, string } from '@oclif/core/flags';
-import { formatBytes, formatCount, formatDuration } from '../format/units.js';
+import { formatBytes, formatCount, formatDuration } from '../../base/text/units.js';
 import type { Column } from '../format/table.js';
 
 /** `--from TARGET` for the commands that read existing backups. */

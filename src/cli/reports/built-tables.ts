@@ -1,5 +1,5 @@
 /** Formats the SST files that `sst build` and `sst export` wrote, as JSON and as table rows. */
-import { formatBytes, formatCount } from '../format/units.js';
+import { formatBytes, formatCount } from '../../base/text/units.js';
 import { formatKey, type KeyFormat } from '../format/key-format.js';
 import type { Column } from '../format/table.js';
 

@@ -1,6 +1,6 @@
 /** The text output of the `cert` commands. */
-import { shellWord } from '../../base/shell-word.js';
-import { formatTime } from '../format/units.js';
+import { shellWord } from '../../base/text/shell-word.js';
+import { formatTime } from '../../base/text/units.js';
 
 interface ShownCertificate {
   readonly cert: string;

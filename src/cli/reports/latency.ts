@@ -1,4 +1,4 @@
-/** Percentiles of the histograms in a stats object (base/duration-histogram.ts). */
+/** Percentiles of the histograms in a stats object (base/time/duration-histogram.ts). */
 import { type ShownStats, valueAt } from './stats-text.js';
 
 /** Returns the sync latency histograms of the write-ahead log and the Raft log. */

@@ -1,6 +1,6 @@
 /** Reports what could not be read from a corrupt workdir. */
 import { NokvError } from '../../base/errors.js';
-import { formatCountOf } from '../format/units.js';
+import { formatCountOf } from '../../base/text/units.js';
 import { findingLines, type ShownFinding } from './findings-text.js';
 import { formatKey, type KeyFormat } from '../format/key-format.js';
 

@@ -1,5 +1,5 @@
 /** Formats value-log segments as table rows. */
-import { formatBytes } from '../format/units.js';
+import { formatBytes } from '../../base/text/units.js';
 import type { Column } from '../format/table.js';
 
 export interface ShownSegment {

@@ -9,7 +9,7 @@ import {
   formatCountOf,
   formatDuration,
   formatPercent,
-} from '../format/units.js';
+} from '../../base/text/units.js';
 import type { Column, Row } from '../format/table.js';
 
 /** A stats object whose fields are looked up by name. */

@@ -1,6 +1,6 @@
 /** Describes what the export of one store's workdir lacks. */
 import { formatKey, type KeyFormat } from '../format/key-format.js';
-import { formatCount, formatTime } from '../format/units.js';
+import { formatCount, formatTime } from '../../base/text/units.js';
 
 interface KeyRange {
   readonly start: Uint8Array | undefined;

@@ -1,5 +1,5 @@
 /** Formats a store for the `nokv stores` commands. */
-import { formatBytes } from '../format/units.js';
+import { formatBytes } from '../../base/text/units.js';
 import type { Row } from '../format/table.js';
 
 export interface ShownStore {

@@ -1,5 +1,5 @@
 /** Tab completion in the shell, for commands, options, fixed words and existing keys. */
-import { readableKey } from '../../base/escaped-text.js';
+import { readableKey } from '../../base/text/escaped-text.js';
 import { formatKey, type TextFormat } from '../format/key-format.js';
 import { SHELL_COMMANDS, shellCommand } from './help.js';
 import { keyOfWord } from './shell.js';

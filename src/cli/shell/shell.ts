@@ -2,10 +2,10 @@
  * The interpreter of `nokv shell`. It runs one line at a time against a ShellStore and prints to a sink, so it depends neither on
  * a terminal nor on the source of the lines.
  */
-import { closestName } from '../../base/closest-name.js';
-import { unescapeText } from '../../base/escaped-text.js';
+import { closestName } from '../../base/text/closest-name.js';
+import { unescapeText } from '../../base/text/escaped-text.js';
 import { NokvError } from '../../base/errors.js';
-import { formatCountOf, formatDuration, formatTime, parseDuration } from '../format/units.js';
+import { formatCountOf, formatDuration, formatTime, parseDuration } from '../../base/text/units.js';
 import { checkJsonBytes } from '../format/json-limit.js';
 import {
   formatKey,

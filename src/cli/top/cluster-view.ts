@@ -1,6 +1,6 @@
 /** The `nokv top` view of a cluster: its stores, and the unhealthy or busiest regions. */
 import type { ClusterSurvey, RegionSurvey, StoreSurvey } from '../../diagnose/survey.js';
-import { formatBytes, formatCountOf } from '../format/units.js';
+import { formatBytes, formatCountOf } from '../../base/text/units.js';
 import { bytes } from '../reports/stats-text.js';
 import { shortened } from '../format/table.js';
 import { type Metric, numberColumns, section, type View } from './view.js';

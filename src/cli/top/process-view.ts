@@ -1,5 +1,5 @@
 /** The `nokv top` view of one process: a database, a Redis gateway, or a cluster node. */
-import { formatBytes, formatDuration } from '../format/units.js';
+import { formatBytes, formatDuration } from '../../base/text/units.js';
 import {
   bytes,
   count,

@@ -1,6 +1,6 @@
 /** The polling loop of `nokv top`. After the first successful call, it yields failures as readings instead of stopping. */
 import { setTimeout } from 'node:timers/promises';
-import { unlessAborted } from '../../base/aborted.js';
+import { unlessAborted } from '../../base/time/aborted.js';
 import { NokvError } from '../../base/errors.js';
 
 export type Reading<Sample> =

@@ -1,5 +1,5 @@
 /** A full-screen terminal view. The terminal is restored by `close`, on exit, and on a fatal signal. */
-import { harmless } from '../../base/harmless-text.js';
+import { harmless } from '../../base/text/harmless-text.js';
 
 /**
  * Switches to the alternate screen, hides the cursor and disables wrapping, so the terminal clips lines even with wide

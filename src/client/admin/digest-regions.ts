@@ -5,12 +5,12 @@
  * Stores keep old versions for the history window. A region that takes longer continues at a newer snapshot. Its replicas are still
  * comparable, because all of them read each page at the same snapshot, but the digests no longer describe one state of the data.
  */
-import { unlessAborted } from '../../base/aborted.js';
+import { unlessAborted } from '../../base/time/aborted.js';
 import type { Clock } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
 import { addFamilies, type FamilyTotals, EMPTY_TOTALS } from '../../engine/digest/family-totals.js';
 import { COLLECTION_FAMILIES, FAMILY_DEFAULT } from '../../engine/key.js';
-import { timestampOf } from '../../raftstore/region/timestamp.js';
+import { timestampOf } from '../../base/time/timestamp.js';
 import type { Call, RpcResponse } from '../../rpc/messages/calls.js';
 import type { ReadSnapshot } from '../../rpc/messages/kv.js';
 import type { NodeStatus, RegionStatus } from '../../rpc/messages/status.js';

@@ -2,7 +2,7 @@
  * Merges a source region into an adjacent target region, for `nokv regions merge` and for PD's scheduler. The operation only starts
  * the merge and watches it. The stores commit it or roll it back by themselves, whatever happens to the caller.
  */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import { NokvError } from '../../base/errors.js';
 import type { RegionStatus } from '../../rpc/messages/status.js';
 import { type AdminSession, retryOnStaleRoute } from './admin-session.js';

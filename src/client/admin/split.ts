@@ -2,7 +2,7 @@
  * A manual split, for `nokv regions split`. The operation gets a region id from PD through the leader, creates an uninitialized peer
  * of the new region on each store of the old one, and sends the split with those peer ids to the leader.
  */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import { hasCode, NokvError } from '../../base/errors.js';
 import { type AdminSession, retryOnStaleRoute } from './admin-session.js';
 import type { ClusterStatus } from './cluster-status.js';

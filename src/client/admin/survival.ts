@@ -1,5 +1,5 @@
 /** Decides whether a cluster keeps all its data, and stays available, if one store loses everything. Pure. */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import { ruleOf } from '../../rpc/messages/alarms.js';
 import type { Member } from '../../rpc/messages/status.js';
 import { type ClusterStatus, observedRegions, type ObservedReplica } from './cluster-status.js';

@@ -3,7 +3,7 @@
  * timestamp from PD. A get then reads the regions in parallel, and a scan reads them in key order until its page is full.
  */
 import { MIB } from '../../base/limits.js';
-import { partIn } from '../../raftstore/region/contains.js';
+import { partIn } from '../../base/key-range.js';
 import type { Result } from '../../rpc/messages/calls.js';
 import type { FoundValue, GetCall, ScanCall } from '../../rpc/messages/kv.js';
 import { costOf } from '../../rpc/request-cost.js';

@@ -1,6 +1,6 @@
 /** Interprets the results and refusals of calls. */
 import { ConflictError, NokvError } from '../../base/errors.js';
-import { wallMsOf } from '../../raftstore/region/timestamp.js';
+import { wallMsOf } from '../../base/time/timestamp.js';
 import type { Result } from '../../rpc/messages/calls.js';
 import type { ReadSnapshot } from '../../rpc/messages/kv.js';
 

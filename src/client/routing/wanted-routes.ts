@@ -2,7 +2,7 @@
  * Collects the keys whose routes the client lacks or doubts, and turns them into the next status request. A cluster may have 100,000
  * regions, so the client fetches only the regions near these keys.
  */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import { NEAR_KEYS_MAX, type NearKeys } from '../../rpc/messages/admin.js';
 import { NEARBY_REGIONS_MAX } from '../../rpc/nearby-regions.js';
 

@@ -14,7 +14,7 @@
  */
 import type { Clock } from '../../base/env.js';
 import { TimeoutError } from '../../base/errors.js';
-import { rowName } from '../../base/row-name.js';
+import { rowName } from '../../base/rows/row-name.js';
 import { PREDECESSORS_MAX, type Result } from '../../rpc/messages/calls.js';
 import type { RowRange, WriteCall } from '../../rpc/messages/kv.js';
 import { isKeepAlive } from '../../rpc/request-cost.js';

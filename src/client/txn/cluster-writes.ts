@@ -5,7 +5,7 @@
  * A write keeps its request id through all retries, so the client never forgets that an earlier attempt is in doubt.
  */
 import { TimeoutError } from '../../base/errors.js';
-import { containsKey } from '../../raftstore/region/contains.js';
+import { containsKey } from '../../base/key-range.js';
 import type { Result } from '../../rpc/messages/calls.js';
 import { type BulkCall, keysOfBulkCall, rangeOfBulkCall } from '../../rpc/messages/ingest.js';
 import type { TransactionId } from '../../rpc/messages/txn.js';

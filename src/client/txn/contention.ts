@@ -2,10 +2,10 @@
  * The place of one call in the leaders' queues (docs/internals/waiting.md), through all its attempts. After an attempt has lost to a lock,
  * a reservation or a conflict, the call reserves all that this attempt has touched. Other writers then wait until it has committed.
  */
-import { compareArrays, sharedPrefixLength } from '../../base/bytes.js';
+import { compareArrays, sharedPrefixLength } from '../../base/bytes/bytes.js';
 import type { Clock, Random } from '../../base/env.js';
 import { keyRangeOf } from '../../engine/key-range.js';
-import { containsKey, partIn, type Range } from '../../raftstore/region/contains.js';
+import { containsKey, partIn, type Range } from '../../base/key-range.js';
 import type { Unchanged } from '../../rpc/messages/kv.js';
 import { LEASE_MS_MAX, newHolder } from '../../rpc/messages/txn.js';
 import { sizeOfOperations } from '../../rpc/request-cost.js';

@@ -6,7 +6,7 @@
 import { ConflictError } from '../../base/errors.js';
 import { conflictOn } from '../../engine/shown-key.js';
 import { CONTENDED_KEYS_MAX, type Ticket } from '../../engine/txn/wait-lines.js';
-import { containsKey, overlaps, partIn, type Range } from '../../raftstore/region/contains.js';
+import { containsKey, overlaps, partIn, type Range } from '../../base/key-range.js';
 import type { Result } from '../../rpc/messages/calls.js';
 import {
   isAtomicOperation,

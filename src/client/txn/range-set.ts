@@ -2,7 +2,7 @@
  * The ranges that a batch or a transaction deletes. A set is immutable, so savepoints and open scans can keep it without a copy.
  * Ranges that overlap or touch are merged, because a store would count their common rows twice against its limit.
  */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import type { RowRange } from '../../rpc/messages/kv.js';
 
 const NO_KEY = new Uint8Array(0);

@@ -5,7 +5,7 @@
  * ranges that cover it. A merged range can cause a false conflict with a write to a key that was not read, but it never misses a
  * conflict.
  */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import { keyAfter, type KeyRange } from '../../engine/key-range.js';
 import {
   type KeyOrRange,

@@ -2,7 +2,7 @@
  * The client's side of reservations (raftstore/write/reservations.ts). A reservation is only advice, so this file ignores failures: the
  * caller then goes on without its turn, and its own calls report an outage.
  */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import { hasCode, TimeoutError } from '../../base/errors.js';
 import type { Result } from '../../rpc/messages/calls.js';
 import type { RowRange, Unchanged } from '../../rpc/messages/kv.js';

@@ -1,5 +1,5 @@
 /** Divides a write into one part per region, according to the cached routes. It sends no requests. */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import type {
   Condition,
   KeyOrRange,

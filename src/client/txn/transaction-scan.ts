@@ -4,7 +4,7 @@
  * for the read set.
  */
 import { checkNumeric } from '../../base/arguments.js';
-import { compareArrays, detach } from '../../base/bytes.js';
+import { compareArrays, detach } from '../../base/bytes/bytes.js';
 import type { RowOperation } from '../../rpc/messages/kv.js';
 import { type ClusterScan, rangeFrom, type Row, type ScanPlan } from '../cluster-scan.js';
 import { isEmptyRange, isInRange, keyAfter, type KeyRange } from '../../engine/key-range.js';

@@ -9,7 +9,7 @@
  *
  * A transaction that has read no stored row has no snapshot, so its commit is a blind write that cannot conflict.
  */
-import { detach } from '../../base/bytes.js';
+import { detach } from '../../base/bytes/bytes.js';
 import type { Env, Timer } from '../../base/env.js';
 import {
   ConflictError,
@@ -19,7 +19,7 @@ import {
   TransactionDoneError,
   type TransactionEnd,
 } from '../../base/errors.js';
-import { type AtomicOperator, KEEP_EXPIRY } from '../../base/row-update.js';
+import { type AtomicOperator, KEEP_EXPIRY } from '../../base/rows/row-update.js';
 import {
   checkKeys,
   durabilityOf,
@@ -37,7 +37,7 @@ import {
 } from '../../engine/requests.js';
 import { conflictOn } from '../../engine/shown-key.js';
 import { type Attempted, refusedCommit } from '../../engine/txn/attempts.js';
-import { EXPIRY_UNKNOWN, ExpiringReads } from '../../base/expiring-reads.js';
+import { EXPIRY_UNKNOWN, ExpiringReads } from '../../base/rows/expiring-reads.js';
 import type { Ticket } from '../../engine/txn/wait-lines.js';
 import type { Call, Result } from '../../rpc/messages/calls.js';
 import {

@@ -15,10 +15,10 @@
  * reached the primary's region, this client rolls nothing back unless that region reports a rollback.
  */
 import { assert } from '../../base/assert.js';
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import type { Env } from '../../base/env.js';
 import { ConflictError, NokvError, TimeoutError } from '../../base/errors.js';
-import { containsKey } from '../../raftstore/region/contains.js';
+import { containsKey } from '../../base/key-range.js';
 import type { Result } from '../../rpc/messages/calls.js';
 import type { RowOperation, Unchanged } from '../../rpc/messages/kv.js';
 import type { RowKey, TransactionId } from '../../rpc/messages/txn.js';

@@ -1,7 +1,7 @@
 /** The write buffer of a transaction: the last write of each key, the deleted ranges, and an undo log for savepoints. */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import { NokvError, TransactionTooLargeError } from '../../base/errors.js';
-import { rowName } from '../../base/row-name.js';
+import { rowName } from '../../base/rows/row-name.js';
 import {
   CLEAR_RANGES_MAX,
   type RowOperation,

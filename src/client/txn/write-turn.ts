@@ -3,11 +3,11 @@
  * ingests all need it. An attempt that meets a lock or a reservation has had no effect. The write then waits for its turn in the
  * leaders' queues, and tries again.
  */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import { ConflictError, TimeoutError } from '../../base/errors.js';
 import { reservedConflict } from '../../engine/shown-key.js';
 import { Ticket, WaitLines } from '../../engine/txn/wait-lines.js';
-import { containsKey } from '../../raftstore/region/contains.js';
+import { containsKey } from '../../base/key-range.js';
 import { hasAtomicOperation, type Unchanged } from '../../rpc/messages/kv.js';
 import type { WriteAttempts } from '../routing/pending-call.js';
 import { type RetryEnv, RetryPause } from '../routing/retry-pause.js';

@@ -10,7 +10,7 @@
  */
 import type { AtomicCalls } from '../../api/atomic-calls.js';
 import type { DatabaseOperation } from '../../api/database.js';
-import type { DeleteChange, PutChange, Watch } from '../../base/change.js';
+import type { DeleteChange, PutChange, Watch } from '../../base/rows/change.js';
 import type { Given } from '../../encoding/encoding.js';
 import type { As, Asked, CallEncodings, Range } from '../../encoding/types.js';
 import type {

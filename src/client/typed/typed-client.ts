@@ -3,7 +3,7 @@
  * ClusterClient. Rows are encoded exactly as in the embedded database, so a program can read its data after a migration.
  */
 import type { DatabaseOperation } from '../../api/database.js';
-import type { Watch } from '../../base/change.js';
+import type { Watch } from '../../base/rows/change.js';
 import {
   atomicOptions,
   collectionFormat,

@@ -4,8 +4,8 @@
  * so a slow consumer delays neither writers nor other watchers.
  */
 import { checkCallbacks } from '../../base/arguments.js';
-import { detach } from '../../base/bytes.js';
-import type { Change, Watch, WatchOptions } from '../../base/change.js';
+import { detach } from '../../base/bytes/bytes.js';
+import type { Change, Watch, WatchOptions } from '../../base/rows/change.js';
 import { checkNames, familyOf, type Key } from '../../engine/requests.js';
 import type { FamilyName } from '../../engine/options.js';
 import type { ChangedRow, ChangePosition } from '../../rpc/messages/changes.js';

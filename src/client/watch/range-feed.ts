@@ -13,7 +13,7 @@
  *   3. The feed merges the pages, and delivers the changes up to the lowest position that all regions have reached. It fetches
  *      more pages until that position is the goal.
  */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import { hasCode } from '../../base/errors.js';
 import {
   type ChangedRow,

@@ -2,7 +2,7 @@
  * The changes of a whole cluster, for the follow loop of the change log. The source advances in rounds: it takes a timestamp, surveys the
  * stores (surveyor.ts), plans what to read (round-plan.ts), and reads that (round-reader.ts). See docs/internals/backups.md.
  */
-import { unlessAborted } from '../../base/aborted.js';
+import { unlessAborted } from '../../base/time/aborted.js';
 import { assert } from '../../base/assert.js';
 import type { Env } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
@@ -20,7 +20,7 @@ import {
   type SourceIdentity,
 } from '../../backup/log/change-source.js';
 import { newIdentity } from '../../engine/files/unique-identity.js';
-import { wallMsOf } from '../../raftstore/region/timestamp.js';
+import { wallMsOf } from '../../base/time/timestamp.js';
 import type { ChangedRow } from '../../rpc/messages/changes.js';
 import { bytesOf, sortedRuns } from './change-sorter.js';
 import {

@@ -16,7 +16,7 @@ import { hasCode, NokvError } from '../../base/errors.js';
 import { resultOf } from '../../client/routing/cluster-calls.js';
 import type { ReachedCluster } from '../../client/routing/reach-cluster.js';
 import { FAMILY_NOTES } from '../../engine/key.js';
-import { containsKey } from '../../raftstore/region/contains.js';
+import { containsKey } from '../../base/key-range.js';
 import type { FoundValue } from '../../rpc/messages/kv.js';
 import { markerCounter, markerKey, markerPut } from './log-marker.js';
 import { RestartWitness } from '../restart-witness.js';

@@ -1,6 +1,6 @@
 /** Decides from a survey which changes the follower reads next. Pure. docs/internals/backups.md gives the reasons. */
 import { NokvError } from '../../base/errors.js';
-import { EPOCH_MS, timestampOf, wallMsOf } from '../../raftstore/region/timestamp.js';
+import { EPOCH_MS, timestampOf, wallMsOf } from '../../base/time/timestamp.js';
 import type { ResolvedRange } from './survey-answers.js';
 
 /** A range that may have changes with versions above `above`, which the log lacks. */

@@ -2,14 +2,14 @@
  * Reads the changes of one round from the leaders. It sends one request at a time to each store, which covers many regions and column
  * families. When a range has split, merged or moved, the reader surveys again and continues where it was.
  */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import { hasCode, NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import type { AdminSession } from '../../client/admin/admin-session.js';
 import { compareStarts } from '../../config/topology.js';
 import { REDIS_EMPTY_KEY } from '../../engine/digest/empty-key.js';
 import { DATA_FAMILIES, FAMILY_NOTES } from '../../engine/key.js';
-import { containsKey } from '../../raftstore/region/contains.js';
+import { containsKey } from '../../base/key-range.js';
 import type { ChangedRow } from '../../rpc/messages/changes.js';
 import {
   HISTORY_PARTS_MAX,

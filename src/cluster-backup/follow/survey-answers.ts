@@ -1,7 +1,7 @@
 /** Combines the answers of the stores to one survey into leaders that a quorum has confirmed and that cover all keys. Pure. */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import { compareStarts } from '../../config/topology.js';
-import { containsKey } from '../../raftstore/region/contains.js';
+import { containsKey } from '../../base/key-range.js';
 import type { ResolvedRegion, SurveyResult } from '../../rpc/messages/follow.js';
 
 /** A resolved region, or the part of it that no other range of the survey covers, and the address of its leader. */

@@ -12,7 +12,7 @@ import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import type { ObjectStore } from '../../base/object-store.js';
-import { timeText } from '../../base/time-text.js';
+import { timeText } from '../../base/text/time-text.js';
 import { BACKUP_FAMILIES } from '../../backup/cluster-backup.js';
 import type { RestorePlan } from '../../backup/log/restore-plan.js';
 import { type MeterOptions, RestoreMeter } from '../../backup/restore/restore-meter.js';
@@ -33,7 +33,7 @@ import {
 } from '../../backup/restore/restore-source.js';
 import { RestorePin } from '../../backup/restore-pin.js';
 import type { BackupTotals } from '../../engine/digest/backup-digest.js';
-import { timestampOf, wallMsOf } from '../../raftstore/region/timestamp.js';
+import { timestampOf, wallMsOf } from '../../base/time/timestamp.js';
 import {
   ABANDONED_RESTORE,
   type RestoreState,

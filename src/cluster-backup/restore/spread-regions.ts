@@ -4,7 +4,7 @@
  *
  * Both steps only save time: a region that stays too large splits by itself, and PD balances the stores. So a failure is only logged.
  */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import { hasCode, NokvError } from '../../base/errors.js';
 import type { AdminSession } from '../../client/admin/admin-session.js';
 import { observedRegions } from '../../client/admin/cluster-status.js';

@@ -6,7 +6,7 @@ import type { Env, Fs } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import type { ObjectStore } from '../../base/object-store.js';
-import { lockPatiently } from '../../base/patient-lock.js';
+import { lockPatiently } from '../../base/files/patient-lock.js';
 import { BACKUP_FAMILIES } from '../../backup/cluster-backup.js';
 import type { BackupRecord } from '../../backup/format.js';
 import { copyBackup } from '../../backup/restore/copy-backup.js';

@@ -1,9 +1,9 @@
 /** The reads and writes of an undo. All of them share one rate limit and one abort signal. */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import type { Clock } from '../../base/env.js';
 import { NokvError, TimeoutError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
-import { RateLimiter } from '../../base/rate-limiter.js';
+import { RateLimiter } from '../../base/time/rate-limiter.js';
 import { isHistoryGone } from '../../client/history-hold.js';
 import { isSnapshotUnavailable, resultOf } from '../../client/routing/cluster-calls.js';
 import type { ReachedCluster } from '../../client/routing/reach-cluster.js';

@@ -17,7 +17,7 @@ import { atWallTime } from '../../client/scan-in-region.js';
 import { FAMILY_DEFAULT, FAMILY_NOTES } from '../../engine/key.js';
 import type { FamilyName } from '../../engine/options.js';
 import { familyOf } from '../../engine/requests.js';
-import { lastTimestampOf } from '../../raftstore/region/timestamp.js';
+import { lastTimestampOf } from '../../base/time/timestamp.js';
 import { historyMsOf } from '../../rpc/messages/history-window.js';
 import { databaseOf, keyOfRow } from '../../redis/keyspace/row-keys.js';
 import {

@@ -4,7 +4,7 @@ import { BaseCommand } from '../../cli/command/base-command.js';
 import { backupTargetFlags, targetOptionsOf } from '../../cli/flags/backup-target-flags.js';
 import { targetFlags } from '../../cli/flags/common-flags.js';
 import { rateLimitFlag } from '../../cli/flags/rate-flag.js';
-import { formatBytes, formatCountOf, formatDuration } from '../../cli/format/units.js';
+import { formatBytes, formatCountOf, formatDuration } from '../../base/text/units.js';
 import { type Progress, startProgress } from '../../cli/io/progress.js';
 import { backupWorkdir } from '../../backup/backups.js';
 import { tableBytesOf } from '../../backup/cluster-backup.js';

@@ -6,7 +6,7 @@ import { clusterFlags, durationFlag } from '../../cli/flags/common-flags.js';
 import { parseListenAddress } from '../../cli/flags/listen-address.js';
 import { rateLimitFlag } from '../../cli/flags/rate-flag.js';
 import { logLevelFlag } from '../../cli/flags/serve-flags.js';
-import { formatBytes, formatCountOf } from '../../cli/format/units.js';
+import { formatBytes, formatCountOf } from '../../base/text/units.js';
 import type { FollowerNode } from '../../node/backup/follower-node.js';
 
 /** A shorter limit would turn an election into a gap. */

@@ -2,7 +2,7 @@ import { boolean, integer } from '@oclif/core/flags';
 import { backupsFlag } from '../../cli/reports/backup-text.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
 import { backupTargetFlags, targetOptionsOf } from '../../cli/flags/backup-target-flags.js';
-import { formatBytes, formatCountOf } from '../../cli/format/units.js';
+import { formatBytes, formatCountOf } from '../../base/text/units.js';
 import { startProgress } from '../../cli/io/progress.js';
 import { pruneBackups } from '../../backup/backups.js';
 

@@ -6,7 +6,7 @@ import { backupTargetFlags, targetOptionsOf } from '../../cli/flags/backup-targe
 import { clusterFlags } from '../../cli/flags/common-flags.js';
 import { rateLimitFlag } from '../../cli/flags/rate-flag.js';
 import { parseTime } from '../../cli/flags/time-flag.js';
-import { formatBytes, formatCountOf } from '../../cli/format/units.js';
+import { formatBytes, formatCountOf } from '../../base/text/units.js';
 import { startProgress } from '../../cli/io/progress.js';
 import { idFlag, type ReportedBackup, reportedBackup } from '../../cli/reports/backup-text.js';
 import type { RestoreOptions } from '../../backup/restore/restore-workdir.js';

@@ -9,7 +9,7 @@ import {
 import { BaseCommand } from '../../cli/command/base-command.js';
 import { backupTargetFlags, targetOptionsOf } from '../../cli/flags/backup-target-flags.js';
 import { rateLimitFlag } from '../../cli/flags/rate-flag.js';
-import { formatBytes, formatCountOf } from '../../cli/format/units.js';
+import { formatBytes, formatCountOf } from '../../base/text/units.js';
 import { startProgress } from '../../cli/io/progress.js';
 import { verifyBackups } from '../../backup/backups.js';
 

@@ -5,7 +5,7 @@ import type { JsonReport } from '../../bench/report.js';
 import { runTransfers, type TransferCluster } from '../../bench/transfer.js';
 import { TRANSFER_DEFAULTS as DEFAULTS, transferSettings } from '../../bench/transfer-settings.js';
 import { bytesFlag, clusterFlags, durationFlag } from '../../cli/flags/common-flags.js';
-import { formatDuration } from '../../cli/format/units.js';
+import { formatDuration } from '../../base/text/units.js';
 import {
   benchReportFlags,
   benchRunFlags,

@@ -1,7 +1,7 @@
 import { string } from '@oclif/core/args';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { clusterFlags } from '../../cli/flags/common-flags.js';
-import { formatDuration, parseDuration } from '../../cli/format/units.js';
+import { formatDuration, parseDuration } from '../../base/text/units.js';
 import { historyMsOf } from '../../rpc/messages/history-window.js';
 
 export default class ClusterHistory extends InspectingCommand<typeof ClusterHistory> {

@@ -1,6 +1,6 @@
 import { clusterFlags } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
-import { formatDuration } from '../../cli/format/units.js';
+import { formatDuration } from '../../base/text/units.js';
 import { historyMsOf } from '../../rpc/messages/history-window.js';
 import { restoreText } from '../../rpc/messages/restore-state.js';
 

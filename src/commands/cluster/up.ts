@@ -9,7 +9,7 @@ import {
   PD_COUNTS,
 } from '../../cli/flags/cluster-flags.js';
 import { durationFlag } from '../../cli/flags/common-flags.js';
-import { formatDuration } from '../../cli/format/units.js';
+import { formatDuration } from '../../base/text/units.js';
 import type { PlaygroundNode } from '../../playground/playground.js';
 
 interface Result {

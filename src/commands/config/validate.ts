@@ -1,5 +1,5 @@
 import { configFlag } from '../../cli/flags/cluster-flags.js';
-import { formatCountOf } from '../../cli/format/units.js';
+import { formatCountOf } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 export default class ConfigValidate extends InspectingCommand<typeof ConfigValidate> {

@@ -1,4 +1,4 @@
-import { formatBytes } from '../../cli/format/units.js';
+import { formatBytes } from '../../base/text/units.js';
 import { workdirFlag } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { readManifestState } from '../../diagnose/inspect/workdir.js';

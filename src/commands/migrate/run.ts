@@ -1,10 +1,10 @@
 import { boolean, integer, option, string } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
-import { shellWord } from '../../base/shell-word.js';
+import { shellWord } from '../../base/text/shell-word.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
 import { homeFlag, PD_COUNTS } from '../../cli/flags/cluster-flags.js';
 import { durationFlag, workdirFlag } from '../../cli/flags/common-flags.js';
-import { formatDuration } from '../../cli/format/units.js';
+import { formatDuration } from '../../base/text/units.js';
 import { credentialFlags } from '../../cli/flags/migrate-flags.js';
 import type { Migrated, RunOptions } from '../../migrate/run.js';
 

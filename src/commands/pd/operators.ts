@@ -1,5 +1,5 @@
 import { clusterFlags } from '../../cli/flags/common-flags.js';
-import { formatDuration } from '../../cli/format/units.js';
+import { formatDuration } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import type { ReportedOperator } from '../../rpc/messages/pd.js';
 

@@ -4,7 +4,7 @@ import type { RecoveryReport } from '../../client/admin/recover/apply.js';
 import { NokvError } from '../../base/errors.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { clusterFlags, durationFlag } from '../../cli/flags/common-flags.js';
-import { formatCountOf } from '../../cli/format/units.js';
+import { formatCountOf } from '../../base/text/units.js';
 
 const REGION_COLUMNS = ['START', 'END', 'REGION', 'REBUILT FROM'].map((name) => ({ name }));
 const TRANSACTION_COLUMNS = ['TRANSACTION', 'PRIMARY KEY', 'OUTCOME'].map((name) => ({ name }));

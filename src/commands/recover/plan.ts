@@ -3,7 +3,7 @@ import { boolean, custom, string } from '@oclif/core/flags';
 import type { PlannedRange, RecoveryPlan } from '../../client/admin/recover/plan.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { clusterFlags } from '../../cli/flags/common-flags.js';
-import { formatCountOf, formatTime } from '../../cli/format/units.js';
+import { formatCountOf, formatTime } from '../../base/text/units.js';
 
 const storeIdsFlag = custom<readonly number[]>({
   helpValue: 'IDS',

@@ -1,4 +1,4 @@
-import { formatCountOf } from '../../cli/format/units.js';
+import { formatCountOf } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 export default class RedisCompat extends InspectingCommand<typeof RedisCompat> {

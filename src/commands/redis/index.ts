@@ -14,7 +14,7 @@ import { parseListenAddress } from '../../cli/flags/listen-address.js';
 import { rateFlag } from '../../cli/flags/rate-flag.js';
 import { announceFlag, sentinelNameFlag } from '../../cli/flags/sentinel-flags.js';
 import { logLevelFlag } from '../../cli/flags/serve-flags.js';
-import { formatCountOf, formatDuration } from '../../cli/format/units.js';
+import { formatCountOf, formatDuration } from '../../base/text/units.js';
 import { inlineMore } from '../../cli/command/v8-tuning.js';
 import type { RedisNode, RedisNodeOptions } from '../../node/redis/redis-node.js';
 

@@ -1,6 +1,6 @@
 import type { Command } from '@oclif/core/command';
 import { NokvError } from '../../base/errors.js';
-import { formatBytes, formatCount, formatTime } from '../../cli/format/units.js';
+import { formatBytes, formatCount, formatTime } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { formatKey } from '../../cli/format/key-format.js';
 import { type Progress, startProgress } from '../../cli/io/progress.js';

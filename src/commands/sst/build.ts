@@ -10,7 +10,7 @@ import {
   type ReportedBuild,
 } from '../../cli/reports/built-tables.js';
 import { bytesFlag, columnFamilyFlag, keyFormatFlag } from '../../cli/flags/common-flags.js';
-import { formatBytes, formatCount, formatCountOf } from '../../cli/format/units.js';
+import { formatBytes, formatCount, formatCountOf } from '../../base/text/units.js';
 import { type Progress, startProgress } from '../../cli/io/progress.js';
 import { tableLines } from '../../cli/format/table.js';
 import { openSource, type Source } from '../../cli/io/source.js';

@@ -7,7 +7,7 @@ import {
   type ReportedBuild,
 } from '../../cli/reports/built-tables.js';
 import { bytesFlag, workdirFlag } from '../../cli/flags/common-flags.js';
-import { formatBytes, formatCountOf } from '../../cli/format/units.js';
+import { formatBytes, formatCountOf } from '../../base/text/units.js';
 import { startProgress } from '../../cli/io/progress.js';
 import { keyRangeOf, rangeFlags } from '../../cli/flags/range-flags.js';
 import { tableLines } from '../../cli/format/table.js';

@@ -5,7 +5,7 @@ import { NokvError } from '../../base/errors.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
 import { amongFilesFlag, optionsFlag, targetFlags } from '../../cli/flags/common-flags.js';
 import { rateLimitFlag } from '../../cli/flags/rate-flag.js';
-import { formatBytes, formatCount, formatCountOf, formatDuration } from '../../cli/format/units.js';
+import { formatBytes, formatCount, formatCountOf, formatDuration } from '../../base/text/units.js';
 import { startProgress } from '../../cli/io/progress.js';
 import { mustBeFiles } from '../../cli/io/source.js';
 import { type Column, tableLines } from '../../cli/format/table.js';

@@ -1,6 +1,6 @@
 import { boolean } from '@oclif/core/flags';
 import { clusterFlags, durationFlag } from '../../cli/flags/common-flags.js';
-import { formatCountOf } from '../../cli/format/units.js';
+import { formatCountOf } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { storeJson } from '../../cli/reports/store-report.js';
 import { idArgument } from '../../cli/flags/id-argument.js';

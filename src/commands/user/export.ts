@@ -2,7 +2,7 @@ import { string } from '@oclif/core/args';
 import { NokvError } from '../../base/errors.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { clusterFlags } from '../../cli/flags/common-flags.js';
-import { formatCountOf } from '../../cli/format/units.js';
+import { formatCountOf } from '../../base/text/units.js';
 
 export default class UserExport extends InspectingCommand<typeof UserExport> {
   static override summary = 'Save the users and roles of a cluster to a file.';

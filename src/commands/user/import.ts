@@ -1,7 +1,7 @@
 import { string } from '@oclif/core/args';
 import { CatalogCommand, type Changed } from '../../cli/command/catalog-command.js';
 import { clusterFlags } from '../../cli/flags/common-flags.js';
-import { formatCountOf } from '../../cli/format/units.js';
+import { formatCountOf } from '../../base/text/units.js';
 
 export default class UserImport extends CatalogCommand<typeof UserImport> {
   static override summary = 'Load exported users and roles into a cluster that has none.';

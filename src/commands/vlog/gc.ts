@@ -1,6 +1,6 @@
 import { boolean } from '@oclif/core/flags';
 import { optionsFlag, ratioFlag, workdirFlag } from '../../cli/flags/common-flags.js';
-import { formatBytes } from '../../cli/format/units.js';
+import { formatBytes } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { SEGMENT_COLUMNS, segmentRow } from '../../cli/reports/segment-table.js';
 import { collectValueLog, planCollection } from '../../diagnose/inspect/workdir.js';

@@ -1,5 +1,5 @@
 import { ratioFlag, workdirFlag } from '../../cli/flags/common-flags.js';
-import { formatBytes } from '../../cli/format/units.js';
+import { formatBytes } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { SEGMENT_COLUMNS, segmentRow } from '../../cli/reports/segment-table.js';
 import { readValueLog } from '../../diagnose/inspect/workdir.js';

@@ -1,6 +1,6 @@
 import { string } from '@oclif/core/args';
 import { optionalWorkdirFlag } from '../../cli/flags/common-flags.js';
-import { formatBytes, formatCount } from '../../cli/format/units.js';
+import { formatBytes, formatCount } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { requireWorkdir } from '../../cli/flags/one-of.js';
 import { checkLogFile, checkLogs } from '../../diagnose/inspect/workdir.js';

@@ -6,7 +6,7 @@ import {
   optionalWorkdirFlag,
   valueFormatFlag,
 } from '../../cli/flags/common-flags.js';
-import { formatCountOf } from '../../cli/format/units.js';
+import { formatCountOf } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { checkJsonBytes } from '../../cli/format/json-limit.js';
 import { requireWorkdir } from '../../cli/flags/one-of.js';

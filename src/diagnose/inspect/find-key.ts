@@ -13,7 +13,7 @@ import { isManifestCut } from '../../engine/inspect/salvage-sources.js';
 import { FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_WRITE } from '../../engine/key.js';
 import { MEMBER_MODES, readMode } from '../../engine/files/mode-file.js';
 import type { FamilyName } from '../../engine/options.js';
-import { TIMESTAMP_MIN, wallMsOf } from '../../raftstore/region/timestamp.js';
+import { TIMESTAMP_MIN, wallMsOf } from '../../base/time/timestamp.js';
 import type { keyInCluster, KeyInCluster } from './key-in-cluster.js';
 import { createNodeEnv } from '../../env/node-env.js';
 

@@ -8,7 +8,7 @@ import { openClusterDb } from '../../engine/region/cluster-db.js';
 import { ClusterState } from '../../raftstore/cluster/cluster-state.js';
 import { decodeRegionMeta } from '../../raftstore/region/metadata.js';
 import { decodeStoreRow, regionKey, STORE_KEY } from '../../raftstore/region/store-rows.js';
-import { wallMsOf } from '../../raftstore/region/timestamp.js';
+import { wallMsOf } from '../../base/time/timestamp.js';
 import { storedFloor } from '../../raftstore/txn/safe-point-floor.js';
 import { historyMsOf } from '../../rpc/messages/history-window.js';
 

@@ -2,7 +2,7 @@
  * The cluster part of `nokv find`: the region that contains a key, the transaction that has locked it, and the Raft log entries
  * that write it. If these cannot be read, find-key.ts reports that and still shows the key's rows.
  */
-import { equalBytes } from '../../base/bytes.js';
+import { equalBytes } from '../../base/bytes/bytes.js';
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { KIND_DELETE } from '../../engine/entry.js';

@@ -2,7 +2,7 @@
  * The entry points through which commands inspect a workdir. They run the engine's inspectors in the real environment. Except for
  * `collectValueLog`, they open files read-only and preserve access times where the system allows it.
  */
-import { aborted } from '../../base/aborted.js';
+import { aborted } from '../../base/time/aborted.js';
 import type { Env } from '../../base/env.js';
 import {
   checkWorkdir as checkWith,

@@ -5,7 +5,7 @@
  *
  * The methods return a promise only if the read has to wait for the disk.
  */
-import { detach } from '../../base/bytes.js';
+import { detach } from '../../base/bytes/bytes.js';
 import type { Clock } from '../../base/env.js';
 import { ClosedError } from '../../base/errors.js';
 import { SEQ_MAX } from '../../base/limits.js';

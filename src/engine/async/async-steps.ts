@@ -3,7 +3,7 @@
  * the scan seeks to the row after the last one that it has returned. The fetched bytes are read ahead and kept for a while
  * (async-read.ts), so that such seeks are rare and find their blocks in memory.
  */
-import { copyBytes } from '../../base/bytes.js';
+import { copyBytes } from '../../base/bytes/bytes.js';
 import { KIB } from '../../base/limits.js';
 import { KIND_VALUE_POINTER } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';

@@ -7,7 +7,7 @@
  * finds corruption stops all compaction, because rewriting corrupt data would hide the problem. Reads keep reporting the corrupt
  * file. A cluster store instead quarantines that file, and compaction goes on with the others (region/salvager.ts).
  */
-import { DurationHistogram } from '../../base/duration-histogram.js';
+import { DurationHistogram } from '../../base/time/duration-histogram.js';
 import type { Env, Timer } from '../../base/env.js';
 import { ClosedError, CorruptionError, hasCode, NokvError } from '../../base/errors.js';
 import { unreadableFileOf } from '../inspect/bad-sectors.js';

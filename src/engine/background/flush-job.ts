@@ -6,7 +6,7 @@
  * with another file number.
  */
 import type { JobEnv } from '../../base/env.js';
-import { detach } from '../../base/bytes.js';
+import { detach } from '../../base/bytes/bytes.js';
 import { DropRules, KeptFragments } from '../compaction/drop-rules.js';
 import { ALL_KEYS, type FlushJob, type FlushResult } from '../compaction/job-spec.js';
 import { Rewriter } from '../compaction/rewriter.js';

@@ -26,7 +26,7 @@
  * reserve, drop or row insertion, and a caller that needs them longer must copy them.
  */
 import { assert, INVARIANTS } from '../../base/assert.js';
-import { viewOf } from '../../base/codec.js';
+import { viewOf } from '../../base/bytes/codec.js';
 import type { Memory } from '../../base/env.js';
 import { KIB, MIB } from '../../base/limits.js';
 import type { BlockOwner } from './block-owner.js';

@@ -23,8 +23,8 @@
  * The cache belongs to one thread. The bytes of a row are *borrowed* until the next `put`.
  */
 import { assert } from '../../base/assert.js';
-import { copyBytes } from '../../base/bytes.js';
-import { viewOf } from '../../base/codec.js';
+import { copyBytes } from '../../base/bytes/bytes.js';
+import { viewOf } from '../../base/bytes/codec.js';
 import { KIND_PUT } from '../entry.js';
 import type { KeyBuffer } from '../key.js';
 import type { LookupResult } from '../sst/lookup-result.js';

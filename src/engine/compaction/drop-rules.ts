@@ -24,7 +24,7 @@
  * table-outputs.ts checks.
  */
 import { assert } from '../../base/assert.js';
-import { compareArrays, compareBytes } from '../../base/bytes.js';
+import { compareArrays, compareBytes } from '../../base/bytes/bytes.js';
 import { SEQ_MAX } from '../../base/limits.js';
 import { KIND_DELETE, NO_EXPIRY } from '../entry.js';
 import { NEVER } from '../background/garbage-forecast.js';

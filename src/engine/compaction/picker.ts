@@ -8,7 +8,7 @@
  *  - runs are merged within L0 only if they are adjacent in age;
  *  - only one job at a time writes to a given range of a level.
  */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import { KIB, LEVEL_COUNT, MIB } from '../../base/limits.js';
 import { firstTableAbove } from '../iterators/run-cursor.js';
 import type { TableMeta } from '../table-meta.js';

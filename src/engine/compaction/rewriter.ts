@@ -7,7 +7,7 @@
  * A generator: it yields after every 64 KiB or so of input or moved values, so that tests can interleave
  * it, and looks at the cancel flag there.
  */
-import { copyBytes, equalBytes } from '../../base/bytes.js';
+import { copyBytes, equalBytes } from '../../base/bytes/bytes.js';
 import { ClosedError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
 import { KIND_DELETE, KIND_VALUE_POINTER, NO_EXPIRY } from '../entry.js';

@@ -7,7 +7,7 @@
  *
  * Only a cluster store runs this job, because it can fetch the lost ranges from another replica (region/salvager.ts).
  */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import type { Fs, JobEnv } from '../../base/env.js';
 import { CorruptionError, IoError } from '../../base/errors.js';
 import type { BlockCache } from '../cache/block-cache.js';

@@ -2,7 +2,7 @@
  * Finds small adjacent tables of a level that should be merged. Tables that move down one by one, such as those of a process that
  * opens, writes a little and closes, would otherwise stay small. Each costs a file, an index and time at every open.
  */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import { GIB, MIB } from '../../base/limits.js';
 import type { TableMeta } from '../table-meta.js';
 

@@ -14,7 +14,7 @@
  * Until `finish` returns, nothing outside knows the files; `abort` removes every one of them.
  */
 import { assert, INVARIANTS } from '../../base/assert.js';
-import { compareArrays, compareBytes, detach } from '../../base/bytes.js';
+import { compareArrays, compareBytes, detach } from '../../base/bytes/bytes.js';
 import type { FsFile, JobEnv } from '../../base/env.js';
 import { Prng } from '../../base/prng.js';
 import { tableName } from '../files/file-names.js';

@@ -8,7 +8,7 @@
  *
  * Invariant: the open ones all end at #end, newest first; what they were opened with is not in the sink yet.
  */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import type { RangeTombstone } from '../range-tombstones.js';
 import type { TableSink } from './table-access.js';
 

@@ -5,7 +5,7 @@
  *
  * On any error, the job deletes the new file.
  */
-import { crc32 } from '../../base/crc32.js';
+import { crc32 } from '../../base/bytes/crc32.js';
 import type { Fs, FsFile } from '../../base/env.js';
 import { ClosedError, CorruptionError, IoError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';

@@ -2,7 +2,7 @@
  * Writes a snapshot of a memtable to a table of a backup. Unlike a flush, it keeps every entry up to a sequence number. The
  * memtable may take more writes meanwhile. The work is done in steps, because it runs on the main thread.
  */
-import { compareBytes } from '../../base/bytes.js';
+import { compareBytes } from '../../base/bytes/bytes.js';
 import type { Fs } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
 import {

@@ -2,7 +2,7 @@
  * The job that reads the next table of a cluster's backup on a store: the rows of a key range that are visible at one snapshot, up to
  * a size. It writes no file, so it works on a full disk and leaves nothing behind after a crash. range-table.ts prepares it.
  */
-import { detach } from '../../base/bytes.js';
+import { detach } from '../../base/bytes/bytes.js';
 import type { JobEnv } from '../../base/env.js';
 import { KIB } from '../../base/limits.js';
 import type { KeyRange } from '../compaction/drop-rules.js';

@@ -4,7 +4,7 @@
  *
  * The range is shortened until the job's description is small, because one region may hold all the data of a store.
  */
-import { compareArrays, compareBytes, detach } from '../../base/bytes.js';
+import { compareArrays, compareBytes, detach } from '../../base/bytes/bytes.js';
 import type { Clock } from '../../base/env.js';
 import { tableSettings } from '../background/compaction-runner.js';
 import { type KeyRange, rangesMeet } from '../compaction/drop-rules.js';

@@ -1,6 +1,6 @@
 /** Builds one table of a cluster's backup in memory. The table is an ordinary external table whose rows have no versions. */
-import { detach } from '../../base/bytes.js';
-import { crc32Of } from '../../base/crc32.js';
+import { detach } from '../../base/bytes/bytes.js';
+import { crc32Of } from '../../base/bytes/crc32.js';
 import { KIB } from '../../base/limits.js';
 import type { TableSettings } from '../compaction/job-spec.js';
 import { BackupDigest, type BackupTotals } from '../digest/backup-digest.js';

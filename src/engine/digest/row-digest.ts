@@ -6,9 +6,9 @@
  *
  * The encoded key (key.ts) includes the column family. Users compare digests across builds, so this definition must not change.
  */
-import { copyBytes } from '../../base/bytes.js';
-import { putU64, viewOf } from '../../base/codec.js';
-import { xxh64Pair } from '../../base/xxh64.js';
+import { copyBytes } from '../../base/bytes/bytes.js';
+import { putU64, viewOf } from '../../base/bytes/codec.js';
+import { xxh64Pair } from '../../base/bytes/xxh64.js';
 import { userKeyLength } from '../key.js';
 
 const HEAD_BYTES = 16;

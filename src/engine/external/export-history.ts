@@ -12,7 +12,7 @@
  *
  * On any error, all created files are removed.
  */
-import { compareBytes, copyBytes, detach } from '../../base/bytes.js';
+import { compareBytes, copyBytes, detach } from '../../base/bytes/bytes.js';
 import type { JobEnv } from '../../base/env.js';
 import { ClosedError, IoError } from '../../base/errors.js';
 import { KIB, SEQ_MAX } from '../../base/limits.js';

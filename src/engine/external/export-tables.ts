@@ -15,7 +15,7 @@
  * The order between an ordinary and a managed write compares unrelated numbers, and an ingest changes that of the ordinary write.
  * Where both kinds meet, in one key or as a range delete over a key, a covered entry is omitted and any other is an error.
  */
-import { compareArrays, compareBytes, detach } from '../../base/bytes.js';
+import { compareArrays, compareBytes, detach } from '../../base/bytes/bytes.js';
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { MIB, SEQ_MAX } from '../../base/limits.js';

@@ -13,7 +13,7 @@
  * With `inMemory`, the tables are built in buffers, and the disk is not touched.
  */
 import { assert } from '../../base/assert.js';
-import { compareArrays, compareBytes, copyBytes, detach } from '../../base/bytes.js';
+import { compareArrays, compareBytes, copyBytes, detach } from '../../base/bytes/bytes.js';
 import type { Env, FsFile } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';

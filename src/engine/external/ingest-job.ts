@@ -4,7 +4,7 @@
  *
  * On any error, the created files are removed and the sources are unchanged. On success, the files and the directory are durable.
  */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import type { FsFile, JobEnv } from '../../base/env.js';
 import { ClosedError, IoError, NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';

@@ -18,7 +18,7 @@
  * untouched. After a later crash the ingest has happened, though sources may remain. A failure undoes step 1, unless it is
  * unknown whether the edit is durable. The manifest is latched in that case, and the next open keeps or removes the files.
  */
-import { compareBytes } from '../../base/bytes.js';
+import { compareBytes } from '../../base/bytes/bytes.js';
 import type { Env } from '../../base/env.js';
 import { ClosedError, NokvError, typeError } from '../../base/errors.js';
 import { type KeyRange, rangesMeet } from '../compaction/drop-rules.js';

@@ -1,5 +1,5 @@
 /** A file in memory, through which a table is read from a buffer or built into one. */
-import { copyBulk } from '../../base/bytes.js';
+import { copyBulk } from '../../base/bytes/bytes.js';
 import type { FsFile } from '../../base/env.js';
 
 export class MemoryFile implements FsFile {

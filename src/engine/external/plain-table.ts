@@ -2,7 +2,7 @@
  * Plain tables: the external tables that a cluster can ingest. Such a table has the puts and deletes of one column family, one entry for
  * each key, and neither range deletes nor custom versions, because the cluster gives all its rows one commit timestamp.
  */
-import { compareBytes, copyBytes } from '../../base/bytes.js';
+import { compareBytes, copyBytes } from '../../base/bytes/bytes.js';
 import type { Fs, FsFile } from '../../base/env.js';
 import { CorruptionError, NokvError } from '../../base/errors.js';
 import { ENCODED_KEY_BYTES_MAX, KEY_BYTES_MAX, KIB } from '../../base/limits.js';

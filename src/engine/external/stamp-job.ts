@@ -5,7 +5,7 @@
  * version. Both jobs read the rows in the same way, so a table that has passed the check cannot fail on a replica. The index and the
  * filter of the stamped table are the replica's own, so those of the client need no check.
  */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import type { JobEnv } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';

@@ -1,5 +1,5 @@
 /** Writes the system rows of a Raft snapshot to a table of their own, so that the same manifest edit installs them with the data. */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import type { Env } from '../../base/env.js';
 import type { BatchOperation } from '../batch.js';
 import { KIND_PUT, NO_EXPIRY } from '../entry.js';

@@ -4,7 +4,7 @@
  */
 import type { Fs, Log } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
-import { syncDirectoryLater } from '../../base/sync-directory.js';
+import { syncDirectoryLater } from '../../base/files/sync-directory.js';
 
 export class FileRemover {
   readonly #fs: Fs;

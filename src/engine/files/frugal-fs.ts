@@ -13,7 +13,7 @@
  */
 import type { DirectoryLock, FileStat, Fs, FsFile, OpenMode } from '../../base/env.js';
 import { IoError, NokvError } from '../../base/errors.js';
-import { syncDirectoryLater } from '../../base/sync-directory.js';
+import { syncDirectoryLater } from '../../base/files/sync-directory.js';
 import { readAsyncFrom } from './read-async.js';
 
 /** Lent files leave this many descriptors, plus a quarter of the rest, to other uses. */

@@ -10,7 +10,7 @@
 import { TextDecoder } from 'node:util';
 import type { Fs } from '../../base/env.js';
 import { CorruptionError, ModeError } from '../../base/errors.js';
-import { shellWord } from '../../base/shell-word.js';
+import { shellWord } from '../../base/text/shell-word.js';
 import { writeWhole } from '../../log/write-whole.js';
 import { CURRENT_NAME, MODE_NAME } from './file-names.js';
 

@@ -19,7 +19,7 @@
  *
  * The class is single-threaded.
  */
-import { copyBytes, equalBytes } from '../../base/bytes.js';
+import { copyBytes, equalBytes } from '../../base/bytes/bytes.js';
 import type { Clock } from '../../base/env.js';
 import { FAMILY_SYSTEM, type KeyBuffer } from '../key.js';
 

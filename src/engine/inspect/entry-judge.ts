@@ -3,7 +3,7 @@
  * entries take part because they shadow older entries, but are not counted. They are recognized by their sequence numbers, which
  * are above those of every table.
  */
-import { compareBytes, equalBytes } from '../../base/bytes.js';
+import { compareBytes, equalBytes } from '../../base/bytes/bytes.js';
 import { CorruptionError } from '../../base/errors.js';
 import { SEQ_MAX } from '../../base/limits.js';
 import {

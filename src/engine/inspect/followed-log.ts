@@ -5,7 +5,7 @@
  * New entries enter the memtable at once, but stay invisible until the follower's sequence number advances. A refresh that fails
  * halfway therefore does not affect readers, and the next one continues after those entries.
  */
-import { readU32 } from '../../base/codec.js';
+import { readU32 } from '../../base/bytes/codec.js';
 import type { Fs, FsFile } from '../../base/env.js';
 import { entryKind, entrySeq, entryValueStart, KIND_VALUE_POINTER } from '../entry.js';
 import type { LoggedMemtable } from '../write/logged-memtable.js';

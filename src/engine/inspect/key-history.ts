@@ -3,7 +3,7 @@
  * location of each value. The result is ordered by version and then sequence number, newest first, and an entry is hidden by
  * those before it.
  */
-import { compareArrays, compareBytes, equalBytes } from '../../base/bytes.js';
+import { compareArrays, compareBytes, equalBytes } from '../../base/bytes/bytes.js';
 import { RECORD_HEADER_BYTES, scanRecords } from '../../log/record-log.js';
 import {
   entryExpiresAt,

@@ -1,5 +1,5 @@
 /** Reports the lost ranges of a cluster store. Its files are sound after a salvage, so no checksum shows that rows are missing. */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import { MEMBER_MODES, readMode } from '../files/mode-file.js';
 import { encodeKey, FAMILY_SYSTEM, keySuccessor } from '../key.js';
 import {

@@ -7,7 +7,7 @@
  *
  * A corrupt WAL loses its last writes, whose keys are unknown. No rows are omitted for that.
  */
-import { compareArrays, equalBytes } from '../../base/bytes.js';
+import { compareArrays, equalBytes } from '../../base/bytes/bytes.js';
 import { CorruptionError } from '../../base/errors.js';
 import { SEQ_MAX } from '../../base/limits.js';
 import { KIND_DELETE, KIND_VALUE_POINTER, NO_EXPIRY } from '../entry.js';

@@ -1,5 +1,5 @@
 /** Tables as plain data: their properties for `sst inspect`, and their entries for `sst dump`. */
-import { checksumName } from '../../base/checksum.js';
+import { checksumName } from '../../base/bytes/checksum.js';
 import type { Env } from '../../base/env.js';
 import type { CorruptionError } from '../../base/errors.js';
 import { BlockCache } from '../cache/block-cache.js';

@@ -5,7 +5,7 @@
  *
  * It needs 16 bytes of memory per record.
  */
-import { viewOf } from '../../base/codec.js';
+import { viewOf } from '../../base/bytes/codec.js';
 import { CorruptionError } from '../../base/errors.js';
 import { hashEncodedKey, userKeyOf } from '../key.js';
 import { VALUE_LOG_HEADER_BYTES, VALUE_RECORD_HEADER_BYTES } from '../vlog/format.js';

@@ -18,7 +18,7 @@ import {
   RESTORING_NAME,
   VALUE_LOG_DIRECTORY,
 } from '../files/file-names.js';
-import { isStrayName } from '../../base/stray-names.js';
+import { isStrayName } from '../../base/files/stray-names.js';
 
 export type WorkdirFileKind =
   FileKind | 'current' | 'lock' | 'mode' | 'temporary' | 'raftLog' | 'copy' | 'changes' | 'foreign';

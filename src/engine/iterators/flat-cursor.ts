@@ -11,7 +11,7 @@
  * leaves the cursor invalid until the next seek.
  */
 import { assert, unreachable } from '../../base/assert.js';
-import { compareBytes } from '../../base/bytes.js';
+import { compareBytes } from '../../base/bytes/bytes.js';
 import { KIND_DELETE, NO_EXPIRY } from '../entry.js';
 import type { TombstoneSet } from '../range-tombstones.js';
 import { compareKeyMemory } from '../sst/key-memory.js';

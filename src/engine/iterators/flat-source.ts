@@ -5,7 +5,7 @@
  * A source moves forward over all entries in internal order. Its key is always keyBytes[0, keyLength), in memory of its own. The value
  * is borrowed until the next move. After a move has thrown, only `seek` and `close` may be called.
  */
-import { copyBytes } from '../../base/bytes.js';
+import { copyBytes } from '../../base/bytes/bytes.js';
 import { BlockCursor } from '../sst/block-cursor.js';
 import type { BlockFeed, PinnedTable } from '../sst/block-feed.js';
 import type { BlockIndex } from '../sst/block-index.js';

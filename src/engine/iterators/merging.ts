@@ -16,7 +16,7 @@
  * Ownership: the cursor owns its sources and closes them. Buffers are borrowed until the next move.
  */
 import { assert, INVARIANTS } from '../../base/assert.js';
-import { compareBytes, copyBytes, equalBytes } from '../../base/bytes.js';
+import { compareBytes, copyBytes, equalBytes } from '../../base/bytes/bytes.js';
 import type { EntryCursor } from './entry-cursor.js';
 
 const NO_BYTES = new Uint8Array(0);

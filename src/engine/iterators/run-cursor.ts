@@ -10,7 +10,7 @@
  * This cursor closes the cursors that `openCursor` returns. The tables must outlive it, as those of a pinned version or a job do.
  */
 import { assert, INVARIANTS } from '../../base/assert.js';
-import { compareArrays, compareBytes } from '../../base/bytes.js';
+import { compareArrays, compareBytes } from '../../base/bytes/bytes.js';
 import type { TableMeta } from '../table-meta.js';
 import type { EntryCursor } from './entry-cursor.js';
 

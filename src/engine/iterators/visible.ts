@@ -20,7 +20,7 @@
  * visible ones of every source, and may grow meanwhile.
  */
 import { assert } from '../../base/assert.js';
-import { compareBytes, copyBytes, equalBytes } from '../../base/bytes.js';
+import { compareBytes, copyBytes, equalBytes } from '../../base/bytes/bytes.js';
 import { KIND_DELETE, NO_EXPIRY } from '../entry.js';
 import type { TombstoneSet } from '../range-tombstones.js';
 import type { EntryCursor } from './entry-cursor.js';

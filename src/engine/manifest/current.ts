@@ -5,7 +5,7 @@
  *   "MANIFEST-000007 6d6f0f2b\n"     name, space, crc32 of the name as 8 lower-case digits, newline
  */
 import { TextEncoder } from 'node:util';
-import { crc32Of } from '../../base/crc32.js';
+import { crc32Of } from '../../base/bytes/crc32.js';
 import type { Fs } from '../../base/env.js';
 import { CorruptionError } from '../../base/errors.js';
 import { FILE_NUMBER_MAX } from '../../base/limits.js';

@@ -9,7 +9,7 @@
  * it, or would not decode again, is never written.
  */
 import { assert } from '../../base/assert.js';
-import { viewOf } from '../../base/codec.js';
+import { viewOf } from '../../base/bytes/codec.js';
 import type { Fs } from '../../base/env.js';
 import { CorruptionError, IoError, NokvError, ReadOnlyError } from '../../base/errors.js';
 import { FORMAT_VERSION, FORMAT_VERSION_WRITTEN_MIN } from '../../log/format-version.js';

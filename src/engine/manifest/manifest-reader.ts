@@ -3,7 +3,7 @@
  * readManifest is for inspectors and lists what is readable and what is not. Page: docs/internals/formats/manifest.md.
  */
 import type { Fs } from '../../base/env.js';
-import { readU32 } from '../../base/codec.js';
+import { readU32 } from '../../base/bytes/codec.js';
 import { ChangedError, CorruptionError, FormatError, IoError } from '../../base/errors.js';
 import { manifestName, parseFileName } from '../files/file-names.js';
 import { type Crash, crashOf, judgeTail, type Tail } from '../../log/record-log-tail.js';

@@ -6,7 +6,7 @@
  * or a value out of range is corruption (or the work of a build with a newer format), never skipped.
  */
 import { TextDecoder, TextEncoder } from 'node:util';
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import { CorruptionError } from '../../base/errors.js';
 import { FILE_NUMBER_MAX, LEVEL_COUNT, SEQ_MAX } from '../../base/limits.js';
 import type { TableMeta, ValueLogReference } from '../table-meta.js';

@@ -6,7 +6,7 @@
  * below are ordered by `lower`, ranges do not overlap. nextFileNumber is above every file number
  * named, lastSeq at least the maxSeq of every table; both and minWalNumber never fall.
  */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import { LEVEL_COUNT } from '../../base/limits.js';
 import type { TableMeta } from '../table-meta.js';
 import type { AddTable, AddWal, RemoveTable, SealWal, VersionEdit } from './version-edit.js';

@@ -3,8 +3,8 @@
  * listed entries while the memtable takes inserts. Reading the memtable's index would need a guard, which slows the writer.
  */
 import { unreachable } from '../../base/assert.js';
-import { compareBytes } from '../../base/bytes.js';
-import { viewOf } from '../../base/codec.js';
+import { compareBytes } from '../../base/bytes/bytes.js';
+import { viewOf } from '../../base/bytes/codec.js';
 import {
   entryExpiresAt,
   entryKeyLength,

@@ -16,7 +16,7 @@
  */
 import { assert, unreachable } from '../../base/assert.js';
 import type { Random } from '../../base/env.js';
-import { viewOf } from '../../base/codec.js';
+import { viewOf } from '../../base/bytes/codec.js';
 import { SEQ_MAX } from '../../base/limits.js';
 import {
   entryExpiresAt,

@@ -25,7 +25,7 @@
  * One thread writes. Readers in other threads get the arenas by message after the last insert, or have a guard (memtable.ts).
  */
 import { assert } from '../../base/assert.js';
-import { compareBytes } from '../../base/bytes.js';
+import { compareBytes } from '../../base/bytes/bytes.js';
 import type { Random } from '../../base/env.js';
 import { entryKeyLength, entryKeyStart } from '../entry.js';
 import { entryKeyEquals, linkEntry } from './entry-chain.js';

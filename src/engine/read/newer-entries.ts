@@ -1,5 +1,5 @@
 /** Checks whether a range was written after a given version. Only memtables and tables with a higher maximum version are read. */
-import { compareArrays, compareBytes } from '../../base/bytes.js';
+import { compareArrays, compareBytes } from '../../base/bytes/bytes.js';
 import { KIND_DELETE, NO_EXPIRY } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { userKeyOf } from '../key.js';

@@ -7,7 +7,7 @@
  * excluded. Each delete is assumed to remove one existing row. An overwritten row counts once for each table and memtable that
  * contains it.
  */
-import { compareArrays, compareBytes } from '../../base/bytes.js';
+import { compareArrays, compareBytes } from '../../base/bytes/bytes.js';
 import {
   entryKeyLength,
   entryKeyStart,

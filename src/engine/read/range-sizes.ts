@@ -3,7 +3,7 @@
  * number of bytes. Sizes are those before compression, so that a range does not shrink when it is flushed, and replicas with different
  * settings agree.
  */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import { IoError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
 import {

@@ -9,9 +9,9 @@
  * `const [{ value }] = db.scan(...)`, while other scans run.
  * And a write to the view, however late, must not reach a memtable or a verified block.
  */
-import { copyBytes } from '../../base/bytes.js';
+import { copyBytes } from '../../base/bytes/bytes.js';
 import { KIB } from '../../base/limits.js';
-import { WASM } from '../../base/wasm.js';
+import { WASM } from '../../base/bytes/wasm.js';
 import { type Row, type RowBytes, type RowMaker, userKey } from './row.js';
 import { HEAP_VALUE_MAX, type ValueMemory } from './value-memory.js';
 

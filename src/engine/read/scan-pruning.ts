@@ -5,7 +5,7 @@
  *
  * All versions of a tree share one instance, which also counts the skipped tables.
  */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import { NO_HASH, type ScanSpan } from './scan-span.js';
 import { NO_PREFIX_RULES, type PrefixRules } from '../sst/prefix-rules.js';
 import type { TableReader } from '../sst/table-reader.js';

@@ -2,7 +2,7 @@
  * The half-open range of encoded keys of a cursor, with the hashes that a table's Bloom filter can be probed for: the range's
  * only key, or the prefix (a "part" in sst/prefix-rules.ts) that all its keys share.
  */
-import { compareArrays, equalBytes } from '../../base/bytes.js';
+import { compareArrays, equalBytes } from '../../base/bytes/bytes.js';
 import { hashEncodedKey, KEY_TERMINATOR, prefixSuccessor } from '../key.js';
 import type { PrefixRules } from '../sst/prefix-rules.js';
 

@@ -1,6 +1,6 @@
 /** A buffer that holds one value at a time, so that a point read can copy a value without allocating. */
-import { copyBytes, copyThroughViews, detach } from '../../base/bytes.js';
-import { viewOf } from '../../base/codec.js';
+import { copyBytes, copyThroughViews, detach } from '../../base/bytes/bytes.js';
+import { viewOf } from '../../base/bytes/codec.js';
 import { KIB } from '../../base/limits.js';
 import type { LookupResult } from '../sst/lookup-result.js';
 

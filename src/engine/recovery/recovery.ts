@@ -9,7 +9,7 @@
 import type { DirectoryLock, Env, FsFile } from '../../base/env.js';
 import { CorruptionError, hasCode, NokvError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
-import { lockPatiently } from '../../base/patient-lock.js';
+import { lockPatiently } from '../../base/files/patient-lock.js';
 import { runAll } from '../../base/run-all.js';
 import { BlockCache } from '../cache/block-cache.js';
 import { TableCache } from '../cache/table-cache.js';

@@ -1,6 +1,6 @@
 /** Checks whether the values that WAL entries point to survived a loss of unsynced data. Recovery and inspection use it. */
-import { equalBytes } from '../../base/bytes.js';
-import { getU64, viewOf } from '../../base/codec.js';
+import { equalBytes } from '../../base/bytes/bytes.js';
+import { getU64, viewOf } from '../../base/bytes/codec.js';
 import type { Env, Fs } from '../../base/env.js';
 import { CorruptionError, IoError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';

@@ -8,7 +8,7 @@
  *   - If a segment lost unsynced records, all later segments are dropped, so that recovery yields a prefix of the writes.
  *   - If a value may have been lost, the record that points to it is recovered only if the value is readable.
  */
-import { viewOf } from '../../base/codec.js';
+import { viewOf } from '../../base/bytes/codec.js';
 import type { Env } from '../../base/env.js';
 import { CorruptionError } from '../../base/errors.js';
 import { entryKind, entrySeq, entryValueStart, KIND_VALUE_POINTER } from '../entry.js';

@@ -6,7 +6,7 @@
  * Memory is bounded. If there are too many changes, the walk lowers `upTo` to a version up to which it has all of them. Each further
  * walk then passes over the same rows again, so a caller that needs no order across keys lets the walk end at an earlier key instead.
  */
-import { compareArrays, compareBytes } from '../../base/bytes.js';
+import { compareArrays, compareBytes } from '../../base/bytes/bytes.js';
 import { KIB } from '../../base/limits.js';
 import type { KeyRange } from '../compaction/drop-rules.js';
 import { KIND_DELETE, KIND_VALUE_POINTER } from '../entry.js';

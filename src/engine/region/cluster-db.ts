@@ -4,7 +4,7 @@
  * snapshots.
  */
 import { assert } from '../../base/assert.js';
-import { detach } from '../../base/bytes.js';
+import { detach } from '../../base/bytes/bytes.js';
 import type { Env } from '../../base/env.js';
 import { CorruptionError, IoError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';

@@ -6,7 +6,7 @@
  * belong to keys and not to regions, so they need no care in a split or a merge. They are stored in one system row
  * (docs/internals/formats/cluster-rows.md).
  */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import type { CorruptionError } from '../../base/errors.js';
 import type { BatchOperation } from '../batch.js';
 import { type KeyRange, outsideOf, rangesMeet } from '../compaction/drop-rules.js';

@@ -5,7 +5,7 @@
  *
  * The caller guarantees that nothing writes to the ranges, and that their data in the memtables has been flushed.
  */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import type { Env } from '../../base/env.js';
 import type { Claims } from '../compaction/claims.js';
 import { type KeyRange, rangesMeet } from '../compaction/drop-rules.js';

@@ -1,5 +1,5 @@
 /** Exports a snapshot of key ranges part by part, so that only one part has to be in memory at a time. */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import type { KeyRange } from '../compaction/drop-rules.js';
 import type { ExportedPart, ExportedTable } from '../external/export-history.js';
 import { type TableMeta, valueLogBytes } from '../table-meta.js';

@@ -2,7 +2,7 @@
  * Passes large inputs to the jobs of one lane through a shared buffer that is reused. A message to a worker would copy each input twice,
  * and would cost a full garbage collection there.
  */
-import { copyBulk } from '../../base/bytes.js';
+import { copyBulk } from '../../base/bytes/bytes.js';
 import type { Clock, Timer } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
 

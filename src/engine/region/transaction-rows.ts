@@ -2,10 +2,10 @@
  * The encodings of the two Percolator records: the lock that a prewrite leaves on each key, and the commit record that is stored
  * with the primary key (docs/internals/formats/cluster-rows.md).
  */
-import { ByteReader } from '../../base/byte-reader.js';
-import { ByteWriter } from '../../base/byte-writer.js';
+import { ByteReader } from '../../base/bytes/byte-reader.js';
+import { ByteWriter } from '../../base/bytes/byte-writer.js';
 import { CorruptionError } from '../../base/errors.js';
-import { checkRowFormat } from '../../base/format-byte.js';
+import { checkRowFormat } from '../../base/bytes/format-byte.js';
 
 const FORMAT = 1;
 

@@ -2,7 +2,7 @@
  * The worker's side of the scrub: it verifies one file, or one slice of a value-log segment. A job opens the file itself, so it touches
  * neither the block cache nor the descriptors of the main thread.
  */
-import { viewOf } from '../../base/codec.js';
+import { viewOf } from '../../base/bytes/codec.js';
 import type { Fs } from '../../base/env.js';
 import {
   ClosedError,

@@ -11,8 +11,8 @@
  * before (searches rely on it), or 0 at a restart point.
  */
 import { assert } from '../../base/assert.js';
-import { copyBytes, sharedPrefixLength } from '../../base/bytes.js';
-import { putVarint } from '../../base/codec.js';
+import { copyBytes, sharedPrefixLength } from '../../base/bytes/bytes.js';
+import { putVarint } from '../../base/bytes/codec.js';
 import { FLAG_EXPIRY, FLAG_VERSION, NO_EXPIRY } from '../entry.js';
 import { RESTART_BYTES, RESTART_INTERVAL } from './format.js';
 

@@ -6,9 +6,9 @@
  * keyBytes[0, keyLength) is the key of the entry at entryAt. Anything else in the block is corruption:
  * `damaged` throws.
  */
-import { compareBytes, equalBytes } from '../../base/bytes.js';
-import { viewOf } from '../../base/codec.js';
-import { WASM } from '../../base/wasm.js';
+import { compareBytes, equalBytes } from '../../base/bytes/bytes.js';
+import { viewOf } from '../../base/bytes/codec.js';
+import { WASM } from '../../base/bytes/wasm.js';
 import {
   FLAG_EXPIRY,
   FLAG_VERSION,

@@ -8,7 +8,7 @@
  * A cached block is copied, so that no eviction can change the payload. Filling the cache costs a scan more than reading an
  * uncompressed block again, so only two kinds of blocks enter it: compressed ones, and those that were read alone, as by a point read.
  */
-import { copyBytes } from '../../base/bytes.js';
+import { copyBytes } from '../../base/bytes/bytes.js';
 import { KIB } from '../../base/limits.js';
 import type { BlockCache } from '../cache/block-cache.js';
 import type { BlockOwner } from '../cache/block-owner.js';

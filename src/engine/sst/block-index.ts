@@ -9,8 +9,8 @@
  *
  * Immutable after decoding; shared by all cursors of a table.
  */
-import { compareBytes, copyBytes, sharedPrefixLength } from '../../base/bytes.js';
-import { putVarint, VarintReader } from '../../base/codec.js';
+import { compareBytes, copyBytes, sharedPrefixLength } from '../../base/bytes/bytes.js';
+import { putVarint, VarintReader } from '../../base/bytes/codec.js';
 import { CorruptionError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import { BLOCK_TRAILER_BYTES } from './format.js';

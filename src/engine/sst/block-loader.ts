@@ -4,7 +4,7 @@
  *
  * Nothing changes before a read has returned, so the caller can repeat a call after any exception.
  */
-import { copyBytes } from '../../base/bytes.js';
+import { copyBytes } from '../../base/bytes/bytes.js';
 import { NokvError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
 import type { BlockCache } from '../cache/block-cache.js';

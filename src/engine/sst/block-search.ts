@@ -10,7 +10,7 @@
  * Corrupt content that a checksum let through gives SEARCH_DAMAGED or a wrong position, never a hang: `at` grows
  * with every step and reads outside the array yield undefined, which ends every loop.
  */
-import { compareBytes } from '../../base/bytes.js';
+import { compareBytes } from '../../base/bytes/bytes.js';
 import { FLAG_EXPIRY, FLAG_VERSION, KIND_MASK, NO_EXPIRY } from '../entry.js';
 import type { KeyBuffer } from '../key.js';
 import { RESTART_BYTES } from './format.js';

@@ -8,9 +8,9 @@
  * checksum of its block or of the footer.
  */
 import { assert } from '../../base/assert.js';
-import { getU64, putU64, viewOf } from '../../base/codec.js';
-import { CHECKSUM_TYPES, isChecksumType } from '../../base/checksum.js';
-import { crc32 } from '../../base/crc32.js';
+import { getU64, putU64, viewOf } from '../../base/bytes/codec.js';
+import { CHECKSUM_TYPES, isChecksumType } from '../../base/bytes/checksum.js';
+import { crc32 } from '../../base/bytes/crc32.js';
 import { CorruptionError, FormatError } from '../../base/errors.js';
 
 export const TABLE_FORMAT_VERSION = 1; // on disk, frozen
@@ -44,7 +44,7 @@ export interface BlockHandle {
 }
 
 export interface Footer {
-  /** The checksum type of the blocks (base/checksum.ts). */
+  /** The checksum type of the blocks (base/bytes/checksum.ts). */
   readonly checksumType: number;
   /** The codec of the compressed data blocks. CODEC_NONE promises that there are none. */
   readonly codec: number;

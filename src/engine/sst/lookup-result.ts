@@ -2,7 +2,7 @@
  * A reusable holder of one found entry, so that a lookup allocates nothing. `bytes[start, start + length)` is
  * the value (or value pointer), *borrowed* until the next call into the database unless `isOwned` is set.
  */
-import { detach } from '../../base/bytes.js';
+import { detach } from '../../base/bytes/bytes.js';
 
 export class LookupResult {
   /** KIND_PUT, KIND_DELETE or KIND_VALUE_POINTER; 0 before the first lookup. */

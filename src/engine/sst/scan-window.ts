@@ -1,5 +1,5 @@
 /**
- * The private memory of a forward scan. A window lies in the memory of the WebAssembly module (base/wasm.ts), where a block is verified
+ * The private memory of a forward scan. A window lies in the memory of the WebAssembly module (base/bytes/wasm.ts), where a block is verified
  * and decompressed without being copied. That memory is fixed, so it is divided into slots, which all databases of a thread share.
  *
  * A window uses a pooled buffer instead if no slot is free, if its content is larger than a slot, or if WebAssembly is unavailable.
@@ -9,7 +9,7 @@
  */
 import { INVARIANTS } from '../../base/assert.js';
 import { KIB } from '../../base/limits.js';
-import { WASM, WINDOWS_BYTES, WINDOWS_START } from '../../base/wasm.js';
+import { WASM, WINDOWS_BYTES, WINDOWS_START } from '../../base/bytes/wasm.js';
 import type { BufferPool } from '../cache/buffer-pool.js';
 
 /** The most that a scan reads at once, unless one block is larger. The data then stays in the CPU cache until it is used. */

@@ -6,8 +6,8 @@
  * One owner, used once: add*, then finish. After an error the file is garbage and the builder unusable.
  */
 import { assert } from '../../base/assert.js';
-import { compareArrays, compareBytes } from '../../base/bytes.js';
-import { checksum, newChecksumType } from '../../base/checksum.js';
+import { compareArrays, compareBytes } from '../../base/bytes/bytes.js';
+import { checksum, newChecksumType } from '../../base/bytes/checksum.js';
 import type { FsFile } from '../../base/env.js';
 import { IoError, NokvError } from '../../base/errors.js';
 import { KIB, MIB } from '../../base/limits.js';

@@ -11,7 +11,7 @@
  * A seek target must not lie in the cursor's own keyBytes, which the search overwrites. The cursor pins the table's index until
  * it is closed, even if the table drops the index meanwhile.
  */
-import { copyBytes } from '../../base/bytes.js';
+import { copyBytes } from '../../base/bytes/bytes.js';
 import { KIB } from '../../base/limits.js';
 import type { BlockCache } from '../cache/block-cache.js';
 import type { BlockOwner } from '../cache/block-owner.js';

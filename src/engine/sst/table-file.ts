@@ -2,7 +2,7 @@
  * Reading verified blocks of one table file: the only place where stored bytes become payloads. A checksum is
  * checked once, when a block enters memory.
  */
-import { checksum } from '../../base/checksum.js';
+import { checksum } from '../../base/bytes/checksum.js';
 import type { FsFile } from '../../base/env.js';
 import { CorruptionError, FormatError } from '../../base/errors.js';
 import { BATCH_BYTES_MAX } from '../../base/limits.js';

@@ -268,7 +268,7 @@ export class TableReader {
     return this.#file.file;
   }
 
-  /** The checksum type of the blocks (base/checksum.ts). */
+  /** The checksum type of the blocks (base/bytes/checksum.ts). */
   get checksumType(): number {
     return this.#footer.checksumType;
   }

@@ -4,8 +4,8 @@
  *
  *   payload = varint count, then (varint length | lower | varint length | upper | varint version | varint seq) * count
  */
-import { compareArrays } from '../../base/bytes.js';
-import { putVarint, VarintReader, varintLength } from '../../base/codec.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
+import { putVarint, VarintReader, varintLength } from '../../base/bytes/codec.js';
 import { CorruptionError } from '../../base/errors.js';
 import type { RangeTombstone } from '../range-tombstones.js';
 

@@ -2,7 +2,7 @@
  * Conflict detection: pure functions that find a concurrent write which forbids a commit. They search the recent writes and, for
  * a transaction with a `readVersion`, the stored entries. oracle.ts decides when they are called.
  */
-import { compareBytes } from '../../base/bytes.js';
+import { compareBytes } from '../../base/bytes/bytes.js';
 import type { ConflictError, ConflictReason } from '../../base/errors.js';
 import { MergingCursor } from '../iterators/merging.js';
 import { keySuccessor, userKeyOf } from '../key.js';

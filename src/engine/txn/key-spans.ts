@@ -4,7 +4,7 @@
  *
  * Bounds are not copied, so callers must not modify them.
  */
-import { compareArrays, compareBytes } from '../../base/bytes.js';
+import { compareArrays, compareBytes } from '../../base/bytes/bytes.js';
 
 /** [lower, upper) */
 export interface KeySpan {

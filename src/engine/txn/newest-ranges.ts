@@ -5,7 +5,7 @@
  *
  * Ranges and bounds are not copied, so callers must not modify them.
  */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import { firstAt, firstBehind, type KeySpan, spanOf } from './key-spans.js';
 
 /** A write of every key in [lower, upper). */

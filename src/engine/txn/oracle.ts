@@ -24,7 +24,7 @@
  * Any write to a key conflicts, whatever value it wrote, and a range delete writes every key of its range. Expiry is not a write;
  * it is evaluated at the time the transaction began. An atomic operation is resolved at the transaction's position in the log, so it
  * needs no validation unless the transaction has read its key. An update of a row that the transaction has read also evaluates expiry
- * at the time the transaction began (base/expiring-reads.ts).
+ * at the time the transaction began (base/rows/expiring-reads.ts).
  *
  * Plain reads pay nothing for this. A write pays one branch while no read-write transaction is open, and a copy of its key
  * otherwise.

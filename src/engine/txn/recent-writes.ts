@@ -14,7 +14,7 @@
  * Invariant: the table contains every write whose sequence number is above `floor`, above the number at which tracking began, and
  * above the last `forget`. That holds whether the write's group is visible, is waiting for a sync, or is later undone.
  */
-import { copyBytes, equalBytes } from '../../base/bytes.js';
+import { copyBytes, equalBytes } from '../../base/bytes/bytes.js';
 import { KIB, MIB } from '../../base/limits.js';
 import {
   entryKeyLength,

@@ -7,7 +7,7 @@
  *
  * A reservation is only advice, and the commit is validated as usual. See docs/internals/waiting.md.
  */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import type { KeyBuffer } from '../key.js';
 import type { ReservedKeys } from '../write/write-waiters.js';
 import { type KeySpan, meetsSpans, mergeSpans, spanOf } from './key-spans.js';

@@ -11,7 +11,7 @@
  *
  * A transaction is used from one thread, but is not tied to one caller: calls from several async tasks may interleave.
  */
-import { detach } from '../../base/bytes.js';
+import { detach } from '../../base/bytes/bytes.js';
 import type { Env } from '../../base/env.js';
 import {
   ClosedError,
@@ -26,7 +26,7 @@ import {
   combinedPut,
   KEEP_EXPIRY,
   updatedValue,
-} from '../../base/row-update.js';
+} from '../../base/rows/row-update.js';
 import type { AsyncPointReader } from '../async/async-point-reader.js';
 import type { BatchOperation } from '../batch.js';
 import { NO_EXPIRY } from '../entry.js';
@@ -64,7 +64,7 @@ import type { ValueMemory } from '../read/value-memory.js';
 import { LookupResult } from '../sst/lookup-result.js';
 import type { ValueLogReader } from '../vlog/reader.js';
 import { refusedCommit } from './attempts.js';
-import { EXPIRY_UNKNOWN, ExpiringReads } from '../../base/expiring-reads.js';
+import { EXPIRY_UNKNOWN, ExpiringReads } from '../../base/rows/expiring-reads.js';
 import { keyText, type PendingWrite, type Savepoint, WriteSet } from './write-set.js';
 import { ReadSet } from './read-set.js';
 import type { Reservation, ScannedRange } from './reservation.js';

@@ -12,12 +12,12 @@
  * The cursor owns the row cursor and closes it. Its buffers are valid until the next move.
  */
 import { assert } from '../../base/assert.js';
-import { compareArrays, compareBytes, detach } from '../../base/bytes.js';
+import { compareArrays, compareBytes, detach } from '../../base/bytes/bytes.js';
 import { KIND_PUT, NO_EXPIRY } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { keySuccessor } from '../key.js';
 import { EMPTY } from '../requests.js';
-import type { ExpiringReads } from '../../base/expiring-reads.js';
+import type { ExpiringReads } from '../../base/rows/expiring-reads.js';
 import { type KeySpan, spanOf } from './key-spans.js';
 import type { ReadSet, ReadSpan } from './read-set.js';
 import type { ScannedRange } from './reservation.js';

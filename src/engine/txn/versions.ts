@@ -7,7 +7,7 @@ import { encodeKey, keySuccessor } from '../key.js';
 import { KIND_DELETE, KIND_VALUE_POINTER } from '../entry.js';
 import { MergingCursor } from '../iterators/merging.js';
 import { begun, Hold, type ReadState } from '../read/read-view.js';
-import { equalBytes } from '../../base/bytes.js';
+import { equalBytes } from '../../base/bytes/bytes.js';
 import type { FamilyName } from '../options.js';
 import { checkNames, familyOf, isLimit, type Key } from '../requests.js';
 import { ScanSpan } from '../read/scan-span.js';

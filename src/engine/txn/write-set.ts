@@ -13,10 +13,10 @@
  *
  * Invariant: if #sorted is defined, it holds exactly the writes of #points, in key order.
  */
-import { compareArrays, detach } from '../../base/bytes.js';
+import { compareArrays, detach } from '../../base/bytes/bytes.js';
 import { TransactionTooLargeError } from '../../base/errors.js';
 import { BATCH_BYTES_MAX, BATCH_ENTRIES_MAX } from '../../base/limits.js';
-import { isNumberUpdate, type RowUpdate } from '../../base/row-update.js';
+import { isNumberUpdate, type RowUpdate } from '../../base/rows/row-update.js';
 import { entrySize, KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE, NO_EXPIRY } from '../entry.js';
 import { type KeyBuffer, userKeyOf } from '../key.js';
 import { EMPTY } from '../requests.js';

@@ -5,8 +5,8 @@
  *   stored value = value length u32 | piece+
  *   piece        = stored length u32 | an LZ4 block, or the bytes themselves if the stored length equals the length of the piece
  */
-import { copyBytes } from '../../base/bytes.js';
-import { readU32, writeU32 } from '../../base/codec.js';
+import { copyBytes } from '../../base/bytes/bytes.js';
+import { readU32, writeU32 } from '../../base/bytes/codec.js';
 import { KIB, VALUE_BYTES_MAX } from '../../base/limits.js';
 import { compressedBytesMax } from '../sst/compression-backoff.js';
 import { compressLz4, decompressLz4 } from '../sst/lz4.js';

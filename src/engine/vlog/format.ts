@@ -24,9 +24,9 @@
  *       20    8 version
  *       28    . encoded key, stored value
  */
-import { CHECKSUM_TYPES, isChecksumType } from '../../base/checksum.js';
-import { CHECKSUM_CRC32, crc32 } from '../../base/crc32.js';
-import { getU64, putU64, viewOf } from '../../base/codec.js';
+import { CHECKSUM_TYPES, isChecksumType } from '../../base/bytes/checksum.js';
+import { CHECKSUM_CRC32, crc32 } from '../../base/bytes/crc32.js';
+import { getU64, putU64, viewOf } from '../../base/bytes/codec.js';
 import { CorruptionError, FormatError } from '../../base/errors.js';
 
 export const VALUE_LOG_MAGIC = 'NOKVVLG1'; // on disk, frozen
@@ -49,7 +49,7 @@ export interface ValueLogHeaderInit {
 }
 
 export interface ValueLogHeader extends ValueLogHeaderInit {
-  /** The checksum type of the records (base/checksum.ts). */
+  /** The checksum type of the records (base/bytes/checksum.ts). */
   readonly checksumType: number;
 }
 

@@ -3,8 +3,8 @@
  * is verified whole, so that a wrong value is never returned: it is right, or it is an error that
  * names file and offset.
  */
-import { checksum, checksumOfParts } from '../../base/checksum.js';
-import { getU64, readU32, viewOf } from '../../base/codec.js';
+import { checksum, checksumOfParts } from '../../base/bytes/checksum.js';
+import { getU64, readU32, viewOf } from '../../base/bytes/codec.js';
 import type { Fs, FsFile } from '../../base/env.js';
 import { CorruptionError, IoError } from '../../base/errors.js';
 import { KIB, MIB } from '../../base/limits.js';

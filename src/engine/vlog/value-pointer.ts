@@ -10,7 +10,7 @@
  *
  * Invariant: a pointer reachable from the current version never names a dropped file.
  */
-import { readU32, writeU32 } from '../../base/codec.js';
+import { readU32, writeU32 } from '../../base/bytes/codec.js';
 
 export const VALUE_POINTER_SIZE = 12; // on disk, frozen
 /** The pointer of a compressed record. Its last field gives the length of the value without a read of the record. */

@@ -7,9 +7,9 @@
  * durable.
  */
 import { assert } from '../../base/assert.js';
-import { copyBytes } from '../../base/bytes.js';
-import { putU64, viewOf, writeU32 } from '../../base/codec.js';
-import { checksum, newChecksumType } from '../../base/checksum.js';
+import { copyBytes } from '../../base/bytes/bytes.js';
+import { putU64, viewOf, writeU32 } from '../../base/bytes/codec.js';
+import { checksum, newChecksumType } from '../../base/bytes/checksum.js';
 import type { Fs, FsFile } from '../../base/env.js';
 import { IoError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';

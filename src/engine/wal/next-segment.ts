@@ -7,7 +7,7 @@
  */
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
-import { syncDirectoryLater } from '../../base/sync-directory.js';
+import { syncDirectoryLater } from '../../base/files/sync-directory.js';
 import { walName } from '../files/file-names.js';
 import { manifestInit, type Tree } from '../tree.js';
 import { WalWriter } from './writer.js';

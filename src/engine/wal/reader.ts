@@ -5,7 +5,7 @@
  * Recovery: loadWal -> replayWal (entries are visited in place, in log order) -> the verdict on the tail.
  * A CorruptionError may come after entries were visited: the arena is then to be thrown away.
  */
-import { readU32 } from '../../base/codec.js';
+import { readU32 } from '../../base/bytes/codec.js';
 import type { Fs } from '../../base/env.js';
 import { CorruptionError } from '../../base/errors.js';
 import {

@@ -1,5 +1,5 @@
 /** Converts a WAL entry into the change event that a watcher receives. The event owns copies of all its bytes. */
-import type { Change, ChangeOrigin } from '../../base/change.js';
+import type { Change, ChangeOrigin } from '../../base/rows/change.js';
 import {
   entryExpiresAt,
   entryKeyLength,

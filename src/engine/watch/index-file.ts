@@ -4,7 +4,7 @@
  * and the history then starts over.
  */
 import { TextDecoder, TextEncoder } from 'node:util';
-import { crc32 } from '../../base/crc32.js';
+import { crc32 } from '../../base/bytes/crc32.js';
 import { FILE_NUMBER_MAX, SEQ_MAX } from '../../base/limits.js';
 import { LOG_BYTES_MAX } from '../../log/record-log.js';
 import { fieldsOf, ShapeError } from '../manifest/json-fields.js';

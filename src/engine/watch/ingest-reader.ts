@@ -2,8 +2,8 @@
  * Produces the change events of an ingest from its tables. For each table, the range deletes come first, and then the rows in key
  * order, with the oldest version of a key first. Rows that a range delete of the same table covers are omitted.
  */
-import type { Change } from '../../base/change.js';
-import { compareBytes, equalBytes } from '../../base/bytes.js';
+import type { Change } from '../../base/rows/change.js';
+import { compareBytes, equalBytes } from '../../base/bytes/bytes.js';
 import { SEQ_MAX } from '../../base/limits.js';
 import { KIND_DELETE, NO_EXPIRY } from '../entry.js';
 import { userKeyOf } from '../key.js';

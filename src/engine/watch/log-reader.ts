@@ -5,8 +5,8 @@
  *
  * Records from a file are verified against their checksums. Records in memory are not, because the file was written from them.
  */
-import { checksum } from '../../base/checksum.js';
-import { viewOf } from '../../base/codec.js';
+import { checksum } from '../../base/bytes/checksum.js';
+import { viewOf } from '../../base/bytes/codec.js';
 import { CorruptionError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
 import { recordHeaderCrc } from '../../log/record-log-crc.js';

@@ -4,7 +4,7 @@
  *
  * New ranges wait in a short list, which is searched linearly, until the tree is rebuilt.
  */
-import { compareArrays, compareBytes } from '../../base/bytes.js';
+import { compareArrays, compareBytes } from '../../base/bytes/bytes.js';
 
 /** A half-open range of encoded keys. */
 export interface Ranged {

@@ -1,6 +1,6 @@
 /** Implements `db.watch()`, which streams the changes to a key range from now on or after a token. */
 import { typeError } from '../../base/errors.js';
-import type { WatchOptions } from '../../base/change.js';
+import type { WatchOptions } from '../../base/rows/change.js';
 import type { FamilyName } from '../options.js';
 import type { DbParts } from '../parts.js';
 import { checkNames, familyOf, type Key, rangeOf } from '../requests.js';

@@ -4,7 +4,7 @@
  * way, a change event is built only when the consumer asks for it. A slow consumer therefore costs a few offsets in memory, plus
  * the retained segments on disk (change-history.ts).
  */
-import type { Change, Watch } from '../../base/change.js';
+import type { Change, Watch } from '../../base/rows/change.js';
 import { KIB } from '../../base/limits.js';
 import {
   entryBytes,

@@ -5,7 +5,7 @@
  * The memtable is reference-counted. Its arena returns to the pool once it is flushed and the last cursor over it is closed.
  */
 import { assert } from '../../base/assert.js';
-import { detach } from '../../base/bytes.js';
+import { detach } from '../../base/bytes/bytes.js';
 import type { ArenaPool } from '../memtable/arena-pool.js';
 import type { Memtable } from '../memtable/memtable.js';
 import { RangeTombstones } from '../range-tombstones.js';

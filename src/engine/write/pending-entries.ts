@@ -2,7 +2,7 @@
  * Finds the newest entry of a key among the write groups that are not visible yet (write-queue.ts). Their entries lie in a memtable's
  * arena, but are not in its index. A group is indexed on its first lookup, so writes pay nothing while no update or condition needs one.
  */
-import { compareBytes } from '../../base/bytes.js';
+import { compareBytes } from '../../base/bytes/bytes.js';
 import {
   entryBytes,
   entryExpiresAt,

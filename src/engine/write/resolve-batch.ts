@@ -1,5 +1,5 @@
 /**
- * Checks the conditions of a batch, and resolves its updates (base/row-update.ts) into plain puts. The write queue calls this once there
+ * Checks the conditions of a batch, and resolves its updates (base/rows/row-update.ts) into plain puts. The write queue calls this once there
  * is room for the batch, immediately before it encodes it, so these batches take effect in the order of their calls like all others.
  *
  * A condition sees the writes that are not visible yet, and then the visible rows. An update first sees the earlier operations of its
@@ -9,10 +9,10 @@
  * A batch never outlives a write that it has seen. A write in the open group fails together with the batch, which joins that group.
  * A write in an earlier group can only fail with the whole queue.
  */
-import { compareArrays, compareBytes } from '../../base/bytes.js';
+import { compareArrays, compareBytes } from '../../base/bytes/bytes.js';
 import { ClosedError } from '../../base/errors.js';
 import { SEQ_MAX } from '../../base/limits.js';
-import { isNumberUpdate, updatedValue } from '../../base/row-update.js';
+import { isNumberUpdate, updatedValue } from '../../base/rows/row-update.js';
 import { type BatchOperation, hasUpdate, type PendingGroups, type RowCondition } from '../batch.js';
 import { KIND_PUT, KIND_RANGE_DELETE, KIND_VALUE_POINTER, NO_EXPIRY } from '../entry.js';
 import { encodeKey, type KeyBuffer } from '../key.js';

@@ -2,7 +2,7 @@
  * Decides whether a value is stored inline in the tree or in the value log: by the first matching ValuePolicy, else by the
  * threshold.
  */
-import { compareBytes } from '../../base/bytes.js';
+import { compareBytes } from '../../base/bytes/bytes.js';
 import { FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_WRITE, KeyBuffer } from '../key.js';
 import type { FamilyName, Options, ValuePolicy } from '../options.js';
 

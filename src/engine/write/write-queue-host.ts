@@ -1,5 +1,5 @@
 /** The types around the write queue (write-queue.ts): what it needs from the database, its stalled writes and its counters. */
-import { DurationHistogram } from '../../base/duration-histogram.js';
+import { DurationHistogram } from '../../base/time/duration-histogram.js';
 import type { FormatGate } from './format-gate.js';
 import type { KeyBuffer } from '../key.js';
 import type { LoggedMemtable } from './logged-memtable.js';

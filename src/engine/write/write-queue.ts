@@ -18,11 +18,11 @@
  *
  * The queue runs on one thread, and everything except the sync itself is synchronous.
  */
-import { copyBytes, detach } from '../../base/bytes.js';
+import { copyBytes, detach } from '../../base/bytes/bytes.js';
 import type { Clock } from '../../base/env.js';
 import { ReadOnlyError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
-import { runSoon } from '../../base/microtask.js';
+import { runSoon } from '../../base/time/microtask.js';
 import {
   type BatchGuard,
   batchBytesMost,

@@ -59,7 +59,7 @@ export interface DirectoryLockOptions {
 
 /**
  * Takes the lock. @throws LockedError if it is held. If the holder's liveness is not known yet, the details have `retryMs`, after
- * which the call should be repeated (base/patient-lock.ts). IoError (op lock) if the directory is not writable.
+ * which the call should be repeated (base/files/patient-lock.ts). IoError (op lock) if the directory is not writable.
  */
 export function takeDirectoryLock(
   directory: string,

@@ -8,7 +8,7 @@
 import { posix } from 'node:path';
 import type { Clock, DirectoryLock, FileStat, Fs, FsFile, OpenMode } from '../../base/env.js';
 import { IoError } from '../../base/errors.js';
-import { syncDirectoryLater } from '../../base/sync-directory.js';
+import { syncDirectoryLater } from '../../base/files/sync-directory.js';
 import { sortNames } from '../names.js';
 import { type FileContent, MemoryFile } from './memory-file.js';
 

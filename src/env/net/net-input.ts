@@ -2,7 +2,7 @@
  * The read buffer that all sockets share, which is safe because each read is consumed before the next begins. The data is copied
  * into slabs. That is cheaper than one allocation per read, and an idle connection holds no memory.
  */
-import { bufferOver } from '../../base/bytes.js';
+import { bufferOver } from '../../base/bytes/bytes.js';
 
 /** The maximum size of one read. */
 const READ_BYTES = 64 * 1024;

@@ -3,7 +3,7 @@
  * the request and the server's answer, which may quote the credentials.
  */
 import { NokvError, type NokvErrorCode } from '../../base/errors.js';
-import { HIDDEN } from '../../base/secrets.js';
+import { HIDDEN } from '../../base/text/secrets.js';
 import type { S3Settings } from './s3-settings.js';
 
 export interface S3Failure {

@@ -8,7 +8,7 @@
 import type { JobEnv, Log, LogFields, LogLevel, Timer } from '../../base/env.js';
 import { errorToPlain } from '../../base/errors.js';
 import type { PlainError } from '../../base/errors.js';
-import { isLogged } from '../../base/log-line.js';
+import { isLogged } from '../../base/text/log-line.js';
 
 /** workerData of a job worker. */
 export interface JobWorkerData {

@@ -24,7 +24,7 @@ import { isInRange } from '../../engine/key-range.js';
 import type { OpenedStore } from '../../raftstore/lifecycle/open-store.js';
 import type { Peer } from '../../raftstore/peer.js';
 import { WAITS_TO_BE_ADDED } from '../../raftstore/region/bootstrap-agreement.js';
-import { wallMsOf } from '../../raftstore/region/timestamp.js';
+import { wallMsOf } from '../../base/time/timestamp.js';
 import { latestTimestampOf, SKEW_MS_MAX } from '../../raftstore/request-checks.js';
 import { EXPIRED, found, refused, refusedFor, type Reply } from '../../raftstore/responses.js';
 import type { AccessCall } from '../../rpc/messages/access.js';

@@ -4,7 +4,7 @@
  */
 import { CATALOG_KEY } from '../../auth/catalog-codec.js';
 import type { KeySet, Permissions } from '../../auth/permissions.js';
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import {
   FAMILY_DEFAULT,
   FAMILY_LOCK,

@@ -1,5 +1,5 @@
 /** Reads the settings of one PD member from a topology file. */
-import { parseBytes } from '../../base/byte-size.js';
+import { parseBytes } from '../../base/text/byte-size.js';
 import { NokvError } from '../../base/errors.js';
 import { resolvePd, type Scope } from '../../config/topology.js';
 import { readTopology } from '../../config/topology-file.js';

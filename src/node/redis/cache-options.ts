@@ -1,5 +1,5 @@
 /** Checks the flags --maxmemory and --maxmemory-policy. */
-import { parseBytes } from '../../base/byte-size.js';
+import { parseBytes } from '../../base/text/byte-size.js';
 import { NokvError } from '../../base/errors.js';
 import { type CacheOptions, EVICTION_POLICIES, parsePolicy } from '../../redis/cache/settings.js';
 import { parseSize } from '../../redis/setting.js';

@@ -13,7 +13,7 @@ import type {
   TlsMaterial,
 } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
-import { decodeText } from '../../base/text.js';
+import { decodeText } from '../../base/text/text.js';
 import { loadTls } from '../../config/tls-files.js';
 import { tlsStats } from '../../config/tls-stats.js';
 import { openAuditFile } from '../../env/audit-file.js';

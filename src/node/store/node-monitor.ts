@@ -3,7 +3,7 @@
  * certificates.
  */
 import type { Env, Timer } from '../../base/env.js';
-import { redactedCopy } from '../../base/redacted-copy.js';
+import { redactedCopy } from '../../base/text/redacted-copy.js';
 import { PACKAGE_VERSION } from '../../base/version.js';
 import type { NodeTls, TlsFiles } from '../../config/tls-files.js';
 import { type TlsStats, tlsStats } from '../../config/tls-stats.js';

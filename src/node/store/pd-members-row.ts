@@ -1,10 +1,10 @@
 /** The PD members that a store has learned, as a row of the system family (docs/internals/formats/cluster-rows.md). */
-import { ByteReader } from '../../base/byte-reader.js';
-import { ByteWriter } from '../../base/byte-writer.js';
-import { equalBytes } from '../../base/bytes.js';
+import { ByteReader } from '../../base/bytes/byte-reader.js';
+import { ByteWriter } from '../../base/bytes/byte-writer.js';
+import { equalBytes } from '../../base/bytes/bytes.js';
 import type { Log } from '../../base/env.js';
 import { CorruptionError, hasCode, NokvError } from '../../base/errors.js';
-import { checkRowFormat } from '../../base/format-byte.js';
+import { checkRowFormat } from '../../base/bytes/format-byte.js';
 import { FAMILY_SYSTEM } from '../../engine/key.js';
 import type { MemberMemory } from '../../pd/link/pd-members.js';
 import { systemPut } from '../../raftstore/system-rows.js';

@@ -1,7 +1,7 @@
 /** Turns the workdir of a stopped store into that of a store without replicas, which the leaders of its regions then fill again. */
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
-import { lockPatiently } from '../../base/patient-lock.js';
+import { lockPatiently } from '../../base/files/patient-lock.js';
 import type { ClusterAdmin } from '../../client/admin/cluster-admin.js';
 import { ClusterStatus } from '../../client/admin/cluster-status.js';
 import { needOf } from '../../client/admin/survival.js';

@@ -7,8 +7,8 @@
  */
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
-import { readableKey } from '../../base/escaped-text.js';
-import type { SweepLimits } from '../../base/sweep-limits.js';
+import { readableKey } from '../../base/text/escaped-text.js';
+import type { SweepLimits } from '../../raftstore/scrub/sweep-limits.js';
 import type { AdminSession } from '../../client/admin/admin-session.js';
 import { digestText } from '../../engine/digest/row-digest.js';
 import { ROW_FAMILIES } from '../../engine/key.js';

@@ -6,7 +6,7 @@
  * than ROWS_MAX. The history therefore takes at most about SPANS_MAX * ROWS_MAX * (16 + KEY_BYTES_MAX) bytes plus overhead, or 15
  * MB. Most spans have the same boundaries and share them, which makes 2 MB typical.
  */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import type { Clock } from '../../base/env.js';
 import type { Traffic } from '../../rpc/messages/status.js';
 import type { KnownRoute } from '../routes.js';

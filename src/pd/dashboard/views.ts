@@ -1,5 +1,5 @@
 /** Builds the data of PD's dashboard page, which is served as JSON. Keys are formatted for display, and long keys are truncated. */
-import { readableKey } from '../../base/escaped-text.js';
+import { readableKey } from '../../base/text/escaped-text.js';
 import type { Clock } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { alarmTexts } from '../../rpc/messages/alarm-text.js';

@@ -6,7 +6,7 @@
  */
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
-import { wallMsOf } from '../../raftstore/region/timestamp.js';
+import { wallMsOf } from '../../base/time/timestamp.js';
 import type { TimeSource } from '../../raftstore/time/region-clock.js';
 import type { RegionStatus, ReportedStatus } from '../../rpc/messages/status.js';
 import { DurableBound } from './durable-bound.js';

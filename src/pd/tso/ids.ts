@@ -3,7 +3,7 @@
  * write into topology files, and skip every id that is reported as in use.
  */
 import { NokvError } from '../../base/errors.js';
-import { EPOCH_MS } from '../../raftstore/region/timestamp.js';
+import { EPOCH_MS } from '../../base/time/timestamp.js';
 
 const FIRST_ID = 1_000_000;
 /** The most ids that one request may allocate. */

@@ -2,9 +2,9 @@
  * The start of a PD that has no stored bounds for timestamps and ids. It cannot tell a new cluster from one whose PD lost all its disks. So
  * it gives out nothing until the leaders of regions that cover all keys have reported, and then continues above everything in the reports.
  */
-import { readableKey } from '../../base/escaped-text.js';
-import { compareArrays } from '../../base/bytes.js';
-import { timestampOf, TIME_MS_MAX } from '../../raftstore/region/timestamp.js';
+import { readableKey } from '../../base/text/escaped-text.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
+import { timestampOf, TIME_MS_MAX } from '../../base/time/timestamp.js';
 import type { RegionStatus, ReportedStatus } from '../../rpc/messages/status.js';
 import type { KnownRoute } from '../routes.js';
 

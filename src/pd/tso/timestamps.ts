@@ -9,7 +9,7 @@
  * the timestamps, they advance with the monotonic clock.
  */
 import { BusyError, NokvError } from '../../base/errors.js';
-import { EPOCH_MS, timestampOf, wallMsOf } from '../../raftstore/region/timestamp.js';
+import { EPOCH_MS, timestampOf, wallMsOf } from '../../base/time/timestamp.js';
 import { RegionClock, type TimeSource } from '../../raftstore/time/region-clock.js';
 
 /** A request for consecutive timestamps. */

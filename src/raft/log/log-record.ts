@@ -12,8 +12,8 @@
  *
  *   hard state = term , vote , commit           entries = count , first index , (type u8 , term , length , bytes)*
  */
-import { ByteReader } from '../../base/byte-reader.js';
-import type { ByteWriter } from '../../base/byte-writer.js';
+import { ByteReader } from '../../base/bytes/byte-reader.js';
+import type { ByteWriter } from '../../base/bytes/byte-writer.js';
 import { CorruptionError } from '../../base/errors.js';
 import { Entry, type EntryType, HardState, NO_DATA } from '../core/index.js';
 

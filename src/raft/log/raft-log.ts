@@ -10,9 +10,9 @@
  * Invariant: every entry in a RegionLog is either written or part of the record being built.
  */
 import { assert } from '../../base/assert.js';
-import { ByteWriter } from '../../base/byte-writer.js';
-import { checksum } from '../../base/checksum.js';
-import { viewOf } from '../../base/codec.js';
+import { ByteWriter } from '../../base/bytes/byte-writer.js';
+import { checksum } from '../../base/bytes/checksum.js';
+import { viewOf } from '../../base/bytes/codec.js';
 import type { Env, FsFile } from '../../base/env.js';
 import { CorruptionError, NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';

@@ -18,7 +18,7 @@
  * applied. After a minute it asks the leader to advance that version; merge.ts implements this together with the rollback of merges.
  */
 import type { Env, Timer } from '../../base/env.js';
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
@@ -27,7 +27,7 @@ import type { Call, Request, RpcResponse } from '../../rpc/messages/calls.js';
 import type { Pd } from '../../rpc/messages/pd.js';
 import type { NodeStatus } from '../../rpc/messages/status.js';
 import type { Peer } from '../peer.js';
-import { containsKey } from '../region/contains.js';
+import { containsKey } from '../../base/key-range.js';
 import { assignsOwnTimestamps, type RegionDependency } from '../region/metadata.js';
 import { chooseSplitKey, OVERLOAD_MAX } from '../region/split-key.js';
 import type { Regions } from '../regions.js';

@@ -1,5 +1,5 @@
 /** Cuts a list of changes into the page that a changefeed response carries. */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import {
   CHANGE_COST,
   type ChangedRow,

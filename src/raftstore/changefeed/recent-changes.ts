@@ -1,5 +1,5 @@
 /** An in-memory cache of a region's latest changes for its watchers. A new leader rebuilds it from the Raft log. */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import type { BatchOperation } from '../../engine/batch.js';
 import { KIND_PUT } from '../../engine/entry.js';
 import { ROW_FAMILIES } from '../../engine/key.js';

@@ -29,7 +29,7 @@ import type { RowRange } from '../../rpc/messages/kv.js';
 import type { RegionLog } from '../../raft/log/region-log.js';
 import type { RegionEntry } from '../region/entry.js';
 import type { RegionMeta } from '../region/metadata.js';
-import { TIMESTAMP_MIN, wallMsOf } from '../region/timestamp.js';
+import { TIMESTAMP_MIN, wallMsOf } from '../../base/time/timestamp.js';
 import {
   found as foundReply,
   NOT_LEADER,

@@ -3,7 +3,7 @@
  * such scan at a time for all its regions. It keeps the last result for a few seconds, because the watcher fetches it in several
  * pages. One pass collects a bounded amount of changes, so a watcher that is far behind in a large region causes several passes.
  */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import type { Clock, Timer } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';

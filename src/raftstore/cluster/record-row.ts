@@ -2,10 +2,10 @@
  * A node's copy of the cluster record, as a row of the system family (docs/internals/formats/cluster-rows.md). Builds of protocol version 3
  * never read this row, so a node can go back to one of them while the cluster version is 1.
  */
-import { ByteReader } from '../../base/byte-reader.js';
-import { ByteWriter } from '../../base/byte-writer.js';
+import { ByteReader } from '../../base/bytes/byte-reader.js';
+import { ByteWriter } from '../../base/bytes/byte-writer.js';
 import { CorruptionError } from '../../base/errors.js';
-import { checkRowFormat } from '../../base/format-byte.js';
+import { checkRowFormat } from '../../base/bytes/format-byte.js';
 import {
   CLUSTER_VERSION_MAX,
   type ClusterRecord,

@@ -4,7 +4,7 @@ import { ABORTED } from '../../engine/async/async-read.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import type { ExecuteCall } from '../../rpc/messages/execute.js';
 import type { FoundValue, RowOperation, Unchanged } from '../../rpc/messages/kv.js';
-import { containsKey } from '../region/contains.js';
+import { containsKey } from '../../base/key-range.js';
 import type { RegionMeta } from '../region/metadata.js';
 import type { TrafficMeter } from '../status/traffic-meter.js';
 import type { NodeClocks } from '../time/node-clocks.js';

@@ -19,7 +19,7 @@ import type { DiskSpace } from '../fitness/disk-space.js';
 import { CLOCK_LAG_MS_MAX, type RegionReader, TIME_UNKNOWN } from '../read/region-reader.js';
 import { spanHolds } from '../region/ingest.js';
 import type { RegionMeta } from '../region/metadata.js';
-import { wallMsOf } from '../region/timestamp.js';
+import { wallMsOf } from '../../base/time/timestamp.js';
 import { rowName } from '../row-name.js';
 import { shiftExpiry } from '../time/wall-times.js';
 import { keyLocked, type LockView } from '../txn/lock-view.js';

@@ -11,7 +11,7 @@ import { KIND_PUT } from '../../engine/entry.js';
 import { unreadableFileOf } from '../../engine/inspect/bad-sectors.js';
 import { encodeKey, FAMILY_DEFAULT, keySuccessor } from '../../engine/key.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
-import { containsKey } from '../region/contains.js';
+import { containsKey } from '../../base/key-range.js';
 import type { Ingest, ValueIngest } from '../region/ingest.js';
 import type { RegionMeta } from '../region/metadata.js';
 

@@ -5,7 +5,7 @@
  * A value that is too large for an entry arrives in pieces. Each piece is one version of the row's own key in FAMILY_PIECES, so all pieces
  * stay with that key through splits, merges and Raft snapshots. They are readable until the safe point passes them.
  */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import { NokvError } from '../../base/errors.js';
 import { VALUE_BYTES_MAX } from '../../base/limits.js';
 import { AMPLE_MEMORY } from '../../base/memory-size.js';

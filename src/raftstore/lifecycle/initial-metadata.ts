@@ -2,7 +2,7 @@
 import type { BatchOperation } from '../../engine/batch.js';
 import { BLANK_RECORD, CLUSTER_VERSION_MIN } from '../../rpc/messages/cluster-record.js';
 import { ConfState } from '../../raft/core/index.js';
-import type { InitialRegion } from '../region/initial-regions.js';
+import type { InitialRegion } from '../../rpc/initial-regions.js';
 import type { IdSet } from '../region/bootstrap-agreement.js';
 import { encodeRecordRow, RECORD_KEY, type RecordRow } from '../cluster/record-row.js';
 import {

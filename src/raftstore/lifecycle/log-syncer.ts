@@ -2,7 +2,7 @@
  * Group commit for the Raft log. The syncer runs one sync at a time, and holds back the responses of the peers until the log
  * record that they depend on is durable. A peer must not acknowledge a vote or an entry before that.
  */
-import { DurationHistogram } from '../../base/duration-histogram.js';
+import { DurationHistogram } from '../../base/time/duration-histogram.js';
 import type { Clock } from '../../base/env.js';
 import type { Message } from '../../raft/core/index.js';
 import type { RaftLog } from '../../raft/log/raft-log.js';

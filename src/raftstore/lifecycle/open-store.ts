@@ -22,7 +22,7 @@ import {
 import type { OpenOptions } from '../../engine/options.js';
 import type { Transport } from '../../rpc/services.js';
 import { DEFAULT_RAFT_LOG_OPTIONS, RaftLog, type RaftLogOptions } from '../../raft/log/raft-log.js';
-import { type InitialRegion, regionsOfStore, wholeRegion } from '../region/initial-regions.js';
+import { type InitialRegion, regionsOfStore, wholeRegion } from '../../rpc/initial-regions.js';
 import {
   decodeLogRow,
   decodeStoreRow,
@@ -39,7 +39,7 @@ import type { Regions } from '../regions.js';
 import { withRejoinHint } from '../repair/corrupt-store.js';
 import type { StoreOptions } from '../store-components.js';
 import { Store } from '../store.js';
-import { isStrayName } from '../../base/stray-names.js';
+import { isStrayName } from '../../base/files/stray-names.js';
 
 export interface OpenStoreOptions extends StoreOptions {
   /** The store ids of the replicas of a cluster that starts with a single region. */

@@ -5,11 +5,11 @@
  * entry writes outside a live region or one that is still being destroyed, and because a snapshot for an overlapping range waits until
  * the deletion has finished.
  */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import type { Log } from '../../base/env.js';
 import { hasCode } from '../../base/errors.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
-import { overlaps, type Range } from '../region/contains.js';
+import { overlaps, type Range } from '../../base/key-range.js';
 import { WAITS_TO_BE_ADDED } from '../region/bootstrap-agreement.js';
 import type { Regions } from '../regions.js';
 

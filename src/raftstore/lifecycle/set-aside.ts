@@ -4,8 +4,8 @@
  */
 import type { Fs } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
-import { shellWord } from '../../base/shell-word.js';
-import { isStrayName } from '../../base/stray-names.js';
+import { shellWord } from '../../base/text/shell-word.js';
+import { isStrayName } from '../../base/files/stray-names.js';
 import { LOCK_NAME, MODE_NAME } from '../../engine/files/file-names.js';
 import { makeDurableDirectory } from '../../engine/files/durable-directory.js';
 import { readMode, writeMode } from '../../engine/files/mode-file.js';

@@ -1,5 +1,5 @@
 /** The part of a backup call that one region serves. The read queue admits the call like a scan, and the engine then reads the table. */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import { NokvError } from '../../base/errors.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { BACKUP_BYTES_MAX, type BackupCall } from '../../rpc/messages/backup.js';

@@ -3,7 +3,7 @@ import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { encodeKey } from '../../engine/key.js';
 import { estimateRange } from '../../engine/read/range-estimate.js';
 import type { EstimateCall } from '../../rpc/messages/kv.js';
-import { containsRange } from '../region/contains.js';
+import { containsRange } from '../../base/key-range.js';
 import { found, NOT_LEADER, refusedFor, type Reply } from '../responses.js';
 import type { Peer } from '../peer.js';
 import { checkKeyInRegion } from '../region-checks.js';

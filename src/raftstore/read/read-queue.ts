@@ -33,10 +33,10 @@ import type { ValidateCall } from '../../rpc/messages/txn.js';
 import type { ReadState } from '../../raft/core/index.js';
 import type { ExecutionHost } from '../execute/call-rows.js';
 import { ReadRows } from '../execute/read-rows.js';
-import { containsRead } from '../region/contains.js';
+import { containsRead } from '../../base/key-range.js';
 import { spannedSeveralRegions } from '../region/merge.js';
 import type { RegionMeta } from '../region/metadata.js';
-import { timestampOf, wallMsOf } from '../region/timestamp.js';
+import { timestampOf, wallMsOf } from '../../base/time/timestamp.js';
 import { checkNotLost } from '../repair/lost-rows.js';
 import {
   EXPIRED,

@@ -2,7 +2,7 @@
  * Decides whether the leader may serve a read now. The region must be able to provide the snapshot, no transaction may hold a
  * lock that could commit into the snapshot, and no entry in flight may write into it.
  */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import type { BatchOperation } from '../../engine/batch.js';
 import type {
   GetCall,
@@ -14,7 +14,7 @@ import type {
 import type { RowKey, ValidateCall } from '../../rpc/messages/txn.js';
 import { spanHolds, spanMeets } from '../region/ingest.js';
 import type { RegionMeta } from '../region/metadata.js';
-import { wallMsOf } from '../region/timestamp.js';
+import { wallMsOf } from '../../base/time/timestamp.js';
 import { keyLocked } from '../txn/lock-view.js';
 import type { Proposal, Proposals } from '../write/proposals.js';
 import type { HeldLock, LockTable } from '../txn/lock-table.js';

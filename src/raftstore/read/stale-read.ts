@@ -1,7 +1,7 @@
 /** Stale reads: converts a time in the past into the MVCC snapshot of that time. */
 import { NokvError } from '../../base/errors.js';
 import type { ReadSnapshot } from '../../rpc/messages/kv.js';
-import { lastTimestampOf } from '../region/timestamp.js';
+import { lastTimestampOf } from '../../base/time/timestamp.js';
 import { type ReadTimes, TIME_UNKNOWN } from './region-reader.js';
 
 /**

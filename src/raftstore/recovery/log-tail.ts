@@ -6,7 +6,7 @@
  * Here a configuration change has no effect, and a split or merge counts only if an entry with a later epoch version follows. That proves
  * the commit, because a leader proposes nothing else while it changes its range. Without such an entry, no write depends on the change.
  */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import { decodeEntryChange, type Entry } from '../../raft/core/index.js';
 import type { RegionLog } from '../../raft/log/region-log.js';
 import type { RangeCopy } from '../../rpc/messages/recover.js';

@@ -1,5 +1,5 @@
 /** Checks a `rebuild` step, and computes the metadata and the commit records that it writes. Pure. */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import { NokvError } from '../../base/errors.js';
 import { KEY_BYTES_MAX } from '../../base/limits.js';
 import { ConfState } from '../../raft/core/index.js';
@@ -7,10 +7,10 @@ import { isAddress } from '../../rpc/address.js';
 import type { RebuildStep, RebuiltRegion } from '../../rpc/messages/recover.js';
 import { PD_REGION } from '../../rpc/pd-region.js';
 import { emptyRegion } from '../lifecycle/initial-metadata.js';
-import { containsKey, overlaps } from '../region/contains.js';
+import { containsKey, overlaps } from '../../base/key-range.js';
 import { MERGED_MAX } from '../region/merge.js';
 import { drawPeerId, type RegionMeta } from '../region/metadata.js';
-import { timestampOf, TIME_MS_MAX, wallMsOf } from '../region/timestamp.js';
+import { timestampOf, TIME_MS_MAX, wallMsOf } from '../../base/time/timestamp.js';
 import { checkTransaction } from '../write/write-evaluator.js';
 import type { LogTail } from './log-tail.js';
 

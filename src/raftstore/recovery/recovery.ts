@@ -25,7 +25,7 @@ import type { Destroyer } from '../lifecycle/destroy.js';
 import { regionPut } from '../lifecycle/initial-metadata.js';
 import { gapsBetween, type OrphanedDataCleaner } from '../lifecycle/orphaned-data.js';
 import type { Peer } from '../peer.js';
-import { containsRange, overlaps } from '../region/contains.js';
+import { containsRange, overlaps } from '../../base/key-range.js';
 import type { RegionMeta } from '../region/metadata.js';
 import type { Regions } from '../regions.js';
 import { found, refusedFor, type Reply } from '../responses.js';

@@ -5,8 +5,8 @@
  * The context lists all peers with their stores and addresses, and the peers that are being removed. So every replica can reach
  * all peers, and a new leader can finish a replacement that its predecessor started.
  */
-import { ByteReader } from '../../base/byte-reader.js';
-import { ByteWriter } from '../../base/byte-writer.js';
+import { ByteReader } from '../../base/bytes/byte-reader.js';
+import { ByteWriter } from '../../base/bytes/byte-writer.js';
 import { RaftError } from '../../base/errors.js';
 import type { AnyConfChange, ConfState } from '../../raft/core/index.js';
 import { readLeaving, type RegionMeta, writeLeaving } from './metadata.js';

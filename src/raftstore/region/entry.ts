@@ -9,8 +9,8 @@
  *
  * A replica that meets an unknown format or kind stops. It never skips the entry.
  */
-import { ByteReader } from '../../base/byte-reader.js';
-import { ByteWriter } from '../../base/byte-writer.js';
+import { ByteReader } from '../../base/bytes/byte-reader.js';
+import { ByteWriter } from '../../base/bytes/byte-writer.js';
 import { CorruptionError, FormatError } from '../../base/errors.js';
 import type { BatchOperation } from '../../engine/batch.js';
 import { KIND_DELETE, KIND_PUT } from '../../engine/entry.js';

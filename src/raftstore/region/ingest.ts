@@ -1,7 +1,7 @@
 /** The part of a Raft entry that ingests rows at the entry's version, and its encoding (docs/internals/formats/cluster-rows.md). */
-import type { ByteReader } from '../../base/byte-reader.js';
-import type { ByteWriter } from '../../base/byte-writer.js';
-import { compareArrays } from '../../base/bytes.js';
+import type { ByteReader } from '../../base/bytes/byte-reader.js';
+import type { ByteWriter } from '../../base/bytes/byte-writer.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import type { RegionMeta } from './metadata.js';
 
 /** The keys of one column family from `first` to `last`, both inclusive. */

@@ -1,7 +1,7 @@
 /** Assertions on region metadata. A failure is a bug of the store, which stops rather than serve or replicate wrong data. */
 import { assert } from '../../base/assert.js';
-import { compareArrays } from '../../base/bytes.js';
-import { containsRange, overlaps, type Range } from './contains.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
+import { containsRange, overlaps, type Range } from '../../base/key-range.js';
 import type { RegionMeta } from './metadata.js';
 
 const FIRST_KEY = new Uint8Array(0);

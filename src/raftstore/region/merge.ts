@@ -10,8 +10,8 @@
  * The target can commit only at the epoch version that the prepare recorded. A store that sees the target at a later version, and
  * still has the source, therefore knows that the commit will never happen.
  */
-import { compareArrays } from '../../base/bytes.js';
-import { WHOLE_REGION } from './initial-regions.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
+import { WHOLE_REGION } from '../../rpc/initial-regions.js';
 import type { MergedRegion, ParentRegion, RefusedTimestamps, RegionMeta } from './metadata.js';
 import { PARENTS_MAX } from './split.js';
 

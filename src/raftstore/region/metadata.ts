@@ -9,10 +9,10 @@
  *   gone     It was removed or merged away, and is being destroyed. No delayed message can revive it.
  *   waiting  It has a peer id, and waits to be added to an existing region or to be created by a split.
  */
-import { ByteReader } from '../../base/byte-reader.js';
-import { ByteWriter } from '../../base/byte-writer.js';
+import { ByteReader } from '../../base/bytes/byte-reader.js';
+import { ByteWriter } from '../../base/bytes/byte-writer.js';
 import { CorruptionError } from '../../base/errors.js';
-import { checkRowFormat } from '../../base/format-byte.js';
+import { checkRowFormat } from '../../base/bytes/format-byte.js';
 import { ConfState } from '../../raft/core/index.js';
 
 export type RegionState = 'empty' | 'live' | 'gone' | 'waiting';

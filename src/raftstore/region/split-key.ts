@@ -10,8 +10,8 @@
  * `OVERLOAD_MAX` times its limit. A group that already spans regions has nothing to lose, so a large key space under one prefix
  * waits only for its first split. Locality affects only speed, never correctness.
  */
-import { compareArrays } from '../../base/bytes.js';
-import type { Range } from './contains.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
+import type { Range } from '../../base/key-range.js';
 
 /** A region may reach this multiple of its limit to keep a key group together. */
 export const OVERLOAD_MAX = 4;

@@ -2,10 +2,10 @@
  * The keys and encodings of the store-wide system rows: the store's identity, the synced position of its Raft log, and its time
  * offset (docs/internals/formats/cluster-rows.md). They are in the system family, which user scans never see.
  */
-import { ByteReader } from '../../base/byte-reader.js';
-import { ByteWriter } from '../../base/byte-writer.js';
+import { ByteReader } from '../../base/bytes/byte-reader.js';
+import { ByteWriter } from '../../base/bytes/byte-writer.js';
 import { CorruptionError } from '../../base/errors.js';
-import { checkRowFormat } from '../../base/format-byte.js';
+import { checkRowFormat } from '../../base/bytes/format-byte.js';
 import type { LogPosition } from '../../log/record-log.js';
 
 const utf8 = new TextEncoder();

@@ -9,7 +9,7 @@
  */
 import type { NodeStatus, RegionStatus } from '../../rpc/messages/status.js';
 import type { Peer } from '../peer.js';
-import { containsKey } from '../region/contains.js';
+import { containsKey } from '../../base/key-range.js';
 import type { RepairHost } from './repair-host.js';
 
 /** The removal query is cheaper, so it gets this many election timeouts to settle the matter first. */

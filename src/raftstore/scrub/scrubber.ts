@@ -4,7 +4,7 @@
  */
 import type { Env } from '../../base/env.js';
 import type { CorruptionError } from '../../base/errors.js';
-import type { SweepLimits } from '../../base/sweep-limits.js';
+import type { SweepLimits } from './sweep-limits.js';
 import type { FileScrub, ScrubFile } from '../../engine/scrub/file-scrub.js';
 import { MAGIC_RAFT } from '../../log/record-log.js';
 import type { RaftLog } from '../../raft/log/raft-log.js';

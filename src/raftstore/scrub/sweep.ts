@@ -6,7 +6,7 @@
  */
 import type { Clock } from '../../base/env.js';
 import { ClosedError } from '../../base/errors.js';
-import type { SweepLimits } from '../../base/sweep-limits.js';
+import type { SweepLimits } from './sweep-limits.js';
 
 const SLOTS = 64;
 /** A node that has just started has more urgent work. */

@@ -14,7 +14,7 @@ import type { Failpoints } from '../../base/failpoints.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { LossRefusedError, type QuarantinedFile } from '../../engine/region/salvager.js';
 import { hasValueOf } from '../ingest/apply-ingest.js';
-import { containsRange } from '../region/contains.js';
+import { containsRange } from '../../base/key-range.js';
 import { assertAdvances } from '../region/invariants.js';
 import type { RegionMeta } from '../region/metadata.js';
 import type { Destroyer } from '../lifecycle/destroy.js';

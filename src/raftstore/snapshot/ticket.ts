@@ -2,8 +2,8 @@
  * The payload of a Raft snapshot message. It carries no data: only a random ticket with which the follower pulls the tables,
  * the region metadata at the snapshot's index, and the sender's floor if the metadata is below it.
  */
-import { ByteReader } from '../../base/byte-reader.js';
-import { ByteWriter } from '../../base/byte-writer.js';
+import { ByteReader } from '../../base/bytes/byte-reader.js';
+import { ByteWriter } from '../../base/bytes/byte-writer.js';
 import { RaftError } from '../../base/errors.js';
 import { decodeRegionMeta, encodeRegionMeta, type RegionMeta } from '../region/metadata.js';
 

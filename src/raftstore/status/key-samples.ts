@@ -1,6 +1,6 @@
 /** A sample of the keys in recent requests. A load-based split uses it to find a key that divides the traffic of a region. */
-import { compareArrays } from '../../base/bytes.js';
-import { containsKey, type Range } from '../region/contains.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
+import { containsKey, type Range } from '../../base/key-range.js';
 import { chooseSplitKey, type KeySample } from '../region/split-key.js';
 
 /** One request in this many is sampled. */

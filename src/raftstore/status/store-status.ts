@@ -1,5 +1,5 @@
 /** Builds the status of a store from memory, for clients, PD, `nokv regions --cluster`, metrics and health checks. */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import type { NearKeys } from '../../rpc/messages/admin.js';
 import { regionsNear } from '../../rpc/nearby-regions.js';
 import {

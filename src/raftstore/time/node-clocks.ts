@@ -5,7 +5,7 @@
  * The confirmed time of a group is the latest time that more than half of its clocks have reached. A reading is advanced by the monotonic
  * clock of this node, so network delay can only make it earlier than the remote clock.
  */
-import { TIME_MS_MAX } from '../region/timestamp.js';
+import { TIME_MS_MAX } from '../../base/time/timestamp.js';
 import type { TimeSource } from './region-clock.js';
 
 /** A node uses its own wall clock while that is this close to the confirmed time: its own clock has no network delay. */

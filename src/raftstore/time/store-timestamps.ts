@@ -18,7 +18,7 @@ import type {
 } from '../../rpc/messages/pd.js';
 import type { NodeStatus } from '../../rpc/messages/status.js';
 import { found, refused, refusedFor, type Reply } from '../responses.js';
-import { wallMsOf } from '../region/timestamp.js';
+import { wallMsOf } from '../../base/time/timestamp.js';
 
 /** A client may hold a timestamp that is this much later than the cluster time as this store knows it. */
 const AHEAD_MS = 5_000;

@@ -1,7 +1,7 @@
 /** Commit, the second phase of a transaction across regions. See prewrite.ts for the whole protocol. */
 import { TimeoutError } from '../../base/errors.js';
 import type { ResolveCall } from '../../rpc/messages/txn.js';
-import { containsKey } from '../region/contains.js';
+import { containsKey } from '../../base/key-range.js';
 import {
   decide,
   primaryLockOf,

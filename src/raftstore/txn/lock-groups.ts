@@ -2,7 +2,7 @@
  * The locks of one transaction in a region. They are kept in groups, each with the bounds of its keys. A large transaction prewrites in
  * key order, so its groups hardly overlap, and a search for a range looks into few of them.
  */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import type { RowRange } from '../../rpc/messages/kv.js';
 import type { RowKey } from '../../rpc/messages/txn.js';
 

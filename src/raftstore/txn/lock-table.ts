@@ -3,7 +3,7 @@
  * engine, and the values that they will write stay there. Every replica keeps a table. It is normally small, but a large transaction
  * can add a million locks, so no regular request may walk all of them.
  */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import type { BatchOperation } from '../../engine/batch.js';
 import { CorruptionError, IoError } from '../../base/errors.js';
 import { unreadableFileOf } from '../../engine/inspect/bad-sectors.js';

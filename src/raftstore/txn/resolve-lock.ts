@@ -6,7 +6,7 @@
  * record then decides those locks, as it does in other regions. See prewrite.ts for the whole protocol.
  */
 import { assert } from '../../base/assert.js';
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import type { BatchOperation } from '../../engine/batch.js';
 import { KIND_PUT } from '../../engine/entry.js';
 import { commitRecordsOf, locksOf, ROW_FAMILIES } from '../../engine/key.js';
@@ -14,7 +14,7 @@ import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import type { Result } from '../../rpc/messages/calls.js';
 import type { TransactionId } from '../../rpc/messages/txn.js';
 import type { RegionMeta } from '../region/metadata.js';
-import { wallMsOf } from '../region/timestamp.js';
+import { wallMsOf } from '../../base/time/timestamp.js';
 import {
   decodeLock,
   decodeCommitRecord,

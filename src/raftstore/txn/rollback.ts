@@ -1,6 +1,6 @@
 /** Rollback of a transaction across regions. See prewrite.ts for the whole protocol. */
 import type { ResolveCall, TransactionId } from '../../rpc/messages/txn.js';
-import { containsKey } from '../region/contains.js';
+import { containsKey } from '../../base/key-range.js';
 import {
   decide,
   primaryLockOf,

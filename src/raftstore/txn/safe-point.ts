@@ -13,7 +13,7 @@
 import type { SimulationHooks } from '../../base/simulation.js';
 import type { ClusterRecord } from '../../rpc/messages/cluster-record.js';
 import { defaultHistoryMs, historyMsOf } from '../../rpc/messages/history-window.js';
-import { timestampOf } from '../region/timestamp.js';
+import { timestampOf } from '../../base/time/timestamp.js';
 import type { RegionMeta } from '../region/metadata.js';
 
 /** The safe point advances this many times per default window. */

@@ -4,7 +4,7 @@
  */
 import type { Clock } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
-import { isUpdateRefusal } from '../../base/row-update.js';
+import { isUpdateRefusal } from '../../base/rows/row-update.js';
 import type { SimulationHooks } from '../../base/simulation.js';
 import { FAMILY_ELEMENTS } from '../../engine/key.js';
 import { keyAfter } from '../../engine/key-range.js';

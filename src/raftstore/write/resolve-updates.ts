@@ -1,8 +1,8 @@
 /**
- * Resolves the updates of a write or a prewrite (base/row-update.ts) into plain puts, so that entries and locks hold only results. See
+ * Resolves the updates of a write or a prewrite (base/rows/row-update.ts) into plain puts, so that entries and locks hold only results. See
  * docs/internals/transactions.md.
  */
-import { updatedValue } from '../../base/row-update.js';
+import { updatedValue } from '../../base/rows/row-update.js';
 import type { FoundValue, PutOperation, RowOperation } from '../../rpc/messages/kv.js';
 import { rowName } from '../row-name.js';
 

@@ -2,8 +2,8 @@
  * The outputs of the `execute` calls in a store's table of request ids (request-ids.ts). They are copied into large chunks, which cost the
  * garbage collector little and pin no log entry. When the chunks exceed their budget, the oldest outputs are dropped before their ids.
  */
-import { ByteReader } from '../../base/byte-reader.js';
-import { ByteWriter } from '../../base/byte-writer.js';
+import { ByteReader } from '../../base/bytes/byte-reader.js';
+import { ByteWriter } from '../../base/bytes/byte-writer.js';
 import { KIB } from '../../base/limits.js';
 
 const CHUNK_BYTES = 64 * KIB;

@@ -14,7 +14,7 @@
  * leader receives afterwards. This interval is replicated with the entries.
  */
 import { NONE_REFUSED, type RefusedTimestamps, type RegionMeta } from '../region/metadata.js';
-import { timestampOf, wallMsOf } from '../region/timestamp.js';
+import { timestampOf, wallMsOf } from '../../base/time/timestamp.js';
 import type { RegionClock } from '../time/region-clock.js';
 
 /** True if the timestamp lies in the refused interval. An interval whose `to` is 0 is still open. */

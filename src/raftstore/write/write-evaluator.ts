@@ -4,7 +4,7 @@
  * A write is evaluated on the applied state, overlaid with the entries in flight and with the draft of the next entry. It
  * therefore never waits for an earlier write to commit, and a hot key does not cost one Raft round trip per write.
  */
-import { equalBytes } from '../../base/bytes.js';
+import { equalBytes } from '../../base/bytes/bytes.js';
 import { NokvError } from '../../base/errors.js';
 import { KEY_BYTES_MAX, MIB } from '../../base/limits.js';
 import type { BatchOperation } from '../../engine/batch.js';

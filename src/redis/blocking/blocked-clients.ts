@@ -2,7 +2,7 @@
  * Tracks the clients that wait in a blocking command, and begins and ends their waits. When a key changes, the commands in its
  * wait queue run again, each in a closure of its own (serve-at-once.ts, serve-in-passes.ts).
  */
-import { runSoon } from '../../base/microtask.js';
+import { runSoon } from '../../base/time/microtask.js';
 import { ALL_KEYS, type CommitSignal, type CommitWaiter } from '../backend.js';
 import { setLongTimer } from '../long-timer.js';
 import type { Reply } from '../protocol/reply.js';

@@ -1,5 +1,5 @@
 /** Lists the keys of all databases in pages, without their values and without a common snapshot. */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import { type Backend, COUNT_NONE, type RowPage, type View } from '../backend.js';
 import { databaseOf, KEY_ROWS, NO_DATABASE, type RowSpan } from '../keyspace/row-keys.js';
 

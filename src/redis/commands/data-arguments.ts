@@ -2,7 +2,7 @@
  * Argument parsing for data commands: case-insensitive keywords, integers as Redis parses them, and the related errors. Valid
  * arguments are parsed without allocation. Integers are numbers where that is exact, and bigints otherwise.
  */
-import { pooledBytes } from '../../base/pooled-bytes.js';
+import { pooledBytes } from '../protocol/pooled-bytes.js';
 import { RedisError } from '../protocol/reply.js';
 import { parseLongDouble } from './long-double.js';
 

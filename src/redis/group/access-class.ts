@@ -2,7 +2,7 @@
  * A Sentinel client connects to any gateway that it is told about, with the same credentials. So a gateway may name only those that admit
  * the same clients as itself. Such gateways form an access class, which has its own primary and its own list of gateways.
  */
-import { crc32Of } from '../../base/crc32.js';
+import { crc32Of } from '../../base/bytes/crc32.js';
 import type { GatewayConfig } from '../config.js';
 import { isLoopback } from './loopback.js';
 

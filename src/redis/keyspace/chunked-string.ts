@@ -9,7 +9,7 @@
  * that a scan of a sparse bitmap does not look up every chunk.
  */
 import { KIB } from '../../base/limits.js';
-import { pooledBytes } from '../../base/pooled-bytes.js';
+import { pooledBytes } from '../protocol/pooled-bytes.js';
 import { portionsOf } from '../types/portions.js';
 import { spend } from '../time-slice.js';
 import type { Collection } from './collection.js';

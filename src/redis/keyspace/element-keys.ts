@@ -12,8 +12,8 @@
  */
 // eslint-disable-next-line no-restricted-imports -- a hash is a pure function
 import { createHash } from 'node:crypto';
-import { copyBytes } from '../../base/bytes.js';
-import { pooledBytes } from '../../base/pooled-bytes.js';
+import { copyBytes } from '../../base/bytes/bytes.js';
+import { pooledBytes } from '../protocol/pooled-bytes.js';
 import { idOfValue } from './head.js';
 import {
   type BoundedSpan,

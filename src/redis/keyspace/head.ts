@@ -7,9 +7,9 @@
  * that begins with MARK is stored as the body of a head, so no client can forge one. A chunked string (chunked-string.ts) has a head
  * of the same type. See docs/internals/redis.md.
  */
-import { copyBytes } from '../../base/bytes.js';
+import { copyBytes } from '../../base/bytes/bytes.js';
 import { KIB } from '../../base/limits.js';
-import { pooledBytes, pooledPart } from '../../base/pooled-bytes.js';
+import { pooledBytes, pooledPart } from '../protocol/pooled-bytes.js';
 import { requireIntact } from './intact.js';
 
 /** The index of a type in this list is its byte on disk, so the order must never change. */

@@ -9,7 +9,7 @@
  * Due rows and field due rows are sorted by time, so they cannot lie in the region of a local collection. A cluster gateway writes them
  * after the command (see `setHint`), and may lose them. The reaper's round over all owner rows makes up for that.
  */
-import { pooledBytes } from '../../base/pooled-bytes.js';
+import { pooledBytes } from '../protocol/pooled-bytes.js';
 import { NO_EXPIRY, type View } from '../backend.js';
 import { isLocalId, SERIAL_BYTES } from './element-keys.js';
 import {

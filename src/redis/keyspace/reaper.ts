@@ -6,7 +6,7 @@
  * others: those that SET has replaced, FLUSHDB has cleared, or another program has deleted. The round also makes up for the due rows
  * and field due rows that a cluster gateway has lost.
  */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import type { Clock, Log } from '../../base/env.js';
 import { type Backend, COUNT_NONE, type StoredValue, type View, watchName } from '../backend.js';
 import { elementSpan, isLocalId } from './element-keys.js';

@@ -3,7 +3,7 @@
  * All positions are byte offsets. A range is [start, end), and is cut off at the end of the string.
  */
 import { KIB } from '../../base/limits.js';
-import { pooledBytes } from '../../base/pooled-bytes.js';
+import { pooledBytes } from '../protocol/pooled-bytes.js';
 import { spend } from '../time-slice.js';
 
 /** A plain string is yielded in pieces of this size, so that a pass over it can be abandoned. */

@@ -1,5 +1,5 @@
 /** Runs a command outside transactions and scripts, where a read that turns out to be large may continue in steps. */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import { type DataCommand, runData } from '../command.js';
 import { type Keyspace, READ_TOO_LARGE } from '../keyspace/keyspace.js';
 import { ROW_BYTES } from '../keyspace/memory-guard.js';

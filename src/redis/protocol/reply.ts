@@ -20,8 +20,8 @@
  *
  * A reply belongs to the writer from the moment it is returned: bytes in it must not change any more.
  */
-import { detach } from '../../base/bytes.js';
-import { formatShortest } from '../../base/float-text.js';
+import { detach } from '../../base/bytes/bytes.js';
+import { formatShortest } from './float-text.js';
 
 export type Reply =
   | Uint8Array

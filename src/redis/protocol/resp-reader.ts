@@ -9,7 +9,7 @@
  *
  * Once `failure` is set, parsing stops: the start of the next command cannot be found, and the connection is closed.
  */
-import { bufferOver } from '../../base/bytes.js';
+import { bufferOver } from '../../base/bytes/bytes.js';
 import { GIB, KIB, MIB } from '../../base/limits.js';
 import { splitInline } from './inline-split.js';
 import { NameCache } from './name-cache.js';

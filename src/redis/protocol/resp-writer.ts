@@ -5,8 +5,8 @@
  * Small pieces are copied into one growing buffer. Payloads of at least PASS_BYTES_MIN are not copied but passed on as separate
  * segments. The buffer is reused if the operating system accepted all of it at once, which is the usual case.
  */
-import { bufferOver, copyBytes, copyThroughViews, detach } from '../../base/bytes.js';
-import { viewOf } from '../../base/codec.js';
+import { bufferOver, copyBytes, copyThroughViews, detach } from '../../base/bytes/bytes.js';
+import { viewOf } from '../../base/bytes/codec.js';
 import { KIB, MIB } from '../../base/limits.js';
 import {
   BigNumber,

@@ -1,6 +1,6 @@
 /** Writes the fields of RDB into one growing buffer. Strings are not compressed. */
-import { ByteWriter } from '../../base/byte-writer.js';
-import { bufferOver } from '../../base/bytes.js';
+import { ByteWriter } from '../../base/bytes/byte-writer.js';
+import { bufferOver } from '../../base/bytes/bytes.js';
 import { parseInteger } from '../commands/data-arguments.js';
 import { PREFIX } from './format.js';
 

@@ -6,7 +6,7 @@
  *   4  Redis 8.6  recent ids of idempotent producers; not kept here
  *   5  Redis 8.8  pending entries without a consumer
  */
-import { compareArrays, compareBytes } from '../../base/bytes.js';
+import { compareArrays, compareBytes } from '../../base/bytes/bytes.js';
 import { clamp } from '../commands/data-arguments.js';
 import { NEVER_ACTIVE } from '../types/stream/consumers.js';
 import { check, STREAM_ID_BYTES } from './format.js';

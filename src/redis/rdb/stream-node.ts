@@ -4,7 +4,7 @@
  *   live entries | deleted entries | count of common fields | common fields | 0
  *   for each entry: flags | ms and sequence, minus those of the base | values, or count and pairs | count of these elements
  */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import { check, ENTRY_DELETED, ENTRY_SAME_FIELDS, STREAM_ID_BYTES } from './format.js';
 import { partsOfId, type RawId, rawId, type StreamEntryItem } from './items.js';
 import { type Element, Elements, encodeListpack, readListpack } from './listpack.js';

@@ -1,6 +1,6 @@
 /** The `redis` table of scripts, and `os`, which has only `clock`. */
 import type { LogLevel } from '../../base/env.js';
-import { formatShortest } from '../../base/float-text.js';
+import { formatShortest } from '../protocol/float-text.js';
 import { REDIS_VERSION } from '../commands/connection.js';
 import { RedisError, type Reply } from '../protocol/reply.js';
 import type { Protocol } from '../protocol/resp-writer.js';

@@ -6,7 +6,7 @@
  */
 import type { MemorySize } from '../../base/memory-size.js';
 import type { Clock } from '../../base/env.js';
-import { runSoon } from '../../base/microtask.js';
+import { runSoon } from '../../base/time/microtask.js';
 import {
   type Backend,
   type KeyspaceView,

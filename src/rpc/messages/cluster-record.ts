@@ -4,7 +4,7 @@
  * survives the loss of PD. See docs/operations/upgrading.md and docs/internals/formats/cluster-rows.md.
  */
 import type { EncodedCatalog } from '../../auth/catalog-codec.js';
-import type { ByteReader } from '../../base/byte-reader.js';
+import type { ByteReader } from '../../base/bytes/byte-reader.js';
 import { NokvError } from '../../base/errors.js';
 import { VERSION_OF_CLUSTER_RECORD, VERSION_OF_PREDECESSORS } from '../format.js';
 import {

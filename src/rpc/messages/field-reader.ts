@@ -1,6 +1,6 @@
 /** Reads the fields of a message. It adds the field types of the wire protocol to ByteReader. A malformed field clears `ok`. */
 import { TextDecoder } from 'node:util';
-import { ByteReader } from '../../base/byte-reader.js';
+import { ByteReader } from '../../base/bytes/byte-reader.js';
 import { protocolViolation } from '../format.js';
 
 /** An item may take one byte on the wire and a hundred in memory. No valid message has a list of this length. */

@@ -1,6 +1,6 @@
 /** The wire format of key-value calls and results (docs/internals/formats/rpc.md). */
-import { KEEP_EXPIRY, type NumberUpdate } from '../../base/row-update.js';
-import { NUMBER_FORMATS } from '../../base/stored-number.js';
+import { KEEP_EXPIRY, type NumberUpdate } from '../../base/rows/row-update.js';
+import { NUMBER_FORMATS } from '../../base/rows/stored-number.js';
 import type { FrameWriter } from '../net/frame-writer.js';
 import type { FieldReader } from './field-reader.js';
 import type {

@@ -1,6 +1,6 @@
 /** Key-value calls and their results: writes within one region, point reads, scans and size estimates. kv-codec.ts encodes them. */
 import { MIB } from '../../base/limits.js';
-import { isNumberUpdate, type RowUpdate } from '../../base/row-update.js';
+import { isNumberUpdate, type RowUpdate } from '../../base/rows/row-update.js';
 
 /** The limit on the keys and values of one write, in bytes. */
 export const WRITE_BYTES_MAX = 16 * MIB;

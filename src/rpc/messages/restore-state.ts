@@ -1,6 +1,6 @@
 /** The part of the cluster record that describes the restore of a backup into the cluster. See docs/internals/backups.md. */
-import type { ByteReader } from '../../base/byte-reader.js';
-import { TEXT_TIME_MS_MAX, timeText } from '../../base/time-text.js';
+import type { ByteReader } from '../../base/bytes/byte-reader.js';
+import { TEXT_TIME_MS_MAX, timeText } from '../../base/text/time-text.js';
 
 export interface RestoreState {
   /** The id of the restore that is filling the cluster, or 0 if there is none. Stores refuse ordinary clients while it is set. */

@@ -4,7 +4,7 @@
  */
 import type { Clock, Connection, ConnectionHandler, Timer } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
-import { readU32 } from '../../base/codec.js';
+import { readU32 } from '../../base/bytes/codec.js';
 import { FieldReader } from '../messages/field-reader.js';
 import {
   FRAME_BYTES_MAX_OPENING,

@@ -6,8 +6,8 @@
  *   frames.add(bytes);
  *   while (frames.next()) ... frames.bytes, from frames.start to frames.end
  */
-import { readU32 } from '../../base/codec.js';
-import { crc32 } from '../../base/crc32.js';
+import { readU32 } from '../../base/bytes/codec.js';
+import { crc32 } from '../../base/bytes/crc32.js';
 import { KIB } from '../../base/limits.js';
 import { FRAME_HEADER_BYTES, MESSAGE_HEADER_BYTES, protocolViolation } from '../format.js';
 

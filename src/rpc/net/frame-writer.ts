@@ -5,10 +5,10 @@
  *   writer.begin(KIND_PING); writer.varint(7); writer.end();   any number of messages
  *   const pieces = writer.take();                              frames; valid until the next begin()
  */
-import { ByteWriter } from '../../base/byte-writer.js';
-import { copyBytes } from '../../base/bytes.js';
-import { writeU32 } from '../../base/codec.js';
-import { crc32, crc32Of } from '../../base/crc32.js';
+import { ByteWriter } from '../../base/bytes/byte-writer.js';
+import { copyBytes } from '../../base/bytes/bytes.js';
+import { writeU32 } from '../../base/bytes/codec.js';
+import { crc32, crc32Of } from '../../base/bytes/crc32.js';
 import { KIB } from '../../base/limits.js';
 import { FRAME_BYTES_FULL, FRAME_HEADER_BYTES } from '../format.js';
 

@@ -4,7 +4,7 @@
  */
 import type { Salting } from '../../auth/catalog.js';
 import { isSalting, randomBytes } from '../../auth/scram.js';
-import { equalBytes } from '../../base/bytes.js';
+import { equalBytes } from '../../base/bytes/bytes.js';
 import type { Random, SharedSecret } from '../../base/env.js';
 import { NokvError, type NokvErrorCode } from '../../base/errors.js';
 import {

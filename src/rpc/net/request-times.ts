@@ -1,5 +1,5 @@
 /** The request metrics of a node: latency by kind of call, and failures by error code. */
-import { type DurationMetrics, DurationHistogram } from '../../base/duration-histogram.js';
+import { type DurationMetrics, DurationHistogram } from '../../base/time/duration-histogram.js';
 import type { Call, RpcResponse } from '../messages/calls.js';
 
 export class RequestTimes {

@@ -5,7 +5,7 @@
  *   write -> waiting (in the program's memory) -> in flight -> arrived -> read
  *            `bufferedBytes`                      at most `windowBytes` in these two
  */
-import { crc32Of } from '../../base/crc32.js';
+import { crc32Of } from '../../base/bytes/crc32.js';
 import type { Prng } from '../../base/prng.js';
 import { EVENT_KINDS } from '../world/event-kind.js';
 import type { SimProcess } from '../world/process.js';

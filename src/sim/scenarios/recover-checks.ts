@@ -7,7 +7,7 @@ import { startJob } from '../../engine/jobs.js';
 import { openClusterDb } from '../../engine/region/cluster-db.js';
 import { ENTRY_NORMAL } from '../../raft/core/index.js';
 import { RaftLog } from '../../raft/log/raft-log.js';
-import { containsKey } from '../../raftstore/region/contains.js';
+import { containsKey } from '../../base/key-range.js';
 import { decodeRegionEntry } from '../../raftstore/region/entry.js';
 import { decodeRegionMeta } from '../../raftstore/region/metadata.js';
 import { decodeStoreRow, regionKey, STORE_KEY } from '../../raftstore/region/store-rows.js';

@@ -1,7 +1,7 @@
 /** Finds the collections of a database or a cluster. A collection is only a key prefix, so it exists while it has rows. */
 import type { RowRange, StoredRow } from '../rows/row-store.js';
-import { splitCollectionKey } from '../../base/collection-key.js';
-import { readableKey } from '../../base/escaped-text.js';
+import { splitCollectionKey } from '../../base/rows/collection-key.js';
+import { readableKey } from '../../base/text/escaped-text.js';
 import { COLLECTION_NAME_BYTES_MAX } from '../../base/limits.js';
 import {
   behindName,

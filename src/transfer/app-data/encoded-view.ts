@@ -1,7 +1,7 @@
 /** The view of a collection with a key encoding and a value encoding. It uses the library's RowFormat, so both store the same bytes. */
 import type { StoredRow } from '../rows/row-store.js';
 import { NokvError } from '../../base/errors.js';
-import { readableKey } from '../../base/escaped-text.js';
+import { readableKey } from '../../base/text/escaped-text.js';
 import { KEY_BYTES_MAX } from '../../base/limits.js';
 import { COLLECTIONS_MARK } from '../../encoding/collection-prefix.js';
 import { BYTES, type EncodingName } from '../../encoding/encoding.js';

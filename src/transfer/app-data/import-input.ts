@@ -1,5 +1,5 @@
 /** The reading side of an import: it turns a JSON Lines or CSV source into the stored rows of a collection. */
-import { crc32Of } from '../../base/crc32.js';
+import { crc32Of } from '../../base/bytes/crc32.js';
 import { hasCode } from '../../base/errors.js';
 import type { CsvOptions, ObjectFields } from '../import-format.js';
 import { objectParser } from '../lines/object-line.js';

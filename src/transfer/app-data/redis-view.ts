@@ -2,7 +2,7 @@
 import { readRedisRow } from '../redis-empty-key.js';
 import type { StoredRow } from '../rows/row-store.js';
 import { NokvError } from '../../base/errors.js';
-import { readableKey } from '../../base/escaped-text.js';
+import { readableKey } from '../../base/text/escaped-text.js';
 import { KEY_BYTES_MAX } from '../../base/limits.js';
 import {
   boundsOf,

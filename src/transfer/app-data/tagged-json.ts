@@ -7,7 +7,7 @@
  *   {"$msgpack":"BASE64"}    any other built-in object, such as a typed array or a RegExp
  *   {"$object":{"$date":1}}  an ordinary object that would be mistaken for one of these
  */
-import { jsonErrorReason } from '../../base/secrets.js';
+import { jsonErrorReason } from '../../base/text/secrets.js';
 import { decodeMsgpack, encodeMsgpack } from '../../encoding/msgpack.js';
 import { numbersIn } from '../lines/json-text.js';
 

@@ -7,7 +7,7 @@
  */
 import { isUtf8 } from 'node:buffer';
 import { NokvError } from '../../base/errors.js';
-import { encodingOf } from '../../base/text.js';
+import { encodingOf } from '../../base/text/text.js';
 
 export const UTF8_BOM = Buffer.from('efbbbf', 'hex');
 /** The first bytes of .xlsx and .ods files, which are zip archives, and of .xls files. */

@@ -2,8 +2,8 @@
  * Converts the cells of a CSV record to a line of JSON Lines (row-line.ts). A cell is text unless the user gives its column a type, so
  * that a code such as 007 is never taken for a number.
  */
-import { parseBoolean } from '../../base/boolean-text.js';
-import { closestName } from '../../base/closest-name.js';
+import { parseBoolean } from '../../base/text/boolean-text.js';
+import { closestName } from '../../base/text/closest-name.js';
 import { NokvError } from '../../base/errors.js';
 import type { ColumnType, CsvOptions } from '../import-format.js';
 import { compactJson, problemOfSize } from '../lines/json-text.js';

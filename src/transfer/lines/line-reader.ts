@@ -4,7 +4,7 @@
  *
  * Lines end with 0x0A. A last line without one is returned by `finish`. A chunk is borrowed until the next call of `push`.
  */
-import { crc32 } from '../../base/crc32.js';
+import { crc32 } from '../../base/bytes/crc32.js';
 import { NokvError } from '../../base/errors.js';
 import { LINE_BYTES_MAX, MIB } from '../../base/limits.js';
 import { memorySize } from '../../env/node-host.js';

@@ -19,7 +19,7 @@ import { isUtf8 } from 'node:buffer';
 import { assert } from '../../base/assert.js';
 import { NokvError } from '../../base/errors.js';
 import { KEY_BYTES_MAX, LINE_BYTES_MAX, MIB } from '../../base/limits.js';
-import { jsonErrorReason } from '../../base/secrets.js';
+import { jsonErrorReason } from '../../base/text/secrets.js';
 import type { Row } from '../../engine/read/row.js';
 import { membersOf, problemOfSize } from './json-text.js';
 

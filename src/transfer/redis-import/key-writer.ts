@@ -4,7 +4,7 @@
  * Each key appears atomically. A value that is too large for one batch is built under a temporary key, which is renamed together
  * with the last portion. The temporary key has a TTL, and a repeated import reuses its name.
  */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import { type Backend, NO_EXPIRY, type View } from '../../redis/backend.js';

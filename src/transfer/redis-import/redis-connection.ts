@@ -1,7 +1,7 @@
 /** A minimal RESP2 client. It can also read raw bytes, because a snapshot is not a RESP reply. It supports one reader at a time. */
-import { unlessAborted } from '../../base/aborted.js';
+import { unlessAborted } from '../../base/time/aborted.js';
 import { assert } from '../../base/assert.js';
-import { bufferOver } from '../../base/bytes.js';
+import { bufferOver } from '../../base/bytes/bytes.js';
 import type { DialTls, Connection, Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { KIB, MIB } from '../../base/limits.js';

@@ -1,6 +1,6 @@
 /** Opens the RowStore on which the data commands operate: the database in a workdir, or a cluster. */
 import { NokvError } from '../../base/errors.js';
-import { RateLimiter } from '../../base/rate-limiter.js';
+import { RateLimiter } from '../../base/time/rate-limiter.js';
 import { NodeClock } from '../../env/node-clock.js';
 import { openDb } from '../../engine/db.js';
 import { createNodeEnv } from '../../env/node-env.js';

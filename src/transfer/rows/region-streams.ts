@@ -9,7 +9,7 @@
  */
 import type { RowWrite } from './row-store.js';
 import { assert } from '../../base/assert.js';
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from '../../base/bytes/bytes.js';
 import type { Clock } from '../../base/env.js';
 import { BusyError, TimeoutError } from '../../base/errors.js';
 import type { ClusterCalls } from '../../client/routing/cluster-calls.js';

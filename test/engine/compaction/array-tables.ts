@@ -1,6 +1,6 @@
 /** Tables that are sorted arrays in memory: TableAccess without a format, for tests of what jobs decide. */
 import { assert } from '../../../src/base/assert.js';
-import { compareArrays } from '../../../src/base/bytes.js';
+import { compareArrays } from '../../../src/base/bytes/bytes.js';
 import type { FsFile } from '../../../src/base/env.js';
 import type {
   TableAccess,

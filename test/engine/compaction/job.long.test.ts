@@ -3,7 +3,7 @@
  * the compaction must preserve sees the same before and after it.
  */
 import { describe, expect, it } from 'vitest';
-import { compareArrays } from '../../../src/base/bytes.js';
+import { compareArrays } from '../../../src/base/bytes/bytes.js';
 import { SEQ_MAX } from '../../../src/base/limits.js';
 import { Prng } from '../../../src/base/prng.js';
 import type { KeyRange, Retention } from '../../../src/engine/compaction/drop-rules.js';

@@ -3,7 +3,7 @@
  * order. Reads never change, older data stays below newer data, and the picker runs out of work once flushes stop.
  */
 import { describe, expect, it } from 'vitest';
-import { compareArrays } from '../../../src/base/bytes.js';
+import { compareArrays } from '../../../src/base/bytes/bytes.js';
 import { SEQ_MAX } from '../../../src/base/limits.js';
 import type { Prng } from '../../../src/base/prng.js';
 import { Claims } from '../../../src/engine/compaction/claims.js';

@@ -1,6 +1,6 @@
 /** The tables that a store reads for a backup hold what a scan at the same snapshot shows, wherever the rows are stored. */
 import { expect, it } from 'vitest';
-import { crc32Of } from '../../../src/base/crc32.js';
+import { crc32Of } from '../../../src/base/bytes/crc32.js';
 import { Prng } from '../../../src/base/prng.js';
 import type { TableContent } from '../../../src/engine/copy/table-in-memory.js';
 import { openDb } from '../../../src/engine/db.js';

@@ -1,5 +1,5 @@
 /** A cursor over a sorted array of entries: the obvious implementation, and a source for others. */
-import { compareArrays } from '../../../src/base/bytes.js';
+import { compareArrays } from '../../../src/base/bytes/bytes.js';
 import { viewlessKey, type ModelEntry } from '../model-entry.js';
 import type { EntryCursor } from '../../../src/engine/iterators/entry-cursor.js';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { compareArrays } from '../../../src/base/bytes.js';
+import { compareArrays } from '../../../src/base/bytes/bytes.js';
 import type { Prng } from '../../../src/base/prng.js';
 import { MergingCursor } from '../../../src/engine/iterators/merging.js';
 import {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { AssertionError } from '../../../src/base/assert.js';
-import { compareArrays } from '../../../src/base/bytes.js';
+import { compareArrays } from '../../../src/base/bytes/bytes.js';
 import { SEQ_MAX } from '../../../src/base/limits.js';
 import type { Prng } from '../../../src/base/prng.js';
 import { KIND_PUT, NO_EXPIRY } from '../../../src/engine/entry.js';

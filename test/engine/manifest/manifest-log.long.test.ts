@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { FORMAT_VERSION } from '../../../src/log/format-version.js';
-import { viewOf } from '../../../src/base/codec.js';
-import { crc32 } from '../../../src/base/crc32.js';
+import { viewOf } from '../../../src/base/bytes/codec.js';
+import { crc32 } from '../../../src/base/bytes/crc32.js';
 import type { NokvError } from '../../../src/base/errors.js';
 import { CorruptionError, FormatError, IoError, ReadOnlyError } from '../../../src/base/errors.js';
 import { encodeCurrent, readCurrent } from '../../../src/engine/manifest/current.js';

@@ -2,8 +2,8 @@
  * A memtable with what the write queue does for it (entries encoded one after another in the data
  * arena), beside a model: all entries in one array, in internal order.
  */
-import { compareArrays } from '../../../src/base/bytes.js';
-import { viewOf } from '../../../src/base/codec.js';
+import { compareArrays } from '../../../src/base/bytes/bytes.js';
+import { viewOf } from '../../../src/base/bytes/codec.js';
 import { Prng } from '../../../src/base/prng.js';
 import {
   entrySize,

@@ -1,6 +1,6 @@
 /** Tests prefix filters: which part of a key they index, which ranges can use them, and that they change no result. */
 import { describe, expect, it } from 'vitest';
-import { compareArrays } from '../../../src/base/bytes.js';
+import { compareArrays } from '../../../src/base/bytes/bytes.js';
 import { Prng } from '../../../src/base/prng.js';
 import type { Db } from '../../../src/engine/db.js';
 import { encodeKey, FAMILY_DEFAULT, FAMILY_LOCK, hashEncodedKey } from '../../../src/engine/key.js';

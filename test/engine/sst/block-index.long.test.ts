@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { compareArrays } from '../../../src/base/bytes.js';
+import { compareArrays } from '../../../src/base/bytes/bytes.js';
 import { Prng } from '../../../src/base/prng.js';
 import { BlockIndex, IndexBuilder } from '../../../src/engine/sst/block-index.js';
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { compareArrays } from '../../../src/base/bytes.js';
+import { compareArrays } from '../../../src/base/bytes/bytes.js';
 import { Prng } from '../../../src/base/prng.js';
 import { compareKeyMemory, KeyMemory } from '../../../src/engine/sst/key-memory.js';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
-import { WASM, WINDOWS_BYTES, WINDOWS_START } from '../../../src/base/wasm.js';
+import { WASM, WINDOWS_BYTES, WINDOWS_START } from '../../../src/base/bytes/wasm.js';
 import { compressLz4InJs, decompressLz4InJs } from '../../../src/engine/sst/lz4-js.js';
 import { compressLz4, decompressLz4 } from '../../../src/engine/sst/lz4.js';
 

@@ -1,5 +1,5 @@
 /** A table as a sorted array, and helpers to build the real one from it. */
-import { compareArrays } from '../../../src/base/bytes.js';
+import { compareArrays } from '../../../src/base/bytes/bytes.js';
 import type { Prng } from '../../../src/base/prng.js';
 import { BlockCache } from '../../../src/engine/cache/block-cache.js';
 import { KIND_DELETE, KIND_PUT, KIND_VALUE_POINTER } from '../../../src/engine/entry.js';

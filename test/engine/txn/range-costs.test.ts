@@ -7,7 +7,7 @@ import { NewestRanges, type RangeWrite } from '../../../src/engine/txn/newest-ra
 import { RecentWrites } from '../../../src/engine/txn/recent-writes.js';
 
 const calls = vi.hoisted(() => ({ compares: 0 }));
-vi.mock(import('../../../src/base/bytes.js'), async (original) => {
+vi.mock(import('../../../src/base/bytes/bytes.js'), async (original) => {
   const bytes = await original();
   return {
     ...bytes,

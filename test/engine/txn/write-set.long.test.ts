@@ -7,7 +7,7 @@ import { type PendingWrite, type Savepoint, WriteSet } from '../../../src/engine
 
 /** Counts the calls that a change must not make once per existing entry. */
 const calls = vi.hoisted(() => ({ compares: 0, sizes: 0 }));
-vi.mock(import('../../../src/base/bytes.js'), async (original) => {
+vi.mock(import('../../../src/base/bytes/bytes.js'), async (original) => {
   const bytes = await original();
   return {
     ...bytes,

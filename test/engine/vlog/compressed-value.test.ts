@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { checksum } from '../../../src/base/checksum.js';
-import { writeU32 } from '../../../src/base/codec.js';
+import { checksum } from '../../../src/base/bytes/checksum.js';
+import { writeU32 } from '../../../src/base/bytes/codec.js';
 import { KIB } from '../../../src/base/limits.js';
 import { Prng } from '../../../src/base/prng.js';
 import { CompressionBackoff } from '../../../src/engine/sst/compression-backoff.js';

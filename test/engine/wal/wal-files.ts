@@ -1,5 +1,5 @@
 /** Builds small write-ahead log segments for the tests, and reads them back as plain rows. */
-import { viewOf } from '../../../src/base/codec.js';
+import { viewOf } from '../../../src/base/bytes/codec.js';
 import {
   entryBytes,
   entryExpiresAt,

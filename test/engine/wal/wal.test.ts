@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { FORMAT_VERSION } from '../../../src/log/format-version.js';
-import { viewOf } from '../../../src/base/codec.js';
-import { crc32 } from '../../../src/base/crc32.js';
+import { viewOf } from '../../../src/base/bytes/codec.js';
+import { crc32 } from '../../../src/base/bytes/crc32.js';
 import { CorruptionError, FormatError, NokvError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
 import { entryFault } from '../../../src/engine/entry.js';

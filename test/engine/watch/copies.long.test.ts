@@ -4,7 +4,7 @@
  */
 import { describe, expect, it } from 'vitest';
 import type { Db } from '../../../src/api/open.js';
-import type { Change, Watch } from '../../../src/base/change.js';
+import type { Change, Watch } from '../../../src/base/rows/change.js';
 import { hasCode } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';

@@ -1,6 +1,6 @@
 /** Databases of the public class on a simulated machine, and watchers of them. */
 import { type Db, openDb } from '../../../src/api/open.js';
-import type { Change, Watch } from '../../../src/base/change.js';
+import type { Change, Watch } from '../../../src/base/rows/change.js';
 import { startJob } from '../../../src/engine/jobs.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { Change, Watch } from '../../../src/base/change.js';
+import type { Change, Watch } from '../../../src/base/rows/change.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import { TINY } from '../db-fixture.js';
 import { openWatched, reopened, shown, take } from './watch-fixture.js';

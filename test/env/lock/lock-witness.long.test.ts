@@ -19,7 +19,7 @@ import { Worker } from 'node:worker_threads';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { type DirectoryLock, SILENT_LOG } from '../../../src/base/env.js';
 import { LockedError } from '../../../src/base/errors.js';
-import { lockPatiently } from '../../../src/base/patient-lock.js';
+import { lockPatiently } from '../../../src/base/files/patient-lock.js';
 import { HolderWitness } from '../../../src/env/lock/holder-witness.js';
 import { type LockSite, takeLockFile } from '../../../src/env/lock/lock-file.js';
 import { LockLease } from '../../../src/env/lock/lock-lease.js';

@@ -2,7 +2,7 @@
 import { inspect } from 'node:util';
 import { expect, it } from 'vitest';
 import type { S3Options } from '../../../src/base/object-store.js';
-import { findSecrets, hideSecrets } from '../../../src/base/secrets.js';
+import { findSecrets, hideSecrets } from '../../../src/base/text/secrets.js';
 import { s3SettingsOf } from '../../../src/env/s3/s3-settings.js';
 
 const KEYS = { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'hunter2\n' };

@@ -1,6 +1,6 @@
 /** What the diagnostic commands tell a user who lacks the role monitor. */
 import { expect, it } from 'vitest';
-import { diagnoseCluster } from '../../../src/cli/doctor/cluster-checks.js';
+import { diagnoseCluster } from '../../../src/diagnose/checks/cluster-checks.js';
 import { ClusterSurveyor } from '../../../src/diagnose/cluster-surveyor.js';
 import { credentialsOf, SecuredWorld } from './secured-world.js';
 

@@ -15,7 +15,7 @@ import { openTarget } from '../../../src/backup/target/target.js';
 import { FAMILY_DEFAULT, FAMILY_NOTES } from '../../../src/engine/key.js';
 import { decideLocks } from '../../../src/engine/region/stored-locks.js';
 import { findEvidence } from '../../../src/raftstore/recovery/txn-evidence.js';
-import { timestampOf, wallMsOf } from '../../../src/raftstore/region/timestamp.js';
+import { timestampOf, wallMsOf } from '../../../src/base/time/timestamp.js';
 import type { Call } from '../../../src/rpc/messages/calls.js';
 import type { TransactionId } from '../../../src/rpc/messages/txn.js';
 import { passwordOf } from '../../auth/catalogs.js';

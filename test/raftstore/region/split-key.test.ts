@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
-import { containsKey, type Range } from '../../../src/raftstore/region/contains.js';
+import { containsKey, type Range } from '../../../src/base/key-range.js';
 import { chooseSplitKey } from '../../../src/raftstore/region/split-key.js';
 import { KeySamples } from '../../../src/raftstore/status/key-samples.js';
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { SIM_START_MS, SimClock } from '../../../src/sim/env/sim-clock.js';
-import { timestampOf } from '../../../src/raftstore/region/timestamp.js';
+import { timestampOf } from '../../../src/base/time/timestamp.js';
 import { StoreTimestamps } from '../../../src/raftstore/time/store-timestamps.js';
 import type { Pd } from '../../../src/rpc/messages/pd.js';
 

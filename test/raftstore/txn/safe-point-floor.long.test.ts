@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { MSG_APP } from '../../../src/raft/core/index.js';
-import { wallMsOf } from '../../../src/raftstore/region/timestamp.js';
+import { wallMsOf } from '../../../src/base/time/timestamp.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../../src/rpc/messages/cluster-record.js';
 import type { PeerMessage } from '../../../src/rpc/messages/peer.js';
 import { addressOf, IDS } from '../store-group.js';

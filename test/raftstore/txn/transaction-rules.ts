@@ -4,7 +4,7 @@
  */
 import { EntryReader } from '../../../src/engine/read/entry-reader.js';
 import { FAMILY_DEFAULT, commitRecordsOf } from '../../../src/engine/key.js';
-import { timestampOf } from '../../../src/raftstore/region/timestamp.js';
+import { timestampOf } from '../../../src/base/time/timestamp.js';
 import { ReadRules } from '../../../src/raftstore/read/read-rules.js';
 import { TimestampAssigner } from '../../../src/raftstore/write/timestamp-assignment.js';
 import { RegionReader } from '../../../src/raftstore/read/region-reader.js';

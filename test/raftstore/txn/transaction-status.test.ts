@@ -1,7 +1,7 @@
 /** Tests how a region responds about a transaction of which it has no record, and about a timestamp that it has not seen. */
 import { expect, it, vi } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
-import { timestampOf, wallMsOf } from '../../../src/raftstore/region/timestamp.js';
+import { timestampOf, wallMsOf } from '../../../src/base/time/timestamp.js';
 import { PeerRequests } from '../../../src/raftstore/peer-requests.js';
 import type { RpcResponse } from '../../../src/rpc/messages/calls.js';
 import { bytes, TwoRegions } from '../two-regions.js';

@@ -1,6 +1,6 @@
 /** Compares long lists with an array, and counts the rows that their commands access. RUNS=n runs n seeds. */
 import { beforeAll, describe, expect, it } from 'vitest';
-import { crc32Of } from '../../../src/base/crc32.js';
+import { crc32Of } from '../../../src/base/bytes/crc32.js';
 import { Prng } from '../../../src/base/prng.js';
 import { lrange } from '../../../src/redis/commands/list/elements.js';
 import { heldBytesOf } from '../../../src/redis/session/reply-queue.js';

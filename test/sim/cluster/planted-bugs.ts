@@ -6,7 +6,7 @@ import { Core } from '../../../src/engine/core.js';
 import { Db } from '../../../src/engine/db.js';
 import { RaftLog as CoreLog } from '../../../src/raft/core/log.js';
 import { RaftLog } from '../../../src/raft/log/raft-log.js';
-import { TIMESTAMP_MIN } from '../../../src/raftstore/region/timestamp.js';
+import { TIMESTAMP_MIN } from '../../../src/base/time/timestamp.js';
 import { DeduplicationTable } from '../../../src/raftstore/write/deduplication.js';
 import { Proposals } from '../../../src/raftstore/write/proposals.js';
 import { RegionReader } from '../../../src/raftstore/read/region-reader.js';

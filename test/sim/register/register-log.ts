@@ -1,5 +1,5 @@
 /** The log of a register store: one file of records, each with length and checksum; a torn end is cut off. */
-import { crc32 } from '../../../src/base/crc32.js';
+import { crc32 } from '../../../src/base/bytes/crc32.js';
 import type { Fs, FsFile } from '../../../src/base/env.js';
 import { writeWhole } from '../../../src/log/write-whole.js';
 import {

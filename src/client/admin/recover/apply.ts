@@ -9,7 +9,7 @@
  */
 import type { Env } from '../../../base/env.js';
 import { hasCode, NokvError } from '../../../base/errors.js';
-import { readableKey } from '../../../base/escaped-text.js';
+import { readableKey } from '../../../base/text/escaped-text.js';
 import { AdminSession } from '../admin-session.js';
 import type { RebuildStep } from '../../../rpc/messages/recover.js';
 import type { Replica } from './assessment.js';

@@ -5,7 +5,7 @@
  * version, so the copy with the highest version has all that was committed under the lower ones. Copies of a key with the same version
  * belong to one region, and Raft's rule for votes decides between them.
  */
-import { compareArrays } from '../../../base/bytes.js';
+import { compareArrays } from '../../../base/bytes/bytes.js';
 import type { KeySpan, RangeCopy, ReplicaReport } from '../../../rpc/messages/recover.js';
 
 export interface Replica extends ReplicaReport {

@@ -3,7 +3,7 @@
  * roll them back meanwhile, because only the region of the primary key decides, and that region returns together with these decisions.
  */
 import type { AdminSession } from '../admin-session.js';
-import { containsKey } from '../../../raftstore/region/contains.js';
+import { containsKey } from '../../../base/key-range.js';
 import { transactionName } from '../../../raftstore/row-name.js';
 import type { KeySpan, TxnDecision, TxnEvidence } from '../../../rpc/messages/recover.js';
 import type { StoreAddress } from '../../../rpc/messages/status.js';

@@ -1,7 +1,7 @@
 /** `nokv recover plan`: says which ranges have lost their majority, and what a recovery would keep of them. It changes nothing. */
 import type { Env } from '../../../base/env.js';
 import { NokvError } from '../../../base/errors.js';
-import { readableKey } from '../../../base/escaped-text.js';
+import { readableKey } from '../../../base/text/escaped-text.js';
 import { type AdminCredentials, AdminSession } from '../admin-session.js';
 import { drawIdentity } from '../../../raftstore/region/cluster-identity.js';
 import { NODE_SILENCE_MS_MAX } from '../../../rpc/format.js';

@@ -1,7 +1,7 @@
 /** Turns the frozen ranges into one `rebuild` step for each store, and chooses the ids, epoch and timestamp of the new regions. */
 import type { Random } from '../../../base/env.js';
-import { WHOLE_REGION } from '../../../raftstore/region/initial-regions.js';
-import { EPOCH_MS, timestampOf } from '../../../raftstore/region/timestamp.js';
+import { WHOLE_REGION } from '../../../rpc/initial-regions.js';
+import { EPOCH_MS, timestampOf } from '../../../base/time/timestamp.js';
 import type { RebuildStep, RebuiltRegion, TxnDecision } from '../../../rpc/messages/recover.js';
 import type { NodeClock, StoreAddress } from '../../../rpc/messages/status.js';
 import { comparePositions, type Replica, type UnservedRange } from './assessment.js';

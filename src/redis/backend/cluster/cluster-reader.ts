@@ -2,7 +2,7 @@
  * Fetches the rows, key listings and counts that command closures are missing. All fetches of a batch use one snapshot.
  * docs/internals/redis.md describes how Redis keys map to rows.
  */
-import { compareArrays } from '../../../base/bytes.js';
+import { compareArrays } from '../../../base/bytes/bytes.js';
 import { type ClusterCalls, resultOf } from '../../../client/routing/cluster-calls.js';
 import { keyAfter } from '../../../engine/key-range.js';
 import { MIB } from '../../../base/limits.js';

@@ -5,7 +5,7 @@
  * Closures are synchronous, so a view cannot wait for the network. When a closure needs something that has not been fetched, the
  * view adds it to `wants` and throws MISSING. That run is discarded, and the closure runs again after the fetch.
  */
-import { compareArrays } from '../../../base/bytes.js';
+import { compareArrays } from '../../../base/bytes/bytes.js';
 import { KEY_BYTES_MAX } from '../../../base/limits.js';
 import {
   COUNT_ALL,

@@ -5,7 +5,7 @@
  * In a small database, all keys are equally likely. In a large one, the algorithm picks one key byte after another between the
  * least and the greatest candidate, so keys that follow a gap are chosen more often.
  */
-import { sharedPrefixLength } from '../../../base/bytes.js';
+import { sharedPrefixLength } from '../../../base/bytes/bytes.js';
 import type { Result } from '../../../rpc/messages/calls.js';
 import type { ScanCall } from '../../../rpc/messages/kv.js';
 

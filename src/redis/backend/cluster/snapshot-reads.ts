@@ -2,7 +2,7 @@
  * The data that a batch has fetched at one snapshot (SnapshotReads), and the data that its command closures still need (Wants). A
  * closure that needs something else is aborted with MISSING, and runs again after the fetch.
  */
-import { compareArrays } from '../../../base/bytes.js';
+import { compareArrays } from '../../../base/bytes/bytes.js';
 import type { Contention } from '../../../client/txn/contention.js';
 import type { KeyCounts, StoredValue } from '../../backend.js';
 import type { ReadSnapshot } from '../../../rpc/messages/kv.js';

@@ -5,7 +5,7 @@
  */
 import type { Random } from '../../../base/env.js';
 import { VALUE_BYTES_MAX } from '../../../base/limits.js';
-import { pooledCopy } from '../../../base/pooled-bytes.js';
+import { pooledCopy } from '../../protocol/pooled-bytes.js';
 import type { Db } from '../../../engine/db.js';
 import { KIND_DELETE, KIND_PUT } from '../../../engine/entry.js';
 import type { EntryReader } from '../../../engine/read/entry-reader.js';

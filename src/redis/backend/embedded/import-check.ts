@@ -1,5 +1,5 @@
 /** Prevents `nokv import` from replacing other function libraries, and from writing a layout that the store's format does not allow. */
-import { compareArrays } from '../../../base/bytes.js';
+import { compareArrays } from '../../../base/bytes/bytes.js';
 import { NokvError } from '../../../base/errors.js';
 import { NO_EXPIRY } from '../../backend.js';
 import { idOfValue, isChunkedHead, isHead } from '../../keyspace/head.js';

@@ -10,8 +10,8 @@
  *
  * Integers are big-endian in keys and little-endian in values.
  */
-import { getU64, putU64, viewOf } from '../../../base/codec.js';
-import { crc32 } from '../../../base/crc32.js';
+import { getU64, putU64, viewOf } from '../../../base/bytes/codec.js';
+import { crc32 } from '../../../base/bytes/crc32.js';
 import { KEY_BYTES_MAX } from '../../../base/limits.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM } from '../../../engine/key.js';
 import { watchName } from '../../backend.js';

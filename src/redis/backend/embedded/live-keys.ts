@@ -2,7 +2,7 @@
  * Iterates over the live keys in order, merging the stored keys with the pending changes. Within a long run of deleted keys it
  * periodically yields its position (PassedKeys), so that the caller can stop there instead of blocking the event loop.
  */
-import { compareArrays } from '../../../base/bytes.js';
+import { compareArrays } from '../../../base/bytes/bytes.js';
 import type { Clock } from '../../../base/env.js';
 import { KIND_PUT } from '../../../engine/entry.js';
 import type { EntryReader } from '../../../engine/read/entry-reader.js';

@@ -5,7 +5,7 @@
  * between the least and the greatest next byte, and takes the first byte from there on that occurs. Every key can be chosen, but
  * keys after a gap or in a sparse branch are more likely. For numbered or random names, the distribution is nearly uniform.
  */
-import { sharedPrefixLength } from '../../../base/bytes.js';
+import { sharedPrefixLength } from '../../../base/bytes/bytes.js';
 import type { DbIterator } from '../../../engine/read/db-iterator.js';
 
 /** With at most this many keys, one is picked uniformly by walking from the first key. */

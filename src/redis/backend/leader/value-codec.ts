@@ -2,11 +2,11 @@
  * Encodes trees of reply values for the way between a gateway and a leader. Unlike RESP, the encoding keeps the exact type, so the gateway
  * can still write a reply in either protocol. Each value is a tag byte and the fields of its type (docs/internals/formats/rpc.md).
  */
-import { ByteReader } from '../../../base/byte-reader.js';
-import { ByteWriter } from '../../../base/byte-writer.js';
-import { bufferOver } from '../../../base/bytes.js';
+import { ByteReader } from '../../../base/bytes/byte-reader.js';
+import { ByteWriter } from '../../../base/bytes/byte-writer.js';
+import { bufferOver } from '../../../base/bytes/bytes.js';
 import { NokvError } from '../../../base/errors.js';
-import { pooledBytes } from '../../../base/pooled-bytes.js';
+import { pooledBytes } from '../../protocol/pooled-bytes.js';
 import {
   BigNumber,
   BorrowedBytes,

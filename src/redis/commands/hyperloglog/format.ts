@@ -6,7 +6,7 @@
  *   sparse   runs of equal registers; length and rank are stored minus one
  *            00llllll  zeros      01llllll llllllll  zeros      1rrrrrll  a rank
  */
-import { equalBytes } from '../../../base/bytes.js';
+import { equalBytes } from '../../../base/bytes/bytes.js';
 import { RedisError } from '../../protocol/reply.js';
 import { spend } from '../../time-slice.js';
 

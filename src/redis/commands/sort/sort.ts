@@ -1,5 +1,5 @@
 /** SORT and SORT_RO. ALPHA compares bytes, as Redis does in the C locale. */
-import { compareArrays } from '../../../base/bytes.js';
+import { compareArrays } from '../../../base/bytes/bytes.js';
 import { MIB } from '../../../base/limits.js';
 import { COUNT_NONE, COUNT_VALUES } from '../../backend.js';
 import type { KeyCommand } from '../../command.js';

@@ -1,5 +1,5 @@
 /** Commands that look up, sample or scan the members of a sorted set. */
-import { formatG, formatShortest } from '../../../base/float-text.js';
+import { formatG, formatShortest } from '../../protocol/float-text.js';
 import type { KeyCommand } from '../../command.js';
 import { matchesGlob } from '../../protocol/glob-pattern.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';

@@ -9,8 +9,8 @@
  * All chunks have the same depth. A node is split when it is full and deleted when it is empty. Neighbours are not merged, so a
  * change writes one path.
  */
-import { putVarint, varintLength, VarintReader } from '../../../base/codec.js';
-import { pooledBytes } from '../../../base/pooled-bytes.js';
+import { putVarint, varintLength, VarintReader } from '../../../base/bytes/codec.js';
+import { pooledBytes } from '../../protocol/pooled-bytes.js';
 import type { ListRows } from './element-rows.js';
 import { EMPTY_RUN, Run } from './run.js';
 

@@ -7,8 +7,8 @@
  *
  * Positions count from 0 at the left. Call `save` after changes.
  */
-import { copyBytes } from '../../../base/bytes.js';
-import { putVarint, varintLength, VarintReader } from '../../../base/codec.js';
+import { copyBytes } from '../../../base/bytes/bytes.js';
+import { putVarint, varintLength, VarintReader } from '../../../base/bytes/codec.js';
 import { MIB } from '../../../base/limits.js';
 import type { Collection } from '../../keyspace/collection.js';
 import type { BulkArray } from '../../protocol/reply.js';

@@ -2,8 +2,8 @@
  * Pushes or pops one short element by an edit of the head, without decoding the list. This is the usual case of a queue.
  * Each function returns undefined, and changes nothing, when the work needs a List. The result is the same as with a List.
  */
-import { putVarint, varintLength } from '../../../base/codec.js';
-import { pooledCopy, pooledShifted } from '../../../base/pooled-bytes.js';
+import { putVarint, varintLength } from '../../../base/bytes/codec.js';
+import { pooledCopy, pooledShifted } from '../../protocol/pooled-bytes.js';
 import type { Collection } from '../../keyspace/collection.js';
 import { bodyStart } from '../../keyspace/head.js';
 import { requireIntact } from '../../keyspace/intact.js';

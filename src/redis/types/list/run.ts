@@ -4,9 +4,9 @@
  *   item       varint (2 * payload length + is reference), of 1 or 2 bytes | payload
  *   payload    the element, or a reference to its row (element-rows.ts)
  */
-import { copyBytes } from '../../../base/bytes.js';
-import { putVarint, varintLength } from '../../../base/codec.js';
-import { pooledBytes } from '../../../base/pooled-bytes.js';
+import { copyBytes } from '../../../base/bytes/bytes.js';
+import { putVarint, varintLength } from '../../../base/bytes/codec.js';
+import { pooledBytes } from '../../protocol/pooled-bytes.js';
 import { requireIntact } from '../../keyspace/intact.js';
 
 export function itemBytes(payloadLength: number): number {

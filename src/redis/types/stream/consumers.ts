@@ -3,7 +3,7 @@
  * and a record: time last seen | root of the tree of its pending ids. If the consumer last got an entry at another time, a third
  * row has that time plus 1, or 0 for never. A busy consumer thus needs no third row, and a store of an old format never gets one.
  */
-import { compareArrays } from '../../../base/bytes.js';
+import { compareArrays } from '../../../base/bytes/bytes.js';
 import { Tree } from '../tree/tree.js';
 import { encodeRecord, numberIn, RecordReader } from './record.js';
 import {

@@ -6,7 +6,7 @@
  *
  * Each pending id is also in the tree of exactly that consumer.
  */
-import { compareArrays } from '../../../base/bytes.js';
+import { compareArrays } from '../../../base/bytes/bytes.js';
 import { Tree } from '../tree/tree.js';
 import { type Consumer, Consumers } from './consumers.js';
 import { encodeRecord, idOfKey, keyOfId, numberIn, RecordReader } from './record.js';

@@ -5,10 +5,10 @@
  *   bigint   "wide": the high and the low 64 bits, each as byte count u8 | big-endian bytes. Wides sort as bytes.
  *   bytes    as they are; the last field only
  */
-import { ByteReader } from '../../../base/byte-reader.js';
-import { bufferOver, copyBytes } from '../../../base/bytes.js';
-import { putVarint } from '../../../base/codec.js';
-import { pooledBytes } from '../../../base/pooled-bytes.js';
+import { ByteReader } from '../../../base/bytes/byte-reader.js';
+import { bufferOver, copyBytes } from '../../../base/bytes/bytes.js';
+import { putVarint } from '../../../base/bytes/codec.js';
+import { pooledBytes } from '../../protocol/pooled-bytes.js';
 import { msOf, seqOf, type StreamId, streamId } from './stream-id.js';
 
 const FIELD_BYTES_MAX = 18;

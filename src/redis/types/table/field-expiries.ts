@@ -9,7 +9,7 @@
  *
  * A time is the first wall millisecond in which the field is gone, as for keys.
  */
-import { putVarint, varintLength } from '../../../base/codec.js';
+import { putVarint, varintLength } from '../../../base/bytes/codec.js';
 import { NO_EXPIRY } from '../../backend.js';
 import type { Collection } from '../../keyspace/collection.js';
 import { requireIntact } from '../../keyspace/intact.js';

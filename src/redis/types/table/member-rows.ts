@@ -10,9 +10,9 @@
  *
  * The owner keeps `size` in the body of the collection, and saves it. It keeps `bytes` and `added` if it needs them.
  */
-import { copyBytes } from '../../../base/bytes.js';
-import { putVarint, varintLength } from '../../../base/codec.js';
-import { pooledBytes, pooledPart } from '../../../base/pooled-bytes.js';
+import { copyBytes } from '../../../base/bytes/bytes.js';
+import { putVarint, varintLength } from '../../../base/bytes/codec.js';
+import { pooledBytes, pooledPart } from '../../protocol/pooled-bytes.js';
 import type { Collection } from '../../keyspace/collection.js';
 import { requireIntact } from '../../keyspace/intact.js';
 import { LONG_NAME_BYTES, refOf } from './member-ref.js';

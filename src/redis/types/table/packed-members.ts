@@ -5,9 +5,9 @@
  *
  * Bytes of members are never overwritten, so views of them stay valid: a change appends, or makes a new buffer.
  */
-import { bufferOver, copyBytes, equalBytes } from '../../../base/bytes.js';
-import { putVarint, varintLength } from '../../../base/codec.js';
-import { pooledBytes } from '../../../base/pooled-bytes.js';
+import { bufferOver, copyBytes, equalBytes } from '../../../base/bytes/bytes.js';
+import { putVarint, varintLength } from '../../../base/bytes/codec.js';
+import { pooledBytes } from '../../protocol/pooled-bytes.js';
 import { requireIntact } from '../../keyspace/intact.js';
 import { spend } from '../../time-slice.js';
 import type { Members } from './members.js';

@@ -1,4 +1,4 @@
-/** Reads varints of base/codec.ts in place, without a reader object. For bytes that this gateway has written. */
+/** Reads varints of base/bytes/codec.ts in place, without a reader object. For bytes that this gateway has written. */
 
 export function varintAt(bytes: Uint8Array, at: number): number {
   let byte = bytes[at] as number;

@@ -1,6 +1,6 @@
 /** Adds entries to a tree: one by one with splits of full pages, or all at once. */
 import { assert } from '../../../base/assert.js';
-import { compareArrays, sharedPrefixLength } from '../../../base/bytes.js';
+import { compareArrays, sharedPrefixLength } from '../../../base/bytes/bytes.js';
 import {
   branchCell,
   cellCount,

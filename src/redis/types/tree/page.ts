@@ -9,8 +9,8 @@
  * Numbers are little-endian. The key of a branch cell is above all keys of the children before it, and not above any key
  * of its own child. The first cell of a branch has the empty key.
  */
-import { bufferOver, copyBytes } from '../../../base/bytes.js';
-import { pooledBytes } from '../../../base/pooled-bytes.js';
+import { bufferOver, copyBytes } from '../../../base/bytes/bytes.js';
+import { pooledBytes } from '../../protocol/pooled-bytes.js';
 import { requireIntact } from '../../keyspace/intact.js';
 
 export type Page = Uint8Array;

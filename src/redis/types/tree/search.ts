@@ -1,5 +1,5 @@
 /** Finds the cells of a tree, by key and by rank. */
-import { compareBytes } from '../../../base/bytes.js';
+import { compareBytes } from '../../../base/bytes/bytes.js';
 import {
   cellCount,
   cellStart,

@@ -3,9 +3,9 @@
  * are never used again. The rows of a long key belong to exactly one cell.
  */
 import { assert } from '../../../base/assert.js';
-import { copyBytes } from '../../../base/bytes.js';
+import { copyBytes } from '../../../base/bytes/bytes.js';
 import { KIB, MIB } from '../../../base/limits.js';
-import { pooledBytes } from '../../../base/pooled-bytes.js';
+import { pooledBytes } from '../../protocol/pooled-bytes.js';
 import type { Collection } from '../../keyspace/collection.js';
 import { requireIntact } from '../../keyspace/intact.js';
 import {

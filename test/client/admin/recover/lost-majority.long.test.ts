@@ -7,7 +7,7 @@ import {
 } from '../../../../src/client/admin/recover/apply.js';
 import { planRecovery, type RecoveryPlan } from '../../../../src/client/admin/recover/plan.js';
 import type { Env } from '../../../../src/base/env.js';
-import { diagnoseCluster } from '../../../../src/cli/doctor/cluster-checks.js';
+import { diagnoseCluster } from '../../../../src/diagnose/checks/cluster-checks.js';
 import { AdminSession } from '../../../../src/client/admin/admin-session.js';
 import { ClusterAdmin } from '../../../../src/client/admin/cluster-admin.js';
 import { connectWithEnv } from '../../../../src/client/index.js';

@@ -2,9 +2,9 @@
  * Short-lived byte arrays, cut from larger pieces of memory. Buffer.allocUnsafe does the same, but checks its argument and
  * takes new memory every 8 KiB. An array keeps its whole piece alive: copy what is kept for long.
  */
-import { assert } from './assert.js';
-import { bufferOver, copyBytes } from './bytes.js';
-import { KIB } from './limits.js';
+import { assert } from '../../base/assert.js';
+import { bufferOver, copyBytes } from '../../base/bytes/bytes.js';
+import { KIB } from '../../base/limits.js';
 
 const PIECE_BYTES = 32 * KIB;
 /** Longer arrays get memory of their own. */

@@ -1,5 +1,5 @@
 /** Checks that a string can be encoded as UTF-8. */
-import { typeError } from './errors.js';
+import { typeError } from '../errors.js';
 
 /** `isWellFormed` came with ES2024; Node 20 has it. */
 type Text = string & { isWellFormed(): boolean };

@@ -7,7 +7,7 @@
  *   textChunks   streams a large file as UTF-8 with LF or CRLF line endings; UTF-8 input keeps its byte offsets and its BOM
  */
 import { isUtf8 } from 'node:buffer';
-import { NokvError } from './errors.js';
+import { NokvError } from '../errors.js';
 
 const CR = 0x0d;
 const LF = 0x0a;

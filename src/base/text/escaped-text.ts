@@ -3,7 +3,7 @@
  * the command line and in topology files: printable UTF-8 is kept, with each backslash doubled. Different keys have different
  * texts.
  */
-import { SHOWN_KEY_LENGTH_MAX } from './limits.js';
+import { SHOWN_KEY_LENGTH_MAX } from '../limits.js';
 
 const BACKSLASH = 0x5c;
 /** The character that a UTF-8 decoder substitutes for invalid bytes. */

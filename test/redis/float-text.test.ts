@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { formatG } from '../../src/base/float-text.js';
+import { formatG } from '../../src/redis/protocol/float-text.js';
 
 it.each([
   [0, 17, '0'],

@@ -1,9 +1,9 @@
 /**
  * Formats sizes (in IEC units), durations, times and counts for people, and parses durations. The size parser is in
- * base/byte-size.ts.
+ * base/text/byte-size.ts.
  */
-import { splitNumber } from '../../base/byte-size.js';
-import { NokvError } from '../../base/errors.js';
+import { splitNumber } from './byte-size.js';
+import { NokvError } from '../errors.js';
 
 const BYTE_UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'] as const;
 

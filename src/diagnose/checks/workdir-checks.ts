@@ -3,9 +3,9 @@
  * accepted.
  */
 import { MIB } from '../../base/limits.js';
-import { shellWord } from '../../base/shell-word.js';
-import type { WorkdirSurvey } from '../../diagnose/survey.js';
-import { formatBytes, formatPercent } from '../format/units.js';
+import { shellWord } from '../../base/text/shell-word.js';
+import type { WorkdirSurvey } from '../survey.js';
+import { formatBytes, formatPercent } from '../../base/text/units.js';
 import { type Diagnosis, diagnosisOf, type Finding } from './diagnosis.js';
 import { checkDisk } from './disk-check.js';
 import { checkExposure } from './exposure-check.js';

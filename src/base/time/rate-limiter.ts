@@ -1,5 +1,5 @@
 /** Limits the average rate of a long operation, such as a backup. Concurrent callers share the rate. */
-import type { Clock } from './env.js';
+import type { Clock } from '../env.js';
 
 /** An idle limiter saves up at most this much time. It is also the longest sleep, so that an abort takes effect soon. */
 const BURST_MS = 250;

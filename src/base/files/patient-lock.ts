@@ -3,8 +3,8 @@
  * Otherwise, probing the holder takes a short time, and on a network file system the lock must be observed for a while.
  * A caller may also wait for a living holder to release the lock.
  */
-import type { Clock, DirectoryLock, Log } from './env.js';
-import { LockedError } from './errors.js';
+import type { Clock, DirectoryLock, Log } from '../env.js';
+import { LockedError } from '../errors.js';
 
 /** A wait that is worth a line in the log, milliseconds. */
 const LONG_WAIT_MS = 1000;

@@ -7,8 +7,8 @@
  * `updatedValue` gives its new value.
  */
 import { splitCollectionKey } from './collection-key.js';
-import { NokvError, rangeError, typeError } from './errors.js';
-import { asciiOrHex, readableKey } from './escaped-text.js';
+import { NokvError, rangeError, typeError } from '../errors.js';
+import { asciiOrHex, readableKey } from '../text/escaped-text.js';
 import { decodeNumber, encodeNumber, type NumberFormat } from './stored-number.js';
 
 export type AtomicOperator = 'add' | 'min' | 'max';

@@ -1,6 +1,6 @@
 /** Checks the free disk space of a workdir, process or store, with the thresholds of the alert rules. */
-import type { DiskSurvey } from '../../diagnose/survey.js';
-import { formatBytes } from '../format/units.js';
+import type { DiskSurvey } from '../survey.js';
+import { formatBytes } from '../../base/text/units.js';
 import type { Finding } from './diagnosis.js';
 
 const LOW_RESERVES = 8;

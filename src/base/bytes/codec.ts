@@ -2,7 +2,7 @@
  * Little-endian integers at an offset. Numbers up to 2^53 - 1 are stored as two u32 (low, high):
  * BigInt costs 20 times as much.
  */
-import { rangeError } from './errors.js';
+import { rangeError } from '../errors.js';
 
 /** Numbers below it are exact. */
 const VARINT_END = 2 ** 53;

@@ -2,9 +2,9 @@
  * Derives the doctor's findings from a cluster survey, without I/O. Regions with the same problem share one finding, which
  * explains the first of them.
  */
-import { shellWord } from '../../base/shell-word.js';
-import type { ClusterSurvey, RegionTrouble } from '../../diagnose/survey.js';
-import { formatCountOf, formatDuration } from '../format/units.js';
+import { shellWord } from '../../base/text/shell-word.js';
+import type { ClusterSurvey, RegionTrouble } from '../survey.js';
+import { formatCountOf, formatDuration } from '../../base/text/units.js';
 import { alarmFindings } from './alarm-checks.js';
 import { type Diagnosis, diagnosisOf, type Finding } from './diagnosis.js';
 import { checkDisk } from './disk-check.js';

@@ -1,6 +1,6 @@
 /** Turns the alarms of nodes into the doctor's findings, one for each kind. The id of a finding is that kind. */
-import type { AlarmSurvey } from '../../diagnose/survey.js';
-import { formatDuration } from '../format/units.js';
+import type { AlarmSurvey } from '../survey.js';
+import { formatDuration } from '../../base/text/units.js';
 import type { Finding } from './diagnosis.js';
 
 /** `cluster` is the value of `--cluster` and the other connection flags. Without it, the findings have no commands. */

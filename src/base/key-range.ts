@@ -1,5 +1,5 @@
 /** Whether keys and ranges lie within the range of a region. Pure; clients and stores share it. */
-import { compareArrays } from '../../base/bytes.js';
+import { compareArrays } from './bytes/bytes.js';
 
 /** `end` is exclusive. Undefined means no bound. */
 export interface Range {

@@ -1,5 +1,5 @@
 /** How often and how fast a node scrubs its files and compares its replicas. The command line shows the same defaults. */
-import { MIB } from './limits.js';
+import { MIB } from '../../base/limits.js';
 
 export interface SweepLimits {
   /** The time in which every file or region is checked once, if the rate permits. 0 disables the check. */

@@ -1,9 +1,9 @@
 /** Derives the doctor's findings from the stats of a process, without I/O. The thresholds match monitoring/nokv-rules.yml. */
-import { shellWord } from '../../base/shell-word.js';
-import type { AlarmSurvey } from '../../diagnose/survey.js';
-import { formatCountOf, formatDuration } from '../format/units.js';
-import { p99Ms, syncHistograms } from '../reports/latency.js';
-import { numberAt, type ShownStats, textAt, valueAt } from '../reports/stats-text.js';
+import { shellWord } from '../../base/text/shell-word.js';
+import type { AlarmSurvey } from '../survey.js';
+import { formatCountOf, formatDuration } from '../../base/text/units.js';
+import { p99Ms, syncHistograms } from '../../cli/reports/latency.js';
+import { numberAt, type ShownStats, textAt, valueAt } from '../../cli/reports/stats-text.js';
 import { alarmFindings } from './alarm-checks.js';
 import { type Diagnosis, diagnosisOf, type Finding } from './diagnosis.js';
 import { checkDisk } from './disk-check.js';

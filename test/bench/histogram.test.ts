@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Histogram } from '../../src/base/histogram.js';
+import { Histogram } from '../../src/bench/histogram.js';
 import { Prng } from '../../src/base/prng.js';
 
 const SEEDS = [1, 7, 42, 20_251_120];

@@ -13,7 +13,7 @@
  * array is `WASM.bytes` itself (not another view of the same memory). They copy other ranges through the input and output areas.
  * A caller may read a block into the input area, but the next call with a source elsewhere overwrites it.
  */
-import { KIB, MIB } from './limits.js';
+import { KIB, MIB } from '../limits.js';
 import { WASM_MODULE_BASE64 } from './wasm-module.js';
 
 const PAGE_BYTES = 64 * KIB;

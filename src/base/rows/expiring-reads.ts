@@ -7,7 +7,7 @@
  * The record has a fixed size limit, because a transaction with snapshot isolation may read any amount. Beyond the limit, every key that
  * is not recorded counts as read.
  */
-import { MIB } from './limits.js';
+import { MIB } from '../limits.js';
 
 /** Stands for the expiry time of a row that may have been read. The commit must look it up in the transaction's snapshot. */
 export const EXPIRY_UNKNOWN = -1;

@@ -1,6 +1,6 @@
 /** What `nokv doctor` reports, in the shape that --json prints. docs/operations/doctor.md lists the findings. */
 import { NokvError } from '../../base/errors.js';
-import { formatCount } from '../format/units.js';
+import { formatCount } from '../../base/text/units.js';
 
 /** Ordered from most to least severe. A note does not change the exit status. */
 export const SEVERITIES = ['error', 'warning', 'note'] as const;

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { ChunkedList } from '../../src/base/chunked-list.js';
+import { ChunkedList } from '../../src/rpc/chunked-list.js';
 import { Prng } from '../../src/base/prng.js';
 
 it('behaves like a sorted array while it grows to several chunks and shrinks to nothing', () => {
