@@ -145,16 +145,17 @@ describe.each([
   it('invalidates other keys while a large write holds its locks, and its own keys afterwards', async () => {
     const [{ client }, { peers }] = [await gateway(), await gateway()];
     const other = new Peers(env, (await cluster.reach()).backend, peers.step).connect();
-    const cache = await peers.after('HELLO 3', 'CLIENT TRACKING ON', 'MGET a0 a5x q z');
+    // A feed may begin early enough to report the writes of the preceding test, so no other test uses these keys.
+    const cache = await peers.after('HELLO 3', 'CLIENT TRACKING ON', 'MGET c0 c5x qq zz');
     const { isLocked, goOn } = pauseCommit();
-    client.send('MULTI', `MSET ${words(120, (i) => `a${i} ${i}`)}`, LOCALLY, 'EXEC');
+    client.send('MULTI', `MSET ${words(120, (i) => `c${i} ${i}`)}`, LOCALLY, 'EXEC');
     await isLocked;
-    for (const write of ['SET a5x 1', 'SET q 1', 'MSET b 1 z 1']) {
+    for (const write of ['SET c5x 1', 'SET qq 1', 'MSET b 1 zz 1']) {
       await other.ask(write);
       expect(await cache.read()).toBe(`>[invalidate [${write.split(' ').at(-2)}]]`);
     }
     goOn();
-    expect(await cache.read()).toBe('>[invalidate [a0]]');
+    expect(await cache.read()).toBe('>[invalidate [c0]]');
   });
 
   it('gives an ordered feed no change beyond a lock that an urgent feed has passed', async () => {
