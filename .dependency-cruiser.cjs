@@ -1,5 +1,5 @@
 /**
- * The import rules of `src`. They are stated only here. A type import counts as an import.
+ * The import rules of `src`. A type import counts as an import. test/tidy.test.ts lists the subfolders that may import each other.
  */
 
 /** The top-level folders, lowest first. A folder may import only from folders that come before it. */
@@ -12,7 +12,7 @@ const LAYERS = [
   'locks', // locks and leader election, for the embedded database and the client
   'env', // Env on the real machine
   'metrics', // the HTTP endpoint, Prometheus text, the profiler
-  'backup', // backup targets and formats, the change log, restore and salvage
+  'backup', // backup targets and formats, the change log and restore
   'api', // `open`, its views and the public types
   'index.ts', // what `import 'nokv'` exports
   'raft', // consensus and the Raft log
@@ -24,7 +24,7 @@ const LAYERS = [
   'redis', // the Redis gateway and its backends
   'cluster-backup', // backup and restore of clusters, undo
   'node', // composition of a store node, a PD node and a Redis node
-  'transfer', // the rows of the data commands, import and export
+  'transfer', // the rows of the data commands, import, export and salvage
   'diagnose', // surveys, the doctor's checks, explanations, inspection of workdirs
   'playground', // a cluster on one machine
   'migrate', // from an embedded database to a cluster
@@ -101,17 +101,7 @@ const isolationRules = [
   only(
     'client/(?!admin/)',
     [
-      ...[
-        'base/',
-        'auth/',
-        'env/',
-        'encoding/',
-        'locks/',
-        'rpc/',
-        'raft/core/',
-        'raftstore/region/',
-        'config/',
-      ],
+      ...['base/', 'auth/', 'env/', 'encoding/', 'locks/', 'rpc/', 'raft/core/', 'config/'],
       'engine/(requests|options|key|key-range|shown-key|txn/attempts|txn/wait-lines)\\.ts$',
       'api/(database|atomic-calls)\\.ts$',
     ],
@@ -120,8 +110,8 @@ const isolationRules = [
   only(
     'client/admin/',
     [
-      ...['base/', 'auth/', 'env/', 'rpc/', 'raftstore/region/', 'config/', 'client/'],
-      'engine/(digest/|(options|key)\\.ts$)',
+      ...['base/', 'auth/', 'env/', 'rpc/', 'config/', 'client/'],
+      'engine/(digest/|(options|key|files/mode-file)\\.ts$)',
     ],
     'Administration reaches stores only through RPCs.',
   ),
@@ -135,7 +125,16 @@ const isolationRules = [
     ['base/', 'auth/', 'metrics/latency-histogram\\.ts$'],
     'The gateway gets storage, sockets and clock as Backend, Connection and Env.',
   ),
-  only('cli/', ['base/'], 'The presentation layer renders plain data.'),
+  only(
+    'cli/',
+    [
+      'base/',
+      'diagnose/(survey|stats-fields|checks/diagnosis)\\.ts$',
+      'transfer/import-format\\.ts$',
+      'raftstore/scrub/sweep-limits\\.ts$',
+    ],
+    'The presentation layer renders plain data, and knows the plain options of commands.',
+  ),
   rule(
     'raft-core-sees-no-env',
     'The Raft core takes only Random from Env: it has no clock and no disk.',

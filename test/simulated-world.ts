@@ -1,7 +1,7 @@
 /** Simulated machines in one process, connected by a simulated network. The worlds of several tests build on this class. */
 import type { Env } from '../src/base/env.js';
 import { startJob } from '../src/engine/jobs.js';
-import type { InitialRegion } from '../src/rpc/initial-regions.js';
+import type { InitialRegion } from '../src/raftstore/region/initial-regions.js';
 import { Machine, type MachineOptions } from '../src/sim/world/machine.js';
 import { SimNet } from '../src/sim/net/sim-net.js';
 import { World } from '../src/sim/world/world.js';

@@ -3,7 +3,7 @@
  * to do instead.
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { dirname, join, relative } from 'node:path';
+import { basename, dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import ts from 'typescript';
 import { describe, expect, it } from 'vitest';
@@ -24,6 +24,38 @@ const ROOTS = [
   /^src\/sim\/env\//, // the simulated machine, which tests use too
   /^src\/pd\/ui\/main\.ts$/, // runs in a browser
 ];
+
+/** The subfolders that import each other, each with its partners. Pairs may only be removed; .dependency-cruiser.cjs has the other rules. */
+const MUTUAL_IMPORTS = {
+  'engine/async': ['read'],
+  'engine/background': ['compaction', 'region', 'write'],
+  'engine/cache': ['sst'],
+  'engine/compaction': ['inspect'],
+  'engine/digest': ['read'],
+  'engine/external': ['region'],
+  'engine/inspect': ['recovery', 'region'],
+  'engine/iterators': ['sst'],
+  'engine/read': ['txn', 'vlog', 'write'],
+  'engine/shared': ['write'],
+  'engine/sst': ['vlog'],
+  'engine/txn': ['write'],
+  'raftstore/admin': ['fitness', 'status'],
+  'raftstore/cluster': ['lifecycle'],
+  'raftstore/execute': ['read', 'write'],
+  'raftstore/fitness': ['lifecycle'],
+  'raftstore/ingest': ['write'],
+  'raftstore/lifecycle': ['repair'],
+  'raftstore/read': ['write'],
+  'raftstore/txn': ['write'],
+  'redis/acl': ['commands', 'keyspace', 'session'],
+  'redis/blocking': ['remote', 'session'],
+  'redis/cache': ['keyspace', 'session'],
+  'redis/commands': ['group', 'push', 'rdb', 'scripting', 'session', 'types'],
+  'redis/group': ['session'],
+  'redis/keyspace': ['types'],
+  'redis/remote': ['session'],
+  'redis/scripting': ['session'],
+};
 
 interface Ban {
   readonly pattern: RegExp;
@@ -68,7 +100,7 @@ const BANS: readonly Ban[] = [
   {
     // xxh64: the numbers of a WebAssembly module, and the slow way without it.
     pattern: /\bBigInt\b|\bgetBigU?[iI]nt64\b|\b\d+n\b/,
-    where: /^src\/(base\/(?!xxh64)|engine\/|raft\/|raftstore\/)/,
+    where: /^src\/(base\/(?!bytes\/xxh64)|engine\/|raft\/|raftstore\/)/,
     instead: 'numbers below 2^53 as two u32: base/bytes/codec.ts (BigInt costs 20 times as much)',
   },
   {
@@ -182,6 +214,24 @@ describe('every source file', () => {
   });
 });
 
+describe('the subfolders of engine, raftstore and redis', () => {
+  it('import each other only in the known pairs', () => {
+    const folderOf = (file: string) =>
+      /^src\/((?:engine|raftstore|redis)\/[^/]+)\//.exec(file)?.[1];
+    const edges = new Set<string>();
+    for (const [file, text] of TEXTS) {
+      for (const imported of importsOf(file, text))
+        edges.add(`${folderOf(file)} ${folderOf(imported)}`);
+    }
+    const found: Record<string, string[]> = {};
+    for (const [from = '', to = ''] of [...edges].sort().map((edge) => edge.split(' '))) {
+      if (from < to && dirname(from) === dirname(to) && edges.has(`${to} ${from}`))
+        (found[from] ??= []).push(basename(to));
+    }
+    expect(found).toEqual(MUTUAL_IMPORTS);
+  });
+});
+
 describe('every function', () => {
   it(`has at most ${FUNCTION_LINES_MAX} lines, and known long ones only shrink`, () => {
     const found: Record<string, number> = {};
@@ -241,6 +291,22 @@ describe('docs', () => {
     for (const [file, text] of TEXTS) {
       for (const [page] of text.matchAll(/\bdocs\/[\w/-]+\.md\b/g)) {
         if (!existsSync(join(ROOT, page))) missing.push(`${file} names ${page}`);
+      }
+    }
+    expect(missing).toEqual([]);
+  });
+
+  it('every source file that a comment or a page names exists', () => {
+    const pages = ['CONTRIBUTING.md', ...filesBelow('docs/internals', /\.md$/)];
+    const files = ['src', 'test', 'scripts'].flatMap((folder) => filesBelow(folder, /\.ts$/));
+    // A name may leave out the first folders of its path.
+    const known = new Set(
+      files.flatMap((file) => file.split('/').map((_, i, parts) => parts.slice(i).join('/'))),
+    );
+    const missing: string[] = [];
+    for (const [file, text] of [...TEXTS, ...pages.map((page) => [page, read(page)] as const)]) {
+      for (const [name] of text.matchAll(/(?<![\w/.*-])\w[\w/-]*\.ts\b/g)) {
+        if (!known.has(name)) missing.push(`${file} names ${name}`);
       }
     }
     expect(missing).toEqual([]);

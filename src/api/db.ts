@@ -3,11 +3,7 @@
  * (encoded-db.ts) with backups. Programs see it through the `Db` interface in open.ts. A database opened with encodings
  * (typed-db.ts) has the same methods.
  */
-import {
-  type BackupOptions,
-  type BackupResult,
-  createBackup,
-} from '../backup/create-backup.js';
+import { type BackupOptions, type BackupResult, createBackup } from '../backup/create-backup.js';
 import {
   type BackupFollower,
   followBackup,

@@ -1,11 +1,7 @@
 /** Backup functions for programs and for "nokv backup". Use `Db.backup` to back up an open database. */
 import type { Env } from '../base/env.js';
 import { hasCode } from '../base/errors.js';
-import {
-  type BackupOptions,
-  type BackupResult,
-  createBackup,
-} from './create-backup.js';
+import { type BackupOptions, type BackupResult, createBackup } from './create-backup.js';
 import {
   type BackupEntry,
   type DescribeOptions,
@@ -16,11 +12,7 @@ import {
 import { type PruneOptions, type PruneResult, pruneWith } from './prune-backups.js';
 import { type RestoreOptions, restoreWith } from './restore/restore-workdir.js';
 import type { RestoredBackup } from './restore/restore-result.js';
-import {
-  type VerifyOptions,
-  type VerifyReport,
-  verifyWith,
-} from './verify-backups.js';
+import { type VerifyOptions, type VerifyReport, verifyWith } from './verify-backups.js';
 import { openDb } from '../engine/db.js';
 import { createNodeEnv } from '../env/node-env.js';
 

@@ -15,15 +15,17 @@ import { gapFields, gapLines } from '../cli/reports/store-gaps.js';
 import { type AppView, shownPages } from '../transfer/app-data/app-view.js';
 import { collectionNotes, exportOmissions } from '../transfer/app-data/collection-notes.js';
 import type { ScanSource } from '../transfer/app-data/collections.js';
-import { isRedisView, openAppView, openRowCodec, PLAIN_VIEW } from '../transfer/app-data/open-view.js';
-import { rateLimiterOf, workdirOf } from '../transfer/rows/open-rows.js';
 import {
-  type DamagedCollection,
-  DamagedCollections,
-} from '../transfer/damaged-collections.js';
+  isRedisView,
+  openAppView,
+  openRowCodec,
+  PLAIN_VIEW,
+} from '../transfer/app-data/open-view.js';
+import { rateLimiterOf, workdirOf } from '../transfer/rows/open-rows.js';
+import { type DamagedCollection, DamagedCollections } from '../transfer/damaged-collections.js';
 import { isWholeFamily, withCollections } from '../transfer/export-collections.js';
 import { type ExportSource, openSnapshot } from '../transfer/open-snapshot.js';
-import { salvageRows, type SalvageReport } from '../backup/salvage.js';
+import { salvageRows, type SalvageReport } from '../transfer/salvage.js';
 import { exportedPages } from '../transfer/redis-empty-key.js';
 import { encodeRow } from '../transfer/lines/row-line.js';
 import type { RowPages, RowRange } from '../transfer/rows/row-store.js';

@@ -6,8 +6,8 @@ import { keepDoubtfulFlag, keyFormatFlag, workdirFlag } from '../cli/flags/commo
 import { formatCountOf } from '../base/text/units.js';
 import { startProgress } from '../cli/io/progress.js';
 import { salvageError, salvageLines } from '../cli/reports/salvage-text.js';
-import { type RepairReport, repairWorkdir } from '../backup/salvage.js';
-import { hasNewLayout } from '../redis/backend/embedded/import-check.js';
+import { type RepairReport, repairWorkdir } from '../transfer/salvage.js';
+import { hasNewLayout } from '../redis/backend/embedded/new-layouts.js';
 
 export default class Repair extends BaseCommand<typeof Repair> {
   static override summary = 'Copy the readable rows of a corrupt database to a new one.';

@@ -3,10 +3,11 @@ import { NokvError } from '../base/errors.js';
 import { fetchExpvar } from '../cli/io/expvar.js';
 import { clusterFlags, optionalWorkdirFlag } from '../cli/flags/common-flags.js';
 import { InspectingCommand } from '../cli/command/inspecting-command.js';
-import { levelTables, type ShownStats, statsLines } from '../cli/reports/stats-text.js';
+import { levelTables, statsLines } from '../cli/reports/stats-text.js';
 import { lazyLogin } from '../config/secret-file.js';
 import { lazyClientTls } from '../config/tls-files.js';
 import { readStats } from '../diagnose/inspect/workdir.js';
+import type { ShownStats } from '../diagnose/stats-fields.js';
 
 export default class Stats extends InspectingCommand<typeof Stats> {
   static override summary = 'Print the levels, logs, caches and activity of a database.';

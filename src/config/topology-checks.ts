@@ -1,12 +1,12 @@
 /** Checks that the fields of a topology are consistent: ids and addresses are unique, and each key belongs to exactly one region. */
 import { compareArrays } from '../base/bytes/bytes.js';
+import { WHOLE_REGION } from '../base/cluster-ids.js';
 import { NokvError } from '../base/errors.js';
 import { readableKey, unescapeText } from '../base/text/escaped-text.js';
 import { KEY_BYTES_MAX } from '../base/limits.js';
 import { hostOf, isWildcard } from '../rpc/address.js';
 import { isLoopback } from '../rpc/net/server.js';
 import { PD_REGION } from '../rpc/pd-region.js';
-import { WHOLE_REGION } from '../rpc/initial-regions.js';
 import { compareStarts, pdMembersOf, type Topology, type TopologyRegion } from './topology.js';
 
 /** The maximum number of stores in a topology. */

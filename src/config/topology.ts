@@ -4,7 +4,7 @@
  */
 import { compareArrays } from '../base/bytes/bytes.js';
 import { unescapeText } from '../base/text/escaped-text.js';
-import { type InitialRegion, wholeRegion } from '../rpc/initial-regions.js';
+import { type InitialRegion, wholeRegion } from '../raftstore/region/initial-regions.js';
 
 /** Selects the addresses and directories to use: those on the host, or those inside containers. */
 export type Scope = 'host' | 'docker';

@@ -1,4 +1,4 @@
-/** Collects the data of a cluster or a workdir for `nokv doctor --bundle`. The caller still has to redact it (base/text/redacted-copy.ts). */
+/** Collects the data of a cluster or a workdir for `nokv doctor --bundle`. The caller still has to redact it (redacted-copy.ts). */
 import { compareArrays, indexAbove } from '../base/bytes/bytes.js';
 import { NokvError } from '../base/errors.js';
 import type { ClusterSurvey, WorkdirSurvey } from './survey.js';

@@ -7,12 +7,7 @@ import { NokvError } from '../base/errors.js';
 import type { ClusterSurvey } from './survey.js';
 import { ClusterAdmin } from '../client/admin/cluster-admin.js';
 import type { OverviewHost } from '../node/pd/serve-pd.js';
-import type {
-  FindingView,
-  LatencyView,
-  NodeRow,
-  NodesView,
-} from '../pd/dashboard/view-types.js';
+import type { FindingView, LatencyView, NodeRow, NodesView } from '../pd/dashboard/view-types.js';
 import type { Call } from '../rpc/messages/calls.js';
 import type { StoreAddress } from '../rpc/messages/status.js';
 import type { NodeSummary } from '../rpc/node-views.js';

@@ -1,16 +1,10 @@
 /** Builds the summary of a cluster for `nokv doctor` and `nokv top`, from the node statuses and PD's report. Pure. */
 import { readableKey } from '../base/text/escaped-text.js';
-import type {
-  ClusterSurvey,
-  ControlPlaneMember,
-  RegionSurvey,
-  RegionTrouble,
-  StoreSurvey,
-} from './survey.js';
+import type { ClusterSurvey, RegionSurvey, RegionTrouble, StoreSurvey } from './survey.js';
 import { reserveFor } from '../engine/write/disk-room.js';
 import { WAITS_TO_BE_ADDED } from '../raftstore/region/bootstrap-agreement.js';
 import { wallMsOf } from '../base/time/timestamp.js';
-import type { StoresReport } from '../rpc/messages/pd.js';
+import type { ControlPlaneMember, StoresReport } from '../rpc/messages/pd.js';
 import type { NodeStatus, RegionStatus } from '../rpc/messages/status.js';
 import { REGION_BYTES } from '../raftstore/admin/split.js';
 import { clockSurvey, timeOffsetOf } from './clock-survey.js';

@@ -4,7 +4,7 @@
  */
 import type { Env } from '../base/env.js';
 import { hasCode, NokvError } from '../base/errors.js';
-import type { ClusterSurvey, ControlPlaneMember } from './survey.js';
+import type { ClusterSurvey } from './survey.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { type ClusterFlags, credentialsOf, seedAddressesOf } from '../client/connect-to.js';
 import { type AdminOptions, ClusterAdmin } from '../client/admin/cluster-admin.js';
@@ -12,7 +12,7 @@ import { PublishedAddresses } from '../client/admin/published-addresses.js';
 import { LIST_STORES } from '../client/admin/stores.js';
 import type { Statuses } from '../client/admin/cluster-status.js';
 import type { ClusterRecord } from '../rpc/messages/cluster-record.js';
-import type { ReportedStore } from '../rpc/messages/pd.js';
+import type { ControlPlaneMember, ReportedStore } from '../rpc/messages/pd.js';
 import { laterRestore, NO_RESTORE, restoreText } from '../rpc/messages/restore-state.js';
 import type { NodeStatus } from '../rpc/messages/status.js';
 import { PD_REGION } from '../rpc/pd-region.js';

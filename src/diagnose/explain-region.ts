@@ -6,11 +6,7 @@ import { OVERLOAD_MAX } from '../raftstore/region/split-key.js';
 import { wallMsOf } from '../base/time/timestamp.js';
 import { alarmTexts } from '../rpc/messages/alarm-text.js';
 import { explainLeader, explainReplicas } from './explain-replicas.js';
-import {
-  addressesOf,
-  answeringStores,
-  replicaHealthOf,
-} from '../client/admin/replica-health.js';
+import { addressesOf, answeringStores, replicaHealthOf } from '../client/admin/replica-health.js';
 import { explainScheduling } from './explain-scheduling.js';
 import type { ExplainRequest, Finding, RegionCase } from './region-case.js';
 import { observedRegions, type Statuses } from '../client/admin/cluster-status.js';

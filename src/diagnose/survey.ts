@@ -1,4 +1,5 @@
 /** The input of `nokv doctor` and `nokv top`, as plain data. Collecting these facts is separate from evaluating them. */
+import type { ControlPlaneMember } from '../rpc/messages/pd.js';
 
 /** A problem found in a file. The kinds are those of engine/inspect/findings.ts. */
 export interface FileProblem {
@@ -134,11 +135,4 @@ export interface ClockSurvey {
   readonly leadMs: number;
   /** Stores whose clocks differ from those of the others. `aheadMs` is negative for a clock that is behind. */
   readonly wrongClocks: readonly { readonly id: number; readonly aheadMs: number }[];
-}
-
-/** A PD member, as the PD leader sees it. */
-export interface ControlPlaneMember {
-  readonly id: number;
-  readonly address: string;
-  readonly isUp: boolean;
 }

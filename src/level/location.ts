@@ -130,7 +130,7 @@ export async function repairAt(given: string): Promise<void> {
   const location = settledPath(fs, given);
   refuseLevelDb(fs, location);
   const repaired = unusedPath(fs, `${location}.repaired`);
-  const { repairWorkdir } = await import('../backup/salvage.js');
+  const { repairWorkdir } = await import('../transfer/salvage.js');
   await repairWorkdir(location, repaired, {
     keepDoubtful: false,
     signal: new AbortController().signal,

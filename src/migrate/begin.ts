@@ -1,4 +1,5 @@
 /** The entry points of `nokv migrate init` and `rollback`. They fill in defaults, check the workdir, and run on the real machine. */
+import { drawPeerId } from '../base/cluster-ids.js';
 import { type Env, SILENT_LOG } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import { MEMBER_MODES, readMode } from '../engine/files/mode-file.js';
@@ -6,7 +7,6 @@ import { settledPath } from '../engine/files/settled-path.js';
 import { createNodeEnv } from '../env/node-env.js';
 import type { ReplicaIds } from './init.js';
 import { HAS_USERS, TORN_LOG } from './plan.js';
-import { drawPeerId } from '../raftstore/region/metadata.js';
 import { loadOptions } from '../api/open-workdir.js';
 import { newClusterId } from '../config/cluster-id.js';
 import { initWorkdir, rollBackWorkdir } from './migrate-workdir.js';

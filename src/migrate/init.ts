@@ -3,6 +3,7 @@
  * whatever the size of the data, and the existing rows become the region's oldest versions. After a crash at any point, a second
  * run continues.
  */
+import { drawIdentity } from '../base/cluster-ids.js';
 import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import type { BatchOperation } from '../engine/batch.js';
@@ -21,7 +22,6 @@ import type { OpenOptions } from '../engine/options.js';
 import { hasOwnVersions } from '../engine/write/own-versions.js';
 import { RAFT_DIRECTORY } from '../log/raft-log-files.js';
 import { ConfState } from '../raft/core/index.js';
-import { drawIdentity } from '../raftstore/region/cluster-identity.js';
 import { encodeRegionMeta, NONE_REFUSED, type RegionMeta } from '../raftstore/region/metadata.js';
 import { KEPT_HISTORY_KEY, regionKey, STORE_KEY } from '../raftstore/region/store-rows.js';
 import { TIMESTAMP_MIN, timestampOf } from '../base/time/timestamp.js';

@@ -5,7 +5,6 @@
 import { unreachable } from '../base/assert.js';
 import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
-import type { ControlPlaneMember } from '../diagnose/survey.js';
 import { FAMILY_DEFAULT } from '../engine/key.js';
 import { voterStores } from '../raftstore/region/metadata.js';
 import type { NodeClocks } from '../raftstore/time/node-clocks.js';
@@ -15,7 +14,8 @@ import type { Peer } from '../raftstore/peer.js';
 import { NO_ROWS, RegionReader, TIME_UNKNOWN } from '../raftstore/read/region-reader.js';
 import type { Call, RequestId } from '../rpc/messages/calls.js';
 import type { RowOperation, ScanCall } from '../rpc/messages/kv.js';
-import type { InitialRegion } from '../rpc/initial-regions.js';
+import type { InitialRegion } from '../raftstore/region/initial-regions.js';
+import type { ControlPlaneMember } from '../rpc/messages/pd.js';
 import { PD_REGION, pdMemberOf } from '../rpc/pd-region.js';
 import { keyOf, type PdRow } from './pd-rows.js';
 

@@ -42,12 +42,7 @@ import { LogTail } from './log-tail.js';
 import { healthProblem } from '../diagnose/readiness.js';
 import { mustBeHome, removeHome } from './remove-home.js';
 import type { Statuses } from '../client/admin/cluster-status.js';
-import {
-  resolvePd,
-  type ResolvedStore,
-  resolveStore,
-  type Topology,
-} from '../config/topology.js';
+import { resolvePd, type ResolvedStore, resolveStore, type Topology } from '../config/topology.js';
 import {
   readTopology,
   replaceTopology,

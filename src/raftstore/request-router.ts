@@ -2,6 +2,7 @@
  * Routes each client request of a store to its handler, and adds to the reply what the client needs to find the leader.
  * `newHandlers` is the table of all request kinds.
  */
+import { WHOLE_REGION } from '../base/cluster-ids.js';
 import type { Clock } from '../base/env.js';
 import { lacksDescriptors } from '../base/errors.js';
 import { unreadableFileOf } from '../engine/inspect/bad-sectors.js';
@@ -25,7 +26,6 @@ import { digestPage } from './read/digest.js';
 import { estimateRegion } from './read/estimate.js';
 import { NO_ROWS } from './read/region-reader.js';
 import { containsKey } from '../base/key-range.js';
-import { WHOLE_REGION } from '../rpc/initial-regions.js';
 import type { Recovery } from './recovery/recovery.js';
 import type { Regions } from './regions.js';
 import type { Repair } from './repair/repair.js';

@@ -1,14 +1,7 @@
 /** The strings by which rows and transactions are found in a Map. */
 import { rowName } from '../base/rows/row-name.js';
-import type { TransactionId } from '../rpc/messages/txn.js';
+import { transactionName } from '../rpc/messages/txn.js';
 import type { LockRecord } from '../engine/region/transaction-rows.js';
-
-export { rowName };
-
-/** Names a transaction in a Map. The primary key is part of the name, because a client can send the startTs of another client. */
-export function transactionName({ startTs, primary }: TransactionId): string {
-  return `${startTs} ${rowName(primary.family, primary.key)}`;
-}
 
 /** Returns the `transactionName` of the transaction that holds a lock. */
 export function ownerName({

@@ -5,7 +5,7 @@ import { BlockCache } from '../engine/cache/block-cache.js';
 import { KIND_PUT } from '../engine/entry.js';
 import { FAMILY_DEFAULT } from '../engine/key.js';
 import { TableReader } from '../engine/sst/table-reader.js';
-import { refuseNewLayout } from '../redis/backend/embedded/import-check.js';
+import { refuseNewLayout } from '../redis/backend/embedded/new-layouts.js';
 import { isHead } from '../redis/keyspace/head.js';
 
 const PASS_OPTIONS = { readaheadBytes: 256 * KIB, fillCache: false, expectedBytes: Infinity };

@@ -16,13 +16,7 @@ import {
   isLocalId,
 } from '../redis/keyspace/element-keys.js';
 import { typeOfValue, withId } from '../redis/keyspace/head.js';
-import {
-  dueKey,
-  idOfRow,
-  isOwnerRow,
-  ownerKey,
-  ownerValue,
-} from '../redis/keyspace/ownership.js';
+import { dueKey, idOfRow, isOwnerRow, ownerKey, ownerValue } from '../redis/keyspace/ownership.js';
 import {
   DUE_ROWS,
   FIELD_DUE_ROWS,

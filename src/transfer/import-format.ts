@@ -1,4 +1,4 @@
-/** How `nokv import` makes rows of CSV records or plain JSON objects. The flags produce these options, and tools/transfer applies them. */
+/** How `nokv import` makes rows of CSV records or plain JSON objects. The flags produce these options, and this folder applies them. */
 
 export type ColumnType = 'text' | 'number' | 'boolean' | 'json';
 

@@ -15,12 +15,7 @@ import {
   type KeyRange,
   keyRangeOf,
 } from '../engine/key-range.js';
-import {
-  COLLECTION_FAMILIES,
-  FAMILY_DEFAULT,
-  FAMILY_NOTES,
-  FAMILY_SYSTEM,
-} from '../engine/key.js';
+import { COLLECTION_FAMILIES, FAMILY_DEFAULT, FAMILY_NOTES, FAMILY_SYSTEM } from '../engine/key.js';
 import { type ClusterDb, openClusterDb } from '../engine/region/cluster-db.js';
 import type { StoredLock } from '../engine/region/stored-locks.js';
 import { familyOf, NOTES_FAMILY, type ReadOptions } from '../engine/requests.js';

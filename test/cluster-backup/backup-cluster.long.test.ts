@@ -1,6 +1,9 @@
 /** A cluster's backup holds exactly the rows of one snapshot, whatever happens to the cluster or the target meanwhile. */
 import { describe, expect, it } from 'vitest';
-import { backupCluster, type ClusterBackupOptions } from '../../src/cluster-backup/backup-cluster.js';
+import {
+  backupCluster,
+  type ClusterBackupOptions,
+} from '../../src/cluster-backup/backup-cluster.js';
 import { NokvError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
 import { AdminSession } from '../../src/client/admin/admin-session.js';

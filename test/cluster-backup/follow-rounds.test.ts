@@ -1,9 +1,16 @@
 /** The pure parts of a cluster's follower: what a round reads, and how it is sorted in bounded memory. */
 import { describe, expect, it } from 'vitest';
 import { bytesOf, sortedRuns } from '../../src/cluster-backup/follow/change-sorter.js';
-import { checkSameEra, decodePosition, encodePosition } from '../../src/cluster-backup/follow/era.js';
+import {
+  checkSameEra,
+  decodePosition,
+  encodePosition,
+} from '../../src/cluster-backup/follow/era.js';
 import { catchUpSpan, floorsOf, planRound } from '../../src/cluster-backup/follow/round-plan.js';
-import { type ResolvedRange, SurveyAnswers } from '../../src/cluster-backup/follow/survey-answers.js';
+import {
+  type ResolvedRange,
+  SurveyAnswers,
+} from '../../src/cluster-backup/follow/survey-answers.js';
 import { Prng } from '../../src/base/prng.js';
 import { timestampOf } from '../../src/base/time/timestamp.js';
 

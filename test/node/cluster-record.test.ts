@@ -5,7 +5,7 @@ import { type ClusterClient, connectWithEnv } from '../../src/client/index.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM } from '../../src/engine/key.js';
 import { CHUNKED_PREFIX, encodeHead } from '../../src/redis/keyspace/head.js';
 import { ELEMENT_ROWS } from '../../src/redis/keyspace/row-keys.js';
-import type { InitialRegion } from '../../src/rpc/initial-regions.js';
+import type { InitialRegion } from '../../src/raftstore/region/initial-regions.js';
 import { STORE_KEY } from '../../src/raftstore/region/store-rows.js';
 import type * as Records from '../../src/rpc/messages/cluster-record.js';
 import type * as Greeting from '../../src/rpc/net/handshake.js';

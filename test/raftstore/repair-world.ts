@@ -4,7 +4,7 @@ import { type ClusterClient, connectWithEnv } from '../../src/client/index.js';
 import { startPdMember } from '../../src/node/pd/member.js';
 import { type ClusterNode, type NodeOptions, startNode } from '../../src/node/store/node.js';
 import type { Peer } from '../../src/raftstore/peer.js';
-import type { InitialRegion } from '../../src/rpc/initial-regions.js';
+import type { InitialRegion } from '../../src/raftstore/region/initial-regions.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import type { Machine } from '../../src/sim/world/machine.js';
 import { ENGINE, regionsCutAt, SimulatedWorld } from '../simulated-world.js';

@@ -13,7 +13,7 @@ import {
   openStore,
   type OpenStoreOptions,
 } from '../../src/raftstore/lifecycle/open-store.js';
-import type { InitialRegion } from '../../src/rpc/initial-regions.js';
+import type { InitialRegion } from '../../src/raftstore/region/initial-regions.js';
 import type { Call, RequestId, RpcResponse } from '../../src/rpc/messages/calls.js';
 import type { Pd } from '../../src/rpc/messages/pd.js';
 import type { PeerMessage } from '../../src/rpc/messages/peer.js';

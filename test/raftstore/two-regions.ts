@@ -1,4 +1,5 @@
 /** Three stores with two regions that are split at "m", and a PD that a test can make unavailable. */
+import { rowName } from '../../src/base/rows/row-name.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { timestampOf, wallMsOf } from '../../src/base/time/timestamp.js';
 import type { JoinCall } from '../../src/rpc/messages/admin.js';
@@ -7,7 +8,6 @@ import type { ReadSnapshot, RowOperation, Unchanged } from '../../src/rpc/messag
 import type { Pd, SafePoints, StoresReport } from '../../src/rpc/messages/pd.js';
 import type { NodeStatus } from '../../src/rpc/messages/status.js';
 import type { TransactionId } from '../../src/rpc/messages/txn.js';
-import { rowName } from '../../src/raftstore/row-name.js';
 import type { OpenedStore } from '../../src/raftstore/lifecycle/open-store.js';
 import type { Peer } from '../../src/raftstore/peer.js';
 import { type GroupOptions, IDS, StoreGroup } from './store-group.js';

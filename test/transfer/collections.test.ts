@@ -1,6 +1,7 @@
 /** Redis collections pass through the export of a key range and through an import whole, or not at all. */
 import { Readable } from 'node:stream';
 import { beforeAll, expect, it, vi } from 'vitest';
+import { checkRedisRows } from '../../src/transfer/check-redis-rows.js';
 import { exportedPages } from '../../src/transfer/redis-empty-key.js';
 import type { RowRange, RowStore } from '../../src/transfer/rows/row-store.js';
 import { SILENT_LOG } from '../../src/base/env.js';
@@ -9,7 +10,6 @@ import { openInspection } from '../../src/engine/inspect/open-inspection.js';
 import { Salvage } from '../../src/engine/inspect/salvage.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { rangeOf } from '../../src/engine/requests.js';
-import { checkRedisRows } from '../../src/redis/backend/embedded/import-check.js';
 import { Reaper } from '../../src/redis/keyspace/reaper.js';
 import { ELEMENT_ROWS } from '../../src/redis/keyspace/row-keys.js';
 import { DamagedCollections } from '../../src/transfer/damaged-collections.js';

@@ -18,7 +18,13 @@ import {
   KIND_VALUE_POINTER,
   NO_EXPIRY,
 } from '../../engine/entry.js';
-import { DATA_FAMILIES, encodeKey, FAMILY_NOTES, FAMILY_SYSTEM, keySuccessor } from '../../engine/key.js';
+import {
+  DATA_FAMILIES,
+  encodeKey,
+  FAMILY_NOTES,
+  FAMILY_SYSTEM,
+  keySuccessor,
+} from '../../engine/key.js';
 import type { DbParts } from '../../engine/parts.js';
 import { pointerFileNumber } from '../../engine/vlog/value-pointer.js';
 import { BATCH_COUNT_BYTES } from '../../engine/wal/format.js';
@@ -26,7 +32,13 @@ import { changeOf } from '../../engine/watch/change-of.js';
 import { rangeAt } from '../../engine/watch/hub.js';
 import type { KeptIngest } from '../../engine/watch/index-file.js';
 import { changesOfIngest } from '../../engine/watch/ingest-reader.js';
-import { endOf, logAfter, type LogBytes, LogReader, memtableOf } from '../../engine/watch/log-reader.js';
+import {
+  endOf,
+  logAfter,
+  type LogBytes,
+  LogReader,
+  memtableOf,
+} from '../../engine/watch/log-reader.js';
 import { behind, isBefore, type Place } from '../../engine/watch/place.js';
 import { holds, meets } from '../../engine/watch/range-index.js';
 import type { LoggedChange } from './change-source.js';

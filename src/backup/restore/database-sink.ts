@@ -14,12 +14,7 @@ import type { OpenOptions } from '../../engine/options.js';
 import { EMPTY, nameOfFamily, type ScanOptions, SYSTEM_FAMILY } from '../../engine/requests.js';
 import type { LoggedChange } from '../log/change-source.js';
 import { bytesOf } from './restore-meter.js';
-import type {
-  RestoreRange,
-  RestoreTable,
-  TableSink,
-  TimedTotals,
-} from './restore-parts.js';
+import type { RestoreRange, RestoreTable, TableSink, TimedTotals } from './restore-parts.js';
 
 const BATCH_BYTES = 4 * MIB;
 const BATCH_CHANGES = 10_000;

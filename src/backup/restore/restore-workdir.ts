@@ -15,19 +15,11 @@ import { FORMAT_VERSION } from '../../log/format-version.js';
 import { tableBytesOf } from '../cluster-backup.js';
 import { copyBackup } from './copy-backup.js';
 import { DatabaseSink, openBorrowing } from './database-sink.js';
-import {
-  BUILD_DIRECTORY,
-  publishBuild,
-  restoreIntoDirectory,
-} from './restore-directory.js';
+import { BUILD_DIRECTORY, publishBuild, restoreIntoDirectory } from './restore-directory.js';
 import { type MeterOptions, RestoreMeter } from './restore-meter.js';
 import { loadTables, tablesOf } from './restore-parts.js';
 import { type RestoredBackup, restoredBackupOf } from './restore-result.js';
-import {
-  chooseSource,
-  type RestoreChoice,
-  type RestoreSource,
-} from './restore-source.js';
+import { chooseSource, type RestoreChoice, type RestoreSource } from './restore-source.js';
 import { RestorePin } from '../restore-pin.js';
 import { checkTargetOptions, type TransferOptions, withTarget } from '../target/target.js';
 

@@ -2,6 +2,7 @@
  * Formats the stats object as text: the LSM levels, then the value log, write-ahead log, writes and background work. A metric
  * that only a running process has prints as `-`. The object may come from another release, so any field may be missing.
  */
+import { listAt, numberAt, type ShownStats, valueAt } from '../../diagnose/stats-fields.js';
 import { fold, LINE_WIDTH } from '../format/fold.js';
 import {
   formatBytes,
@@ -11,9 +12,6 @@ import {
   formatPercent,
 } from '../../base/text/units.js';
 import type { Column, Row } from '../format/table.js';
-
-/** A stats object whose fields are looked up by name. */
-export type ShownStats = Readonly<Record<string, unknown>>;
 
 const NONE = '-';
 /** The width of a label, including the space after it. */
@@ -223,31 +221,6 @@ function errorLines(stats: ShownStats): string[] {
     );
   }
   return lines;
-}
-
-export function valueAt(from: unknown, path: string): unknown {
-  let value = from;
-  for (const name of path.split('.')) {
-    if (typeof value !== 'object' || value === null) return undefined;
-    value = (value as Record<string, unknown>)[name];
-  }
-  return value;
-}
-
-export function numberAt(from: unknown, path: string): number | null {
-  const value = valueAt(from, path);
-  return typeof value === 'number' ? value : null;
-}
-
-/** Returns the string at `path`, or '' if there is none. */
-export function textAt(from: unknown, path: string): string {
-  const value = valueAt(from, path);
-  return typeof value === 'string' ? value : '';
-}
-
-export function listAt(from: unknown, path: string): ShownStats[] {
-  const value = valueAt(from, path);
-  return Array.isArray(value) ? (value as ShownStats[]) : [];
 }
 
 export function count(value: number | null): string {

@@ -1,6 +1,13 @@
 /** Computes the activity of a process between two readings of its stats, without I/O. A metric that the process lacks is null. */
-import { p99Ms, syncHistograms } from '../reports/latency.js';
-import { listAt, numberAt, type ShownStats, textAt, valueAt } from '../reports/stats-text.js';
+import {
+  listAt,
+  numberAt,
+  p99Ms,
+  type ShownStats,
+  syncHistograms,
+  textAt,
+  valueAt,
+} from '../../diagnose/stats-fields.js';
 
 export type ProcessSample = ReturnType<typeof processSample>;
 

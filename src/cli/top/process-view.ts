@@ -1,13 +1,7 @@
 /** The `nokv top` view of one process: a database, a Redis gateway, or a cluster node. */
 import { formatBytes, formatDuration } from '../../base/text/units.js';
-import {
-  bytes,
-  count,
-  duration,
-  numberAt,
-  percent,
-  type ShownStats,
-} from '../reports/stats-text.js';
+import { numberAt, type ShownStats } from '../../diagnose/stats-fields.js';
+import { bytes, count, duration, percent } from '../reports/stats-text.js';
 import { shortened } from '../format/table.js';
 import { type ProcessSample, processSample } from './process-sample.js';
 import { type Metric, numberColumns, section, type View } from './view.js';

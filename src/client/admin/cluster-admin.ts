@@ -8,11 +8,15 @@
  */
 import type { Catalog } from '../../auth/catalog.js';
 import type { Env } from '../../base/env.js';
-import type { ControlPlaneMember } from '../../diagnose/survey.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import type { Call, Result } from '../../rpc/messages/calls.js';
 import type { DefaultIsolation } from '../../rpc/messages/cluster-record.js';
-import type { ReportedStore, StoresCall, StoresReport } from '../../rpc/messages/pd.js';
+import type {
+  ControlPlaneMember,
+  ReportedStore,
+  StoresCall,
+  StoresReport,
+} from '../../rpc/messages/pd.js';
 import type { NodeStatus, RegionStatus } from '../../rpc/messages/status.js';
 import { PD_REGION } from '../../rpc/pd-region.js';
 import { type ClusterFlags, credentialsOf, seedAddressesOf } from '../connect-to.js';

@@ -1,7 +1,11 @@
 /** Requests to PD about stores: list, drain and remove. They can be sent to a PD member, or to any store, which relays them. */
 import { hasCode, NokvError } from '../../base/errors.js';
-import type { ControlPlaneMember } from '../../diagnose/survey.js';
-import type { ReportedStore, StoresCall, StoresReport } from '../../rpc/messages/pd.js';
+import type {
+  ControlPlaneMember,
+  ReportedStore,
+  StoresCall,
+  StoresReport,
+} from '../../rpc/messages/pd.js';
 import { MEMBERS_VIEW, PD_REGION } from '../../rpc/pd-region.js';
 import type { AdminSession } from './admin-session.js';
 

@@ -1,6 +1,7 @@
 /** Writes the tables and the logged changes of a restore into a cluster. */
 import type { Env } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
+import { rowName } from '../../base/rows/row-name.js';
 import { clearedRange, clearRange } from '../../client/ranges.js';
 import type { ClusterCalls } from '../../client/routing/cluster-calls.js';
 import type { LoggedChange } from '../../backup/log/change-source.js';
@@ -13,7 +14,6 @@ import type {
 } from '../../backup/restore/restore-parts.js';
 import { digestText, NO_ROWS, sumOf } from '../../engine/digest/row-digest.js';
 import { familyNameOf, NO_ROWS as NO_KEYS } from '../../raftstore/read/region-reader.js';
-import { rowName } from '../../raftstore/row-name.js';
 import type { RowOperation } from '../../rpc/messages/kv.js';
 import { ingestIntoCluster } from '../ingest-into-cluster.js';
 import { tableOfRows } from './table-of-rows.js';

@@ -22,10 +22,7 @@ import {
   tablesOf,
   wholeRangeOf,
 } from '../../backup/restore/restore-parts.js';
-import {
-  type RestoredBackup,
-  restoredBackupOf,
-} from '../../backup/restore/restore-result.js';
+import { type RestoredBackup, restoredBackupOf } from '../../backup/restore/restore-result.js';
 import {
   chooseSource,
   type RestoreChoice,
@@ -38,16 +35,13 @@ import {
   ABANDONED_RESTORE,
   type RestoreState,
   restoreText,
-} from '../../rpc/messages/restore-state.js';
-import { ClusterSink } from './cluster-sink.js';
-import {
-  type ClusterAddress,
-  RestoreSession,
   STEP_CHECK,
   STEP_DONE,
   STEP_LOG,
   STEP_TABLES,
-} from './restore-session.js';
+} from '../../rpc/messages/restore-state.js';
+import { ClusterSink } from './cluster-sink.js';
+import { type ClusterAddress, RestoreSession } from './restore-session.js';
 import { spreadRegions } from './spread-regions.js';
 import { removeStaging, stagingPath, withStagedTables } from './staged-backup.js';
 

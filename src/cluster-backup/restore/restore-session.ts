@@ -21,19 +21,10 @@ import { FAMILY_NOTES } from '../../engine/key.js';
 import { ClientRecord } from '../../rpc/messages/cluster-record.js';
 import type { ReadSnapshot } from '../../rpc/messages/kv.js';
 import {
-  ABANDONED_RESTORE,
   laterRestore,
   type RestoreState,
+  RUNS_PER_REVISION,
 } from '../../rpc/messages/restore-state.js';
-
-/** The gate is closed, but the restore has not confirmed yet that the cluster is empty. Any rows belong to the cluster's users. */
-export const STEP_CHECK = 0;
-/** The tables are being loaded. */
-export const STEP_TABLES = 1;
-/** The tables are loaded and compared. A later step is this one plus the number of logged changes that are applied. */
-export const STEP_LOG = 2;
-/** All rows are written. */
-export const STEP_DONE = 2 ** 52;
 
 export interface ClusterAddress extends Credentials {
   /** Some nodes of the cluster. */
@@ -42,24 +33,7 @@ export interface ClusterAddress extends Credentials {
 
 /** A call outlasts an election, and a store that stalls its writes. */
 const CALL_TIMEOUT_MS = 60_000;
-/** A run is the revision of its claim, followed by random bits that tell simultaneous claims apart. */
-const RUNS_PER_REVISION = 2 ** 20;
 const WHAT = 'restore into the cluster';
-
-/** The state that keeps a restore from continuing after a recovery may have lost its rows. Undefined if there is no such restore. */
-export function abandonedAfterLoss(state: RestoreState): RestoreState | undefined {
-  if (state.value === 0 || state.value === ABANDONED_RESTORE || state.step === STEP_CHECK)
-    return undefined;
-  const revision = state.revision + 1;
-  return {
-    ...state,
-    value: ABANDONED_RESTORE,
-    revision,
-    run: revision * RUNS_PER_REVISION,
-    backup: 0,
-    atMs: 0,
-  };
-}
 
 class RestorerRecord extends ClientRecord {
   restoreRun: number | undefined = undefined;

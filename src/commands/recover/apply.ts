@@ -44,7 +44,8 @@ export default class RecoverApply extends InspectingCommand<typeof RecoverApply>
   };
 
   override async run(): Promise<object> {
-    const { applyRecoveryAt, readPlanFile } = await import('../../client/admin/recover/recover-at.js');
+    const { applyRecoveryAt, readPlanFile } =
+      await import('../../client/admin/recover/recover-at.js');
     const { flags, args, signal } = this;
     const plan = readPlanFile(args.file);
     if (!flags.yes) {

@@ -2,8 +2,14 @@
 import { shellWord } from '../../base/text/shell-word.js';
 import type { AlarmSurvey } from '../survey.js';
 import { formatCountOf, formatDuration } from '../../base/text/units.js';
-import { p99Ms, syncHistograms } from '../../cli/reports/latency.js';
-import { numberAt, type ShownStats, textAt, valueAt } from '../../cli/reports/stats-text.js';
+import {
+  numberAt,
+  p99Ms,
+  type ShownStats,
+  syncHistograms,
+  textAt,
+  valueAt,
+} from '../stats-fields.js';
 import { alarmFindings } from './alarm-checks.js';
 import { type Diagnosis, diagnosisOf, type Finding } from './diagnosis.js';
 import { checkDisk } from './disk-check.js';

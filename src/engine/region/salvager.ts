@@ -2,7 +2,7 @@
  * Removes corrupt tables and value-log segments from the engine of a cluster store.
  *
  * 1. `report` quarantines the file. Compaction and value-log collection leave it alone, and go on with the other files.
- * 2. The store's system rows are written again, because the file may hold some of them (system-row-copy.ts).
+ * 2. The store's system rows are written again, because the file may hold some of them (db-with-system-rows.ts).
  * 3. A salvage job rewrites the table, or each table that points into the segment, without the entries that it cannot read.
  * 4. If entries would be lost, the output is discarded, unless the store has proof that it can do without them. The file then stays in the
  *    tree, where every read and every later salvage tries it again, because the fault may pass.

@@ -1,6 +1,7 @@
 /**
- * The private memory of a forward scan. A window lies in the memory of the WebAssembly module (base/bytes/wasm.ts), where a block is verified
- * and decompressed without being copied. That memory is fixed, so it is divided into slots, which all databases of a thread share.
+ * The private memory of a forward scan. A window lies in the memory of the WebAssembly module (base/bytes/wasm.ts), where a block is
+ * verified and decompressed without being copied. That memory is fixed, so it is divided into slots, which all databases of a thread
+ * share.
  *
  * A window uses a pooled buffer instead if no slot is free, if its content is larger than a slot, or if WebAssembly is unavailable.
  * That costs a copy per block and changes nothing else: the reads, and therefore a simulation, do not depend on the free slots.

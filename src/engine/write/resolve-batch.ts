@@ -1,5 +1,5 @@
 /**
- * Checks the conditions of a batch, and resolves its updates (base/rows/row-update.ts) into plain puts. The write queue calls this once there
+ * Checks the conditions of a batch, and resolves its updates (row-update.ts) into plain puts. The write queue calls this once there
  * is room for the batch, immediately before it encodes it, so these batches take effect in the order of their calls like all others.
  *
  * A condition sees the writes that are not visible yet, and then the visible rows. An update first sees the earlier operations of its

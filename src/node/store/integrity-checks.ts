@@ -1,6 +1,10 @@
 /** Starts the two background checks of a store or PD member: the scrub of its files, and the comparison of its replicas. */
 import type { ClientTls, Env, SharedSecret } from '../../base/env.js';
-import { DEFAULT_COMPARE, DEFAULT_SCRUB, type SweepLimits } from '../../raftstore/scrub/sweep-limits.js';
+import {
+  DEFAULT_COMPARE,
+  DEFAULT_SCRUB,
+  type SweepLimits,
+} from '../../raftstore/scrub/sweep-limits.js';
 import { AdminSession } from '../../client/admin/admin-session.js';
 import type { OpenedStore } from '../../raftstore/lifecycle/open-store.js';
 import { Scrubber } from '../../raftstore/scrub/scrubber.js';

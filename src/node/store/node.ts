@@ -14,7 +14,7 @@ import { SCRIPT_TOOLS } from '../../env/script-tools.js';
 import { PdLink } from '../../pd/link/pd-link.js';
 import type { RaftLogOptions } from '../../raft/log/raft-log.js';
 import type { Evaluators } from '../../raftstore/execute/evaluator.js';
-import type { InitialRegion } from '../../rpc/initial-regions.js';
+import type { InitialRegion } from '../../raftstore/region/initial-regions.js';
 import type { LogLimits } from '../../raftstore/lifecycle/log-budget.js';
 import { openStore, type OpenedStore } from '../../raftstore/lifecycle/open-store.js';
 import type { RaftTimes } from '../../raftstore/peer.js';

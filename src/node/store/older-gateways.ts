@@ -7,7 +7,7 @@
  * All other calls look like those of a plain client and stay allowed. See docs/operations/upgrading.md.
  */
 import { FAMILY_DEFAULT } from '../../engine/key.js';
-import { hasNewLayout } from '../../redis/backend/embedded/import-check.js';
+import { hasNewLayout } from '../../redis/backend/embedded/new-layouts.js';
 import { hasHeadMark } from '../../redis/keyspace/head.js';
 import { databaseOf, NO_DATABASE } from '../../redis/keyspace/row-keys.js';
 import { refused, type Reply } from '../../raftstore/responses.js';

@@ -3,7 +3,7 @@ import type { Log, TlsMaterial } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { clientsRoom } from '../../env/net/descriptor-budget.js';
 import { createNodeEnv, type LogOptions } from '../../env/node-env.js';
-import type { InitialRegion } from '../../rpc/initial-regions.js';
+import type { InitialRegion } from '../../raftstore/region/initial-regions.js';
 import { type ClusterRecord, pinnedTo } from '../../rpc/messages/cluster-record.js';
 import type { StoreAddress } from '../../rpc/messages/status.js';
 import { addressOf } from '../../rpc/address.js';

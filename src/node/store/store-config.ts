@@ -1,7 +1,7 @@
 /** Reads the settings of one store from a topology file. */
 import { parseBytes } from '../../base/text/byte-size.js';
 import { NokvError } from '../../base/errors.js';
-import type { InitialRegion } from '../../rpc/initial-regions.js';
+import type { InitialRegion } from '../../raftstore/region/initial-regions.js';
 import { regionsOf, resolvePd, resolveStore, type Scope } from '../../config/topology.js';
 import { readTopology } from '../../config/topology-file.js';
 import type { ServeOptions } from './serve.js';

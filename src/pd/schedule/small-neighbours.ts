@@ -3,7 +3,7 @@
  * only when the stores have many regions. If the two regions are on different stores, the replicas of the source first move to
  * those of the target.
  */
-import { WHOLE_REGION } from '../../rpc/initial-regions.js';
+import { WHOLE_REGION } from '../../base/cluster-ids.js';
 import { hasRoom, hostsOf, keepsHosts } from './place.js';
 import type { Plan, PlannedRegion } from './plan.js';
 

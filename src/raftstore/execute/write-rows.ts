@@ -6,6 +6,7 @@
  * seen, its commit proves that this peer still led after the call had arrived, and it replicates the time by which rows have expired.
  */
 import { hasCode } from '../../base/errors.js';
+import { rowName } from '../../base/rows/row-name.js';
 import type { BatchOperation } from '../../engine/batch.js';
 import { KIND_PUT } from '../../engine/entry.js';
 import {
@@ -20,7 +21,6 @@ import { CLOCK_LAG_MS_MAX, type RegionReader, TIME_UNKNOWN } from '../read/regio
 import { spanHolds } from '../region/ingest.js';
 import type { RegionMeta } from '../region/metadata.js';
 import { wallMsOf } from '../../base/time/timestamp.js';
-import { rowName } from '../row-name.js';
 import { shiftExpiry } from '../time/wall-times.js';
 import { keyLocked, type LockView } from '../txn/lock-view.js';
 import type { Proposals } from '../write/proposals.js';

@@ -18,7 +18,7 @@ import type { RaftLog } from '../../raft/log/raft-log.js';
 import { newClusterRecord } from '../../rpc/messages/cluster-record.js';
 import type { BootstrapMessage, PeerMessage } from '../../rpc/messages/peer.js';
 import { identityOfFirstPeers } from '../region/cluster-identity.js';
-import type { InitialRegion } from '../../rpc/initial-regions.js';
+import type { InitialRegion } from '../region/initial-regions.js';
 import { BootstrapAgreement, WAITS_TO_BE_ADDED } from '../region/bootstrap-agreement.js';
 import type { RegionMeta } from '../region/metadata.js';
 import type { PendingReplica, Regions } from '../regions.js';

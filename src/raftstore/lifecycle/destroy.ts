@@ -17,6 +17,7 @@
  *
  * After a crash, `resume` continues either procedure from the `gone` metadata.
  */
+import { drawPeerId } from '../../base/cluster-ids.js';
 import type { Env } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
 import type { RaftLog } from '../../raft/log/raft-log.js';
@@ -24,7 +25,7 @@ import type { PeerMessage, RemovalMessage } from '../../rpc/messages/peer.js';
 import { isTransient } from '../fitness/write-stall.js';
 import type { Peer, RaftTimes } from '../peer.js';
 import { WAITS_TO_BE_ADDED } from '../region/bootstrap-agreement.js';
-import { drawPeerId, type RegionMeta } from '../region/metadata.js';
+import type { RegionMeta } from '../region/metadata.js';
 import type { Regions } from '../regions.js';
 import type { Bootstrap } from './bootstrap.js';
 import { waitingRegion } from './initial-metadata.js';

@@ -1,12 +1,12 @@
 /** Builds the initial metadata of a store and its regions, and the engine operations that write metadata. Pure. */
+import { drawPeerId } from '../../base/cluster-ids.js';
 import type { BatchOperation } from '../../engine/batch.js';
 import { BLANK_RECORD, CLUSTER_VERSION_MIN } from '../../rpc/messages/cluster-record.js';
 import { ConfState } from '../../raft/core/index.js';
-import type { InitialRegion } from '../../rpc/initial-regions.js';
+import type { InitialRegion } from '../region/initial-regions.js';
 import type { IdSet } from '../region/bootstrap-agreement.js';
 import { encodeRecordRow, RECORD_KEY, type RecordRow } from '../cluster/record-row.js';
 import {
-  drawPeerId,
   encodeRegionMeta,
   NONE_REFUSED,
   type RegionMeta,

@@ -11,10 +11,11 @@
  * Unlike in TiKV, a Raft message alone never creates a peer: the message must name the id of a pending replica. Peer ids are never
  * reused, so a delayed message cannot bring back a replica that was removed.
  */
+import { drawPeerId } from '../../base/cluster-ids.js';
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import type { Peer } from '../peer.js';
-import { drawPeerId, type RegionDependency } from '../region/metadata.js';
+import type { RegionDependency } from '../region/metadata.js';
 import type { PendingReplica, Regions } from '../regions.js';
 import type { Bootstrap } from './bootstrap.js';
 import { emptyRegion, regionPut, waitingRegion } from './initial-metadata.js';

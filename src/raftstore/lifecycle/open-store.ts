@@ -22,7 +22,7 @@ import {
 import type { OpenOptions } from '../../engine/options.js';
 import type { Transport } from '../../rpc/services.js';
 import { DEFAULT_RAFT_LOG_OPTIONS, RaftLog, type RaftLogOptions } from '../../raft/log/raft-log.js';
-import { type InitialRegion, regionsOfStore, wholeRegion } from '../../rpc/initial-regions.js';
+import { type InitialRegion, regionsOfStore, wholeRegion } from '../region/initial-regions.js';
 import {
   decodeLogRow,
   decodeStoreRow,

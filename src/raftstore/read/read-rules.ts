@@ -3,6 +3,7 @@
  * lock that could commit into the snapshot, and no entry in flight may write into it.
  */
 import { compareArrays } from '../../base/bytes/bytes.js';
+import { rowName } from '../../base/rows/row-name.js';
 import type { BatchOperation } from '../../engine/batch.js';
 import type {
   GetCall,
@@ -20,7 +21,6 @@ import type { Proposal, Proposals } from '../write/proposals.js';
 import type { HeldLock, LockTable } from '../txn/lock-table.js';
 import type { TimestampAssigner } from '../write/timestamp-assignment.js';
 import { rangesIn, RowIndex } from '../row-index.js';
-import { rowName } from '../row-name.js';
 import type { StoreTimestamps } from '../time/store-timestamps.js';
 import { timestampRefused } from '../txn/prewrite.js';
 

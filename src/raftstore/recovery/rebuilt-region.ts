@@ -1,5 +1,6 @@
 /** Checks a `rebuild` step, and computes the metadata and the commit records that it writes. Pure. */
 import { compareArrays } from '../../base/bytes/bytes.js';
+import { drawPeerId } from '../../base/cluster-ids.js';
 import { NokvError } from '../../base/errors.js';
 import { KEY_BYTES_MAX } from '../../base/limits.js';
 import { ConfState } from '../../raft/core/index.js';
@@ -9,7 +10,7 @@ import { PD_REGION } from '../../rpc/pd-region.js';
 import { emptyRegion } from '../lifecycle/initial-metadata.js';
 import { containsKey, overlaps } from '../../base/key-range.js';
 import { MERGED_MAX } from '../region/merge.js';
-import { drawPeerId, type RegionMeta } from '../region/metadata.js';
+import type { RegionMeta } from '../region/metadata.js';
 import { timestampOf, TIME_MS_MAX, wallMsOf } from '../../base/time/timestamp.js';
 import { checkTransaction } from '../write/write-evaluator.js';
 import type { LogTail } from './log-tail.js';

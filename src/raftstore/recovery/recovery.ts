@@ -17,7 +17,7 @@ import type {
   RecoverResult,
   ReplicaReport,
 } from '../../rpc/messages/recover.js';
-import type { TransactionId } from '../../rpc/messages/txn.js';
+import { type TransactionId, transactionName } from '../../rpc/messages/txn.js';
 import { systemDelete, systemPut } from '../system-rows.js';
 import type { AddressBook } from '../cluster/address-book.js';
 import { prepareIngest, UnreadablePieceError } from '../ingest/apply-ingest.js';
@@ -29,7 +29,6 @@ import { containsRange, overlaps } from '../../base/key-range.js';
 import type { RegionMeta } from '../region/metadata.js';
 import type { Regions } from '../regions.js';
 import { found, refusedFor, type Reply } from '../responses.js';
-import { transactionName } from '../row-name.js';
 import { LockTable } from '../txn/lock-table.js';
 import { commitRecordPut } from '../txn/resolve-lock.js';
 import { checkTransaction } from '../write/write-evaluator.js';

@@ -11,9 +11,9 @@ import { MIB } from '../../base/limits.js';
 import { commitRecordsOf, locksOf, ROW_FAMILIES } from '../../engine/key.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import type { KeySpan, TxnEvidence } from '../../rpc/messages/recover.js';
-import type { TransactionId } from '../../rpc/messages/txn.js';
+import { type TransactionId, transactionName } from '../../rpc/messages/txn.js';
 import { decodeCommitRecord, decodeLock } from '../../engine/region/transaction-rows.js';
-import { ownerName, transactionName } from '../row-name.js';
+import { ownerName } from '../row-name.js';
 
 export interface EvidenceHost {
   readonly db: ClusterDb;

@@ -13,12 +13,9 @@
  * Proposals only decrease. So if a member decides X, every other member has reached X, and can decide a smaller value only after it
  * has heard that value from the first member, which never sends it.
  */
-import { drawPeerId } from './metadata.js';
+import { drawIdentity } from '../../base/cluster-ids.js';
 
 const IDENTITY_MAX = 2 ** 52 - 1;
-
-/** Draws an identity from 1 to 2^52 - 1. */
-export const drawIdentity = (random: { u32(): number }): number => drawPeerId(random);
 
 /** The identity of a new cluster. The order of the peer ids does not matter. */
 export function identityOfFirstPeers(peerIds: Iterable<number>): number {

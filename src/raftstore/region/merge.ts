@@ -11,7 +11,7 @@
  * still has the source, therefore knows that the commit will never happen.
  */
 import { compareArrays } from '../../base/bytes/bytes.js';
-import { WHOLE_REGION } from '../../rpc/initial-regions.js';
+import { WHOLE_REGION } from '../../base/cluster-ids.js';
 import type { MergedRegion, ParentRegion, RefusedTimestamps, RegionMeta } from './metadata.js';
 import { PARENTS_MAX } from './split.js';
 

@@ -115,14 +115,6 @@ export function assignsOwnTimestamps({ start, end, merged }: RegionMeta): boolea
   return start === undefined && end === undefined && merged.length === 0;
 }
 
-/** The exclusive upper bound of peer ids. */
-const PEER_ID_LIMIT = 2 ** 52;
-
-/** Draws the peer id of a new replica. Ids are random, so that none is ever reused, not even after the loss of a disk. */
-export function drawPeerId(random: { u32(): number }): number {
-  return 1 + ((random.u32() * 2 ** 20 + (random.u32() >>> 12)) % (PEER_ID_LIMIT - 1));
-}
-
 const utf8 = new TextEncoder();
 const writer = new ByteWriter();
 

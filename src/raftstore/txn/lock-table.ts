@@ -4,6 +4,7 @@
  * can add a million locks, so no regular request may walk all of them.
  */
 import { compareArrays } from '../../base/bytes/bytes.js';
+import { rowName } from '../../base/rows/row-name.js';
 import type { BatchOperation } from '../../engine/batch.js';
 import { CorruptionError, IoError } from '../../base/errors.js';
 import { unreadableFileOf } from '../../engine/inspect/bad-sectors.js';
@@ -16,7 +17,6 @@ import type { FamilyName } from '../../engine/options.js';
 import type { RowRange } from '../../rpc/messages/kv.js';
 import type { RegionMeta } from '../region/metadata.js';
 import { decodeLock, type CommitRecord } from '../../engine/region/transaction-rows.js';
-import { rowName } from '../row-name.js';
 import { type LockGroup, LockGroups, mayOverlap } from './lock-groups.js';
 
 /** A locked key, and the transaction that holds the lock. `start` is the transaction's startTs. */

@@ -3,14 +3,14 @@
  * flight and then with the draft of the next entry.
  */
 import { NokvError } from '../../base/errors.js';
+import { rowName } from '../../base/rows/row-name.js';
 import { locksOf } from '../../engine/key.js';
 import type { RowRange } from '../../rpc/messages/kv.js';
-import type { RowKey, TransactionId } from '../../rpc/messages/txn.js';
+import { type RowKey, type TransactionId, transactionName } from '../../rpc/messages/txn.js';
 import type { CommitRecord } from '../../engine/region/transaction-rows.js';
 import type { Proposals } from '../write/proposals.js';
 import { type HeldLock, type LockTable, type TransactionChanges } from './lock-table.js';
 import { RangeLocks } from './range-locks.js';
-import { rowName, transactionName } from '../row-name.js';
 
 export class LockView {
   readonly ranges = new RangeLocks();

@@ -18,6 +18,7 @@
  */
 import { assert, INVARIANTS } from '../../base/assert.js';
 import { ConflictError, NokvError } from '../../base/errors.js';
+import { rowName } from '../../base/rows/row-name.js';
 import { KIND_PUT } from '../../engine/entry.js';
 import { locksOf } from '../../engine/key.js';
 import type { Result } from '../../rpc/messages/calls.js';
@@ -25,7 +26,6 @@ import type { PrewriteCall, RowKey } from '../../rpc/messages/txn.js';
 import { containsKey } from '../../base/key-range.js';
 import { wallMsOf } from '../../base/time/timestamp.js';
 import { encodeLock, type LockRecord } from '../../engine/region/transaction-rows.js';
-import { rowName } from '../row-name.js';
 import { expiryOf } from '../write/write-evaluator.js';
 import { readCommitRecord, type TxnContext } from './resolve-lock.js';
 

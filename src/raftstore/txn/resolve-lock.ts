@@ -7,12 +7,13 @@
  */
 import { assert } from '../../base/assert.js';
 import { compareArrays } from '../../base/bytes/bytes.js';
+import { rowName } from '../../base/rows/row-name.js';
 import type { BatchOperation } from '../../engine/batch.js';
 import { KIND_PUT } from '../../engine/entry.js';
 import { commitRecordsOf, locksOf, ROW_FAMILIES } from '../../engine/key.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import type { Result } from '../../rpc/messages/calls.js';
-import type { TransactionId } from '../../rpc/messages/txn.js';
+import { type TransactionId, transactionName } from '../../rpc/messages/txn.js';
 import type { RegionMeta } from '../region/metadata.js';
 import { wallMsOf } from '../../base/time/timestamp.js';
 import {
@@ -22,7 +23,6 @@ import {
   type LockRecord,
   type CommitRecord,
 } from '../../engine/region/transaction-rows.js';
-import { rowName, transactionName } from '../row-name.js';
 import { deletion, type EntryDraft, type WriteEvaluator } from '../write/write-evaluator.js';
 import type { TxnLimits } from './limits.js';
 import type { HeldLock } from './lock-table.js';

@@ -5,6 +5,7 @@
  * The fate of a proposal is known only when its log index is applied. If the entry at that index has the proposal's term, it is
  * the proposal; otherwise another leader has overwritten it. Proposals therefore outlive the leadership that made them.
  */
+import { rowName } from '../../base/rows/row-name.js';
 import type { BatchOperation } from '../../engine/batch.js';
 import { KIND_PUT } from '../../engine/entry.js';
 import type { Entries } from '../../raft/core/index.js';
@@ -12,7 +13,7 @@ import type { RequestRecord, RegionEntry } from '../region/entry.js';
 import type { Ingest } from '../region/ingest.js';
 import type { Reply } from '../responses.js';
 import type { TransactionChanges } from '../txn/lock-table.js';
-import { completeNames, rowName } from '../row-name.js';
+import { completeNames } from '../row-name.js';
 
 export interface Waiter extends RequestRecord {
   /** The deadline of the request on the monotonic clock. */

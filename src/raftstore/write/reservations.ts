@@ -12,6 +12,7 @@
  * A reservation is only advice. It exists in the leader's memory, a leader change or a split loses it, and the commit of its holder is
  * validated like any other.
  */
+import { rowName } from '../../base/rows/row-name.js';
 import type { Unchanged } from '../../rpc/messages/kv.js';
 import { LEASE_MS_MAX, type ReserveCall } from '../../rpc/messages/txn.js';
 import {
@@ -24,7 +25,6 @@ import {
   type Span,
   spanOf,
 } from './row-set.js';
-import { rowName } from '../row-name.js';
 
 interface Reservation {
   readonly holder: number;

@@ -1,7 +1,7 @@
 /** A set of rows and key ranges, as the leader's queue compares them. Rows and bounds are `rowName` strings, which sort like their keys. */
+import { rowName } from '../../base/rows/row-name.js';
 import type { RowRange } from '../../rpc/messages/kv.js';
 import type { RowKey } from '../../rpc/messages/txn.js';
-import { rowName } from '../row-name.js';
 
 /** The names in [start, end). */
 export interface Span {

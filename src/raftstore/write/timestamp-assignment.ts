@@ -1,6 +1,6 @@
 /**
  * Timestamp assignment: how a leader chooses the MVCC version and the time of each entry. Versions and PD's timestamps are the
- * same kind of number (region/timestamp.ts), and a read at a timestamp sees the versions at or below it. The time is in wall
+ * same kind of number (base/time/timestamp.ts), and a read at a timestamp sees the versions at or below it. The time is in wall
  * milliseconds, and decides which rows have expired.
  *
  * A region that has always covered all keys derives its versions from its own clock. In any other region, even one that covers

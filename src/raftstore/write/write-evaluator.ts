@@ -7,6 +7,7 @@
 import { equalBytes } from '../../base/bytes/bytes.js';
 import { NokvError } from '../../base/errors.js';
 import { KEY_BYTES_MAX, MIB } from '../../base/limits.js';
+import { rowName } from '../../base/rows/row-name.js';
 import type { BatchOperation } from '../../engine/batch.js';
 import { KIND_DELETE, KIND_PUT } from '../../engine/entry.js';
 import {
@@ -38,7 +39,7 @@ import { resolveUpdates } from './resolve-updates.js';
 import { type HeldLock, TransactionChanges } from '../txn/lock-table.js';
 import { familyNameOf, type RegionReader, TIME_UNKNOWN } from '../read/region-reader.js';
 import { rangesIn, RowIndex } from '../row-index.js';
-import { completeNames, rowName } from '../row-name.js';
+import { completeNames } from '../row-name.js';
 
 const NOTHING = new Uint8Array(0);
 /** An entry must fit one frame to the followers, together with the smaller writes that share it. */

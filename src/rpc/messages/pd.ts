@@ -141,3 +141,10 @@ export interface Pd {
   /** Returns a dashboard view as JSON text. */
   view(name: string): Promise<string>;
 }
+
+/** A PD member, as the PD leader sees it. */
+export interface ControlPlaneMember {
+  readonly id: number;
+  readonly address: string;
+  readonly isUp: boolean;
+}

@@ -9,7 +9,7 @@ export interface RestoreState {
   readonly revision: number;
   /** Identifies the one process that the stores serve. A process that takes over from another one has a higher number. */
   readonly run: number;
-  /** How far the restore has come (backup/restore-session.ts). At step 0 it has written nothing. */
+  /** How far the restore has come, as one of the `STEP_` constants. At step 0 it has written nothing. */
   readonly step: number;
   /** The id of the backup and the point in time (0 for none) that the operator has chosen. Only messages use them. */
   readonly backup: number;
@@ -31,6 +31,18 @@ const FIELDS = [
   'backup',
   'atMs',
 ] as const satisfies readonly (keyof RestoreState)[];
+
+/** The gate is closed, but the restore has not confirmed yet that the cluster is empty. Any rows belong to the cluster's users. */
+export const STEP_CHECK = 0;
+/** The tables are being loaded. */
+export const STEP_TABLES = 1;
+/** The tables are loaded and compared. A later step is this one plus the number of logged changes that are applied. */
+export const STEP_LOG = 2;
+/** All rows are written. */
+export const STEP_DONE = 2 ** 52;
+
+/** A run is the revision of its claim, followed by random bits that tell simultaneous claims apart. */
+export const RUNS_PER_REVISION = 2 ** 20;
 
 /** The `value` of a restore whose rows are being deleted again. */
 export const ABANDONED_RESTORE = 1;
@@ -66,4 +78,19 @@ export function readRestore(reader: ByteReader, revisionMax: number): RestoreSta
     reader.ok = false;
   }
   return state;
+}
+
+/** The state that keeps a restore from continuing after a recovery may have lost its rows. Undefined if there is no such restore. */
+export function abandonedAfterLoss(state: RestoreState): RestoreState | undefined {
+  if (state.value === 0 || state.value === ABANDONED_RESTORE || state.step === STEP_CHECK)
+    return undefined;
+  const revision = state.revision + 1;
+  return {
+    ...state,
+    value: ABANDONED_RESTORE,
+    revision,
+    run: revision * RUNS_PER_REVISION,
+    backup: 0,
+    atMs: 0,
+  };
 }

@@ -3,6 +3,7 @@
  * as labels of request metrics, so they keep their released names: 'lock' is a prewrite, and 'settle' covers the steps after it.
  */
 import type { Random } from '../../base/env.js';
+import { rowName } from '../../base/rows/row-name.js';
 import type { Unchanged, WriteCall } from './kv.js';
 
 /** A large transaction prewrites and resolves this many rows per log entry, so that other requests get their turn in between. */
@@ -123,3 +124,8 @@ export interface RegionTimestampCall {
 
 export type TxnCall = PrewriteCall | ResolveCall | ValidateCall | ReserveCall | RegionTimestampCall;
 export type TxnResult = PrewriteResult | TxnStatusResult;
+
+/** Names a transaction in a Map. The primary key is part of the name, because a client can send the startTs of another client. */
+export function transactionName({ startTs, primary }: TransactionId): string {
+  return `${startTs} ${rowName(primary.family, primary.key)}`;
+}

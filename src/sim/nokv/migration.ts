@@ -1,10 +1,10 @@
 /** Fills embedded databases and migrates them into a cluster, with the code of `nokv migrate`. */
+import { drawPeerId } from '../../base/cluster-ids.js';
 import { type Env, SILENT_LOG } from '../../base/env.js';
 import type { Prng } from '../../base/prng.js';
 import { type Db, openDb } from '../../engine/db.js';
 import { readMode } from '../../engine/files/mode-file.js';
 import type { FamilyName } from '../../engine/options.js';
-import { drawPeerId } from '../../raftstore/region/metadata.js';
 import { initWorkdir, rollBackWorkdir } from '../../migrate/migrate-workdir.js';
 import { CLUSTER_ID, decodeValue, encodeValue, ENGINE, FAMILIES, rowsOf, WORKDIR } from './rows.js';
 import type { SimDatabase, SimMigration } from '../program.js';

@@ -7,7 +7,7 @@ import type { Env, Log } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { connectWithEnv } from '../../client/index.js';
 import { startJob } from '../../engine/jobs.js';
-import type { InitialRegion } from '../../rpc/initial-regions.js';
+import type { InitialRegion } from '../../raftstore/region/initial-regions.js';
 import { addressOf } from '../../rpc/address.js';
 import { startNode } from '../../node/store/node.js';
 import { startPdMember } from '../../node/pd/member.js';

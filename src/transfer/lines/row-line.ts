@@ -6,7 +6,7 @@
  *   {"key_base64":"AP8=","value_base64":"AAEC"}     for bytes that are not valid UTF-8
  *   {"key":"session:7","value":"x","expires_at":1766031554000}
  *   {"key":"","value":"x","redis":true}             the empty key of Redis database 0
- *   {"key":["ada",7],"value":{"total":30}}          with encodings that are shown as JSON (tools/app-data)
+ *   {"key":["ada",7],"value":{"total":30}}          with encodings that are shown as JSON (transfer/app-data)
  *
  * `encodeRow` writes the canonical form: the key first, no spaces, and the escapes of JSON.stringify. It uses base64 only for
  * invalid UTF-8 and for large values whose escaped text would be longer. A canonical line survives import and export byte for

@@ -8,12 +8,7 @@ import { encodeChain } from '../../../src/backup/log/chain.js';
 import { encodeChunk } from '../../../src/backup/log/chunk.js';
 import { coveredWindows } from '../../../src/backup/log/coverage.js';
 import { type FollowerOptions, startFollower } from '../../../src/backup/log/follower.js';
-import {
-  chainName,
-  FOLDER_CHUNKS,
-  headName,
-  padded,
-} from '../../../src/backup/log/layout.js';
+import { chainName, FOLDER_CHUNKS, headName, padded } from '../../../src/backup/log/layout.js';
 import { backupsNeededByLog, pruneLog } from '../../../src/backup/log/prune-log.js';
 import { planRestoreAt } from '../../../src/backup/log/restore-plan.js';
 import { verifyLog } from '../../../src/backup/log/verify-log.js';

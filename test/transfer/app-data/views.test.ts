@@ -4,7 +4,10 @@ import { formatText, parseBound, parseText } from '../../../src/cli/format/key-f
 import { NokvError } from '../../../src/base/errors.js';
 import { decodeMsgpack, encodeMsgpack } from '../../../src/encoding/msgpack.js';
 import type { ShownRange, ViewFlags } from '../../../src/transfer/app-data/app-view.js';
-import { collectionNotes, exportOmissions } from '../../../src/transfer/app-data/collection-notes.js';
+import {
+  collectionNotes,
+  exportOmissions,
+} from '../../../src/transfer/app-data/collection-notes.js';
 import { listCollections, prefixOfPath } from '../../../src/transfer/app-data/collections.js';
 import { openAppView, openRowCodec } from '../../../src/transfer/app-data/open-view.js';
 import { formatTaggedJson, parseTaggedJson } from '../../../src/transfer/app-data/tagged-json.js';

@@ -2,9 +2,9 @@
  * Decides the transactions whose primary key is in a frozen range and that still hold a lock somewhere. No reader and no lock janitor can
  * roll them back meanwhile, because only the region of the primary key decides, and that region returns together with these decisions.
  */
+import { transactionName } from '../../../rpc/messages/txn.js';
 import type { AdminSession } from '../admin-session.js';
 import { containsKey } from '../../../base/key-range.js';
-import { transactionName } from '../../../raftstore/row-name.js';
 import type { KeySpan, TxnDecision, TxnEvidence } from '../../../rpc/messages/recover.js';
 import type { StoreAddress } from '../../../rpc/messages/status.js';
 import type { UnservedRange } from './assessment.js';

@@ -1,9 +1,9 @@
 /** `nokv recover plan`: says which ranges have lost their majority, and what a recovery would keep of them. It changes nothing. */
+import { drawIdentity } from '../../../base/cluster-ids.js';
 import type { Env } from '../../../base/env.js';
 import { NokvError } from '../../../base/errors.js';
 import { readableKey } from '../../../base/text/escaped-text.js';
 import { type AdminCredentials, AdminSession } from '../admin-session.js';
-import { drawIdentity } from '../../../raftstore/region/cluster-identity.js';
 import { NODE_SILENCE_MS_MAX } from '../../../rpc/format.js';
 import { identityText } from '../../../rpc/messages/cluster-record.js';
 import type { KeySpan } from '../../../rpc/messages/recover.js';

@@ -1,6 +1,6 @@
 /** Turns the frozen ranges into one `rebuild` step for each store, and chooses the ids, epoch and timestamp of the new regions. */
+import { WHOLE_REGION } from '../../../base/cluster-ids.js';
 import type { Random } from '../../../base/env.js';
-import { WHOLE_REGION } from '../../../rpc/initial-regions.js';
 import { EPOCH_MS, timestampOf } from '../../../base/time/timestamp.js';
 import type { RebuildStep, RebuiltRegion, TxnDecision } from '../../../rpc/messages/recover.js';
 import type { NodeClock, StoreAddress } from '../../../rpc/messages/status.js';

@@ -1,4 +1,5 @@
 /** The changes that a recovery makes to the cluster record. PD and the clients learn of them from the survivors. */
+import { abandonedAfterLoss } from '../../../rpc/messages/restore-state.js';
 import type { AdminSession } from '../admin-session.js';
 import {
   CLUSTER_VERSION_OF_PROTOCOL_4,
@@ -6,7 +7,6 @@ import {
   mergeRecords,
 } from '../../../rpc/messages/cluster-record.js';
 import type { StoreAddress } from '../../../rpc/messages/status.js';
-import { abandonedAfterLoss } from '../../../cluster-backup/restore/restore-session.js';
 import type { RecoveryPlan } from './plan.js';
 import { onEach, sendStep, type Survivors } from './survivors.js';
 

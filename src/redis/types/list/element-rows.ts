@@ -6,7 +6,13 @@
  * So a search reads only the rows that are likely to match.
  */
 import { compareArrays, equalBytes } from '../../../base/bytes/bytes.js';
-import { putVarint, readU32, varintLength, VarintReader, writeU32 } from '../../../base/bytes/codec.js';
+import {
+  putVarint,
+  readU32,
+  varintLength,
+  VarintReader,
+  writeU32,
+} from '../../../base/bytes/codec.js';
 import { crc32 } from '../../../base/bytes/crc32.js';
 import { pooledBytes, pooledPart } from '../../protocol/pooled-bytes.js';
 import type { Collection } from '../../keyspace/collection.js';

@@ -3,7 +3,10 @@ import { afterEach, expect, it, vi } from 'vitest';
 import { ingestIntoCluster } from '../../../../src/cluster-backup/ingest-into-cluster.js';
 import { applyRecovery } from '../../../../src/client/admin/recover/apply.js';
 import { planRecovery } from '../../../../src/client/admin/recover/plan.js';
-import { abandonRestore, restoreIntoCluster } from '../../../../src/cluster-backup/restore/restore-cluster.js';
+import {
+  abandonRestore,
+  restoreIntoCluster,
+} from '../../../../src/cluster-backup/restore/restore-cluster.js';
 import { CorruptionError } from '../../../../src/base/errors.js';
 import { MIB } from '../../../../src/base/limits.js';
 import { connectWithEnv } from '../../../../src/client/index.js';
@@ -17,7 +20,11 @@ import type * as Records from '../../../../src/rpc/messages/cluster-record.js';
 import { SplitWorld } from '../../split-world.js';
 import { patch } from '../../../patch.js';
 import { tableOf } from '../../../cluster-backup/plain-tables.js';
-import { linesOfCluster, sampleRows, writeBackup } from '../../../cluster-backup/restore-fixture.js';
+import {
+  linesOfCluster,
+  sampleRows,
+  writeBackup,
+} from '../../../cluster-backup/restore-fixture.js';
 
 /** While this is set, a cluster starts as one of an earlier release: at version 1, and with no identity. */
 const past = vi.hoisted(() => ({ isLegacy: false }));

@@ -9,7 +9,7 @@ import { createNodeEnv } from '../../../../src/env/node-env.js';
 import { ALL_KEYS } from '../../../../src/redis/backend.js';
 import { DATABASES } from '../../../../src/redis/keyspace/row-keys.js';
 import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
-import type { InitialRegion } from '../../../../src/rpc/initial-regions.js';
+import type { InitialRegion } from '../../../../src/raftstore/region/initial-regions.js';
 import { type ClusterNode, evaluatorsOf, startNode } from '../../../../src/node/store/node.js';
 import { type PdMember, startPdMember } from '../../../../src/node/pd/member.js';
 import { Prng } from '../../../../src/base/prng.js';

@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream';
 import { expect, it, vi } from 'vitest';
 import type { Db } from '../../../../src/engine/db.js';
-import { checkRedisRows } from '../../../../src/redis/backend/embedded/import-check.js';
+import { checkRedisRows } from '../../../../src/transfer/check-redis-rows.js';
 import { DbRows } from '../../../../src/transfer/rows/db-rows.js';
 import { importLines } from '../../../../src/transfer/import.js';
 import { encodeRow } from '../../../../src/transfer/lines/row-line.js';

@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { repairWorkdir } from '../../src/backup/salvage.js';
+import { repairWorkdir } from '../../src/transfer/salvage.js';
 import { open } from '../../src/index.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 

@@ -7,7 +7,7 @@ import {
   BUILD_DIRECTORY,
   publishBuild,
   restoreIntoDirectory,
-} from './restore/restore-directory.js';
+} from '../backup/restore/restore-directory.js';
 import type { Core } from '../engine/core.js';
 import { Db } from '../engine/db.js';
 import { REDIS_EMPTY_KEY } from '../engine/digest/empty-key.js';
@@ -29,8 +29,8 @@ import {
 import { FORMAT_REDIS_7_4 } from '../engine/write/format-gate.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { FORMAT_VERSION_COMPATIBLE } from '../log/format-version.js';
-import { asRedisRow, coversEmptyKey } from '../transfer/redis-empty-key.js';
-import type { RowRange, StoredRow } from '../transfer/rows/row-store.js';
+import { asRedisRow, coversEmptyKey } from './redis-empty-key.js';
+import type { RowRange, StoredRow } from './rows/row-store.js';
 import { isStrayName } from '../base/files/stray-names.js';
 import { DATA_FAMILIES } from '../engine/key.js';
 

@@ -1,4 +1,5 @@
 /** A region that a new cluster starts with. */
+import { WHOLE_REGION } from '../../base/cluster-ids.js';
 export interface InitialRegion {
   readonly regionId: number;
   /** The range [start, end) of user keys. Undefined means no bound. */
@@ -7,9 +8,6 @@ export interface InitialRegion {
   /** The store ids of its replicas. */
   readonly members: readonly number[];
 }
-
-/** The id of the region that covers all keys in a cluster with a single region. */
-export const WHOLE_REGION = 1;
 
 export function wholeRegion(members: readonly number[]): InitialRegion {
   return { regionId: WHOLE_REGION, start: undefined, end: undefined, members };

@@ -1,34 +1,14 @@
-/** Prevents `nokv import` from replacing other function libraries, and from writing a layout that the store's format does not allow. */
-import { compareArrays } from '../../../base/bytes/bytes.js';
+/** Recognizes the rows of Redis values whose layout needs workdir format 5 or cluster version 2. */
 import { NokvError } from '../../../base/errors.js';
 import { NO_EXPIRY } from '../../backend.js';
 import { idOfValue, isChunkedHead, isHead } from '../../keyspace/head.js';
-import { LIBRARY_ROWS } from '../../keyspace/row-keys.js';
 import { earliestExpiryOf } from '../../types/table/table-body.js';
-import type { RowStore, RowWrite } from '../../../transfer/rows/row-store.js';
+import type { BatchInput } from '../../../engine/requests.js';
 import { familyOfRow } from '../local-rows.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
 import { isLocalId } from '../../keyspace/element-keys.js';
 
-/**
- * @throws (rejects) NokvError NOKV_CONFLICT if one of the writes would replace the store's catalog of function libraries; NOKV_REFUSED
- * for a layout that the store's format does not allow
- */
-export async function checkRedisRows(
-  store: Pick<RowStore, 'get' | 'hasOldFormat'>,
-  operations: readonly RowWrite[],
-): Promise<void> {
-  if (store.hasOldFormat === true) operations.forEach(refuseNewLayout);
-  for (const one of operations) {
-    // The key of the catalog is not valid UTF-8, so it never arrives as a string.
-    if (
-      one.type === 'put' &&
-      typeof one.key !== 'string' &&
-      compareArrays(one.key, LIBRARY_ROWS.start) === 0
-    )
-      await refuseOtherLibraries(store, one.value);
-  }
-}
+type RowWrite = Extract<BatchInput, { readonly type: 'put' | 'del' }>;
 
 /** @throws NokvError NOKV_REFUSED for a layout that a store of an old format must not get */
 export function refuseNewLayout(one: RowWrite): void {
@@ -64,21 +44,6 @@ function formatTooOld(what: string): NokvError {
     `Cannot import ${what}: the target has an older storage format`,
     {
       hint: 'Run "nokv upgrade" on a workdir, or "nokv cluster upgrade" on a cluster, and import again',
-    },
-  );
-}
-
-async function refuseOtherLibraries(
-  store: Pick<RowStore, 'get'>,
-  catalog: Uint8Array | string,
-): Promise<void> {
-  const stored = await store.get(LIBRARY_ROWS.start);
-  if (stored === undefined || Buffer.from(catalog).equals(stored.value)) return;
-  throw new NokvError(
-    'NOKV_CONFLICT',
-    'Cannot import Redis function libraries: the database has other libraries, which would be lost',
-    {
-      hint: 'Save them with FUNCTION DUMP and run FUNCTION FLUSH. After the import, add them again with FUNCTION RESTORE',
     },
   );
 }

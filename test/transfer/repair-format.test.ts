@@ -3,13 +3,13 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { repairWorkdir } from '../../src/backup/salvage.js';
+import { repairWorkdir } from '../../src/transfer/salvage.js';
 import { ManifestLog } from '../../src/engine/manifest/manifest-log.js';
 import { readManifest } from '../../src/engine/manifest/manifest-reader.js';
 import { manifestInit } from '../../src/engine/tree.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
 import { open } from '../../src/index.js';
-import { hasNewLayout } from '../../src/redis/backend/embedded/import-check.js';
+import { hasNewLayout } from '../../src/redis/backend/embedded/new-layouts.js';
 import { emptyChunkedHead } from '../../src/redis/keyspace/chunked-string.js';
 
 const OPTIONS = {

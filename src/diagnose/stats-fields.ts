@@ -1,5 +1,32 @@
-/** Percentiles of the histograms in a stats object (base/time/duration-histogram.ts). */
-import { type ShownStats, valueAt } from './stats-text.js';
+/** Reads the fields and the percentiles of a stats object. The object may come from another release, so any field may be missing. */
+
+/** A stats object whose fields are looked up by name. */
+export type ShownStats = Readonly<Record<string, unknown>>;
+
+export function valueAt(from: unknown, path: string): unknown {
+  let value = from;
+  for (const name of path.split('.')) {
+    if (typeof value !== 'object' || value === null) return undefined;
+    value = (value as Record<string, unknown>)[name];
+  }
+  return value;
+}
+
+export function numberAt(from: unknown, path: string): number | null {
+  const value = valueAt(from, path);
+  return typeof value === 'number' ? value : null;
+}
+
+/** Returns the string at `path`, or '' if there is none. */
+export function textAt(from: unknown, path: string): string {
+  const value = valueAt(from, path);
+  return typeof value === 'string' ? value : '';
+}
+
+export function listAt(from: unknown, path: string): ShownStats[] {
+  const value = valueAt(from, path);
+  return Array.isArray(value) ? (value as ShownStats[]) : [];
+}
 
 /** Returns the sync latency histograms of the write-ahead log and the Raft log. */
 export function syncHistograms(stats: ShownStats): unknown[] {
