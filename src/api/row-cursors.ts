@@ -13,12 +13,11 @@ class InPlaceRows implements RowMaker<AnyRow> {
   readonly #format: RowFormat;
   readonly #isKeysOnly: boolean;
   /** The stored key of the current row, without the engine's escapes. */
-  #key: Uint8Array;
+  #key: Uint8Array = new Uint8Array(64);
 
   constructor(format: RowFormat, isKeysOnly: boolean) {
     this.#format = format;
     this.#isKeysOnly = isKeysOnly;
-    this.#key = new Uint8Array(64);
   }
 
   rowOf(bytes: RowBytes, value: Uint8Array | undefined): AnyRow {

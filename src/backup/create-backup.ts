@@ -100,21 +100,19 @@ class BackupRun {
   readonly #env: Env;
   readonly #backups: Destination;
   readonly #options: BackupOptions;
-  readonly #cancel: Int32Array<SharedArrayBuffer>;
+  readonly #cancel = new Int32Array<SharedArrayBuffer>(new SharedArrayBuffer(4));
   readonly #onAbort: () => void;
-  #pinned: PinnedState | undefined;
+  #pinned: PinnedState | undefined = undefined;
 
   constructor(parts: DbParts, backups: Destination, options: BackupOptions) {
     this.#parts = parts;
     this.#env = parts.env;
     this.#backups = backups;
     this.#options = options;
-    this.#cancel = new Int32Array(new SharedArrayBuffer(4));
     this.#onAbort = () => {
       Atomics.store(this.#cancel, 0, 1);
     };
     options.signal?.addEventListener('abort', this.#onAbort, { once: true });
-    this.#pinned = undefined;
   }
 
   async run(refresh: () => void): Promise<BackupResult> {

@@ -40,11 +40,11 @@ const PIECES_MAX = 64;
 
 export class FileTaker {
   /** The files of this backup, by name. */
-  readonly files: Map<string, StoredFile>;
-  newFiles: number;
-  replacedFiles: number;
-  copiedBytes: number;
-  linkedBytes: number;
+  readonly files = new Map<string, StoredFile>();
+  newFiles = 0;
+  replacedFiles = 0;
+  copiedBytes = 0;
+  linkedBytes = 0;
   readonly #parts: DbParts;
   readonly #env: Env;
   readonly #backups: Destination;
@@ -53,8 +53,8 @@ export class FileTaker {
   readonly #isQuick: boolean;
   readonly #cancel: Int32Array<SharedArrayBuffer>;
   /** The files of earlier backups, including interrupted ones. A key has several if a replacement got a different checksum. */
-  readonly #known: Map<string, StoredFile[]>;
-  readonly #pieces: StoredFile[];
+  readonly #known = new Map<string, StoredFile[]>();
+  readonly #pieces: StoredFile[] = [];
   readonly #transfer: Transfer;
 
   /** A non-zero `cancel` makes the running call throw a ClosedError. */
@@ -65,11 +65,6 @@ export class FileTaker {
     { mayLink, isQuick, bytesPerSecond, signal }: TakerOptions,
     cancel: Int32Array<SharedArrayBuffer>,
   ) {
-    this.files = new Map();
-    this.newFiles = 0;
-    this.replacedFiles = 0;
-    this.copiedBytes = 0;
-    this.linkedBytes = 0;
     this.#parts = parts;
     this.#env = parts.env;
     this.#backups = backups;
@@ -77,8 +72,6 @@ export class FileTaker {
     this.#mayLink = mayLink;
     this.#isQuick = isQuick;
     this.#cancel = cancel;
-    this.#known = new Map();
-    this.#pieces = [];
     const limiter = new RateLimiter(parts.env.clock, bytesPerSecond);
     this.#transfer = {
       run: (job, fileNumber) => this.#run({ ...job, cancel: cancel.buffer }, fileNumber),

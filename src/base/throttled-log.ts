@@ -8,18 +8,15 @@ export class ThrottledLog {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   readonly #linesMax: number;
   /** The keys that were logged in the current window. */
-  readonly #keys: Set<string>;
-  #lines: number;
-  #windowStartMs: number;
+  readonly #keys = new Set<string>();
+  #lines = 0;
+  #windowStartMs: number = Number.NEGATIVE_INFINITY;
 
   /** Writes at most `linesMax` lines a minute. */
   constructor(log: Log, clock: Pick<Clock, 'monotonicMs'>, linesMax: number) {
     this.#log = log;
     this.#clock = clock;
     this.#linesMax = linesMax;
-    this.#keys = new Set();
-    this.#lines = 0;
-    this.#windowStartMs = Number.NEGATIVE_INFINITY;
   }
 
   /** Writes a line, unless one with the same key was written in this minute or the limit is reached. Returns true if it wrote. */

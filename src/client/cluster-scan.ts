@@ -60,20 +60,20 @@ export class ClusterScan implements AsyncIterable<Row> {
   readonly #plan: ScanPlan;
   /** The keys after the current page, or undefined if that page is the last one. */
   #rest: KeyRange | undefined;
-  #rows: readonly FoundRow[];
-  #at: number;
+  #rows: readonly FoundRow[] = [];
+  #at = 0;
   #snapshot: ReadSnapshot | undefined;
   /** True once a response has confirmed `#snapshot` for the whole range of the plan. */
   #hasSnapshot: boolean;
   /** The number of rows that the limit still allows to return. */
   #left: number;
   /** True before the first page, and after a seek that has left the current page. */
-  #isFirstPage: boolean;
+  #isFirstPage = true;
   readonly #pageRowsMax: number;
   /** The wait for the next page, which concurrent reads share. */
-  #turning: Promise<void> | undefined;
-  #next: Promise<ScanResult> | undefined;
-  #isClosed: boolean;
+  #turning: Promise<void> | undefined = undefined;
+  #next: Promise<ScanResult> | undefined = undefined;
+  #isClosed = false;
 
   /** Called by `ClusterClient.scan`. `at` is the snapshot to read; by default, the first response names it. */
   constructor(
@@ -85,16 +85,10 @@ export class ClusterScan implements AsyncIterable<Row> {
     this.#run = run;
     this.#plan = plan;
     this.#rest = plan;
-    this.#rows = [];
-    this.#at = 0;
     this.#snapshot = at;
     this.#hasSnapshot = at !== undefined && at.version !== 0;
     this.#left = plan.limit;
     this.#pageRowsMax = simulation?.knob('scanPageRows', PAGE_ROWS_MAX) ?? PAGE_ROWS_MAX;
-    this.#isFirstPage = true;
-    this.#turning = undefined;
-    this.#next = undefined;
-    this.#isClosed = false;
   }
 
   /** Returns the next row, or undefined at the end. @throws (rejects) the errors of `ClusterClient.get` */

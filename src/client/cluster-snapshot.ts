@@ -13,14 +13,13 @@ export class ClusterSnapshot {
   readonly createdMs: number;
   readonly #calls: ClusterCalls;
   readonly #hold: HistoryHold;
-  #isClosed: boolean;
+  #isClosed = false;
 
   /** Called by `ClusterClient.snapshot`. */
   constructor(calls: ClusterCalls, hold: HistoryHold) {
     this.createdMs = hold.wallMs;
     this.#calls = calls;
     this.#hold = hold;
-    this.#isClosed = false;
   }
 
   /** True until the snapshot or its client is closed. */

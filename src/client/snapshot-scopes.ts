@@ -12,14 +12,9 @@ import type { GetCall, ReadSnapshot, ScanCall } from '../rpc/messages/kv.js';
 import type { Route } from './routing/routes.js';
 
 export class SnapshotScopes {
-  readonly #routes: WeakMap<ReadSnapshot, Route>;
+  readonly #routes = new WeakMap<ReadSnapshot, Route>();
   /** The snapshots given as a wall time whose read spans regions, possibly over several requests. */
-  readonly #spanning: WeakSet<ReadSnapshot>;
-
-  constructor() {
-    this.#routes = new WeakMap();
-    this.#spanning = new WeakSet();
-  }
+  readonly #spanning = new WeakSet<ReadSnapshot>();
 
   /** Records that the read at a snapshot spans regions, even if some of its requests go to a single one. */
   markSpanning(at: ReadSnapshot): void {

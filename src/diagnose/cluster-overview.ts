@@ -64,12 +64,11 @@ class NodeSampler {
   readonly #host: OverviewHost;
   readonly #admin: ClusterAdmin;
   /** Oldest first. Only the first one may be older than WINDOW_MS. */
-  #samples: Sample[];
+  #samples: Sample[] = [];
 
   constructor(host: OverviewHost) {
     this.#host = host;
     this.#admin = new ClusterAdmin([], host.credentials);
-    this.#samples = [];
   }
 
   async sample(): Promise<NodesView> {

@@ -13,13 +13,12 @@ export class DecodedWatch implements Watch<AnyChange> {
   readonly #format: RowFormat;
   /** The token of the last delivered change. */
   #lastToken: string | undefined;
-  #hasFailed: boolean;
+  #hasFailed = false;
 
   constructor(watch: Watch, format: RowFormat) {
     this.#watch = watch;
     this.#format = format;
     this.#lastToken = watch.token;
-    this.#hasFailed = false;
   }
 
   get token(): string | undefined {

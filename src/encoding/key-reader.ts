@@ -1,11 +1,10 @@
 /** A cursor over the bytes of an ordered key that is being decoded. */
 export class KeyReader {
   readonly bytes: Uint8Array;
-  at: number;
+  at = 0;
 
   constructor(bytes: Uint8Array) {
     this.bytes = bytes;
-    this.at = 0;
   }
 
   get isAtEnd(): boolean {

@@ -4,13 +4,8 @@ import { KEY_BYTES_MAX } from '../base/limits.js';
 const BYTES_FIRST = 64;
 
 export class KeyWriter {
-  #bytes: Buffer;
-  #length: number;
-
-  constructor() {
-    this.#bytes = Buffer.allocUnsafe(BYTES_FIRST);
-    this.#length = 0;
-  }
+  #bytes: Buffer = Buffer.allocUnsafe(BYTES_FIRST);
+  #length = 0;
 
   /** @throws RangeError */
   byte(value: number): void {

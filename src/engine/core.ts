@@ -97,16 +97,16 @@ export class Core {
   readonly active: LoggedMemtable;
   /** The highest sequence number that recovery found. */
   readonly lastSeq: number;
-  readonly snapshots: SnapshotRegistry;
+  readonly snapshots = new SnapshotRegistry();
   /** The retained changes from which watchers can resume. */
   readonly history: ChangeHistory;
   readonly #lock: DirectoryLock | undefined;
   /** Segments that may hold records that are not durable, oldest first; the last one is active. */
-  readonly #unsyncedLogs: WalWriter[];
+  readonly #unsyncedLogs: WalWriter[] = [];
   readonly #nextSegment: NextSegment;
   /** Seal records of durable segments that have not been written to the manifest yet. */
-  readonly #seals: SealEdit[];
-  #segmentsDeleted: number;
+  readonly #seals: SealEdit[] = [];
+  #segmentsDeleted = 0;
 
   private constructor(parts: CoreParts, replayed: readonly ReplayedSegment[]) {
     this.env = parts.env;
@@ -120,12 +120,8 @@ export class Core {
     this.follower = parts.follower;
     this.format = new FormatGate(parts.tree, parts.options);
     this.hotKeys = new HotKeys(parts.env.clock, parts.options);
-    this.snapshots = new SnapshotRegistry();
     this.#lock = parts.lock;
-    this.#unsyncedLogs = [];
     this.#nextSegment = new NextSegment(parts.env, parts.tree);
-    this.#seals = [];
-    this.#segmentsDeleted = 0;
     this.valueLog = new ActiveValueLog(
       {
         createSegment: () => this.#createSegment(),

@@ -112,12 +112,12 @@ export class Db {
   readonly #snapshots: SnapshotRegistry;
   readonly #rows: RowCache;
   readonly #reader: PointReader;
-  readonly #readKey: KeyBuffer;
-  readonly #writeKey: KeyBuffer;
+  readonly #readKey = new KeyBuffer();
+  readonly #writeKey = new KeyBuffer();
   /** Allocates the rows that scans return. All scans share it. */
-  readonly #rowMemory: ValueMemory;
+  readonly #rowMemory = new ValueMemory(ROW_BALLAST_WORDS);
   /** The resources held by open scans and iterators. */
-  readonly #holds: Set<Hold>;
+  readonly #holds = new Set<Hold>();
   readonly #oracle: Oracle;
   /** Gives other modules of this package access to the engine's internals. @internal */
   readonly parts: DbParts;
@@ -128,8 +128,8 @@ export class Db {
   /** The current memtables and tree version. Undefined once the database is closed. */
   #state: ReadState | undefined;
   /** Created on the first access to `handle`. */
-  #sharedReads: SharedReads | undefined;
-  #closing: Promise<void> | undefined;
+  #sharedReads: SharedReads | undefined = undefined;
+  #closing: Promise<void> | undefined = undefined;
   readonly #openedMs: number;
   /** The visible sequence number of a read-only database. `refresh` advances it. */
   #followedSeq: number;
@@ -147,13 +147,7 @@ export class Db {
     this.#rows = core.blockCache.rows;
     const reads = core.hotKeys.reads;
     this.#reader = new PointReader(core.tree.valueLog, this.#rows, reads, () => env.clock.nowMs());
-    this.#readKey = new KeyBuffer();
-    this.#writeKey = new KeyBuffer();
-    this.#rowMemory = new ValueMemory(ROW_BALLAST_WORDS);
-    this.#holds = new Set();
     this.#sealed = [...core.sealed].reverse();
-    this.#sharedReads = undefined;
-    this.#closing = undefined;
     this.#openedMs = env.clock.nowMs();
     this.#followedSeq = core.lastSeq;
     this.#state = new ReadState(core.active, this.#sealed, core.tree.current);

@@ -101,16 +101,10 @@ export function hashEncodedKey(bytes: Uint8Array, start: number, length: number)
  * key, and is valid until the next call of `encode`.
  */
 export class KeyBuffer {
-  bytes: Uint8Array;
-  length: number;
+  bytes: Uint8Array = new Uint8Array(256);
+  length = 0;
   /** Unsigned 32-bit hash of the encoded key. */
-  hash: number;
-
-  constructor() {
-    this.bytes = new Uint8Array(256);
-    this.length = 0;
-    this.hash = 0;
-  }
+  hash = 0;
 
   /**
    * Encodes a user key. A string is encoded as UTF-8.

@@ -416,24 +416,20 @@ export class PieceWalk {
   readonly isOrdinary: boolean;
   readonly pieces: number;
   /** Number of tombstones that cover the current piece. */
-  count: number;
+  count = 0;
   readonly #of: WalkedTombstones;
   /** Their ranks, ascending. */
   readonly #ranks: Uint32Array;
-  #piece: number;
+  #piece = -1;
   /** How many entries of byLower have begun, and how many of byUpper have ended, at or before the start of the current piece. */
-  #opened: number;
-  #closed: number;
+  #opened = 0;
+  #closed = 0;
 
   constructor(of: WalkedTombstones) {
     this.isOrdinary = of.isOrdinary;
     this.pieces = Math.max(0, of.bounds.length - 1);
-    this.count = 0;
     this.#of = of;
     this.#ranks = new Uint32Array(of.byLower.length);
-    this.#piece = -1;
-    this.#opened = 0;
-    this.#closed = 0;
   }
 
   range(piece: number): Pick<RangeFragment, 'lower' | 'upper'> {

@@ -92,7 +92,7 @@ export class TombstoneRun implements TombstoneSet {
 export class OverlappingTables implements Table {
   readonly meta: Table['meta'];
   readonly tables: readonly Table[];
-  #tombstones: RangeTombstones | undefined;
+  #tombstones: RangeTombstones | undefined = undefined;
 
   constructor(tables: readonly Table[]) {
     const metas = tables.map((table) => table.meta);
@@ -103,7 +103,6 @@ export class OverlappingTables implements Table {
       maxSeq: Math.max(meta.maxSeq, all.maxSeq),
       maxVersion: Math.max(meta.maxVersion, all.maxVersion),
     }));
-    this.#tombstones = undefined;
   }
 
   tombstones(): RangeTombstones {

@@ -17,14 +17,12 @@ import { OverlappingTables, TombstoneRun } from './tombstone-run.js';
 export class OpenTable {
   readonly meta: TableMeta;
   readonly reader: TableReader;
-  references: number;
-  #tombstones: RangeTombstones | undefined;
+  references = 0;
+  #tombstones: RangeTombstones | undefined = undefined;
 
   constructor(meta: TableMeta, reader: TableReader) {
     this.meta = meta;
     this.reader = reader;
-    this.references = 0;
-    this.#tombstones = undefined;
   }
 
   /** Returns the table's range tombstones, which are read and indexed on first use. @throws CorruptionError */

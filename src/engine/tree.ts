@@ -49,22 +49,22 @@ export class Tree {
   #current: TreeVersion;
   readonly #parts: TreeParts;
   readonly #readFiles: Pick<Fs, 'open'>;
-  readonly #tables: Map<number, OpenTable>;
+  readonly #tables = new Map<number, OpenTable>();
   /** The value-log segments of all live tree versions, each with the number of versions that reference it. */
-  readonly #segments: Map<number, { references: number; path: string; identity: string }>;
+  readonly #segments = new Map<number, { references: number; path: string; identity: string }>();
   readonly workdir: string;
   /** Called after every change of `current`. */
-  onChange: () => void;
+  onChange: () => void = () => undefined;
   /** The lowest file number that this process has not allocated. */
-  #nextFileNumber: number;
+  #nextFileNumber = 1;
   /** Edits appended, and how many of them the current version includes. */
-  #appended: number;
-  #installed: number;
+  #appended = 0;
+  #installed = 0;
   /** An edit that could not be written because the disk was full. It is written before any later edit. */
-  #owed: VersionEdit | undefined;
+  #owed: VersionEdit | undefined = undefined;
   /** The manifest file, and the end offset in it, of the last edit that added or sealed a segment. */
-  #namedIn: number;
-  #namedBytes: number;
+  #namedIn = 0;
+  #namedBytes = 0;
   readonly remover: FileRemover;
   /** The bytes that installed edits have moved into and out of each level. */
   readonly traffic: LevelTraffic;
@@ -79,16 +79,7 @@ export class Tree {
       frugal === undefined ? env.fs : { open: (path) => frugal.lend(path) },
     );
     this.workdir = parts.workdir;
-    this.#nextFileNumber = 1;
-    this.#appended = 0;
-    this.#installed = 0;
-    this.#owed = undefined;
-    this.#namedIn = 0;
-    this.#namedBytes = 0;
     this.manifest = parts.manifest;
-    this.#tables = new Map();
-    this.#segments = new Map();
-    this.onChange = () => undefined;
     this.remover = new FileRemover(parts.env.fs, parts.env.log);
     this.traffic = new LevelTraffic(parts.env.clock.monotonicMs());
     // The header of a segment cannot be fetched asynchronously, because the file is closed again if its read throws.

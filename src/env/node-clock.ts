@@ -44,13 +44,12 @@ class NodeTimer implements Timer {
   readonly #timers: Timers;
   readonly #callback: () => void;
   #restMs: number;
-  #handle: NodeJS.Timeout | undefined;
+  #handle: NodeJS.Timeout | undefined = undefined;
 
   constructor(timers: Timers, delayMs: number, callback: () => void) {
     this.#timers = timers;
     this.#callback = callback;
     this.#restMs = delayMs;
-    this.#handle = undefined;
     this.#arm();
   }
 

@@ -22,12 +22,11 @@ interface Rule {
 }
 
 export class NodeFailpoints implements Failpoints {
-  readonly #rules: Map<Failpoint, Rule>;
+  readonly #rules = new Map<Failpoint, Rule>();
   readonly #log: Log;
 
   /** @throws NokvError NOKV_INVALID for a malformed rule, or an unknown or repeated name */
   constructor(text: string, log: Log) {
-    this.#rules = new Map();
     this.#log = log;
     for (const part of text.split(',')) {
       const [point, rule] = parseRule(part.trim());

@@ -30,16 +30,14 @@ export const FILE_MODE = 0o666;
 export class NodeFile implements FsFile {
   readonly path: string;
   #descriptor: number;
-  #closed: boolean;
+  #closed = false;
   /** The calls that are in the thread pool. */
-  #pooledCalls: number;
+  #pooledCalls = 0;
 
   /** Takes over an open descriptor. */
   constructor(path: string, descriptor: number) {
     this.path = path;
     this.#descriptor = descriptor;
-    this.#closed = false;
-    this.#pooledCalls = 0;
   }
 
   read(target: Uint8Array, start: number, length: number, position: number): number {

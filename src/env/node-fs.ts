@@ -75,19 +75,16 @@ export class NodeFs implements Fs {
   readonly #host: Host;
   readonly #lockOptions: DirectoryLockOptions;
   /** The leases of locked workdirs on shared disks. */
-  readonly #leases: Set<LockLease>;
+  readonly #leases = new Set<LockLease>();
   /** The move detectors of all locked workdirs. */
-  readonly #places: Set<HeldPlace>;
-  #lastRemoval: Promise<void>;
+  readonly #places = new Set<HeldPlace>();
+  #lastRemoval: Promise<void> = Promise.resolve();
   /** O_NOATIME, or 0. */
   readonly #readFlag: number;
 
   constructor(options: NodeFsOptions = {}) {
     this.#host = options.host ?? createNodeHost();
     this.#lockOptions = options.lock ?? {};
-    this.#leases = new Set();
-    this.#places = new Set();
-    this.#lastRemoval = Promise.resolve();
     // The constant is absent outside Linux.
     const noAccessTime = constants.O_NOATIME as number | undefined;
     this.#readFlag = options.keepAccessTimes === true ? (noAccessTime ?? 0) : 0;

@@ -22,13 +22,12 @@ export class NodeLog implements Log {
   readonly #write: (line: string) => void;
   readonly #nowMs: () => number;
   /** Lines lost since the last one that was written; reported by the next. */
-  #dropped: number;
+  #dropped = 0;
 
   constructor(options: NodeLogOptions = {}) {
     this.level = options.level ?? 'info';
     this.#write = options.write ?? writeStandardError;
     this.#nowMs = options.nowMs ?? Date.now;
-    this.#dropped = 0;
   }
 
   write(level: LogLevel, event: string, fields?: LogFields): void {

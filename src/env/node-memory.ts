@@ -11,14 +11,12 @@ const ZEROS = '/dev/zero';
 export class NodeMemory implements Memory {
   readonly #device: string;
   /** Open while something is under preparation. */
-  #descriptor: number | undefined;
-  #pending: number;
+  #descriptor: number | undefined = undefined;
+  #pending = 0;
 
   /** Tests may pass another `device`. */
   constructor(device = ZEROS) {
     this.#device = device;
-    this.#descriptor = undefined;
-    this.#pending = 0;
   }
 
   prepare(bytes: Uint8Array, done: () => void): void {

@@ -5,13 +5,8 @@ import type { Random } from '../base/env.js';
 const BLOCK_WORDS = 256;
 
 export class NodeRandom implements Random {
-  readonly #words: Uint32Array;
-  #next: number;
-
-  constructor() {
-    this.#words = new Uint32Array(BLOCK_WORDS);
-    this.#next = BLOCK_WORDS;
-  }
+  readonly #words = new Uint32Array(BLOCK_WORDS);
+  #next: number = BLOCK_WORDS;
 
   u32(): number {
     if (this.#next === BLOCK_WORDS) {

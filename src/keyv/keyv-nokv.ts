@@ -43,21 +43,21 @@ const TTL_MS_MAX = 2 ** 52;
 
 export class KeyvNokv {
   readonly opts: KeyvNokvOptions;
-  #namespace: Namespace;
-  readonly #listeners: Set<Listener>;
+  #namespace = new Namespace();
+  readonly #listeners = new Set<Listener>();
   /** The listeners that `Keyv` instances have added, one for each instance and the oldest first. */
-  readonly #ofKeyvs: Listener[];
+  readonly #ofKeyvs: Listener[] = [];
   /** The newest listener while it is not known to be that of a `Keyv`, and the namespace before it was added. */
-  #newest: { readonly listener: Listener; readonly namespace: Namespace } | undefined;
+  #newest: { readonly listener: Listener; readonly namespace: Namespace } | undefined = undefined;
   readonly #open: () => Promise<Opened>;
-  #opened: Promise<Opened> | undefined;
-  #isOver: boolean;
+  #opened: Promise<Opened> | undefined = undefined;
+  #isOver = false;
   /** True once keyv 6 has taken this adapter. */
-  #isKeyv6: boolean;
+  #isKeyv6 = false;
   /** True if the next listener comes from a `Keyv` of version 6. */
-  #expectsKeyv6: boolean;
-  #hasServedKeys: boolean;
-  #hasSeveralNamespaces: boolean;
+  #expectsKeyv6 = false;
+  #hasServedKeys = false;
+  #hasSeveralNamespaces = false;
 
   /**
    * `place` is one of these:
@@ -81,17 +81,7 @@ export class KeyvNokv {
         return 'sqlite';
       },
     };
-    this.#namespace = new Namespace();
-    this.#listeners = new Set();
-    this.#ofKeyvs = [];
-    this.#newest = undefined;
     this.#open = () => openPlace(place, options);
-    this.#opened = undefined;
-    this.#isOver = false;
-    this.#isKeyv6 = false;
-    this.#expectsKeyv6 = false;
-    this.#hasServedKeys = false;
-    this.#hasSeveralNamespaces = false;
     // If opening fails, the first call gets the error too, and opening is retried.
     this.#database().catch((error: unknown) => this.#tell(error));
   }

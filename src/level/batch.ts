@@ -40,12 +40,11 @@ interface BatchWriter {
 }
 
 export class ChainedBatch extends AbstractChainedBatch<BatchWriter, unknown, unknown> {
-  #operations: Operation[];
+  #operations: Operation[] = [];
 
   constructor(level: BatchWriter) {
     // The type declarations omit the constructor arguments for implementations.
     super(...([level, { add: true }] as unknown as [BatchWriter]));
-    this.#operations = [];
   }
 
   _add(operation: Operation): void {

@@ -69,10 +69,10 @@ export class Rows<T> implements Items<T> {
   /** The range that remains to be read, or undefined at the end. */
   #range: Range | undefined;
   /** The scan is opened by the first read, because a seek often comes first. */
-  #scan: Scan | undefined;
+  #scan: Scan | undefined = undefined;
   /** Items [#at, length) are read and not handed out. */
-  #items: T[];
-  #at: number;
+  #items: T[] = [];
+  #at = 0;
   #ahead: number;
   /** True if the next batch may be read without yielding: nothing was read yet, and the iterator cannot be aborted. */
   #isFresh: boolean;
@@ -82,9 +82,6 @@ export class Rows<T> implements Items<T> {
     this.#options = options;
     this.#snapshot = options.snapshot ?? db.snapshot();
     this.#range = options.range;
-    this.#scan = undefined;
-    this.#items = [];
-    this.#at = 0;
     this.#ahead = firstAhead(options.range);
     this.#isFresh = options.signal === undefined;
   }

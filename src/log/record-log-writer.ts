@@ -92,11 +92,11 @@ export class RecordLogWriter {
   #syncedBytes: number;
   #syncedChain: number;
   /** The number of truncations after failed writes, and how many of those truncations have been synced. */
-  #cuts: number;
-  #cutsSynced: number;
-  #syncsRunning: number;
-  #isClosed: boolean;
-  #failure: IoError | undefined;
+  #cuts = 0;
+  #cutsSynced = 0;
+  #syncsRunning = 0;
+  #isClosed = false;
+  #failure: IoError | undefined = undefined;
 
   constructor(log: LogFile) {
     assert(log.syncedBytes <= log.bytes, 'record log: synced part within the file');
@@ -108,11 +108,6 @@ export class RecordLogWriter {
     this.#chain = log.chain;
     this.#syncedBytes = log.syncedBytes;
     this.#syncedChain = log.syncedBytes === log.bytes ? log.chain : log.headerChain;
-    this.#cuts = 0;
-    this.#cutsSynced = 0;
-    this.#syncsRunning = 0;
-    this.#isClosed = false;
-    this.#failure = undefined;
   }
 
   get path(): string {

@@ -256,19 +256,19 @@ export class RecordScanner {
   readonly limit: number;
   readonly tag: number;
   readonly checksumType: number;
-  type: number;
+  type = 0;
   recordStart: number;
   payloadStart: number;
-  payloadLength: number;
-  syncedThrough: number;
+  payloadLength = 0;
+  syncedThrough = 0;
   /** Chain value after the last valid record. */
   chain: number;
   /** Offset after the last valid record. */
   end: number;
   /** Valid records so far. */
-  count: number;
+  count = 0;
   /** undefined until next() has returned false. */
-  scanEnd: ScanEnd | undefined;
+  scanEnd: ScanEnd | undefined = undefined;
 
   constructor(
     bytes: Uint8Array,
@@ -285,15 +285,10 @@ export class RecordScanner {
     this.limit = limit;
     this.tag = tag;
     this.checksumType = checksumType;
-    this.type = 0;
     this.recordStart = start;
     this.payloadStart = start;
-    this.payloadLength = 0;
-    this.syncedThrough = 0;
     this.chain = chain;
     this.end = start;
-    this.count = 0;
-    this.scanEnd = undefined;
   }
 
   next(): boolean {

@@ -14,11 +14,7 @@ export const LATENCY_BOUNDS_MS: readonly number[] = Array.from(
 );
 
 export class LatencyHistogram {
-  readonly #counts: Float64Array;
-
-  constructor() {
-    this.#counts = new Float64Array(BUCKETS);
-  }
+  readonly #counts = new Float64Array(BUCKETS);
 
   record(ms: number): void {
     const ns = Math.min(1e6 * ms, NS_MAX);

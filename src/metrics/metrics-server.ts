@@ -271,13 +271,12 @@ class Endpoint {
   readonly #source: StatsSource;
   readonly #clock: Clock;
   readonly #guard: DebugGuard;
-  #isProfiling: boolean;
+  #isProfiling = false;
 
   constructor(source: StatsSource, clock: Clock, guard: DebugGuard) {
     this.#guard = guard;
     this.#source = source;
     this.#clock = clock;
-    this.#isProfiling = false;
   }
 
   /** Responds to a request. It never rejects. */

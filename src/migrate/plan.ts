@@ -66,16 +66,14 @@ class Planning {
   readonly #facts: PlanFacts;
   /** The text `--workdir DIR`, for suggested commands. */
   readonly #workdirFlag: string;
-  readonly #blockers: string[];
-  readonly #warnings: string[];
+  readonly #blockers: string[] = [];
+  readonly #warnings: string[] = [];
 
   constructor(env: Env, workdir: string, facts: PlanFacts) {
     this.#env = env;
     this.#workdir = workdir;
     this.#facts = facts;
     this.#workdirFlag = `--workdir ${shellWord(workdir)}`;
-    this.#blockers = [];
-    this.#warnings = [];
   }
 
   run(): Plan {

@@ -67,8 +67,8 @@ export class Leadership {
   readonly #reports = new ReportQueue((status, arrivedMs) => this.#applyReport(status, arrivedMs));
   /** When the latest report from any store was applied. */
   #reportedMs: number;
-  #roundMs: number;
-  #isPersisting: boolean;
+  #roundMs: number = Number.NEGATIVE_INFINITY;
+  #isPersisting = false;
 
   private constructor(
     env: Env,
@@ -110,8 +110,6 @@ export class Leadership {
       });
     this.#traffic = new TrafficHistory(env.clock);
     this.#reportedMs = nowMs;
-    this.#roundMs = Number.NEGATIVE_INFINITY;
-    this.#isPersisting = false;
   }
 
   /** @throws (rejects) as OwnRegion.confirm; FormatError, CorruptionError */

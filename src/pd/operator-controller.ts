@@ -88,25 +88,20 @@ const ROUND_MS_PER_REGION = 1 / 2_000;
 
 export class OperatorController {
   readonly #host: OperatorControllerHost;
-  readonly #patrol: Patrol;
+  readonly #patrol = new Patrol();
   #roundMs = Number.NEGATIVE_INFINITY;
   /** The running operators, by region id. */
-  readonly #running: Map<number, Running>;
+  readonly #running = new Map<number, Running>();
   /** The end of each region's cooldown in monotonic milliseconds, by region id. */
-  readonly #cooldowns: Map<number, number>;
+  readonly #cooldowns = new Map<number, number>();
   readonly #counts = { done: 0, failed: 0 };
   /** Operators of the last plan that must wait, because their stores are at a limit. They are kept only for reports and metrics. */
-  #planned: readonly Operator[];
+  #planned: readonly Operator[] = [];
   /** Finished operators, newest first. */
-  #ended: readonly Ended[];
+  #ended: readonly Ended[] = [];
 
   constructor(host: OperatorControllerHost) {
     this.#host = host;
-    this.#patrol = new Patrol();
-    this.#running = new Map();
-    this.#cooldowns = new Map();
-    this.#planned = [];
-    this.#ended = [];
   }
 
   /** Advances the running operators and starts new ones. Every report of a store triggers it. `nowMs` is monotonic. */

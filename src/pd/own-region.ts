@@ -40,7 +40,7 @@ export class OwnRegion {
   readonly #reader: RegionReader;
   /** The client id in the request ids of this member's writes. */
   readonly #client: number;
-  #lastNumber: number;
+  #lastNumber = 0;
 
   constructor(env: Env, opened: OpenedStore) {
     this.#env = env;
@@ -48,7 +48,6 @@ export class OwnRegion {
     this.#reader = new RegionReader(opened.db, PD_REGION);
     // The id is random, because the deduplication table would treat a write with a reused id as already applied.
     this.#client = (env.random.u32() % 2 ** 21) * 2 ** 32 + env.random.u32() + 1;
-    this.#lastNumber = 0;
   }
 
   get #peer(): Peer | undefined {

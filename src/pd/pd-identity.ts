@@ -33,15 +33,13 @@ export class PdIdentity implements RecordHolder {
   readonly #cluster: ClusterState;
   readonly #region: OwnRegion;
   /** The identity that this leader has tried to commit. A write that failed may still commit, so a term never tries another one. */
-  #chosen: { readonly term: number; readonly identity: number } | undefined;
-  #timer: Timer | undefined;
+  #chosen: { readonly term: number; readonly identity: number } | undefined = undefined;
+  #timer: Timer | undefined = undefined;
 
   constructor(env: Env, cluster: ClusterState, region: OwnRegion) {
     this.#env = env;
     this.#cluster = cluster;
     this.#region = region;
-    this.#chosen = undefined;
-    this.#timer = undefined;
     this.#poll();
   }
 

@@ -38,14 +38,15 @@ export class PdService implements StoreService {
   readonly #region: OwnRegion;
   readonly #options: PdOptions;
   readonly #contact: StoreContact;
-  #leadership: { readonly term: number; readonly begun: Promise<Leadership> } | undefined;
+  #leadership: { readonly term: number; readonly begun: Promise<Leadership> } | undefined =
+    undefined;
   /** The most recent leadership that this member has loaded. Its term may be over. */
-  #latest: Leadership | undefined;
+  #latest: Leadership | undefined = undefined;
   /** The registry as a follower last loaded it from its rows, and the time of that load. */
-  #read: { readonly registry: Registry; readonly ms: number } | undefined;
+  #read: { readonly registry: Registry; readonly ms: number } | undefined = undefined;
 
   /** The number of timestamps that this member has allocated. */
-  #timestamps: number;
+  #timestamps = 0;
 
   constructor(env: Env, opened: OpenedStore, options: PdOptions = {}) {
     this.#env = env;
@@ -55,10 +56,6 @@ export class PdService implements StoreService {
     this.#cluster = opened.cluster;
     this.#contact = new StoreContact(env.clock, opened.regions);
     this.records = new PdIdentity(env, opened.cluster, this.#region);
-    this.#leadership = undefined;
-    this.#latest = undefined;
-    this.#read = undefined;
-    this.#timestamps = 0;
   }
 
   get clusterId(): string {

@@ -9,7 +9,7 @@ export class LogTail {
   readonly name: string;
   readonly #path: string;
   #offset: number;
-  #partialLine: string;
+  #partialLine = '';
   /** The most lines that the first read returns. Later reads are unlimited. */
   #linesMax: number;
 
@@ -18,7 +18,6 @@ export class LogTail {
     this.name = name;
     this.#path = path;
     this.#offset = from;
-    this.#partialLine = '';
     this.#linesMax = lines;
   }
 

@@ -107,14 +107,13 @@ export class Playground {
   readonly stores: readonly ResolvedStore[];
   readonly #known: readonly KnownNode[];
   /** The nodes that this instance has started, each with the size of its log before the start. */
-  readonly #started: Map<string, number>;
+  readonly #started = new Map<string, number>();
 
   private constructor(home: string, topology: Topology) {
     this.home = home;
     this.topology = topology;
     this.stores = topology.stores.map((store) => resolveStore(topology, store, 'host'));
     this.#known = [...this.stores.map(storeNode), ...pdNodes(topology)];
-    this.#started = new Map();
   }
 
   /** @throws NokvError NOKV_NOT_FOUND when there is no cluster */

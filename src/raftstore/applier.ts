@@ -95,11 +95,11 @@ const RETRY_MS = 100;
 
 export class Applier {
   readonly #host: ApplierHost;
-  #queue: Work[];
+  #queue: Work[] = [];
   /** The work in the batch that is being written. */
-  #inFlight: readonly Work[];
-  #isRunning: boolean;
-  #isStopped: boolean;
+  #inFlight: readonly Work[] = [];
+  #isRunning = false;
+  #isStopped = false;
   /** The size of the entries that were queued since the last flush. Infinity if one of them may not wait. */
   #waitingBytes = 0;
   /** For each peer whose next entry is a prepared ingest, the writes that its batch must add. */
@@ -119,10 +119,6 @@ export class Applier {
 
   constructor(host: ApplierHost) {
     this.#host = host;
-    this.#queue = [];
-    this.#inFlight = [];
-    this.#isRunning = false;
-    this.#isStopped = false;
   }
 
   /** A transient error that keeps the applier from making progress, or undefined. */

@@ -108,7 +108,7 @@ export class PeerRequests {
   readonly #host: RequestsHost;
   readonly #peer: RaftParticipant;
   readonly #deduplication: DeduplicationTable;
-  readonly #proposals: Proposals;
+  readonly #proposals = new Proposals();
   /** Assigns the MVCC version and the time of each entry that this peer proposes. */
   readonly #order: TimestampAssigner;
   readonly #writes: WriteQueue;
@@ -128,7 +128,6 @@ export class PeerRequests {
       parent === undefined
         ? loadDeduplicationTable(host.requestIds, log, region, env.clock)
         : parent.#deduplication.split();
-    this.#proposals = new Proposals();
     this.#order = new TimestampAssigner(this.#peer.clock);
     const reader = new RegionReader(db, region.regionId, this.#peer.traffic, env.simulation);
     this.#writes = this.#newWrites(reader);

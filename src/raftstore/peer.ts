@@ -75,19 +75,19 @@ export class Peer {
   /** The error that makes this replica corrupt, or ''. The store's Repair sets it (repair/repair.ts). */
   corruption = '';
   /** The store ids, by peer id, of peers that joined through a configuration change that this replica has not applied yet. */
-  readonly #newPeerStores: Map<number, number>;
+  readonly #newPeerStores = new Map<number, number>();
   readonly #host: PeerHost;
   #region: RegionMeta;
   #role: StateType;
   #term: number;
   #leader: number;
-  #problem: string;
-  #snapshotFailure: SnapshotFailure | undefined;
-  #stalledMergeTarget: number;
-  #ticksWithoutLeader: number;
-  #hibernateUntilMs: number;
+  #problem = '';
+  #snapshotFailure: SnapshotFailure | undefined = undefined;
+  #stalledMergeTarget = 0;
+  #ticksWithoutLeader = 0;
+  #hibernateUntilMs = 0;
   /** Ticks since the last request, proposal or message. */
-  #idleTicks: number;
+  #idleTicks = 0;
 
   /**
    * `parent` is the peer from which a split is creating this region. The new peer inherits its deduplication table and recent
@@ -108,13 +108,6 @@ export class Peer {
     this.requests = new PeerRequests(host, this, parent?.requests);
     this.changes = this.requests.changes;
     this.maintenance = new PeerMaintenance(host, this, this.requests);
-    this.#newPeerStores = new Map();
-    this.#problem = '';
-    this.#snapshotFailure = undefined;
-    this.#stalledMergeTarget = 0;
-    this.#ticksWithoutLeader = 0;
-    this.#hibernateUntilMs = 0;
-    this.#idleTicks = 0;
     this.node = new RaftNode({
       id: region.peerId,
       storage: log,

@@ -67,8 +67,8 @@ export class Regions {
   /** The peer ids of the replicas that a recovery has taken out of Raft (recovery/recovery.ts). */
   readonly frozen: Set<number>;
   readonly #host: RegionsHost;
-  readonly #peers: Map<number, Peer>;
-  readonly #pending: Map<number, PendingReplica>;
+  readonly #peers = new Map<number, Peer>();
+  readonly #pending = new Map<number, PendingReplica>();
   /** The stopped peers that still own their keys. */
   readonly #leaving = new Set<Peer>();
 
@@ -84,8 +84,6 @@ export class Regions {
     this.floor = host.floor;
     this.timestamps = host.timestamps;
     this.frozen = storedFrozenPeers(host.db);
-    this.#peers = new Map();
-    this.#pending = new Map();
   }
 
   /** The replicas that take part in Raft, by region id. */

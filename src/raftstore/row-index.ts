@@ -13,14 +13,12 @@ const NO_KEY = new Uint8Array(0);
 
 export class RowIndex<T extends RowKey> {
   readonly #load: () => T[];
-  #rows: T[] | undefined;
-  #searches: number;
+  #rows: T[] | undefined = undefined;
+  #searches = 0;
 
   /** The first search calls `load`. The index owns the returned array. */
   constructor(load: () => T[]) {
     this.#load = load;
-    this.#rows = undefined;
-    this.#searches = 0;
   }
 
   /** Returns one of the rows in the range, or undefined. */

@@ -48,30 +48,24 @@ export interface ClosureRunnerHost extends EffectsHost, RemoteHost {
 
 export class ClosureRunner {
   /** What the result of the last `runAtOnce` has to wait for. */
-  waitsFor: CommitSignal | undefined;
+  waitsFor: CommitSignal | undefined = undefined;
   readonly #host: ClosureRunnerHost;
   readonly #serve: ServeLines;
   readonly #remote: RemoteClosures;
   /** Collects the effects of `runAtOnce`. The object is reused as long as it stays empty. */
   #effects: Effects;
-  #db: number;
-  #protocol: Protocol;
-  #guard: Guard | undefined;
-  #work: (keyspace: Keyspace) => unknown;
-  #tracked: TrackedClosure | undefined;
+  #db = 0;
+  #protocol: Protocol = 2;
+  #guard: Guard | undefined = undefined;
+  #work: (keyspace: Keyspace) => unknown = () => undefined;
+  #tracked: TrackedClosure | undefined = undefined;
   readonly #body: (view: View) => unknown;
 
   constructor(host: ClosureRunnerHost, serve: ServeLines) {
-    this.waitsFor = undefined;
     this.#host = host;
     this.#serve = serve;
     this.#remote = new RemoteClosures(host);
     this.#effects = new Effects(host);
-    this.#db = 0;
-    this.#protocol = 2;
-    this.#guard = undefined;
-    this.#work = () => undefined;
-    this.#tracked = undefined;
     this.#body = (view) => {
       const recorded = this.#tracked?.record(view) ?? view;
       const keyspace = new Keyspace(recorded, this.#db, this.#protocol, this.#effects, host.config);

@@ -34,13 +34,13 @@ export class TableEntry<C extends CommandSpec = CommandSpec> {
   /** Some calls of the command go to the audit log. */
   readonly mayAdminister: boolean;
   /** The number of executions, including failed ones and those inside EXEC. */
-  calls: number;
-  failed: number;
+  calls = 0;
+  failed = 0;
   /** Refused before they ran: wrong arity, not authenticated. */
-  rejected: number;
+  rejected = 0;
   /** Total execution time in milliseconds, excluding the wait for the disk. */
-  totalMs: number;
-  readonly latency: LatencyHistogram;
+  totalMs = 0;
+  readonly latency = new LatencyHistogram();
 
   constructor(command: C) {
     this.command = command;
@@ -59,11 +59,6 @@ export class TableEntry<C extends CommandSpec = CommandSpec> {
     // EXEC is logged as a whole: what it ran is not measured one by one.
     this.isInSlowlog = command.name === 'exec' || !command.flags.includes('skip_slowlog');
     this.mayAdminister = command.flags.includes('admin') || ADMINISTERING.includes(command.name);
-    this.calls = 0;
-    this.failed = 0;
-    this.rejected = 0;
-    this.totalMs = 0;
-    this.latency = new LatencyHistogram();
   }
 
   resetMetrics(): void {

@@ -79,31 +79,31 @@ export class GatewayConfig {
   readonly clientsRoom: number;
   timeoutSeconds: number;
   slowlogMicroseconds: number;
-  slowlogLength: number;
-  aclLogLength: number;
-  bulkBytesMax: number;
-  streamNodeEntries: number;
+  slowlogLength = 128;
+  aclLogLength = 128;
+  bulkBytesMax: number = BULK_BYTES_MAX;
+  streamNodeEntries: number = DEFAULT_SETTINGS.streamNodeEntries;
   /** Keys that are tracked for the caches of clients; 0: any number. */
-  trackedKeysMax: number;
+  trackedKeysMax = 1_000_000;
   /** The script run time in milliseconds after which other clients get BUSY, or 0 for never. */
-  busyMs: number;
+  busyMs: number = BUSY_MS;
   scriptMsMax: number;
   readonly #firstScriptMsMax: number;
   readonly outputBytesMax: number;
   readonly stepBytes: number;
   readonly memory: MemorySize;
   readonly usedMemoryShare: () => number;
-  pushLimit: PushLimit;
+  pushLimit: PushLimit = PUSH_LIMIT_DEFAULT;
   eventFlags: number;
   /** While there is no password, only clients of this machine are let in. */
   isProtected: boolean;
   /** DEBUG SET-ACTIVE-EXPIRE: expired keys are removed in the background. */
-  isExpiryActive: boolean;
+  isExpiryActive = true;
   readonly cache: CacheSettings;
   /** See KeyspaceSettings. The gateway sets it. */
-  accessOf: (row: Uint8Array) => KeyAccess;
+  accessOf: (row: Uint8Array) => KeyAccess = DEFAULT_SETTINGS.accessOf;
   /** Called after something was set. */
-  onChange: () => void;
+  onChange: () => void = () => undefined;
   readonly consumerAttempts = new ConsumerAttempts();
   readonly #settings: ReadonlyMap<string, Setting>;
   readonly #initial: ReadonlyMap<string, string>;
@@ -117,27 +117,17 @@ export class GatewayConfig {
     this.clientsMax = Math.min(input.clientsMax ?? CLIENTS_MAX_DEFAULT, this.clientsRoom);
     this.timeoutSeconds = input.timeoutSeconds ?? 0;
     this.slowlogMicroseconds = input.slowlogMicroseconds ?? 10_000;
-    this.slowlogLength = 128;
-    this.aclLogLength = 128;
-    this.busyMs = BUSY_MS;
     this.scriptMsMax = input.scriptMsMax ?? SCRIPT_MS_MAX;
     this.#firstScriptMsMax = this.scriptMsMax;
-    this.bulkBytesMax = BULK_BYTES_MAX;
-    this.streamNodeEntries = DEFAULT_SETTINGS.streamNodeEntries;
-    this.trackedKeysMax = 1_000_000;
     this.usedMemoryShare = input.usedMemoryShare ?? DEFAULT_SETTINGS.usedMemoryShare;
     this.memory = input.memory ?? AMPLE_MEMORY;
     const { heapBytes, totalBytes } = this.memory;
     this.outputBytesMax =
       input.outputBytesMax ?? Math.floor(Math.min(OUTPUT_BYTES_MAX, totalBytes / 4, heapBytes / 2));
     this.stepBytes = input.stepBytes ?? STEP_BYTES;
-    this.pushLimit = PUSH_LIMIT_DEFAULT;
     this.eventFlags = input.eventFlags ?? 0;
-    this.isExpiryActive = true;
     this.isProtected = input.isProtected ?? true;
     this.cache = new CacheSettings(input.cache);
-    this.accessOf = DEFAULT_SETTINGS.accessOf;
-    this.onChange = () => undefined;
     this.#settings = new Map([
       ...this.#changing(),
       number('stream-node-max-entries', 0, Number.MAX_SAFE_INTEGER, this, 'streamNodeEntries'),

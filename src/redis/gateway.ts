@@ -87,11 +87,11 @@ export class Gateway implements SessionHost, QuickPathHost {
   readonly config: GatewayConfig;
   readonly facts: ServerFacts;
   readonly table: CommandTable<Command>;
-  readonly counters: GatewayCounters;
-  readonly slowlog: Slowlog;
+  readonly counters = new GatewayCounters();
+  readonly slowlog = new Slowlog();
   readonly microseconds: MicrosecondCounter;
   readonly scripts: Scripts | undefined;
-  readonly slots: SlotPool;
+  readonly slots = new SlotPool();
   readonly pause: ClientPause;
   readonly broker: Broker;
   readonly monitors: Monitors;
@@ -100,13 +100,13 @@ export class Gateway implements SessionHost, QuickPathHost {
   readonly bodies: ClosureRunner;
   readonly blocked: BlockedClients;
   readonly group: GatewayGroup | undefined;
-  readonly names: NameCache;
+  readonly names = new NameCache();
   readonly outputBudget: OutputBudget;
   readonly clientMemory: ClientMemory;
-  readonly writer: RespWriter;
+  readonly writer = new RespWriter();
   readonly turns: Turns;
   readonly quickPath: QuickPath | undefined;
-  sizeLimit: SizeLimit | undefined;
+  sizeLimit: SizeLimit | undefined = undefined;
   readonly runId: string;
   readonly startedMs: number;
   wallMs: number;
@@ -119,30 +119,30 @@ export class Gateway implements SessionHost, QuickPathHost {
   readonly #reaper: Reaper;
   readonly #fieldExpirer: FieldExpirer;
   readonly #onShutdown: () => void;
-  readonly #sessions: Map<number, Session>;
+  readonly #sessions = new Map<number, Session>();
   /** The sessions that have replies to send. */
-  readonly #drained: Drained[];
+  readonly #drained: Drained[] = [];
   readonly #drainAll: () => void;
-  #nextId: number;
-  #refusedCount: number;
+  #nextId = 1;
+  #refusedCount = 0;
   /** The connections that wait until the users are known. */
   #heldCount = 0;
-  #timer: Timer | undefined;
-  #ticks: number;
-  #isExpiring: boolean;
-  #hasExpiryFailed: boolean;
-  #isSyncing: boolean;
+  #timer: Timer | undefined = undefined;
+  #ticks = 0;
+  #isExpiring = false;
+  #hasExpiryFailed = false;
+  #isSyncing = false;
   /** True if data was written since the last sync began. */
-  #isDirty: boolean;
-  #hasSyncFailed: boolean;
+  #isDirty = false;
+  #hasSyncFailed = false;
   #lastSaveMs: number;
   /** The monotonic time in milliseconds at which the last command finished. */
   #lastMs: number;
   /** The monotonic time at which `wallMs` was read. */
   #wallReadMs: number;
-  #commandsAtSecond: number;
-  #onEmpty: (() => void) | undefined;
-  #isClosing: boolean;
+  #commandsAtSecond = 0;
+  #onEmpty: (() => void) | undefined = undefined;
+  #isClosing = false;
 
   constructor(options: GatewayOptions) {
     this.backend = options.backend;
@@ -153,11 +153,8 @@ export class Gateway implements SessionHost, QuickPathHost {
     this.scripts = options.scriptTools && new Scripts(this, options.log, options.scriptTools);
     this.table = commandTable(options.commands, this.scripts, () => this.facts.process());
     this.#missing = missingCommands(this.table);
-    this.counters = new GatewayCounters();
     this.acl = new AccessControl(this, options.log, options.users);
-    this.slowlog = new Slowlog();
     this.microseconds = new MicrosecondCounter(options.random);
-    this.slots = new SlotPool();
     this.pause = new ClientPause(options.clock, () => this.#resumeClients());
     this.clientMemory = new ClientMemory(options.config.memory);
     this.broker = new Broker(this.backend.relay, this.clientMemory, () => this.#dropSubscribers());
@@ -167,9 +164,7 @@ export class Gateway implements SessionHost, QuickPathHost {
     this.bodies = new ClosureRunner(this, (lines) => this.blocked.serve(lines));
     this.blocked = new BlockedClients(this);
     this.backend.onExpired = (row) => this.#onExpired(row);
-    this.names = new NameCache();
     this.outputBudget = new OutputBudget(options.config.outputBytesMax);
-    this.writer = new RespWriter();
     this.turns = new Turns(options.clock);
     const [get, set] = ['get', 'set'].map((name) => this.table.find(Buffer.from(name)));
     const isQuick = get !== undefined && set !== undefined && options.backend.find !== undefined;
@@ -183,30 +178,15 @@ export class Gateway implements SessionHost, QuickPathHost {
     this.#reaper = new Reaper(options.backend, options.clock, options.log);
     this.#fieldExpirer = new FieldExpirer(this, options.log, () => this.#mayExpire());
     this.#onShutdown = options.onShutdown;
-    this.#sessions = new Map();
-    this.#drained = [];
     // One microtask drains all sessions that a commit has answered.
     this.#drainAll = () => {
       this.onTurn();
       for (const session of this.#drained.splice(0)) session.drain();
     };
-    this.#nextId = 1;
-    this.#refusedCount = 0;
-    this.#timer = undefined;
-    this.#ticks = 0;
-    this.#isExpiring = false;
-    this.#hasExpiryFailed = false;
-    this.#isSyncing = false;
-    this.#isDirty = false;
-    this.#hasSyncFailed = false;
     this.#lastSaveMs = this.startedMs;
     this.#lastMs = options.clock.monotonicMs();
     this.#wallReadMs = this.#lastMs;
     this.wallMs = this.startedMs;
-    this.#commandsAtSecond = 0;
-    this.#onEmpty = undefined;
-    this.#isClosing = false;
-    this.sizeLimit = undefined;
     this.config.accessOf = (row) => this.sizeLimit?.accessOf(row) ?? DEFAULT_SETTINGS.accessOf(row);
     this.config.onChange = () => this.#applyConfig();
     this.#applyConfig();

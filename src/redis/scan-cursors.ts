@@ -34,20 +34,15 @@ interface Cursor {
 }
 
 export class ScanCursors implements CursorStore {
-  readonly #done: Map<number, Cursor>;
-  readonly #begun: Map<number, Cursor>;
-  readonly #going: Map<number, Cursor>;
-  readonly #byName: Map<string, Cursor>;
-  #bytes: number;
+  readonly #done = new Map<number, Cursor>();
+  readonly #begun = new Map<number, Cursor>();
+  readonly #going = new Map<number, Cursor>();
+  readonly #byName = new Map<string, Cursor>();
+  #bytes = 0;
   #last: number;
 
   /** `random`: in [0, 1). */
   constructor(random: number) {
-    this.#done = new Map();
-    this.#begun = new Map();
-    this.#going = new Map();
-    this.#byName = new Map();
-    this.#bytes = 0;
     this.#last = 1 + Math.floor(random * FIRST_MAX);
   }
 

@@ -23,14 +23,12 @@ export type RegionMapListener<T> = (known: T, sign: 1 | -1) => void;
 export class RegionMap<T> {
   readonly #rangeOf: (known: T) => RegionRange;
   readonly #onChange: RegionMapListener<T> | undefined;
-  readonly #list: ChunkedList<T>;
-  readonly #byId: Map<number, T>;
+  readonly #list = new ChunkedList<T>();
+  readonly #byId = new Map<number, T>();
 
   constructor(rangeOf: (known: T) => RegionRange, onChange?: RegionMapListener<T>) {
     this.#onChange = onChange;
     this.#rangeOf = rangeOf;
-    this.#list = new ChunkedList();
-    this.#byId = new Map();
   }
 
   /** All regions in key order. The array is valid until the next call of `place`. */

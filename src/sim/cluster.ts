@@ -58,9 +58,9 @@ export class Cluster {
   readonly stores: readonly Store[];
   readonly pdMembers: readonly Store[];
   /** Machines of clients. */
-  readonly clients: Machine[];
+  readonly clients: Machine[] = [];
   /** The clients that run workloads, without the operators. */
-  readonly users: Machine[];
+  readonly users: Machine[] = [];
   readonly #world: World;
   readonly #program: ClusterProgram;
   readonly #counts: Counts;
@@ -73,27 +73,27 @@ export class Cluster {
   /** The initial regions, or undefined if one region covers all keys. */
   readonly #regions: readonly SimRegion[] | undefined;
   /** Disk copies to read and compare when the run is over. */
-  readonly #leftDisks: LeftDisk[];
+  readonly #leftDisks: LeftDisk[] = [];
   /** True if enough intact replicas exist for the cluster to survive the loss of a disk. */
   mayLoseDisk: boolean;
   /** The peer ids of removed replicas. */
-  readonly #removed: Set<number>;
+  readonly #removed = new Set<number>();
   /** The stores that the supervisor must not start, because their disks are being exchanged. */
   readonly #held = new Set<Store>();
-  #isNew: boolean;
+  #isNew = true;
   /** The rows of the embedded database from which the cluster was migrated. */
-  kept: readonly KeptRow[] | undefined;
+  kept: readonly KeptRow[] | undefined = undefined;
   /** The row versions that recorded transactions wrote. `compareReplicas` reads them from the disks. */
-  written: WrittenRow[];
-  violation: Violation | undefined;
+  written: WrittenRow[] = [];
+  violation: Violation | undefined = undefined;
   /** The store that most recently won an election. */
-  leader: Store | undefined;
+  leader: Store | undefined = undefined;
   /** Called when a store wins an election. */
-  onElection: ((leader: Store) => void) | undefined;
+  onElection: ((leader: Store) => void) | undefined = undefined;
   /** Called when a membership change takes effect on a store. */
-  onChange: (() => void) | undefined;
+  onChange: (() => void) | undefined = undefined;
   /** The leader of each region and term. */
-  readonly #leaders: Map<string, Store>;
+  readonly #leaders = new Map<string, Store>();
 
   /** `prefix` begins the names of the machines. A second cluster of a run needs one, because the names select the random numbers. */
   constructor(world: World, plan: Plan, program: ClusterProgram, counts: Counts, prefix = '') {
@@ -123,29 +123,17 @@ export class Cluster {
       excuses: 0,
       machine: this.#newMachine(plan, `${prefix}pd-${i + 1}`, `10.0.3.${i + 1}`),
     }));
-    this.clients = [];
-    this.users = [];
     this.#addresses = addressesOf(this.stores);
     this.#pdAddresses = addressesOf(this.pdMembers);
     this.#firstAddresses = new Map([...this.#addresses].slice(0, plan.stores));
     this.#isSpread = plan.isSpread;
     this.#regions = regionsOf(plan, [...this.#firstAddresses.keys()]);
-    this.#leftDisks = [];
     this.mayLoseDisk =
       !plan.hasOperator &&
       plan.splitEveryMs === 0 &&
       !plan.isSpread &&
       !plan.hasOldImages &&
       !plan.hasCorruption;
-    this.#removed = new Set();
-    this.#isNew = true;
-    this.kept = undefined;
-    this.written = [];
-    this.violation = undefined;
-    this.leader = undefined;
-    this.onElection = undefined;
-    this.onChange = undefined;
-    this.#leaders = new Map();
     world.onUncaught = (process, error) => {
       const store = this.#all.find(({ machine }) => machine.process === process);
       if (store === undefined) throw error;

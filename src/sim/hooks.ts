@@ -45,20 +45,16 @@ export function drawKnobs(random: Prng, mayDropHistory: boolean): Knobs {
 }
 
 export class SeedHooks implements SimulationHooks {
-  readonly branches: BranchCounts;
+  readonly branches: BranchCounts = noBranches();
   /** The chance of each injected event, out of 100. It is 0 before and after the storm. */
-  buggifyPercent: number;
+  buggifyPercent = 0;
   /** True during the storm of a seed whose leaders split small regions. Other seeds rely on the region boundaries of their plan. */
-  maySplit: boolean;
-  onCommit: ((primary: Uint8Array) => void) | undefined;
+  maySplit = false;
+  onCommit: ((primary: Uint8Array) => void) | undefined = undefined;
   readonly #knobs: Knobs;
   readonly #random: Prng;
 
   constructor(knobs: Knobs, random: Prng) {
-    this.branches = noBranches();
-    this.buggifyPercent = 0;
-    this.maySplit = false;
-    this.onCommit = undefined;
     this.#knobs = knobs;
     this.#random = random;
   }

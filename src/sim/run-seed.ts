@@ -110,7 +110,7 @@ export async function runSeed(
 }
 
 class SeedRun {
-  readonly counts: Counts;
+  readonly counts = new Counts();
   readonly hooks: SeedHooks;
   readonly #world: World;
   readonly #plan: Plan;
@@ -119,7 +119,6 @@ class SeedRun {
   readonly #users: Users;
 
   constructor(world: World, plan: Plan, program: ClusterProgram) {
-    this.counts = new Counts();
     this.hooks = new SeedHooks(plan.knobs, world.random('buggify'));
     world.simulation = this.hooks;
     this.#world = world;

@@ -131,25 +131,25 @@ class ImportRun {
   #heldNow: RowWrite[] = [];
   /** Reads the part of the source that an earlier run has imported, because that run has lost the heads that it held. */
   readonly #replay = new LineReader(0, 0, 0);
-  #reader: LineReader;
-  #from: ImportPosition;
+  #reader = new LineReader(0, 0, 0);
+  #from: ImportPosition = START;
   /** The position after the last line that was processed. Its `ordinal` is that of the last submitted batch. */
-  #position: ImportPosition;
+  #position: ImportPosition = START;
   /** The number of already imported bytes that remain to be skipped, and the checksum of those skipped so far. */
-  #skipBytes: number;
-  #skipCrc: number;
+  #skipBytes = 0;
+  #skipCrc = 0;
   /** The batch that is being read. */
-  #operations: RowWrite[];
-  #operationBytes: number;
+  #operations: RowWrite[] = [];
+  #operationBytes = 0;
   /** The number of processed lines that no submitted batch covers yet. */
-  #linesOpen: number;
-  #rows: number;
-  #bad: number;
-  #expired: number;
+  #linesOpen = 0;
+  #rows = 0;
+  #bad = 0;
+  #expired = 0;
   /** The batches in flight, oldest first. Their promises never reject. */
-  #inFlight: { readonly bytes: number; readonly done: Promise<void> }[];
-  #inFlightBytes: number;
-  #failure: { readonly error: unknown } | undefined;
+  #inFlight: { readonly bytes: number; readonly done: Promise<void> }[] = [];
+  #inFlightBytes = 0;
+  #failure: { readonly error: unknown } | undefined = undefined;
 
   constructor(store: ImportStore, options: ImportOptions) {
     const { durability, source, variant = '', columnFamily } = options;
@@ -162,20 +162,6 @@ class ImportRun {
     this.#held =
       options.isHoldingHeads === true && columnFamily === 'default' ? new HeldHeads() : undefined;
     this.#salt = this.#held === undefined ? 0 : options.nowMs();
-    this.#reader = new LineReader(0, 0, 0);
-    this.#from = START;
-    this.#position = START;
-    this.#skipBytes = 0;
-    this.#skipCrc = 0;
-    this.#operations = [];
-    this.#operationBytes = 0;
-    this.#linesOpen = 0;
-    this.#rows = 0;
-    this.#bad = 0;
-    this.#expired = 0;
-    this.#inFlight = [];
-    this.#inFlightBytes = 0;
-    this.#failure = undefined;
   }
 
   /** Determines the starting position, and writes it to all slots of the checkpoint. */

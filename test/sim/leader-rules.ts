@@ -140,8 +140,8 @@ export const LEADER_RULES: readonly KnownBug[] = [
     ['messages'],
     [
       'redis/remote/recorded-effects.ts',
-      'this.list = [];',
-      'this.list = globalThis.effects ??= [];',
+      'list: EffectValue[] = [];',
+      'list = globalThis.effects ??= [];',
     ],
     ['redis/remote/program-runner.ts', '> 0, effects.list,', '> 0, effects.list.splice(0),'],
   ),

@@ -42,18 +42,16 @@ export class BackupDirectory implements Destination {
   readonly scratch: Fs;
   readonly #fs: Fs;
   /** The paths of the files that `keep` created. */
-  readonly #created: string[];
+  readonly #created: string[] = [];
   #lock: DirectoryLock | undefined;
-  wasCutOff: boolean;
+  wasCutOff = false;
 
   private constructor(fs: Fs, path: string, lock: DirectoryLock | undefined) {
     this.path = path;
     this.files = fs.join(path, FILES_DIRECTORY);
     this.scratch = fs;
     this.#fs = fs;
-    this.#created = [];
     this.#lock = lock;
-    this.wasCutOff = false;
   }
 
   /**

@@ -6,11 +6,10 @@ const VARINT_BYTES_MAX = 8;
 
 export class ByteWriter {
   bytes: Uint8Array;
-  length: number;
+  length = 0;
 
   constructor(capacity = 256) {
     this.bytes = new Uint8Array(capacity);
-    this.length = 0;
   }
 
   /** Truncates the content to `length` and keeps the buffer. */

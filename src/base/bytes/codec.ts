@@ -60,13 +60,12 @@ export class VarintReader {
   bytes: Uint8Array;
   at: number;
   end: number;
-  ok: boolean;
+  ok = true;
 
   constructor(bytes: Uint8Array, at: number, end: number) {
     this.bytes = bytes;
     this.at = at;
     this.end = end;
-    this.ok = true;
   }
 
   read(): number {

@@ -32,16 +32,13 @@ class Prompt {
   readonly #onEnd: () => void;
   readonly #readline: Interface;
   /** Lines that were typed while a command was running. */
-  readonly #lines: string[];
-  #running: AbortController | undefined;
-  #isClosed: boolean;
+  readonly #lines: string[] = [];
+  #running: AbortController | undefined = undefined;
+  #isClosed = false;
 
   constructor(host: PromptHost, onEnd: () => void) {
     this.#host = host;
     this.#onEnd = onEnd;
-    this.#lines = [];
-    this.#running = undefined;
-    this.#isClosed = false;
     this.#readline = createInterface({
       input: host.input,
       output: host.output,

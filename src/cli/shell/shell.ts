@@ -60,13 +60,12 @@ export class Shell {
   readonly #store: ShellStore;
   readonly #sink: ShellSink;
   #settings: ShellSettings;
-  #transaction: ShellTransaction | undefined;
+  #transaction: ShellTransaction | undefined = undefined;
 
   constructor(store: ShellStore, sink: ShellSink, settings: ShellSettings) {
     this.#store = store;
     this.#sink = sink;
     this.#settings = settings;
-    this.#transaction = undefined;
   }
 
   get isInTransaction(): boolean {

@@ -71,7 +71,7 @@ export class AdminSession {
   readonly #pool: ConnectionPool;
   readonly #published: PublishedAddresses;
   /** The status requests that find out which node is behind each of `addresses`. A session sends them at most once. */
-  #identified: Promise<unknown> | undefined;
+  #identified: Promise<unknown> | undefined = undefined;
 
   /** The session connects as a client (store id 0) and demands no cluster id or store id. `records` binds it to one cluster. */
   constructor(env: Env, addresses: readonly string[], credentials: AdminCredentials) {
@@ -82,7 +82,6 @@ export class AdminSession {
     this.identity = { clusterId: '', storeId: 0, wantedStoreId: 0, tls, secret, login, records };
     this.#pool = new ConnectionPool(env, { identity: () => this.identity });
     this.#published = credentials.published ?? new PublishedAddresses();
-    this.#identified = undefined;
   }
 
   /** Returns the pause of a loop that polls every `intervalMs` for at most `timeoutMs`. */

@@ -27,11 +27,10 @@ export interface ObservedRegion {
 /** The statuses of all nodes at one time. Leaders and ranges are resolved by the routing table of the key-value client. */
 export class ClusterStatus {
   readonly nodes: Statuses;
-  readonly #routes: Routes;
+  readonly #routes = new Routes();
 
   constructor(nodes: Statuses) {
     this.nodes = nodes;
-    this.#routes = new Routes();
     for (const status of nodes.values()) if (status !== undefined) this.#routes.learn(status);
   }
 

@@ -184,12 +184,11 @@ class RegionReader {
   readonly #clock: Clock;
   readonly #nodes: DigestNodes;
   /** Reused for all regions, and fetched again when it names the wrong leader. */
-  #cluster: ClusterStatus | undefined;
+  #cluster: ClusterStatus | undefined = undefined;
 
   constructor(clock: Clock, nodes: DigestNodes) {
     this.#clock = clock;
     this.#nodes = nodes;
-    this.#cluster = undefined;
   }
 
   /** @throws NokvError NOKV_TIMEOUT if the region has no leader */

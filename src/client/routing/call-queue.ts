@@ -65,24 +65,24 @@ export class CallQueue implements CallOwner {
   readonly clientId: number;
   readonly #env: Env;
   readonly timeoutMs: number;
-  #nodes: Nodes | undefined;
+  #nodes: Nodes | undefined = undefined;
   /**
    * All unsettled calls in the order of their start. That is also the order of their deadlines, except for the calls in
    * `#shortDeadlines`, which have less time than the usual timeout.
    */
-  readonly #calls: Set<PendingCall>;
-  readonly #shortDeadlines: Set<PendingCall>;
-  #bytes: number;
+  readonly #calls = new Set<PendingCall>();
+  readonly #shortDeadlines = new Set<PendingCall>();
+  #bytes = 0;
   readonly #slots: RunningSlots;
   /** The congestion windows, by connection and region id. */
-  readonly #windows: Map<ClientConnection, Map<number, CongestionWindow>>;
+  readonly #windows = new Map<ClientConnection, Map<number, CongestionWindow>>();
   /** Running calls that wait for a connection or for the end of their backoff. */
-  #idle: PendingCall[];
+  #idle: PendingCall[] = [];
   /** The sequence number of the latest write. Together with `clientId`, it forms that write's request id. */
-  #lastNumber: number;
-  #isPolling: boolean;
-  #closing: Promise<void> | undefined;
-  #onDrained: () => void;
+  #lastNumber = 0;
+  #isPolling = false;
+  #closing: Promise<void> | undefined = undefined;
+  #onDrained: () => void = () => undefined;
 
   /** `runningMax` limits the calls that run concurrently. Further calls wait in a queue. */
   constructor(env: Env, timeoutMs: number, runningMax = RUNNING_MAX) {
@@ -90,10 +90,6 @@ export class CallQueue implements CallOwner {
     this.clientId = (env.random.u32() % 2 ** 21) * 2 ** 32 + env.random.u32() + 1;
     this.#env = env;
     this.timeoutMs = timeoutMs;
-    this.#nodes = undefined;
-    this.#calls = new Set();
-    this.#shortDeadlines = new Set();
-    this.#bytes = 0;
     const host: SlotsHost = {
       nowMs: () => this.nowMs(),
       send: (pending) => {
@@ -104,12 +100,6 @@ export class CallQueue implements CallOwner {
       },
     };
     this.#slots = new RunningSlots(host, runningMax, timeoutMs);
-    this.#windows = new Map();
-    this.#idle = [];
-    this.#lastNumber = 0;
-    this.#isPolling = false;
-    this.#closing = undefined;
-    this.#onDrained = () => undefined;
   }
 
   /**

@@ -24,23 +24,19 @@ export class Endpoint {
   readonly address: string;
   readonly expected: ExpectedNode | undefined;
   /** The store at this address, or 0 while that is unknown. */
-  storeId: number;
-  connection: ClientConnection | undefined;
+  storeId = 0;
+  connection: ClientConnection | undefined = undefined;
   /** The connection attempt in progress, and its start on the monotonic clock. */
-  dial: { readonly done: Promise<ClientConnection>; readonly startMs: number } | undefined;
+  dial: { readonly done: Promise<ClientConnection>; readonly startMs: number } | undefined =
+    undefined;
   /** The delay that follows the next failure. It doubles with each failure. */
-  backoffMs: number;
+  backoffMs: number = BACKOFF_MS_MIN;
   /** `connectInBackground` does not dial before this time. */
-  retryAtMs: number;
+  retryAtMs = 0;
 
   constructor(address: string, expected: ExpectedNode | undefined) {
     this.address = address;
     this.expected = expected;
-    this.storeId = 0;
-    this.connection = undefined;
-    this.dial = undefined;
-    this.backoffMs = BACKOFF_MS_MIN;
-    this.retryAtMs = 0;
   }
 }
 
@@ -55,21 +51,18 @@ export interface PoolOwner {
 
 export class ConnectionPool {
   /** In the order in which they were added. */
-  readonly endpoints: Endpoint[];
+  readonly endpoints: Endpoint[] = [];
   /** The reason for the most recent failed dial or lost connection. */
-  lastFailure: Error | undefined;
+  lastFailure: Error | undefined = undefined;
   readonly #env: Env;
   readonly #owner: PoolOwner;
   readonly #outbox: TurnOutbox;
-  #isClosed: boolean;
+  #isClosed = false;
 
   constructor(env: Env, owner: PoolOwner) {
-    this.endpoints = [];
-    this.lastFailure = undefined;
     this.#env = env;
     this.#owner = owner;
     this.#outbox = new TurnOutbox(env.clock);
-    this.#isClosed = false;
   }
 
   /** Finds or adds an endpoint. `expected` is checked in the handshake, so each expectation has an endpoint of its own. */

@@ -50,14 +50,14 @@ export class Nodes {
    */
   #lastLeader: ClientConnection | undefined = undefined;
   #leaderPausedUntilMs = Number.NEGATIVE_INFINITY;
-  #lastBroadcastMs: number;
+  #lastBroadcastMs = 0;
   #isClosed = false;
   /** The keys of the last broadcast. A new connection asks for them too, because that broadcast may have dialled it. */
   #near: NearKeys;
   /** The broadcast that starts in the next turn. All callers of this turn share it. */
-  #nextBroadcast: Promise<void> | undefined;
+  #nextBroadcast: Promise<void> | undefined = undefined;
   /** Callbacks of the running broadcasts. The next status response calls them. */
-  readonly #refreshWaiters: (() => void)[];
+  readonly #refreshWaiters: (() => void)[] = [];
 
   /** `onReady` is called for each new connection. */
   constructor(
@@ -69,7 +69,6 @@ export class Nodes {
     const nearby = env.simulation?.knob('nearbyRegions', NEARBY_REGIONS);
     this.routes = new Routes(new WantedRoutes(nearby));
     this.#near = this.routes.wanted.take(0, 0).near;
-    this.#nextBroadcast = undefined;
     this.#env = env;
     this.#records = identity.records ?? new ClientRecord();
     this.#identity = { ...identity, records: this.#records };
@@ -84,8 +83,6 @@ export class Nodes {
     });
     for (const address of addresses) this.#pool.endpoint(address);
     this.#nextEndpoint = env.random.u32() % addresses.length;
-    this.#lastBroadcastMs = 0;
-    this.#refreshWaiters = [];
   }
 
   /** The cluster record as the nodes have sent it. They send every change within a second. */

@@ -94,20 +94,20 @@ export class PendingCall implements PendingRequest {
   reject: (error: Error) => void;
   readonly #owner: CallOwner;
   /** The connection of the attempt in flight. `attemptId` identifies the attempt on that connection, so that it can be cancelled. */
-  connection: ClientConnection | undefined;
-  attemptId: number;
+  connection: ClientConnection | undefined = undefined;
+  attemptId = 0;
   /** True once the request of the current attempt has been sent. */
-  isSent: boolean;
+  isSent = false;
   /** The number of failed attempts, which determines the backoff. */
-  failures: number;
+  failures = 0;
   /** The number of redirects to another leader since the last backoff. */
-  hops: number;
+  hops = 0;
   /** The earliest time of the next attempt, or 0 if there has been no backoff. */
-  retryMs: number;
-  lastFailure: Error | undefined;
+  retryMs = 0;
+  lastFailure: Error | undefined = undefined;
   /** True once the call has left the waiting queue and holds a running slot. */
-  hasRun: boolean;
-  isSettled: boolean;
+  hasRun = false;
+  isSettled = false;
 
   constructor(
     owner: CallOwner,
@@ -130,15 +130,6 @@ export class PendingCall implements PendingRequest {
     this.resolve = resolve;
     this.reject = reject;
     this.#owner = owner;
-    this.connection = undefined;
-    this.attemptId = 0;
-    this.isSent = false;
-    this.failures = 0;
-    this.hops = 0;
-    this.retryMs = 0;
-    this.lastFailure = undefined;
-    this.hasRun = false;
-    this.isSettled = false;
   }
 
   /**

@@ -24,17 +24,14 @@ const HOLD_MS = 10_000;
 export class Timestamps {
   readonly #clock: Clock;
   readonly #request: (call: TimestampCall, endMs: number) => Promise<number>;
-  #waiters: Waiter[];
+  #waiters: Waiter[] = [];
   /** The open readers, each with its snapshot and the monotonic time at which it was registered. */
-  readonly #readers: Map<object, { readonly timestamp: number; readonly sinceMs: number }>;
-  #isHolding: boolean;
+  readonly #readers = new Map<object, { readonly timestamp: number; readonly sinceMs: number }>();
+  #isHolding = false;
 
   constructor(clock: Clock, request: (call: TimestampCall, endMs: number) => Promise<number>) {
     this.#clock = clock;
     this.#request = request;
-    this.#waiters = [];
-    this.#readers = new Map();
-    this.#isHolding = false;
   }
 
   /**

@@ -57,11 +57,13 @@ export type SendTxnStep = (
 export class LockResolver {
   readonly #settle: SendTxnStep;
   /** The resolutions in progress, by startTs and key. */
-  readonly #resolving: Map<string, { readonly done: Promise<boolean>; readonly endMs: number }>;
+  readonly #resolving = new Map<
+    string,
+    { readonly done: Promise<boolean>; readonly endMs: number }
+  >();
 
   constructor(settle: SendTxnStep) {
     this.#settle = settle;
-    this.#resolving = new Map();
   }
 
   /** Resolves to true if the lock has been resolved, and to false if its transaction is still undecided. */

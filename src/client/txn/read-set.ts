@@ -33,15 +33,9 @@ interface ReadRange extends Read {
 
 export class ReadSet {
   /** The point reads, by family and key. */
-  readonly #keys: Map<string, Read>;
-  #ranges: Read[];
-  #bytes: number;
-
-  constructor() {
-    this.#keys = new Map();
-    this.#ranges = [];
-    this.#bytes = 0;
-  }
+  readonly #keys = new Map<string, Read>();
+  #ranges: Read[] = [];
+  #bytes = 0;
 
   addKey(family: number, key: Uint8Array, expiresAt: number): void {
     const name = rowName(family, key);

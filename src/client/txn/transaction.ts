@@ -155,41 +155,30 @@ export class ClusterTransaction implements Attempted<object> {
   attempt: ManagedAttempt | undefined = undefined;
   readonly #host: TransactionHost;
   readonly #options: Required<ClusterBeginOptions>;
-  readonly #writes: WriteBuffer;
+  readonly #writes = new WriteBuffer();
   /** The reads that the commit validates. The commit adds the deleted ranges. */
-  readonly #reads: ReadSet;
+  readonly #reads = new ReadSet();
   /** The `rowName` of each key whose buffered atomic operation has been read. The commit validates these keys. */
   readonly #readUpdates = new Set<string>();
   /** The expiring rows that were read, by `rowName`. */
   readonly #expiringReads = new ExpiringReads();
-  readonly #scans: Set<TransactionScan>;
-  readonly #onCommit: (() => void)[];
-  readonly #onRollback: ((reason: { end: TransactionEnd; error: unknown }) => void)[];
+  readonly #scans = new Set<TransactionScan>();
+  readonly #onCommit: (() => void)[] = [];
+  readonly #onRollback: ((reason: { end: TransactionEnd; error: unknown }) => void)[] = [];
   readonly #timer: Timer | undefined;
   /** The snapshot of all reads, which the first read takes. `#at` holds it once the promise has resolved. */
-  #snapshot: Promise<ReadSnapshot> | undefined;
-  #at: ReadSnapshot | undefined;
-  #state: 'open' | 'committing' | TransactionEnd;
-  #outcome: Promise<void> | undefined;
-  #failure: unknown;
+  #snapshot: Promise<ReadSnapshot> | undefined = undefined;
+  #at: ReadSnapshot | undefined = undefined;
+  #state: 'open' | 'committing' | TransactionEnd = 'open';
+  #outcome: Promise<void> | undefined = undefined;
+  #failure: unknown = undefined;
   /** Set by the retry loop. */
-  #ticket: Ticket | undefined;
+  #ticket: Ticket | undefined = undefined;
 
   /** Called by `ClusterClient.begin`. */
   constructor(host: TransactionHost, options: Required<ClusterBeginOptions>) {
     this.#host = host;
     this.#options = options;
-    this.#writes = new WriteBuffer();
-    this.#reads = new ReadSet();
-    this.#scans = new Set();
-    this.#onCommit = [];
-    this.#onRollback = [];
-    this.#snapshot = undefined;
-    this.#at = undefined;
-    this.#state = 'open';
-    this.#outcome = undefined;
-    this.#failure = undefined;
-    this.#ticket = undefined;
     const { timeoutMs } = options;
     this.#timer =
       timeoutMs === 0

@@ -153,14 +153,13 @@ export class Commit {
   readonly #plan: CommitPlan;
   /** Returns the deadline of the next request. */
   readonly #nextEndMs: () => number;
-  #isOver: boolean;
+  #isOver = false;
 
   constructor(host: TwoPhaseHost, id: TransactionId, plan: CommitPlan, nextEndMs: () => number) {
     this.#host = host;
     this.#id = id;
     this.#plan = plan;
     this.#nextEndMs = nextEndMs;
-    this.#isOver = false;
   }
 
   get #endMs(): number {

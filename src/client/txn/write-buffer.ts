@@ -32,22 +32,13 @@ interface Saved {
 }
 
 export class WriteBuffer {
-  readonly #writes: Map<string, RowOperation>;
+  readonly #writes = new Map<string, RowOperation>();
   /** The undo log, which is kept from the first savepoint on. */
-  readonly #undo: Undo[];
-  readonly #savepoints: Saved[];
-  #deleted: RangeSet;
-  #lastSavepoint: number;
-  #bytes: number;
-
-  constructor() {
-    this.#writes = new Map();
-    this.#undo = [];
-    this.#savepoints = [];
-    this.#deleted = RangeSet.EMPTY;
-    this.#lastSavepoint = 0;
-    this.#bytes = 0;
-  }
+  readonly #undo: Undo[] = [];
+  readonly #savepoints: Saved[] = [];
+  #deleted: RangeSet = RangeSet.EMPTY;
+  #lastSavepoint = 0;
+  #bytes = 0;
 
   get bytes(): number {
     return this.#bytes + this.#deleted.bytes;

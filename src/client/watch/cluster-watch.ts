@@ -30,25 +30,25 @@ const DONE = { done: true, value: undefined } as const;
 
 /** A watch on a range of keys. Iterate over it with `for await`; leaving the loop or aborting its signal ends it. */
 export class ClusterWatch implements Watch, Watcher {
-  readonly requests: Map<PendingCall, (reason: Error) => void>;
+  readonly requests = new Map<PendingCall, (reason: Error) => void>();
   readonly #calls: WatchCalls;
   readonly #family: number;
   readonly #feed: RangeFeed;
   readonly #batches: AsyncGenerator<ChangeBatch, never, void>;
   readonly #begun: Promise<void>;
   readonly #signal: AbortSignal | undefined;
-  #rows: readonly ChangedRow[];
-  #at: number;
+  #rows: readonly ChangedRow[] = [];
+  #at = 0;
   /** The position after the last of `#rows`. */
   #to: ChangePosition | undefined;
   #token: string | undefined;
   /** The token that the caller passed as `after`. It is checked again when the first response arrives. */
   #unchecked: string | undefined;
-  #waiters: Waiter[];
-  #isFetching: boolean;
-  #isOver: boolean;
+  #waiters: Waiter[] = [];
+  #isFetching = false;
+  #isOver = false;
   /** The error that ended the watch. Only the next call of `next` rejects with it. */
-  #failure: { readonly reason: unknown } | undefined;
+  #failure: { readonly reason: unknown } | undefined = undefined;
 
   /** Starts the watch at once. @throws TypeError, RangeError or NokvError NOKV_INVALID for invalid options; ClosedError */
   constructor(calls: WatchCalls, options: ClusterWatchOptions) {
@@ -58,21 +58,14 @@ export class ClusterWatch implements Watch, Watcher {
     const family = familyOf(options);
     const position =
       after === undefined ? undefined : positionOf(after, family, calls.nodes.record.identity);
-    this.requests = new Map();
     this.#calls = calls;
     this.#family = family;
     this.#feed = new RangeFeed(calls, this, { family, ...keyRangeOf(range) });
     this.#batches = this.#feed.batches();
     this.#signal = signal;
-    this.#rows = [];
-    this.#at = 0;
     this.#to = position;
     this.#token = after;
     this.#unchecked = after;
-    this.#waiters = [];
-    this.#isFetching = false;
-    this.#isOver = false;
-    this.#failure = undefined;
     calls.enter(this);
     if (position !== undefined) this.#feed.beginAt(position);
     this.#begun = position === undefined ? this.#begin() : Promise.resolve();

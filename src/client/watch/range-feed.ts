@@ -86,13 +86,13 @@ export class RangeFeed {
   readonly #watcher: Watcher;
   readonly #range: FeedRange;
   /** The parts of the range in key order. The list is empty until the starting position is known. */
-  #parts: readonly Part[];
+  #parts: readonly Part[] = [];
   /**
    * The long polls by `nameOf` their part. A poll can outlive a round, so its response may report changes that are already
    * delivered.
    */
-  readonly #polls: Map<string, LongPoll>;
-  #onPollEnd: () => void;
+  readonly #polls = new Map<string, LongPoll>();
+  #onPollEnd: () => void = () => undefined;
   /** The monotonic time at which the position last advanced. */
   #movedMs: number;
   /** Finds the starting position again. It is set only while the feed stands at a guessed start. */
@@ -102,9 +102,6 @@ export class RangeFeed {
     this.#calls = calls;
     this.#watcher = watcher;
     this.#range = range;
-    this.#parts = [];
-    this.#polls = new Map();
-    this.#onPollEnd = () => undefined;
     this.#movedMs = calls.nowMs;
   }
 

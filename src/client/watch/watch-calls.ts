@@ -42,10 +42,10 @@ export class WatchCalls {
   readonly #calls: ClusterCalls;
   readonly nodes: Nodes;
   readonly #queue: CallQueue;
-  readonly #watchers: Set<Watcher>;
-  #running: number;
-  #present: Promise<number>;
-  #presentMs: number;
+  readonly #watchers = new Set<Watcher>();
+  #running = 0;
+  #present: Promise<number> = Promise.resolve(0);
+  #presentMs = -Infinity;
 
   constructor(env: Env, calls: ClusterCalls, nodes: Nodes) {
     this.#env = env;
@@ -53,10 +53,6 @@ export class WatchCalls {
     this.nodes = nodes;
     this.#queue = new CallQueue(env, CALL_MS, RUNNING_MAX);
     this.#queue.attach(nodes);
-    this.#watchers = new Set();
-    this.#running = 0;
-    this.#present = Promise.resolve(0);
-    this.#presentMs = -Infinity;
   }
 
   get nowMs(): number {

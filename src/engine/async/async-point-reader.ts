@@ -47,17 +47,14 @@ const CONCURRENT_KEYS_MAX = 64;
 
 export class AsyncPointReader {
   readonly #host: AsyncPointReaderHost;
-  readonly #key: KeyBuffer;
+  readonly #key = new KeyBuffer();
   /** The calls that wait for the disk. */
-  #waiting: number;
+  #waiting = 0;
   /** Set by `drain`. */
-  #onDrained: (() => void) | undefined;
+  #onDrained: (() => void) | undefined = undefined;
 
   constructor(host: AsyncPointReaderHost) {
     this.#host = host;
-    this.#key = new KeyBuffer();
-    this.#waiting = 0;
-    this.#onDrained = undefined;
   }
 
   /** True if recent reads were so slow that a caller who can wait should use this reader instead of blocking. */

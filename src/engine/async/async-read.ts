@@ -53,27 +53,21 @@ const KEPT_EXTENTS_MAX = 128;
 
 export class AsyncRead implements Attempt, Requester {
   /** The owner sets this when it no longer wants the result, so that queued fetches are dropped. `work` must then return at once. */
-  isCancelled: boolean;
+  isCancelled = false;
   readonly #host: AsyncReadHost;
   readonly #policy: ReadPolicy;
   /** Created by the first fetch, because most reads need none. */
-  #extents: Extents | undefined;
+  #extents: Extents | undefined = undefined;
   /** The ranges that the next round fetches. */
-  #missing: FileRange[];
-  readonly #failures: { readonly range: FileRange; readonly error: unknown }[];
+  #missing: FileRange[] = [];
+  readonly #failures: { readonly range: FileRange; readonly error: unknown }[] = [];
   /** The bytes that this run has missed so far. */
-  #runBytes: number;
-  #mayDefer: boolean;
+  #runBytes = 0;
+  #mayDefer = true;
 
   constructor(host: AsyncReadHost, policy: ReadPolicy) {
-    this.isCancelled = false;
     this.#host = host;
     this.#policy = policy;
-    this.#extents = undefined;
-    this.#missing = [];
-    this.#failures = [];
-    this.#runBytes = 0;
-    this.#mayDefer = true;
   }
 
   /**

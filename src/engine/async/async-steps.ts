@@ -25,22 +25,18 @@ export class AsyncSteps {
   readonly #cursor: EntryCursor;
   readonly #isReverse: boolean;
   /** The step that waits for the disk. */
-  #waiting: Promise<unknown> | undefined;
+  #waiting: Promise<unknown> | undefined = undefined;
   /** The encoded key of `markPosition` is #key[0, #keyLength). */
-  #key: Uint8Array;
-  #keyLength: number;
+  #key: Uint8Array = new Uint8Array(0);
+  #keyLength = 0;
   /** It starts small, because the caller may want only a few rows. */
-  #aheadRows: number;
+  #aheadRows: number = AHEAD_ROWS_FIRST;
 
   constructor(reads: DiskReads, cursor: EntryCursor, isReverse: boolean) {
     this.#reads = reads;
     this.#read = reads.newRead(SCAN);
     this.#cursor = cursor;
     this.#isReverse = isReverse;
-    this.#waiting = undefined;
-    this.#key = new Uint8Array(0);
-    this.#keyLength = 0;
-    this.#aheadRows = AHEAD_ROWS_FIRST;
   }
 
   /** Like `AsyncRead.run`, but a step waits for the steps that were requested before it. */

@@ -25,17 +25,14 @@ export class DiskMonitor {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   readonly #fs: Pick<Fs, 'simulatedReadMs'>;
   /** False until the first use of `isSlow`. A program that never asks does not pay for reading the clock. */
-  #isTiming: boolean;
-  #debtMs: number;
+  #isTiming = false;
+  #debtMs = 0;
   /** The monotonic time until which the disk counts as slow, or 0 if that time is known to have passed. */
-  #slowUntilMs: number;
+  #slowUntilMs = 0;
 
   constructor(clock: Pick<Clock, 'monotonicMs'>, fs: Pick<Fs, 'simulatedReadMs'>) {
     this.#clock = clock;
     this.#fs = fs;
-    this.#isTiming = false;
-    this.#debtMs = 0;
-    this.#slowUntilMs = 0;
   }
 
   /** True if recent blocking reads were slow. */

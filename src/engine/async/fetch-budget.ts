@@ -16,18 +16,14 @@ interface Claim {
 export class FetchBudget {
   readonly #bytesMax: number;
   /** The bytes of each holder, oldest holder first. */
-  readonly #holders: Map<object, number>;
+  readonly #holders = new Map<object, number>();
   /** The claims of holders that need more. They are served before new reads, because they are closer to giving memory back. */
-  readonly #growing: Map<object, Claim>;
-  readonly #waiting: Fifo<Claim>;
-  #bytes: number;
+  readonly #growing = new Map<object, Claim>();
+  readonly #waiting = new Fifo<Claim>();
+  #bytes = 0;
 
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
-    this.#holders = new Map();
-    this.#growing = new Map();
-    this.#waiting = new Fifo();
-    this.#bytes = 0;
   }
 
   /** Adds `bytes` to what `owner` holds. Returns a promise if the owner has to wait for them. An owner makes one claim at a time. */

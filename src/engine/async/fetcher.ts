@@ -34,15 +34,13 @@ export function isSameRange(a: FileRange, b: FileRange): boolean {
 
 export class Fetcher {
   /** The unfinished fetches that other reads may join, by position. Of two ranges at one position, only the first is listed. */
-  readonly #shared: Map<number, SharedFetch>;
-  readonly #waiting: Fifo<() => void>;
+  readonly #shared = new Map<number, SharedFetch>();
+  readonly #waiting = new Fifo<() => void>();
   /** How many more fetches may be submitted. */
   #free: number;
 
   /** `threads` is the size of the thread pool. */
   constructor(threads = THREADS_DEFAULT) {
-    this.#shared = new Map();
-    this.#waiting = new Fifo();
     this.#free = FETCHES_PER_THREAD * threads;
   }
 

@@ -34,11 +34,10 @@ export interface Attempt {
 
 export class ReadGate {
   /** The attempt that is running. Undefined while reads go straight to the disk. */
-  attempt: Attempt | undefined;
+  attempt: Attempt | undefined = undefined;
   readonly monitor: DiskMonitor;
 
   constructor(monitor: DiskMonitor) {
-    this.attempt = undefined;
     this.monitor = monitor;
   }
 

@@ -95,7 +95,26 @@ interface SealedMemtable {
 const QUARANTINE_L0_FACTOR = 8;
 
 export class Background {
-  readonly counters: BackgroundCounters;
+  readonly counters: BackgroundCounters = {
+    flushes: 0,
+    flushFailures: 0,
+    flushMs: 0,
+    flushTimes: new DurationHistogram(),
+    lastFlushMs: 0,
+    maxFlushMs: 0,
+    releaseMs: 0,
+    lastReleaseMs: 0,
+    maxReleaseMs: 0,
+    flushWaitMs: 0,
+    lastFlushWaitMs: 0,
+    maxFlushWaitMs: 0,
+    compactions: 0,
+    compactionFailures: 0,
+    compactionMs: 0,
+    compactionTimes: new DurationHistogram(),
+    lastCompactionMs: 0,
+    maxCompactionMs: 0,
+  };
   /** Takes the corruption that a compaction has found. Returns true if the corrupt file is in quarantine. */
   onCorruption: ((error: CorruptionError) => boolean) | undefined;
   readonly #env: Env;
@@ -105,33 +124,33 @@ export class Background {
   readonly #flushRunner: FlushRunner;
   readonly #compactionRunner: CompactionRunner;
   /** Oldest first. */
-  readonly #sealed: SealedMemtable[];
-  #flushing: Promise<void> | undefined;
-  #compacting: Promise<void> | undefined;
+  readonly #sealed: SealedMemtable[] = [];
+  #flushing: Promise<void> | undefined = undefined;
+  #compacting: Promise<void> | undefined = undefined;
   /** The running compaction also empties value-log segments. */
-  #isCollecting: boolean;
+  #isCollecting = false;
   /** After a flush or compaction fails, no job of that kind starts until its timer fires. The other kind is not affected. */
-  #flushRetry: Timer | undefined;
-  #compactionRetry: Timer | undefined;
+  #flushRetry: Timer | undefined = undefined;
+  #compactionRetry: Timer | undefined = undefined;
   /** Detects that writes have paused, to start an idle compaction. */
-  #idleTimer: Timer | undefined;
-  #hiddenTimer: Timer | undefined;
+  #idleTimer: Timer | undefined = undefined;
+  #hiddenTimer: Timer | undefined = undefined;
   /** Defers the pick that scans ask for until the current read is over. */
   #seeksTimer: Timer | undefined;
-  #isIdle: boolean;
-  #isClosing: boolean;
+  #isIdle = false;
+  #isClosing = false;
   /** The number of callers that have paused automatic compaction. Several may be waiting for their turn. */
-  #pauses: number;
+  #pauses = 0;
   /** The errors of the last flush and the last compaction, if they failed. Both are retried unless compaction has stopped. */
-  #flushFailure: NokvError | undefined;
-  #compactionFailure: NokvError | undefined;
-  #isCompactionStopped: boolean;
+  #flushFailure: NokvError | undefined = undefined;
+  #compactionFailure: NokvError | undefined = undefined;
+  #isCompactionStopped = false;
   #isSalvaging = false;
   /** True while a file stays in quarantine. Such a file can keep compaction from ever draining L0. */
   #keepsCorruptFile = false;
   /** True if writers are waiting for a flush to free disk space. */
-  #isFlushAwaited: boolean;
-  #slowdownDebtBytes: number;
+  #isFlushAwaited = false;
+  #slowdownDebtBytes = 0;
 
   constructor(
     env: Env,
@@ -151,42 +170,6 @@ export class Background {
       this.kick();
     });
     tree.current.l0Seeks.listener = () => this.#onL0Seeks();
-    this.#sealed = [];
-    this.#flushing = undefined;
-    this.#compacting = undefined;
-    this.#isCollecting = false;
-    this.#flushRetry = undefined;
-    this.#compactionRetry = undefined;
-    this.#idleTimer = undefined;
-    this.#hiddenTimer = undefined;
-    this.#isIdle = false;
-    this.#isClosing = false;
-    this.#pauses = 0;
-    this.#flushFailure = undefined;
-    this.#compactionFailure = undefined;
-    this.#isCompactionStopped = false;
-    this.#isFlushAwaited = false;
-    this.#slowdownDebtBytes = 0;
-    this.counters = {
-      flushes: 0,
-      flushFailures: 0,
-      flushMs: 0,
-      flushTimes: new DurationHistogram(),
-      lastFlushMs: 0,
-      maxFlushMs: 0,
-      releaseMs: 0,
-      lastReleaseMs: 0,
-      maxReleaseMs: 0,
-      flushWaitMs: 0,
-      lastFlushWaitMs: 0,
-      maxFlushWaitMs: 0,
-      compactions: 0,
-      compactionFailures: 0,
-      compactionMs: 0,
-      compactionTimes: new DurationHistogram(),
-      lastCompactionMs: 0,
-      maxCompactionMs: 0,
-    };
   }
 
   get failure(): NokvError | undefined {

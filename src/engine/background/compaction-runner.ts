@@ -76,43 +76,38 @@ export interface CompactionCounters {
 }
 
 export class CompactionRunner {
-  readonly counters: CompactionCounters;
+  readonly counters: CompactionCounters = {
+    bytesRead: 0,
+    bytesWritten: 0,
+    bytesWrittenByLevel: new Array<number>(LEVEL_COUNT).fill(0),
+    valueLogBytesWritten: 0,
+    entriesIn: 0,
+    entriesOut: 0,
+    droppedShadowed: 0,
+    droppedCovered: 0,
+    droppedExpired: 0,
+    droppedTombstones: 0,
+    moves: 0,
+    byReason: {},
+    gcRuns: 0,
+    gcSegmentsRemoved: 0,
+  };
   readonly #env: Env;
   readonly #options: Options;
   readonly #core: Core;
   readonly #host: CompactionHost;
   /** The tables and ranges that running jobs have claimed. Ingests register their claims here too. */
-  readonly claims: Claims;
-  readonly #cancel: SharedArrayBuffer;
+  readonly claims = new Claims();
+  readonly #cancel = new SharedArrayBuffer(4);
   /** The highest version that each memtable had when `isFlushWorth` first examined it. */
-  readonly #began: WeakMap<Memtable, number>;
-  readonly #hidden: HiddenBytes;
+  readonly #began = new WeakMap<Memtable, number>();
+  readonly #hidden = new HiddenBytes();
 
   constructor(env: Env, options: Options, core: Core, host: CompactionHost) {
     this.#env = env;
     this.#options = options;
     this.#core = core;
     this.#host = host;
-    this.claims = new Claims();
-    this.#cancel = new SharedArrayBuffer(4);
-    this.#began = new WeakMap();
-    this.#hidden = new HiddenBytes();
-    this.counters = {
-      bytesRead: 0,
-      bytesWritten: 0,
-      bytesWrittenByLevel: new Array<number>(LEVEL_COUNT).fill(0),
-      valueLogBytesWritten: 0,
-      entriesIn: 0,
-      entriesOut: 0,
-      droppedShadowed: 0,
-      droppedCovered: 0,
-      droppedExpired: 0,
-      droppedTombstones: 0,
-      moves: 0,
-      byReason: {},
-      gcRuns: 0,
-      gcSegmentsRemoved: 0,
-    };
   }
 
   /** Returns the most useful compaction, or undefined. With `isIdle`, reclaiming space is enough to justify one. */

@@ -17,18 +17,15 @@ export class FlushRunner {
   readonly #core: Core;
   readonly #retention: RetentionSource;
   /** Table bytes written. */
-  bytesWritten: number;
-  entriesDropped: number;
+  bytesWritten = 0;
+  entriesDropped = 0;
   /** Monotonic milliseconds at which the last table was built. */
-  builtMs: number;
+  builtMs = 0;
 
   constructor(env: Env, core: Core, retention: RetentionSource) {
     this.#env = env;
     this.#core = core;
     this.#retention = retention;
-    this.bytesWritten = 0;
-    this.entriesDropped = 0;
-    this.builtMs = 0;
   }
 
   /** Requires a sealed memtable without pending entries, older than all others. @throws IoError, ReadOnlyError */

@@ -20,19 +20,19 @@ export interface LevelFlow {
 
 export class LevelTraffic {
   readonly #openedMs: number;
-  readonly #in: Float64Array;
-  readonly #out: Float64Array;
+  readonly #in = new Float64Array(LEVEL_COUNT);
+  readonly #out = new Float64Array(LEVEL_COUNT);
   /** Each slot holds the incoming bytes of every level, followed by the outgoing bytes of every level. */
-  readonly #slots: Float64Array[];
+  readonly #slots: Float64Array[] = Array.from(
+    { length: SLOTS },
+    () => new Float64Array(2 * LEVEL_COUNT),
+  );
   /** The number (time / SLOT_MS) of the newest slot in use. */
   #newest: number;
 
   /** `nowMs`: monotonic milliseconds, as everywhere here. */
   constructor(nowMs: number) {
     this.#openedMs = nowMs;
-    this.#in = new Float64Array(LEVEL_COUNT);
-    this.#out = new Float64Array(LEVEL_COUNT);
-    this.#slots = Array.from({ length: SLOTS }, () => new Float64Array(2 * LEVEL_COUNT));
     this.#newest = Math.floor(nowMs / SLOT_MS);
   }
 

@@ -108,13 +108,13 @@ export class BlockCache implements ChunkLender {
   readonly rows: RowCache;
   readonly residency: Residency;
   /** Buffers for reads that bypass the cache. */
-  readonly buffers: BufferPool;
+  readonly buffers = new BufferPool();
   readonly #slotsPerChunk: number;
   readonly #slotShift: number;
   readonly #classes: SizeClasses;
   readonly #states: ClassState[];
-  readonly #chunks: Uint8Array[];
-  readonly #views: DataView[];
+  readonly #chunks: Uint8Array[] = [];
+  readonly #views: DataView[] = [];
   readonly #source: ChunkSource;
   readonly #chunkClass: Uint8Array;
   /** Slot size of each chunk, bytes. */
@@ -122,26 +122,26 @@ export class BlockCache implements ChunkLender {
   /** Slots in use of each chunk. */
   readonly #chunkUsed: Uint16Array;
   /** This array and the following ones are indexed by slot. They are allocated with the first chunk. */
-  #state: Uint8Array;
+  #state: Uint8Array = new Uint8Array(0);
   /** Block owner's id. */
-  #owner: Uint32Array;
+  #owner: Uint32Array = new Uint32Array(0);
   /** Block number. */
   #item: Uint32Array;
   #length: Uint32Array;
-  #next: Int32Array;
+  #next: Int32Array = new Int32Array(0);
   #previous: Int32Array;
   readonly #ghosts: GhostList;
-  readonly #owners: (BlockOwner | undefined)[];
-  readonly #freeIds: number[];
+  readonly #owners: (BlockOwner | undefined)[] = [];
+  readonly #freeIds: number[] = [];
   /** Per level class. */
-  readonly #hits: Float64Array;
-  readonly #misses: Float64Array;
-  #usedBytes: number;
-  #inserts: number;
-  #evictions: number;
-  #rejected: number;
-  #chunksMoved: number;
-  #stealHand: number;
+  readonly #hits = new Float64Array(2);
+  readonly #misses = new Float64Array(2);
+  #usedBytes = 0;
+  #inserts = 0;
+  #evictions = 0;
+  #rejected = 0;
+  #chunksMoved = 0;
+  #stealHand = 0;
 
   /**
    * A budget below one 64 KiB chunk and its bookkeeping disables the cache. `memory`, if given, pre-faults chunks before they are
@@ -152,7 +152,6 @@ export class BlockCache implements ChunkLender {
     while (chunkBytes > CHUNK_BYTES_MIN && chunkBytes * CHUNKS_WANTED > budgetBytes)
       chunkBytes /= 2;
     this.budgetBytes = budgetBytes;
-    this.buffers = new BufferPool();
     this.chunkBytes = chunkBytes;
     this.#slotsPerChunk = chunkBytes / SLOT_BYTES_MIN;
     this.#slotShift = 31 - Math.clz32(this.#slotsPerChunk);
@@ -163,31 +162,16 @@ export class BlockCache implements ChunkLender {
     );
     this.#classes = new SizeClasses(chunkBytes);
     this.#states = Array.from(this.#classes.sizes, () => new ClassState());
-    this.#chunks = [];
-    this.#views = [];
     this.#source = new ChunkSource(chunkBytes, this.chunksMax, memory);
     this.#chunkClass = new Uint8Array(this.chunksMax);
     this.#chunkSlotBytes = new Uint32Array(this.chunksMax);
     this.#chunkUsed = new Uint16Array(this.chunksMax);
-    this.#state = new Uint8Array(0);
-    this.#owner = new Uint32Array(0);
     this.#item = this.#owner;
     this.#length = this.#owner;
-    this.#next = new Int32Array(0);
     this.#previous = this.#next;
     this.#ghosts = new GhostList(Math.ceil((this.chunksMax * this.#slotsPerChunk) / 4));
     this.rows = new RowCache(this, indexBytes);
     this.residency = new Residency(Math.max(0, this.chunksMax - 2) * chunkBytes * RESIDENT_SHARE);
-    this.#owners = [];
-    this.#freeIds = [];
-    this.#hits = new Float64Array(2);
-    this.#misses = new Float64Array(2);
-    this.#usedBytes = 0;
-    this.#inserts = 0;
-    this.#evictions = 0;
-    this.#rejected = 0;
-    this.#chunksMoved = 0;
-    this.#stealHand = 0;
   }
 
   /** Makes a table known; its `slots` are set to `blockCount` empty ones. */

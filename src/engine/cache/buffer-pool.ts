@@ -19,15 +19,9 @@ export interface CursorReads {
 }
 
 export class BufferPool {
-  readonly cursorReads: CursorReads;
-  readonly #free: Uint8Array[];
-  readonly #scratch: Uint8Array[];
-
-  constructor() {
-    this.cursorReads = { reads: 0, blocks: 0, blocksAhead: 0 };
-    this.#free = [];
-    this.#scratch = [new Uint8Array(0), new Uint8Array(0)];
-  }
+  readonly cursorReads: CursorReads = { reads: 0, blocks: 0, blocksAhead: 0 };
+  readonly #free: Uint8Array[] = [];
+  readonly #scratch: Uint8Array[] = [new Uint8Array(0), new Uint8Array(0)];
 
   /** Counts a read of a cursor. */
   countRead(blocks: number): void {

@@ -28,16 +28,16 @@ export class ChunkSource {
   readonly #memory: Memory | undefined;
   readonly #pieceChunks: number;
   /** Chunks cut from regions so far: handed out, ready, or under preparation. */
-  #cut: number;
-  #taken: number;
+  #cut = 0;
+  #taken = 0;
   /** The maximum number of chunks in the next region. */
   #regionChunksMax: number;
   /** Chunks [#regionStart, #regionEnd). */
-  #region: ArrayBuffer;
-  #regionStart: number;
-  #regionEnd: number;
-  readonly #ready: Uint8Array[];
-  #isPreparing: boolean;
+  #region = new ArrayBuffer(0);
+  #regionStart = 0;
+  #regionEnd = 0;
+  readonly #ready: Uint8Array[] = [];
+  #isPreparing = false;
 
   /** Without `memory` every chunk is handed out as the system gives it. */
   constructor(chunkBytes: number, chunksMax: number, memory: Memory | undefined) {
@@ -45,14 +45,7 @@ export class ChunkSource {
     this.#chunksMax = chunksMax;
     this.#memory = memory;
     this.#pieceChunks = Math.min(PIECE_CHUNKS_MAX, Math.floor(chunksMax / PIECE_PART));
-    this.#cut = 0;
-    this.#taken = 0;
     this.#regionChunksMax = Math.max(1, Math.floor(REGION_BYTES_MAX / chunkBytes));
-    this.#region = new ArrayBuffer(0);
-    this.#regionStart = 0;
-    this.#regionEnd = 0;
-    this.#ready = [];
-    this.#isPreparing = false;
   }
 
   /** There is a chunk to take now. */

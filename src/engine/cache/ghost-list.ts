@@ -6,16 +6,14 @@ const WAYS = 4;
 
 export class GhostList {
   /** One empty bucket until there is something to remember. */
-  #prints: Uint32Array;
-  #mask: number;
+  #prints: Uint32Array = new Uint32Array(WAYS);
+  #mask = 0;
   readonly #buckets: number;
 
   /** Room for about `capacity` fingerprints. */
   constructor(capacity: number) {
     let buckets = 1;
     while (buckets * WAYS < capacity) buckets *= 2;
-    this.#prints = new Uint32Array(WAYS);
-    this.#mask = 0;
     this.#buckets = buckets;
   }
 

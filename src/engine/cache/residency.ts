@@ -37,22 +37,18 @@ const INCUMBENT_FACTOR = 3;
 
 export class Residency {
   /** The tables count these themselves. */
-  hashHits: number;
+  hashHits = 0;
   readonly #bytesMax: number;
-  #bytes: number;
-  #tables: number;
+  #bytes = 0;
+  #tables = 0;
   /** The candidates with recent lookups, which include all resident tables. */
-  readonly #tracked: Set<ResidencyCandidate>;
+  readonly #tracked = new Set<ResidencyCandidate>();
   readonly #periodLookups: number;
   #lookupsLeft: number;
 
   /** `bytesMax` is the share: the limit on the sum of `residentBytes` over all resident tables. */
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
-    this.#bytes = 0;
-    this.#tables = 0;
-    this.hashHits = 0;
-    this.#tracked = new Set();
     this.#periodLookups = Math.max(PERIOD_LOOKUPS_MIN, Math.ceil(bytesMax / BYTES_PER_LOOKUP));
     this.#lookupsLeft = this.#periodLookups;
   }

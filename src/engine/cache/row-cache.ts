@@ -92,13 +92,13 @@ export function rowIndexBytes(budgetBytes: number): number {
 export class RowCache {
   readonly #lender: ChunkLender;
   /** Until the first row arrives, this is a single empty bucket. */
-  #index: Uint32Array;
-  #bucketMask: number;
+  #index: Uint32Array = new Uint32Array(BUCKET_WORDS);
+  #bucketMask = 0;
   readonly #indexBytes: number;
   /** Maps the lender's chunk numbers to local ones; NONE for a chunk that is not held. */
   readonly #chunkOf: Int32Array;
   /** Numbers of chunks given back. */
-  readonly #free: number[];
+  readonly #free: number[] = [];
   /** Views of the chunks held, by chunk number. */
   readonly #bytes: Uint8Array[];
   readonly #words: Uint32Array[];
@@ -109,42 +109,31 @@ export class RowCache {
   /** The hit score of each chunk: the bytes of its rows that were hit, with each row counted at most HITS_MAX times. */
   readonly #use: Float64Array;
   /** Chunks held, oldest first; rows are added to the last one. */
-  readonly #order: number[];
+  readonly #order: number[] = [];
   readonly #rowBytesMax: number;
-  #epoch: number;
-  #count: number;
+  #epoch = 0;
+  #count = 0;
   /** Victim in the next full bucket. */
-  #hand: number;
-  #hits: number;
-  #misses: number;
-  #inserts: number;
-  #evictions: number;
+  #hand = 0;
+  #hits = 0;
+  #misses = 0;
+  #inserts = 0;
+  #evictions = 0;
 
   /** `indexBytes` is a result of rowIndexBytes. */
   constructor(lender: ChunkLender, indexBytes: number) {
     assert(lender.chunkBytes <= 1 << (OFFSET_BITS + GRAIN_BITS), 'row cache: chunk too large');
     this.#lender = lender;
     const chunks = Math.min(lender.chunksMax, CHUNKS_MAX);
-    this.#index = new Uint32Array(BUCKET_WORDS);
-    this.#bucketMask = 0;
     this.#indexBytes = chunks === 0 ? 0 : indexBytes;
     this.#chunkOf = new Int32Array(lender.chunksMax).fill(NONE);
-    this.#free = [];
     this.#bytes = Array.from({ length: chunks }, () => EMPTY);
     this.#words = Array.from({ length: chunks }, () => EMPTY_WORDS);
     this.#doubles = Array.from({ length: chunks }, () => EMPTY_DOUBLES);
     this.#views = Array.from({ length: chunks }, () => undefined);
     this.#ends = new Uint32Array(chunks);
     this.#use = new Float64Array(chunks);
-    this.#order = [];
     this.#rowBytesMax = lender.chunkBytes / 8;
-    this.#epoch = 0;
-    this.#count = 0;
-    this.#hand = 0;
-    this.#hits = 0;
-    this.#misses = 0;
-    this.#inserts = 0;
-    this.#evictions = 0;
   }
 
   /** True if the cache is empty, in which case writers need not hash their keys to invalidate rows. */

@@ -35,27 +35,19 @@ const FREE_RATIO_MAX = 2;
 export class TableCache implements IndexBudget {
   readonly #indexBytesMax: number;
   /** Readers with a loaded index, in clock order. */
-  readonly #loaded: TableReader[];
+  readonly #loaded: TableReader[] = [];
   /** The buffers of evicted indexes, oldest first. */
-  readonly #free: ArrayBuffer[];
-  #freeBytes: number;
-  #tables: number;
-  #hand: number;
-  #indexBytes: number;
-  #loads: number;
-  #drops: number;
+  readonly #free: ArrayBuffer[] = [];
+  #freeBytes = 0;
+  #tables = 0;
+  #hand = 0;
+  #indexBytes = 0;
+  #loads = 0;
+  #drops = 0;
 
   /** `indexBytesMax`: bytes of index and filter kept in memory; one table's may exceed it. */
   constructor(indexBytesMax: number) {
     this.#indexBytesMax = indexBytesMax;
-    this.#loaded = [];
-    this.#free = [];
-    this.#freeBytes = 0;
-    this.#tables = 0;
-    this.#hand = 0;
-    this.#indexBytes = 0;
-    this.#loads = 0;
-    this.#drops = 0;
   }
 
   /** Takes an open table into the budget. */

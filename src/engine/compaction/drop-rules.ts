@@ -86,20 +86,20 @@ export class DropRules {
   readonly #rangeTombstones: RangeTombstones;
   readonly #older: RangeWalk;
   readonly #vacated: RangeWalk;
-  #keyIsBottom: boolean;
+  #keyIsBottom = false;
   /** True if the current key lies in a vacated range, where all entries are dropped. */
-  #isVacated: boolean;
+  #isVacated = false;
   /** The minimum sequence numbers among the newer entries of the current key. */
   readonly #hiding: HidingSeqs;
   /**
    * True if the entry just decided is kept only for a snapshot. The output table counts it as stale bytes, which can trigger a
    * later cleanup.
    */
-  isStale: boolean;
+  isStale = false;
   /** With `movesOn`, the value of `keepVersionsFrom` at which the entry just decided becomes garbage. NEVER if none is known. */
-  goesFrom: number;
+  goesFrom: number = NEVER;
   /** Like goesFrom, but the value of `nowMs` at which the entry becomes garbage. */
-  goesAtMs: number;
+  goesAtMs: number = NEVER;
 
   /**
    * `rangeTombstones` are those of the inputs. `olderRanges` are the ranges in which tables outside the job may hold older
@@ -118,12 +118,7 @@ export class DropRules {
     this.#rangeTombstones = rangeTombstones;
     this.#older = new RangeWalk(olderRanges);
     this.#vacated = new RangeWalk(vacated);
-    this.#keyIsBottom = false;
-    this.#isVacated = false;
     this.#hiding = new HidingSeqs(retention.keepVersionsFrom);
-    this.isStale = false;
-    this.goesFrom = NEVER;
-    this.goesAtMs = NEVER;
     checkPinned(this.#pinned);
   }
 
@@ -211,11 +206,10 @@ export class DropRules {
 class RangeWalk {
   readonly #ranges: readonly KeyRange[];
   /** The first range whose upper bound is above the last key. */
-  #at: number;
+  #at = 0;
 
   constructor(ranges: readonly KeyRange[]) {
     this.#ranges = ranges;
-    this.#at = 0;
   }
 
   holds(keyBytes: Uint8Array, keyStart: number, keyLength: number): boolean {
@@ -236,19 +230,15 @@ class RangeWalk {
 class HidingSeqs {
   readonly #keepVersionsFrom: number;
   /** The lowest seq among the ordinary entries. */
-  #ofOrdinary: number;
+  #ofOrdinary: number = Number.POSITIVE_INFINITY;
   /** The lowest seq among the entries with version <= keepVersionsFrom. No preserved read can exclude these entries by version. */
-  #ofUnkept: number;
+  #ofUnkept: number = Number.POSITIVE_INFINITY;
   /** The lowest seq among the entries whose version is `#version`, the version of the previous entry. */
-  #ofVersion: number;
-  #version: number;
+  #ofVersion: number = Number.POSITIVE_INFINITY;
+  #version = -1;
 
   constructor(keepVersionsFrom: number) {
     this.#keepVersionsFrom = keepVersionsFrom;
-    this.#ofOrdinary = Number.POSITIVE_INFINITY;
-    this.#ofUnkept = Number.POSITIVE_INFINITY;
-    this.#ofVersion = Number.POSITIVE_INFINITY;
-    this.#version = -1;
   }
 
   clear(): void {
@@ -313,22 +303,18 @@ export class KeptFragments {
   readonly #walk: PieceWalk;
   readonly #retention: Retention;
   readonly #olderRanges: readonly KeyRange[];
-  readonly #ranges: KeyRange[];
+  readonly #ranges: KeyRange[] = [];
   /** For each fragment, the index of its first piece. All pieces of a fragment have the same list. */
-  readonly #pieces: number[];
+  readonly #pieces: number[] = [];
   /** The index of the fragment whose list is cached in `#made`, or -1. */
-  #madeAt: number;
-  #made: KeptTombstones;
+  #madeAt = -1;
+  #made: KeptTombstones = NONE_KEPT;
 
   /** `tombstones` must not change afterwards. */
   constructor(tombstones: RangeTombstones, retention: Retention, olderRanges: readonly KeyRange[]) {
     this.#walk = tombstones.walk();
     this.#retention = retention;
     this.#olderRanges = olderRanges;
-    this.#ranges = [];
-    this.#pieces = [];
-    this.#madeAt = -1;
-    this.#made = NONE_KEPT;
     this.#join();
   }
 

@@ -11,14 +11,12 @@ import type { TableAccess, TableSource } from './table-access.js';
 export class JobInputs {
   readonly #inputs: readonly CompactionJobInput[];
   readonly #access: TableAccess;
-  readonly #open: Map<number, TableSource>;
-  #cursor: EntryCursor | undefined;
+  readonly #open = new Map<number, TableSource>();
+  #cursor: EntryCursor | undefined = undefined;
 
   constructor(inputs: readonly CompactionJobInput[], access: TableAccess) {
     this.#inputs = inputs;
     this.#access = access;
-    this.#open = new Map();
-    this.#cursor = undefined;
   }
 
   get bytes(): number {

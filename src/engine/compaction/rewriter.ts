@@ -39,22 +39,22 @@ export class Rewriter {
   readonly #relocation: ValueRelocation | undefined;
   readonly #cancel: Int32Array | undefined;
   /** Copy of the current key: #key[0, #keyLength). */
-  #key: Uint8Array;
-  #keyLength: number;
+  #key: Uint8Array = new Uint8Array(64);
+  #keyLength = 0;
   /** An entry of the current key was written. */
-  #isKeyStarted: boolean;
+  #isKeyStarted = false;
   /** Held deletes of the current key, newest first, as version, seq pairs. */
-  readonly #held: number[];
+  readonly #held: number[] = [];
   /** How many of them are expired entries. */
-  #heldExpired: number;
-  readonly #discard: Map<number, { fileNumber: number; bytes: number; count: number }>;
-  #bytesIn: number;
-  #bytesMoved: number;
-  #entriesIn: number;
-  #shadowed: number;
-  #covered: number;
-  #expired: number;
-  #tombstones: number;
+  #heldExpired = 0;
+  readonly #discard = new Map<number, { fileNumber: number; bytes: number; count: number }>();
+  #bytesIn = 0;
+  #bytesMoved = 0;
+  #entriesIn = 0;
+  #shadowed = 0;
+  #covered = 0;
+  #expired = 0;
+  #tombstones = 0;
 
   constructor(
     input: EntryCursor,
@@ -68,19 +68,6 @@ export class Rewriter {
     this.#outputs = outputs;
     this.#relocation = relocation;
     this.#cancel = cancel === undefined ? undefined : new Int32Array(cancel);
-    this.#key = new Uint8Array(64);
-    this.#keyLength = 0;
-    this.#isKeyStarted = false;
-    this.#held = [];
-    this.#heldExpired = 0;
-    this.#discard = new Map();
-    this.#bytesIn = 0;
-    this.#bytesMoved = 0;
-    this.#entriesIn = 0;
-    this.#shadowed = 0;
-    this.#covered = 0;
-    this.#expired = 0;
-    this.#tombstones = 0;
   }
 
   /** Runs over the whole input. @throws ClosedError when cancelled; errors of input and outputs. */

@@ -40,38 +40,30 @@ export class TableOutputs {
   readonly #access: TableAccess;
   readonly #plan: TableOutputsPlan;
   readonly #random: Prng;
-  readonly #tables: TableMeta[];
+  readonly #tables: TableMeta[] = [];
   /** The files that this object has created. */
-  readonly #created: string[];
-  #file: FsFile | undefined;
-  #sink: TableSink | undefined;
+  readonly #created: string[] = [];
+  #file: FsFile | undefined = undefined;
+  #sink: TableSink | undefined = undefined;
   /** First fragment that is not wholly written. */
-  #fragmentAt: number;
+  #fragmentAt = 0;
   /** First fragment that does not end before the last added key. */
-  #entryAt: number;
+  #entryAt = 0;
   /** Per fragment the oldest entry added in it since the last cut. */
   readonly #oldestVersions: Float64Array;
   readonly #oldestSeqs: Float64Array;
   /** Where the last cut was; fragments before it are written. */
-  #cutKey: Uint8Array | undefined;
+  #cutKey: Uint8Array | undefined = undefined;
   /** Entries added. */
-  entries: number;
+  entries = 0;
 
   constructor(env: JobEnv, access: TableAccess, plan: TableOutputsPlan) {
     this.#env = env;
     this.#access = access;
     this.#plan = plan;
     this.#random = new Prng(plan.identitySeed);
-    this.#tables = [];
-    this.#created = [];
-    this.#file = undefined;
-    this.#sink = undefined;
-    this.#fragmentAt = 0;
-    this.#entryAt = 0;
     this.#oldestVersions = new Float64Array(plan.fragments.count).fill(NONE);
     this.#oldestSeqs = new Float64Array(plan.fragments.count).fill(NONE);
-    this.#cutKey = undefined;
-    this.entries = 0;
   }
 
   /** Called before the first output entry of each key. Starts a new table here if the current one is large enough. */

@@ -17,13 +17,11 @@ type OpenTombstone = Omit<RangeTombstone, 'upper'>;
 
 export class TombstoneJoiner {
   readonly #sink: TableSink;
-  #open: OpenTombstone[];
-  #end: Uint8Array;
+  #open: OpenTombstone[] = [];
+  #end: Uint8Array = new Uint8Array(0);
 
   constructor(sink: TableSink) {
     this.#sink = sink;
-    this.#open = [];
-    this.#end = new Uint8Array(0);
   }
 
   /**

@@ -24,11 +24,11 @@ export class ValueRelocation {
   readonly #sources: ReadonlyMap<number, ValueLogSource>;
   readonly #target: ValueLogTarget;
   readonly #reader: ValueLogReader;
-  #writer: ValueLogWriter | undefined;
-  #count: number;
+  #writer: ValueLogWriter | undefined = undefined;
+  #count = 0;
   /** The pointer made by the last `move` is `pointer[0, pointerSize)`. Borrowed until the next one. */
-  readonly pointer: Uint8Array;
-  pointerSize: number;
+  readonly pointer = new Uint8Array(COMPRESSED_POINTER_SIZE);
+  pointerSize = 0;
 
   constructor(env: JobEnv, sources: readonly ValueLogSource[], target: ValueLogTarget) {
     const byNumber = new Map(sources.map((source) => [source.fileNumber, source]));
@@ -39,10 +39,6 @@ export class ValueRelocation {
       const source = byNumber.get(fileNumber) as ValueLogSource;
       return ValueLogFile.open(env.fs, source.path, source);
     });
-    this.#writer = undefined;
-    this.#count = 0;
-    this.pointer = new Uint8Array(COMPRESSED_POINTER_SIZE);
-    this.pointerSize = 0;
   }
 
   /** Returns true if the value lies in a file that is being emptied and the new file has room for it. */

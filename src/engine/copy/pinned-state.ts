@@ -69,7 +69,7 @@ export class PinnedState {
   #state: ReadState;
   readonly #onEnd: () => void;
   #hold: Hold;
-  #isReleased: boolean;
+  #isReleased = false;
 
   /** `onEnd` is called if the database closes while the state is pinned. */
   constructor(parts: DbParts, state: ReadState, onEnd: () => void) {
@@ -79,7 +79,6 @@ export class PinnedState {
     this.#parts = parts;
     this.#state = state;
     this.#onEnd = onEnd;
-    this.#isReleased = false;
     this.#hold = this.#newHold(state);
     const { nextFileNumber } = parts.tree.manifest.version;
     this.segments = this.#segmentsOf(state);

@@ -22,7 +22,7 @@ export class DigestWalk {
   readonly #cursor: VisibleCursor;
   readonly #valueLog: ValueLogReader;
   readonly #hold: Hold;
-  #hasBegun: boolean;
+  #hasBegun = false;
 
   /** Made by `EntryReader.digest()`. */
   constructor(
@@ -35,7 +35,6 @@ export class DigestWalk {
     this.#cursor = cursor;
     this.#valueLog = valueLog;
     this.#hold = hold;
-    this.#hasBegun = false;
   }
 
   /**

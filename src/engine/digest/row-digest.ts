@@ -30,22 +30,16 @@ export interface RowTotals {
 }
 
 export class RowDigest implements RowTotals {
-  low: number;
-  high: number;
-  rows: number;
-  bytes: number;
-  maxVersion: number;
+  low = 0;
+  high = 0;
+  rows = 0;
+  bytes = 0;
+  maxVersion = 0;
   /** A scratch buffer for the version, expiry time and key of the current row. */
-  #row: Uint8Array;
+  #row: Uint8Array = new Uint8Array(256);
   #view: DataView;
 
   constructor() {
-    this.low = 0;
-    this.high = 0;
-    this.rows = 0;
-    this.bytes = 0;
-    this.maxVersion = 0;
-    this.#row = new Uint8Array(256);
     this.#view = viewOf(this.#row);
   }
 

@@ -151,13 +151,13 @@ class HistoryWalk {
   readonly #valueLog: ValueLogReader;
   readonly #outputs: ExternalOutputs;
   /** The current key: #key[0, #keyLength). */
-  #key: Uint8Array;
-  #keyLength: number;
-  #lastVersion: number;
+  #key: Uint8Array = new Uint8Array(256);
+  #keyLength = 0;
+  #lastVersion = -1;
   /** True if no reader can see the remaining entries of the current key. */
-  #isSettled: boolean;
+  #isSettled = false;
   /** The work done since the caller last reset this counter. */
-  work: number;
+  work = 0;
 
   constructor(
     { seqMax, safePoint }: ExportJob,
@@ -170,11 +170,6 @@ class HistoryWalk {
     this.#tombstones = tombstones;
     this.#valueLog = valueLog;
     this.#outputs = outputs;
-    this.#key = new Uint8Array(256);
-    this.#keyLength = 0;
-    this.#lastVersion = -1;
-    this.#isSettled = false;
-    this.work = 0;
   }
 
   /** The approximate size of the tables so far. */

@@ -142,13 +142,13 @@ class ExportRun {
   /** Their sequence numbers, ascending, each once: between them lie the epochs. */
   readonly #divides: readonly number[];
   /** Fragments before it were written. */
-  #fragmentAt: number;
+  #fragmentAt = 0;
   /** The current key, and the numbering state of its entries. */
-  #lastKey: Uint8Array;
-  #taken: number;
-  #lastVersion: number;
-  #turnEntries: number;
-  #turnBytes: number;
+  #lastKey: Uint8Array = new Uint8Array(0);
+  #taken = 0;
+  #lastVersion = 0;
+  #turnEntries = 0;
+  #turnBytes = 0;
 
   constructor(
     source: ExportSource,
@@ -166,12 +166,6 @@ class ExportRun {
     this.#fragments = [...seenAt(tombstones, lower, upper, source.seqMax).clip(lower, upper)];
     const seqs = new Set(this.#fragments.flatMap((fragment) => fragment.seqs));
     this.#divides = [...seqs].sort((a, b) => a - b);
-    this.#fragmentAt = 0;
-    this.#lastKey = new Uint8Array(0);
-    this.#taken = 0;
-    this.#lastVersion = 0;
-    this.#turnEntries = 0;
-    this.#turnBytes = 0;
     this.#cursor = this.#openCursor();
     this.hold = new Hold(source.state, this.#cursor, source.holds);
   }

@@ -50,27 +50,27 @@ export class ExternalOutputs {
   readonly #plan: OutputPlan;
   readonly #isJob: boolean;
   readonly #inMemory: MemoryFile[] | undefined;
-  readonly #files: ExternalFile[];
+  readonly #files: ExternalFile[] = [];
   /** The size of the tables in `#files`. */
   #wholeBytes = 0;
   /** The files that this object has created. */
-  readonly #created: string[];
-  readonly #syncs: Promise<void>[];
+  readonly #created: string[] = [];
+  readonly #syncs: Promise<void>[] = [];
   /** What a sync in the background failed with. */
-  #syncFailure: unknown;
-  #file: FsFile | undefined;
-  #builder: TableBuilder | undefined;
-  #facts: FactCounter;
+  #syncFailure: unknown = undefined;
+  #file: FsFile | undefined = undefined;
+  #builder: TableBuilder | undefined = undefined;
+  #facts = new FactCounter();
   /** Tombstones whose upper bound was not passed by a key yet. */
-  #tombstones: RangeTombstone[];
-  #lastLower: Uint8Array | undefined;
-  #lastKey: Uint8Array;
+  #tombstones: RangeTombstone[] = [];
+  #lastLower: Uint8Array | undefined = undefined;
+  #lastKey: Uint8Array = new Uint8Array(256);
   /** 0: there is no last key. */
-  #lastKeyLength: number;
-  #lastVersion: number;
-  #lastSeq: number;
+  #lastKeyLength = 0;
+  #lastVersion = 0;
+  #lastSeq = 0;
   /** Entries added. */
-  entries: number;
+  entries = 0;
 
   /** If `inMemory` is given, each table is built in memory and appended to it. */
   constructor(env: OutputEnv, plan: OutputPlan, isJob = false, inMemory?: MemoryFile[]) {
@@ -78,20 +78,6 @@ export class ExternalOutputs {
     this.#env = env;
     this.#plan = plan;
     this.#isJob = isJob;
-    this.#files = [];
-    this.#created = [];
-    this.#syncs = [];
-    this.#syncFailure = undefined;
-    this.#file = undefined;
-    this.#builder = undefined;
-    this.#facts = new FactCounter();
-    this.#tombstones = [];
-    this.#lastLower = undefined;
-    this.#lastKey = new Uint8Array(256);
-    this.#lastKeyLength = 0;
-    this.#lastVersion = 0;
-    this.#lastSeq = 0;
-    this.entries = 0;
   }
 
   /** Bytes of the tables that are whole, and about those of the one being built. */

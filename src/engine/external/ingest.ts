@@ -128,14 +128,12 @@ const OPTION_NAMES = new Set(['move', 'verify', 'signal']);
 
 export class Ingester {
   readonly #host: IngestHost;
-  readonly #running: Set<Promise<unknown>>;
+  readonly #running = new Set<Promise<unknown>>();
   /** Resolves when no replacement is running. Replacements are serialized because adjacent ranges may share a table. */
-  #replacing: Promise<unknown>;
+  #replacing: Promise<unknown> = Promise.resolve();
 
   constructor(host: IngestHost) {
     this.#host = host;
-    this.#running = new Set();
-    this.#replacing = Promise.resolve();
   }
 
   /** @throws as Db.ingest */

@@ -75,16 +75,14 @@ const NAME_PATTERN = /^[\w.-]{1,100}$/;
 export class TableWriter {
   readonly #env: Env;
   readonly #outputs: ExternalOutputs;
-  readonly #key: KeyBuffer;
-  #isDone: boolean;
+  readonly #key = new KeyBuffer();
+  #isDone = false;
 
   /** Use `openTableWriter`. @throws NokvError NOKV_INVALID for a bad option, TypeError for an unknown one */
   constructor(env: Env, directory: string, options: GivenOptions = {}) {
     checkNames(options, TABLE_OPTION_NAMES);
     this.#env = env;
     this.#outputs = new ExternalOutputs(env, outputPlanOf(env.fs, directory, options));
-    this.#key = new KeyBuffer();
-    this.#isDone = false;
   }
 
   /** Rows and deletes added, range deletes not counted. */

@@ -9,19 +9,15 @@ import { syncDirectoryLater } from '../../base/files/sync-directory.js';
 export class FileRemover {
   readonly #fs: Fs;
   readonly #log: Log;
-  readonly #pending: Set<Promise<void>>;
+  readonly #pending = new Set<Promise<void>>();
   /** The directories in which files have been deleted. */
-  readonly #directories: Set<string>;
-  removed: number;
-  failed: number;
+  readonly #directories = new Set<string>();
+  removed = 0;
+  failed = 0;
 
   constructor(fs: Fs, log: Log) {
     this.#fs = fs;
     this.#log = log;
-    this.#pending = new Set();
-    this.#directories = new Set();
-    this.removed = 0;
-    this.failed = 0;
   }
 
   remove(path: string): void {

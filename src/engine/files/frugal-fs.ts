@@ -41,25 +41,21 @@ export class FrugalFs implements Fs {
   readonly #fs: Fs;
   readonly #lendsAll: boolean;
   /** The lent files that hold a descriptor, in the order in which they got it. */
-  readonly #held: Set<LentFile>;
+  readonly #held = new Set<LentFile>();
   /** The limit on the size of #held. */
   #heldMax: number;
   /** The part of #heldMax that is left to other threads. */
-  #setAside: number;
+  #setAside = 0;
   readonly #claim: FrugalFsOptions['claim'];
   /** The number of lent files that asynchronous reads are using. */
-  #pinned: number;
-  readonly #onUnpin: (() => void)[];
+  #pinned = 0;
+  readonly #onUnpin: (() => void)[] = [];
 
   constructor(fs: Fs, { openFilesMax = Infinity, lendsAll = false, claim }: FrugalFsOptions = {}) {
     this.#fs = fs;
     this.#lendsAll = lendsAll;
-    this.#held = new Set();
     this.#heldMax = lentFilesMax(openFilesMax);
-    this.#setAside = 0;
     this.#claim = claim;
-    this.#pinned = 0;
-    this.#onUnpin = [];
   }
 
   /** Opens a lent file. The file must not be deleted or modified until it is closed. */
@@ -239,17 +235,15 @@ class LentFile implements FsFile {
   readonly #held: Set<LentFile>;
   /** undefined when the descriptor was given back. */
   #file: FsFile | undefined;
-  #isClosed: boolean;
+  #isClosed = false;
   /** The asynchronous reads that are using the descriptor. */
-  #reads: number;
+  #reads = 0;
 
   constructor(path: string, fs: FrugalFs, held: Set<LentFile>) {
     this.path = path;
     this.#fs = fs;
     this.#held = held;
     this.#file = fs.openToLend(path);
-    this.#isClosed = false;
-    this.#reads = 0;
     held.add(this);
   }
 

@@ -97,18 +97,18 @@ export class HotRing {
   /** Number of the present slot, since the clock's origin. */
   #slot: number;
   /** The number of touches until the next sampled one. */
-  #left: number;
+  #left = 0;
   /** State of the xorshift generator. Never 0. */
-  #random: number;
+  #random = 0x2545f491;
   /** The sum of all sampling intervals drawn so far, including the current one. */
-  #drawn: number;
-  #counted: number;
-  #used: number;
-  #inserts: number;
-  #removes: number;
-  #decays: number;
+  #drawn = 0;
+  #counted = 0;
+  #used = 0;
+  #inserts = 0;
+  #removes = 0;
+  #decays = 0;
   /** The monotonic time of the last halving in milliseconds, or 0 if there was none. */
-  #lastDecayMs: number;
+  #lastDecayMs = 0;
 
   constructor(clock: Pick<Clock, 'monotonicMs'>, init: HotRingInit) {
     let nodes = WAYS;
@@ -127,15 +127,6 @@ export class HotRing {
     this.#keys = new Uint8Array(nodes * KEY_BYTES_KEPT);
     this.#startMs = clock.monotonicMs();
     this.#slot = Math.floor(this.#startMs / this.#slotMs);
-    this.#left = 0;
-    this.#random = 0x2545f491;
-    this.#drawn = 0;
-    this.#counted = 0;
-    this.#used = 0;
-    this.#inserts = 0;
-    this.#removes = 0;
-    this.#decays = 0;
-    this.#lastDecayMs = 0;
     this.#draw();
   }
 

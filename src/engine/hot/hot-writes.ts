@@ -14,12 +14,11 @@ export class HotWrites {
   readonly ring: HotRing;
   /** Writes of one key in the window; 0: no limit. */
   readonly limit: number;
-  #refused: number;
+  #refused = 0;
 
   constructor(ring: HotRing, limit: number) {
     this.ring = ring;
     this.limit = limit;
-    this.#refused = 0;
   }
 
   /** Writes refused so far, a batch counted once. */

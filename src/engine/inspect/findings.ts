@@ -39,15 +39,13 @@ export interface Finding {
 
 /** Findings of one inspection, in the order met, each place once. */
 export class FindingList {
-  readonly all: Finding[];
+  readonly all: Finding[] = [];
   readonly #prefix: string;
-  readonly #seen: Set<string>;
+  readonly #seen = new Set<string>();
 
   constructor(fs: Fs, workdir: string) {
-    this.all = [];
     // The separator is that of the platform.
     this.#prefix = fs.join(workdir, 'x').slice(0, -1);
-    this.#seen = new Set();
   }
 
   /** True if a file is corrupt, missing, or in a format that this build cannot read. */

@@ -103,14 +103,14 @@ class WorkdirFollower implements Follower {
   readonly #options: Options;
   readonly #pool: ArenaPool;
   /** Set by `open`. */
-  #tree: Tree | undefined;
-  #fixed: FixedManifest | undefined;
+  #tree: Tree | undefined = undefined;
+  #fixed: FixedManifest | undefined = undefined;
   /** The manifest as it was last read. */
-  #manifest: LoadedManifest | undefined;
-  #stamp: string;
+  #manifest: LoadedManifest | undefined = undefined;
+  #stamp = '';
   /** By segment number. */
-  #logs: Map<number, FollowedLog>;
-  #lastSeq: number;
+  #logs = new Map<number, FollowedLog>();
+  #lastSeq = 0;
 
   constructor(env: Env, fs: ReadOnlyFs, workdir: string, options: Options, pool: ArenaPool) {
     this.#env = env;
@@ -119,12 +119,6 @@ class WorkdirFollower implements Follower {
     this.#workdir = workdir;
     this.#options = options;
     this.#pool = pool;
-    this.#tree = undefined;
-    this.#fixed = undefined;
-    this.#manifest = undefined;
-    this.#stamp = '';
-    this.#logs = new Map();
-    this.#lastSeq = 0;
   }
 
   open(): Core {

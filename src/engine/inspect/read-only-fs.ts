@@ -7,11 +7,10 @@ import { IoError, ReadOnlyError } from '../../base/errors.js';
 
 export class ReadOnlyFs implements Fs {
   readonly #fs: Fs;
-  readonly #pinned: Map<string, FsFile>;
+  readonly #pinned = new Map<string, FsFile>();
 
   constructor(fs: Fs) {
     this.#fs = fs;
-    this.#pinned = new Map();
   }
 
   /** Opens a file now, for a later `open`. False when it is not there. @throws IoError */

@@ -84,7 +84,7 @@ export class ValueLogCheck {
   records = 0;
   pointers = 0;
   readonly #findings: FindingList;
-  readonly #walked: Map<number, WalkedSegment>;
+  readonly #walked = new Map<number, WalkedSegment>();
   readonly #nameOf: (fileNumber: number) => string;
   /** Bytes [#windowStart, #windowStart + #windowLength) of #windowFile. */
   #window = new Uint8Array(0);
@@ -95,7 +95,6 @@ export class ValueLogCheck {
   /** `nameOf`: the file that a pointer to an unknown segment is reported for. */
   constructor(findings: FindingList, nameOf: (fileNumber: number) => string) {
     this.#findings = findings;
-    this.#walked = new Map();
     this.#nameOf = nameOf;
   }
 

@@ -26,22 +26,16 @@ class Head {
   readonly source: EntryCursor;
   /** Index among the sources: the earlier one wins a tie. */
   readonly order: number;
-  valid: boolean;
-  keyBytes: Uint8Array;
-  keyStart: number;
-  keyLength: number;
-  version: number;
-  seq: number;
+  valid = false;
+  keyBytes: Uint8Array = NO_BYTES;
+  keyStart = 0;
+  keyLength = 0;
+  version = 0;
+  seq = 0;
 
   constructor(source: EntryCursor, order: number) {
     this.source = source;
     this.order = order;
-    this.valid = false;
-    this.keyBytes = NO_BYTES;
-    this.keyStart = 0;
-    this.keyLength = 0;
-    this.version = 0;
-    this.seq = 0;
   }
 
   load(): void {
@@ -87,49 +81,33 @@ function sameKey(a: Head, b: Head): boolean {
 }
 
 export class MergingCursor implements EntryCursor {
-  valid: boolean;
-  keyBytes: Uint8Array;
-  keyStart: number;
-  keyLength: number;
-  version: number;
-  seq: number;
-  kind: number;
-  expiresAt: number;
-  valueBytes: Uint8Array;
-  valueStart: number;
-  valueLength: number;
+  valid = false;
+  keyBytes: Uint8Array = NO_BYTES;
+  keyStart = 0;
+  keyLength = 0;
+  version = 0;
+  seq = 0;
+  kind = 0;
+  expiresAt = 0;
+  valueBytes: Uint8Array = NO_BYTES;
+  valueStart = 0;
+  valueLength = 0;
 
   readonly #heads: Head[];
   /** #losers[1 ... n - 1] are inner nodes; the parent of leaf i is (i + n) >> 1. */
   readonly #losers: Head[];
-  #winner: Head | undefined;
+  #winner: Head | undefined = undefined;
   /** Best loser on the winner's path, or undefined while it is not known. */
-  #runnerUp: Head | undefined;
-  #forward: boolean;
-  #closed: boolean;
+  #runnerUp: Head | undefined = undefined;
+  #forward = true;
+  #closed = false;
   /** Scratch copy of a key that must outlive a move. */
-  #saved: Uint8Array;
+  #saved: Uint8Array = NO_BYTES;
 
   /** Earlier sources win ties; nothing is positioned yet. */
   constructor(sources: readonly EntryCursor[]) {
-    this.valid = false;
-    this.keyBytes = NO_BYTES;
-    this.keyStart = 0;
-    this.keyLength = 0;
-    this.version = 0;
-    this.seq = 0;
-    this.kind = 0;
-    this.expiresAt = 0;
-    this.valueBytes = NO_BYTES;
-    this.valueStart = 0;
-    this.valueLength = 0;
     this.#heads = sources.map((source, order) => new Head(source, order));
     this.#losers = this.#heads.slice();
-    this.#winner = undefined;
-    this.#runnerUp = undefined;
-    this.#forward = true;
-    this.#closed = false;
-    this.#saved = NO_BYTES;
   }
 
   seek(key: Uint8Array, start: number, length: number): void {

@@ -17,41 +17,28 @@ import type { EntryCursor } from './entry-cursor.js';
 const NO_BYTES = new Uint8Array(0);
 
 export class RunCursor implements EntryCursor {
-  valid: boolean;
-  keyBytes: Uint8Array;
-  keyStart: number;
-  keyLength: number;
-  version: number;
-  seq: number;
-  kind: number;
-  expiresAt: number;
-  valueBytes: Uint8Array;
-  valueStart: number;
-  valueLength: number;
+  valid = false;
+  keyBytes: Uint8Array = NO_BYTES;
+  keyStart = 0;
+  keyLength = 0;
+  version = 0;
+  seq = 0;
+  kind = 0;
+  expiresAt = 0;
+  valueBytes: Uint8Array = NO_BYTES;
+  valueStart = 0;
+  valueLength = 0;
 
   readonly #tables: readonly TableMeta[];
   readonly #openCursor: (index: number) => EntryCursor;
   /** Index of the table that #cursor reads; -1 when none is open. */
-  #at: number;
-  #cursor: EntryCursor | undefined;
+  #at = -1;
+  #cursor: EntryCursor | undefined = undefined;
 
   /** `tables` sorted by lower bound, ranges disjoint; `openCursor` makes a cursor over one of them. */
   constructor(tables: readonly TableMeta[], openCursor: (index: number) => EntryCursor) {
-    this.valid = false;
-    this.keyBytes = NO_BYTES;
-    this.keyStart = 0;
-    this.keyLength = 0;
-    this.version = 0;
-    this.seq = 0;
-    this.kind = 0;
-    this.expiresAt = 0;
-    this.valueBytes = NO_BYTES;
-    this.valueStart = 0;
-    this.valueLength = 0;
     this.#tables = tables;
     this.#openCursor = openCursor;
-    this.#at = -1;
-    this.#cursor = undefined;
     if (INVARIANTS) checkDisjoint(tables);
   }
 

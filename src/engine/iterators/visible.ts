@@ -43,21 +43,21 @@ export interface VisibleCursorOptions {
 }
 
 export class VisibleCursor implements EntryCursor {
-  valid: boolean;
-  keyBytes: Uint8Array;
-  keyStart: number;
-  keyLength: number;
-  version: number;
-  seq: number;
-  kind: number;
-  expiresAt: number;
-  valueBytes: Uint8Array;
-  valueStart: number;
-  valueLength: number;
+  valid = false;
+  keyBytes: Uint8Array = NO_BYTES;
+  keyStart = 0;
+  keyLength = 0;
+  version = 0;
+  seq = 0;
+  kind = 0;
+  expiresAt = 0;
+  valueBytes: Uint8Array = NO_BYTES;
+  valueStart = 0;
+  valueLength = 0;
   /** The total number of gone keys that forward moves may still skip. */
-  goneMax: number;
+  goneMax = Infinity;
   /** True if the cursor stopped at a gone key because goneMax ran out. Only the key fields are meaningful then. */
-  isAtGone: boolean;
+  isAtGone = false;
 
   readonly #merge: MergingCursor;
   readonly #seqMax: number;
@@ -67,25 +67,12 @@ export class VisibleCursor implements EntryCursor {
   readonly #upper: Uint8Array | undefined;
   readonly #tombstones: readonly TombstoneSet[];
   /** True while the merge stands at the shown entry, false while it stands before its key. */
-  #forward: boolean;
+  #forward = true;
   /** The shown entry of a reverse move; the key also serves seeks. */
-  #key: Uint8Array;
-  #value: Uint8Array;
+  #key: Uint8Array = NO_BYTES;
+  #value: Uint8Array = NO_BYTES;
 
   constructor(merge: MergingCursor, options: VisibleCursorOptions) {
-    this.valid = false;
-    this.keyBytes = NO_BYTES;
-    this.keyStart = 0;
-    this.keyLength = 0;
-    this.version = 0;
-    this.seq = 0;
-    this.kind = 0;
-    this.expiresAt = 0;
-    this.valueBytes = NO_BYTES;
-    this.valueStart = 0;
-    this.valueLength = 0;
-    this.goneMax = Infinity;
-    this.isAtGone = false;
     this.#merge = merge;
     this.#seqMax = options.seqMax;
     this.#versionMax = options.versionMax;
@@ -93,9 +80,6 @@ export class VisibleCursor implements EntryCursor {
     this.#lower = options.lower;
     this.#upper = options.upper;
     this.#tombstones = options.tombstones;
-    this.#forward = true;
-    this.#key = NO_BYTES;
-    this.#value = NO_BYTES;
   }
 
   seek(key: Uint8Array, start: number, length: number): void {

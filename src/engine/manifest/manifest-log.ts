@@ -62,7 +62,7 @@ export class ManifestLog {
   /** True if the file is from an earlier boot or had a torn tail. Rewriting it lets recovery apply the strict tail rule again. */
   #isWorn: boolean;
   /** Set if it is unknown which manifest CURRENT would name after a power loss. */
-  #failure: IoError | undefined;
+  #failure: IoError | undefined = undefined;
 
   private constructor(
     fs: Fs,
@@ -81,7 +81,6 @@ export class ManifestLog {
     this.#snapshotBytes = snapshotBytes;
     this.#rewriteBytes = rewriteBytes;
     this.#isWorn = isWorn;
-    this.#failure = undefined;
   }
 
   /**

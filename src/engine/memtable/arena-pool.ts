@@ -35,16 +35,14 @@ export class ArenaPool {
   readonly #dataBytes: number;
   readonly #indexBytes: number;
   readonly #freeMax: number;
-  readonly #free: Arena[];
-  readonly #used: Set<Arena>;
+  readonly #free: Arena[] = [];
+  readonly #used = new Set<Arena>();
 
   /** Sizes in bytes of the arenas that are recycled; `freeMax` is the most that `release` keeps. */
   constructor(dataBytes: number, indexBytes: number, freeMax: number) {
     this.#dataBytes = dataBytes;
     this.#indexBytes = indexBytes;
     this.#freeMax = freeMax;
-    this.#free = [];
-    this.#used = new Set();
   }
 
   /**

@@ -28,20 +28,16 @@ const STACK_WORDS_INITIAL = 16;
 export class ArtPath {
   readonly #art: Art;
   /** Pairs (node, position), root first; the last pair leads to the key's leaf. */
-  #stack: Int32Array;
+  #stack: Int32Array = new Int32Array(STACK_WORDS_INITIAL);
   /** Words of the stack in use. */
-  #top: number;
+  #top = 0;
   /** `art.keys` when the stack was right. */
-  #keys: number;
+  #keys = 0;
   /** An entry of the key, or 0. */
-  #at: number;
+  #at = 0;
 
   constructor(art: Art) {
     this.#art = art;
-    this.#stack = new Int32Array(STACK_WORDS_INITIAL);
-    this.#top = 0;
-    this.#keys = 0;
-    this.#at = 0;
   }
 
   first(): number {

@@ -67,13 +67,13 @@ export class Art {
   readonly words: Int32Array;
   readonly bytes: Uint8Array;
   /** Keys inserted by this instance; a path made at another count is stale. */
-  keys: number;
+  keys = 0;
   /** First word never allocated. */
-  #end: number;
+  #end: number = HEADER_WORDS;
   /** First free node by type, 0 for none; a free node's first word links to the next. */
-  readonly #free: Int32Array;
+  readonly #free = new Int32Array(4);
   /** Nodes in use by type. */
-  readonly #live: Int32Array;
+  readonly #live = new Int32Array(4);
 
   /**
    * A tree over an existing index, to be read: after `reset` also to be written.
@@ -87,10 +87,6 @@ export class Art {
     this.view = view;
     this.words = new Int32Array(index, 0, index.byteLength >>> 2);
     this.bytes = new Uint8Array(index, 0, index.byteLength);
-    this.keys = 0;
-    this.#end = HEADER_WORDS;
-    this.#free = new Int32Array(4);
-    this.#live = new Int32Array(4);
   }
 
   /** Makes the tree empty; touches the header only, whatever the arena held before. */

@@ -38,26 +38,26 @@ const NEWER_INITIAL = 16;
 const UNKNOWN = -1;
 
 export class MemtableCursor implements EntryCursor {
-  valid: boolean;
+  valid = false;
   keyBytes: Uint8Array;
-  keyStart: number;
-  keyLength: number;
-  version: number;
-  seq: number;
-  kind: number;
-  expiresAt: number;
+  keyStart = 0;
+  keyLength = 0;
+  version = 0;
+  seq = 0;
+  kind = 0;
+  expiresAt: number = NO_EXPIRY;
   valueBytes: Uint8Array;
-  valueStart: number;
-  valueLength: number;
+  valueStart = 0;
+  valueLength = 0;
   /** Data arena offset of the current entry; 0 when not valid. */
-  at: number;
+  at = 0;
   readonly #source: EntrySource;
   readonly #view: DataView;
   readonly #artPath: ArtPath | undefined;
   readonly #listPath: SkipListPath | undefined;
   /** Offsets of the current key's entries before the current one, newest first; see #newerCount. */
-  #newer: Uint32Array;
-  #newerCount: number;
+  #newer: Uint32Array = NO_WORDS;
+  #newerCount: number = UNKNOWN;
 
   /** Made by Memtable.newCursor. Exactly one of the paths is there. */
   constructor(
@@ -65,24 +65,12 @@ export class MemtableCursor implements EntryCursor {
     artPath: ArtPath | undefined,
     listPath: SkipListPath | undefined,
   ) {
-    this.valid = false;
     this.keyBytes = source.data;
-    this.keyStart = 0;
-    this.keyLength = 0;
-    this.version = 0;
-    this.seq = 0;
-    this.kind = 0;
-    this.expiresAt = NO_EXPIRY;
     this.valueBytes = source.data;
-    this.valueStart = 0;
-    this.valueLength = 0;
-    this.at = 0;
     this.#source = source;
     this.#view = source.view;
     this.#artPath = artPath;
     this.#listPath = listPath;
-    this.#newer = NO_WORDS;
-    this.#newerCount = UNKNOWN;
   }
 
   first(): void {

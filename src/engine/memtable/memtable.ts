@@ -107,7 +107,7 @@ export class Memtable {
    * The offsets of every SAMPLE_ENTRIES-th entry, as a sample of the keys. Empty in an attached memtable. Callers must not modify
    * it.
    */
-  readonly samples: number[];
+  readonly samples: number[] = [];
   readonly #isAttached: boolean;
   /** Set in an attached memtable whose creator may still insert. */
   readonly #guard: IndexGuard | undefined;
@@ -142,7 +142,6 @@ export class Memtable {
     this.data = new Uint8Array(arena.data, 0, arena.data.byteLength);
     this.view = viewOf(this.data);
     this.rangeTombstones = from === undefined ? [] : [...from.rangeTombstones];
-    this.samples = [];
     this.#isAttached = from !== undefined;
     this.#guard = guard;
     this.#tombstoneWord = new Int32Array(arena.index, 0, 1);

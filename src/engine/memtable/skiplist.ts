@@ -53,10 +53,10 @@ export class SkipList {
   readonly #words: Int32Array;
   readonly #random: Random;
   /** For each level, the last node that the latest search found below its target, or START. */
-  readonly #before: Int32Array;
-  #keys: number;
+  readonly #before = new Int32Array(HEIGHT_MAX);
+  #keys = 0;
   /** First word never allocated. */
-  #end: number;
+  #end: number = HEADER_WORDS;
 
   /**
    * A list over an existing index, to be read: after `reset` also to be written.
@@ -69,9 +69,6 @@ export class SkipList {
     this.#view = view;
     this.#words = new Int32Array(index, 0, index.byteLength >>> 2);
     this.#random = random;
-    this.#before = new Int32Array(HEIGHT_MAX);
-    this.#keys = 0;
-    this.#end = HEADER_WORDS;
   }
 
   /** Makes the list empty; touches the header only, whatever the arena held before. */
@@ -291,13 +288,12 @@ export class SkipListPath {
   readonly #list: SkipList;
   readonly #data: Uint8Array;
   readonly #view: DataView;
-  #node: number;
+  #node = 0;
 
   constructor(list: SkipList, data: Uint8Array, view: DataView) {
     this.#list = list;
     this.#data = data;
     this.#view = view;
-    this.#node = 0;
   }
 
   first(): number {

@@ -23,7 +23,7 @@ export class DbIterator {
   readonly #memory: ValueMemory;
   readonly #hold: Hold;
   /** False before the first seek and during a move, so that a move that throws leaves the iterator invalid. */
-  #isPositioned: boolean;
+  #isPositioned = false;
 
   /** Created by `Db.iterator()` and `Transaction.iterator()`. `cursor` yields one entry per key, and `hold` pins its sources. */
   constructor(
@@ -38,7 +38,6 @@ export class DbIterator {
     this.#valueLog = valueLog;
     this.#memory = memory;
     this.#hold = hold;
-    this.#isPositioned = false;
   }
 
   /** True if the iterator is positioned on a row. */

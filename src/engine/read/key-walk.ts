@@ -18,13 +18,12 @@ export const AT_END = 2;
 export class KeyWalk {
   readonly #cursor: VisibleCursor;
   readonly #hold: Hold;
-  #hasBegun: boolean;
+  #hasBegun = false;
 
   /** Made by `EntryReader.walk()`. */
   constructor(cursor: VisibleCursor, hold: Hold) {
     this.#cursor = cursor;
     this.#hold = hold;
-    this.#hasBegun = false;
   }
 
   /** Moves to the next live key, skipping at most `goneMax` dead keys. @throws CorruptionError, IoError, ClosedError */

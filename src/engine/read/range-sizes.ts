@@ -35,17 +35,11 @@ interface Sample {
 
 /** Caches the samples of each table for as long as the table exists. */
 export class RangeSizes {
-  readonly #known: WeakMap<TableReader, readonly Sample[]>;
+  readonly #known = new WeakMap<TableReader, readonly Sample[]>();
   /** All samples, sorted by key. */
-  #samples: readonly Sample[];
+  #samples: readonly Sample[] = [];
   /** Prefix sums: element i is the total bytes of the samples before index i, and the last element is the grand total. */
-  #sums: Float64Array;
-
-  constructor() {
-    this.#known = new WeakMap();
-    this.#samples = [];
-    this.#sums = new Float64Array(1);
-  }
+  #sums: Float64Array = new Float64Array(1);
 
   /** Collects the samples of the current tables and memtables. A table that cannot be read now is left out until the next call. */
   refresh({ tree, active, sealed }: ReadState): void {

@@ -127,9 +127,9 @@ export class Hold {
   readonly #state: ReadState;
   readonly #cursor: EntryCursor;
   readonly #holds: Set<Hold>;
-  #isReleased: boolean;
+  #isReleased = false;
   /** Creates the error for a call that is made after the release. */
-  #refusal: (call: string) => Error;
+  #refusal: (call: string) => Error = databaseClosed;
 
   /** Retains `state`. */
   constructor(state: ReadState, cursor: EntryCursor, holds: Set<Hold>) {
@@ -138,8 +138,6 @@ export class Hold {
     this.#state = state;
     this.#cursor = cursor;
     this.#holds = holds;
-    this.#isReleased = false;
-    this.#refusal = databaseClosed;
   }
 
   /** True once the cursor can no longer be used. */
@@ -196,24 +194,24 @@ interface PendingValue extends RecordPlace, RowStamp {
 export class PointReader {
   readonly #valueLog: ValueLogReader;
   readonly #rows: RowCache;
-  readonly #admission: RowAdmission;
+  readonly #admission = new RowAdmission();
   /** Samples reads for hot-key tracking. Undefined if that is disabled. */
   readonly #hot: HotRing | undefined;
   readonly #nowMs: () => number;
-  readonly #memory: ValueMemory;
+  readonly #memory = new ValueMemory();
   /** Holds a value whose block may be evicted before the caller has read the value. */
-  readonly #scratch: ValueScratch;
+  readonly #scratch = new ValueScratch();
   /** Holds the result of `getReused`. No other call overwrites it, so the caller can pass that result to a write. */
-  readonly #reused: ValueScratch;
+  readonly #reused = new ValueScratch();
   /** The key buffer of `getMany`, created on first use. */
-  #key: KeyBuffer | undefined;
+  #key: KeyBuffer | undefined = undefined;
   /** The newest entry found so far. */
-  #best: LookupResult;
-  #candidate: LookupResult;
+  #best = new LookupResult();
+  #candidate = new LookupResult();
   /** #best lies in a cached block, which the next read of a table may evict. */
-  #isBorrowed: boolean;
+  #isBorrowed = false;
   /** True if the entry that was just found should enter the row cache. */
-  #isCacheable: boolean;
+  #isCacheable = false;
 
   constructor(
     valueLog: ValueLogReader,
@@ -223,17 +221,8 @@ export class PointReader {
   ) {
     this.#valueLog = valueLog;
     this.#rows = rows;
-    this.#admission = new RowAdmission();
     this.#hot = hot;
     this.#nowMs = nowMs;
-    this.#memory = new ValueMemory();
-    this.#scratch = new ValueScratch();
-    this.#reused = new ValueScratch();
-    this.#key = undefined;
-    this.#best = new LookupResult();
-    this.#candidate = new LookupResult();
-    this.#isBorrowed = false;
-    this.#isCacheable = false;
   }
 
   /**

@@ -40,17 +40,16 @@ export interface PruningCounters {
 export class ScanPruning {
   /** The prefix rules of the current options. Existing tables may have been written with different rules. */
   readonly rules: PrefixRules;
-  readonly counters: PruningCounters;
+  readonly counters: PruningCounters = {
+    candidates: 0,
+    pruned: 0,
+    filterCandidates: 0,
+    filterPruned: 0,
+    fallbacks: 0,
+  };
 
   constructor(rules: PrefixRules = NO_PREFIX_RULES) {
     this.rules = rules;
-    this.counters = {
-      candidates: 0,
-      pruned: 0,
-      filterCandidates: 0,
-      filterPruned: 0,
-      fallbacks: 0,
-    };
   }
 
   /** Returns false if the level certainly has no entry in the range. @throws CorruptionError, IoError if a filter has to be read */

@@ -15,15 +15,13 @@ export class ScanSpan {
   /** The hash of the key if the range contains exactly one key, else NO_HASH. */
   readonly keyHash: number;
   /** The rules for which #partHash was computed. Undefined until the first call of `partHash`. */
-  #rules: PrefixRules | undefined;
-  #partHash: number;
+  #rules: PrefixRules | undefined = undefined;
+  #partHash: number = NO_HASH;
 
   constructor(lower: Uint8Array, upper: Uint8Array) {
     this.lower = lower;
     this.upper = upper;
     this.keyHash = isOneKey(lower, upper) ? hashEncodedKey(lower, 0, lower.length) : NO_HASH;
-    this.#rules = undefined;
-    this.#partHash = NO_HASH;
   }
 
   /** Hash of the part that every key of the range has by these rules, or NO_HASH. */

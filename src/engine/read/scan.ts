@@ -64,19 +64,19 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
   readonly #hold: Hold;
   readonly #reads: DiskReads | undefined;
   /** Created by the first asynchronous step. */
-  #steps: AsyncSteps | undefined;
+  #steps: AsyncSteps | undefined = undefined;
   #owned: RowMaker<Row>;
   #reused: ReusedRows | undefined;
   /** Receives the values of the value log after `decodeWith`. */
-  #borrowed: LookupResult | undefined;
+  #borrowed: LookupResult | undefined = undefined;
   /** The error that ended the scan, which every later call throws again. It is wrapped because any value can be thrown. */
-  #failure: { readonly error: unknown } | undefined;
+  #failure: { readonly error: unknown } | undefined = undefined;
   /** Rows that may still be handed out. */
   #left: number;
-  #isStarted: boolean;
+  #isStarted = false;
   /** The encoded key of the last seek, or undefined to start at the first row of the range. */
-  #target: Uint8Array | undefined;
-  #isClosed: boolean;
+  #target: Uint8Array | undefined = undefined;
+  #isClosed = false;
 
   /**
    * Created by `Db.scan()` and `Transaction.scan()`. `cursor` yields one entry per key, and `hold` pins its sources. `reused` is
@@ -100,13 +100,7 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
     this.#owned = new OwnedRows(memory);
     this.#reused = reused;
     this.#reads = reads;
-    this.#steps = undefined;
-    this.#borrowed = undefined;
-    this.#failure = undefined;
     this.#left = plan.limit;
-    this.#isStarted = false;
-    this.#target = undefined;
-    this.#isClosed = false;
   }
 
   /**

@@ -70,19 +70,12 @@ export interface History {
 
 /** The open snapshots of a database. */
 export class SnapshotRegistry {
-  readonly #open: Set<Snapshot>;
-  #history: History | undefined;
+  readonly #open = new Set<Snapshot>();
+  #history: History | undefined = undefined;
   /** Called when the safe point changes. */
-  onHistory: () => void;
+  onHistory: () => void = () => undefined;
   /** Returns the snapshots that readers in other threads hold. */
-  pinnedElsewhere: (() => readonly Pick<Snapshot, 'seq' | 'createdMs'>[]) | undefined;
-
-  constructor() {
-    this.#open = new Set();
-    this.#history = undefined;
-    this.onHistory = () => undefined;
-    this.pinnedElsewhere = undefined;
-  }
+  pinnedElsewhere: (() => readonly Pick<Snapshot, 'seq' | 'createdMs'>[]) | undefined = undefined;
 
   /** The safe point. If it is undefined, managed versions are kept forever, and expiry follows the local clock. */
   get history(): History | undefined {

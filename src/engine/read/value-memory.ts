@@ -26,11 +26,11 @@ export const ROW_BALLAST_WORDS = BALLAST_WORDS / 2;
 
 export class ValueMemory {
   /** The latest ballast array. It is never read. */
-  ballast: undefined[];
+  ballast: undefined[] = [];
   /** A buffer that one scan with `reuse: true` has left for the next (reused-row.ts). */
-  spare: Uint8Array | undefined;
+  spare: Uint8Array | undefined = undefined;
   /** Bytes handed out since the last ballast. */
-  #bytes: number;
+  #bytes = 0;
   readonly #ballastWords: number;
   readonly #largeBallastWords: number;
 
@@ -38,9 +38,6 @@ export class ValueMemory {
   constructor(ballastWords?: number) {
     this.#ballastWords = ballastWords ?? BALLAST_WORDS;
     this.#largeBallastWords = ballastWords ?? LARGE_BALLAST_WORDS;
-    this.#bytes = 0;
-    this.ballast = [];
-    this.spare = undefined;
   }
 
   /** A copy of a byte range, owned by the receiver. */

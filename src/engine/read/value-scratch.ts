@@ -11,13 +11,12 @@ const BYTES_MAX = 256 * KIB;
 const SHORT_BYTES_MAX = 200;
 
 export class ValueScratch {
-  #bytes: Uint8Array;
+  #bytes: Uint8Array = new Uint8Array(0);
   #view: DataView;
   /** The array that `arrayOf` returned last. It serves again for a value of the same length. */
   #array: Uint8Array;
 
   constructor() {
-    this.#bytes = new Uint8Array(0);
     this.#view = viewOf(this.#bytes);
     this.#array = this.#bytes;
   }

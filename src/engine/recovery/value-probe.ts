@@ -27,27 +27,21 @@ export class ValueProbe {
   readonly #fs: Fs;
   readonly #workdir: string;
   readonly #version: Pick<Version, 'valueLog'>;
-  #fileNumber: number;
+  #fileNumber = 0;
   /** The verdict for every pointer into the current segment if that segment cannot be opened. */
-  #verdict: ValueVerdict;
-  #segment: ValueLogFile | undefined;
+  #verdict: ValueVerdict = 'wrong';
+  #segment: ValueLogFile | undefined = undefined;
   /** Bytes [#windowStart, #windowStart + #windowLength) of the segment. */
-  #window: Uint8Array;
+  #window: Uint8Array = new Uint8Array(0);
   #windowView: DataView;
-  #windowStart: number;
-  #windowLength: number;
+  #windowStart = 0;
+  #windowLength = 0;
 
   constructor(fs: Fs, workdir: string, version: Pick<Version, 'valueLog'>) {
     this.#fs = fs;
     this.#workdir = workdir;
     this.#version = version;
-    this.#fileNumber = 0;
-    this.#verdict = 'wrong';
-    this.#segment = undefined;
-    this.#window = new Uint8Array(0);
     this.#windowView = viewOf(this.#window);
-    this.#windowStart = 0;
-    this.#windowLength = 0;
   }
 
   /** Checks the pointer of the entry at `at`. @throws IoError, because a failed read does not show whether the value was lost */

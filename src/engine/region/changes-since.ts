@@ -60,8 +60,8 @@ export function compareChanges(a: RowChange, b: RowChange): number {
 export class ChangesSince {
   readonly #host: () => ChangesHost;
   readonly #plan: ChangesPlan;
-  #changes: RowChange[];
-  #bytes: number;
+  #changes: RowChange[] = [];
+  #bytes = 0;
   #next: Uint8Array;
   /** All changes up to this version are among the result. */
   upTo: number;
@@ -72,8 +72,6 @@ export class ChangesSince {
   constructor(host: () => ChangesHost, plan: ChangesPlan) {
     this.#host = host;
     this.#plan = plan;
-    this.#changes = [];
-    this.#bytes = 0;
     this.#next = plan.range.lower;
     this.upTo = plan.upTo;
   }

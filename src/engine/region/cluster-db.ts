@@ -58,8 +58,8 @@ export class ClusterDb {
   readonly #core: Core;
   readonly #snapshots: SnapshotRegistry;
   /** Cancel flags of exports. */
-  readonly #exports: Set<Int32Array>;
-  readonly #sizes: RangeSizes;
+  readonly #exports = new Set<Int32Array>();
+  readonly #sizes = new RangeSizes();
   readonly #checkInput: SharedInput;
   readonly #stampInput: SharedInput;
 
@@ -71,8 +71,6 @@ export class ClusterDb {
     this.diskReads = core.tree.reads;
     this.#core = core;
     this.#snapshots = core.snapshots;
-    this.#exports = new Set();
-    this.#sizes = new RangeSizes();
     this.#checkInput = new SharedInput(core.env.clock);
     this.#stampInput = new SharedInput(core.env.clock);
   }

@@ -37,11 +37,10 @@ export interface UserRange {
 
 export class LostRanges {
   readonly #db: RowStore;
-  #all: readonly LostRange[];
+  #all: readonly LostRange[] = [];
 
   constructor(db: RowStore) {
     this.#db = db;
-    this.#all = [];
   }
 
   /** The array is replaced at each change. */

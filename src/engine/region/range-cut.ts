@@ -55,8 +55,8 @@ export class RangeCutter {
   readonly #ranges: readonly KeyRange[];
   /** The tables that overlap the ranges, by level. */
   readonly #inputs: readonly (readonly CompactionJobInput[])[];
-  #claims: readonly number[];
-  #made: RangeCut;
+  #claims: readonly number[] = [];
+  #made: RangeCut = { removeTables: [], addTables: [], discard: [] };
 
   /** Claims the overlapping tables. No running compaction may be using any of them. */
   constructor(parts: RangeCutParts, ranges: readonly KeyRange[]) {
@@ -68,8 +68,6 @@ export class RangeCutter {
         .filter((meta) => ranges.some((range) => rangesMeet(meta, range)))
         .map((meta) => ({ level, meta, path: tree.tablePath(meta.fileNumber) })),
     );
-    this.#claims = [];
-    this.#made = { removeTables: [], addTables: [], discard: [] };
     this.claim();
   }
 

@@ -16,12 +16,11 @@ export class RegionExport {
   readonly #host: RegionExportHost;
   /** The ranges that remain, in the groups of `groupsOf`. */
   readonly #groups: (readonly KeyRange[])[];
-  #isOpen: boolean;
+  #isOpen = true;
 
   constructor(host: RegionExportHost, groups: readonly (readonly KeyRange[])[]) {
     this.#host = host;
     this.#groups = [...groups];
-    this.#isOpen = true;
   }
 
   /** True if another part remains to be built. */

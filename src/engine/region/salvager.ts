@@ -76,21 +76,16 @@ export interface SalvageListener {
 
 export class Salvager {
   /** Without a listener, only a salvage that loses nothing takes effect. */
-  listener: SalvageListener | undefined;
+  listener: SalvageListener | undefined = undefined;
   readonly #db: DbWithSystemRows;
-  readonly #files: Map<number, QuarantinedFile>;
-  readonly #timers: Map<QuarantinedFile, Timer>;
+  readonly #files = new Map<number, QuarantinedFile>();
+  readonly #timers = new Map<QuarantinedFile, Timer>();
   /** Resolves when the last salvage that was requested has ended. */
-  #last: Promise<void>;
-  #isClosed: boolean;
+  #last: Promise<void> = Promise.resolve();
+  #isClosed = false;
 
   constructor(db: DbWithSystemRows) {
-    this.listener = undefined;
     this.#db = db;
-    this.#files = new Map();
-    this.#timers = new Map();
-    this.#last = Promise.resolve();
-    this.#isClosed = false;
   }
 
   get files(): ReadonlyMap<number, QuarantinedFile> {

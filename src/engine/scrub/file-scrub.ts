@@ -38,14 +38,13 @@ export class FileScrub {
   readonly #core: Core;
   readonly #db: ScrubbedDb;
   readonly #isQuarantined: (fileNumber: number) => boolean;
-  readonly #cancel: Int32Array<SharedArrayBuffer>;
+  readonly #cancel = new Int32Array<SharedArrayBuffer>(new SharedArrayBuffer(4));
 
   /** The scrub skips the files in quarantine, whose corruption is known already. */
   constructor(db: ScrubbedDb, core: Core, isQuarantined: (fileNumber: number) => boolean) {
     this.#isQuarantined = isQuarantined;
     this.#core = core;
     this.#db = db;
-    this.#cancel = new Int32Array(new SharedArrayBuffer(4));
   }
 
   /** The manifest, the WAL segments, the tables and the value-log segments that are live now. */

@@ -28,39 +28,31 @@ export interface FollowerOptions {
 export class StateFollower {
   readonly blockCache: BlockCache;
   /** The epoch of `state`, or 0 before the first state is installed. */
-  epoch: number;
+  epoch = 0;
   /** Called when a message arrives between reads. */
-  onReceived: () => void;
+  onReceived: () => void = () => undefined;
   readonly #env: Env;
   readonly #handle: DbHandle;
   readonly #options: FollowerOptions;
   readonly #control: ReadControl;
   readonly #frugal: FrugalFs;
-  readonly #manifest: FixedManifest;
+  readonly #manifest = new FixedManifest(NO_MANIFEST, EMPTY_VERSION);
   /** Created with the first state. */
-  #tree: Tree | undefined;
-  #state: ReadState | undefined;
-  #metas: Map<number, TableMeta>;
+  #tree: Tree | undefined = undefined;
+  #state: ReadState | undefined = undefined;
+  #metas = new Map<number, TableMeta>();
   /** The attached memtables by WAL segment number. */
-  #memtables: Map<number, LoggedMemtable>;
+  #memtables = new Map<number, LoggedMemtable>();
   /** The newest state that has been received but not installed yet. */
-  #next: StateMessage | undefined;
+  #next: StateMessage | undefined = undefined;
 
   constructor(env: Env, handle: DbHandle, options: FollowerOptions, control: ReadControl) {
     this.blockCache = new BlockCache(options.cacheBytes, env.memory);
-    this.epoch = 0;
-    this.onReceived = () => undefined;
     this.#env = env;
     this.#handle = handle;
     this.#options = options;
     this.#control = control;
     this.#frugal = new FrugalFs(env.fs, { claim: (wanted) => this.#claimFiles(wanted) });
-    this.#manifest = new FixedManifest(NO_MANIFEST, EMPTY_VERSION);
-    this.#tree = undefined;
-    this.#state = undefined;
-    this.#metas = new Map();
-    this.#memtables = new Map();
-    this.#next = undefined;
   }
 
   /** The current state. Requires that `takeOver` has installed one. */

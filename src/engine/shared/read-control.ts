@@ -47,15 +47,13 @@ export class ReadControl implements IndexGuard {
   readonly #words: Int32Array;
   readonly #isWriterAlive: () => boolean;
   /** The offset of this reader's slot. */
-  #own: number;
+  #own: number = NO_READER;
   /** A scratch value for validating reads. */
-  readonly #later: ReadPoint;
+  readonly #later: ReadPoint = { seq: 0, writes: 0, clears: 0 };
 
   constructor(memory: SharedArrayBuffer, isWriterAlive: () => boolean) {
     this.#words = new Int32Array(memory, 0, WORDS);
     this.#isWriterAlive = isWriterAlive;
-    this.#own = NO_READER;
-    this.#later = { seq: 0, writes: 0, clears: 0 };
   }
 
   get epoch(): number {

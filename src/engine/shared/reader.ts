@@ -80,12 +80,11 @@ class EpochHold extends Hold {
 /** The snapshots of a reader. They are registered in shared memory, so that the writer keeps the versions that they see. */
 class PinnedSnapshots extends SnapshotRegistry {
   readonly #control: ReadControl;
-  readonly #places: Map<Snapshot, number>;
+  readonly #places = new Map<Snapshot, number>();
 
   constructor(control: ReadControl) {
     super();
     this.#control = control;
-    this.#places = new Map();
   }
 
   /** @throws BusyError */
@@ -116,18 +115,18 @@ export class Reader {
   readonly #follower: StateFollower;
   readonly #snapshots: PinnedSnapshots;
   readonly #points: PointReader;
-  readonly #key: KeyBuffer;
+  readonly #key = new KeyBuffer();
   /** Allocates the rows that scans return. All scans share it. */
-  readonly #rowMemory: ValueMemory;
-  readonly #holds: Set<EpochHold>;
+  readonly #rowMemory = new ValueMemory(ROW_BALLAST_WORDS);
+  readonly #holds = new Set<EpochHold>();
   /** The read point of the last call. The row cache is valid as of this point. */
-  #readPoint: ReadPoint;
-  #nextReadPoint: ReadPoint;
+  #readPoint: ReadPoint = { seq: 0, writes: 0, clears: 0 };
+  #nextReadPoint: ReadPoint = { seq: 0, writes: 0, clears: 0 };
   readonly #forget: (hash: number) => void;
-  #calls: number;
+  #calls = 0;
   /** The monotonic time at which the writer thread was last checked. */
   #aliveMs: number;
-  #isClosed: boolean;
+  #isClosed = false;
 
   /** Do not call this directly. Use `attach`. */
   constructor(
@@ -147,20 +146,13 @@ export class Reader {
     this.#points = new PointReader(follower.tree.valueLog, rows, undefined, () =>
       env.clock.nowMs(),
     );
-    this.#key = new KeyBuffer();
-    this.#rowMemory = new ValueMemory(ROW_BALLAST_WORDS);
-    this.#holds = new Set();
     const { l0Seeks } = follower.tree.current;
     l0Seeks.listener = (seeks: SeeksMessage): void => {
       l0Seeks.reset();
       channel.post(seeks);
     };
-    this.#readPoint = { seq: 0, writes: 0, clears: 0 };
-    this.#nextReadPoint = { seq: 0, writes: 0, clears: 0 };
     this.#forget = (hash) => rows.remove(hash);
-    this.#calls = 0;
     this.#aliveMs = env.clock.monotonicMs();
-    this.#isClosed = false;
     follower.onReceived = () => this.#refresh();
   }
 

@@ -30,15 +30,15 @@ export class SharedReads {
   readonly #core: Core;
   readonly #queue: WriteQueue;
   readonly #state: () => ReadState | undefined;
-  readonly #control: WriteControl;
+  readonly #control = new WriteControl();
   readonly #channel: ThreadChannel;
   /** The retained states that readers may be using, oldest first. The last is the current one. Empty if there are no readers. */
-  readonly #posted: { readonly epoch: number; readonly state: ReadState }[];
-  #epoch: number;
+  readonly #posted: { readonly epoch: number; readonly state: ReadState }[] = [];
+  #epoch = 0;
   /** The tables and memtables that readers already know, by file number and by WAL segment number. */
-  #tables: Set<number>;
-  #memtables: Set<number>;
-  #timer: Timer | undefined;
+  #tables = new Set<number>();
+  #memtables = new Set<number>();
+  #timer: Timer | undefined = undefined;
 
   /** `state` gives undefined once the database is closed. @throws NokvError NOKV_INVALID where there are no threads */
   constructor(core: Core, queue: WriteQueue, state: () => ReadState | undefined) {
@@ -50,13 +50,7 @@ export class SharedReads {
     this.#core = core;
     this.#queue = queue;
     this.#state = state;
-    this.#control = new WriteControl();
     this.#channel = env.threads.join(channel, (message) => this.#onMessage(message));
-    this.#posted = [];
-    this.#epoch = 0;
-    this.#tables = new Set();
-    this.#memtables = new Set();
-    this.#timer = undefined;
     this.handle = {
       nokv: SHARED_FORMAT,
       workdir,

@@ -35,17 +35,14 @@ export interface Pin {
 }
 
 export class WriteControl {
-  readonly memory: SharedArrayBuffer;
+  readonly memory = new SharedArrayBuffer(4 * WORDS);
   readonly #words: Int32Array;
   /** The hashes added since the last `show`, and whether all cached rows have become stale since then. */
-  #noted: number;
-  #isAllStale: boolean;
+  #noted = 0;
+  #isAllStale = false;
 
   constructor() {
-    this.memory = new SharedArrayBuffer(4 * WORDS);
     this.#words = new Int32Array(this.memory, 0, WORDS);
-    this.#noted = 0;
-    this.#isAllStale = false;
   }
 
   /** Publishes the epoch that readers must use from now on. The message with that state must already have been posted. */

@@ -24,34 +24,24 @@ const TAIL_BYTES_MIN = 64;
 export class BlockBuilder {
   /** Output; bytes[0, start) are sealed, bytes[start, at) the current block. Replaced when it grows. */
   bytes: Uint8Array;
-  start: number;
-  at: number;
+  start = 0;
+  at = 0;
   /** Entries in the current block. */
-  entries: number;
+  entries = 0;
   /** The last key added, of this block or the one before: lastKey[0, lastKeyLength). */
-  lastKey: Uint8Array;
-  lastKeyLength: number;
+  lastKey: Uint8Array = new Uint8Array(256);
+  lastKeyLength = 0;
   /** Entries of the current block: keys[0, keysAt). */
-  #keys: Uint8Array;
-  #keysAt: number;
+  #keys: Uint8Array = new Uint8Array(1024);
+  #keysAt = 0;
   /** Per restart point: offset of its entry among the entries, offset of its value. */
-  #restarts: Uint32Array;
-  #restartCount: number;
-  #sinceRestart: number;
+  #restarts: Uint32Array = new Uint32Array(64);
+  #restartCount = 0;
+  #sinceRestart = 0;
 
   /** `bytes`: where blocks are built, any content. */
   constructor(bytes: Uint8Array) {
     this.bytes = bytes;
-    this.start = 0;
-    this.at = 0;
-    this.entries = 0;
-    this.lastKey = new Uint8Array(256);
-    this.lastKeyLength = 0;
-    this.#keys = new Uint8Array(1024);
-    this.#keysAt = 0;
-    this.#restarts = new Uint32Array(64);
-    this.#restartCount = 0;
-    this.#sinceRestart = 0;
   }
 
   /** Length of the common prefix of a key and the last key. */

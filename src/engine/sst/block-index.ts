@@ -18,18 +18,14 @@ import { BLOCK_TRAILER_BYTES } from './format.js';
 /** Gathers the index while a table is written. */
 export class IndexBuilder {
   #bytes: Uint8Array;
-  #at: number;
-  #count: number;
-  #last: Uint8Array;
-  #lastLength: number;
+  #at = 0;
+  #count = 0;
+  #last: Uint8Array = new Uint8Array(64);
+  #lastLength = 0;
 
   /** The index is built in `buffer`, whose content is arbitrary. */
   constructor(buffer: Uint8Array = new Uint8Array(4096)) {
     this.#bytes = buffer;
-    this.#at = 0;
-    this.#count = 0;
-    this.#last = new Uint8Array(64);
-    this.#lastLength = 0;
   }
 
   get count(): number {

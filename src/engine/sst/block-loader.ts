@@ -21,28 +21,23 @@ const EMPTY: Uint8Array = new Uint8Array(0);
 
 export class BlockLoader {
   /** The payload of the current block is bytes[start, start + length). It is borrowed until the next operation of the block cache. */
-  bytes: Uint8Array;
+  bytes: Uint8Array = EMPTY;
   /** A view of all of `bytes`, if the block is cached. */
-  view: DataView | undefined;
-  start: number;
-  length: number;
+  view: DataView | undefined = undefined;
+  start = 0;
+  length = 0;
   readonly #file: TableFile;
   readonly #cache: BlockCache;
   readonly #owner: BlockOwner;
   readonly #isCompressed: boolean;
   /** 1 for each extent that has been read. An extent is read only once, so a crowded cache cannot multiply the disk reads. */
-  #touched: Uint8Array;
+  #touched: Uint8Array = EMPTY;
 
   constructor(file: TableFile, footer: Footer, cache: BlockCache, owner: BlockOwner) {
-    this.bytes = EMPTY;
-    this.view = undefined;
-    this.start = 0;
-    this.length = 0;
     this.#file = file;
     this.#cache = cache;
     this.#owner = owner;
     this.#isCompressed = footer.codec !== CODEC_NONE;
-    this.#touched = EMPTY;
   }
 
   /** Makes a block current if it is cached, and returns false otherwise. */

@@ -11,15 +11,9 @@ const INDEX_BYTES_FIRST = 4 * KIB;
 const HASHES_FIRST = 1024;
 
 export class BuilderMemory {
-  #output: Uint8Array | undefined;
-  #index: Uint8Array | undefined;
-  #hashes: Uint32Array | undefined;
-
-  constructor() {
-    this.#output = undefined;
-    this.#index = undefined;
-    this.#hashes = undefined;
-  }
+  #output: Uint8Array | undefined = undefined;
+  #index: Uint8Array | undefined = undefined;
+  #hashes: Uint32Array | undefined = undefined;
 
   /** Returns the output buffer. Like the other buffers, it has arbitrary content and belongs to the caller until `give`. */
   takeOutput(): Uint8Array {

@@ -33,18 +33,14 @@ export interface ExternalFacts {
 /** Collects the facts of a table while it is written, and again when it is verified. */
 export class FactCounter {
   readonly #seqBase: number;
-  #maxOrdinarySeq: number;
-  #maxVersion: number;
-  #minOffset: number;
-  #maxOffset: number;
+  #maxOrdinarySeq = 0;
+  #maxVersion = 0;
+  #minOffset: number = Number.MAX_SAFE_INTEGER;
+  #maxOffset: number = Number.MIN_SAFE_INTEGER;
 
   /** `note` subtracts `seqBase` from sequence numbers to recover the stored numbers. */
   constructor(seqBase = 0) {
     this.#seqBase = seqBase;
-    this.#maxOrdinarySeq = 0;
-    this.#maxVersion = 0;
-    this.#minOffset = Number.MAX_SAFE_INTEGER;
-    this.#maxOffset = Number.MIN_SAFE_INTEGER;
   }
 
   /** An entry as a reader shows it. */

@@ -45,7 +45,7 @@ export function hashIndexBytes(entries: number): number {
 
 export class HashIndex {
   readonly #cache: BlockCache;
-  readonly #pages: BlockOwner;
+  readonly #pages = new BlockOwner(1, true);
   readonly #buckets: number;
   /** The bits of a word below the tag. */
   readonly #placeBits: number;
@@ -54,7 +54,6 @@ export class HashIndex {
   constructor(cache: BlockCache, entries: number, blockCount: number) {
     const pages = hashIndexBytes(entries) / PAGE_BYTES;
     this.#cache = cache;
-    this.#pages = new BlockOwner(1, true);
     this.#buckets = pages * PAGE_BUCKETS;
     this.#placeBits = RESTART_BITS + 32 - Math.clz32(blockCount);
     cache.attach(this.#pages, pages);

@@ -83,39 +83,39 @@ export class TableBuilder {
   readonly #blockBytes: number;
   readonly #bitsPerKey: number;
   readonly #identityLow: number;
-  readonly #checksumType: number;
+  readonly #checksumType: number = newChecksumType();
   /** undefined: none. */
   readonly #prefixRules: PrefixRules | undefined;
   readonly #memory: BuilderMemory;
   readonly #blocks: BlockBuilder;
   readonly #index: IndexBuilder;
-  readonly #tombstones: RangeTombstone[];
-  readonly #valueLog: Map<number, { fileNumber: number; bytes: number; count: number }>;
-  #valueLogSavedBytes: number;
-  readonly #backoff: CompressionBackoff;
-  #isLastBlockCompressed: boolean;
+  readonly #tombstones: RangeTombstone[] = [];
+  readonly #valueLog = new Map<number, { fileNumber: number; bytes: number; count: number }>();
+  #valueLogSavedBytes = 0;
+  readonly #backoff = new CompressionBackoff();
+  #isLastBlockCompressed = false;
   /** The codec for the footer. It stays CODEC_NONE until a block is compressed, so that readers can take their faster path. */
-  #usedCodec: number;
+  #usedCodec: number = CODEC_NONE;
   /** File offset of the output buffer's first byte. */
-  #written: number;
+  #written = 0;
   /** Stored size of a sealed block whose separator waits for the next key; 0 when none does. */
-  #pendingSize: number;
+  #pendingSize = 0;
   #hashes: Uint32Array;
-  #hashCount: number;
-  #scratch: Uint8Array;
-  #firstKey: Uint8Array;
-  #lastVersion: number;
-  #lastSeq: number;
-  #entries: number;
-  #deletes: number;
-  #minSeq: number;
-  #maxSeq: number;
-  #maxVersion: number;
-  #rawBytes: number;
-  #staleBytes: number;
-  #earliestExpiry: number;
-  readonly #forecast: ForecastBuilder;
-  #isFinished: boolean;
+  #hashCount = 0;
+  #scratch: Uint8Array = EMPTY;
+  #firstKey: Uint8Array = EMPTY;
+  #lastVersion = 0;
+  #lastSeq = 0;
+  #entries = 0;
+  #deletes = 0;
+  #minSeq: number = Number.MAX_SAFE_INTEGER;
+  #maxSeq = 0;
+  #maxVersion = 0;
+  #rawBytes = 0;
+  #staleBytes = 0;
+  #earliestExpiry: number = NO_EXPIRY;
+  readonly #forecast = new ForecastBuilder();
+  #isFinished = false;
 
   /** `file` is empty and open for writing; it stays open. */
   constructor(file: FsFile, options: TableBuilderOptions) {
@@ -124,35 +124,11 @@ export class TableBuilder {
     this.#blockBytes = options.blockBytes ?? BLOCK_BYTES_DEFAULT;
     this.#bitsPerKey = options.filterBitsPerKey ?? FILTER_BITS_PER_KEY_DEFAULT;
     this.#identityLow = identityLow(options.identity);
-    this.#checksumType = newChecksumType();
     this.#prefixRules = options.prefixRules?.isEmpty === false ? options.prefixRules : undefined;
     this.#memory = options.memory ?? new BuilderMemory();
     this.#blocks = new BlockBuilder(this.#memory.takeOutput());
     this.#index = new IndexBuilder(this.#memory.takeIndex());
-    this.#tombstones = [];
-    this.#valueLog = new Map();
-    this.#valueLogSavedBytes = 0;
-    this.#backoff = new CompressionBackoff();
-    this.#isLastBlockCompressed = false;
-    this.#usedCodec = CODEC_NONE;
-    this.#written = 0;
-    this.#pendingSize = 0;
     this.#hashes = this.#memory.takeHashes();
-    this.#hashCount = 0;
-    this.#scratch = EMPTY;
-    this.#firstKey = EMPTY;
-    this.#lastVersion = 0;
-    this.#lastSeq = 0;
-    this.#entries = 0;
-    this.#deletes = 0;
-    this.#minSeq = Number.MAX_SAFE_INTEGER;
-    this.#maxSeq = 0;
-    this.#maxVersion = 0;
-    this.#rawBytes = 0;
-    this.#staleBytes = 0;
-    this.#earliestExpiry = NO_EXPIRY;
-    this.#forecast = new ForecastBuilder();
-    this.#isFinished = false;
   }
 
   /** Entries added, range tombstones not counted. */

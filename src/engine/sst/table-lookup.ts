@@ -37,7 +37,7 @@ const RESIDENT_BLOCKS_MAX = 2 ** 22;
 
 export class TableLookup implements ResidencyCandidate {
   readonly residentBytes: number;
-  lookups: number;
+  lookups = 0;
   readonly #file: TableFile;
   readonly #cache: BlockCache;
   readonly #owner: BlockOwner;
@@ -46,7 +46,7 @@ export class TableLookup implements ResidencyCandidate {
   /** Added to every stored sequence number. It is 0 except in ingested tables. */
   readonly #seqBase: number;
   /** Present exactly while the table is resident. */
-  #hashIndex: HashIndex | undefined;
+  #hashIndex: HashIndex | undefined = undefined;
 
   constructor(
     file: TableFile,
@@ -56,14 +56,12 @@ export class TableLookup implements ResidencyCandidate {
     owner: BlockOwner,
   ) {
     this.residentBytes = residentBytesOf(meta, footer, cache);
-    this.lookups = 0;
     this.#file = file;
     this.#cache = cache;
     this.#owner = owner;
     this.#loader = new BlockLoader(file, footer, cache, owner);
     this.#entries = meta.entries;
     this.#seqBase = meta.seqBase ?? 0;
-    this.#hashIndex = undefined;
   }
 
   get isResident(): boolean {

@@ -82,7 +82,7 @@ class LoadedIndex implements HeldIndex {
   readonly bytes: number;
   readonly #memory: ArrayBuffer;
   readonly #lender: IndexBudget | undefined;
-  #holders: number;
+  #holders = 1;
 
   /** `memory` holds both, and comes from the lender if there is one. */
   constructor(
@@ -98,7 +98,6 @@ class LoadedIndex implements HeldIndex {
     this.bytes = memory.byteLength;
     this.#memory = memory;
     this.#lender = lender;
-    this.#holders = 1;
   }
 
   hold(): void {
@@ -125,9 +124,9 @@ export class TableReader {
   readonly meta: TableMeta;
   readonly path: string;
   /** Set at every use of the index, cleared by the index budget's clock. */
-  wasIndexUsed: boolean;
+  wasIndexUsed = false;
   /** Set and cleared by the index budget that counts this table. */
-  indexBudget: IndexBudget | undefined;
+  indexBudget: IndexBudget | undefined = undefined;
   readonly #file: TableFile;
   readonly #footer: Footer;
   readonly #cache: BlockCache;
@@ -136,10 +135,10 @@ export class TableReader {
   /** Added to every stored sequence number. It is 0 except in ingested tables. */
   readonly #seqBase: number;
   readonly #onDamagedFilter: TableReaderOptions['onDamagedFilter'];
-  #loaded: LoadedIndex | undefined;
-  #tombstones: readonly RangeTombstone[] | undefined;
-  #prefixRules: PrefixRules | undefined;
-  #isClosed: boolean;
+  #loaded: LoadedIndex | undefined = undefined;
+  #tombstones: readonly RangeTombstone[] | undefined = undefined;
+  #prefixRules: PrefixRules | undefined = undefined;
+  #isClosed = false;
 
   private constructor(
     file: FsFile,
@@ -150,8 +149,6 @@ export class TableReader {
   ) {
     this.meta = meta;
     this.path = file.path;
-    this.wasIndexUsed = false;
-    this.indexBudget = undefined;
     this.#file = new TableFile(file, footer, options.codecs ?? []);
     this.#footer = footer;
     this.#cache = cache;
@@ -159,10 +156,6 @@ export class TableReader {
     this.#lookup = new TableLookup(this.#file, footer, meta, cache, this.#owner);
     this.#seqBase = meta.seqBase ?? 0;
     this.#onDamagedFilter = options.onDamagedFilter;
-    this.#loaded = undefined;
-    this.#tombstones = undefined;
-    this.#prefixRules = undefined;
-    this.#isClosed = false;
   }
 
   /**

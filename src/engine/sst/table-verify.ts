@@ -61,17 +61,17 @@ class TableCheck {
   readonly #meta: TableMeta;
   readonly #buffers: BufferPool;
   readonly #cursor: CheckCursor;
-  readonly damage: CorruptionError[];
+  readonly damage: CorruptionError[] = [];
   /** For an external table, recomputes the facts so that they can be compared with its properties. */
   readonly #facts: FactCounter | undefined;
-  #external: ExternalFacts | undefined;
-  #filter: Uint8Array | undefined;
-  #prefixRules: PrefixRules;
-  #lastKey: Uint8Array;
-  #lastVersion: number;
-  #lastSeq: number;
-  #entries: number;
-  #deletes: number;
+  #external: ExternalFacts | undefined = undefined;
+  #filter: Uint8Array | undefined = undefined;
+  #prefixRules: PrefixRules = NO_PREFIX_RULES;
+  #lastKey: Uint8Array = new Uint8Array(0);
+  #lastVersion = 0;
+  #lastSeq = 0;
+  #entries = 0;
+  #deletes = 0;
 
   constructor(file: TableFile, footer: Footer, meta: TableMeta, buffers: BufferPool) {
     this.#file = file;
@@ -80,15 +80,6 @@ class TableCheck {
     this.#buffers = buffers;
     this.#cursor = new CheckCursor(file, meta.seqBase ?? 0);
     this.#facts = footer.isExternal ? new FactCounter(meta.seqBase ?? 0) : undefined;
-    this.damage = [];
-    this.#external = undefined;
-    this.#filter = undefined;
-    this.#prefixRules = NO_PREFIX_RULES;
-    this.#lastKey = new Uint8Array(0);
-    this.#lastVersion = 0;
-    this.#lastSeq = 0;
-    this.#entries = 0;
-    this.#deletes = 0;
   }
 
   run(onProgress: VerifyProgress): void {

@@ -20,13 +20,8 @@ interface Piece extends KeySpan {
 
 export class NewestRanges {
   /** The number of ranges added. */
-  count: number;
-  #pieces: Piece[];
-
-  constructor() {
-    this.count = 0;
-    this.#pieces = [];
-  }
+  count = 0;
+  #pieces: Piece[] = [];
 
   /** Adds a non-empty range. Its sequence number must not be lower than that of any earlier range. */
   add(range: RangeWrite): void {

@@ -111,31 +111,28 @@ const BEGIN_NAMES = new Set([
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 
 export class Oracle implements TransactionHost {
-  readonly counters: TransactionCounters;
+  readonly counters: TransactionCounters = {
+    started: 0,
+    committed: 0,
+    conflicts: 0,
+    rolledBack: 0,
+    failed: 0,
+    expired: 0,
+  };
   /** The lines in which managed transactions wait for hot keys. */
   readonly lines: WaitLines;
   readonly #host: OracleHost;
   /** The transactions that have not ended, oldest first, with their timeout timers. */
-  readonly #open: Map<Transaction, Timer | undefined>;
+  readonly #open = new Map<Transaction, Timer | undefined>();
   /** The transactions that will be validated, oldest first. Their snapshots are therefore in ascending order. */
-  readonly #watching: Set<Transaction>;
+  readonly #watching = new Set<Transaction>();
   readonly #recent: RecentWrites;
   /** The reservations that have been requested and not released, each with the queue that enforces it. */
   readonly #reserved = new Map<Reservation, CommitQueue>();
 
   constructor(host: OracleHost) {
-    this.counters = {
-      started: 0,
-      committed: 0,
-      conflicts: 0,
-      rolledBack: 0,
-      failed: 0,
-      expired: 0,
-    };
     this.lines = new WaitLines(host.env.clock);
     this.#host = host;
-    this.#open = new Map();
-    this.#watching = new Set();
     this.#recent = new RecentWrites(host.options.transactionHistoryBytes);
   }
 

@@ -36,22 +36,17 @@ export class ReadSet {
   readonly #readsMax: number;
   readonly #bytesMax: number;
   /** Maps each encoded key, as a latin-1 string, to its hash. */
-  readonly #points: Map<string, number>;
-  #spans: ReadSpan[];
-  #pointBytes: number;
-  #spanBytes: number;
+  readonly #points = new Map<string, number>();
+  #spans: ReadSpan[] = [];
+  #pointBytes = 0;
+  #spanBytes = 0;
   /** The number of ranges at which they are merged next. */
-  #joinAt: number;
+  #joinAt: number = JOIN_AT_MIN;
 
   /** Only tests override the limits. */
   constructor(readsMax = READS_MAX, bytesMax = READ_BYTES_MAX) {
     this.#readsMax = readsMax;
     this.#bytesMax = bytesMax;
-    this.#points = new Map();
-    this.#spans = [];
-    this.#pointBytes = 0;
-    this.#spanBytes = 0;
-    this.#joinAt = JOIN_AT_MIN;
   }
 
   get count(): number {

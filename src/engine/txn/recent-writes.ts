@@ -48,35 +48,29 @@ export interface RecentWrite {
 
 class Segment {
   readonly rows: number;
-  count: number;
+  count = 0;
   /** Highest sequence number in here. */
-  maxSeq: number;
-  readonly ranges: RangeWrite[];
-  #rangeBytes: number;
+  maxSeq = 0;
+  readonly ranges: RangeWrite[] = [];
+  #rangeBytes = 0;
   /** An index of the first `#newest.count` entries of `ranges`, which `rangeOf` extends lazily. */
-  readonly #newest: NewestRanges;
+  readonly #newest = new NewestRanges();
   readonly seqs: Float64Array;
   readonly starts: Uint32Array;
   readonly lengths: Uint32Array;
   readonly hashes: Uint32Array;
   bytes: Uint8Array;
-  #used: number;
+  #used = 0;
   /** The hash table. A slot holds row + 1, or 0 if it is free. Its size is twice the number of rows, a power of two. */
   readonly #table: Uint32Array;
 
   constructor(rows: number) {
     this.rows = rows;
-    this.count = 0;
-    this.maxSeq = 0;
-    this.ranges = [];
-    this.#rangeBytes = 0;
-    this.#newest = new NewestRanges();
     this.seqs = new Float64Array(rows);
     this.starts = new Uint32Array(rows);
     this.lengths = new Uint32Array(rows);
     this.hashes = new Uint32Array(rows);
     this.bytes = new Uint8Array(KEY_BYTES_GUESS * rows);
-    this.#used = 0;
     this.#table = new Uint32Array(2 * rows);
   }
 
@@ -184,22 +178,19 @@ class Segment {
 
 export class RecentWrites {
   /** Writes up to this sequence number have been evicted, although an open transaction may need them. */
-  floor: number;
+  floor = 0;
   readonly #bytesMax: number;
   /** The rows of the largest segment, which takes at most an eighth of the memory limit. */
   readonly #rowsMax: number;
   /** Oldest first; the last one takes the writes. Never empty. */
-  #segments: Segment[];
+  #segments: Segment[] = [new Segment(SEGMENT_ROWS_MIN)];
   /** The memory of all segments except the last. */
-  #sealedBytes: number;
+  #sealedBytes = 0;
 
   /** `bytesMax`: memory above which the oldest part is dropped. */
   constructor(bytesMax: number) {
-    this.floor = 0;
     this.#bytesMax = bytesMax;
     this.#rowsMax = rowsMaxOf(bytesMax);
-    this.#segments = [new Segment(SEGMENT_ROWS_MIN)];
-    this.#sealedBytes = 0;
   }
 
   /** Records the entry at offset `at` of a memtable's arena. Its sequence number must be above all recorded ones. */

@@ -138,11 +138,11 @@ export class Transaction {
   readonly snapshot: Snapshot;
   readonly settings: TransactionSettings;
   /** For the oracle. */
-  readonly writes: WriteSet;
+  readonly writes = new WriteSet();
   /** For the oracle; undefined when reads are not validated. */
   readonly reads: ReadSet | undefined;
   /** Set by the retry loop, which will await `conclude`, so a failed commit must not cause an unhandled rejection. @internal */
-  ticket: Ticket | undefined;
+  ticket: Ticket | undefined = undefined;
   /** Shared by all attempts of a managed transaction. Undefined for any other transaction. @internal */
   reservation: Reservation | undefined = undefined;
   /** The ranges of a managed transaction's first scans, at every isolation level. @internal */
@@ -152,15 +152,15 @@ export class Transaction {
   readonly #versionMax: number;
   /** Undefined if the transaction is read-only. */
   readonly #expiringReads: ExpiringReads | undefined;
-  readonly #holds: Set<Hold>;
-  readonly #onCommit: ((seq: number) => void)[];
-  readonly #onRollback: ((reason: RollbackReason) => void)[];
-  #state: 'open' | 'committing' | TransactionEnd;
-  #commitSeq: number;
+  readonly #holds = new Set<Hold>();
+  readonly #onCommit: ((seq: number) => void)[] = [];
+  readonly #onRollback: ((reason: RollbackReason) => void)[] = [];
+  #state: 'open' | 'committing' | TransactionEnd = 'open';
+  #commitSeq = 0;
   /** The promise of the commit. Undefined until `commit` is called. */
-  #outcome: Promise<void> | undefined;
+  #outcome: Promise<void> | undefined = undefined;
   /** What the commit rejected with. */
-  #failure: unknown;
+  #failure: unknown = undefined;
 
   /** Made by `Db.begin()`. Owns the snapshot. */
   constructor(
@@ -171,7 +171,6 @@ export class Transaction {
   ) {
     this.snapshot = snapshot;
     this.settings = settings;
-    this.writes = new WriteSet();
     const isValidated =
       settings.isolation === 'serializable' && settings.detectsConflicts && !settings.isReadOnly;
     this.reads = isValidated ? new ReadSet() : undefined;
@@ -179,14 +178,6 @@ export class Transaction {
     this.#host = host;
     this.#versionMax = settings.readVersion ?? Number.MAX_SAFE_INTEGER;
     this.#expiringReads = settings.isReadOnly ? undefined : new ExpiringReads();
-    this.#holds = new Set();
-    this.#onCommit = [];
-    this.#onRollback = [];
-    this.#state = 'open';
-    this.#commitSeq = 0;
-    this.#outcome = undefined;
-    this.#failure = undefined;
-    this.ticket = undefined;
   }
 
   get isOpen(): boolean {

@@ -50,17 +50,17 @@ export interface TxnCursorOptions {
 }
 
 export class TxnCursor implements EntryCursor {
-  valid: boolean;
-  keyBytes: Uint8Array;
-  keyStart: number;
-  keyLength: number;
-  version: number;
-  seq: number;
-  kind: number;
-  expiresAt: number;
-  valueBytes: Uint8Array;
-  valueStart: number;
-  valueLength: number;
+  valid = false;
+  keyBytes: Uint8Array = EMPTY;
+  keyStart = 0;
+  keyLength = 0;
+  version = 0;
+  seq = 0;
+  kind = 0;
+  expiresAt: number = NO_EXPIRY;
+  valueBytes: Uint8Array = EMPTY;
+  valueStart = 0;
+  valueLength = 0;
 
   readonly #rows: EntryCursor;
   readonly #options: TxnCursorOptions;
@@ -69,36 +69,20 @@ export class TxnCursor implements EntryCursor {
   readonly #from: number;
   readonly #to: number;
   /** The own write that is next in the direction of the last move. */
-  #at: number;
-  #isForward: boolean;
+  #at = 0;
+  #isForward = true;
   /** #isOwn: the current entry is an own write. #isOver: the row cursor is at the same key, so the write shadows its row. */
-  #isOwn: boolean;
-  #isOver: boolean;
-  #span: ReadSpan | undefined;
+  #isOwn = false;
+  #isOver = false;
+  #span: ReadSpan | undefined = undefined;
 
   constructor(rows: EntryCursor, options: TxnCursorOptions) {
-    this.valid = false;
-    this.keyBytes = EMPTY;
-    this.keyStart = 0;
-    this.keyLength = 0;
-    this.version = 0;
-    this.seq = 0;
-    this.kind = 0;
-    this.expiresAt = NO_EXPIRY;
-    this.valueBytes = EMPTY;
-    this.valueStart = 0;
-    this.valueLength = 0;
     const { own, lower, upper } = options;
     this.#rows = rows;
     this.#options = options;
     this.#own = own;
     this.#from = lowerBound(own, keyText(lower, 0, lower.length));
     this.#to = Math.max(this.#from, lowerBound(own, keyText(upper, 0, upper.length)));
-    this.#at = 0;
-    this.#isForward = true;
-    this.#isOwn = false;
-    this.#isOver = false;
-    this.#span = undefined;
   }
 
   seek(key: Uint8Array, start: number, length: number): void {

@@ -90,39 +90,28 @@ export class WriteSet {
   #readUpdates: Set<string> | undefined = undefined;
   readonly #entriesMax: number;
   readonly #bytesMax: number;
-  readonly #points: Map<string, PendingWrite>;
+  readonly #points = new Map<string, PendingWrite>();
   /** The deleted ranges as a merged set, for reads. */
-  #deleted: KeySpan[];
+  #deleted: KeySpan[] = [];
   /** True if #deleted has been handed out, so the next change must copy it. */
-  #isDeletedShared: boolean;
+  #isDeletedShared = false;
   /** The range deletes as they were requested, in order. */
-  readonly #ranges: RangeDelete[];
-  #sorted: PendingWrite[] | undefined;
+  readonly #ranges: RangeDelete[] = [];
+  #sorted: PendingWrite[] | undefined = undefined;
   /** True if #sorted has been handed out, so the next change must copy it. */
-  #isSortedShared: boolean;
+  #isSortedShared = false;
   /** The memory of the writes, without the undo log. */
-  #bytes: number;
+  #bytes = 0;
   /** The undo log since the first savepoint, empty if there is none. It has only the first change of a key after each savepoint. */
-  readonly #undo: Undo[];
-  #undoBytes: number;
-  readonly #marks: Mark[];
-  #savepoints: number;
+  readonly #undo: Undo[] = [];
+  #undoBytes = 0;
+  readonly #marks: Mark[] = [];
+  #savepoints = 0;
 
   /** The default limits are those of a batch; this set counts more bytes than the batch will need. Only tests override them. */
   constructor(entriesMax = BATCH_ENTRIES_MAX, bytesMax = BATCH_BYTES_MAX) {
     this.#entriesMax = entriesMax;
     this.#bytesMax = bytesMax;
-    this.#points = new Map();
-    this.#deleted = [];
-    this.#isDeletedShared = false;
-    this.#ranges = [];
-    this.#sorted = undefined;
-    this.#isSortedShared = false;
-    this.#bytes = 0;
-    this.#undo = [];
-    this.#undoBytes = 0;
-    this.#marks = [];
-    this.#savepoints = 0;
   }
 
   /** The number of operations that the commit's batch will have. */

@@ -29,25 +29,21 @@ export interface ActiveValueLogHost {
 
 export class ActiveValueLog {
   /** Segments created since the opening. */
-  segmentsStarted: number;
+  segmentsStarted = 0;
   /** Called after any failed sync. The content on disk is then unknown. */
-  onSyncFailure: (error: unknown) => void;
+  onSyncFailure: (error: unknown) => void = () => undefined;
   readonly #host: ActiveValueLogHost;
   readonly #fileBytesMax: number;
   /** The size at which a segment is full: #fileBytesMax, or less when disk space is low. */
   #fullBytes: number;
-  #writer: ValueLogWriter | undefined;
+  #writer: ValueLogWriter | undefined = undefined;
   /** Sealed segments with records that are not durable. */
-  readonly #unsynced: ValueLogWriter[];
+  readonly #unsynced: ValueLogWriter[] = [];
 
   constructor(host: ActiveValueLogHost, fileBytesMax: number) {
-    this.segmentsStarted = 0;
-    this.onSyncFailure = () => undefined;
     this.#host = host;
     this.#fileBytesMax = fileBytesMax;
     this.#fullBytes = fileBytesMax;
-    this.#writer = undefined;
-    this.#unsynced = [];
   }
 
   /** The active segment; created when there is none. @throws IoError */

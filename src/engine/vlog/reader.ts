@@ -74,26 +74,19 @@ const HEAD_BYTES = KIB;
 /** All segments a database may be asked for, by file number; opened at the first read. */
 export class ValueLogReader {
   readonly #open: (fileNumber: number) => ValueLogFile;
-  readonly #files: Map<number, ValueLogFile>;
-  readonly #memory: ValueMemory;
-  readonly #found: LookupResult;
-  #scratch: Uint8Array;
+  readonly #files = new Map<number, ValueLogFile>();
+  readonly #memory = new ValueMemory();
+  readonly #found = new LookupResult();
+  #scratch: Uint8Array = new Uint8Array(0);
   /** Holds the last compressed value that was borrowed. It is allocated for the first one. */
-  #restored: Uint8Array | undefined;
+  #restored: Uint8Array | undefined = undefined;
   /** Values read so far and their bytes, for stats. */
-  reads: number;
-  readBytes: number;
+  reads = 0;
+  readBytes = 0;
 
   /** `open` finds and opens a segment; it throws CorruptionError when the manifest does not know it. */
   constructor(open: (fileNumber: number) => ValueLogFile) {
     this.#open = open;
-    this.#files = new Map();
-    this.#memory = new ValueMemory();
-    this.#found = new LookupResult();
-    this.#scratch = new Uint8Array(0);
-    this.#restored = undefined;
-    this.reads = 0;
-    this.readBytes = 0;
   }
 
   /**

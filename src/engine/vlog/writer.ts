@@ -43,46 +43,34 @@ export class ValueLogWriter {
   readonly header: ValueLogHeader;
   readonly file: FsFile;
   /** End of the last appended record, buffered ones included. */
-  bytes: number;
-  flushedBytes: number;
+  bytes: number = VALUE_LOG_HEADER_BYTES;
+  flushedBytes: number = VALUE_LOG_HEADER_BYTES;
   /** Everything below is durable. */
-  syncedBytes: number;
+  syncedBytes = 0;
   /** Place of the last appended record: what its pointer holds. */
-  lastStart: number;
-  lastLength: number;
-  #lastRawLength: number;
+  lastStart = 0;
+  lastLength = 0;
+  #lastRawLength = 0;
   /** Undefined if the writer does not compress. */
   readonly #backoff: CompressionBackoff | undefined;
-  #buffer: Uint8Array;
+  #buffer: Uint8Array = new Uint8Array(BUFFER_BYTES);
   #view: DataView;
-  #fill: number;
-  #failure: unknown;
+  #fill = 0;
+  #failure: unknown = undefined;
   /**
    * The number of truncations, and how many of them are synced. Truncated bytes must not reappear after the sealed end of the
    * file.
    */
-  #cuts: number;
-  #cutsSynced: number;
+  #cuts = 0;
+  #cutsSynced = 0;
   /** What each sync that is under way will have made durable. */
-  readonly #syncing: Set<{ target: number }>;
+  readonly #syncing = new Set<{ target: number }>();
 
   private constructor(file: FsFile, header: ValueLogHeader, compresses: boolean) {
     this.header = header;
     this.file = file;
-    this.bytes = VALUE_LOG_HEADER_BYTES;
-    this.flushedBytes = VALUE_LOG_HEADER_BYTES;
-    this.syncedBytes = 0;
-    this.lastStart = 0;
-    this.lastLength = 0;
-    this.#lastRawLength = 0;
     this.#backoff = compresses ? new CompressionBackoff() : undefined;
-    this.#buffer = new Uint8Array(BUFFER_BYTES);
     this.#view = viewOf(this.#buffer);
-    this.#fill = 0;
-    this.#failure = undefined;
-    this.#cuts = 0;
-    this.#cutsSynced = 0;
-    this.#syncing = new Set();
   }
 
   /**

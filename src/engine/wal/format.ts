@@ -35,13 +35,8 @@ export function walTypeName(type: number): string {
 
 /** Records and bytes (headers included) by record type. */
 export class RecordCounts {
-  readonly records: Float64Array;
-  readonly bytes: Float64Array;
-
-  constructor() {
-    this.records = new Float64Array(RECORD_TYPE_MAX + 1);
-    this.bytes = new Float64Array(RECORD_TYPE_MAX + 1);
-  }
+  readonly records = new Float64Array(RECORD_TYPE_MAX + 1);
+  readonly bytes = new Float64Array(RECORD_TYPE_MAX + 1);
 
   /** Hot: once per append. */
   add(type: number, bytes: number): void {
@@ -68,19 +63,15 @@ export class RecordCounts {
 export class BatchScanner {
   readonly #file: string;
   readonly #view: DataView;
-  #next: number;
-  #end: number;
-  #left: number;
+  #next = 0;
+  #end = 0;
+  #left = 0;
   /** Offset of the current entry. */
-  at: number;
+  at = 0;
 
   constructor(file: string, view: DataView) {
     this.#file = file;
     this.#view = view;
-    this.#next = 0;
-    this.#end = 0;
-    this.#left = 0;
-    this.at = 0;
   }
 
   /** Starts on the payload at `start`. @throws CorruptionError when it is too short for its count. */

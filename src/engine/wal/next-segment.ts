@@ -22,18 +22,15 @@ interface Prepared {
 export class NextSegment {
   readonly #env: Env;
   readonly #tree: Tree;
-  #prepared: Prepared | undefined;
+  #prepared: Prepared | undefined = undefined;
   /** True if `prepare` has been called since the last `take`. A failed preparation is not repeated for the same memtable. */
-  #wasAttempted: boolean;
+  #wasAttempted = false;
   /** Resolves when all syncs that `prepare` has started are over. Never rejects. */
-  #syncing: Promise<void>;
+  #syncing: Promise<void> = Promise.resolve();
 
   constructor(env: Env, tree: Tree) {
     this.#env = env;
     this.#tree = tree;
-    this.#prepared = undefined;
-    this.#wasAttempted = false;
-    this.#syncing = Promise.resolve();
   }
 
   /** Starts to prepare the next segment. Further calls do nothing until that segment has been taken. */

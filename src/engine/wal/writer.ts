@@ -21,11 +21,10 @@ import { RecordCounts } from './format.js';
 export class WalWriter {
   readonly #log: RecordLogWriter;
   /** What was appended, by record type. */
-  readonly counts: RecordCounts;
+  readonly counts = new RecordCounts();
 
   private constructor(log: RecordLogWriter) {
     this.#log = log;
-    this.counts = new RecordCounts();
   }
 
   /**

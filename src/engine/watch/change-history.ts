@@ -89,37 +89,29 @@ export class ChangeHistory {
   readonly #parts: HistoryParts;
   readonly #directory: string;
   /** The retained segments, in ascending order. */
-  #logs: KeptLog[];
-  #ingests: KeptIngest[];
+  #logs: KeptLog[] = [];
+  #ingests: KeptIngest[] = [];
   /** The last wall-clock time at which a watcher is known to have been active, or 0 if there never was one. */
-  #watchedMs: number;
-  #watchers: number;
+  #watchedMs = 0;
+  #watchers = 0;
   /** The limits in force: the options, or cautious ones while the settings of the application are unknown. */
   #limits: RetentionSettings;
   /** True while the options have yet to be stored, which happens before the next index is written. */
   #mustStoreLimits: boolean;
   /** True if an index file exists. */
-  #isNoted: boolean;
+  #isNoted = false;
   /** True if the index file says that a watcher is active. */
-  #isWatchNoted: boolean;
+  #isWatchNoted = false;
   /** The history is complete only from this position on. Earlier segments may exist, but ingests among them were not recorded. */
-  wholeFrom: { readonly log: number; readonly bytes: number };
+  wholeFrom: { readonly log: number; readonly bytes: number } = { log: 0, bytes: 0 };
   /** Undefined until the first watch in this process. */
-  audience: Audience | undefined;
+  audience: Audience | undefined = undefined;
 
   constructor(parts: HistoryParts) {
     this.#parts = parts;
     this.#directory = parts.env.fs.join(parts.workdir, CHANGES_DIRECTORY);
-    this.#logs = [];
-    this.#ingests = [];
-    this.#watchedMs = 0;
-    this.#watchers = 0;
     this.#limits = parts.options;
     this.#mustStoreLimits = parts.retention?.source !== 'stored';
-    this.#isNoted = false;
-    this.#isWatchNoted = false;
-    this.wholeFrom = { log: 0, bytes: 0 };
-    this.audience = undefined;
   }
 
   /** Loads the history that the previous process left. `lastSeq` is the highest sequence number that recovery found. */

@@ -53,27 +53,21 @@ export function hubOf(parts: DbParts): WatchHub {
 
 export class WatchHub implements Audience {
   /** Called with the new end of the visible log, after each group of writes and each ingest. The change log takes its times here. */
-  onAdvance: ((visible: Place) => void) | undefined;
+  onAdvance: ((visible: Place) => void) | undefined = undefined;
   readonly #parts: DbParts;
-  readonly #listeners: RangeIndex<Listener>;
+  readonly #listeners = new RangeIndex<Listener>();
   readonly #reader: LogReader;
-  #queue: ReturnType<DbParts['mustWrite']> | undefined;
+  #queue: ReturnType<DbParts['mustWrite']> | undefined = undefined;
   /** The position after the last visible record. Undefined while there are no listeners. */
-  #visible: Place | undefined;
+  #visible: Place | undefined = undefined;
   /** The record and offset of the entry that is being announced. */
-  #record: LogRecord | undefined;
-  #at: number;
+  #record: LogRecord | undefined = undefined;
+  #at = 0;
   readonly #push: (listener: Listener) => void;
 
   constructor(parts: DbParts) {
-    this.onAdvance = undefined;
     this.#parts = parts;
-    this.#listeners = new RangeIndex();
     this.#reader = new LogReader(parts);
-    this.#queue = undefined;
-    this.#visible = undefined;
-    this.#record = undefined;
-    this.#at = 0;
     this.#push = (listener) => {
       listener.push(this.#record as LogRecord, this.#at);
     };

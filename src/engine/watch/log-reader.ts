@@ -49,13 +49,11 @@ export interface LogBytes {
 export class LogReader {
   readonly #parts: DbParts;
   /** The cached window of a retained file. */
-  #window: (LogBytes & { readonly log: number; readonly length: number }) | undefined;
-  #header: LogHeader | undefined;
+  #window: (LogBytes & { readonly log: number; readonly length: number }) | undefined = undefined;
+  #header: LogHeader | undefined = undefined;
 
   constructor(parts: DbParts) {
     this.#parts = parts;
-    this.#window = undefined;
-    this.#header = undefined;
   }
 
   /** Drops the cached window. */

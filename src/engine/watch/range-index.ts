@@ -15,25 +15,16 @@ export interface Ranged {
 const RECENT_MAX = 32;
 
 export class RangeIndex<T extends Ranged> {
-  readonly #all: Set<T>;
+  readonly #all = new Set<T>();
   /** Not in the tree yet. */
-  #recent: T[];
+  #recent: T[] = [];
   /** The distinct bounds of the ranges in the tree, ascending. Piece i is [#bounds[i], #bounds[i + 1]). */
-  #bounds: Uint8Array[];
+  #bounds: Uint8Array[] = [];
   /** The ranges stored at each node of the array-based tree, whose leaves are the pieces. */
-  #nodes: (T[] | undefined)[];
-  #leaves: number;
+  #nodes: (T[] | undefined)[] = [];
+  #leaves = 0;
   /** The number of deleted ranges that are still in the tree. */
-  #stale: number;
-
-  constructor() {
-    this.#all = new Set();
-    this.#recent = [];
-    this.#bounds = [];
-    this.#nodes = [];
-    this.#leaves = 0;
-    this.#stale = 0;
-  }
+  #stale = 0;
 
   get size(): number {
     return this.#all.size;

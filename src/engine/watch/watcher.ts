@@ -67,19 +67,19 @@ export class Watcher implements Watch, Listener {
    * Everything before this position has been delivered or is outside the range. While the watcher is idle, `hub.visible` applies
    * instead.
    */
-  #place: Place | undefined;
+  #place: Place | undefined = undefined;
   /** True if the hub pushes entries to this watcher, false while it reads the log itself. */
   #receivesPushes: boolean;
-  #queue: Found[];
-  #queued: number;
+  #queue: Found[] = [];
+  #queued = 0;
   /** True while entries from the queue or the log are being delivered. */
-  #isHanding: boolean;
+  #isHanding = false;
   /** The bytes read since the watcher last yielded to the event loop. */
-  #readBytes: number;
-  #isEnded: boolean;
-  #error: unknown;
+  #readBytes = 0;
+  #isEnded = false;
+  #error: unknown = undefined;
   /** Wakes the loop when it is waiting for new changes. */
-  #wake: () => void;
+  #wake: () => void = () => undefined;
 
   /** Starts now, or after the token `after`. A bad token is reported by `next`. @throws ClosedError, ReadOnlyError, IoError */
   constructor(
@@ -95,18 +95,10 @@ export class Watcher implements Watch, Listener {
     this.#hub = hub;
     this.#reader = new LogReader(parts);
     this.#signal = signal;
-    this.#queue = [];
-    this.#queued = 0;
-    this.#isHanding = false;
-    this.#readBytes = 0;
-    this.#isEnded = false;
-    this.#error = undefined;
-    this.#wake = () => undefined;
     this.#onAbort = () => {
       this.end(signal?.reason);
     };
     this.#receivesPushes = after === undefined;
-    this.#place = undefined;
     this.#loop = this.#run();
     hub.add(this);
     signal?.addEventListener('abort', this.#onAbort);

@@ -28,7 +28,7 @@ export class DiskRoom {
   readonly #state: () => ReadState;
   readonly #beginFlush: () => boolean;
   /** The bytes that may still be written before the next query of the free space. */
-  #ahead: number;
+  #ahead = 0;
 
   /** `beginFlush` seals the active memtable so that it is flushed, and returns false if that is not possible now. */
   constructor(
@@ -41,7 +41,6 @@ export class DiskRoom {
     this.#background = background;
     this.#state = state;
     this.#beginFlush = beginFlush;
-    this.#ahead = 0;
   }
 
   /**

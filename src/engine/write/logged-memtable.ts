@@ -40,27 +40,27 @@ export class LoggedMemtable {
   readonly data: Uint8Array;
   readonly view: DataView;
   /** Arena offset of the next free byte. */
-  cursor: number;
+  cursor: number = FIRST_RECORD_AT;
   /**
    * Bytes of value-log records that the entries point to. They count towards the memtable's size limit, because no value written
    * since its first record can be garbage-collected until the memtable is flushed.
    */
-  separatedBytes: number;
+  separatedBytes = 0;
   /** Entries written to the log and not yet visible. */
-  pendingEntries: number;
-  isSealed: boolean;
-  isFlushed: boolean;
+  pendingEntries = 0;
+  isSealed = false;
+  isFlushed = false;
   /** Lowest value-log file that a pointer in here may name. */
   readonly minValueLog: number;
   /** Called once when the sealed memtable has no pending entries. */
-  onQuiet: () => void;
+  onQuiet: () => void = () => undefined;
   readonly #pool: Pick<ArenaPool, 'release'>;
   /** The limit on `separatedBytes`. Setting it to 0 makes the memtable full. */
   #separatedBytesMax: number;
-  #references: number;
-  readonly #tombstones: RangeTombstones;
+  #references = 1;
+  readonly #tombstones = new RangeTombstones();
   /** How many of the memtable's range tombstones have been added to #tombstones. */
-  #tombstoneCount: number;
+  #tombstoneCount = 0;
 
   constructor(
     memtable: Memtable,
@@ -75,18 +75,9 @@ export class LoggedMemtable {
     this.wal = wal;
     this.data = memtable.data;
     this.view = memtable.view;
-    this.cursor = FIRST_RECORD_AT;
-    this.separatedBytes = 0;
-    this.pendingEntries = 0;
-    this.isSealed = false;
-    this.isFlushed = false;
     this.minValueLog = minValueLog;
-    this.onQuiet = () => undefined;
     this.#pool = pool;
     this.#separatedBytesMax = separatedBytesMax;
-    this.#references = 1;
-    this.#tombstones = new RangeTombstones();
-    this.#tombstoneCount = 0;
   }
 
   /** Bytes of records in here. */

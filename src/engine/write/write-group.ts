@@ -26,9 +26,9 @@ export class WriteGroup {
   readonly valueLogMark: number;
   /** The memtable's `separatedBytes` before this group, which is restored if the group is undone. */
   readonly separatedBefore: number;
-  entries: number;
-  lastSeq: number;
-  needsSync: boolean;
+  entries = 0;
+  lastSeq = 0;
+  needsSync = false;
   readonly promise: Promise<void>;
   resolve!: () => void;
   reject!: (error: unknown) => void;
@@ -38,9 +38,6 @@ export class WriteGroup {
     this.recordStart = memtable.cursor;
     this.valueLogMark = valueLogMark;
     this.separatedBefore = memtable.separatedBytes;
-    this.entries = 0;
-    this.lastSeq = 0;
-    this.needsSync = false;
     this.promise = new Promise<void>((resolve, reject) => {
       this.resolve = resolve;
       this.reject = reject;

@@ -79,10 +79,10 @@ export class WriteQueue {
   visibleSeq: number;
   active: LoggedMemtable;
   /** Publishes writes to readers in other threads. Undefined if reads are not shared. */
-  shared: WriteControl | undefined;
+  shared: WriteControl | undefined = undefined;
   /** Called with each group that has become visible. Undefined if there are no watchers. */
-  onVisible: ((group: WriteGroup) => void) | undefined;
-  readonly counters: WriteCounters;
+  onVisible: ((group: WriteGroup) => void) | undefined = undefined;
+  readonly counters: WriteCounters = newWriteCounters();
   readonly #clock: Clock;
   readonly #host: WriteQueueHost;
   readonly #valueLog: ActiveValueLog;
@@ -90,19 +90,19 @@ export class WriteQueue {
   readonly #rows: RowCache;
   /** undefined: writes are neither counted by key nor limited. */
   readonly #hot: HotWrites | undefined;
-  #group: WriteGroup | undefined;
+  #group: WriteGroup | undefined = undefined;
   /** The groups that are in the WAL and wait for their own sync or that of an earlier group. */
-  readonly #written: WriteGroup[];
-  #isSyncing: boolean;
+  readonly #written: WriteGroup[] = [];
+  #isSyncing = false;
   /** Set while the edit that names the active segment is being synced. Resolves after the open group has been committed or failed. */
-  #naming: Promise<void> | undefined;
+  #naming: Promise<void> | undefined = undefined;
   /** The segment that the latest `#naming` is for. */
-  #namingLog: number;
+  #namingLog = 0;
   readonly #waiters: WriteWaiters;
-  #groupsThisTurn: number;
-  #failure: unknown;
+  #groupsThisTurn = 0;
+  #failure: unknown = undefined;
   /** Is notified of every write, for conflict detection. Undefined while writes are not tracked. */
-  #tracker: WriteTracker | undefined;
+  #tracker: WriteTracker | undefined = undefined;
   readonly #commitSoon: () => void;
   readonly #pending: PendingGroups<WriteGroup> = {
     groups: () => (this.#group === undefined ? this.#written : [...this.#written, this.#group]),
@@ -126,20 +126,9 @@ export class WriteQueue {
     this.#valueLog = valueLog;
     valueLog.onSyncFailure = (error) => this.fail(error);
     this.active = active;
-    this.shared = undefined;
-    this.onVisible = undefined;
     this.lastSeq = lastSeq;
     this.visibleSeq = lastSeq;
-    this.counters = newWriteCounters();
-    this.#group = undefined;
-    this.#written = [];
-    this.#isSyncing = false;
-    this.#naming = undefined;
-    this.#namingLog = 0;
     this.#waiters = new WriteWaiters(clock, this.counters);
-    this.#groupsThisTurn = 0;
-    this.#failure = undefined;
-    this.#tracker = undefined;
     this.#commitSoon = () => this.#commitUnlessNaming();
   }
 

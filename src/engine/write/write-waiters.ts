@@ -36,11 +36,11 @@ export interface ReservedKeys {
 export class WriteWaiters {
   readonly #clock: Clock;
   readonly #counters: WriteCounters;
-  readonly #waiting: Waiter[];
-  #bytes: number;
-  #stallStartMs: number;
+  readonly #waiting: Waiter[] = [];
+  #bytes = 0;
+  #stallStartMs = 0;
   /** The first waiter holds the queue: see `hold`. */
-  #isHeld: boolean;
+  #isHeld = false;
   /** The reservations that are in force. */
   readonly #reserved = new Set<ReservedKeys>();
   /** Each function begins a reservation whose earlier writes have all been placed. */
@@ -51,10 +51,6 @@ export class WriteWaiters {
   constructor(clock: Clock, counters: WriteCounters) {
     this.#clock = clock;
     this.#counters = counters;
-    this.#waiting = [];
-    this.#bytes = 0;
-    this.#stallStartMs = 0;
-    this.#isHeld = false;
   }
 
   get count(): number {

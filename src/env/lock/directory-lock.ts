@@ -95,21 +95,16 @@ export function holderOf(directory: string, host: Host): string | undefined {
 export class HeldDirectory implements DirectoryLock {
   readonly #realPath: string;
   readonly #abstract: Server | 'unavailable';
-  #socket: WorkdirSocket | undefined;
-  #file: LockFile | undefined;
-  #lease: LockLease | undefined;
-  #released: boolean;
-  isOfCopy: boolean;
+  #socket: WorkdirSocket | undefined = undefined;
+  #file: LockFile | undefined = undefined;
+  #lease: LockLease | undefined = undefined;
+  #released = false;
+  isOfCopy = false;
 
   /** Use `takeDirectoryLock`. */
   constructor(realPath: string, abstract: Server | 'unavailable') {
     this.#realPath = realPath;
     this.#abstract = abstract;
-    this.#socket = undefined;
-    this.#file = undefined;
-    this.#lease = undefined;
-    this.#released = false;
-    this.isOfCopy = false;
   }
 
   /** The lease that must be checked before each write. It exists only on a shared disk. */

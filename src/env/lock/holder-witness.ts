@@ -38,15 +38,13 @@ interface SeenFile {
 export class HolderWitness {
   readonly #nowMs: () => number;
   /** The results of socket probes, by directory and name. */
-  readonly #answers: Map<string, Told>;
+  readonly #answers = new Map<string, Told>();
   /** LOCK files that are watched, by path. */
-  readonly #files: Map<string, SeenFile>;
+  readonly #files = new Map<string, SeenFile>();
 
   /** `nowMs` must not jump. */
   constructor(nowMs: () => number) {
     this.#nowMs = nowMs;
-    this.#answers = new Map();
-    this.#files = new Map();
   }
 
   /** Probes whether the socket has a listener. */

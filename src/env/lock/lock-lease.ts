@@ -31,9 +31,9 @@ export class LockLease {
   readonly #clock: LeaseClock;
   readonly #file: NodeFile;
   readonly #stop: () => void;
-  #count: number;
-  #isBeating: boolean;
-  #isLost: boolean;
+  #count = 0;
+  #isBeating = false;
+  #isLost = false;
   /** The start time of the last heartbeat that reached the disk. */
   #beatMonotonicMs: number;
   #beatWallMs: number;
@@ -45,9 +45,6 @@ export class LockLease {
     this.#record = record;
     this.#clock = clock;
     this.#file = new NodeFile(path, openSync(path, 'r+'));
-    this.#count = 0;
-    this.#isBeating = false;
-    this.#isLost = false;
     this.#beatMonotonicMs = clock.monotonicMs();
     this.#beatWallMs = clock.nowMs();
     this.#stop = clock.every(record.beatMs, () => void this.beat());

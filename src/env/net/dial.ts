@@ -8,12 +8,11 @@ import type { NameResolver } from './name-resolver.js';
 export class Dial {
   readonly #path: string;
   readonly #names: NameResolver;
-  #stage: DialStage;
+  #stage: DialStage = 'tcp';
 
   constructor(address: ListenAddress, names: NameResolver) {
     this.#path = 'path' in address ? address.path : addressText(address.host, address.port);
     this.#names = names;
-    this.#stage = 'tcp';
   }
 
   /** The option `lookup` of the socket. Node calls it only for a host that is no IP address. */

@@ -11,17 +11,14 @@ const SLAB_BYTES = 32 * 1024;
 const PIECE_BYTES_MAX = 4 * 1024;
 
 export class NetInput {
-  readonly buffer: Buffer;
+  readonly buffer: Buffer = Buffer.allocUnsafeSlow(READ_BYTES);
   /** The memory of `buffer`. Its getter is a call into the runtime. */
   readonly #memory: ArrayBufferLike;
-  #slab: ArrayBuffer;
-  #end: number;
+  #slab = new ArrayBuffer(0);
+  #end = 0;
 
   constructor() {
-    this.buffer = Buffer.allocUnsafeSlow(READ_BYTES);
     this.#memory = this.buffer.buffer;
-    this.#slab = new ArrayBuffer(0);
-    this.#end = 0;
   }
 
   /** Returns a copy of the `length` bytes just read. The caller owns it, and it keeps its slab alive. */

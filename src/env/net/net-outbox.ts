@@ -35,28 +35,21 @@ export type WriteNow = (
 export class NetOutbox {
   readonly #later: (callback: () => void) => void;
   readonly #writeNow: WriteNow;
-  #buffer: Buffer;
-  #end: number;
+  #buffer: Buffer = Buffer.allocUnsafeSlow(0);
+  #end = 0;
   /** The batched writes in order: write i goes to sockets[i] and ends at ends[i] in the buffer. */
-  readonly #sockets: OutboxSocket[];
-  readonly #ends: number[];
-  readonly #descriptors: number[];
+  readonly #sockets: OutboxSocket[] = [];
+  readonly #ends: number[] = [];
+  readonly #descriptors: number[] = [];
   /** Input is being read: what is written is gathered. */
-  isReading: boolean;
-  #isScheduled: boolean;
+  isReading = false;
+  #isScheduled = false;
   readonly #flushLater: () => void;
 
   /** `later` schedules a callback for after this turn's input has been read. Tests may replace `writeNow`. */
   constructor(later: (callback: () => void) => void, writeNow: WriteNow = writeSync) {
     this.#later = later;
     this.#writeNow = writeNow;
-    this.#buffer = Buffer.allocUnsafeSlow(0);
-    this.#end = 0;
-    this.#sockets = [];
-    this.#ends = [];
-    this.#descriptors = [];
-    this.isReading = false;
-    this.#isScheduled = false;
     this.#flushLater = () => {
       this.#isScheduled = false;
       this.flush();

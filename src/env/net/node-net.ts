@@ -52,12 +52,11 @@ const SOCKET_OPTIONS = {
 
 export class NodeNet implements Net {
   /** The buffers that all outgoing connections share. */
-  #dialed: { readonly input: NetInput; readonly outbox: NetOutbox } | undefined;
+  #dialed: { readonly input: NetInput; readonly outbox: NetOutbox } | undefined = undefined;
   readonly #names: NameResolver;
   readonly #log: Log;
 
   constructor(log: Log = SILENT_LOG, names = new NameResolver()) {
-    this.#dialed = undefined;
     this.#names = names;
     this.#log = log;
   }
@@ -277,11 +276,10 @@ class NodeListener implements Listener {
   readonly address: string;
   readonly port: number;
   readonly #server: Server;
-  #closing: Promise<void> | undefined;
+  #closing: Promise<void> | undefined = undefined;
 
   constructor(server: Server, asked: ListenAddress) {
     this.#server = server;
-    this.#closing = undefined;
     const bound = server.address();
     if ('path' in asked || typeof bound !== 'object' || bound === null) {
       this.address = 'path' in asked ? asked.path : '';
@@ -406,13 +404,12 @@ class NodeConnection implements Connection {
   readonly #socket: Socket;
   readonly #outbox: NetOutbox;
   readonly #descriptor: number;
-  #isCorked: boolean;
+  #isCorked = false;
 
   constructor(socket: Socket, outbox: NetOutbox, descriptor: number) {
     this.#socket = socket;
     this.#outbox = outbox;
     this.#descriptor = descriptor;
-    this.#isCorked = false;
     this.remoteAddress = addressText(socket.remoteAddress, socket.remotePort);
     this.localAddress = addressText(socket.localAddress, socket.localPort);
   }

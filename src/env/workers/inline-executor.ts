@@ -35,19 +35,15 @@ export class InlineExecutor implements Executor {
   readonly #env: JobEnv;
   readonly #policy: StepPolicy;
   /** Per lane the running task, then those that wait. */
-  readonly #lanes: Map<string, Task[]>;
-  #closed: boolean;
-  #abandoned: boolean;
-  #onIdle: (() => void)[];
+  readonly #lanes = new Map<string, Task[]>();
+  #closed = false;
+  #abandoned = false;
+  #onIdle: (() => void)[] = [];
 
   constructor(startJob: StartJob, env: JobEnv, policy: StepPolicy = RUN_AT_ONCE) {
     this.#startJob = startJob;
     this.#env = env;
     this.#policy = policy;
-    this.#lanes = new Map();
-    this.#closed = false;
-    this.#abandoned = false;
-    this.#onIdle = [];
   }
 
   run(lane: string, job: unknown): Promise<unknown> {

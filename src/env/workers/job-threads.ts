@@ -28,20 +28,16 @@ export interface Task {
 export class JobThreads {
   readonly #lane: string;
   readonly #startWorker: () => Worker;
-  readonly #threadsMax: number;
-  readonly #waiting: Task[];
-  readonly #idle: JobThread[];
+  readonly #threadsMax: number = Math.max(THREADS_MIN, availableParallelism());
+  readonly #waiting: Task[] = [];
+  readonly #idle: JobThread[] = [];
   /** Threads there are, idle or not. */
-  #count: number;
+  #count = 0;
 
   /** `lane` is used in error messages. */
   constructor(lane: string, startWorker: () => Worker) {
     this.#lane = lane;
     this.#startWorker = startWorker;
-    this.#threadsMax = Math.max(THREADS_MIN, availableParallelism());
-    this.#waiting = [];
-    this.#idle = [];
-    this.#count = 0;
   }
 
   run(task: Task): void {
@@ -99,19 +95,15 @@ class JobThread {
   readonly #lane: string;
   readonly #worker: Worker;
   readonly #events: ThreadEvents;
-  #task: Task | undefined;
-  #idleTimer: Timer | undefined;
-  #failure: unknown;
-  #isOver: boolean;
+  #task: Task | undefined = undefined;
+  #idleTimer: Timer | undefined = undefined;
+  #failure: unknown = undefined;
+  #isOver = false;
 
   constructor(lane: string, worker: Worker, events: ThreadEvents) {
     this.#lane = lane;
     this.#worker = worker;
     this.#events = events;
-    this.#task = undefined;
-    this.#idleTimer = undefined;
-    this.#failure = undefined;
-    this.#isOver = false;
     worker.unref();
     worker.on('message', (message: JobReply | JobLogLine) => this.#onMessage(message));
     worker.on('error', (error) => (this.#failure = error));

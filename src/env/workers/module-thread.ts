@@ -19,15 +19,13 @@ interface Call {
 export class ModuleThread {
   readonly #worker: Worker;
   /** The pending calls, in the order in which their responses will arrive. */
-  readonly #calls: Call[];
+  readonly #calls: Call[] = [];
   /** The error that ended the thread. */
-  #failure: unknown;
+  #failure: unknown = undefined;
 
   /** `module` is the URL of the module to run. */
   constructor(module: string, name: string) {
     this.#worker = new Worker(START, { eval: true, workerData: module, name });
-    this.#calls = [];
-    this.#failure = undefined;
     this.#worker.on('message', (reply: Reply) => {
       const call = this.#calls.shift();
       if ('error' in reply) call?.reject(errorFromPlain(reply.error));

@@ -32,15 +32,13 @@ export class NodeExecutor implements Executor {
   readonly #log: Log;
   readonly #logLevel: LogLevel;
   readonly #workerUrl: URL | undefined;
-  readonly #lanes: Map<string, Lane>;
-  #closing: Promise<void> | undefined;
+  readonly #lanes = new Map<string, Lane>();
+  #closing: Promise<void> | undefined = undefined;
 
   constructor(options: NodeExecutorOptions = {}) {
     this.#log = options.log ?? SILENT_LOG;
     this.#logLevel = options.logLevel ?? 'info';
     this.#workerUrl = options.workerUrl;
-    this.#lanes = new Map();
-    this.#closing = undefined;
   }
 
   run(lane: string, job: unknown): Promise<unknown> {
@@ -90,18 +88,15 @@ function startWorker(lane: string, logLevel: LogLevel, workerUrl: URL | undefine
 class Lane {
   readonly #threads: JobThreads;
   readonly #log: Log;
-  readonly #queue: Task[];
+  readonly #queue: Task[] = [];
   /** The task that was handed to the thread pool. */
-  #current: Task | undefined;
+  #current: Task | undefined = undefined;
   /** Set by close; called when the current task has ended. */
-  #onIdle: (() => void) | undefined;
+  #onIdle: (() => void) | undefined = undefined;
 
   constructor(threads: JobThreads, log: Log) {
     this.#threads = threads;
     this.#log = log;
-    this.#queue = [];
-    this.#current = undefined;
-    this.#onIdle = undefined;
   }
 
   run(job: unknown): Promise<unknown> {

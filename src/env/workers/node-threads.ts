@@ -13,13 +13,8 @@ const listeners = new Set<() => void>();
 
 export class NodeThreads implements Threads {
   /** The kernel's id of this thread, read on first use. Undefined if the system does not report it. */
-  #task: number | undefined;
-  #isRead: boolean;
-
-  constructor() {
-    this.#task = undefined;
-    this.#isRead = false;
-  }
+  #task: number | undefined = undefined;
+  #isRead = false;
 
   get current(): number {
     if (!this.#isRead) {

@@ -220,14 +220,14 @@ export class RedisNode {
   readonly #options: RedisNodeOptions;
   readonly #env: ReturnType<typeof createNodeEnv>;
   readonly #store: RedisStore;
-  readonly #listeners: Listener[];
-  #plain: Listener | undefined;
-  #secure: Listener | undefined;
-  #tls: TlsMaterial | undefined;
-  #gateway: Gateway | undefined;
-  #metrics: MetricsServer | undefined;
-  #stopping: Promise<void> | undefined;
-  #onShutdown: () => void;
+  readonly #listeners: Listener[] = [];
+  #plain: Listener | undefined = undefined;
+  #secure: Listener | undefined = undefined;
+  #tls: TlsMaterial | undefined = undefined;
+  #gateway: Gateway | undefined = undefined;
+  #metrics: MetricsServer | undefined = undefined;
+  #stopping: Promise<void> | undefined = undefined;
+  #onShutdown: () => void = () => undefined;
   /** Resolves when a client has sent SHUTDOWN. */
   readonly shutdownRequested: Promise<void>;
 
@@ -236,14 +236,6 @@ export class RedisNode {
     this.#options = options;
     this.#env = env;
     this.#store = store;
-    this.#listeners = [];
-    this.#plain = undefined;
-    this.#secure = undefined;
-    this.#tls = undefined;
-    this.#gateway = undefined;
-    this.#metrics = undefined;
-    this.#stopping = undefined;
-    this.#onShutdown = () => undefined;
     this.shutdownRequested = new Promise((resolve) => {
       this.#onShutdown = resolve;
     });

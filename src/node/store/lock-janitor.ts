@@ -26,16 +26,13 @@ export class LockJanitor {
   readonly #host: LockJanitorHost;
   #timer: Timer | undefined;
   /** The startTs of each transaction that held locks in the previous scan. */
-  #seenStartTs: ReadonlySet<number>;
-  #cluster: ReachedCluster | undefined;
-  #isClosed: boolean;
+  #seenStartTs: ReadonlySet<number> = new Set();
+  #cluster: ReachedCluster | undefined = undefined;
+  #isClosed = false;
 
   /** Scans periodically until `close`. */
   constructor(host: LockJanitorHost) {
     this.#host = host;
-    this.#seenStartTs = new Set();
-    this.#cluster = undefined;
-    this.#isClosed = false;
     this.#scheduleScan();
   }
 

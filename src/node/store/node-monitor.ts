@@ -34,15 +34,13 @@ export class NodeMonitor {
   readonly #env: Env;
   readonly #options: MonitorOptions;
   readonly #tls: NodeTls | undefined;
-  #started: { node: ClusterNode; extras: MonitorExtras; ms: number } | undefined;
-  #timer: Timer | undefined;
+  #started: { node: ClusterNode; extras: MonitorExtras; ms: number } | undefined = undefined;
+  #timer: Timer | undefined = undefined;
 
   constructor(env: Env, options: MonitorOptions, tls: NodeTls | undefined) {
     this.#env = env;
     this.#options = options;
     this.#tls = tls;
-    this.#started = undefined;
-    this.#timer = undefined;
   }
 
   /** The node needs `view` before it starts, so the monitor gets the node afterwards. It reports nothing until then. */

@@ -34,7 +34,7 @@ export class NodeService implements StoreService, RecordHolder {
   readonly #search: IdentitySearch;
   readonly #localViews: LocalViews | undefined;
   /** The new addresses of known stores that have not proved yet that they belong to this cluster, by store id. */
-  readonly #unprovenAddresses: Map<number, string>;
+  readonly #unprovenAddresses = new Map<number, string>();
 
   constructor(
     env: Env,
@@ -48,7 +48,6 @@ export class NodeService implements StoreService, RecordHolder {
     this.#regions = regions;
     this.#cluster = cluster;
     this.#search = new IdentitySearch(env, regions, transport);
-    this.#unprovenAddresses = new Map();
   }
 
   get clusterId(): string {

@@ -48,13 +48,12 @@ interface Comparison {
 export class ReplicaComparer {
   readonly #host: ComparerHost;
   readonly #sweep: Sweep;
-  readonly #sessions: Set<AdminSession>;
+  readonly #sessions = new Set<AdminSession>();
   readonly #counters = { regions: 0, skipped: 0, mismatches: 0 };
 
   constructor(host: ComparerHost, limits: SweepLimits) {
     this.#host = host;
     this.#sweep = new Sweep(host.env.clock, limits);
-    this.#sessions = new Set();
     const { regions, options } = host.store;
     void this.#sweep.run(async (isDue) => {
       // The store id staggers the voters of a region.

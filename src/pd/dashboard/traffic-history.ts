@@ -42,14 +42,12 @@ export interface History {
 
 export class TrafficHistory {
   /** Oldest first. */
-  #spans: Span[];
-  #sampledMs: number;
+  #spans: Span[] = [];
+  #sampledMs: number = Number.NEGATIVE_INFINITY;
   readonly #clock: Pick<Clock, 'nextTurn'>;
 
   constructor(clock: Pick<Clock, 'nextTurn'>) {
     this.#clock = clock;
-    this.#spans = [];
-    this.#sampledMs = Number.NEGATIVE_INFINITY;
   }
 
   /** Takes a sample if one is due. PD calls it after every report. `nowMs` is monotonic, and `wallMs` is the wall clock. */

@@ -22,16 +22,16 @@ export class PdConnection {
   readonly #identity: () => CallerIdentity;
   readonly #onOpen: (connection: PdConnection) => void;
   readonly #records: Promise<RecordHolder> | undefined;
-  #connection: ClientConnection | undefined;
+  #connection: ClientConnection | undefined = undefined;
   /**
    * When a request last timed out on this connection, in monotonic milliseconds, or -1. The connection is not used until data
    * arrives.
    */
-  #silentMs: number;
-  #backoffMs: number;
-  #failure: string;
+  #silentMs = -1;
+  #backoffMs: number = BACKOFF_MS_MIN;
+  #failure = '';
   readonly #log: LinkLog;
-  #isClosed: boolean;
+  #isClosed = false;
 
   constructor(
     env: Env,
@@ -47,12 +47,7 @@ export class PdConnection {
     this.#identity = identity;
     this.#onOpen = onOpen;
     this.#records = records;
-    this.#connection = undefined;
-    this.#silentMs = -1;
-    this.#backoffMs = BACKOFF_MS_MIN;
-    this.#failure = '';
     this.#log = new LinkLog(env, 'the control plane', { address });
-    this.#isClosed = false;
     void this.#connect();
   }
 

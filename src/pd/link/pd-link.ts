@@ -63,39 +63,31 @@ export class PdLink implements Pd, PdRequestOwner {
   readonly #timestampMs: number;
   readonly #members: PdMembers;
   /** When a member is next asked for the members, in monotonic milliseconds. */
-  #membersDueMs: number;
+  #membersDueMs = 0;
   readonly #onReported: PdLinkOptions['onReported'];
   /** The message of PD's last NOKV_REFUSED response to any request. A refusal that repeats this message is not logged. */
-  #refusal: string;
-  #leader: PdConnection | undefined;
+  #refusal = '';
+  #leader: PdConnection | undefined = undefined;
   /** The index of the member to try next while the leader is unknown. */
-  #next: number;
+  #next = 0;
   /** The timestamp request that later callers can join until it is sent. */
-  #openBatch: TimestampRequest | undefined;
+  #openBatch: TimestampRequest | undefined = undefined;
   /** Requests that wait for a connection or for the retry timer. */
-  #idle: PdRequest[];
-  #isRetryDue: boolean;
-  #isClosed: boolean;
+  #idle: PdRequest[] = [];
+  #isRetryDue = false;
+  #isClosed = false;
 
   /** Starts to connect at once, and reconnects until `close`. The addresses must be valid for `addressOf`. */
   constructor(env: Env, options: PdLinkOptions) {
     const { addresses, identity, records, timestampMs = TIMESTAMP_MS } = options;
     this.#onReported = options.onReported;
-    this.#refusal = '';
     this.#env = env;
     this.#timestampMs = timestampMs;
-    this.#leader = undefined;
-    this.#next = 0;
-    this.#openBatch = undefined;
-    this.#idle = [];
-    this.#isRetryDue = false;
-    this.#isClosed = false;
     const outbox = new TurnOutbox(env.clock);
     const onOpen = (connection: PdConnection): void => {
       this.#members.ask(connection);
       this.#resendIdle();
     };
-    this.#membersDueMs = 0;
     this.#members = new PdMembers(addresses, (address, wantedStoreId) => {
       const caller = (): CallerIdentity => ({ ...identity(), wantedStoreId });
       return new PdConnection(env, outbox, address, caller, onOpen, records);

@@ -35,18 +35,15 @@ export class PdMembers {
   readonly #configured: readonly PdConnection[];
   readonly #connect: Connect;
   /** By the store id of the member. */
-  readonly #learned: Map<number, PdConnection>;
+  readonly #learned = new Map<number, PdConnection>();
   /** The connections on which a request for the members is pending. */
-  readonly #asking: Set<PdConnection>;
-  #memory: MemberMemory | undefined;
+  readonly #asking = new Set<PdConnection>();
+  #memory: MemberMemory | undefined = undefined;
 
   constructor(addresses: readonly string[], connect: Connect) {
     this.#configured = addresses.map((address) => connect(address, 0));
     this.connections = this.#configured;
     this.#connect = connect;
-    this.#learned = new Map();
-    this.#asking = new Set();
-    this.#memory = undefined;
   }
 
   /** Connects to the remembered members, and enables the discovery of others. */

@@ -16,22 +16,16 @@ export interface PdRequestOwner {
 export abstract class PdRequest implements PendingRequest {
   readonly #owner: PdRequestOwner;
   /** The connection of the current attempt. `askedMs` is when that attempt was sent, in monotonic milliseconds. */
-  connection: PdConnection | undefined;
-  askedMs: number;
+  connection: PdConnection | undefined = undefined;
+  askedMs = 0;
   /** The number of redirects that were followed without a pause. */
-  hops: number;
-  timer: Timer | undefined;
-  isSettled: boolean;
-  lastFailure: Error | undefined;
+  hops = 0;
+  timer: Timer | undefined = undefined;
+  isSettled = false;
+  lastFailure: Error | undefined = undefined;
 
   constructor(owner: PdRequestOwner) {
     this.#owner = owner;
-    this.connection = undefined;
-    this.askedMs = 0;
-    this.hops = 0;
-    this.timer = undefined;
-    this.isSettled = false;
-    this.lastFailure = undefined;
   }
 
   /** Builds the call for an attempt, at the time when it is sent. */
@@ -86,21 +80,17 @@ interface Waiter {
 
 /** A timestamp request that combines all callers who arrive before it is sent. */
 export class TimestampRequest extends PdRequest {
-  readonly waiters: Waiter[];
-  count: number;
-  #above: number;
+  readonly waiters: Waiter[] = [];
+  count = 0;
+  #above = 0;
   /**
    * True once the request has been sent. Later callers need a new request, because PD may have served this one before they
    * arrived.
    */
-  isSent: boolean;
+  isSent = false;
 
   constructor(owner: PdRequestOwner) {
     super(owner);
-    this.waiters = [];
-    this.count = 0;
-    this.#above = 0;
-    this.isSent = false;
   }
 
   add(waiter: Waiter): void {

@@ -70,11 +70,11 @@ export class Plan {
   readonly stores: ReadonlyMap<number, PlannedStore>;
   readonly regions: readonly PlannedRegion[];
   /** The operators to start now, in order. */
-  readonly operators: Operator[];
+  readonly operators: Operator[] = [];
   /** Operators that must wait, because their stores are at a limit. */
-  readonly later: Operator[];
+  readonly later: Operator[] = [];
   /** The needed but impossible operators, by reason. */
-  readonly #refused: Map<string, Refusal>;
+  readonly #refused = new Map<string, Refusal>();
   readonly #runningCount: number;
   /** The part of each limit that further operators may use. */
   #share = 1;
@@ -93,9 +93,6 @@ export class Plan {
       ...region,
     }));
     this.#runningCount = running.length;
-    this.operators = [];
-    this.later = [];
-    this.#refused = new Map();
     const hasTotals = snapshot.stores.some(({ totals }) => totals !== undefined);
     for (const region of this.regions) {
       if (!hasTotals) this.#count(region, 1);

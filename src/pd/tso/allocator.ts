@@ -43,7 +43,7 @@ export class TsoAllocator {
   /** `reports`: it waits for reports. `storing`: they are complete, but the ids in them must be durable before the first timestamp is. */
   #recovery: 'reports' | 'storing' | 'done';
   /** Ids of the stores that hold replicas. Their clocks count even while they are down. */
-  #storeIds: readonly number[];
+  #storeIds: readonly number[] = [];
 
   constructor(host: AllocatorHost) {
     const { region, term, rows } = host;
@@ -51,7 +51,6 @@ export class TsoAllocator {
       readNumber(rows.get(name)),
     ) as [number, number];
     this.#host = host;
-    this.#storeIds = [];
     this.#timestamps = new Timestamps(this.#timeSource(until), until);
     this.#queue = new TimestampQueue(region, term, this.#timestamps);
     this.#ids = new Ids(idsUntil);

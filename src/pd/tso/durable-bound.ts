@@ -18,14 +18,13 @@ export class DurableBound {
   readonly #term: number;
   readonly #name: string;
   readonly #bounded: Bounded;
-  #raising: Promise<void> | undefined;
+  #raising: Promise<void> | undefined = undefined;
 
   constructor(region: OwnRegion, term: number, name: string, bounded: Bounded) {
     this.#region = region;
     this.#term = term;
     this.#name = name;
     this.#bounded = bounded;
-    this.#raising = undefined;
   }
 
   /**

@@ -17,16 +17,14 @@ export class TimestampQueue {
   readonly #region: OwnRegion;
   readonly #term: number;
   readonly #timestamps: Timestamps;
-  #waiting: Waiter[];
-  #isServing: boolean;
+  #waiting: Waiter[] = [];
+  #isServing = false;
   readonly #bound: DurableBound;
 
   constructor(region: OwnRegion, term: number, timestamps: Timestamps) {
     this.#region = region;
     this.#term = term;
     this.#timestamps = timestamps;
-    this.#waiting = [];
-    this.#isServing = false;
     this.#bound = new DurableBound(region, term, TIMESTAMPS_ROW, timestamps);
   }
 

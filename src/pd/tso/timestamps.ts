@@ -43,7 +43,7 @@ export class Timestamps {
   readonly #trusted: RegionClock;
   #last: number;
   /** The highest version that a region is known to have written. */
-  #passed: number;
+  #passed = 0;
   #until: number;
 
   /** `clock` gives the confirmed time. `until` is the bound that the previous leader persisted, or 0 if there was none. */
@@ -52,7 +52,6 @@ export class Timestamps {
     this.#time = new RegionClock(clock, fromMs);
     this.#trusted = new RegionClock(clock, fromMs);
     this.#last = Math.max(0, until - 1);
-    this.#passed = 0;
     this.#until = until;
   }
 

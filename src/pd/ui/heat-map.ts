@@ -41,18 +41,14 @@ export class HeatMap {
   readonly #cursor = byId('cursor', HTMLElement);
   readonly #cell = byId('cell', HTMLElement);
   readonly #dark = matchMedia('(prefers-color-scheme: dark)');
-  #view: TrafficView | undefined;
-  #levels: Uint8Array;
-  #unit: 'bytes' | 'rows';
+  #view: TrafficView | undefined = undefined;
+  #levels: Uint8Array = new Uint8Array(0);
+  #unit: 'bytes' | 'rows' = 'bytes';
   /** The cell under the pointer or the keyboard cursor, if any. */
-  #at: { readonly row: number; readonly column: number } | undefined;
+  #at: { readonly row: number; readonly column: number } | undefined = undefined;
 
   constructor(host: HeatMapHost) {
     this.#host = host;
-    this.#view = undefined;
-    this.#levels = new Uint8Array(0);
-    this.#unit = 'bytes';
-    this.#at = undefined;
     this.#dark.addEventListener('change', () => {
       this.#draw();
     });

@@ -77,16 +77,12 @@ export class RegionTable {
   readonly #bad = byId('bad', HTMLInputElement);
   readonly #body = element('tbody', '');
   readonly #heads: readonly HTMLTableCellElement[];
-  #regions: readonly Region[];
-  #sorted: Column | undefined;
-  #isDescending: boolean;
-  #page: number;
+  #regions: readonly Region[] = [];
+  #sorted: Column | undefined = undefined;
+  #isDescending = false;
+  #page = 0;
 
   constructor() {
-    this.#regions = [];
-    this.#sorted = undefined;
-    this.#isDescending = false;
-    this.#page = 0;
     this.#heads = COLUMNS.map((column) => this.#headOf(column));
     const head = element('thead', '', element('tr', '', ...this.#heads));
     byId('regions', HTMLTableElement).append(head, this.#body);

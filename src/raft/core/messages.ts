@@ -68,39 +68,27 @@ export const NO_CONTEXT = new Uint8Array(0);
 export class Message {
   type: MessageType;
   to: number;
-  from: number;
+  from: number = NONE;
   /** Term of the sender; 0 in proposals and in messages that stay on the node. */
-  term: number;
+  term = 0;
   /** Term of the entry at `index`. */
-  logTerm: number;
+  logTerm = 0;
   /** In MSG_APP, the index of the entry before `entries`. In an acknowledgement, the last matching index. */
-  index: number;
-  entries: Entries;
-  commit: number;
+  index = 0;
+  entries: Entries = NO_ENTRIES;
+  commit = 0;
   /** MSG_STORAGE_APPEND only; with `term` and `commit` it is the hard state to make durable. */
-  vote: number;
-  snapshot: Snapshot | undefined;
-  reject: boolean;
-  rejectHint: number;
-  context: Uint8Array;
+  vote: number = NONE;
+  snapshot: Snapshot | undefined = undefined;
+  reject = false;
+  rejectHint = 0;
+  context: Uint8Array = NO_CONTEXT;
   /** What a storage thread sends after its work is done, in this order. */
-  responses: readonly Message[];
+  responses: readonly Message[] = NO_MESSAGES;
 
   constructor(type: MessageType, to: number) {
     this.type = type;
     this.to = to;
-    this.from = NONE;
-    this.term = 0;
-    this.logTerm = 0;
-    this.index = 0;
-    this.entries = NO_ENTRIES;
-    this.commit = 0;
-    this.vote = NONE;
-    this.snapshot = undefined;
-    this.reject = false;
-    this.rejectHint = 0;
-    this.context = NO_CONTEXT;
-    this.responses = NO_MESSAGES;
   }
 }
 

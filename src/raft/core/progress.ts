@@ -23,30 +23,24 @@ export function progressStateName(state: ProgressState): string {
 export class Progress {
   readonly id: number;
   /** The follower's log matches ours up to here. 0 <= match < next. */
-  match: number;
+  match = 0;
   /** The next entry to send; everything between match and next is in flight. */
   next: number;
   /** The highest commit index sent to the follower. It may decrease when replication restarts. */
-  sentCommit: number;
-  state: ProgressState;
+  sentCommit = 0;
+  state: ProgressState = PROGRESS_PROBE;
   /** Index of the snapshot that was sent; 0 unless in PROGRESS_SNAPSHOT. Then next is one above. */
-  pendingSnapshot: number;
+  pendingSnapshot = 0;
   /** True if the follower has responded since the last quorum check. Always true for the leader itself. */
-  recentActive: boolean;
+  recentActive = false;
   /** Nothing more is sent until a heartbeat is answered: set by a probe, or by a full window. */
-  isFlowPaused: boolean;
+  isFlowPaused = false;
   inflights: Inflights;
   isLearner: boolean;
 
   constructor(id: number, next: number, inflights: Inflights, isLearner: boolean) {
     this.id = id;
-    this.match = 0;
     this.next = next;
-    this.sentCommit = 0;
-    this.state = PROGRESS_PROBE;
-    this.pendingSnapshot = 0;
-    this.recentActive = false;
-    this.isFlowPaused = false;
     this.inflights = inflights;
     this.isLearner = isLearner;
   }

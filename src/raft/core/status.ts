@@ -25,12 +25,11 @@ export class BasicStatus {
 export class Status extends BasicStatus {
   readonly config: TrackerConfig;
   /** Empty unless this node leads. */
-  readonly progress: ProgressMap;
+  readonly progress = new ProgressMap();
 
   constructor(r: Raft) {
     super(r);
     this.config = r.tracker.config.clone();
-    this.progress = new ProgressMap();
     if (r.state !== STATE_LEADER) return;
     for (const progress of r.tracker.progress.all) this.progress.set(copyOf(progress));
   }

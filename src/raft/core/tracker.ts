@@ -67,14 +67,12 @@ export class ProgressTracker implements AckedIndexer {
   readonly #inflightCountMax: number;
   readonly #inflightBytesMax: number;
   readonly #votes = new Map<number, boolean>();
-  config: TrackerConfig;
-  progress: ProgressMap;
+  config: TrackerConfig = TrackerConfig.empty();
+  progress = new ProgressMap();
 
   constructor(inflightCountMax: number, inflightBytesMax: number) {
     this.#inflightCountMax = inflightCountMax;
     this.#inflightBytesMax = inflightBytesMax;
-    this.config = TrackerConfig.empty();
-    this.progress = new ProgressMap();
   }
 
   /** The progress of a member that joins: probed from `next` on. */

@@ -92,22 +92,22 @@ export class RaftLog {
   #segmentBytes: number;
   /** True if a segment was removed, and the directory has not been synced since. */
   #isRemovalUnsynced = false;
-  readonly #regions: Map<number, RegionLog>;
+  readonly #regions = new Map<number, RegionLog>();
   /** Ascending; the last one is written to. */
   readonly #segments: Segment[];
   #active: RecordLogWriter;
   /** The record being built, after the space reserved for its header. */
-  readonly #record: ByteWriter;
+  readonly #record = new ByteWriter(64 * 1024);
   #recordView: DataView;
   /** The location of the record being built. It is filled in when the record is written. */
   #place: RecordPlace;
-  readonly #slots: { readonly slot: Slot; readonly dataStart: number }[];
+  readonly #slots: { readonly slot: Slot; readonly dataStart: number }[] = [];
   /** Records written, and those of them that are synced. */
-  written: number;
-  synced: number;
+  written = 0;
+  synced = 0;
   /** Opened in advance to read old entries back. A read that failed for lack of a file descriptor would stop its Raft peer. */
-  readonly #readers: Map<number, FsFile>;
-  #lastRead: { readonly place: RecordPlace; readonly bytes: Uint8Array } | undefined;
+  readonly #readers = new Map<number, FsFile>();
+  #lastRead: { readonly place: RecordPlace; readonly bytes: Uint8Array } | undefined = undefined;
 
   private constructor(
     env: LogEnv,
@@ -119,16 +119,9 @@ export class RaftLog {
     this.#directory = directory;
     this.#options = options;
     this.#segmentBytes = options.segmentBytes;
-    this.#regions = new Map();
     this.#segments = [...segments];
-    this.#record = new ByteWriter(64 * 1024);
     this.#record.reset(RECORD_HEADER_BYTES);
     this.#recordView = viewOf(this.#record.bytes);
-    this.#slots = [];
-    this.written = 0;
-    this.synced = 0;
-    this.#readers = new Map();
-    this.#lastRead = undefined;
     const last = segments.at(-1);
     this.#active = this.#createSegment(
       (last?.fileNumber ?? 0) + 1,

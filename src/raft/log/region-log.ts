@@ -59,36 +59,26 @@ export interface FoundSlot {
 
 export class RegionLog implements RaftStorage {
   readonly regionId: number;
-  hardState: HardState;
+  hardState = new HardState(0, 0, 0);
   /** Set before the replica is built. */
-  members: ConfState;
+  members = new ConfState();
   /** Called when a follower needs entries that were truncated. */
-  snapshotSource: (to: number) => Snapshot | undefined;
-  #offset: number;
-  #offsetTerm: number;
-  #slots: Slot[];
+  snapshotSource: (to: number) => Snapshot | undefined = () => undefined;
+  #offset = 0;
+  #offsetTerm = 0;
+  #slots: Slot[] = [];
   /** Slots before it have their entry only on disk. */
-  #cachedFrom: number;
+  #cachedFrom = 0;
   /** The bytes of entry data that are cached in memory. */
-  cachedBytes: number;
+  cachedBytes = 0;
   /** The number of entries that are cached in memory. */
-  cachedEntries: number;
+  cachedEntries = 0;
   /** The bytes of data in all entries. */
-  dataBytes: number;
+  dataBytes = 0;
   readonly #read: (slot: Slot) => Uint8Array;
 
   constructor(regionId: number, read: (slot: Slot) => Uint8Array) {
     this.regionId = regionId;
-    this.hardState = new HardState(0, 0, 0);
-    this.members = new ConfState();
-    this.snapshotSource = () => undefined;
-    this.#offset = 0;
-    this.#offsetTerm = 0;
-    this.#slots = [];
-    this.#cachedFrom = 0;
-    this.cachedBytes = 0;
-    this.cachedEntries = 0;
-    this.dataBytes = 0;
     this.#read = read;
   }
 

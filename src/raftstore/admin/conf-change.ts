@@ -65,14 +65,13 @@ export class ConfChanges {
   readonly #host: ConfChangesHost;
   readonly #guard: ChangeGuard;
   /** The leaders whose next step is waiting for the guard. */
-  readonly #stepping: Set<Peer>;
+  readonly #stepping = new Set<Peer>();
   /** The lost members that the leaders are to replace, by store id. */
   readonly #lost = new Map<number, readonly LostReplica[]>();
 
   constructor(host: ConfChangesHost) {
     this.#host = host;
     this.#guard = new ChangeGuard(host);
-    this.#stepping = new Set();
   }
 
   /** Handles a `members` command by proposing the first step of the change. */

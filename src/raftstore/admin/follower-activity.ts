@@ -20,11 +20,10 @@ interface Activity {
 
 export class FollowerActivity {
   readonly #silentTicks: number;
-  readonly #byLeader: WeakMap<Peer, Activity>;
+  readonly #byLeader = new WeakMap<Peer, Activity>();
 
   constructor(electionTicks: number) {
     this.#silentTicks = SILENT_ELECTIONS * electionTicks;
-    this.#byLeader = new WeakMap();
   }
 
   /** The store calls this for each leader at every tick. */

@@ -145,16 +145,13 @@ interface ReadyStores {
 export class Merges {
   readonly #host: MergesHost;
   /** By the id of the source, or of the new region of a split. */
-  #pending: Map<number, Pending>;
+  #pending = new Map<number, Pending>();
   /** By the id of the source. Only the store that leads the target can act on it. */
-  readonly #ready: Map<number, ReadyStores>;
-  #ticks: number;
+  readonly #ready = new Map<number, ReadyStores>();
+  #ticks = 0;
 
   constructor(host: MergesHost) {
     this.#host = host;
-    this.#pending = new Map();
-    this.#ready = new Map();
-    this.#ticks = 0;
   }
 
   tick(): void {

@@ -72,15 +72,13 @@ interface PlannedSplit {
 export class AutoSplitter {
   readonly #host: AutoSplitterHost;
   #timer: Timer | undefined;
-  #isClosed: boolean;
+  #isClosed = false;
   /** The number of consecutive checks that found a region busy, by region id. */
-  #busyChecks: ReadonlyMap<number, number>;
+  #busyChecks: ReadonlyMap<number, number> = new Map();
 
   /** Starts the periodic checks, which run until `close`. */
   constructor(host: AutoSplitterHost) {
     this.#host = host;
-    this.#isClosed = false;
-    this.#busyChecks = new Map();
     this.#scheduleCheck();
   }
 

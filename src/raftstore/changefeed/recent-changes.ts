@@ -25,13 +25,11 @@ const ROW_COST = 400;
 export class RecentChanges {
   /** The cache has every change whose version is above this one. */
   from: number;
-  #list: ChangedRows[];
-  #bytes: number;
+  #list: ChangedRows[] = [];
+  #bytes = 0;
 
   private constructor(from: number) {
     this.from = from;
-    this.#list = [];
-    this.#bytes = 0;
   }
 
   /**

@@ -111,11 +111,11 @@ const LOCKED_MS = 100;
 export class RegionChanges {
   readonly #host: RegionChangesHost;
   readonly #past: VersionHistory;
-  #recent: RecentChanges | undefined;
-  readonly #watchers: Set<Watcher>;
-  #timer: Timer | undefined;
-  #timerMs: number;
-  #lastRequestMs: number;
+  #recent: RecentChanges | undefined = undefined;
+  readonly #watchers = new Set<Watcher>();
+  #timer: Timer | undefined = undefined;
+  #timerMs = Infinity;
+  #lastRequestMs = 0;
   /** The version that the next turn closes so that a watch can begin, or 0. */
   #startGoal = 0;
 
@@ -127,11 +127,6 @@ export class RegionChanges {
       from === undefined
         ? new VersionHistory(host.clock.monotonicMs(), maxVersion, host.peer.locks.oldest)
         : from.#past.copy();
-    this.#recent = undefined;
-    this.#watchers = new Set();
-    this.#timer = undefined;
-    this.#timerMs = Infinity;
-    this.#lastRequestMs = 0;
   }
 
   get count(): number {

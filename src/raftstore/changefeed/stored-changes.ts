@@ -27,18 +27,15 @@ export class StoredChanges {
   readonly #db: ClusterDb;
   readonly #clock: Clock;
   readonly #mayCutRange: boolean;
-  #found: (FoundChanges & { readonly range: RowRange }) | undefined;
-  #timer: Timer | undefined;
-  #last: Promise<unknown>;
+  #found: (FoundChanges & { readonly range: RowRange }) | undefined = undefined;
+  #timer: Timer | undefined = undefined;
+  #last: Promise<unknown> = Promise.resolve();
 
   /** With `mayCutRange`, a result that would be too large has all versions of the first keys, instead of the first versions of all keys. */
   constructor(db: ClusterDb, clock: Clock, mayCutRange = false) {
     this.#mayCutRange = mayCutRange;
     this.#db = db;
     this.#clock = clock;
-    this.#found = undefined;
-    this.#timer = undefined;
-    this.#last = Promise.resolve();
   }
 
   /** Returns the result of the last scan if it covers this range and the versions just after `above`. It ends at `upTo` or earlier. */

@@ -33,8 +33,8 @@ export class ClusterState {
   #store: StoreRow;
   #row: RecordRow;
   /** Resolves when the last change that was requested has ended. */
-  #changing: Promise<void>;
-  #isLearning: boolean;
+  #changing: Promise<void> = Promise.resolve();
+  #isLearning = false;
   /** The record of another node with the latest state of a restore, until this store's own record has caught up. */
   #heard: ClusterRecord | undefined;
 
@@ -49,8 +49,6 @@ export class ClusterState {
       bytes === undefined
         ? { record: LEGACY_RECORD, proposal: 0 }
         : decodeRecordRow(bytes, db.db.workdir);
-    this.#changing = Promise.resolve();
-    this.#isLearning = false;
   }
 
   get store(): StoreRow {

@@ -24,9 +24,9 @@ export class IdentitySearch {
   readonly #cluster: ClusterState;
   readonly #transport: Transport;
   /** The last proposal of each member of the first region, by peer id. */
-  readonly #proposals: Map<number, number>;
-  #timer: Timer | undefined;
-  #isClosed: boolean;
+  readonly #proposals = new Map<number, number>();
+  #timer: Timer | undefined = undefined;
+  #isClosed = false;
 
   /** Searches until the store has an identity, and answers other stores until `close`. */
   constructor(env: Env, regions: Regions, transport: Transport) {
@@ -34,9 +34,6 @@ export class IdentitySearch {
     this.#regions = regions;
     this.#cluster = regions.cluster;
     this.#transport = transport;
-    this.#proposals = new Map();
-    this.#timer = undefined;
-    this.#isClosed = false;
     this.#schedule();
   }
 

@@ -27,7 +27,7 @@ export abstract class CallRows implements LeaderRows {
   readonly #host: ExecutionHost;
   readonly #region: RegionMeta;
   /** The first failure of the engine. It refuses the whole call, whatever the evaluator has made of it. */
-  #failure: { readonly error: unknown } | undefined;
+  #failure: { readonly error: unknown } | undefined = undefined;
 
   /** `timeMs` is in cluster time. */
   constructor(host: ExecutionHost, region: RegionMeta, timeMs: number) {
@@ -35,7 +35,6 @@ export abstract class CallRows implements LeaderRows {
     this.nowMs = timeMs - this.offsetMs;
     this.#host = host;
     this.#region = region;
-    this.#failure = undefined;
   }
 
   /** @throws NokvError NOKV_REFUSED without the call's evaluator; the errors of the evaluator and of the engine */

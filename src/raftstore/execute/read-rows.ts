@@ -22,12 +22,11 @@ export interface ReadRowsParts {
 export class ReadRows extends CallRows {
   readonly isReadOnly = true;
   /** Set if the evaluation is void and must be repeated: after an entry has replicated the time, or has removed a lock. */
-  waitsFor: typeof TIME_UNKNOWN | Proposal | undefined;
+  waitsFor: typeof TIME_UNKNOWN | Proposal | undefined = undefined;
   readonly #parts: ReadRowsParts;
 
   constructor(host: ExecutionHost, parts: ReadRowsParts) {
     super(host, parts.region, parts.times.leaderMs);
-    this.waitsFor = undefined;
     this.#parts = parts;
   }
 

@@ -57,20 +57,17 @@ function timeOf({ timeMs, version }: EntryDraft): number {
 export class WriteRows extends CallRows {
   readonly isReadOnly = false;
   /** The rows of the first command that a reservation has stopped. */
-  blocked: Needs | undefined;
+  blocked: Needs | undefined = undefined;
   readonly #parts: WriteRowsParts;
   readonly #timeMs: number;
   /** The last change of each row, by `rowName`. */
-  readonly #changes: Map<string, BatchOperation>;
-  #bytes: number;
+  readonly #changes = new Map<string, BatchOperation>();
+  #bytes = 0;
 
   constructor(host: ExecutionHost, parts: WriteRowsParts) {
     super(host, parts.region, timeOf(parts.draft));
-    this.blocked = undefined;
     this.#parts = parts;
     this.#timeMs = timeOf(parts.draft);
-    this.#changes = new Map();
-    this.#bytes = 0;
   }
 
   /** Adds the writes of the call to the draft. */

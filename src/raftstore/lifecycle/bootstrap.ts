@@ -51,13 +51,11 @@ export interface BootstrapHost {
 export class Bootstrap {
   readonly #host: BootstrapHost;
   /** The peer ids that `#logUnknownPeer` has logged. */
-  readonly #unknownPeers: Set<number>;
-  #ticks: number;
+  readonly #unknownPeers = new Set<number>();
+  #ticks = 0;
 
   constructor(host: BootstrapHost) {
     this.#host = host;
-    this.#unknownPeers = new Set();
-    this.#ticks = 0;
   }
 
   /** True while this store takes part in the bootstrap of any region. */

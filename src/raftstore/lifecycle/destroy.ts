@@ -56,11 +56,10 @@ export interface DestroyerHost {
 export class Destroyer {
   readonly #host: DestroyerHost;
   /** For each merged region whose metadata still exists: the number of the Raft log record that drops the region. */
-  readonly #dropRecords: Map<number, number>;
+  readonly #dropRecords = new Map<number, number>();
 
   constructor(host: DestroyerHost) {
     this.#host = host;
-    this.#dropRecords = new Map();
   }
 
   /** Continues the destruction of a replica whose metadata was `gone` when the store opened. */

@@ -33,25 +33,20 @@ export interface HibernationHost {
 export class Hibernation {
   readonly #host: HibernationHost;
   /** The monotonic time of the last message from each store. */
-  readonly #lastMessageMs: Map<number, number>;
+  readonly #lastMessageMs = new Map<number, number>();
   /** The stores with hibernating followers of local leaders. They get the next keepalive. */
-  #followerStores: Set<number>;
-  #ticks: number;
+  #followerStores = new Set<number>();
+  #ticks = 0;
   /** The monotonic time of the current tick. */
-  #nowMs: number;
+  #nowMs = 0;
   /** True during a tick that has sent the keepalives. `shouldSkipTick` then rebuilds `#followerStores`. */
-  #isKeepaliveTick: boolean;
+  #isKeepaliveTick = false;
   /** The store's floor at the current tick, and whether it has risen since the previous one. */
   #floor = 0;
   #isFloorNew = false;
 
   constructor(host: HibernationHost) {
     this.#host = host;
-    this.#lastMessageMs = new Map();
-    this.#followerStores = new Set();
-    this.#ticks = 0;
-    this.#nowMs = 0;
-    this.#isKeepaliveTick = false;
   }
 
   /** Records that a message has arrived from a store. */

@@ -30,14 +30,12 @@ export class LogBudget {
   readonly #configured: LogLimits;
   #limits: LogLimits;
   #diskBytesMax = Number.POSITIVE_INFINITY;
-  #regions: number;
-  #bytes: number;
+  #regions = 1;
+  #bytes = 0;
 
   constructor(limits: LogLimits) {
     this.#configured = limits;
     this.#limits = limits;
-    this.#regions = 1;
-    this.#bytes = 0;
   }
 
   /** Recomputes the number of regions and the total size. */

@@ -34,31 +34,23 @@ const SYNC_MS_MAX = 3_000;
 
 export class LogSyncer {
   readonly #host: LogSyncerHost;
-  #unsynced: Unsynced[];
+  #unsynced: Unsynced[] = [];
   /** The number of the last record that must be synced. */
-  #neededRecord: number;
-  isSyncing: boolean;
+  #neededRecord = 0;
+  isSyncing = false;
   /** The monotonic time at which the running sync started. */
-  #sinceMs: number;
+  #sinceMs = 0;
   /** True while a sync hangs. The store then gives its leaderships away. */
-  isHung: boolean;
-  #isClosed: boolean;
+  isHung = false;
+  #isClosed = false;
   /** The number of syncs started so far. */
-  syncs: number;
+  syncs = 0;
   /** The durations of the completed syncs. */
-  readonly times: DurationHistogram;
+  readonly times = new DurationHistogram();
   readonly #recent = new RecentSyncs();
 
   constructor(host: LogSyncerHost) {
     this.#host = host;
-    this.#unsynced = [];
-    this.#neededRecord = 0;
-    this.isSyncing = false;
-    this.#sinceMs = 0;
-    this.isHung = false;
-    this.#isClosed = false;
-    this.syncs = 0;
-    this.times = new DurationHistogram();
   }
 
   /**

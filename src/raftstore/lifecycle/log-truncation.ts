@@ -26,8 +26,8 @@ export class LogTruncator {
   readonly #share: LogBudget;
   readonly #limitOf: (peer: Peer) => number;
   /** True while the log switches to a new segment. The store must not write to the log meanwhile. */
-  isRotating: boolean;
-  #isTruncating: boolean;
+  isRotating = false;
+  #isTruncating = false;
   #rotationPauseTicks = 0;
 
   /** `limitOf` returns the highest index through which a peer's log may be truncated now, whatever the budget says. */
@@ -41,8 +41,6 @@ export class LogTruncator {
     this.#db = db;
     this.#log = log;
     this.#share = share;
-    this.isRotating = false;
-    this.#isTruncating = false;
   }
 
   /** Records durably in the engine that the log reaches this position, so that a restart detects a shorter log. @throws IoError */

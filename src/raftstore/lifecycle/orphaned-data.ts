@@ -31,15 +31,13 @@ export class OrphanedDataCleaner {
   /** Ticks until the next scan. */
   #ticksLeft: number;
   /** The gaps deleted since a replica was last destroyed. Size estimates may still show data there, so scans skip them. */
-  #cleared: readonly Range[];
-  #clearing: Range | undefined;
+  #cleared: readonly Range[] = [];
+  #clearing: Range | undefined = undefined;
 
   constructor(host: OrphanedDataHost) {
     this.#host = host;
     // An earlier process may have left orphaned data behind.
     this.#ticksLeft = DELAY_TICKS;
-    this.#cleared = [];
-    this.#clearing = undefined;
   }
 
   get isClearing(): boolean {

@@ -11,12 +11,11 @@ import type { PendingRequest } from '../write/write-requests.js';
 export class DiskWaits {
   readonly #reads: DiskReads;
   readonly #simulation: SimulationHooks | undefined;
-  readonly #waiting: Map<PendingRequest, AsyncRead>;
+  readonly #waiting = new Map<PendingRequest, AsyncRead>();
 
   constructor(reads: DiskReads, simulation: SimulationHooks | undefined) {
     this.#reads = reads;
     this.#simulation = simulation;
-    this.#waiting = new Map();
   }
 
   /** True if the request reads rows on this thread, and the disk is slow. */

@@ -168,29 +168,23 @@ const staleSnapshot = (reason: string): NokvError =>
 export class ReadQueue {
   readonly #host: ReadQueueHost;
   /** The reads that the next ReadIndex request will cover. */
-  #waiting: PendingRead[];
+  #waiting: PendingRead[] = [];
   /** The reads whose ReadIndex request is in flight, by the number in its context. */
-  readonly #confirming: Map<number, readonly PendingRequest[]>;
-  #lastNumber: number;
+  readonly #confirming = new Map<number, readonly PendingRequest[]>();
+  #lastNumber = 0;
   /** The reads that are confirmed and wait for their index to be applied. */
-  #readable: ConfirmedReads[];
-  #held: HeldRead[];
+  #readable: ConfirmedReads[] = [];
+  #held: HeldRead[] = [];
   /** The reads that wait for the disk: those of a leader, and the stale reads of a follower. */
   readonly #onDisk: DiskWaits;
   readonly #staleOnDisk: DiskWaits;
   /** The monotonic time until which the leader closes versions for stale reads. */
-  #closeUntilMs: number;
+  #closeUntilMs = 0;
 
   constructor(host: ReadQueueHost) {
     this.#host = host;
-    this.#waiting = [];
-    this.#confirming = new Map();
-    this.#lastNumber = 0;
-    this.#readable = [];
-    this.#held = [];
     this.#onDisk = new DiskWaits(host.db.diskReads, host.env.simulation);
     this.#staleOnDisk = new DiskWaits(host.db.diskReads, host.env.simulation);
-    this.#closeUntilMs = 0;
   }
 
   /** The number of reads that wait for the next ReadIndex request. Reads in later stages are not counted. */

@@ -30,7 +30,7 @@ export class LogTail {
   readonly #host: TailHost;
   /** The replica's own region, and the regions that have split off it, as of the entries read so far. */
   #own: RangeCopy;
-  readonly #splitOff: RangeCopy[];
+  readonly #splitOff: RangeCopy[] = [];
   #memberVersion: number;
   /** The last split or merge step that would change the range, until a later entry proves that it has. */
   #unproven: RegionEntry | undefined;
@@ -43,7 +43,6 @@ export class LogTail {
     const position = { lastTerm: appliedTerm, lastIndex: applied, timeMs: Math.floor(nowMs) };
     this.#host = host;
     this.#own = { regionId, start, end, rangeVersion, ...position };
-    this.#splitOff = [];
     this.#memberVersion = host.region.memberVersion;
     this.maxVersion = host.region.maxVersion;
     this.merged = host.region.merged;

@@ -33,8 +33,8 @@ export class BootstrapAgreement {
   readonly #members: readonly number[];
   readonly #heard: Map<number, number>;
   /** The set that each store has reported as persisted, by store id. */
-  readonly #reported: Map<number, IdSet>;
-  #persisted: IdSet | undefined;
+  readonly #reported = new Map<number, IdSet>();
+  #persisted: IdSet | undefined = undefined;
 
   /** `members` is empty if the region exists already. `persisted` is the set that was persisted before a restart. */
   constructor(
@@ -47,8 +47,6 @@ export class BootstrapAgreement {
     this.peerId = peerId;
     this.#members = members;
     this.#heard = new Map([[storeId, peerId]]);
-    this.#reported = new Map();
-    this.#persisted = undefined;
     if (persisted !== undefined) this.markPersisted(persisted);
   }
 

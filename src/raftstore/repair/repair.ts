@@ -52,22 +52,18 @@ export class Repair {
   /** Holds the salvaged files until the repair has ended, in case that no healthy replica is left. */
   readonly #directory: string;
   /** The quarantined file on which a request has failed, by region id. The salvage tells only later which keys are affected. */
-  readonly #suspects: Map<number, QuarantinedFile>;
+  readonly #suspects = new Map<number, QuarantinedFile>();
   /** The ids of the regions whose local replica is corrupt. */
-  #corrupt: ReadonlySet<number>;
+  #corrupt: ReadonlySet<number> = new Set();
   /** For each local leader, a follower that waits for its snapshot. */
-  readonly #requests: Map<Peer, number>;
-  #ticks: number;
+  readonly #requests = new Map<Peer, number>();
+  #ticks = 0;
 
   constructor(host: RepairHost) {
     const { env, db } = host;
     this.#host = host;
     this.#directory = env.fs.join(db.db.workdir, CORRUPT_DIRECTORY);
     this.proofs = new LossProofs(host.regions, db.salvager);
-    this.#suspects = new Map();
-    this.#corrupt = new Set();
-    this.#requests = new Map();
-    this.#ticks = 0;
     if (db.lost.isEmpty) clearDirectory(env.fs, this.#directory);
     db.salvager.listener = {
       mayLose: ({ file, ranges }) =>

@@ -16,21 +16,16 @@ export class Sweep {
   readonly #clock: Clock;
   readonly #limits: SweepLimits;
   /** The functions that end the current sleeps early. */
-  readonly #sleepers: Set<() => void>;
+  readonly #sleepers = new Set<() => void>();
   /** The monotonic time at which the current slot should end. */
-  #slotEndMs: number;
-  #slotsDone: number;
-  #bytes: number;
-  #isClosed: boolean;
+  #slotEndMs: number = Number.POSITIVE_INFINITY;
+  #slotsDone = 0;
+  #bytes = 0;
+  #isClosed = false;
 
   constructor(clock: Clock, limits: SweepLimits) {
     this.#clock = clock;
     this.#limits = limits;
-    this.#sleepers = new Set();
-    this.#slotEndMs = Number.POSITIVE_INFINITY;
-    this.#slotsDone = 0;
-    this.#bytes = 0;
-    this.#isClosed = false;
   }
 
   get isClosed(): boolean {

@@ -31,11 +31,10 @@ export interface CatchUpHost {
 
 export class CatchUps {
   readonly #host: CatchUpHost;
-  readonly #retentions: Set<Retention>;
+  readonly #retentions = new Set<Retention>();
 
   constructor(host: CatchUpHost) {
     this.#host = host;
-    this.#retentions = new Set();
   }
 
   /** Starts to keep the entries after the leader's applied index, which is the index of the new snapshot. */

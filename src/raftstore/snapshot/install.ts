@@ -57,11 +57,10 @@ export type InstallOutcome = 'installed' | 'no longer needed' | 'deferred';
 export class SnapshotInstaller {
   readonly #host: SnapshotInstallerHost;
   /** The peers whose data is being replaced. The store neither delivers messages to them nor sends theirs. */
-  readonly #paused: Set<Peer>;
+  readonly #paused = new Set<Peer>();
 
   constructor(host: SnapshotInstallerHost) {
     this.#host = host;
-    this.#paused = new Set();
   }
 
   /** True while a snapshot is replacing the data of this peer. */

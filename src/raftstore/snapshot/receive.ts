@@ -70,14 +70,12 @@ export interface SnapshotReceiverHost {
 export class SnapshotReceiver {
   readonly #host: SnapshotReceiverHost;
   readonly #window = new PullWindow();
-  #incoming: Incoming | undefined;
+  #incoming: Incoming | undefined = undefined;
   /** The queued offers in order of arrival, at most one per region. */
-  #waiting: Incoming[];
+  #waiting: Incoming[] = [];
 
   constructor(host: SnapshotReceiverHost) {
     this.#host = host;
-    this.#incoming = undefined;
-    this.#waiting = [];
     clearDirectory(host.env.fs, host.directory);
   }
 

@@ -72,27 +72,22 @@ export class SnapshotSender {
   readonly catchUps: CatchUps;
   readonly #host: SnapshotSenderHost;
   readonly #directory: string;
-  #offer: Offer | undefined;
+  #offer: Offer | undefined = undefined;
   /** Ticks until the next snapshot may start. */
-  #backoffTicks: number;
+  #backoffTicks = 0;
   /** The running export. It may outlive an abandoned offer. */
-  #exporting: Promise<void> | undefined;
+  #exporting: Promise<void> | undefined = undefined;
   /** The leaders that asked for a snapshot while the sender was busy, in the order in which they first asked. */
-  readonly #waiting: Set<Peer>;
+  readonly #waiting = new Set<Peer>();
   /** The region of the latest offer, and the ticks for which it must leave the sender to a leader that has waited. */
   #lastRegionId = 0;
   #yieldTicks = 0;
   /** The bytes that the rate limit allows until the next tick. The last chunk may make the number negative. */
-  #allowedBytes: number;
+  #allowedBytes = 0;
 
   constructor(host: SnapshotSenderHost) {
     this.#host = host;
     this.#directory = host.env.fs.join(host.db.db.workdir, OUTGOING_DIRECTORY);
-    this.#offer = undefined;
-    this.#backoffTicks = 0;
-    this.#exporting = undefined;
-    this.#waiting = new Set();
-    this.#allowedBytes = 0;
     this.catchUps = new CatchUps({ ...host, budget: host.regions.logShare });
     clearDirectory(host.env.fs, this.#directory);
   }

@@ -14,15 +14,9 @@ interface RequestSample extends KeySample {
 }
 
 export class KeySamples {
-  readonly #samples: RequestSample[];
-  #calls: number;
-  #sampled: number;
-
-  constructor() {
-    this.#samples = [];
-    this.#calls = 0;
-    this.#sampled = 0;
-  }
+  readonly #samples: RequestSample[] = [];
+  #calls = 0;
+  #sampled = 0;
 
   /**
    * Counts a request, and may sample its key. A new sample replaces the oldest.

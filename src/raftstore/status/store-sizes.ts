@@ -19,19 +19,15 @@ interface KnownSize {
 export class StoreSizes {
   readonly #env: Env;
   readonly #db: ClusterDb;
-  #sizes: RangeSizes | undefined;
+  #sizes: RangeSizes | undefined = undefined;
   /** The cached sizes, by region id. */
-  #known: Map<number, KnownSize>;
-  #freeBytes: number;
-  #refreshedMs: number;
+  #known = new Map<number, KnownSize>();
+  #freeBytes = 0;
+  #refreshedMs: number = Number.NEGATIVE_INFINITY;
 
   constructor(env: Env, db: ClusterDb) {
     this.#env = env;
     this.#db = db;
-    this.#sizes = undefined;
-    this.#known = new Map();
-    this.#freeBytes = 0;
-    this.#refreshedMs = Number.NEGATIVE_INFINITY;
   }
 
   /** The free space of the disk, or 0 if it is unknown. */

@@ -21,7 +21,7 @@ const newWindow = (fromMs: number): TimeWindow => {
 
 export class TrafficMeter {
   /** A sample of the keys in recent requests. */
-  readonly keys: KeySamples;
+  readonly keys = new KeySamples();
   #current: TimeWindow;
   #previous: TimeWindow;
 
@@ -29,7 +29,6 @@ export class TrafficMeter {
   constructor(nowMs: number) {
     this.#current = newWindow(nowMs);
     this.#previous = this.#current;
-    this.keys = new KeySamples();
   }
 
   addReads(rows: number, bytes: number): void {

@@ -47,24 +47,20 @@ export class ClockExchange {
   readonly #host: ClockExchangeHost;
   readonly #clocks: NodeClocks;
   /** When each connected node was last sent a reading, by the monotonic clock. */
-  readonly #sentMs: Map<number, number>;
+  readonly #sentMs = new Map<number, number>();
   /** Wall time minus monotonic time at the last tick. It changes when the wall clock is set. */
-  #baseMs: number;
+  #baseMs = 0;
   #storedOffsetMs: number;
-  #storing: Promise<void> | undefined;
+  #storing: Promise<void> | undefined = undefined;
   #checkedMs: number;
   /** Warnings that were logged and still apply. */
-  readonly #warnings: Set<string>;
+  readonly #warnings = new Set<string>();
 
   constructor(host: ClockExchangeHost) {
     this.#host = host;
     this.#clocks = host.regions.clocks;
-    this.#sentMs = new Map();
-    this.#baseMs = 0;
     this.#storedOffsetMs = this.#clocks.offsetMs;
-    this.#storing = undefined;
     this.#checkedMs = host.env.clock.monotonicMs();
-    this.#warnings = new Set();
   }
 
   /** The clocks of this node, for its status. */

@@ -29,13 +29,12 @@ interface Reading {
 export class NodeClocks {
   readonly #clock: TimeSource;
   readonly #storeId: number;
-  readonly #readings: Map<number, Reading>;
+  readonly #readings = new Map<number, Reading>();
   #offsetMs: number;
 
   constructor(clock: TimeSource, storeId: number, offsetMs = 0) {
     this.#clock = clock;
     this.#storeId = storeId;
-    this.#readings = new Map();
     this.#offsetMs = offsetMs;
   }
 

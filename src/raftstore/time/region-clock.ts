@@ -15,14 +15,13 @@ export class RegionClock {
   /** The last reading, and the monotonic time at which it was taken. */
   #ms: number;
   #atMs: number;
-  #isSet: boolean;
+  #isSet = false;
 
   /** `timeMs` is the latest time in any applied entry. */
   constructor(clock: TimeSource, timeMs: number) {
     this.#clock = clock;
     this.#ms = timeMs;
     this.#atMs = clock.monotonicMs();
-    this.#isSet = false;
   }
 
   /** False until the source has given a time. Before that, this clock is behind by however long the process was down. */

@@ -91,41 +91,33 @@ export class StoreTimestamps {
   readonly #pd: Pd;
   readonly #clock: Clock;
   /** PD's time at the last timestamp response, and the monotonic time at which that response arrived. */
-  #pdTimeMs: number;
-  #receivedAtMs: number;
+  #pdTimeMs = 0;
+  #receivedAtMs = 0;
   /** When this store sent its first report, by the monotonic clock. */
-  #firstReportMs: number;
-  #isUnreachable: boolean;
-  #isProbing: boolean;
+  #firstReportMs = Infinity;
+  #isUnreachable = false;
+  #isProbing = false;
   /** When `tick` last started a probe, by the monotonic clock. */
   #probedMs = 0;
   /** When the last report was sent, by the monotonic clock, how many regions it had, and its fingerprint. */
-  #reported: { readonly ms: number; readonly regions: number; readonly fingerprint: number };
-  #isReporting: boolean;
+  #reported: { readonly ms: number; readonly regions: number; readonly fingerprint: number } = {
+    ms: Number.NEGATIVE_INFINITY,
+    regions: 0,
+    fingerprint: 0,
+  };
+  #isReporting = false;
   /** The oldest read timestamps of clients in the current and the previous period of OLDEST_MS. */
-  #oldest: readonly [now: number, before: number];
-  #oldestAtMs: number;
+  #oldest: readonly [now: number, before: number] = [Infinity, Infinity];
+  #oldestAtMs = 0;
   /** Timestamps that looked like future ones, and whether PD has confirmed that it had not given them out. */
-  readonly #suspects: Map<number, 'checking' | 'future'>;
-  safePoints: SafePoints;
+  readonly #suspects = new Map<number, 'checking' | 'future'>();
+  safePoints: SafePoints = { safePoint: 0, released: 0 };
   /** The highest timestamp that this store has received from PD. */
-  latest: number;
+  latest = 0;
 
   constructor(pd: Pd, clock: Clock) {
     this.#pd = pd;
     this.#clock = clock;
-    this.#pdTimeMs = 0;
-    this.#receivedAtMs = 0;
-    this.#firstReportMs = Infinity;
-    this.#isUnreachable = false;
-    this.#isProbing = false;
-    this.#reported = { ms: Number.NEGATIVE_INFINITY, regions: 0, fingerprint: 0 };
-    this.#isReporting = false;
-    this.#oldest = [Infinity, Infinity];
-    this.#oldestAtMs = 0;
-    this.#suspects = new Map();
-    this.safePoints = { safePoint: 0, released: 0 };
-    this.latest = 0;
   }
 
   /** The cluster time as PD last gave it, advanced by the monotonic clock; 0 until this store has heard from PD. */

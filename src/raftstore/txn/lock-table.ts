@@ -35,17 +35,11 @@ export interface HeldLock {
 /** The changes that a draft or an entry in flight makes to locks and commit records. */
 export class TransactionChanges {
   /** By the `rowName` of the key. A value of undefined means that the entry removes the lock. */
-  readonly locks: Map<string, HeldLock | undefined>;
+  readonly locks = new Map<string, HeldLock | undefined>();
   /** The commit records, by `transactionName`. */
-  readonly commitRecords: Map<string, CommitRecord>;
+  readonly commitRecords = new Map<string, CommitRecord>();
   /** The `rowName` of each key that the entry locks, by startTs. */
-  readonly #names: Map<number, string[]>;
-
-  constructor() {
-    this.locks = new Map();
-    this.commitRecords = new Map();
-    this.#names = new Map();
-  }
+  readonly #names = new Map<number, string[]>();
 
   lock(name: string, lock: HeldLock): void {
     this.locks.set(name, lock);
@@ -76,16 +70,14 @@ const COMPARED_RANGES_MAX = 256;
 
 export class LockTable {
   /** The group of each lock, by `rowName`. */
-  readonly #byName: Map<string, LockGroup<HeldLock>>;
-  readonly #byStart: Map<number, LockGroups<HeldLock>>;
+  readonly #byName = new Map<string, LockGroup<HeldLock>>();
+  readonly #byStart = new Map<number, LockGroups<HeldLock>>();
 
   /**
    * Loads the region's locks from the engine. If some are unreadable, all rows of the region count as lost.
    * @throws FormatError, IoError
    */
   constructor(db: ClusterDb, { start, end, state }: RegionMeta) {
-    this.#byName = new Map();
-    this.#byStart = new Map();
     // An uninitialized peer has no bounds, but it has no rows either.
     if (state !== 'live') return;
     for (let attempt = 1; attempt <= LOAD_ATTEMPTS; attempt++) {

@@ -8,7 +8,7 @@ const STEP_MS = 1_000;
 
 export class OldestReads {
   /** The minimum reported in each second, oldest second first. */
-  #marks: { readonly ms: number; oldest: number }[];
+  #marks: { readonly ms: number; oldest: number }[] = [];
   readonly #sinceMs: number;
   readonly #keptMs: number;
   readonly #waitMs: number;
@@ -17,7 +17,6 @@ export class OldestReads {
   constructor(nowMs: number, keptMs = KEPT_MS, waitMs = keptMs) {
     this.#waitMs = waitMs;
     this.#keptMs = keptMs;
-    this.#marks = [];
     this.#sinceMs = nowMs;
   }
 

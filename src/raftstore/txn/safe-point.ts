@@ -27,14 +27,13 @@ interface Mark {
 
 export class SafePoint {
   /** One mark per step, oldest first. Only the first one can be as old as the window. */
-  readonly #marks: Mark[];
+  readonly #marks: Mark[] = [];
   readonly #defaultMs: number;
   readonly #cluster: { readonly record: ClusterRecord };
 
   constructor(cluster: { readonly record: ClusterRecord }, simulation?: SimulationHooks) {
     this.#cluster = cluster;
     this.#defaultMs = defaultHistoryMs(simulation);
-    this.#marks = [];
   }
 
   /**

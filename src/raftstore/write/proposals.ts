@@ -48,27 +48,18 @@ export interface PendingRow {
 }
 
 export class Proposals {
-  #list: Proposal[];
+  #list: Proposal[] = [];
   /** The number of proposals at the front of the list that the Raft core has appended or dropped. */
-  #placed: number;
-  bytes: number;
+  #placed = 0;
+  bytes = 0;
   /** The rows that the proposals write, by `rowName`. It is built on demand, and discarded when a proposal is overwritten. */
-  #rows: Map<string, PendingRow> | undefined;
+  #rows: Map<string, PendingRow> | undefined = undefined;
   /** The number of proposals that change locks or commit records. */
-  #lockEntries: number;
+  #lockEntries = 0;
   /** The number of proposals that ingest rows. */
   #ingests = 0;
   /** The waiters of all proposals and of the current draft, by client id. */
-  readonly #waitersByClient: Map<number, Waiter[]>;
-
-  constructor() {
-    this.#list = [];
-    this.#placed = 0;
-    this.bytes = 0;
-    this.#rows = undefined;
-    this.#lockEntries = 0;
-    this.#waitersByClient = new Map();
-  }
+  readonly #waitersByClient = new Map<number, Waiter[]>();
 
   /** True if an entry in flight changes locks or commit records. */
   get hasLocks(): boolean {

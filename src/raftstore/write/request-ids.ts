@@ -72,30 +72,26 @@ class Ring {
 
 export class RequestIds {
   /** The monotonic time at which the newest evicted id was applied. */
-  evictedMs: number;
+  evictedMs: number = Number.NEGATIVE_INFINITY;
   readonly #idsMax: number;
   readonly #lifetimeMs: number;
   readonly #outputs: StoredOutputs;
-  #ring: Ring;
+  #ring = new Ring(CAPACITY_MIN);
   /** The table holds the sequence numbers from `#first` up to but excluding `#end`. */
-  #first: number;
-  #end: number;
+  #first = 1;
+  #end = 1;
 
   constructor({ host, simulation }: Pick<Env, 'host' | 'simulation'>) {
     const shareBytes = (host.memory ?? AMPLE_MEMORY).totalBytes * MEMORY_SHARE;
     const fitting = shareBytes / ID_BYTES;
     // The capacity of a ring is a power of two.
     const idsMax = 1 << (31 - Math.clz32(Math.min(IDS_MAX, fitting)));
-    this.evictedMs = Number.NEGATIVE_INFINITY;
     this.#idsMax = simulation?.knob('deduplicatedWritesMax', idsMax) ?? idsMax;
     this.#lifetimeMs = simulation?.knob('requestIdLifetimeMs', LIFETIME_MS) ?? LIFETIME_MS;
     const outputBytes = Math.min(OUTPUT_BYTES_MAX, shareBytes);
     this.#outputs = new StoredOutputs(
       simulation?.knob('outputBytesMax', outputBytes) ?? outputBytes,
     );
-    this.#ring = new Ring(CAPACITY_MIN);
-    this.#first = 1;
-    this.#end = 1;
   }
 
   get count(): number {

@@ -25,22 +25,17 @@ export function isRefused({ from, to }: RefusedTimestamps, timestamp: number): b
 export class TimestampAssigner {
   readonly #clock: RegionClock;
   /** The highest timestamp that this leader has observed, from PD or in a request. */
-  #observed: number;
+  #observed = 0;
   /** True once this leader has received a timestamp from PD that is not below the region's versions. */
-  isSyncedWithPd: boolean;
+  isSyncedWithPd = false;
   /** The refused interval, including changes that are not applied yet. */
-  refused: RefusedTimestamps;
+  refused: RefusedTimestamps = NONE_REFUSED;
   /** The version and the time of the last entry that this peer proposed. */
-  #lastVersion: number;
-  #lastMs: number;
+  #lastVersion = 0;
+  #lastMs = 0;
 
   constructor(clock: RegionClock) {
     this.#clock = clock;
-    this.#observed = 0;
-    this.isSyncedWithPd = false;
-    this.refused = NONE_REFUSED;
-    this.#lastVersion = 0;
-    this.#lastMs = 0;
   }
 
   /**

@@ -146,16 +146,16 @@ function invalid(reason: string): NokvError {
 export class EntryDraft {
   readonly version: number;
   readonly timeMs: number;
-  readonly commands: RequestRecord[];
-  readonly operations: BatchOperation[];
+  readonly commands: RequestRecord[] = [];
+  readonly operations: BatchOperation[] = [];
   /** The `rowName` of each operation, as far as it has been needed. */
   readonly names: string[] = [];
-  readonly changes: TransactionChanges;
+  readonly changes = new TransactionChanges();
   /** The encoded locks that this entry sets, by the `rowName` of the locked key. */
-  readonly lockRows: Map<string, Uint8Array>;
-  bytes: number;
+  readonly lockRows = new Map<string, Uint8Array>();
+  bytes = 0;
   /** An entry with an ingest takes no other request. */
-  ingest: Ingest | undefined;
+  ingest: Ingest | undefined = undefined;
   /** True if the entry issues its version as a timestamp. It then takes no other request. */
   isTimestamp = false;
   /** The last change of each row among the first `#indexed` operations, by `rowName`. */
@@ -165,12 +165,6 @@ export class EntryDraft {
   constructor(version: number, timeMs: number) {
     this.version = version;
     this.timeMs = timeMs;
-    this.commands = [];
-    this.operations = [];
-    this.changes = new TransactionChanges();
-    this.lockRows = new Map();
-    this.bytes = 0;
-    this.ingest = undefined;
   }
 
   /** A caller that has the `rowName` passes it, to save computing it again. */

@@ -91,31 +91,25 @@ const TIMESTAMP_REQUESTS_MAX = 16;
 
 export class WriteQueue implements AdminProposer {
   readonly #host: WriteQueueHost;
-  #waiting: PendingWrite[];
+  #waiting: PendingWrite[] = [];
   readonly #reservations = new Reservations<PendingWrite>();
   readonly #evaluator: RequestEvaluator;
   /** The size of all writes in `#waiting`, `#batches` and `#reservations`. */
-  #bytes: number;
+  #bytes = 0;
   /** The batches that have requested a timestamp and are not proposed yet, oldest first. */
-  #batches: TimestampBatch[];
+  #batches: TimestampBatch[] = [];
   /** True if the next turn must request a timestamp even without a write, for example for a read. */
-  #wantsTimestamp: boolean;
+  #wantsTimestamp = false;
   /** The last proposed entry of a split or a merge. */
-  #rangeChange: Proposal | undefined;
+  #rangeChange: Proposal | undefined = undefined;
   /** True during `afterPdCatchesUp`. */
-  #isPaused: boolean;
+  #isPaused = false;
 
   constructor(host: WriteQueueHost) {
     this.#host = host;
     this.#evaluator = new RequestEvaluator(host, this.#reservations, (holder) =>
       this.#release(holder),
     );
-    this.#waiting = [];
-    this.#bytes = 0;
-    this.#batches = [];
-    this.#wantsTimestamp = false;
-    this.#rangeChange = undefined;
-    this.#isPaused = false;
   }
 
   /** True if the next turn has something to do here. */

@@ -20,16 +20,14 @@ interface Wait {
 export class BlockedClients implements CommitWaiter {
   readonly #host: ServingHost;
   readonly #server: WaitQueueServer;
-  readonly #waits: Map<WaitingClient, Wait>;
+  readonly #waits = new Map<WaitingClient, Wait>();
   /** The newest commit that waiting clients depend on. */
-  #signal: CommitSignal | undefined;
+  #signal: CommitSignal | undefined = undefined;
 
   constructor(host: ServingHost) {
     const Server = host.backend.updateAtOnce === undefined ? ServeInPasses : ServeAtOnce;
     this.#host = host;
     this.#server = new Server(host, (waiter, reply, signal) => this.#finish(waiter, reply, signal));
-    this.#waits = new Map();
-    this.#signal = undefined;
   }
 
   has(client: WaitingClient): boolean {

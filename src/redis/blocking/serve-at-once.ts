@@ -8,14 +8,12 @@ export class ServeAtOnce implements WaitQueueServer {
   readonly #host: ServingHost;
   readonly #finish: FinishWait;
   /** The wait queues that remain to be served. The set can grow while serving, because BLMOVE pushes to another key. */
-  readonly #ready: Set<WaitQueue>;
-  #isServing: boolean;
+  readonly #ready = new Set<WaitQueue>();
+  #isServing = false;
 
   constructor(host: ServingHost, finish: FinishWait) {
     this.#host = host;
     this.#finish = finish;
-    this.#ready = new Set();
-    this.#isServing = false;
   }
 
   serve(lines: Iterable<WaitQueue>): undefined {

@@ -25,14 +25,12 @@ type Pass = Promise<{ readonly caused: readonly Pass[] }>;
 export class ServeInPasses implements WaitQueueServer {
   readonly #host: ServingHost;
   readonly #finish: FinishWait;
-  readonly #running: Map<WaitQueue, Pass>;
-  readonly #next: Map<WaitQueue, Pass>;
+  readonly #running = new Map<WaitQueue, Pass>();
+  readonly #next = new Map<WaitQueue, Pass>();
 
   constructor(host: ServingHost, finish: FinishWait) {
     this.#host = host;
     this.#finish = finish;
-    this.#running = new Map();
-    this.#next = new Map();
   }
 
   async serve(lines: Iterable<WaitQueue>): Promise<void> {

@@ -37,18 +37,15 @@ export class WaitQueue {
 
 export class WaitQueues {
   /** The number of waiters, over all queues, that must be answered when their key is deleted. */
-  needingKey: number;
-  readonly #byRow: Map<string, WaitQueue>;
+  needingKey = 0;
+  readonly #byRow = new Map<string, WaitQueue>();
   /** Counts the queues by a hash of their row key, so that a write to any other key need not build a string for the lookup. */
-  readonly #filter: Uint32Array;
+  readonly #filter = new Uint32Array(FILTER_SLOTS);
   readonly #relay: Relay | undefined;
   readonly #onChange: (line: WaitQueue) => void;
 
   /** `onChange`: the relay says that a key may have changed. */
   constructor(relay: Relay | undefined, onChange: (line: WaitQueue) => void) {
-    this.needingKey = 0;
-    this.#byRow = new Map();
-    this.#filter = new Uint32Array(FILTER_SLOTS);
     this.#relay = relay;
     this.#onChange = onChange;
   }

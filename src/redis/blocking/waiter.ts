@@ -34,11 +34,11 @@ export class Waiter {
    * waiter that consumes nothing, such as XREAD.
    */
   readonly rivalry: string | undefined;
-  timer: Timer | undefined;
+  timer: Timer | undefined = undefined;
   /** The attempt that is in flight on a cluster. It may pop an element, so the wait cannot end before the attempt does. */
-  trying: Promise<unknown> | undefined;
+  trying: Promise<unknown> | undefined = undefined;
   /** How the wait has ended, or will end unless that try serves the client. */
-  ending: { readonly reply: Reply | undefined } | undefined;
+  ending: { readonly reply: Reply | undefined } | undefined = undefined;
 
   /** Copies keys and arguments. */
   constructor(
@@ -53,9 +53,6 @@ export class Waiter {
     const { group, ...rest } = blocked;
     this.blocked = { ...rest, keys: ownArguments(blocked.keys), args: this.args };
     this.rivalry = blocked.type === 'stream' ? group && `group ${watchName(group)}` : blocked.type;
-    this.timer = undefined;
-    this.trying = undefined;
-    this.ending = undefined;
   }
 
   /** True if the waiter must be answered when its key is deleted. */

@@ -59,7 +59,7 @@ function tableOf(a: Uint8Array, b: Uint8Array): Uint32Array {
 class Walk {
   readonly result: Uint8Array;
   /** The matched ranges, from the last to the first. */
-  readonly matches: Reply[];
+  readonly matches: Reply[] = [];
   readonly #options: Options;
   /** The match being extended: its ends in both, and its length; 0: none. */
   #endA = 0;
@@ -68,7 +68,6 @@ class Walk {
 
   constructor(a: Uint8Array, b: Uint8Array, table: Uint32Array, options: Options) {
     this.#options = options;
-    this.matches = [];
     const width = b.length + 1;
     let left = table[table.length - 1] as number;
     this.result = new Uint8Array(left);

@@ -59,39 +59,39 @@ export class Keyspace implements CollectionHost {
   /** The client's protocol version. Some replies have a different shape in RESP3. */
   protocol: Protocol;
   /** The number of writes that this closure has made. */
-  writes: number;
+  writes = 0;
   /**
    * Set by a blocking command that found nothing. The command still returns a reply, which is used in transactions and scripts,
    * where commands do not block.
    */
-  blocked: Blocked | undefined;
+  blocked: Blocked | undefined = undefined;
   /** Set when a blocked command runs again: the key that has changed. The command serves this key only. */
-  readyKey: Buffer | undefined;
+  readyKey: Buffer | undefined = undefined;
   /** The command that runs was called by a script. */
-  isInScript: boolean;
+  isInScript = false;
   /** The rights with which the scripts of this closure run. Undefined if they may do everything. */
-  caller: Guard | undefined;
+  caller: Guard | undefined = undefined;
   /** The monotonic time in milliseconds at which the scripts of this closure are stopped. The first script sets it. */
-  scriptDeadlineMs: number | undefined;
+  scriptDeadlineMs: number | undefined = undefined;
   /** The `sliceMs` of the backend's view. */
-  sliceMs: number | undefined;
+  sliceMs: number | undefined = undefined;
   /** The number of slots that HSCAN, SSCAN and ZSCAN have visited in the scripts of this closure. */
-  scannedSlots: number;
+  scannedSlots = 0;
   /** The exception with which an earlier run of this closure asked for more time. */
-  resumed: Postponed | undefined;
+  resumed: Postponed | undefined = undefined;
   /** See CollectionHost.finalRow. */
-  finalRow: Uint8Array | undefined;
+  finalRow: Uint8Array | undefined = undefined;
   /** The size of the rows that this closure has handled, each with ROW_BYTES of overhead. */
-  rowBytes: number;
+  rowBytes = 0;
   /** The limit on `rowBytes` of a command that can continue in steps (large-reads/run-single.ts), or 0 for no limit. */
-  rowBytesMax: number;
+  rowBytesMax = 0;
   readonly listener: KeyspaceListener | undefined;
   readonly settings: KeyspaceSettings;
-  #guard: MemoryGuard | undefined;
+  #guard: MemoryGuard | undefined = undefined;
   /** Caches the row key of the last key. The backend recognizes the same array by identity, which saves a lookup. */
-  #lastKey: Uint8Array | undefined;
+  #lastKey: Uint8Array | undefined = undefined;
   #lastDb: number;
-  #lastRow: Uint8Array | undefined;
+  #lastRow: Uint8Array | undefined = undefined;
 
   constructor(
     view: View,
@@ -103,24 +103,9 @@ export class Keyspace implements CollectionHost {
     this.view = view as KeyspaceView;
     this.db = db;
     this.protocol = protocol;
-    this.writes = 0;
-    this.blocked = undefined;
-    this.readyKey = undefined;
-    this.isInScript = false;
-    this.caller = undefined;
-    this.scriptDeadlineMs = undefined;
-    this.sliceMs = undefined;
-    this.scannedSlots = 0;
-    this.resumed = undefined;
-    this.finalRow = undefined;
-    this.rowBytes = 0;
-    this.rowBytesMax = 0;
     this.listener = listener;
     this.settings = settings;
-    this.#guard = undefined;
-    this.#lastKey = undefined;
     this.#lastDb = db;
-    this.#lastRow = undefined;
   }
 
   /** The wall time in milliseconds. It is constant during one run of a closure. */

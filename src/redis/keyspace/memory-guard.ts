@@ -18,14 +18,12 @@ const TOO_LARGE = new RedisError(
 
 export class MemoryGuard {
   readonly #usedShare: () => number;
-  #bytes: number;
+  #bytes = 0;
   /** The lowest measurement so far. It is the baseline, so that the garbage of earlier closures does not count. */
-  #least: number;
+  #least = Infinity;
 
   constructor(usedShare: () => number) {
     this.#usedShare = usedShare;
-    this.#bytes = 0;
-    this.#least = Infinity;
   }
 
   /** A row is read or written. @throws RedisError */

@@ -41,30 +41,23 @@ export class Reaper {
   readonly #clock: Clock;
   readonly #log: Log;
   /** Due rows before this key are done. A scan from the start would have to skip all their tombstones. */
-  #dueFrom: Uint8Array;
+  #dueFrom: Uint8Array = DUE_ROWS.start;
   /** Where the round goes on; undefined between rounds. */
-  #roundFrom: Uint8Array | undefined;
+  #roundFrom: Uint8Array | undefined = OWNER_ROWS.start;
   /** The round follows a FLUSHDB, and does not pause. */
-  #isRoundUrgent: boolean;
-  #clears: number;
+  #isRoundUrgent = false;
+  #clears = 0;
   /** Monotonic milliseconds. */
-  #nextRoundMs: number;
+  #nextRoundMs = 0;
   #nextWorkMs: number;
-  #isStopped: boolean;
-  #hasFailed: boolean;
+  #isStopped = false;
+  #hasFailed = false;
 
   constructor(backend: Backend, clock: Clock, log: Log) {
     this.#backend = backend;
     this.#clock = clock;
     this.#log = log;
-    this.#dueFrom = DUE_ROWS.start;
-    this.#roundFrom = OWNER_ROWS.start;
-    this.#isRoundUrgent = false;
-    this.#clears = 0;
-    this.#nextRoundMs = 0;
     this.#nextWorkMs = clock.monotonicMs() + PAUSE_MS;
-    this.#isStopped = false;
-    this.#hasFailed = false;
   }
 
   /** Starts work if some is due. A timer may call this at any rate. */

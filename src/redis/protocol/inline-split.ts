@@ -31,12 +31,11 @@ export function splitInline(whole: Uint8Array): Buffer[] | undefined {
 /** Parses one word. A quote may begin in the middle of the word. */
 class Word {
   readonly #line: Uint8Array;
-  readonly bytes: number[];
+  readonly bytes: number[] = [];
   at: number;
 
   constructor(line: Uint8Array, at: number) {
     this.#line = line;
-    this.bytes = [];
     this.at = at;
   }
 

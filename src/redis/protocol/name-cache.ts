@@ -11,11 +11,7 @@ const PLACES = 256;
 const EMPTY = Buffer.alloc(0);
 
 export class NameCache {
-  readonly #names: Buffer[];
-
-  constructor() {
-    this.#names = new Array<Buffer>(PLACES).fill(EMPTY);
-  }
+  readonly #names: Buffer[] = new Array<Buffer>(PLACES).fill(EMPTY);
 
   /** Returns the interned, read-only Buffer for `bytes[start, end)`, or undefined if the name is empty or too long. */
   find(bytes: Uint8Array, start: number, end: number): Buffer | undefined {

@@ -48,15 +48,9 @@ export type Reply =
  * the backend. A caller that writes the reply later, or combines it with other replies, must copy it with `kept`.
  */
 export class BorrowedBytes {
-  bytes: Uint8Array;
-  start: number;
-  length: number;
-
-  constructor() {
-    this.bytes = new Uint8Array(0);
-    this.start = 0;
-    this.length = 0;
-  }
+  bytes: Uint8Array = new Uint8Array(0);
+  start = 0;
+  length = 0;
 }
 
 export function kept(reply: Reply): Reply {

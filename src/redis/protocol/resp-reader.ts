@@ -52,60 +52,41 @@ const EMPTY = Buffer.alloc(0);
 const EMPTY_MEMORY = EMPTY.buffer;
 
 export class RespReader {
-  #bytes: Buffer;
+  #bytes: Buffer = EMPTY;
   /** The underlying memory of #bytes, which starts at the offset #memoryAt. */
-  #memory: ArrayBufferLike;
-  #memoryAt: number;
+  #memory: ArrayBufferLike = EMPTY_MEMORY;
+  #memoryAt = 0;
   /** True if #bytes is a gather buffer instead of a chunk as it was received. */
-  #isGathered: boolean;
+  #isGathered = false;
   readonly #names: NameCache;
   /** The length of the argument that #shortStart found last. */
-  #shortLength: number;
+  #shortLength = 0;
   /** The position in `bytes` of the key that `findGet` or `findSet` found last. */
-  keyStart: number;
-  keyLength: number;
+  keyStart = 0;
+  keyLength = 0;
   /** The end of the last argument of that command. */
-  #foundEnd: number;
+  #foundEnd = 0;
   /** Where the parser stands in #bytes; everything before #start was executed. */
-  #at: number;
-  #start: number;
+  #at = 0;
+  #start = 0;
   /** The end of the received bytes. A gather buffer has spare room after it; a received chunk has none. */
-  #end: number;
+  #end = 0;
   /** Arguments of the command still to come; 0 between commands. */
-  #missing: number;
+  #missing = 0;
   /** Length of the argument whose `$` line was read, or -1. */
-  #bulkLength: number;
+  #bulkLength = -1;
   /** The start and end offsets, relative to #start, of the arguments parsed so far. The first #spanEnd entries are valid. */
-  #spans: number[];
-  #spanEnd: number;
+  #spans: number[] = [];
+  #spanEnd = 0;
   /** The protocol error, worded as Redis does after "ERR ". It is sent to the client before the connection is closed. */
-  failure: string | undefined;
-  bulkBytesMax: number;
-  argumentsMax: number;
+  failure: string | undefined = undefined;
+  bulkBytesMax: number = BULK_BYTES_MAX;
+  argumentsMax: number = ARGUMENTS_MAX;
   /** True if the client has yet to authenticate. Its commands then have tight size limits. */
-  isStranger: boolean;
+  isStranger = false;
 
   constructor(names: NameCache = new NameCache()) {
-    this.#bytes = EMPTY;
-    this.#memory = EMPTY_MEMORY;
-    this.#memoryAt = 0;
-    this.#isGathered = false;
     this.#names = names;
-    this.#shortLength = 0;
-    this.keyStart = 0;
-    this.keyLength = 0;
-    this.#foundEnd = 0;
-    this.#at = 0;
-    this.#start = 0;
-    this.#end = 0;
-    this.#missing = 0;
-    this.#bulkLength = -1;
-    this.#spans = [];
-    this.#spanEnd = 0;
-    this.failure = undefined;
-    this.bulkBytesMax = BULK_BYTES_MAX;
-    this.argumentsMax = ARGUMENTS_MAX;
-    this.isStranger = false;
   }
 
   /** The number of bytes that were received but not yet returned by `next`. */

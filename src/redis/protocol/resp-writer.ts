@@ -70,27 +70,21 @@ const NULL_BULK_BYTES = Buffer.from('$-1\r\n');
 const NULL_ARRAY_BYTES = Buffer.from('*-1\r\n');
 
 export class RespWriter {
-  #buffer: Buffer;
+  #buffer: Buffer = Buffer.allocUnsafeSlow(BUFFER_BYTES_INITIAL);
   /** The memory of #buffer, all of it, and a view over it. */
   #memory: ArrayBufferLike;
   #view: DataView;
   /** The range [#start, #end) of #buffer is written but not yet part of a segment. */
-  #start: number;
-  #end: number;
+  #start = 0;
+  #end = 0;
   /** Complete pieces, in order, before what is in #buffer. */
-  readonly #segments: Uint8Array[];
-  #segmentBytes: number;
-  protocol: Protocol;
+  readonly #segments: Uint8Array[] = [];
+  #segmentBytes = 0;
+  protocol: Protocol = 2;
 
   constructor() {
-    this.#buffer = Buffer.allocUnsafeSlow(BUFFER_BYTES_INITIAL);
     this.#memory = this.#buffer.buffer;
     this.#view = viewOf(this.#buffer);
-    this.#start = 0;
-    this.#end = 0;
-    this.#segments = [];
-    this.#segmentBytes = 0;
-    this.protocol = 2;
   }
 
   /** The number of bytes that were written but not yet sent. */

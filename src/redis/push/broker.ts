@@ -14,24 +14,19 @@ import { eventMessages, publishedClasses } from './event-flags.js';
 export class Broker {
   readonly channels: Channels;
   /** The classes of keyspace events that are enabled and may have a subscriber. */
-  eventClasses: number;
+  eventClasses = 0;
   readonly #relay: Relay | undefined;
   readonly #onGap: () => void;
-  #eventFlags: number;
-  #stopMessages: StopListening | undefined;
-  #stopCounts: StopListening | undefined;
-  #stopExpiry: StopListening | undefined;
+  #eventFlags = 0;
+  #stopMessages: StopListening | undefined = undefined;
+  #stopCounts: StopListening | undefined = undefined;
+  #stopExpiry: StopListening | undefined = undefined;
 
   /** `onGap`: messages of other gateways may be lost. */
   constructor(relay: Relay | undefined, memory: ClientMemory, onGap: () => void) {
     this.channels = new Channels(memory, () => this.#steer());
-    this.eventClasses = 0;
     this.#relay = relay;
     this.#onGap = onGap;
-    this.#eventFlags = 0;
-    this.#stopMessages = undefined;
-    this.#stopCounts = undefined;
-    this.#stopExpiry = undefined;
   }
 
   /** True if there may be a subscriber on this gateway or another one. */

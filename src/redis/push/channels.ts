@@ -53,19 +53,21 @@ export interface Topic {
 }
 
 export class Channels {
-  readonly #topics: Readonly<Record<TopicKind, Map<string, Topic>>>;
+  readonly #topics: Readonly<Record<TopicKind, Map<string, Topic>>> = {
+    channel: new Map(),
+    pattern: new Map(),
+    shard: new Map(),
+  };
   readonly #memory: ClientMemory;
   readonly #onUse: () => void;
   /** All messages share one budget, because a pipeline may publish many in one turn of the event loop. */
   readonly #budget = new MatchBudget(BUDGET_STEPS);
-  #subscribers: number;
+  #subscribers = 0;
 
   /** `onUse` is called when `isUsed` has changed. */
   constructor(memory: ClientMemory, onUse: () => void) {
     this.#memory = memory;
-    this.#topics = { channel: new Map(), pattern: new Map(), shard: new Map() };
     this.#onUse = onUse;
-    this.#subscribers = 0;
   }
 
   get isUsed(): boolean {

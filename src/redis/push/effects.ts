@@ -22,25 +22,19 @@ export interface EffectsHost {
 }
 
 export class Effects implements KeyspaceListener {
-  isEmpty: boolean;
+  isEmpty = true;
   /** Published messages and events, in order. */
-  messages: Message[] | undefined;
+  messages: Message[] | undefined = undefined;
   /** The wait queues of the keys that have changed. */
-  ready: Set<WaitQueue> | undefined;
+  ready: Set<WaitQueue> | undefined = undefined;
   /** The lines for MONITOR. */
-  shown: string[] | undefined;
+  shown: string[] | undefined = undefined;
   readonly #host: EffectsHost;
-  #publishedBytes: number;
-  #shownBytes: number;
+  #publishedBytes = 0;
+  #shownBytes = 0;
 
   constructor(host: EffectsHost) {
-    this.isEmpty = true;
-    this.messages = undefined;
-    this.ready = undefined;
-    this.shown = undefined;
     this.#host = host;
-    this.#publishedBytes = 0;
-    this.#shownBytes = 0;
   }
 
   get eventClasses(): number {

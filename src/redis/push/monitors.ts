@@ -25,14 +25,12 @@ const ESCAPES: Readonly<Record<string, string>> = {
 
 export class Monitors {
   /** True if at least one client is monitoring. */
-  isUsed: boolean;
+  isUsed = false;
   readonly #clock: Clock;
-  readonly #receivers: Set<Receiver>;
+  readonly #receivers = new Set<Receiver>();
 
   constructor(clock: Clock) {
-    this.isUsed = false;
     this.#clock = clock;
-    this.#receivers = new Set();
   }
 
   has(receiver: Receiver): boolean {

@@ -23,17 +23,15 @@ const PUBLISHED_BYTES_MAX = MIB;
 
 export class RecordedEffects implements KeyspaceListener {
   readonly eventClasses: number;
-  readonly list: EffectValue[];
+  readonly list: EffectValue[] = [];
   readonly #context: ContextValue;
-  #publishedBytes: number;
+  #publishedBytes = 0;
   readonly #mayRun: typeof mayRunAtLeader;
 
   constructor(context: ContextValue, mayRun = mayRunAtLeader) {
     this.#mayRun = mayRun;
     this.eventClasses = context[0];
-    this.list = [];
     this.#context = context;
-    this.#publishedBytes = 0;
   }
 
   onEvent(event: string, row: Uint8Array): void {

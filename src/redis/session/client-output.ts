@@ -28,11 +28,10 @@ const NOTHING = new Uint8Array(0);
 /** Tracks the memory that the unread replies of all clients occupy. */
 export class OutputBudget {
   readonly bytesMax: number;
-  bytes: number;
+  bytes = 0;
 
   constructor(bytesMax: number) {
     this.bytesMax = bytesMax;
-    this.bytes = 0;
   }
 }
 
@@ -40,20 +39,16 @@ export class ClientOutput implements ByteSink {
   readonly #connection: Connection;
   readonly #budget: OutputBudget;
   /** The buffered pieces. Those before #first were already written to the socket. */
-  #pieces: Uint8Array[];
-  #first: number;
+  #pieces: Uint8Array[] = [];
+  #first = 0;
   /** The size of the buffered pieces, including their overhead. */
-  #waitingBytes: number;
+  #waitingBytes = 0;
   /** The bytes queued in the socket while it signals backpressure, or 0 without backpressure. */
-  #handedBytes: number;
+  #handedBytes = 0;
 
   constructor(connection: Connection, budget: OutputBudget) {
     this.#connection = connection;
     this.#budget = budget;
-    this.#pieces = [];
-    this.#first = 0;
-    this.#waitingBytes = 0;
-    this.#handedBytes = 0;
   }
 
   /** The bytes that the operating system has not accepted yet. */

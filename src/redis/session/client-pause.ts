@@ -12,20 +12,17 @@ export type PauseMode = 'none' | 'write' | 'all';
 type Entry = TableEntry;
 
 export class ClientPause {
-  mode: PauseMode;
+  mode: PauseMode = 'none';
   readonly #clock: Clock;
   readonly #onOver: () => void;
   /** Monotonic milliseconds at which it is over. */
-  #endMs: number;
-  #timer: Timer | undefined;
+  #endMs = 0;
+  #timer: Timer | undefined = undefined;
 
   /** `onOver` is called after every pause, with mode `none`. */
   constructor(clock: Clock, onOver: () => void) {
-    this.mode = 'none';
     this.#clock = clock;
     this.#onOver = onOver;
-    this.#endMs = 0;
-    this.#timer = undefined;
   }
 
   /** Starts a pause. If one is already active, the stricter mode and the later end apply. */

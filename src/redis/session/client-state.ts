@@ -6,37 +6,23 @@ import type { Protocol } from '../protocol/resp-writer.js';
 import type { Tracker } from '../tracking/tracker.js';
 
 export class ClientState {
-  db: number;
-  protocol: Protocol;
-  replyMode: ReplyMode;
-  name: string;
-  clientLib: string;
-  clientLibVersion: string;
-  isNoEvict: boolean;
-  isNoTouch: boolean;
+  db = 0;
+  protocol: Protocol = 2;
+  replyMode: ReplyMode = 'on';
+  name = '';
+  clientLib = '';
+  clientLibVersion = '';
+  isNoEvict = false;
+  isNoTouch = false;
   /**
    * The client tried to SELECT a database that does not exist. Its data commands are refused, so that they cannot reach another
    * database.
    */
-  isAstray: boolean;
-  subscriptions: Subscriptions | undefined;
-  tracker: Tracker | undefined;
+  isAstray = false;
+  subscriptions: Subscriptions | undefined = undefined;
+  tracker: Tracker | undefined = undefined;
   /** RESET keeps it. */
   readonly handshake = new Handshake();
-
-  constructor() {
-    this.db = 0;
-    this.protocol = 2;
-    this.replyMode = 'on';
-    this.name = '';
-    this.clientLib = '';
-    this.clientLibVersion = '';
-    this.isNoEvict = false;
-    this.isNoTouch = false;
-    this.isAstray = false;
-    this.subscriptions = undefined;
-    this.tracker = undefined;
-  }
 
   get isOnlyListening(): boolean {
     return this.subscriptions !== undefined && this.protocol === 2;

@@ -42,28 +42,24 @@ export interface DispatchedClient extends Client {
 
 export class Dispatcher {
   /** The table entry of the command that is running, is blocked, or ran last. */
-  entry: Entry | undefined;
+  entry: Entry | undefined = undefined;
   readonly #client: DispatchedClient;
   readonly #server: SessionHost;
   readonly #replies: Replies;
   /** The inputs of #work, and its output if the command blocks. */
-  #command: DataCommand | undefined;
-  #args: readonly Buffer[];
-  #blocked: Blocked | undefined;
+  #command: DataCommand | undefined = undefined;
+  #args: readonly Buffer[] = NO_ARGUMENTS;
+  #blocked: Blocked | undefined = undefined;
   readonly #work: (keyspace: Keyspace) => Reply | LargeRead;
   /** The client does not want the reply of the blocked command. */
-  #isBlockedSilently: boolean;
+  #isBlockedSilently = false;
   /** True if the blocked command is a blocking pop. */
   #isPopping = false;
 
   constructor(client: DispatchedClient, replies: Replies) {
-    this.entry = undefined;
     this.#client = client;
     this.#server = client.server;
     this.#replies = replies;
-    this.#command = undefined;
-    this.#args = NO_ARGUMENTS;
-    this.#blocked = undefined;
     // The function is allocated once per client instead of once per command.
     this.#work = (keyspace) => {
       const command = this.#command as DataCommand;
@@ -71,7 +67,6 @@ export class Dispatcher {
       this.#blocked = keyspace.blocked;
       return reply;
     };
-    this.#isBlockedSilently = false;
   }
 
   execute(args: Buffer[]): void {

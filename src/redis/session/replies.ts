@@ -30,7 +30,7 @@ export interface RepliedClient extends Pick<Client, 'protocol' | 'replyMode'> {
 }
 
 export class Replies implements ReplyOwner {
-  readonly queue: ReplyQueue;
+  readonly queue = new ReplyQueue();
   readonly #client: RepliedClient;
   readonly #server: SessionHost;
   #deferred: Parameters<Replies['push']>[] | undefined;
@@ -40,7 +40,6 @@ export class Replies implements ReplyOwner {
   #barrier: ReplySlot | undefined;
 
   constructor(client: RepliedClient, server: SessionHost) {
-    this.queue = new ReplyQueue();
     this.#client = client;
     this.#server = server;
   }

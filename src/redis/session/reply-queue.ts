@@ -32,35 +32,25 @@ export interface ReplyOwner {
 }
 
 export class ReplySlot implements CommitWaiter {
-  next: ReplySlot | undefined;
-  owner: ReplyOwner | undefined;
-  entry: TableEntry | undefined;
-  reply: Reply | LargeRead;
-  protocol: Protocol;
-  isDone: boolean;
+  next: ReplySlot | undefined = undefined;
+  owner: ReplyOwner | undefined = undefined;
+  entry: TableEntry | undefined = undefined;
+  reply: Reply | LargeRead = null;
+  protocol: Protocol = 2;
+  isDone = false;
   /** The client has suppressed this reply with CLIENT REPLY. */
-  isSilent: boolean;
+  isSilent = false;
   /** Bytes that the reply holds while it waits. */
-  bytes: number;
+  bytes = 0;
   /** The number of consecutive commands that share this reply. A pipeline of SETs takes one slot. */
-  count: number;
+  count = 1;
   /** The commit that the reply waits for. Undefined if it waits only for a promise or for earlier slots. */
-  signal: CommitSignal | undefined;
+  signal: CommitSignal | undefined = undefined;
   /** The callbacks for a promised reply. They are allocated once per slot. */
   readonly onValue: (reply: Reply | LargeRead) => void;
   readonly onError: (error: unknown) => void;
 
   constructor() {
-    this.next = undefined;
-    this.owner = undefined;
-    this.entry = undefined;
-    this.reply = null;
-    this.protocol = 2;
-    this.isDone = false;
-    this.isSilent = false;
-    this.bytes = 0;
-    this.count = 1;
-    this.signal = undefined;
     this.onValue = (reply) => {
       this.reply = reply;
       this.isDone = true;
@@ -92,11 +82,7 @@ export class ReplySlot implements CommitWaiter {
 }
 
 export class SlotPool {
-  readonly #free: ReplySlot[];
-
-  constructor() {
-    this.#free = [];
-  }
+  readonly #free: ReplySlot[] = [];
 
   take(): ReplySlot {
     return this.#free.pop() ?? new ReplySlot();
@@ -118,21 +104,13 @@ export class SlotPool {
 }
 
 export class ReplyQueue {
-  head: ReplySlot | undefined;
-  #tail: ReplySlot | undefined;
+  head: ReplySlot | undefined = undefined;
+  #tail: ReplySlot | undefined = undefined;
   /** The number of queued replies, which can exceed the number of slots. */
-  length: number;
+  length = 0;
   /** The memory that the replies of all slots hold. */
-  bytes: number;
-  #onEmpty: (() => void) | undefined;
-
-  constructor() {
-    this.head = undefined;
-    this.#tail = undefined;
-    this.#onEmpty = undefined;
-    this.length = 0;
-    this.bytes = 0;
-  }
+  bytes = 0;
+  #onEmpty: (() => void) | undefined = undefined;
 
   push(slot: ReplySlot): void {
     if (this.#tail === undefined) this.head = slot;

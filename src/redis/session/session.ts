@@ -61,8 +61,8 @@ export class Session
   readonly connectedMs: number;
   readonly transaction: Transaction<Command>;
   lastActiveMs: number;
-  login: Login;
-  guard: Guard<Rights> | undefined;
+  login: Login = DEFAULT_LOGIN;
+  guard: Guard<Rights> | undefined = undefined;
   readonly #connection: Connection;
   readonly #output: ClientOutput;
   readonly #reader: RespReader;
@@ -71,25 +71,25 @@ export class Session
   readonly #replies: Replies;
   readonly #dispatcher: Dispatcher;
   /** Tracks the output limit for push messages. Created on the first push. */
-  #backlog: Backlog | undefined;
-  #holds: number;
+  #backlog: Backlog | undefined = undefined;
+  #holds = 0;
   /** Holds that end with the next drain. */
-  #released: number;
-  #isReading: boolean;
-  #isInTurn: boolean;
-  #isDrainDue: boolean;
+  #released = 0;
+  #isReading = true;
+  #isInTurn = false;
+  #isDrainDue = false;
   /** The session closes once everything received has been answered. */
-  isFinishing: boolean;
-  #isEnded: boolean;
-  isClosed: boolean;
+  isFinishing = false;
+  #isEnded = false;
+  isClosed = false;
   /** A copy of the command that waits for the end of CLIENT PAUSE, for eviction, or for the disk. */
-  #postponed: Buffer[] | undefined;
+  #postponed: Buffer[] | undefined = undefined;
   /** The postponed command, if the shared state that it needs has been requested. */
-  #prepared: Buffer[] | undefined;
+  #prepared: Buffer[] | undefined = undefined;
   /** The rows that were fetched for the postponed command. */
-  #prefetched: Prefetch | undefined;
+  #prefetched: Prefetch | undefined = undefined;
   /** The approximate wall time in milliseconds at which all output was sent and the socket was half-closed, or 0 before that. */
-  endedMs: number;
+  endedMs = 0;
 
   constructor(server: SessionHost, connection: Connection, id: number, nowMs: number) {
     super();
@@ -98,8 +98,6 @@ export class Session
     this.connectedMs = nowMs;
     this.transaction = new Transaction<Command>(server.clientMemory);
     this.lastActiveMs = nowMs;
-    this.login = DEFAULT_LOGIN;
-    this.guard = undefined;
     this.#connection = connection;
     this.#output = new ClientOutput(connection, server.outputBudget);
     this.#reader = new RespReader(server.names);
@@ -111,19 +109,6 @@ export class Session
     this.#replies = new Replies(this, server);
     this.#queue = this.#replies.queue;
     this.#dispatcher = new Dispatcher(this, this.#replies);
-    this.#backlog = undefined;
-    this.#holds = 0;
-    this.#released = 0;
-    this.#isReading = true;
-    this.#isInTurn = false;
-    this.#isDrainDue = false;
-    this.isFinishing = false;
-    this.#isEnded = false;
-    this.isClosed = false;
-    this.#postponed = undefined;
-    this.#prepared = undefined;
-    this.#prefetched = undefined;
-    this.endedMs = 0;
     this.#greet();
   }
 

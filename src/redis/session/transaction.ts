@@ -26,27 +26,20 @@ export interface QueuedCommand<C extends CommandSpec> {
 }
 
 export class Transaction<C extends CommandSpec> {
-  #queued: QueuedCommand<C>[];
-  #queuedBytes: number;
+  #queued: QueuedCommand<C>[] = [];
+  #queuedBytes = 0;
   readonly #queuedMemory: MemoryAccount;
-  #isTooLarge: boolean;
-  readonly #watched: Map<string, Stamp>;
-  #watchedCharacters: number;
+  #isTooLarge = false;
+  readonly #watched = new Map<string, Stamp>();
+  #watchedCharacters = 0;
   readonly #watchedMemory: MemoryAccount;
-  isOpen: boolean;
+  isOpen = false;
   /** A command was refused: EXEC will refuse all. */
-  isBroken: boolean;
+  isBroken = false;
 
   constructor(memory: ClientMemory) {
     this.#queuedMemory = new MemoryAccount(memory);
-    this.#isTooLarge = false;
     this.#watchedMemory = new MemoryAccount(memory);
-    this.#queued = [];
-    this.#queuedBytes = 0;
-    this.#watched = new Map();
-    this.#watchedCharacters = 0;
-    this.isOpen = false;
-    this.isBroken = false;
   }
 
   get queued(): readonly QueuedCommand<C>[] {

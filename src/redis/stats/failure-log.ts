@@ -16,12 +16,11 @@ export class FailureLog {
   readonly #clock: Clock;
   readonly #log: Log;
   /** The last log line for each error code. There are few codes, so the map stays small. */
-  readonly #told: Map<string, Told>;
+  readonly #told = new Map<string, Told>();
 
   constructor(clock: Clock, log: Log) {
     this.#clock = clock;
     this.#log = log;
-    this.#told = new Map();
   }
 
   add(code: string, message: string): void {

@@ -19,13 +19,8 @@ export interface SlowEntry {
 
 export class Slowlog {
   /** Newest last. */
-  readonly #entries: SlowEntry[];
-  #nextId: number;
-
-  constructor() {
-    this.#entries = [];
-    this.#nextId = 0;
-  }
+  readonly #entries: SlowEntry[] = [];
+  #nextId = 0;
 
   get length(): number {
     return this.#entries.length;

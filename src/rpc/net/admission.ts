@@ -36,13 +36,11 @@ const OVERLOAD_SECONDS = 10;
 /** The work in progress of one kind. */
 class Budget {
   readonly #costMax: number;
-  #cost: number;
-  readonly #costByRegion: Map<number, number>;
+  #cost = 0;
+  readonly #costByRegion = new Map<number, number>();
 
   constructor(costMax: number) {
     this.#costMax = costMax;
-    this.#cost = 0;
-    this.#costByRegion = new Map();
   }
 
   hasRoom(regionId: number): boolean {
@@ -80,11 +78,11 @@ export class Admission {
   readonly #writes: Budget;
   readonly #reads: Budget;
   readonly #onOverload: AdmissionOptions['onOverload'];
-  #requests: number;
-  #bytes: number;
+  #requests = 0;
+  #bytes = 0;
   /** The refusals since the last call of `onSecond`. */
-  #refusals: number;
-  #overloadSeconds: number;
+  #refusals = 0;
+  #overloadSeconds = 0;
 
   constructor({ host, simulation }: Pick<Env, 'host' | 'simulation'>, options: AdmissionOptions) {
     const { heapBytes, totalBytes } = host.memory ?? AMPLE_MEMORY;
@@ -100,10 +98,6 @@ export class Admission {
     this.#writes = new Budget(budgetBytes);
     this.#reads = new Budget(budgetBytes);
     this.#onOverload = options.onOverload;
-    this.#requests = 0;
-    this.#bytes = 0;
-    this.#refusals = 0;
-    this.#overloadSeconds = 0;
   }
 
   /**

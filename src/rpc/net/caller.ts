@@ -98,40 +98,29 @@ export class Caller implements ChannelHost {
   readonly #env: Env;
   readonly #identity: CallerIdentity;
   readonly #host: CallerHost;
-  #hello: Uint8Array;
+  #hello: Uint8Array = new Uint8Array(0);
   /** Undefined until the node's welcome message has arrived. */
-  #welcome: Welcome | undefined;
+  #welcome: Welcome | undefined = undefined;
   /** Set together with `#welcome`. */
-  #login: CallerLogin | undefined;
+  #login: CallerLogin | undefined = undefined;
   /** Set when the connection opens. */
-  #records: RecordExchange | undefined;
-  #opening: { readonly resolve: () => void; readonly reject: (reason: Error) => void } | undefined;
-  #isOpen: boolean;
-  #timer: Timer | undefined;
+  #records: RecordExchange | undefined = undefined;
+  #opening: { readonly resolve: () => void; readonly reject: (reason: Error) => void } | undefined =
+    undefined;
+  #isOpen = false;
+  #timer: Timer | undefined = undefined;
   /** When the outstanding ping was sent, or 0 if there is none. */
-  #pingedMs: number;
-  #hasPing: boolean;
+  #pingedMs = 0;
+  #hasPing = false;
   /** The size of the socket's send buffer at the previous liveness check. */
-  #waitingBytes: number;
-  #nodeClockMs: number;
-  #nodeClockHeardMs: number;
+  #waitingBytes = 0;
+  #nodeClockMs = 0;
+  #nodeClockHeardMs = 0;
 
   constructor(env: Env, identity: CallerIdentity, host: CallerHost) {
     this.#env = env;
     this.#identity = identity;
     this.#host = host;
-    this.#hello = new Uint8Array(0);
-    this.#welcome = undefined;
-    this.#login = undefined;
-    this.#records = undefined;
-    this.#opening = undefined;
-    this.#isOpen = false;
-    this.#timer = undefined;
-    this.#pingedMs = 0;
-    this.#hasPing = false;
-    this.#waitingBytes = 0;
-    this.#nodeClockMs = 0;
-    this.#nodeClockHeardMs = 0;
   }
 
   /** The node's welcome message. Requires an open connection. */

@@ -32,30 +32,24 @@ const NOTHING = new Uint8Array(0);
 
 export class Channel implements ConnectionHandler, Sender {
   readonly connection: Connection;
-  isSlow: boolean;
+  isSlow = false;
   /** When data last arrived, in monotonic milliseconds. */
   receivedMs: number;
   readonly #clock: Clock;
   readonly #outbox: TurnOutbox;
   readonly #host: ChannelHost;
-  readonly #frames: FrameReader;
-  readonly #fields: FieldReader;
-  #isFlushScheduled: boolean;
-  #isClosed: boolean;
-  #lingering: Timer | undefined;
+  readonly #frames = new FrameReader(FRAME_BYTES_MAX_OPENING);
+  readonly #fields = new FieldReader(NOTHING, 0, 0);
+  #isFlushScheduled = false;
+  #isClosed = false;
+  #lingering: Timer | undefined = undefined;
 
   constructor(connection: Connection, clock: Clock, outbox: TurnOutbox, host: ChannelHost) {
     this.connection = connection;
-    this.isSlow = false;
     this.receivedMs = clock.monotonicMs();
     this.#clock = clock;
     this.#outbox = outbox;
     this.#host = host;
-    this.#frames = new FrameReader(FRAME_BYTES_MAX_OPENING);
-    this.#fields = new FieldReader(NOTHING, 0, 0);
-    this.#isFlushScheduled = false;
-    this.#isClosed = false;
-    this.#lingering = undefined;
   }
 
   get isClosed(): boolean {

@@ -19,24 +19,18 @@ export interface PendingRequest {
 }
 
 export class ClientConnection implements CallerHost {
-  #caller: Caller | undefined;
+  #caller: Caller | undefined = undefined;
   /** The pending requests by id. A cancelled request keeps its id, with the value undefined, until its response arrives. */
-  readonly #pending: Map<number, PendingRequest | undefined>;
-  #unsent: number[];
-  #cancelled: number[];
-  #lastId: number;
+  readonly #pending = new Map<number, PendingRequest | undefined>();
+  #unsent: number[] = [];
+  #cancelled: number[] = [];
+  #lastId = 0;
   readonly #clock: Clock;
-  #waitingSinceMs: number;
+  #waitingSinceMs = 0;
   readonly #onGone: (connection: ClientConnection, reason: Error) => void;
 
   private constructor(clock: Clock, onGone: (connection: ClientConnection, reason: Error) => void) {
-    this.#caller = undefined;
-    this.#pending = new Map();
-    this.#unsent = [];
-    this.#cancelled = [];
-    this.#lastId = 0;
     this.#clock = clock;
-    this.#waitingSinceMs = 0;
     this.#onGone = onGone;
   }
 

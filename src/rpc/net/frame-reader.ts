@@ -20,26 +20,19 @@ export class FrameReader {
    * The buffer of the current frame. It is never reused, because decoded keys, values and Raft entries are views of it. The cache of
    * the Raft log and the proposals of a leader keep those views long after the frame has been handled.
    */
-  bytes: Uint8Array;
-  start: number;
-  end: number;
+  bytes: Uint8Array = NOTHING;
+  start = 0;
+  end = 0;
   /** The frame size limit. It is raised after the handshake. */
   bytesMax: number;
-  #input: Uint8Array;
-  #at: number;
+  #input: Uint8Array = NOTHING;
+  #at = 0;
   /** The buffer of an incomplete frame. Its first #heldBytes bytes are filled, including the header. */
-  #held: Uint8Array;
-  #heldBytes: number;
+  #held: Uint8Array = NOTHING;
+  #heldBytes = 0;
 
   constructor(bytesMax: number) {
-    this.bytes = NOTHING;
-    this.start = 0;
-    this.end = 0;
     this.bytesMax = bytesMax;
-    this.#input = NOTHING;
-    this.#at = 0;
-    this.#held = NOTHING;
-    this.#heldBytes = 0;
   }
 
   /** The memory that an incomplete frame takes. */

@@ -20,26 +20,18 @@ const FIRST_BYTES = 64 * KIB;
 
 export class FrameWriter extends ByteWriter {
   /** The values that are sent by reference. outside[i] is inserted before the byte at cuts[i] of the buffer. */
-  readonly #outside: Uint8Array[];
-  readonly #cuts: number[];
-  #outsideBytes: number;
+  readonly #outside: Uint8Array[] = [];
+  readonly #cuts: number[] = [];
+  #outsideBytes = 0;
   /** The offset of the open frame, or -1 if there is none. */
-  #frameAt: number;
-  #frameOutside: number;
-  #frameOutsideBytes: number;
-  #messageAt: number;
-  #messageOutsideBytes: number;
+  #frameAt = -1;
+  #frameOutside = 0;
+  #frameOutsideBytes = 0;
+  #messageAt = 0;
+  #messageOutsideBytes = 0;
 
   constructor(capacity = FIRST_BYTES) {
     super(capacity);
-    this.#outside = [];
-    this.#cuts = [];
-    this.#outsideBytes = 0;
-    this.#frameAt = -1;
-    this.#frameOutside = 0;
-    this.#frameOutsideBytes = 0;
-    this.#messageAt = 0;
-    this.#messageOutsideBytes = 0;
   }
 
   get isEmpty(): boolean {

@@ -11,7 +11,7 @@ export class LinkLog {
   readonly #target: string;
   readonly #fields: LogFields;
   /** The failure that was logged last, or '' if the log shows the connection as open. */
-  #logged: string;
+  #logged = '';
 
   /** `target` completes "connected to". `fields` identify the other node. */
   constructor({ log, clock }: Pick<Env, 'log' | 'clock'>, target: string, fields: LogFields) {
@@ -19,7 +19,6 @@ export class LinkLog {
     this.#failures = new ThrottledLog(log, clock, FAILURES_MAX);
     this.#target = target;
     this.#fields = fields;
-    this.#logged = '';
   }
 
   /** A reason that persists is logged once. Reasons that alternate are logged once a minute each. */

@@ -48,9 +48,14 @@ export class PeerTransport implements Transport {
   readonly #env: Env;
   readonly #outbox: TurnOutbox;
   readonly #options: PeerTransportOptions;
-  readonly #links: Map<number, PeerLink>;
-  readonly #counters: TransportCounters;
-  #isClosed: boolean;
+  readonly #links = new Map<number, PeerLink>();
+  readonly #counters: TransportCounters = {
+    messages_sent: 0,
+    messages_dropped: 0,
+    connections_opened: 0,
+    connection_failures: 0,
+  };
+  #isClosed = false;
 
   /** Starts to connect to all stores, and reconnects until `close`. */
   constructor(env: Env, options: PeerTransportOptions) {
@@ -58,14 +63,6 @@ export class PeerTransport implements Transport {
     this.#env = env;
     this.#outbox = new TurnOutbox(env.clock);
     this.#options = options;
-    this.#links = new Map();
-    this.#counters = {
-      messages_sent: 0,
-      messages_dropped: 0,
-      connections_opened: 0,
-      connection_failures: 0,
-    };
-    this.#isClosed = false;
     for (const { storeId, address } of options.stores) this.setAddress(storeId, address);
   }
 
@@ -145,7 +142,7 @@ class PeerLink implements CallerHost {
   /** How many connections have been opened. */
   connections = 0;
   /** The protocol version of the most recent connection. */
-  version: number | undefined;
+  version: number | undefined = undefined;
   readonly #env: Env;
   readonly #clock: Clock;
   readonly #outbox: TurnOutbox;
@@ -153,12 +150,12 @@ class PeerLink implements CallerHost {
   #addresses: readonly ListenAddress[];
   readonly #identity: () => CallerIdentity;
   readonly #records: Promise<RecordHolder> | undefined;
-  #caller: Caller | undefined;
-  #notes: PeerMessage[];
-  #backoffMs: number;
+  #caller: Caller | undefined = undefined;
+  #notes: PeerMessage[] = [];
+  #backoffMs: number = BACKOFF_MS_MIN;
   readonly #log: LinkLog;
   readonly #counters: TransportCounters;
-  #isClosed: boolean;
+  #isClosed = false;
 
   constructor(
     env: Env,
@@ -169,18 +166,13 @@ class PeerLink implements CallerHost {
     counters: TransportCounters,
   ) {
     this.#counters = counters;
-    this.version = undefined;
     this.#env = env;
     this.#clock = env.clock;
     this.#outbox = outbox;
     this.#addresses = [address];
     this.#identity = identity;
     this.#records = records;
-    this.#caller = undefined;
-    this.#notes = [];
-    this.#backoffMs = BACKOFF_MS_MIN;
     this.#log = new LinkLog(env, 'a store', { store: identity().wantedStoreId });
-    this.#isClosed = false;
     void this.#connect();
   }
 

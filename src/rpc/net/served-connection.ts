@@ -93,19 +93,15 @@ class Served {
   readonly id: number;
   readonly beganMs: number;
   /** Set while the request is admitted. */
-  permit: Permit | undefined;
-  kind: Call['kind'];
+  permit: Permit | undefined = undefined;
+  kind: Call['kind'] = 'status';
   /** True once the caller has cancelled the request or disconnected. A cancelled request still gets a response. */
-  isGone: boolean;
-  answer: RpcResponse | undefined;
+  isGone = false;
+  answer: RpcResponse | undefined = undefined;
 
   constructor(id: number, beganMs: number) {
     this.id = id;
-    this.permit = undefined;
     this.beganMs = beganMs;
-    this.kind = 'status';
-    this.isGone = false;
-    this.answer = undefined;
   }
 }
 
@@ -114,46 +110,33 @@ export class ServedConnection implements ChannelHost {
   readonly #state: ServerState;
   readonly #openedMs: number;
   /** Undefined until the caller has completed the handshake. */
-  #caller: Hello | undefined;
+  #caller: Hello | undefined = undefined;
   /** Set while the caller logs in. */
-  #login: ServedLogin | undefined;
+  #login: ServedLogin | undefined = undefined;
   /** The caller's identity. Undefined on a server without a secret, where every caller may do everything. */
-  #session: Session | undefined;
+  #session: Session | undefined = undefined;
   /** The cluster record that the welcome carried. */
-  #welcomed: ClusterRecord | undefined;
+  #welcomed: ClusterRecord | undefined = undefined;
   /** Set together with `#caller`. */
-  #records: RecordExchange | undefined;
+  #records: RecordExchange | undefined = undefined;
   /** False while the caller is a node that has not yet sent an acceptable cluster record. */
-  #isAdmitted: boolean;
-  readonly #requests: Map<number, Served>;
+  #isAdmitted = false;
+  readonly #requests = new Map<number, Served>();
   readonly #unsent: UnsentResponses;
   /** This connection's part of the server's `inputBytes`. */
-  #inputBytes: number;
-  #answered: Served[];
-  #pings: number[];
+  #inputBytes = 0;
+  #answered: Served[] = [];
+  #pings: number[] = [];
   /** The peer messages of the current chunk of input. `received` delivers them as one batch at the end of the chunk. */
-  #notes: PeerMessage[];
+  #notes: PeerMessage[] = [];
   /** When backpressure began or the caller last made progress (0 without backpressure), and the unsent bytes at that time. */
-  #unreadMs: number;
-  #unreadBytes: number;
+  #unreadMs = 0;
+  #unreadBytes = 0;
 
   constructor(connection: Connection, state: ServerState) {
     this.#state = state;
     this.#openedMs = state.env.clock.monotonicMs();
-    this.#caller = undefined;
-    this.#login = undefined;
-    this.#session = undefined;
-    this.#welcomed = undefined;
-    this.#records = undefined;
-    this.#isAdmitted = false;
-    this.#requests = new Map();
     this.#unsent = new UnsentResponses(connection, state.responses);
-    this.#inputBytes = 0;
-    this.#answered = [];
-    this.#pings = [];
-    this.#notes = [];
-    this.#unreadMs = 0;
-    this.#unreadBytes = 0;
     this.channel = new Channel(connection, state.env.clock, state.outbox, this);
   }
 

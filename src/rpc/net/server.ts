@@ -111,15 +111,12 @@ function withoutUsers(env: Env, service: StoreService): AccessControl {
 }
 
 class Server implements RpcServer {
-  listener: Listener | undefined;
+  listener: Listener | undefined = undefined;
   readonly #state: ServerState;
-  readonly #connections: Set<ServedConnection>;
-  #isClosed: boolean;
+  readonly #connections = new Set<ServedConnection>();
+  #isClosed = false;
 
   constructor(env: Env, options: RpcServerOptions, service: StoreService) {
-    this.listener = undefined;
-    this.#connections = new Set();
-    this.#isClosed = false;
     const admission = new Admission(env, options);
     this.#state = {
       env,

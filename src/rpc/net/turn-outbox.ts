@@ -15,14 +15,12 @@ export interface Sender {
 
 export class TurnOutbox {
   readonly #clock: Clock;
-  readonly #writer: FrameWriter;
-  #senders: Sender[];
+  readonly #writer = new FrameWriter();
+  #senders: Sender[] = [];
   readonly #flush = (): void => this.#flushAll();
 
   constructor(clock: Clock) {
     this.#clock = clock;
-    this.#writer = new FrameWriter();
-    this.#senders = [];
   }
 
   /** Schedules a connection for the next flush. Call it at most once per connection and turn. */

@@ -23,18 +23,15 @@ export class UnsentResponses implements ResponseRoom {
   readonly #budget: ResponseBudget;
   readonly #bytesMax: number;
   /** The size of the results that have not been handed to the socket yet. */
-  #resultBytes: number;
+  #resultBytes = 0;
   /** This connection's part of `#budget.bytes`. */
-  #countedBytes: number;
-  #isClosed: boolean;
+  #countedBytes = 0;
+  #isClosed = false;
 
   constructor(connection: Pick<Connection, 'bufferedBytes'>, budget: ResponseBudget) {
     this.#connection = connection;
     this.#budget = budget;
     this.#bytesMax = Math.min(CONNECTION_BYTES_MAX, budget.bytesMax / 4);
-    this.#resultBytes = 0;
-    this.#countedBytes = 0;
-    this.#isClosed = false;
   }
 
   get isFull(): boolean {

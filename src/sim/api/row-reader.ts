@@ -25,13 +25,12 @@ export type ReadKind = (typeof READS)[number];
 
 export class RowReader {
   /** The values that this client read last. Its conditional writes expect them. */
-  readonly known: Map<string, Value>;
+  readonly known = new Map<string, Value>();
   readonly #stage: Stage;
   readonly #actor: Actor;
   readonly #db: ClusterClient;
 
   constructor(stage: Stage, actor: Actor, db: ClusterClient) {
-    this.known = new Map();
     this.#stage = stage;
     this.#actor = actor;
     this.#db = db;

@@ -24,14 +24,13 @@ export class RowWriter {
   readonly #actor: Actor;
   readonly #db: ClusterClient;
   readonly #reader: RowReader;
-  #values: number;
+  #values = 0;
 
   constructor(stage: Stage, actor: Actor, db: ClusterClient, reader: RowReader) {
     this.#stage = stage;
     this.#actor = actor;
     this.#db = db;
     this.#reader = reader;
-    this.#values = 0;
   }
 
   /** Makes one random write. @throws Violation */

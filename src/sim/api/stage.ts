@@ -42,12 +42,12 @@ export class Stage {
   readonly counts: Counts;
   readonly rows: RowHistory;
   /** True once the faults have ended. Each workload then makes its final checks. */
-  isOver: boolean;
-  #running: number;
-  #machines: number;
-  #rushEndUs: number;
-  #lullEndUs: number;
-  readonly #sleepers: Set<() => void>;
+  isOver = false;
+  #running = 0;
+  #machines = 0;
+  #rushEndUs = 0;
+  #lullEndUs = 0;
+  readonly #sleepers = new Set<() => void>();
 
   constructor({ world, plan, cluster, counts }: StageHost) {
     this.world = world;
@@ -58,12 +58,6 @@ export class Stage {
       () => world.nowUs,
       () => this.clockErrorMs * 1000,
     );
-    this.isOver = false;
-    this.#running = 0;
-    this.#machines = 0;
-    this.#rushEndUs = 0;
-    this.#lullEndUs = 0;
-    this.#sleepers = new Set();
   }
 
   /** The number of actors that have not ended. */

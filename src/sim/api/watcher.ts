@@ -66,13 +66,12 @@ class Feed {
   readonly #from: number;
   /** The puts of each row, in the order of their arrival. */
   readonly #puts: ReadonlyMap<string, RowWrite[]>;
-  readonly #deletes: Map<string, number>;
+  readonly #deletes = new Map<string, number>();
 
   constructor(stage: Stage, keys: readonly string[]) {
     this.#stage = stage;
     this.#from = stage.rows.now();
     this.#puts = new Map(keys.map((key) => [key, []]));
-    this.#deletes = new Map();
   }
 
   /** @throws Violation */

@@ -8,13 +8,11 @@ import { Violation } from '../violation.js';
 
 export class Counter {
   readonly keys: readonly string[];
-  #least: number;
-  #most: number;
+  #least = 0;
+  #most = 0;
 
   constructor(keys: readonly string[]) {
     this.keys = keys;
-    this.#least = 0;
-    this.#most = 0;
   }
 
   /** Records what the client was told about an increment. Before `done`, the value that the increment read must have been checked. */

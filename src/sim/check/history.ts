@@ -21,13 +21,8 @@ export interface OpenCall {
 const SHOWN = 12;
 
 export class History {
-  readonly #byKey: Map<string, Set<Recorded>>;
-  #positions: number;
-
-  constructor() {
-    this.#byKey = new Map();
-    this.#positions = 0;
-  }
+  readonly #byKey = new Map<string, Set<Recorded>>();
+  #positions = 0;
 
   begin(client: string, key: string, call: RegisterCall): OpenCall {
     const recorded: Recorded = { begin: ++this.#positions, end: undefined, call, client };

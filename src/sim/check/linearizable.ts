@@ -63,14 +63,14 @@ class Search<Call> {
   readonly #isTaken: Uint8Array;
   /** Two random numbers per call. A set of calls is identified by the XOR of its members' numbers (Zobrist hashing). */
   readonly #marks: Uint32Array;
-  #low: number;
-  #high: number;
-  readonly #seen: Set<string>;
+  #low = 0;
+  #high = 0;
+  readonly #seen = new Set<string>();
   /**
    * The state before the last call, if that call had an unknown outcome. A next call that behaves the same in both states did not
    * need it.
    */
-  #unneeded: string | undefined;
+  #unneeded: string | undefined = undefined;
 
   constructor(operations: readonly Operation<Call>[], model: Model<Call>) {
     this.#model = model;
@@ -87,10 +87,6 @@ class Search<Call> {
     this.#byEnd = ends.map((_, i) => i).sort((a, b) => (ends[a] as number) - (ends[b] as number));
     const random = new Prng(1);
     this.#marks = Uint32Array.from({ length: 2 * operations.length }, () => random.u32());
-    this.#low = 0;
-    this.#high = 0;
-    this.#seen = new Set();
-    this.#unneeded = undefined;
   }
 
   run(stepsMax: number): Verdict<Call> {

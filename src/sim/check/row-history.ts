@@ -52,18 +52,15 @@ export class RowHistory {
   readonly #nowUs: () => number;
   readonly #clockErrorUs: () => number;
   /** By key, in the order in which the writes began. */
-  readonly #writes: Map<string, RowWrite[]>;
+  readonly #writes = new Map<string, RowWrite[]>();
   /** The write that replaced a value on condition that it was current, by key and value. */
-  readonly #successors: Map<string, RowWrite>;
-  #last: number;
+  readonly #successors = new Map<string, RowWrite>();
+  #last = 0;
 
   /** `clockErrorUs` returns how far the cluster's time may be from the world's. With Infinity, rows may expire at any time. */
   constructor(nowUs: () => number, clockErrorUs: () => number) {
     this.#nowUs = nowUs;
     this.#clockErrorUs = clockErrorUs;
-    this.#writes = new Map();
-    this.#successors = new Map();
-    this.#last = 0;
   }
 
   /** The present time. Each call returns a later one. */

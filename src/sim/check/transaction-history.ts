@@ -25,21 +25,18 @@ export interface KnownTransaction {
 export class RecordedTransaction implements KnownTransaction {
   readonly id: number;
   readonly client: string;
-  readonly ops: Op[];
+  readonly ops: Op[] = [];
   readonly began: number;
   readonly #now: () => number;
-  ended: number | undefined;
-  end: End;
+  ended: number | undefined = undefined;
+  end: End = 'open';
 
   /** `now` is a logical clock that all clients of a history share. */
   constructor(id: number, client: string, now: () => number, isPast: boolean) {
     this.id = id;
     this.client = client;
-    this.ops = [];
     this.began = isPast ? 0 : now();
     this.#now = now;
-    this.ended = undefined;
-    this.end = 'open';
   }
 
   /** @throws Violation */
@@ -80,11 +77,10 @@ function foundIn(value: Value): Found | undefined {
 /** The transactions of one history. Clients begin them here, or the history imports them from other processes. */
 export class TransactionHistory {
   readonly #all: Map<number, KnownTransaction>;
-  #moment: number;
+  #moment = 0;
 
   constructor(known: Iterable<KnownTransaction> = []) {
     this.#all = new Map(Array.from(known, (one) => [one.id, one]));
-    this.#moment = 0;
   }
 
   get count(): number {
@@ -188,14 +184,11 @@ interface Writer {
 /** All row versions found on the disks. */
 class Versions {
   /** Values by version, by key. */
-  readonly #byKey: Map<string, Map<number, Value>>;
-  readonly #byValue: Map<string, Set<number>>;
-  readonly #writers: Map<string, readonly Writer[]>;
+  readonly #byKey = new Map<string, Map<number, Value>>();
+  readonly #byValue = new Map<string, Set<number>>();
+  readonly #writers = new Map<string, readonly Writer[]>();
 
   constructor(written: Iterable<WrittenRow>) {
-    this.#byKey = new Map();
-    this.#byValue = new Map();
-    this.#writers = new Map();
     for (const { key, version, value } of written) {
       let versions = this.#byKey.get(key);
       if (versions === undefined) this.#byKey.set(key, (versions = new Map<number, Value>()));

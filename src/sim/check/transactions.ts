@@ -77,15 +77,9 @@ const NOTHING: Version = { writer: 0, isAbsent: true, place: 0 };
 /** The versions of one key. */
 class Versions {
   /** The versions in commit order, starting with the initial absent one. */
-  readonly all: Version[];
-  readonly absent: Version[];
-  readonly #byWriter: Map<number, Version>;
-
-  constructor() {
-    this.all = [NOTHING];
-    this.absent = [NOTHING];
-    this.#byWriter = new Map();
-  }
+  readonly all: Version[] = [NOTHING];
+  readonly absent: Version[] = [NOTHING];
+  readonly #byWriter = new Map<number, Version>();
 
   add(writer: number, isAbsent: boolean): void {
     const version = { writer, isAbsent, place: this.all.length };
@@ -109,10 +103,10 @@ class Judge {
   readonly #versions: Map<string, Versions>;
   /** The keys that have versions, ascending. */
   readonly #keys: readonly string[];
-  readonly #horizons: Map<Txn, number>;
-  readonly #firm: Graph;
-  readonly #anti: Graph;
-  readonly #wrong: string[];
+  readonly #horizons = new Map<Txn, number>();
+  readonly #firm: Graph = new Map();
+  readonly #anti: Graph = new Map();
+  readonly #wrong: string[] = [];
 
   constructor(history: readonly Txn[]) {
     this.#byId = new Map(history.map((txn) => [txn.id, txn]));
@@ -122,10 +116,6 @@ class Judge {
     this.#ended = endedOf(committed);
     this.#versions = versionsOf(committed);
     this.#keys = [...this.#versions.keys()].sort((a, b) => (a < b ? -1 : 1));
-    this.#horizons = new Map();
-    this.#firm = new Map();
-    this.#anti = new Map();
-    this.#wrong = [];
     for (const txn of history) this.#checkReads(txn);
     for (const { all } of this.#versions.values()) {
       for (let i = 2; i < all.length; i++) {

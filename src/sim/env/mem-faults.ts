@@ -37,14 +37,12 @@ export interface Fault {
 
 class ActiveFault implements Fault {
   readonly rule: FaultRule;
-  matches: number;
-  hits: number;
+  matches = 0;
+  hits = 0;
   readonly #owner: MemFaults;
 
   constructor(rule: FaultRule, owner: MemFaults) {
     this.rule = rule;
-    this.matches = 0;
-    this.hits = 0;
     this.#owner = owner;
   }
 
@@ -55,11 +53,10 @@ class ActiveFault implements Fault {
 
 export class MemFaults {
   readonly #random: Prng;
-  #active: ActiveFault[];
+  #active: ActiveFault[] = [];
 
   constructor(seed: number) {
     this.#random = new Prng(seed);
-    this.#active = [];
   }
 
   add(rule: FaultRule): Fault {

@@ -61,47 +61,32 @@ export interface CrashChooser {
 export class MemFileNode {
   readonly kind = 'file';
   /** The content may be shared with a clone, so call `#own` before every change. */
-  #data: Uint8Array;
-  size: number;
-  modifiedMs: number;
+  #data: Uint8Array = new Uint8Array(0);
+  size = 0;
+  modifiedMs = 0;
   /** Directory entries (present ones) that name this file. */
-  links: number;
+  links = 0;
   /** Open handles. */
-  handles: number;
+  handles = 0;
   /** Syncs under way: while there are any, the histories are kept whole. */
-  syncs: number;
+  syncs = 0;
   readonly #space: Space;
   /** 1 for each sector with storage. */
-  #stored: Uint8Array;
-  #storedCount: number;
+  #stored: Uint8Array = new Uint8Array(0);
+  #storedCount = 0;
   /** #data and #stored may be those of a copy as well. */
-  #isShared: boolean;
-  #freed: boolean;
-  #sectors: Map<number, SectorHistory>;
+  #isShared = false;
+  #freed = false;
+  #sectors = new Map<number, SectorHistory>();
   /** Sizes before the present one, the durable one first; empty when the present one is durable. */
-  #sizes: number[];
-  #sizeStamps: number[];
-  #sizeStamp: number;
+  #sizes: number[] = [];
+  #sizeStamps: number[] = [];
+  #sizeStamp = 0;
   /** Bits that come back flipped from every read of a byte: offset -> mask. */
-  readonly flips: Map<number, number>;
+  readonly flips = new Map<number, number>();
 
   constructor(space: Space) {
-    this.#data = new Uint8Array(0);
-    this.size = 0;
-    this.modifiedMs = 0;
-    this.links = 0;
-    this.handles = 0;
-    this.syncs = 0;
     this.#space = space;
-    this.#stored = new Uint8Array(0);
-    this.#storedCount = 0;
-    this.#isShared = false;
-    this.#freed = false;
-    this.#sectors = new Map();
-    this.#sizes = [];
-    this.#sizeStamps = [];
-    this.#sizeStamp = 0;
-    this.flips = new Map();
   }
 
   read(target: Uint8Array, start: number, length: number, position: number): number {

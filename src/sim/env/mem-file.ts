@@ -59,16 +59,14 @@ export class MemFile implements FsFile {
   readonly #fs: MemDisk;
   readonly #node: MemFileNode;
   readonly #writable: boolean;
-  #closed: boolean;
-  #asyncReads: number;
+  #closed = false;
+  #asyncReads = 0;
 
   constructor(fs: MemDisk, node: MemFileNode, path: string, writable: boolean) {
     this.path = path;
     this.#fs = fs;
     this.#node = node;
     this.#writable = writable;
-    this.#closed = false;
-    this.#asyncReads = 0;
     node.handles++;
     fs.countOpen(1);
   }

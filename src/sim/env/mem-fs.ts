@@ -64,18 +64,18 @@ interface Machine {
 
 export class MemFs implements Fs, MemDisk {
   /** Called around every mutating operation; what it throws comes out of the call. */
-  onOperation: OperationHook | undefined;
+  onOperation: OperationHook | undefined = undefined;
   syncMode: SyncMode;
   /** The pending syncs, in request order. */
-  readonly pendingSyncs: PendingSync[];
+  readonly pendingSyncs: PendingSync[] = [];
   /** Called when a sync becomes pending. A simulated machine uses it to complete the sync after a delay. */
-  onPendingSync: ((pending: PendingSync) => void) | undefined;
+  onPendingSync: ((pending: PendingSync) => void) | undefined = undefined;
   /** Called when an asynchronous read starts, which then lasts until `complete` is called. By default it ends in a microtask. */
-  onAsyncRead: ((complete: () => void, bytes: number) => void) | undefined;
+  onAsyncRead: ((complete: () => void, bytes: number) => void) | undefined = undefined;
   /** The time that a blocking read counts as, in milliseconds. It does not move the clock. */
-  simulatedReadMs: number;
+  simulatedReadMs = 0;
   /** The number of calls of `read` so far. */
-  blockingReads: number;
+  blockingReads = 0;
   /** Boots of the machine and processes on it so far; a power loss adds to both, a kill to the second. */
   readonly bootCount: number;
   readonly processCount: number;
@@ -84,27 +84,21 @@ export class MemFs implements Fs, MemDisk {
   readonly #space: Space;
   readonly #faults: MemFaults;
   readonly #random: Prng;
-  readonly #locks: Set<MemNode>;
+  readonly #locks = new Set<MemNode>();
   #operationCount: number;
-  #operations: MemOperation[];
+  #operations: MemOperation[] = [];
   #stamp: number;
   /** One in this many reads returns a flipped bit. 0 disables the fault. */
-  #flipOneIn: number;
-  #halted: boolean;
-  #openFiles: number;
-  #openFilesMax: number;
+  #flipOneIn = 0;
+  #halted = false;
+  #openFiles = 0;
+  #openFilesMax = Infinity;
 
   /** `machine` is for the copies this class makes of itself. */
   constructor(options: MemFsOptions = {}, machine?: Machine) {
     const seed = options.seed ?? 1;
     const space = machine?.space ?? { capacity: options.capacity, used: 0 };
-    this.onOperation = undefined;
     this.syncMode = options.syncMode ?? 'microtask';
-    this.pendingSyncs = [];
-    this.onPendingSync = undefined;
-    this.onAsyncRead = undefined;
-    this.simulatedReadMs = 0;
-    this.blockingReads = 0;
     this.bootCount = machine?.bootCount ?? 1;
     this.processCount = machine?.processCount ?? 1;
     this.#options = options;
@@ -112,14 +106,8 @@ export class MemFs implements Fs, MemDisk {
     this.#tree = machine?.tree ?? new MemTree();
     this.#faults = new MemFaults(seed);
     this.#random = new Prng(seed + 1);
-    this.#locks = new Set();
     this.#operationCount = machine?.operationCount ?? 0;
-    this.#operations = [];
     this.#stamp = machine?.stamp ?? 0;
-    this.#flipOneIn = 0;
-    this.#halted = false;
-    this.#openFiles = 0;
-    this.#openFilesMax = Infinity;
   }
 
   // --- Fs -------------------------------------------------------------------------------------

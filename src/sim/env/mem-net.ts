@@ -57,20 +57,20 @@ export class MemClient implements Connection {
   readonly remoteAddress: string;
   readonly localAddress: string;
   /** Bytes of the server that the client has read. */
-  readonly #received: Buffer[];
-  readonly #waiting: Buffer[];
+  readonly #received: Buffer[] = [];
+  readonly #waiting: Buffer[] = [];
   readonly #handler: ConnectionHandler;
-  #waitingBytes: number;
-  #unsent: Buffer[];
-  #isSlow: boolean;
-  #needsDrain: boolean;
+  #waitingBytes = 0;
+  #unsent: Buffer[] = [];
+  #isSlow = false;
+  #needsDrain = false;
   /** True unless the server has paused reading. */
-  isReading: boolean;
+  isReading = true;
   /** The server has ended its direction. */
-  isEnded: boolean;
-  isClosed: boolean;
+  isEnded = false;
+  isClosed = false;
   /** Writes of the server so far. */
-  writes: number;
+  writes = 0;
 
   constructor(
     remoteAddress: string,
@@ -79,16 +79,6 @@ export class MemClient implements Connection {
   ) {
     this.remoteAddress = remoteAddress;
     this.localAddress = localAddress;
-    this.#received = [];
-    this.#waiting = [];
-    this.#waitingBytes = 0;
-    this.#unsent = [];
-    this.#isSlow = false;
-    this.#needsDrain = false;
-    this.isReading = true;
-    this.isEnded = false;
-    this.isClosed = false;
-    this.writes = 0;
     this.#handler = accept(this);
   }
 

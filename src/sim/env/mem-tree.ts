@@ -48,13 +48,8 @@ export interface Location {
 }
 
 export class MemTree {
-  #root: MemDirectoryNode;
-  #unsynced: UnsyncedChange[];
-
-  constructor() {
-    this.#root = new MemDirectoryNode();
-    this.#unsynced = [];
-  }
+  #root = new MemDirectoryNode();
+  #unsynced: UnsyncedChange[] = [];
 
   /** Returns the node at a path, or undefined if it is missing or the path continues below a file. */
   find(path: string): MemNode | undefined {

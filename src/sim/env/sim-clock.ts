@@ -10,15 +10,13 @@ interface SimTimer extends Timer {
 }
 
 export class SimClock implements Clock {
-  #monotonicMs: number;
+  #monotonicMs = 0;
   #wallOffsetMs: number;
   /** The pending timers, in the order in which they were set. */
-  #timers: SimTimer[];
+  #timers: SimTimer[] = [];
 
   constructor(startMs = SIM_START_MS) {
-    this.#monotonicMs = 0;
     this.#wallOffsetMs = startMs;
-    this.#timers = [];
   }
 
   nowMs(): number {

@@ -18,11 +18,10 @@ export interface LogLine {
 
 /** A log that keeps every line in memory. */
 export class RecordingLog implements Log {
-  readonly lines: LogLine[];
+  readonly lines: LogLine[] = [];
   readonly #nowMs: () => number;
 
   constructor(nowMs: () => number) {
-    this.lines = [];
     this.#nowMs = nowMs;
   }
 
@@ -38,11 +37,10 @@ export class RecordingLog implements Log {
 
 /** Prepares memory after a delay and fills it with garbage, so that code which uses the memory too early loses its data. */
 export class SimMemory implements Memory {
-  prepared: number;
+  prepared = 0;
   readonly #clock: Pick<Clock, 'nextTurn'>;
 
   constructor(clock: Pick<Clock, 'nextTurn'>) {
-    this.prepared = 0;
     this.#clock = clock;
   }
 

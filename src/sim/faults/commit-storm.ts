@@ -25,7 +25,7 @@ export class CommitStorm {
   readonly #operator: SimOperator;
   readonly #hooks: SeedHooks;
   readonly #rush: (ms: number) => void;
-  #splits: number;
+  #splits = 0;
 
   /** `rush` makes the clients commit without a pause for so many milliseconds. */
   constructor(
@@ -38,7 +38,6 @@ export class CommitStorm {
     this.#operator = operator;
     this.#hooks = hooks;
     this.#rush = rush;
-    this.#splits = 0;
   }
 
   async run(isOver: () => boolean): Promise<void> {

@@ -34,13 +34,12 @@ export class DrillCluster {
   readonly #stores: ReadonlyMap<number, Machine>;
   readonly #console: Machine;
   readonly #operator: SimOperator;
-  #violation: Violation | undefined;
+  #violation: Violation | undefined = undefined;
 
   /** Starts PD and all stores. Requires a program that has a PD and an operator. */
   constructor(world: World, program: ClusterProgram, setup: DrillSetup) {
     this.#world = world;
     this.#setup = setup;
-    this.#violation = undefined;
     this.#program = new MembershipWatch((violation) => this.#fail(violation)).around(program);
     this.#net = new SimNet(world, LINK);
     this.storeIds = setup.hosts.map((_, i) => i + 1);

@@ -33,7 +33,7 @@ export class Storm {
   readonly #variants: Prng;
   readonly #pd: PdStorm;
   readonly #time: TimeStorm;
-  #isOver: boolean;
+  #isOver = false;
 
   constructor(world: World, cluster: Cluster, plan: Plan, counts: Counts) {
     this.#world = world;
@@ -44,7 +44,6 @@ export class Storm {
     this.#variants = world.random('storm variants');
     this.#pd = new PdStorm(world, cluster, counts, plan.api?.hasTrueClocks === true);
     this.#time = new TimeStorm(world, cluster, plan, counts);
-    this.#isOver = false;
   }
 
   begin(): void {

@@ -24,8 +24,8 @@ export class TimeStorm {
   /** The same machine leaps throughout a seed, because the cluster rightly follows a majority of clocks. */
   readonly #machine: Machine;
   /** How far its clock is ahead now. */
-  #leapMs: number;
-  #isOver: boolean;
+  #leapMs = 0;
+  #isOver = false;
 
   constructor(world: World, cluster: Cluster, plan: Plan, counts: Counts) {
     this.#world = world;
@@ -35,8 +35,6 @@ export class TimeStorm {
     this.#random = world.random('storm of time');
     const isPd = cluster.pdMembers.length > 0 && this.#random.chance(2, 3);
     this.#machine = pick(this.#random, ...(isPd ? cluster.pdMembers : cluster.stores)).machine;
-    this.#leapMs = 0;
-    this.#isOver = false;
   }
 
   begin(): void {

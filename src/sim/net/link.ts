@@ -25,15 +25,13 @@ const SLOW_FACTOR = 16;
 export class Link {
   options: LinkOptions;
   readonly #random: Prng;
-  #isCut: boolean;
+  #isCut = false;
   /** The callbacks that wait for the link to heal. */
-  readonly #waiting: Set<() => void>;
+  readonly #waiting = new Set<() => void>();
 
   constructor(options: LinkOptions, random: Prng) {
     this.options = options;
     this.#random = random;
-    this.#isCut = false;
-    this.#waiting = new Set();
   }
 
   get isCut(): boolean {

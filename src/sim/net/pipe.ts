@@ -48,22 +48,22 @@ export class Pipe {
   readonly #backLink: Link;
   readonly #writer: PipeWriter;
   readonly #reader: PipeReader;
-  #waiting: Uint8Array[];
-  #waitingBytes: number;
-  #isEnding: boolean;
-  #isEndSent: boolean;
-  #needsDrain: boolean;
-  #isFlushing: boolean;
+  #waiting: Uint8Array[] = [];
+  #waitingBytes = 0;
+  #isEnding = false;
+  #isEndSent = false;
+  #needsDrain = false;
+  #isFlushing = false;
   /** The number of bytes that are in flight or have arrived unread. */
-  #takenBytes: number;
-  #lastArrivalUs: number;
+  #takenBytes = 0;
+  #lastArrivalUs = 0;
   /** The chunks held up by a cut link. An undefined element marks the end of the stream. */
-  #stalled: (Buffer | undefined)[];
-  #arrived: (Buffer | undefined)[];
-  #isReading: boolean;
-  #isBroken: boolean;
+  #stalled: (Buffer | undefined)[] = [];
+  #arrived: (Buffer | undefined)[] = [];
+  #isReading = false;
+  #isBroken = false;
   /** The delay before the next retransmission to an unresponsive machine, or 0 if none is pending. */
-  #repeatUs: number;
+  #repeatUs = 0;
   readonly #flush = (): void => this.#send();
   readonly #resume = (): void => this.#retry();
 
@@ -81,19 +81,6 @@ export class Pipe {
     this.#backLink = links.back;
     this.#writer = ends.writer;
     this.#reader = ends.reader;
-    this.#waiting = [];
-    this.#waitingBytes = 0;
-    this.#isEnding = false;
-    this.#isEndSent = false;
-    this.#needsDrain = false;
-    this.#isFlushing = false;
-    this.#takenBytes = 0;
-    this.#lastArrivalUs = 0;
-    this.#stalled = [];
-    this.#arrived = [];
-    this.#isReading = false;
-    this.#isBroken = false;
-    this.#repeatUs = 0;
   }
 
   get waitingBytes(): number {

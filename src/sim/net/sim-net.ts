@@ -54,27 +54,21 @@ export class SimNet {
   readonly #world: World;
   readonly #random: Prng;
   readonly #linkOptions: LinkOptions;
-  readonly #hosts: Map<string, NetHost>;
+  readonly #hosts = new Map<string, NetHost>();
   /** The links, keyed by "from>to". */
-  readonly #links: Map<string, Link>;
+  readonly #links = new Map<string, Link>();
   /** The listeners, keyed by "address:port" or "address path". */
-  readonly #listening: Map<string, Listening>;
+  readonly #listening = new Map<string, Listening>();
   /** Maps both sockets of each connection to their pair. */
-  readonly #pairs: Map<SimSocket, Pair>;
-  #portCount: number;
+  readonly #pairs = new Map<SimSocket, Pair>();
+  #portCount = 0;
   /** Connections made so far. */
-  connections: number;
+  connections = 0;
 
   constructor(world: World, linkOptions: LinkOptions) {
     this.#world = world;
     this.#random = world.random('net');
     this.#linkOptions = linkOptions;
-    this.#hosts = new Map();
-    this.#links = new Map();
-    this.#listening = new Map();
-    this.#pairs = new Map();
-    this.#portCount = 0;
-    this.connections = 0;
   }
 
   addHost(host: NetHost): void {

@@ -17,12 +17,12 @@ export class SimSocket implements Connection, PipeReader, PipeWriter {
   /** False while the machine is without power. */
   readonly #isMachineUp: () => boolean;
   readonly #onGone: (socket: SimSocket) => void;
-  #pipes: SocketPipes | undefined;
-  #handler: ConnectionHandler | undefined;
-  #isPaused: boolean;
-  #hasEnded: boolean;
-  #hasHeardEnd: boolean;
-  #isClosed: boolean;
+  #pipes: SocketPipes | undefined = undefined;
+  #handler: ConnectionHandler | undefined = undefined;
+  #isPaused = false;
+  #hasEnded = false;
+  #hasHeardEnd = false;
+  #isClosed = false;
 
   constructor(
     process: SimProcess,
@@ -36,12 +36,6 @@ export class SimSocket implements Connection, PipeReader, PipeWriter {
     this.remoteAddress = remoteAddress;
     this.#isMachineUp = isMachineUp;
     this.#onGone = onGone;
-    this.#pipes = undefined;
-    this.#handler = undefined;
-    this.#isPaused = false;
-    this.#hasEnded = false;
-    this.#hasHeardEnd = false;
-    this.#isClosed = false;
   }
 
   /** Attaches the pipes, which can be created only after both sockets exist. */

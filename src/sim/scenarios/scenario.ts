@@ -35,21 +35,19 @@ export class ScenarioRun {
   readonly world: World;
   readonly plan: Plan;
   readonly program: ClusterProgram;
-  readonly counts: Counts;
+  readonly counts = new Counts();
   readonly hooks: SeedHooks;
   /** The cluster of the plan, or the one that has replaced it. Its nodes are not started yet. */
   cluster: Cluster;
-  #machines: number;
+  #machines = 0;
 
   constructor(world: World, plan: Plan, program: ClusterProgram) {
     this.world = world;
     this.plan = plan;
     this.program = program;
-    this.counts = new Counts();
     this.hooks = new SeedHooks(plan.knobs, world.random('buggify'));
     world.simulation = this.hooks;
     this.cluster = new Cluster(world, plan, program, this.counts);
-    this.#machines = 0;
   }
 
   /** Adds a machine to the network of the current cluster. Partitions may cut it off. */

@@ -26,21 +26,17 @@ export class Operator {
   readonly #host: OperatorHost;
   readonly #program: SimOperator;
   /** Maps every peer id seen so far to its store. */
-  readonly #known: Map<number, number>;
+  readonly #known = new Map<number, number>();
   /** The peer ids that have been voters. An id that was requested but never took part may be requested again. */
-  readonly #voted: Set<number>;
+  readonly #voted = new Set<number>();
   /** Peer ids of replicas whose disks were lost. */
-  readonly #lost: Set<number>;
+  readonly #lost = new Set<number>();
   /** True if the last change failed but may still take effect. */
-  #isUnsure: boolean;
+  #isUnsure = false;
 
   constructor(host: OperatorHost, program: SimOperator) {
     this.#host = host;
     this.#program = program;
-    this.#known = new Map();
-    this.#voted = new Set();
-    this.#lost = new Set();
-    this.#isUnsure = false;
   }
 
   /** Makes changes until the storm is over, then repairs the membership and compares the replicas. @throws Violation */

@@ -32,17 +32,15 @@ const DEATH_ONE_IN = 60;
 const DEATH_MS = [1, 5, 20, 100];
 
 export class Users {
-  readonly history: History;
+  readonly history = new History();
   /** Undefined if the cluster has one region. */
   readonly transactions: TransactionHistory | undefined;
   readonly #host: UsersHost;
-  #count: number;
+  #count = 0;
 
   constructor(host: UsersHost) {
-    this.history = new History();
     this.transactions = host.plan.pdMembers > 0 ? new TransactionHistory() : undefined;
     this.#host = host;
-    this.#count = 0;
   }
 
   /** Starts all clients. Returns a function that counts those still running. */

@@ -35,17 +35,15 @@ export class SimUser {
   readonly #client: SimClient;
   readonly #workload: Workload;
   readonly #random: Prng;
-  #values: number;
+  #values = 0;
   /** The value that this client last saw for each key. Swaps expect it, so that some of them succeed. */
-  readonly #known: Map<string, Value>;
+  readonly #known = new Map<string, Value>();
 
   constructor(name: string, client: SimClient, workload: Workload, random: Prng) {
     this.#name = name;
     this.#client = client;
     this.#workload = workload;
     this.#random = random;
-    this.#values = 0;
-    this.#known = new Map();
   }
 
   /** @throws Violation */

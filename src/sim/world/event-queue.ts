@@ -44,15 +44,9 @@ export class SimEvent implements Timer {
 const CANCELLED_MIN = 1024;
 
 export class EventQueue {
-  #heap: SimEvent[];
-  #order: number;
-  #cancelled: number;
-
-  constructor() {
-    this.#heap = [];
-    this.#order = 0;
-    this.#cancelled = 0;
-  }
+  #heap: SimEvent[] = [];
+  #order = 0;
+  #cancelled = 0;
 
   /** The number of events, including cancelled ones. */
   get size(): number {

@@ -16,16 +16,14 @@ export class SimProcess {
   /** Unique in the world. */
   readonly id: number;
   readonly #world: Schedule;
-  isDead: boolean;
+  isDead = false;
   /** No event of the process runs before this time. */
-  busyUntilUs: number;
+  busyUntilUs = 0;
 
   constructor(world: Schedule, name: string, id: number) {
     this.#world = world;
     this.name = name;
     this.id = id;
-    this.isDead = false;
-    this.busyUntilUs = 0;
   }
 
   get isBusy(): boolean {

@@ -7,19 +7,15 @@
 const LINES_MAX = 400;
 
 export class Trace {
-  #low: number;
-  #high: number;
+  #low = 0x811c9dc5;
+  #high = 0x9e3779b9;
   /** A ring buffer. */
-  readonly #lines: string[];
-  #lineCount: number;
+  readonly #lines: string[] = [];
+  #lineCount = 0;
   readonly #onLine: ((line: string) => void) | undefined;
 
   /** `onLine` is called with each new line. */
   constructor(onLine?: (line: string) => void) {
-    this.#low = 0x811c9dc5;
-    this.#high = 0x9e3779b9;
-    this.#lines = [];
-    this.#lineCount = 0;
     this.#onLine = onLine;
   }
 

@@ -17,23 +17,17 @@ export class World implements Schedule {
   readonly seed: number;
   readonly trace: Trace;
   /** Receives an error that an event of a process threw. If unset, `run` throws the error. */
-  onUncaught: ((process: SimProcess, error: unknown) => void) | undefined;
+  onUncaught: ((process: SimProcess, error: unknown) => void) | undefined = undefined;
   /** The hooks that every process gets in its Env. */
-  simulation: SimulationHooks | undefined;
-  readonly #queue: EventQueue;
-  #nowUs: number;
-  #processes: number;
-  #events: number;
+  simulation: SimulationHooks | undefined = undefined;
+  readonly #queue = new EventQueue();
+  #nowUs = 0;
+  #processes = 0;
+  #events = 0;
 
   constructor(seed: number, trace = new Trace()) {
     this.seed = seed;
     this.trace = trace;
-    this.onUncaught = undefined;
-    this.simulation = undefined;
-    this.#queue = new EventQueue();
-    this.#nowUs = 0;
-    this.#processes = 0;
-    this.#events = 0;
   }
 
   /** Microseconds since the world began. */

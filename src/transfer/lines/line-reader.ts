@@ -15,9 +15,9 @@ const HEAP_PER_LINE_BYTE = 4;
 
 export class LineReader {
   /** The current line is `bytes[start, end)`, without its line ending. It is valid only until the next call. */
-  bytes: Buffer;
-  start: number;
-  end: number;
+  bytes: Buffer = Buffer.alloc(0);
+  start = 0;
+  end = 0;
   /** The offset after the current line and its line ending. */
   offset: number;
   /** The number of the current line, counted from 1. It is 0 before the first line. */
@@ -26,10 +26,10 @@ export class LineReader {
   crc: number;
   readonly #lineBytesMax: number;
   #chunk: Buffer;
-  #at: number;
+  #at = 0;
   /** The pieces of a line whose end has not arrived yet. */
-  #partial: Buffer[];
-  #partialBytes: number;
+  #partial: Buffer[] = [];
+  #partialBytes = 0;
 
   /** Starts at the given position, which an earlier reader may have reached. */
   constructor(offset: number, line: number, crc: number, { heapBytes } = memorySize()) {
@@ -37,16 +37,10 @@ export class LineReader {
       LINE_BYTES_MAX,
       MIB * Math.floor(heapBytes / HEAP_PER_LINE_BYTE / MIB),
     );
-    this.bytes = Buffer.alloc(0);
-    this.start = 0;
-    this.end = 0;
     this.offset = offset;
     this.line = line;
     this.crc = crc;
     this.#chunk = this.bytes;
-    this.#at = 0;
-    this.#partial = [];
-    this.#partialBytes = 0;
   }
 
   /** Provides the next chunk. The last call of `next` must have returned false. */

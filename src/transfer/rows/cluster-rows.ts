@@ -31,7 +31,7 @@ export class ClusterRows implements RowStore {
   readonly #past: AsOf;
   readonly #version: () => number;
   /** The completion of the last batch. */
-  #last: Promise<void>;
+  #last: Promise<void> = Promise.resolve();
 
   /**
    * Takes ownership of `client`. `run` is a random positive number that distinguishes this import from others. `past` selects the
@@ -58,7 +58,6 @@ export class ClusterRows implements RowStore {
       // There is nothing to flush, because an acknowledged write is already synced.
       flush: () => Promise.resolve(),
     };
-    this.#last = Promise.resolve();
   }
 
   get hasOldFormat(): boolean {

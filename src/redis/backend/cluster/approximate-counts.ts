@@ -18,20 +18,15 @@ const PAUSE_FACTOR = 50;
 export class ApproximateCounts {
   readonly #clock: Clock;
   readonly #reader: ClusterReader;
-  #last: readonly KeyCounts[] | undefined;
-  #lastTookMs: number;
-  #endedMs: number;
-  #running: Promise<void> | undefined;
-  #soFar: readonly KeyCounts[];
+  #last: readonly KeyCounts[] | undefined = undefined;
+  #lastTookMs = 0;
+  #endedMs = 0;
+  #running: Promise<void> | undefined = undefined;
+  #soFar: readonly KeyCounts[] = [];
 
   constructor(clock: Clock, reader: ClusterReader) {
     this.#clock = clock;
     this.#reader = reader;
-    this.#last = undefined;
-    this.#lastTookMs = 0;
-    this.#endedMs = 0;
-    this.#running = undefined;
-    this.#soFar = [];
   }
 
   /** Returns the counts by database. The empty key is not included. */

@@ -10,22 +10,15 @@ export interface Change {
 }
 
 export class Changes {
-  readonly byName: Map<string, Change>;
+  readonly byName = new Map<string, Change>();
   /** A bit mask of the flushed databases. All their keys are deleted, except those in `byName`. */
-  cleared: number;
+  cleared = 0;
   /** The total size of the changed keys and values. */
-  bytes: number;
+  bytes = 0;
   /** See View.hints. They are no part of the write, and `add` leaves them out. */
   readonly hints: Hint[] = [];
   /** The results of `namesIn`, by database. They are kept up to date once a scan has asked for them. */
-  #sorted: Map<number, SortedNames> | undefined;
-
-  constructor() {
-    this.byName = new Map();
-    this.cleared = 0;
-    this.bytes = 0;
-    this.#sorted = undefined;
-  }
+  #sorted: Map<number, SortedNames> | undefined = undefined;
 
   get isEmpty(): boolean {
     return this.byName.size === 0 && this.cleared === 0;

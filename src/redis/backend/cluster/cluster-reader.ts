@@ -48,16 +48,13 @@ export function rowKeyIn(key: Uint8Array): Uint8Array {
 export class ClusterReader {
   readonly #calls: ClusterCalls;
   /** The latest wall time that a leader has reported, and the monotonic time at which it arrived. */
-  #reportedMs: number;
-  #reportedAtMs: number;
+  #reportedMs = 0;
+  #reportedAtMs = -Infinity;
   /** The number of running batches. */
-  batches: number;
+  batches = 0;
 
   constructor(calls: ClusterCalls) {
     this.#calls = calls;
-    this.batches = 0;
-    this.#reportedMs = 0;
-    this.#reportedAtMs = -Infinity;
   }
 
   /** Each running batch's share of READ_BYTES. */

@@ -70,7 +70,7 @@ export interface ViewParts {
 }
 
 export class ClusterView implements KeyspaceView {
-  counting: Counting;
+  counting: Counting = COUNT_NONE;
   readonly writeRowsMax: number;
   readonly sliceMs: number | undefined;
   /** The number of row accesses so far, as a measure of what this run has cost. */
@@ -86,17 +86,17 @@ export class ClusterView implements KeyspaceView {
   readonly #wants: Wants;
   readonly #before: Changes;
   /** The changes that this run has made. */
-  readonly changes: Changes;
-  readonly dependencies: Dependencies;
-  hits: number;
-  misses: number;
+  readonly changes = new Changes();
+  readonly dependencies = new Dependencies();
+  hits = 0;
+  misses = 0;
   /** The total length of the values that this run has assembled. */
   assembledBytes = 0;
   readonly random: () => number;
   /** True if this run has read a row that was not fetched, which makes its result invalid. */
-  hasMissed: boolean;
+  hasMissed = false;
   /** The rows that this run has added to `wants`. */
-  readonly wanted: Uint8Array[];
+  readonly wanted: Uint8Array[] = [];
   #guesses: number;
 
   /** Each run of a closure gets a new view. */
@@ -108,18 +108,11 @@ export class ClusterView implements KeyspaceView {
     this.#stepsMax = parts.stepsMax ?? Infinity;
     this.sliceMs = parts.stepsMax === undefined ? undefined : SLICE_MS;
     this.hasOldFormat = hasOldFormat === true;
-    this.counting = COUNT_NONE;
     this.cursors = cursors;
     this.#reads = reads;
     this.#wants = wants;
     this.#before = before;
-    this.changes = new Changes();
-    this.dependencies = new Dependencies();
-    this.hits = 0;
-    this.misses = 0;
     this.random = random;
-    this.hasMissed = false;
-    this.wanted = [];
     this.#guesses = guesses;
   }
 

@@ -13,16 +13,13 @@ const PROBE_MS = 1_000;
 
 export class SharedSnapshots {
   readonly #calls: ClusterCalls;
-  #isUnavailable: boolean;
-  #isProbing: boolean;
+  #isUnavailable = false;
+  #isProbing = false;
   /** How long `next` waits for PD. */
-  #patienceMs: number;
+  #patienceMs: number = TIMEOUT_MS;
 
   constructor(calls: ClusterCalls) {
     this.#calls = calls;
-    this.#isUnavailable = false;
-    this.#isProbing = false;
-    this.#patienceMs = TIMEOUT_MS;
   }
 
   get isUnavailable(): boolean {

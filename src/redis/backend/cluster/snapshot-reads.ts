@@ -29,34 +29,26 @@ export interface RowsAhead {
 export class SnapshotReads {
   /** The leader's wall time in milliseconds, or 0 if it is not known yet. */
   nowMs: number;
-  readonly rows: Map<string, StoredValue | undefined>;
-  readonly #runs: KeyRun[];
+  readonly rows = new Map<string, StoredValue | undefined>();
+  readonly #runs: KeyRun[] = [];
   /** The key counts, by database. */
-  readonly counts: Map<number, KeyCounts>;
+  readonly counts = new Map<number, KeyCounts>();
   /** A random key for each database, or undefined for an empty database. */
-  readonly drawn: Map<number, Uint8Array | undefined>;
+  readonly drawn = new Map<number, Uint8Array | undefined>();
   /** The ids of newly created collections, as `watchName` gives them. Nothing is stored under them, so their rows need no fetch. */
-  readonly unused: Set<string>;
+  readonly unused = new Set<string>();
   /** The rows that were fetched although no closure had asked for them (read-ahead.ts). */
   ahead: RowsAhead | undefined = undefined;
   /** The place of the batch in the leaders' queues. The reads name it, so that they count as those of a holder during its turn. */
   contention: Contention | undefined = undefined;
   /** The total size of the fetched values. */
-  bytes: number;
+  bytes = 0;
   /** True once a store has answered one of these reads. */
-  hasAnswer: boolean;
-  #at: ReadSnapshot | undefined;
+  hasAnswer = false;
+  #at: ReadSnapshot | undefined = undefined;
 
   constructor(nowMs: number) {
-    this.#at = undefined;
     this.nowMs = nowMs;
-    this.rows = new Map();
-    this.#runs = [];
-    this.counts = new Map();
-    this.drawn = new Map();
-    this.unused = new Set();
-    this.bytes = 0;
-    this.hasAnswer = false;
   }
 
   /** The snapshot, or undefined before the first fetch. */

@@ -36,9 +36,9 @@ export class CommitQueue {
   /** The durability of the batches that are sent from now on. */
   durability: Durability;
   /** True if the last batch has failed. */
-  hasFailed: boolean;
+  hasFailed = false;
   /** Receives each batch when it has been committed, before the commands that wait for it. */
-  listener: ((batch: PendingBatch) => void) | undefined;
+  listener: ((batch: PendingBatch) => void) | undefined = undefined;
   readonly #db: Db;
   readonly #clock: Clock;
   readonly #pending: PendingWrites;
@@ -49,8 +49,8 @@ export class CommitQueue {
   readonly #onLargeCommitted: (write: PendingWrite) => void;
   /** The key counts as of the last committed batch. */
   #committed: Counts;
-  #isScheduled: boolean;
-  #isSending: boolean;
+  #isScheduled = false;
+  #isSending = false;
 
   constructor(
     parts: CommitParts,
@@ -58,8 +58,6 @@ export class CommitQueue {
     onLargeCommitted: (write: PendingWrite) => void,
   ) {
     this.durability = parts.db.options.durability;
-    this.hasFailed = false;
-    this.listener = undefined;
     this.#db = parts.db;
     this.#clock = parts.clock;
     this.#pending = parts.pending;
@@ -68,8 +66,6 @@ export class CommitQueue {
     this.#onFailure = onFailure;
     this.#onLargeCommitted = onLargeCommitted;
     this.#committed = parts.counts;
-    this.#isScheduled = false;
-    this.#isSending = false;
   }
 
   /** Schedules the pending batch for the end of this turn. If a commit is in flight, its completion sends the next batch. */

@@ -73,8 +73,8 @@ export async function openEmbeddedBackend(env: Env, db: Db): Promise<EmbeddedBac
 }
 
 export class EmbeddedBackend implements Backend {
-  waitsFor: PendingBatch | undefined;
-  onExpired: ((key: Uint8Array) => void) | undefined;
+  waitsFor: PendingBatch | undefined = undefined;
+  onExpired: ((key: Uint8Array) => void) | undefined = undefined;
   readonly #db: Db;
   readonly #reads: DiskReads;
   readonly #pending: PendingWrites;
@@ -83,15 +83,15 @@ export class EmbeddedBackend implements Backend {
   /** The expiry index of each database. */
   readonly #expiry: readonly ExpiryIndex[];
   /** The index entries that the current closure has removed as expired. */
-  #popped: Uint8Array[];
+  #popped: Uint8Array[] = [];
   readonly #watched: WatchedKeys;
   readonly #time: WallTime;
   readonly #clock: Clock;
   readonly #source: KeySource;
   readonly #view: EmbeddedView;
-  #isRunning: boolean;
+  #isRunning = false;
   /** Resolves when the last call of `visitKeys` has finished. */
-  #visiting: Promise<void>;
+  #visiting: Promise<void> = Promise.resolve();
 
   /** Called by `openEmbeddedBackend`. `counts` are the key counts of `db`. */
   constructor(env: Env, db: Db, counts: Counts) {
@@ -134,11 +134,6 @@ export class EmbeddedBackend implements Backend {
       random: env.random,
       snapshot: () => new EmbeddedSnapshot({ db, reader, pending, nowMs }),
     });
-    this.#isRunning = false;
-    this.#visiting = Promise.resolve();
-    this.waitsFor = undefined;
-    this.onExpired = undefined;
-    this.#popped = [];
   }
 
   update<T>(keys: readonly Uint8Array[], closure: (view: View) => T): T | Promise<T>;

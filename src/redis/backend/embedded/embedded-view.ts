@@ -69,51 +69,40 @@ class LiveValue implements StoredValue {
 }
 
 export class EmbeddedView implements KeyspaceView {
-  nowMs: number;
-  counting: Counting;
+  nowMs = 0;
+  counting: Counting = COUNT_NONE;
   readonly isExclusive = true;
   /** The counter behind `Backend.clears`. */
-  clears: number;
-  readonly lookups: Lookups;
+  clears = 0;
+  readonly lookups: Lookups = { hits: 0, misses: 0 };
   readonly cursors: ScanCursors;
   readonly snapshot: () => Snapshot;
   /** The reused result of `borrow`. */
-  readonly #borrowed: BorrowedBytes;
+  readonly #borrowed = new BorrowedBytes();
   readonly #db: Db;
   readonly #reader: EntryReader;
   readonly #pending: PendingWrites;
   readonly #expiry: readonly ExpiryIndex[];
   readonly #random: Random;
   readonly #watched: WatchedKeys;
-  readonly #known: KnownKeys;
-  readonly #large: LargeValues;
+  readonly #known = new KnownKeys();
+  readonly #large = new LargeValues();
   /** The key that this closure has read last, and its expiry time or ABSENT. A write of that key needs no second lookup. */
-  #seenKey: Uint8Array | undefined;
-  #seenExpiresAt: number;
+  #seenKey: Uint8Array | undefined = undefined;
+  #seenExpiresAt: number = ABSENT;
   /** The key that this closure has hashed last. Most writes follow a read of the same key. */
-  #hashedKey: Uint8Array | undefined;
-  #hash: number;
+  #hashedKey: Uint8Array | undefined = undefined;
+  #hash = 0;
 
   constructor(parts: ViewParts) {
-    this.nowMs = 0;
-    this.counting = COUNT_NONE;
-    this.clears = 0;
-    this.lookups = { hits: 0, misses: 0 };
     this.cursors = parts.cursors;
     this.snapshot = parts.snapshot;
-    this.#borrowed = new BorrowedBytes();
     this.#db = parts.db;
     this.#reader = parts.reader;
     this.#pending = parts.pending;
     this.#expiry = parts.expiry;
     this.#random = parts.random;
     this.#watched = parts.watched;
-    this.#known = new KnownKeys();
-    this.#large = new LargeValues();
-    this.#seenKey = undefined;
-    this.#seenExpiresAt = ABSENT;
-    this.#hashedKey = undefined;
-    this.#hash = 0;
   }
 
   get hasOldFormat(): boolean {

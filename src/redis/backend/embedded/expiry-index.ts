@@ -31,9 +31,9 @@ export class ExpiryIndex {
   /** All entries before this key have been deleted. Scans start here to skip their tombstones. */
   #lookFrom: Uint8Array;
   /** A lower bound on the times of all entries. */
-  #nextDueMs: number;
+  #nextDueMs = 0;
   /** The number of expired keys that have been subtracted since the start. */
-  expiredKeys: number;
+  expiredKeys = 0;
 
   /** `onPop` is called for each entry that is removed as due. */
   constructor(
@@ -47,8 +47,6 @@ export class ExpiryIndex {
     this.#reader = reader;
     this.#pending = pending;
     this.#lookFrom = expiryBound(this.#db, 0);
-    this.#nextDueMs = 0;
-    this.expiredKeys = 0;
   }
 
   /** Adds the entry for a new value that expires at the future time `expiresAt`. */

@@ -29,16 +29,14 @@ const LISTED_MAX = 1024;
 export class KnownKeys {
   readonly #slots: Uint8Array;
   /** The offsets of the first slots that were filled since the last `clear`. */
-  readonly #listed: number[];
+  readonly #listed: number[] = [];
   /** The offset within a full set of the slot that was evicted last. It rotates through the slots. */
-  #hand: number;
+  #hand = 0;
 
   constructor() {
     // The operating system commits the pages only when they are first touched.
     const memory = new ArrayBuffer(ALIGNED + SETS * SET_BYTES);
     this.#slots = new Uint8Array(memory, ALIGNED);
-    this.#listed = [];
-    this.#hand = 0;
   }
 
   has(key: Uint8Array, hash: number): boolean {

@@ -18,13 +18,8 @@ interface LargeValue {
 
 export class LargeValues {
   /** The values by key name, least recently used first. */
-  readonly #values: Map<string, LargeValue>;
-  #bytes: number;
-
-  constructor() {
-    this.#values = new Map();
-    this.#bytes = 0;
-  }
+  readonly #values = new Map<string, LargeValue>();
+  #bytes = 0;
 
   get isEmpty(): boolean {
     return this.#values.size === 0;

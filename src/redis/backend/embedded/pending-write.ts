@@ -14,15 +14,15 @@ export class PendingWrite implements BatchOperation {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
   readonly expiresAt: number;
-  readonly version: number;
+  readonly version: number = 0;
   /** The hash of the key. */
   readonly hash: number;
   /** The index of this write in `WriteTable.all`. */
-  index: number;
+  index = 0;
   /** True if nothing else refers to the value's memory, so that it may be modified in place. */
-  isFresh: boolean;
+  isFresh = false;
   /** The earlier write of the same key in this batch. It is kept for a rollback until the closure has finished. */
-  previous: PendingWrite | undefined;
+  previous: PendingWrite | undefined = undefined;
 
   constructor(
     kind: number,
@@ -37,11 +37,7 @@ export class PendingWrite implements BatchOperation {
     this.key = key;
     this.value = value;
     this.expiresAt = expiresAt;
-    this.version = 0;
     this.hash = hash;
-    this.index = 0;
-    this.isFresh = false;
-    this.previous = undefined;
   }
 
   /** The name of the key, for use as a map key. */

@@ -26,45 +26,36 @@ export class PendingBatch implements CommitSignal {
   /** A sequence number that grows with each batch. */
   readonly order: number;
   /** True once the batch has been passed to the engine. It then accepts no more writes. */
-  isSent: boolean;
+  isSent = false;
   /** The last write of each key. */
   writes: WriteTable;
   /** The writes with large values in their own memory, for the cache of large values. Some may have been replaced since. */
-  readonly large: PendingWrite[];
+  readonly large: PendingWrite[] = [];
   /** A bit mask of the databases that are flushed before the writes are applied. */
-  clearing: number;
+  clearing = 0;
   /** True if the batch only deletes data that clients can no longer see, so that no reply depends on it. */
-  isCleanup: boolean;
+  isCleanup = true;
   /** The approximate size of the keys and values. */
-  bytes: number;
+  bytes = 0;
   /** The batch's changes to the key counts. */
-  readonly added: Counts;
+  readonly added: Counts = noCounts();
   readonly promise: Promise<void>;
   #resolvePromise!: () => void;
   #rejectPromise!: (error: unknown) => void;
-  readonly #waiters: CommitWaiter[];
-  #lastResult: unknown;
-  #lastAnswer: Promise<unknown> | undefined;
+  readonly #waiters: CommitWaiter[] = [];
+  #lastResult: unknown = undefined;
+  #lastAnswer: Promise<unknown> | undefined = undefined;
 
   /** `writes` is the expected number of writes. */
   constructor(order: number, writes: number) {
     this.order = order;
-    this.isSent = false;
     this.writes = new WriteTable(writes);
-    this.large = [];
-    this.clearing = 0;
-    this.isCleanup = true;
-    this.bytes = 0;
-    this.added = noCounts();
     this.promise = new Promise<void>((resolve, reject) => {
       this.#resolvePromise = resolve;
       this.#rejectPromise = reject;
     });
-    this.#waiters = [];
     // A failure reaches the commands through `answer` and `notify`, so it must not also be an unhandled rejection.
     this.promise.catch(() => undefined);
-    this.#lastResult = undefined;
-    this.#lastAnswer = undefined;
   }
 
   get isEmpty(): boolean {
@@ -126,36 +117,27 @@ const CLEARED = new PendingWrite(KIND_DELETE, 0, NOTHING, NOTHING, NO_EXPIRY, 0)
 
 export class PendingWrites {
   /** The uncommitted batches, oldest first. The first one may be in flight. */
-  readonly batches: PendingBatch[];
+  readonly batches: PendingBatch[] = [];
   /** The newest batch on which a read of the current closure depends. */
-  met: PendingBatch | undefined;
+  met: PendingBatch | undefined = undefined;
   /** The batch that the current closure writes to, or undefined before its first change. */
-  #current: PendingBatch | undefined;
+  #current: PendingBatch | undefined = undefined;
   /** The writes of the current closure, for a rollback. */
-  #undo: PendingWrite[];
-  #altered: Altered[];
-  #cleared: Cleared | undefined;
+  #undo: PendingWrite[] = [];
+  #altered: Altered[] = [];
+  #cleared: Cleared | undefined = undefined;
   /** The key counts, including all pending changes. */
   #counts: Counts;
   /** The current closure's changes to the counts, as pairs of an index and a delta. */
-  readonly #counted: number[];
-  #lastOrder: number;
+  readonly #counted: number[] = [];
+  #lastOrder = 0;
   /** The number of writes in the previous batch, which sizes the table of the next one. */
-  #lastWrites: number;
+  #lastWrites = 0;
   readonly #seed: number;
 
   /** `seed` randomizes the hash function, so that clients cannot choose keys that collide. */
   constructor(counts: Counts, seed: number) {
     this.#counts = counts.slice();
-    this.batches = [];
-    this.met = undefined;
-    this.#current = undefined;
-    this.#undo = [];
-    this.#altered = [];
-    this.#cleared = undefined;
-    this.#counted = [];
-    this.#lastOrder = 0;
-    this.#lastWrites = 0;
     this.#seed = seed;
   }
 

@@ -19,15 +19,9 @@ interface Watched {
 
 export class WatchedKeys {
   /** The watched keys by name, least recently watched first. */
-  readonly #keys: Map<string, Watched>;
-  #characters: number;
-  #lastNumber: number;
-
-  constructor() {
-    this.#keys = new Map();
-    this.#characters = 0;
-    this.#lastNumber = 0;
-  }
+  readonly #keys = new Map<string, Watched>();
+  #characters = 0;
+  #lastNumber = 0;
 
   get isEmpty(): boolean {
     return this.#keys.size === 0;

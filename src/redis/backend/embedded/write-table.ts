@@ -14,18 +14,16 @@ const INITIAL_SLOTS_MAX = 8192;
 
 export class WriteTable {
   /** The writes, in the order in which their keys were first written. */
-  readonly all: PendingWrite[];
+  readonly all: PendingWrite[] = [];
   #slots: Int32Array;
   #mask: number;
   /** The results of `namesIn`, by database, each with the number of writes in `all` that it has seen. */
-  #sorted: Map<number, { readonly names: SortedNames; seen: number }> | undefined;
+  #sorted: Map<number, { readonly names: SortedNames; seen: number }> | undefined = undefined;
 
   /** `writes` is the expected number of writes. */
   constructor(writes: number) {
-    this.all = [];
     this.#slots = new Int32Array(slotsFor(writes));
     this.#mask = this.#slots.length - 1;
-    this.#sorted = undefined;
   }
 
   /** Returns the names of the keys that were written or deleted in a database. The cost depends on the writes since the last call. */

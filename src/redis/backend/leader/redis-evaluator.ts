@@ -54,18 +54,16 @@ export class RedisEvaluator implements Evaluator {
   readonly #env: EvaluatorEnv;
   readonly #tools: ScriptTools;
   /** Created by the first call, because many clusters have no Redis clients. */
-  #runner: ProgramRunner | undefined;
+  #runner: ProgramRunner | undefined = undefined;
   /**
    * The time that the calls of this event loop iteration have taken. Undefined before the first one. A store evaluates its writes before
    * its reads, so with a common budget a stream of scripts would leave no time for any GET.
    */
-  #spentMs: { reads: number; writes: number } | undefined;
+  #spentMs: { reads: number; writes: number } | undefined = undefined;
 
   constructor(env: EvaluatorEnv, tools: ScriptTools) {
     this.#env = env;
     this.#tools = tools;
-    this.#runner = undefined;
-    this.#spentMs = undefined;
   }
 
   evaluate(input: Uint8Array, rows: LeaderRows): Evaluation {

@@ -26,16 +26,14 @@ export class ExpiryWatch implements RowListener {
   readonly #follower: Follower;
   #keys: DueKeys;
   /** The timer of the next tick. It stays set until that tick has finished, so that ticks do not overlap. */
-  #timer: Timer | undefined;
-  #hasWarned: boolean;
+  #timer: Timer | undefined = undefined;
+  #hasWarned = false;
 
   constructor(host: RelayHost, span: RowSpan, onExpired: (row: Uint8Array) => void) {
     this.#host = host;
     this.#span = span;
     this.#onExpired = onExpired;
     this.#keys = new DueKeys(host.clock.nowMs(), host.heapBytes);
-    this.#timer = undefined;
-    this.#hasWarned = false;
     this.#follower = new Follower(host, { family: FAMILY_DEFAULT, ...span }, this);
   }
 

@@ -31,24 +31,20 @@ export interface RowListener {
 }
 
 export class Follower implements Watcher {
-  readonly requests: Map<PendingCall, (reason: Error) => void>;
-  isStopped: boolean;
+  readonly requests = new Map<PendingCall, (reason: Error) => void>();
+  isStopped = false;
   readonly #host: RelayHost;
   readonly #range: FeedRange;
   readonly #listener: RowListener;
-  #restart: Timer | undefined;
-  #hasFailed: boolean;
+  #restart: Timer | undefined = undefined;
+  #hasFailed = false;
   #bypass: LockBypass | undefined = undefined;
 
   /** The listener receives every change that is written after this call. */
   constructor(host: RelayHost, range: FeedRange, listener: RowListener) {
-    this.requests = new Map();
-    this.isStopped = false;
     this.#host = host;
     this.#range = range;
     this.#listener = listener;
-    this.#restart = undefined;
-    this.#hasFailed = false;
     this.#start();
   }
 

@@ -20,18 +20,15 @@ interface Parcel {
 export class Outbox {
   readonly #host: RelayHost;
   readonly #key: Uint8Array;
-  #number: number;
+  #number = 0;
   /** The last parcel, while it has not been sent and still accepts messages. */
-  #open: Parcel | undefined;
+  #open: Parcel | undefined = undefined;
   /** The completion of the last parcel's write, while any parcel is queued or in flight. */
-  #last: Promise<void> | undefined;
+  #last: Promise<void> | undefined = undefined;
 
   constructor(host: RelayHost, key: Uint8Array) {
     this.#host = host;
     this.#key = key;
-    this.#number = 0;
-    this.#open = undefined;
-    this.#last = undefined;
   }
 
   /** Implements `Relay.send`. If a write fails, all writes that are queued behind it fail too. */

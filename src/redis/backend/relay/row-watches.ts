@@ -34,11 +34,10 @@ interface Watch {
 
 export class RowWatches {
   readonly #host: RelayHost;
-  readonly #watches: Map<string, Watch>;
+  readonly #watches = new Map<string, Watch>();
 
   constructor(host: RelayHost) {
     this.#host = host;
-    this.#watches = new Map();
   }
 
   /** Implements `Relay.watch`. */

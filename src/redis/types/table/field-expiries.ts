@@ -29,7 +29,7 @@ export const FIELD_LAST_MS_MAX = 2 ** 46 - 1;
 
 export class FieldExpiries {
   /** The number of fields that have expired, but are still stored. */
-  dueCount: number;
+  dueCount = 0;
   readonly #nowMs: number;
   readonly #pages: TreeRows;
   readonly #tree: Tree;
@@ -39,7 +39,6 @@ export class FieldExpiries {
     this.#nowMs = collection.nowMs;
     this.#pages = new TreeRows(collection);
     this.#pages.hold();
-    this.dueCount = 0;
     if (stored === undefined) {
       this.#tree = new Tree(this.#pages);
       return;
