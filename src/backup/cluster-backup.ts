@@ -18,7 +18,7 @@ import { ROW_FAMILIES } from '../engine/key.js';
 import { recordName, TABLES_FOLDER } from './format.js';
 
 export const CLUSTER_RECORD_VERSION = 2;
-/** The column families of a backup, in the order of its tables. Of FAMILY_NOTES, a backup holds only the empty Redis key. */
+/** The column families of a backup, in the order of its tables. Of FAMILY_REPLICATED_SYSTEM, a backup holds only the empty Redis key. */
 export const BACKUP_FAMILIES: readonly number[] = ROW_FAMILIES;
 
 /** An external table with the visible rows of one column family in one key range. It has at least one row. */

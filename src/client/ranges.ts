@@ -97,7 +97,7 @@ async function tryRangeDelete(calls: Calls, range: RowRange, key: Uint8Array): P
     conditions: [],
     clears: [range],
     operations,
-    ranges: 'surveyed',
+    ranges: 'prepared',
   };
   try {
     await calls.run('clear', call, key.length);

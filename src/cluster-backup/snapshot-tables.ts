@@ -15,7 +15,7 @@ import type { BackupRange } from '../backup/cluster-backup.js';
 import type { TableContent } from '../engine/copy/table-in-memory.js';
 import { REDIS_EMPTY_KEY } from '../engine/digest/empty-key.js';
 import { keyAfter } from '../engine/key-range.js';
-import { DATA_FAMILIES, FAMILY_LOCK, FAMILY_NOTES } from '../engine/key.js';
+import { DATA_FAMILIES, FAMILY_LOCK, FAMILY_REPLICATED_SYSTEM } from '../engine/key.js';
 import type { Call, Result } from '../rpc/messages/calls.js';
 import type { RowRange } from '../rpc/messages/kv.js';
 
@@ -41,7 +41,7 @@ const PATIENCE_MS = 600_000;
 const PAUSE_MS = 250;
 const NAME = 'back up';
 const EMPTY_KEY_RANGE: RowRange = {
-  family: FAMILY_NOTES,
+  family: FAMILY_REPLICATED_SYSTEM,
   start: REDIS_EMPTY_KEY,
   end: keyAfter(REDIS_EMPTY_KEY),
 };

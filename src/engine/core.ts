@@ -44,11 +44,11 @@ export interface CoreParts {
   /** Says where the retention settings in `options` come from. Undefined for a read-only database. */
   readonly retention?: LoadedRetention;
   /** Set for a read-only database, which uses it to catch up with the process that writes. */
-  readonly follower?: Follower;
+  readonly tailer?: Tailer;
 }
 
 /** What a read-only database sees after a refresh. */
-export interface FollowedState {
+export interface TailedState {
   /** All memtables, oldest first, including those that an earlier refresh returned. */
   readonly sealed: readonly LoggedMemtable[];
   readonly lastSeq: number;
@@ -56,14 +56,14 @@ export interface FollowedState {
   readonly isWhole: boolean;
 }
 
-export interface Follower {
+export interface Tailer {
   /**
    * Reads the writer's current state and installs it in the tree. Returns undefined if nothing has changed. The memtables of the
    * previous state stay in memory during the call, so with `mayStop` it stops when no further memtable fits, but always advances
    * by at least one WAL segment.
    * @throws CorruptionError, ChangedError, IoError. The previous state then stays in use.
    */
-  refresh(mayStop: boolean): FollowedState | undefined;
+  refresh(mayStop: boolean): TailedState | undefined;
 }
 
 /** Whether `createMemtable` syncs the manifest edit that names the new segment, or leaves that sync to its caller. */
@@ -87,7 +87,7 @@ export class Core {
   readonly blockCache: BlockCache;
   readonly tableCache: TableCache;
   readonly report: RecoveryReport;
-  readonly follower: Follower | undefined;
+  readonly tailer: Tailer | undefined;
   readonly format: FormatGate;
   readonly hotKeys: HotKeys;
   readonly valueLog: ActiveValueLog;
@@ -117,7 +117,7 @@ export class Core {
     this.blockCache = parts.blockCache;
     this.tableCache = parts.tableCache;
     this.report = parts.report;
-    this.follower = parts.follower;
+    this.tailer = parts.tailer;
     this.format = new FormatGate(parts.tree, parts.options);
     this.hotKeys = new HotKeys(parts.env.clock, parts.options);
     this.#lock = parts.lock;

@@ -490,7 +490,7 @@ export class Db {
   /** Takes a snapshot of the current state. Reads that use it see the same data until it is closed. */
   snapshot(): Snapshot {
     if (this.#state === undefined) throw new ClosedError('snapshot');
-    const pinned = this.#core.follower === undefined ? undefined : this.#state;
+    const pinned = this.#core.tailer === undefined ? undefined : this.#state;
     return this.#snapshots.create(this.#visibleSeq(), this.#env.clock.nowMs(), pinned);
   }
 
@@ -528,13 +528,13 @@ export class Db {
    */
   refresh(): boolean {
     if (this.#state === undefined) throw new ClosedError('refresh');
-    const { follower } = this.#core;
-    if (follower === undefined) {
+    const { tailer } = this.#core;
+    if (tailer === undefined) {
       throw new NokvError('NOKV_INVALID', 'Cannot refresh: the database is open for writing');
     }
-    let next = follower.refresh(true);
+    let next = tailer.refresh(true);
     const isNew = next !== undefined;
-    for (; next !== undefined; next = next.isWhole ? undefined : follower.refresh(false)) {
+    for (; next !== undefined; next = next.isWhole ? undefined : tailer.refresh(false)) {
       const [before, { sealed, lastSeq }] = [this.#sealed, next];
       [this.#sealed, this.#followedSeq] = [[...sealed].reverse(), lastSeq];
       this.#rows.clear();

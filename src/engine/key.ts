@@ -21,7 +21,7 @@ export const FAMILY_DEFAULT = 0x10;
 export const FAMILY_LOCK = 0x20;
 export const FAMILY_WRITE = 0x30;
 /** The cluster's counterpart of FAMILY_SYSTEM. Its keys fall into the ranges of regions, so they are replicated. */
-export const FAMILY_NOTES = 0x40;
+export const FAMILY_REPLICATED_SYSTEM = 0x40;
 /** The element rows and the owner rows of Redis collections that lie beside their keys (docs/internals/redis.md). */
 export const FAMILY_ELEMENTS = 0x60;
 export const FAMILY_OWNERS = 0x70;
@@ -39,7 +39,7 @@ export const ROW_FAMILIES: readonly number[] = [
   FAMILY_DEFAULT,
   FAMILY_LOCK,
   FAMILY_WRITE,
-  FAMILY_NOTES,
+  FAMILY_REPLICATED_SYSTEM,
   ...COLLECTION_FAMILIES,
 ];
 /** Returns the family in which a cluster stores the transaction locks of a row family, keyed by the locked key. */
@@ -60,7 +60,7 @@ const FAMILY_NAMES: Readonly<Record<number, string>> = {
   [FAMILY_DEFAULT]: 'default',
   [FAMILY_LOCK]: 'lock',
   [FAMILY_WRITE]: 'write',
-  [FAMILY_NOTES]: 'notes',
+  [FAMILY_REPLICATED_SYSTEM]: 'notes',
   [FAMILY_PIECES]: 'pieces',
   [FAMILY_ELEMENTS]: 'elements',
   [FAMILY_OWNERS]: 'owners',

@@ -22,7 +22,7 @@ import {
   FAMILY_DEFAULT,
   FAMILY_ELEMENTS,
   FAMILY_LOCK,
-  FAMILY_NOTES,
+  FAMILY_REPLICATED_SYSTEM,
   FAMILY_OWNERS,
   FAMILY_SYSTEM,
   FAMILY_WRITE,
@@ -165,14 +165,14 @@ export type Value = Uint8Array | string;
 export const SYSTEM_FAMILY = Symbol('system') as unknown as FamilyName;
 
 /** The cluster's counterpart of SYSTEM_FAMILY: a hidden column family that is replicated like user data. */
-export const NOTES_FAMILY = Symbol('notes') as unknown as FamilyName;
+export const REPLICATED_SYSTEM_FAMILY = Symbol('notes') as unknown as FamilyName;
 
 /** The options' name of each column family that holds rows. The names of the hidden families are symbols. */
 export const ROW_FAMILY_NAMES: ReadonlyMap<number, FamilyName> = new Map([
   [FAMILY_DEFAULT, 'default'],
   [FAMILY_LOCK, 'lock'],
   [FAMILY_WRITE, 'write'],
-  [FAMILY_NOTES, NOTES_FAMILY],
+  [FAMILY_REPLICATED_SYSTEM, REPLICATED_SYSTEM_FAMILY],
   [FAMILY_ELEMENTS, Symbol('elements') as unknown as FamilyName],
   [FAMILY_OWNERS, Symbol('owners') as unknown as FamilyName],
 ]);
@@ -191,7 +191,7 @@ const FAMILIES: Readonly<Record<FamilyName, number>> = {
   lock: FAMILY_LOCK,
   write: FAMILY_WRITE,
   [SYSTEM_FAMILY]: FAMILY_SYSTEM,
-  [NOTES_FAMILY]: FAMILY_NOTES,
+  [REPLICATED_SYSTEM_FAMILY]: FAMILY_REPLICATED_SYSTEM,
   [nameOfFamily(FAMILY_ELEMENTS)]: FAMILY_ELEMENTS,
   [nameOfFamily(FAMILY_OWNERS)]: FAMILY_OWNERS,
   ...Object.fromEntries([...LOCKS_FAMILIES].map(([family, name]) => [name, locksOf(family)])),

@@ -7,8 +7,8 @@ import { CATALOG_KEY } from '../auth/catalog-codec.js';
 import type { BatchOperation } from '../engine/batch.js';
 import type { ClusterDb } from '../engine/region/cluster-db.js';
 import { KIND_PUT } from '../engine/entry.js';
-import { FAMILY_NOTES, FAMILY_SYSTEM } from '../engine/key.js';
-import { NOTES_FAMILY, SYSTEM_FAMILY } from '../engine/requests.js';
+import { FAMILY_REPLICATED_SYSTEM, FAMILY_SYSTEM } from '../engine/key.js';
+import { REPLICATED_SYSTEM_FAMILY, SYSTEM_FAMILY } from '../engine/requests.js';
 import { CATALOG_COPY_KEY } from '../raftstore/region/store-rows.js';
 import { IMPORT_PREFIX } from '../transfer/import-position.js';
 import {
@@ -24,7 +24,7 @@ export function toNotes(db: ClusterDb): BatchOperation[] {
   return [
     deleteOf(FAMILY_SYSTEM, COUNT_KEY),
     rangeDeleteOf(FAMILY_SYSTEM, EXPIRY_PREFIX, EXPIRY_END),
-    ...moved(db, FAMILY_SYSTEM, FAMILY_NOTES),
+    ...moved(db, FAMILY_SYSTEM, FAMILY_REPLICATED_SYSTEM),
     ...copiedUsers(db),
   ];
 }
@@ -34,7 +34,7 @@ function copiedUsers({ db }: ClusterDb): BatchOperation[] {
   const catalog = db.get(CATALOG_KEY, { columnFamily: SYSTEM_FAMILY });
   if (catalog === undefined) return [];
   return [
-    putOf(FAMILY_NOTES, CATALOG_KEY, catalog),
+    putOf(FAMILY_REPLICATED_SYSTEM, CATALOG_KEY, catalog),
     putOf(FAMILY_SYSTEM, CATALOG_COPY_KEY, catalog),
   ];
 }
@@ -42,14 +42,14 @@ function copiedUsers({ db }: ClusterDb): BatchOperation[] {
 /** Returns the operations for a replica that becomes an embedded database again. */
 export function fromNotes(db: ClusterDb): BatchOperation[] {
   // The users belong to the cluster, and must not come back if the database is migrated again.
-  const hasUsers = db.reader.get(FAMILY_NOTES, CATALOG_KEY, 1) !== undefined;
-  const users = hasUsers ? [deleteOf(FAMILY_NOTES, CATALOG_KEY)] : [];
-  return [...moved(db, FAMILY_NOTES, FAMILY_SYSTEM), ...users];
+  const hasUsers = db.reader.get(FAMILY_REPLICATED_SYSTEM, CATALOG_KEY, 1) !== undefined;
+  const users = hasUsers ? [deleteOf(FAMILY_REPLICATED_SYSTEM, CATALOG_KEY)] : [];
+  return [...moved(db, FAMILY_REPLICATED_SYSTEM, FAMILY_SYSTEM), ...users];
 }
 
 function moved({ db }: ClusterDb, from: number, to: number): BatchOperation[] {
   const operations: BatchOperation[] = [];
-  const columnFamily = from === FAMILY_SYSTEM ? SYSTEM_FAMILY : NOTES_FAMILY;
+  const columnFamily = from === FAMILY_SYSTEM ? SYSTEM_FAMILY : REPLICATED_SYSTEM_FAMILY;
   const spans = [
     { columnFamily, gte: EMPTY_KEY, lte: EMPTY_KEY },
     { columnFamily, prefix: IMPORT_PREFIX },

@@ -15,7 +15,7 @@ import type { Transport } from '../rpc/services.js';
 import type { AdminCommands } from './admin/admin-commands.js';
 import { olderMemberRefusal } from './admin/upgrade-guard.js';
 import { HistoryReader } from './changefeed/history-reader.js';
-import { survey } from './changefeed/survey.js';
+import { resolveTs } from './changefeed/resolve-ts.js';
 import type { AddressBook } from './cluster/address-book.js';
 import { restoreRefusal } from './cluster/restore-gate.js';
 import { tableRefusal } from './ingest/evaluate-ingest.js';
@@ -218,7 +218,8 @@ function followerHandlers(host: RequestRouterHost): Pick<Handlers, 'survey' | 'h
   const { clock, db, regions, book } = host;
   const history = new HistoryReader(host);
   return {
-    survey: (call) => host.stoppedReply() ?? survey({ clock, regions, book, lost: db.lost }, call),
+    survey: (call) =>
+      host.stoppedReply() ?? resolveTs({ clock, regions, book, lost: db.lost }, call),
     history: (call, { leftMs, room }) =>
       host.stoppedReply() ??
       (room?.isFull === true ? NO_RESPONSE_ROOM : history.read(call, leftMs)),

@@ -8,7 +8,7 @@ import { type ClusterCalls, resultOf } from '../client/routing/cluster-calls.js'
 import type { ReachedCluster } from '../client/routing/reach-cluster.js';
 import { atWallTime, scanInRegion } from '../client/scan-in-region.js';
 import { isEmptyRange, keyRangeOf } from '../engine/key-range.js';
-import { familyOf, NOTES_FAMILY, type ReadOptions } from '../engine/requests.js';
+import { familyOf, REPLICATED_SYSTEM_FAMILY, type ReadOptions } from '../engine/requests.js';
 import { lastTimestampOf } from '../base/time/timestamp.js';
 import type { Result } from '../rpc/messages/calls.js';
 import type { ReadSnapshot, ScanCall } from '../rpc/messages/kv.js';
@@ -16,7 +16,7 @@ import { COLLECTION_FAMILIES } from '../engine/key.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../rpc/messages/cluster-record.js';
 
 export class ClusterSnapshot implements RowSnapshot {
-  readonly notes = { columnFamily: NOTES_FAMILY };
+  readonly notes = { columnFamily: REPLICATED_SYSTEM_FAMILY };
   /** True once a region has refused the snapshot because of an outage of PD. The rest is then read region by region. */
   isByRegion = false;
   readonly #cluster: ReachedCluster;

@@ -4,7 +4,7 @@
  */
 import { REDIS_EMPTY_KEY } from '../engine/digest/empty-key.js';
 import { isEmptyRange, keyRangeOf } from '../engine/key-range.js';
-import { NOTES_FAMILY } from '../engine/requests.js';
+import { REPLICATED_SYSTEM_FAMILY } from '../engine/requests.js';
 import type { RowRange, RowSnapshot, StoredRow } from './rows/row-store.js';
 
 /** True if an ascending scan of this range starts at the empty key of the default column family. */
@@ -38,8 +38,8 @@ export async function readRedisRow(
   store: Pick<RowSnapshot, 'get' | 'notes'>,
 ): Promise<StoredRow | undefined> {
   if (store.notes === undefined) return undefined;
-  // The workdir of a cluster node keeps the key in NOTES_FAMILY, as the cluster does.
-  for (const columnFamily of new Set([store.notes.columnFamily, NOTES_FAMILY])) {
+  // The workdir of a cluster node keeps the key in REPLICATED_SYSTEM_FAMILY, as the cluster does.
+  for (const columnFamily of new Set([store.notes.columnFamily, REPLICATED_SYSTEM_FAMILY])) {
     const row = await store.get(REDIS_EMPTY_KEY, { columnFamily });
     if (row !== undefined) return row;
   }

@@ -15,10 +15,15 @@ import {
   type KeyRange,
   keyRangeOf,
 } from '../engine/key-range.js';
-import { COLLECTION_FAMILIES, FAMILY_DEFAULT, FAMILY_NOTES, FAMILY_SYSTEM } from '../engine/key.js';
+import {
+  COLLECTION_FAMILIES,
+  FAMILY_DEFAULT,
+  FAMILY_REPLICATED_SYSTEM,
+  FAMILY_SYSTEM,
+} from '../engine/key.js';
 import { type ClusterDb, openClusterDb } from '../engine/region/cluster-db.js';
 import type { StoredLock } from '../engine/region/stored-locks.js';
-import { familyOf, NOTES_FAMILY, type ReadOptions } from '../engine/requests.js';
+import { familyOf, REPLICATED_SYSTEM_FAMILY, type ReadOptions } from '../engine/requests.js';
 import { RAFT_DIRECTORY } from '../log/raft-log-files.js';
 import { replayRaftLog } from '../raft/log/log-replay.js';
 import { decodeRegionMeta, type RegionMeta } from '../raftstore/region/metadata.js';
@@ -48,7 +53,7 @@ export interface StoreGaps {
 const NOTHING = new Uint8Array(0);
 
 export class StoreSnapshot implements RowSnapshot {
-  readonly notes = { columnFamily: NOTES_FAMILY };
+  readonly notes = { columnFamily: REPLICATED_SYSTEM_FAMILY };
   readonly #env: Env;
   readonly #db: ClusterDb;
   readonly #rows: DbRows;
@@ -118,13 +123,17 @@ export class StoreSnapshot implements RowSnapshot {
   /** False for the head of a collection whose other rows this store may lack. Its key is then added to the gaps. */
   #isWhole(family: number, { key, value }: StoredRow): boolean {
     const id =
-      family === FAMILY_DEFAULT || family === FAMILY_NOTES ? collectionIdOf(value) : undefined;
+      family === FAMILY_DEFAULT || family === FAMILY_REPLICATED_SYSTEM
+        ? collectionIdOf(value)
+        : undefined;
     if (id === undefined) return true;
     const spans = [elementSpan(id), { start: ownerKey(id), end: keyAfter(ownerKey(id)) }].map(
       storedSpanOf,
     );
     if (!this.#missing.some((gap) => spans.some((span) => overlap(gap, span)))) return true;
-    this.#missingCollections.push(family === FAMILY_NOTES ? NOTHING : new Uint8Array(key));
+    this.#missingCollections.push(
+      family === FAMILY_REPLICATED_SYSTEM ? NOTHING : new Uint8Array(key),
+    );
     return false;
   }
 

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
 import { connect } from '../../src/client/index.js';
 import { openDb } from '../../src/engine/db.js';
-import { NOTES_FAMILY, SYSTEM_FAMILY } from '../../src/engine/requests.js';
+import { REPLICATED_SYSTEM_FAMILY, SYSTEM_FAMILY } from '../../src/engine/requests.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
 import { EMPTY_KEY } from '../../src/redis/backend/embedded/layout.js';
 import { shellHome } from './in-shell.js';
@@ -30,7 +30,7 @@ it('travels from a workdir to a cluster and back, beside the plain empty key', a
     nokv export --workdir back`);
   expect(stdout).toBe(ALL);
   const client = await connect(address);
-  expect(await client.has(EMPTY_KEY, { columnFamily: NOTES_FAMILY })).toBe(true);
+  expect(await client.has(EMPTY_KEY, { columnFamily: REPLICATED_SYSTEM_FAMILY })).toBe(true);
   await client.close();
 });
 

@@ -14,8 +14,8 @@ import { openTarget } from '../../src/backup/target/target.js';
 import { openDb } from '../../src/engine/db.js';
 import { REDIS_EMPTY_KEY } from '../../src/engine/digest/empty-key.js';
 import { FAMILIES } from '../../src/engine/digest/family-totals.js';
-import { FAMILY_NOTES } from '../../src/engine/key.js';
-import { NOTES_FAMILY } from '../../src/engine/requests.js';
+import { FAMILY_REPLICATED_SYSTEM } from '../../src/engine/key.js';
+import { REPLICATED_SYSTEM_FAMILY } from '../../src/engine/requests.js';
 import type { ClusterNode } from '../../src/node/store/node.js';
 import { SeedHooks } from '../../src/sim/hooks.js';
 import { intercept, keepSecondaryLock, refusal, text } from '../client/intercept.js';
@@ -39,7 +39,7 @@ async function setUp(world: SplitWorld) {
     local.fs.makeDirectory('/in');
     for (const [i, table] of (await readClusterRecord(store, id)).tables.entries()) {
       const bytes = await readTable(store, table);
-      if (table.family === FAMILY_NOTES) continue;
+      if (table.family === FAMILY_REPLICATED_SYSTEM) continue;
       const file = local.fs.open(`/in/${i}.sst`, 'create');
       file.write(bytes, 0, bytes.length, 0);
       file.close();
@@ -167,8 +167,10 @@ describe('backupCluster', () => {
     await world.settled(db.put('', 'write family', { columnFamily: 'write' }));
     await world.settled(db.put('expired', 'x', { ttlMs: 1 }));
     await world.settled(db.put('deleted', 'x').then(() => db.del('deleted')));
-    await world.settled(db.put(REDIS_EMPTY_KEY, 'empty', { columnFamily: NOTES_FAMILY }));
-    await world.settled(db.put('other note', 'x', { columnFamily: NOTES_FAMILY }));
+    await world.settled(
+      db.put(REDIS_EMPTY_KEY, 'empty', { columnFamily: REPLICATED_SYSTEM_FAMILY }),
+    );
+    await world.settled(db.put('other note', 'x', { columnFamily: REPLICATED_SYSTEM_FAMILY }));
     keepSecondaryLock('z');
     await world.settled(db.batch(['a', 'z'].map((key) => ({ type: 'put', key, value: 'both' }))));
     expect(world.oldestLock()).not.toBe(0);
@@ -188,7 +190,7 @@ describe('backupCluster', () => {
     expect(await rowsOf(2)).toEqual(expected);
     expect(second.rows).toBe(5);
     expect(second.tables.at(-1)).toMatchObject({
-      family: FAMILY_NOTES,
+      family: FAMILY_REPLICATED_SYSTEM,
       rows: 1,
       first: REDIS_EMPTY_KEY,
     });

@@ -6,7 +6,7 @@ import { Prng } from '../../src/base/prng.js';
 import { resultOf } from '../../src/client/routing/cluster-calls.js';
 import { reachCluster } from '../../src/client/routing/reach-cluster.js';
 import { REDIS_EMPTY_KEY } from '../../src/engine/digest/empty-key.js';
-import { FAMILY_NOTES } from '../../src/engine/key.js';
+import { FAMILY_REPLICATED_SYSTEM } from '../../src/engine/key.js';
 import type { Peer } from '../../src/raftstore/peer.js';
 import { timestampOf } from '../../src/base/time/timestamp.js';
 import type { Call, Result } from '../../src/rpc/messages/calls.js';
@@ -48,7 +48,7 @@ it('leaves idle regions asleep, and logs every family and a dead client’s comm
     expect(peersOf(world).filter(({ hibernateUntilMs }) => hibernateUntilMs === 0)).toEqual([]);
   }
   expect(lastIndexes()).toEqual(before);
-  // A second takes one timestamp and one survey of each store.
+  // A second takes one timestamp and one request to each store.
   expect(world.requests() - requests).toBeLessThanOrEqual(11 * 4);
   expect(lagMs).toBeLessThan(4_000);
 
@@ -56,7 +56,14 @@ it('leaves idle regions asleep, and logs every family and a dead client’s comm
   await world.settled(db.put('d', 'expiring', { expiresAt }));
   await world.settled(db.put('f', 'locks', { columnFamily: 'lock' }));
   const note = (key: Uint8Array) =>
-    ({ type: 'put', family: FAMILY_NOTES, key, value: key, ttlMs: 0, expiresAt: 0 }) as const;
+    ({
+      type: 'put',
+      family: FAMILY_REPLICATED_SYSTEM,
+      key,
+      value: key,
+      ttlMs: 0,
+      expiresAt: 0,
+    }) as const;
   const operations = [note(REDIS_EMPTY_KEY), note(Buffer.from('redis/other'))];
   await run(world, { kind: 'write', conditions: [], operations });
   keepSecondaryLock('z');

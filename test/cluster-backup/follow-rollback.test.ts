@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { connectAndBackUp } from '../../src/cluster-backup/backup-cluster.js';
 import { openTarget } from '../../src/backup/target/target.js';
-import { FAMILY_NOTES } from '../../src/engine/key.js';
+import { FAMILY_REPLICATED_SYSTEM } from '../../src/engine/key.js';
 import { verifyStore } from '../../src/backup/verify-backups.js';
 import { intercept, refusal } from '../client/intercept.js';
 import { FollowedWorld, rowsOf } from './followed-world.js';
@@ -111,7 +111,7 @@ it('takes no proof from a follower that has continued an older copy of the targe
 describe('a follower whose marker the stores begin to refuse', () => {
   const denyMarkers = (): (() => void) =>
     intercept((call, handle) =>
-      call.kind === 'write' && call.operations[0]?.family === FAMILY_NOTES
+      call.kind === 'write' && call.operations[0]?.family === FAMILY_REPLICATED_SYSTEM
         ? refusal('NOKV_DENIED')
         : handle(),
     );

@@ -9,8 +9,8 @@ import {
 import { catchUpSpan, floorsOf, planRound } from '../../src/cluster-backup/follow/round-plan.js';
 import {
   type ResolvedRange,
-  SurveyAnswers,
-} from '../../src/cluster-backup/follow/survey-answers.js';
+  ResolveTsAnswers,
+} from '../../src/cluster-backup/follow/resolved-ts.js';
 import { Prng } from '../../src/base/prng.js';
 import { timestampOf } from '../../src/base/time/timestamp.js';
 
@@ -25,9 +25,14 @@ function region(regionId: number, last: number, from?: number, to = 0): Resolved
   };
 }
 
-describe('the answers to a survey', () => {
+describe('the answers for one timestamp', () => {
   /** Peer `peerId` of regions 1 and 2 is in `term`. */
-  function add(answers: SurveyAnswers, peerId: number, term: number, ...resolved: ResolvedRange[]) {
+  function add(
+    answers: ResolveTsAnswers,
+    peerId: number,
+    term: number,
+    ...resolved: ResolvedRange[]
+  ) {
     const terms = [1, 2].map((regionId) => ({ regionId, peerId, term }));
     const state = { offsetMs: 0, bans: 0, restoreRevision: 0, isRestoring: false };
     answers.add(`store ${peerId}`, {
@@ -38,12 +43,12 @@ describe('the answers to a survey', () => {
       terms,
       resolved,
     });
-    return answers.survey()?.ranges;
+    return answers.resolveTs()?.ranges;
   }
   const leader = { ...region(1, 0), voters: [1, 2, 3] };
 
   it('do not believe a deposed leader', () => {
-    const answers = new SurveyAnswers();
+    const answers = new ResolveTsAnswers();
     expect(add(answers, 1, 1, leader)).toBeUndefined();
     expect(add(answers, 2, 2)).toBeUndefined();
     expect(add(answers, 4, 1)).toBeUndefined();
@@ -51,13 +56,13 @@ describe('the answers to a survey', () => {
   });
 
   it('need both quorums of a joint configuration', () => {
-    const answers = new SurveyAnswers();
+    const answers = new ResolveTsAnswers();
     add(answers, 1, 1, { ...leader, votersOutgoing: [1, 4, 5] });
     expect([add(answers, 2, 1), add(answers, 5, 1)?.length]).toEqual([undefined, 1]);
   });
 
   it('cover every key once', () => {
-    const [answers, m, p] = [new SurveyAnswers(), Buffer.from('m'), Buffer.from('p')];
+    const [answers, m, p] = [new ResolveTsAnswers(), Buffer.from('m'), Buffer.from('p')];
     expect(add(answers, 1, 1, { ...region(2, 0), start: m })).toBeUndefined();
     expect(add(answers, 1, 1, { ...region(1, 0), end: p })).toMatchObject([
       { regionId: 1, start: undefined, end: p },
@@ -88,7 +93,7 @@ describe('the plan of a round from second 100 to second 200', () => {
     expect(plan([...ranges, region(4, 160, 155, 201)])).toBeUndefined();
   });
 
-  it('looks for late writes below the position, but not below an earlier survey', () => {
+  it('looks for late writes below the position, but not below an earlier round', () => {
     const late = region(1, 99, 40, 120);
     expect(plan([late])?.ranges).toMatchObject([{ above: at(40) - 1 }]);
     expect(plan([late], [region(1, 98)])?.ranges).toMatchObject([{ above: at(98) }]);

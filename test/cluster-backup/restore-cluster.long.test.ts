@@ -15,8 +15,8 @@ import { createBackup } from '../../src/backup/create-backup.js';
 import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
 import { openTarget } from '../../src/backup/target/target.js';
 import { openDb } from '../../src/engine/db.js';
-import { FAMILY_DEFAULT, FAMILY_NOTES } from '../../src/engine/key.js';
-import { NOTES_FAMILY, SYSTEM_FAMILY } from '../../src/engine/requests.js';
+import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM } from '../../src/engine/key.js';
+import { REPLICATED_SYSTEM_FAMILY, SYSTEM_FAMILY } from '../../src/engine/requests.js';
 import { diagnoseCluster } from '../../src/diagnose/checks/cluster-checks.js';
 import { pruneStore, pruneWith } from '../../src/backup/prune-backups.js';
 import { startNode } from '../../src/node/store/node.js';
@@ -109,7 +109,9 @@ describe('a restore into a cluster', () => {
     const { world, operator, store, db } = await setUp();
     const rows = sampleRows(200, operator.env.clock.nowMs() + 3_600_000);
     await world.settled(writeBackup(operator.env, store, rows));
-    await world.settled(db.put('census/1', 'a note of a gateway', { columnFamily: NOTES_FAMILY }));
+    await world.settled(
+      db.put('census/1', 'a note of a gateway', { columnFamily: REPLICATED_SYSTEM_FAMILY }),
+    );
     const watch = db.watch();
     const watching = watch.next().catch((error: unknown) => error);
     await world.world.run(500);
@@ -383,7 +385,7 @@ describe('a restore into a cluster', () => {
           put('k0002', 'again'),
         ],
         ...counters,
-        [{ type: 'del', family: FAMILY_NOTES, key: Buffer.from('redis/empty') }, large],
+        [{ type: 'del', family: FAMILY_REPLICATED_SYSTEM, key: Buffer.from('redis/empty') }, large],
         [put('a', 'too late')],
       ]),
     );

@@ -22,7 +22,12 @@ import { wholeRangeOf } from '../../src/backup/restore/restore-parts.js';
 import { claimTarget } from '../../src/backup/target/target.js';
 import type { Db } from '../../src/engine/db.js';
 import { BackupDigest, sumOfTotals } from '../../src/engine/digest/backup-digest.js';
-import { encodeKey, FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_NOTES } from '../../src/engine/key.js';
+import {
+  encodeKey,
+  FAMILY_DEFAULT,
+  FAMILY_LOCK,
+  FAMILY_REPLICATED_SYSTEM,
+} from '../../src/engine/key.js';
 import { timestampOf } from '../../src/base/time/timestamp.js';
 
 export type Put = Extract<LoggedChange, { readonly type: 'put' }>;
@@ -38,7 +43,7 @@ export function sampleRows(count: number, expiresAt: number): Put[] {
     put('', 'the plain empty key'),
     ...keys.map((key, i) => put(key, key.repeat(20), i % 7 === 3 ? expiresAt : 0)),
     put('k0001', 'in another family', 0, FAMILY_LOCK),
-    put('redis/empty', 'the empty Redis key', 0, FAMILY_NOTES),
+    put('redis/empty', 'the empty Redis key', 0, FAMILY_REPLICATED_SYSTEM),
   ];
 }
 

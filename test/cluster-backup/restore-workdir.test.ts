@@ -4,7 +4,7 @@ import { restoreWith, type RestoreOptions } from '../../src/backup/restore/resto
 import { openBorrowing } from '../../src/backup/restore/database-sink.js';
 import { openTarget } from '../../src/backup/target/target.js';
 import { checkWorkdir } from '../../src/engine/inspect/check-workdir.js';
-import { FAMILY_DEFAULT, FAMILY_NOTES } from '../../src/engine/key.js';
+import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM } from '../../src/engine/key.js';
 import { totalKeysOf } from '../../src/redis/keyspace/key-counts.js';
 import { openEmbeddedBackend } from '../../src/redis/backend/embedded/embedded-backend.js';
 import { ENGINE, SimulatedWorld } from '../simulated-world.js';
@@ -88,13 +88,13 @@ describe('a restore into a workdir', () => {
     const start = Buffer.from('k0001');
     const [first = 0] = await world.settled(
       writeLog(it.env, store, rows, [
-        [put('k0000', 'changed'), put('redis/empty', 'changed too', 0, FAMILY_NOTES)],
+        [put('k0000', 'changed'), put('redis/empty', 'changed too', 0, FAMILY_REPLICATED_SYSTEM)],
         [{ type: 'deleteRange', family: FAMILY_DEFAULT, start, end: undefined }, put('z', 'new')],
       ]),
     );
     const changed = [...rows];
     changed.splice(1, 1, put('k0000', 'changed'));
-    changed.splice(-1, 1, put('redis/empty', 'changed too', 0, FAMILY_NOTES));
+    changed.splice(-1, 1, put('redis/empty', 'changed too', 0, FAMILY_REPLICATED_SYSTEM));
     expect(await it.restore('/first', { at: first })).toMatchObject({ atMs: first });
     expect(await it.lines('/first')).toEqual(changed.map(lineOf));
     await it.restore('/last', { at: 'latest' });

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { type Db, openDb } from '../../src/engine/db.js';
 import { FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_WRITE } from '../../src/engine/key.js';
-import { NOTES_FAMILY, SYSTEM_FAMILY } from '../../src/engine/requests.js';
+import { REPLICATED_SYSTEM_FAMILY, SYSTEM_FAMILY } from '../../src/engine/requests.js';
 import type { SimEnv } from '../../src/sim/env/sim-env.js';
 import { planMigration } from '../../src/migrate/plan.js';
 import type { OpenedStore } from '../../src/raftstore/lifecycle/open-store.js';
@@ -35,7 +35,7 @@ function everythingOf(db: Db): string[] {
 }
 
 /** Returns the internal rows of a hidden column family. */
-const hiddenIn = (db: Db, columnFamily: typeof NOTES_FAMILY): string[] =>
+const hiddenIn = (db: Db, columnFamily: typeof REPLICATED_SYSTEM_FAMILY): string[] =>
   [...db.scan({ columnFamily })]
     .map(({ key }) => Buffer.from(key).toString())
     .filter((key) => key.startsWith('import/') || key === 'redis/empty');
@@ -69,7 +69,7 @@ describe.each([
     const again = (): SimEnv => envOn(2, disk.fs, disk.clock);
     const look = async (): Promise<{ all: string[]; system: string[]; notes: string[] }> => {
       const db = await openDb(again(), WORKDIR, { readOnly: true });
-      const [system, notes] = [hiddenIn(db, SYSTEM_FAMILY), hiddenIn(db, NOTES_FAMILY)];
+      const [system, notes] = [hiddenIn(db, SYSTEM_FAMILY), hiddenIn(db, REPLICATED_SYSTEM_FAMILY)];
       const found = { all: everythingOf(db), system, notes };
       await db.close();
       return found;

@@ -86,7 +86,7 @@ export const STARVATION_BUGS: readonly KnownBug[] = [
     'THREADS_MAX',
   ]),
   starves('a large Redis write delays the invalidations of other keys', [
-    'redis/backend/relay/follower.ts',
+    'redis/backend/relay/subscriber.ts',
     'listener.isUrgent !== true',
     'true',
   ]),

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { NOTES_FAMILY, SYSTEM_FAMILY } from '../../src/engine/requests.js';
+import { REPLICATED_SYSTEM_FAMILY, SYSTEM_FAMILY } from '../../src/engine/requests.js';
 import { EMPTY_KEY } from '../../src/redis/backend/embedded/layout.js';
 import { DbRows } from '../../src/transfer/rows/db-rows.js';
 import { exportedPages } from '../../src/transfer/redis-empty-key.js';
@@ -8,7 +8,7 @@ import { serve } from '../redis/backend/embedded/backend-fixture.js';
 
 it.each([
   ['a database', SYSTEM_FAMILY],
-  ['a node', NOTES_FAMILY],
+  ['a node', REPLICATED_SYSTEM_FAMILY],
 ])('an export of %s has the empty key of Redis when its range does', async (_, columnFamily) => {
   const { db } = await serve();
   await db.put(EMPTY_KEY, 'R', { columnFamily });

@@ -6,7 +6,7 @@
  */
 
 /**
- * `family` is one of DATA_FAMILIES, or FAMILY_NOTES for the empty Redis key. Keys are user keys. `expiresAt` is
+ * `family` is one of DATA_FAMILIES, or FAMILY_REPLICATED_SYSTEM for the empty Redis key. Keys are user keys. `expiresAt` is
  * wall time in milliseconds, or NO_EXPIRY. A range is [start, end), and an undefined `end` is the end of the family.
  */
 export type LoggedChange =

@@ -21,7 +21,7 @@ import {
 import {
   DATA_FAMILIES,
   encodeKey,
-  FAMILY_NOTES,
+  FAMILY_REPLICATED_SYSTEM,
   FAMILY_SYSTEM,
   keySuccessor,
 } from '../../engine/key.js';
@@ -177,10 +177,10 @@ export class WalChanges {
       if (kind === KIND_RANGE_DELETE) {
         const { lower, upper } = rangeAt(bytes, view, at);
         if (!meets(EMPTY_KEY_RANGE, lower, upper)) return undefined;
-        return { type: 'del', family: FAMILY_NOTES, key: REDIS_EMPTY_KEY };
+        return { type: 'del', family: FAMILY_REPLICATED_SYSTEM, key: REDIS_EMPTY_KEY };
       }
       if (!holds(EMPTY_KEY_RANGE, bytes, keyStart, entryKeyLength(view, at))) return undefined;
-      family = FAMILY_NOTES;
+      family = FAMILY_REPLICATED_SYSTEM;
     }
     if (kind === KIND_VALUE_POINTER && memtableOf(this.#parts, log) === undefined) {
       const fileNumber = pointerFileNumber(bytes, entryValueStart(view, at));

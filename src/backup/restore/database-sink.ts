@@ -9,7 +9,7 @@ import { REDIS_EMPTY_KEY } from '../../engine/digest/empty-key.js';
 import { digestText } from '../../engine/digest/row-digest.js';
 import { KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE, NO_EXPIRY } from '../../engine/entry.js';
 import { PlainTable } from '../../engine/external/plain-table.js';
-import { encodeKey, FAMILY_NOTES, FAMILY_SYSTEM } from '../../engine/key.js';
+import { encodeKey, FAMILY_REPLICATED_SYSTEM, FAMILY_SYSTEM } from '../../engine/key.js';
 import type { OpenOptions } from '../../engine/options.js';
 import { EMPTY, nameOfFamily, type ScanOptions, SYSTEM_FAMILY } from '../../engine/requests.js';
 import type { LoggedChange } from '../log/change-source.js';
@@ -33,7 +33,7 @@ export function openBorrowing(env: Env, workdir: string, options: OpenOptions): 
 /** Returns the scan of a backup's range in a database, which keeps the empty Redis key in its system family. */
 export function scanOf({ family, start, end }: RestoreRange): ScanOptions {
   return {
-    columnFamily: family === FAMILY_NOTES ? SYSTEM_FAMILY : nameOfFamily(family),
+    columnFamily: family === FAMILY_REPLICATED_SYSTEM ? SYSTEM_FAMILY : nameOfFamily(family),
     ...(start === undefined ? {} : { gte: start }),
     ...(end === undefined ? {} : { lt: end }),
   };
@@ -51,7 +51,8 @@ export class DatabaseSink implements TableSink {
   }
 
   async ingest({ family, name }: RestoreTable, bytes: Uint8Array): Promise<void> {
-    if (family === FAMILY_NOTES) return this.apply(emptyKeyIn(PlainTable.of(bytes, name)));
+    if (family === FAMILY_REPLICATED_SYSTEM)
+      return this.apply(emptyKeyIn(PlainTable.of(bytes, name)));
     const { fs } = this.#env;
     const path = fs.join(this.#db.workdir, `incoming-${++this.#files}.tmp`);
     const file = fs.open(path, 'create');
@@ -101,14 +102,16 @@ function emptyKeyIn(table: PlainTable): LoggedChange[] {
     if (row === undefined) return [];
     const { valueBytes, valueStart, valueLength, expiresAt } = row;
     const value = Uint8Array.from(valueBytes.subarray(valueStart, valueStart + valueLength));
-    return [{ type: 'put', family: FAMILY_NOTES, key: REDIS_EMPTY_KEY, value, expiresAt }];
+    return [
+      { type: 'put', family: FAMILY_REPLICATED_SYSTEM, key: REDIS_EMPTY_KEY, value, expiresAt },
+    ];
   } finally {
     table.close();
   }
 }
 
 function operationOf(change: LoggedChange): BatchOperation {
-  const family = change.family === FAMILY_NOTES ? FAMILY_SYSTEM : change.family;
+  const family = change.family === FAMILY_REPLICATED_SYSTEM ? FAMILY_SYSTEM : change.family;
   if (change.type === 'put') {
     const { key, value, expiresAt } = change;
     return { kind: KIND_PUT, family, key, value, expiresAt, version: 0 };

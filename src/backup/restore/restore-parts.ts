@@ -13,7 +13,7 @@ import { BackupDigest, type BackupTotals, sumOfTotals } from '../../engine/diges
 import { REDIS_EMPTY_KEY } from '../../engine/digest/empty-key.js';
 import { NO_EXPIRY } from '../../engine/entry.js';
 import { PlainTable } from '../../engine/external/plain-table.js';
-import { FAMILY_NOTES } from '../../engine/key.js';
+import { FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
 import { keyAfter } from '../../engine/key-range.js';
 import { BACKUP_FAMILIES, type ClusterBackupRecord, readTable } from '../cluster-backup.js';
 import { locationOf } from '../target/target.js';
@@ -68,7 +68,7 @@ const NO_TOTALS = sumOfTotals([]);
 
 /** Returns the keys of a column family that a backup covers. Of the notes, that is only the empty Redis key. */
 export function wholeRangeOf(family: number): RestoreRange {
-  const start = family === FAMILY_NOTES ? REDIS_EMPTY_KEY : undefined;
+  const start = family === FAMILY_REPLICATED_SYSTEM ? REDIS_EMPTY_KEY : undefined;
   return { family, start, end: start && keyAfter(start) };
 }
 

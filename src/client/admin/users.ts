@@ -14,7 +14,7 @@ import {
 } from '../../auth/catalog-codec.js';
 import type { Env } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
-import { FAMILY_NOTES } from '../../engine/key.js';
+import { FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
 import type { StoreAddress } from '../../rpc/messages/status.js';
 import { type ClusterCalls, resultOf } from '../routing/cluster-calls.js';
 import { reachAs } from '../routing/reach-cluster.js';
@@ -24,7 +24,7 @@ import { type NodeVersion, readForChange, readSettings } from './cluster-setting
 const WHAT = 'change the users';
 const TIMEOUT_MS = 10_000;
 const RETRY_MS = 50;
-const ROW = { family: FAMILY_NOTES, key: CATALOG_KEY };
+const ROW = { family: FAMILY_REPLICATED_SYSTEM, key: CATALOG_KEY };
 
 /** One of the functions of auth/catalog-edits.ts. It runs again if another administrator has changed the catalog meanwhile. */
 export type CatalogEdit = (catalog: Catalog, env: Env) => Catalog | Promise<Catalog>;

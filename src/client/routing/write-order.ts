@@ -7,7 +7,8 @@
  * depend on routes, leaders or connections. Stores before protocol version 5 get no such ids, and keep only the order of arrival.
  *
  * The leader refuses a write that has overtaken a predecessor, without an effect. That write is sent again when a predecessor is sent
- * again or finishes. The followers of a write that waits for a lock thus arrive behind each of its attempts, and pass with it.
+ * again or finishes. The successors of a write that waits for a lock thus arrive behind each of its attempts, and pass with it unless
+ * another lock arrives between them.
  *
  * A write waits only for earlier plain writes, and transactions never wait here, so there is no cycle.
  * docs/reference/open-and-connect.md lists what remains unordered.
@@ -75,7 +76,7 @@ class Write {
   rows: readonly string[];
   readonly sent = new WriteAttempts();
   readonly send: SendWrite;
-  /** A write that has settled finishes only after its predecessors, because its followers must still wait for those. */
+  /** A write that has settled finishes only after its predecessors, because its successors must still wait for those. */
   state: 'waiting' | 'running' | 'settled' | 'finished' = 'waiting';
   resolve!: (result: Result) => void;
   reject!: (error: unknown) => void;
@@ -93,7 +94,7 @@ class Write {
   /** The number of predecessors. */
   awaited = 0;
   /** The later writes that have this one as a predecessor, in the order of their calls. */
-  followers: Write[] | undefined = undefined;
+  successors: Write[] | undefined = undefined;
   pipeline: Pipeline | undefined = undefined;
 
   constructor(name: string, call: WriteCall, bytes: number, send: SendWrite) {
@@ -106,8 +107,8 @@ class Write {
 
   /** Adds a predecessor to this write, which must be the newest. */
   follow(earlier: Write | undefined): void {
-    if (earlier === undefined || earlier === this || earlier.followers?.at(-1) === this) return;
-    earlier.followers = appended(earlier.followers, this);
+    if (earlier === undefined || earlier === this || earlier.successors?.at(-1) === this) return;
+    earlier.successors = appended(earlier.successors, this);
     this.predecessors = appended(this.predecessors, earlier);
     this.awaited++;
     earlier.pipeline ??= this.pipeline ?? new Pipeline();
@@ -119,7 +120,7 @@ class Write {
     this.state = 'finished';
     this.call = NO_CALL;
     this.rows = NO_ROWS;
-    this.followers = this.sent.onQueued = undefined;
+    this.successors = this.sent.onQueued = undefined;
   }
 
   /** Drops the finished predecessors from the list, and from the requests that have yet to be sent. */
@@ -298,12 +299,12 @@ export class WriteOrder {
   }
 
   #onQueued(write: Write): void {
-    // A write that is queued again has met a lock or a new route. All its followers must pass with it, before the next lock appears.
+    // A write that is queued again has met a lock or a new route. All its successors must pass with it, before the next lock appears.
     if (write.isAhead && write.pipeline !== undefined) write.pipeline.limit = RUNNING_MAX;
     write.isAhead = true;
-    if (write.followers === undefined) return;
-    for (const later of write.followers) later.hasChance = true;
-    this.#advance(write.followers);
+    if (write.successors === undefined) return;
+    for (const later of write.successors) later.hasChance = true;
+    this.#advance(write.successors);
   }
 
   #fail(write: Write, error: unknown): void {
@@ -318,18 +319,18 @@ export class WriteOrder {
     for (const row of write.rows) if (this.#latest.get(row) === write) this.#latest.delete(row);
     if ((write.call.clears?.length ?? 0) > 0)
       this.#spans = this.#spans.filter((span) => span.write !== write);
-    const { followers = NO_WRITES, pipeline } = write;
+    const { successors = NO_WRITES, pipeline } = write;
     write.finish();
     if (pipeline === undefined) return;
     const endMs = write.hasTimedOut ? write.endMs : this.#nextEndMs();
-    for (const later of followers) {
+    for (const later of successors) {
       later.awaited--;
       later.hasChance = true;
       later.updatePredecessors();
     }
     pipeline.limit = Math.min(RUNNING_MAX, pipeline.limit + 1);
     const stalled = pipeline.takeStalled();
-    const next = stalled === undefined ? followers : [...followers, stalled];
+    const next = stalled === undefined ? successors : [...successors, stalled];
     for (const later of next) later.endMs = Math.max(later.endMs, endMs);
     this.#advance(next);
   }

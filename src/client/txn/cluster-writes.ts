@@ -19,7 +19,7 @@ import {
   checkUpgraded,
   type RangeWrite,
   type RangeWriteHost,
-  surveyRanges,
+  prepareRanges,
 } from './range-write.js';
 import { routeOfOneKey, splitWrite, type Write, type WritePart } from './split-write.js';
 import { twoPhaseCommit, type TwoPhaseHost } from './two-phase-commit.js';
@@ -134,7 +134,7 @@ export class ClusterWrites {
     }
     if (call.ranges === 'new') {
       const host = this.#rangeHost(name, endMs, call.holder);
-      return this.#write(name, await surveyRanges(host, call, parts.length), bytes, endMs, sent);
+      return this.#write(name, await prepareRanges(host, call, parts.length), bytes, endMs, sent);
     }
     if (call.operations.length === 0) {
       const cleared = parts.find(({ clears }) => clears.length > 0)?.clears[0];

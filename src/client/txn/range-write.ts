@@ -23,10 +23,10 @@ import { snapshotAt } from '../routing/results.js';
 
 export interface RangeWrite extends WriteCall {
   /**
-   * Set if the `clears` are range deletes of an application, and not a Redis flush, which has steps of its own. It becomes `surveyed`
+   * Set if the `clears` are range deletes of an application, and not a Redis flush, which has steps of its own. It becomes `prepared`
    * once the client knows that the rows fit one write, and that the write has a primary key. The field is not sent.
    */
-  readonly ranges?: 'new' | 'surveyed' | undefined;
+  readonly ranges?: 'new' | 'prepared' | undefined;
 }
 
 export interface RangeWriteHost {
@@ -69,22 +69,22 @@ export async function checkUpgraded(host: RangeWriteHost): Promise<void> {
  *
  * @throws (rejects) NokvError NOKV_INVALID if the ranges have too many rows
  */
-export async function surveyRanges(
+export async function prepareRanges(
   host: RangeWriteHost,
   call: RangeWrite,
   regions: number,
 ): Promise<RangeWrite> {
   const { clears = [], operations } = call;
   const isCounted = regions > REGION_LIMITS_MAX;
-  const surveyed = { ...call, ranges: 'surveyed' } as const;
-  if (!isCounted && operations.length > 0) return surveyed;
+  const prepared = { ...call, ranges: 'prepared' } as const;
+  if (!isCounted && operations.length > 0) return prepared;
   const { name, endMs } = host;
-  const survey = async (): Promise<RowKey | undefined> =>
+  const findFirst = async (): Promise<RowKey | undefined> =>
     firstRow(host, clears, snapshotAt(await host.regions.timestamps.next(0, endMs)), isCounted);
-  const first = await host.regions.retry(name, endMs, survey, true);
-  if (operations.length > 0) return surveyed;
+  const first = await host.regions.retry(name, endMs, findFirst, true);
+  if (operations.length > 0) return prepared;
   if (first === undefined) return { ...call, ...withRanges([]) };
-  return { ...surveyed, operations: [{ type: 'del', ...first }] };
+  return { ...prepared, operations: [{ type: 'del', ...first }] };
 }
 
 /** Returns the first row of the ranges. With `isCounted`, it reads all rows. @throws (rejects) NokvError NOKV_INVALID for too many */

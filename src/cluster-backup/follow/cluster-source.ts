@@ -1,6 +1,6 @@
 /**
  * The changes of a whole cluster, for the follow loop of the change log. The source advances in rounds: it takes a timestamp, surveys the
- * stores (surveyor.ts), plans what to read (round-plan.ts), and reads that (round-reader.ts). See docs/internals/backups.md.
+ * stores (ts-resolver.ts), plans what to read (round-plan.ts), and reads that (round-reader.ts). See docs/internals/backups.md.
  */
 import { unlessAborted } from '../../base/time/aborted.js';
 import { assert } from '../../base/assert.js';
@@ -44,8 +44,8 @@ import {
   type RoundPlan,
 } from './round-plan.js';
 import { type FamilyPage, readRound, type RoundReading } from './round-reader.js';
-import type { Survey } from './survey-answers.js';
-import { Surveyor } from './surveyor.js';
+import type { ResolvedTs } from './resolved-ts.js';
+import { TsResolver } from './ts-resolver.js';
 
 export interface ClusterSourceParts extends ReachedCluster {
   readonly env: Env;
@@ -77,9 +77,9 @@ interface Cursor {
   batches: AsyncGenerator<ChangeBatch, void, void> | undefined;
 }
 
-/** A survey, the version up to which it shows all writes, and the cluster time of that moment. */
+/** A resolved timestamp, the version up to which it covers all writes, and the cluster time of that version. */
 interface Goal {
-  readonly survey: Survey;
+  readonly resolved: ResolvedTs;
   readonly timestamp: number;
   readonly version: number;
   readonly timeMs: number;
@@ -93,10 +93,10 @@ const POSITION_AGE_MS_MAX = 60_000;
 export class ClusterSource implements ChangeSource {
   readonly identity: SourceIdentity;
   readonly #parts: ClusterSourceParts;
-  readonly #surveyor: Surveyor;
+  readonly #resolver: TsResolver;
   #held: HeldPosition | undefined;
   #cursor: Cursor | undefined;
-  /** True once a survey has shown that PD orders the writes. Otherwise the cluster may have one region that assigns its own versions. */
+  /** True once a store has reported that PD orders the writes. Otherwise the cluster may have one region that assigns its own versions. */
   #usesPd = false;
   /** The latest snapshot that such a region has given out. No write that it begins later commits into that snapshot. */
   #snapshot = 0;
@@ -114,7 +114,7 @@ export class ClusterSource implements ChangeSource {
     this.identity = parts.identity;
     this.#parts = parts;
     this.#lastBackupMs = parts.lastBackupMs;
-    this.#surveyor = new Surveyor(parts.session, parts.calls);
+    this.#resolver = new TsResolver(parts.session, parts.calls);
   }
 
   async begin(signal: AbortSignal): Promise<LogPoint> {
@@ -122,7 +122,7 @@ export class ClusterSource implements ChangeSource {
     this.#snapshot = 0;
     this.#stored = undefined;
     const { env, calls } = this.#parts;
-    const era = await this.#survey(0, signal);
+    const era = await this.#resolveTs(0, signal);
     const hold = await holdHistory(env, calls);
     const { version } = hold.at;
     this.#take(hold, checkpointOf(version, era));
@@ -197,7 +197,7 @@ export class ClusterSource implements ChangeSource {
   }
 
   #startAt(point: LogPoint, era: Era, marker: HistoryMarker, quietFrom: number): void {
-    // The first survey needs no timestamp. It reveals a recovery, after which PD may refuse to issue one above the position.
+    // The first request needs no timestamp. It reveals a recovery, after which PD may refuse to issue one above the position.
     this.#usesPd = false;
     this.#marker = marker;
     const stored = this.#stored;
@@ -215,42 +215,42 @@ export class ClusterSource implements ChangeSource {
     return unlessAborted(holdHistory(env, calls, { timestamp, isChecked: false }), signal);
   }
 
-  /** @throws (rejects) NokvError NOKV_REFUSED during a restore; the errors of the survey */
-  async #survey(timestamp: number, signal: AbortSignal): Promise<Survey> {
-    const survey = await this.#surveyor.survey(timestamp, signal);
-    this.#usesPd ||= survey.ranges.some(({ ownTimeMs }) => ownTimeMs === 0);
-    if (survey.isRestoring) throw restoreRunning();
-    return survey;
+  /** @throws (rejects) NokvError NOKV_REFUSED during a restore; the errors of `TsResolver.resolveTs` */
+  async #resolveTs(timestamp: number, signal: AbortSignal): Promise<ResolvedTs> {
+    const resolved = await this.#resolver.resolveTs(timestamp, signal);
+    this.#usesPd ||= resolved.ranges.some(({ ownTimeMs }) => ownTimeMs === 0);
+    if (resolved.isRestoring) throw restoreRunning();
+    return resolved;
   }
 
   async #nextGoal({ era, point }: Cursor, signal: AbortSignal): Promise<Goal> {
     const { env, calls } = this.#parts;
     if (!this.#usesPd) {
       const timestamp = this.#snapshot;
-      const survey = await this.#survey(timestamp, signal);
-      checkSameEra(era, survey);
-      const { maxVersion = 0, ownTimeMs = 0 } = survey.ranges[0] ?? {};
+      const resolved = await this.#resolveTs(timestamp, signal);
+      checkSameEra(era, resolved);
+      const { maxVersion = 0, ownTimeMs = 0 } = resolved.ranges[0] ?? {};
       const version = Math.max(point.sequence, timestamp, maxVersion);
       if (ownTimeMs - wallMsOf(version) > POSITION_AGE_MS_MAX) {
         const present = await holdHistory(env, calls);
         present.release();
         this.#snapshot = Math.max(this.#snapshot, present.at.version);
       }
-      if (!this.#usesPd) return { survey, timestamp, version, timeMs: ownTimeMs };
+      if (!this.#usesPd) return { resolved, timestamp, version, timeMs: ownTimeMs };
     }
     const endMs = env.clock.monotonicMs() + TIMESTAMP_MS;
     const timestamp = await calls.timestamps.next(point.sequence, endMs);
-    const survey = await this.#survey(timestamp, signal);
-    checkSameEra(era, survey);
-    return { survey, timestamp, version: timestamp, timeMs: wallMsOf(timestamp) };
+    const resolved = await this.#resolveTs(timestamp, signal);
+    checkSameEra(era, resolved);
+    return { resolved, timestamp, version: timestamp, timeMs: wallMsOf(timestamp) };
   }
 
-  /** Raises the marker if the survey shows writes that it does not prove yet, and returns the goal to read. */
+  /** Raises the marker if the leaders report writes that it does not prove yet, and returns the goal to read. */
   async #markedGoal(cursor: Cursor, signal: AbortSignal): Promise<Goal> {
     const { era, marker, point, quietFrom } = cursor;
     const goal = await this.#nextGoal(cursor, signal);
     this.#held?.setTime(goal.timeMs - era.offsetMs);
-    const isProven = goal.survey.ranges.every(
+    const isProven = goal.resolved.ranges.every(
       (range) =>
         marker.isLastWriteOf(range) ||
         (range.maxVersion <= quietFrom && range.unordered.to <= point.sequence),
@@ -258,15 +258,15 @@ export class ClusterSource implements ChangeSource {
     if (isProven) return goal;
     await marker.raise();
     // The write may have waited through a rollback, to a state in which the ranges are not resolved.
-    const survey = await this.#survey(goal.timestamp, signal);
-    checkSameEra(era, survey);
-    return { ...goal, survey };
+    const resolved = await this.#resolveTs(goal.timestamp, signal);
+    checkSameEra(era, resolved);
+    return { ...goal, resolved };
   }
 
   /** @throws NokvError NOKV_HISTORY_GONE */
   #plan({ point, floors, quietFrom }: Cursor, goal: Goal): RoundPlan | undefined {
     try {
-      return planRound(goal.survey.ranges, point.sequence, goal.version, floors, quietFrom);
+      return planRound(goal.resolved.ranges, point.sequence, goal.version, floors, quietFrom);
     } catch (error) {
       throw this.#held?.explain(error) ?? error;
     }
@@ -286,21 +286,21 @@ export class ClusterSource implements ChangeSource {
     const span = isDivisible ? catchUpSpan(backlog, cursor.span) : backlog;
     const upTo = point.sequence + span;
     const reading = {
-      ...{ session: this.#parts.session, ranges: plan.ranges, surveyed: goal.timestamp, upTo },
-      surveyAgain: async () => {
-        const survey = await this.#survey(goal.timestamp, signal);
-        checkSameEra(era, survey);
-        return survey.ranges;
+      ...{ session: this.#parts.session, ranges: plan.ranges, resolvedTs: goal.timestamp, upTo },
+      resolveAgain: async () => {
+        const resolved = await this.#resolveTs(goal.timestamp, signal);
+        checkSameEra(era, resolved);
+        return resolved.ranges;
       },
     };
     yield* plan.isOrdered ? this.#ordered(cursor, reading) : unordered(cursor, reading);
-    await marker.check(goal.survey.ranges, plan.ranges.length > 0);
+    await marker.check(goal.resolved.ranges, plan.ranges.length > 0);
     cursor.span = span < backlog ? span : undefined;
-    cursor.floors = floorsOf(goal.survey.ranges);
-    cursor.quietFrom = quietFromOf(goal.survey.ranges, upTo);
+    cursor.floors = floorsOf(goal.resolved.ranges);
+    cursor.quietFrom = quietFromOf(goal.resolved.ranges, upTo);
     const end = pointAt(upTo, cursor);
     const hasMore = upTo < goal.version;
-    // A single region is idle since its last version, so its checkpoint is the time of the survey.
+    // A single region is idle since its last version, so its checkpoint is the time of the request.
     const checkpointMs = Math.max(end.checkpointMs, hasMore ? 0 : goal.timeMs - 1 - era.offsetMs);
     yield { transactions: [], point: { ...end, checkpointMs }, hasMore };
   }

@@ -3,9 +3,9 @@
  * the evidence that the cluster still has the log's history. docs/internals/formats/change-log.md has the text. Pure.
  */
 import { NokvError } from '../../base/errors.js';
-import type { Survey } from './survey-answers.js';
+import type { ResolvedTs } from './resolved-ts.js';
 
-export type Era = Pick<Survey, 'bans' | 'restoreRevision' | 'offsetMs'>;
+export type Era = Pick<ResolvedTs, 'bans' | 'restoreRevision' | 'offsetMs'>;
 
 /** The id and the counter of a marker (history-marker.ts). The counter 0 proves nothing. */
 export interface MarkerState {

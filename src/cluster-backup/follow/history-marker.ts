@@ -15,13 +15,13 @@ import type { Env } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
 import { resultOf } from '../../client/routing/cluster-calls.js';
 import type { ReachedCluster } from '../../client/routing/reach-cluster.js';
-import { FAMILY_NOTES } from '../../engine/key.js';
+import { FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
 import { containsKey } from '../../base/key-range.js';
 import type { FoundValue } from '../../rpc/messages/kv.js';
 import { markerCounter, markerKey, markerPut } from './log-marker.js';
 import { RestartWitness } from '../restart-witness.js';
 import type { MarkerState } from './era.js';
-import type { ResolvedRange } from './survey-answers.js';
+import type { ResolvedRange } from './resolved-ts.js';
 
 /** The call as errors name it. */
 const NAME = 'check the history of the cluster';
@@ -35,7 +35,7 @@ export class HistoryMarker {
   #proof: MarkerState;
   /** The version of the row at the last check. */
   #rowVersion: number | undefined;
-  /** The highest version of the row's region in the survey before the last check. */
+  /** The highest version of the row's region, as its leader reported it before the last check. */
   #checkedVersion: number | undefined;
   /** Set from a refused raise to the next one that succeeds. */
   #witness: RestartWitness | undefined;
@@ -76,7 +76,7 @@ export class HistoryMarker {
   }
 
   /**
-   * Checks the proof at the end of a round. `ranges` is the round's survey. A region whose highest version is unchanged has the same
+   * Checks the proof at the end of a round. `ranges` are its resolved ranges. A region whose highest version is unchanged has the same
    * row, so an idle round sends no request and wakes no region.
    * @throws (rejects) NokvError NOKV_HISTORY_GONE; the errors of a call
    */
@@ -91,7 +91,7 @@ export class HistoryMarker {
   /** Returns false if the user may not write the row. */
   async #write(value: Uint8Array | undefined, counter: number): Promise<boolean> {
     const put = markerPut(this.ownId, counter);
-    const conditions = [{ family: FAMILY_NOTES, key: put.key, value }];
+    const conditions = [{ family: FAMILY_REPLICATED_SYSTEM, key: put.key, value }];
     const call = { kind: 'write', conditions, operations: [put] } as const;
     try {
       if (resultOf('write', await this.#cluster.calls.run(NAME, call, 0)).unmet < 0) return true;
@@ -103,7 +103,7 @@ export class HistoryMarker {
   }
 
   async #read(id: string): Promise<FoundValue | undefined> {
-    const row = { family: FAMILY_NOTES, keys: [markerKey(id)], withVersions: true };
+    const row = { family: FAMILY_REPLICATED_SYSTEM, keys: [markerKey(id)], withVersions: true };
     const call = { kind: 'get', bytesMax: 0, at: undefined, ...row } as const;
     return resultOf('get', await this.#cluster.calls.run(NAME, call, 0)).values[0];
   }

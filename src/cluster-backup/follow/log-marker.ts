@@ -7,7 +7,7 @@
  *
  * A user who may only read all keys may write the rows that have that user as their owner, so their number and size are bounded.
  */
-import { FAMILY_NOTES } from '../../engine/key.js';
+import { FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
 import type { PutOperation, RowOperation } from '../../rpc/messages/kv.js';
 
 /** The owner for a follower that does not know its user's name, because only its certificate has it. No user can have this name. */
@@ -27,7 +27,7 @@ export const markerKey = (id: string): Uint8Array =>
 
 export function markerPut(id: string, counter: number): PutOperation {
   const [key, value] = [markerKey(id), Buffer.from(`${id.slice(0, DIGITS)} ${counter}`)];
-  return { type: 'put', family: FAMILY_NOTES, key, value, ttlMs: 0, expiresAt: 0 };
+  return { type: 'put', family: FAMILY_REPLICATED_SYSTEM, key, value, ttlMs: 0, expiresAt: 0 };
 }
 
 /** Returns the counter of a row, or 0 if the row is absent or belongs to another marker. */
@@ -38,7 +38,7 @@ export function markerCounter(id: string, value: Uint8Array | undefined): number
 
 /** True if the operation puts a marker that `user` may write without write access. */
 export function isMarkerPutOf(operation: RowOperation, user: string | undefined): boolean {
-  if (operation.type !== 'put' || operation.family !== FAMILY_NOTES) return false;
+  if (operation.type !== 'put' || operation.family !== FAMILY_REPLICATED_SYSTEM) return false;
   if (operation.update !== undefined || !VALUE.test(textOf(operation.value))) return false;
   const [, owner] = KEY.exec(textOf(operation.key)) ?? [];
   return owner !== undefined && (owner === user || owner === ANY_READER);

@@ -1,7 +1,7 @@
-/** Decides from a survey which changes the follower reads next. Pure. docs/internals/backups.md gives the reasons. */
+/** Decides from the resolved ranges which changes the follower reads next. Pure. docs/internals/backups.md gives the reasons. */
 import { NokvError } from '../../base/errors.js';
 import { EPOCH_MS, timestampOf, wallMsOf } from '../../base/time/timestamp.js';
-import type { ResolvedRange } from './survey-answers.js';
+import type { ResolvedRange } from './resolved-ts.js';
 
 /** A range that may have changes with versions above `above`, which the log lacks. */
 export interface ChangedRange extends ResolvedRange {
@@ -16,7 +16,7 @@ export interface RoundPlan {
   readonly isOrdered: boolean;
 }
 
-/** For each region and epoch of an earlier survey, a version that all its later writes exceed. */
+/** For each region and epoch of an earlier round, a version that all its later writes exceed. */
 export type Floors = ReadonlyMap<string, number>;
 
 /** How far the clock of a leader without PD may be behind PD's time without risking a gap. */
@@ -31,7 +31,7 @@ export function floorsOf(ranges: readonly ResolvedRange[]): Floors {
   return new Map(ranges.map((one) => [nameOf(one), one.maxVersion]));
 }
 
-/** Returns the version after which a survey shows no change up to `upTo`. A rebuilt PD continues above it, but maybe not above `upTo`. */
+/** Returns the version after which the ranges have no change up to `upTo`. A rebuilt PD continues above it, but maybe not above `upTo`. */
 export function quietFromOf(ranges: readonly ResolvedRange[], upTo: number): number {
   const highest = ranges.reduce((most, { maxVersion }) => Math.max(most, maxVersion), 0);
   return Math.min(upTo, highest);

@@ -1,6 +1,6 @@
 /**
  * Reads the changes of one round from the leaders. It sends one request at a time to each store, which covers many regions and column
- * families. When a range has split, merged or moved, the reader surveys again and continues where it was.
+ * families. When a range has split, merged or moved, the reader resolves the timestamp again and continues where it was.
  */
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { hasCode, NokvError } from '../../base/errors.js';
@@ -8,7 +8,7 @@ import { MIB } from '../../base/limits.js';
 import type { AdminSession } from '../../client/admin/admin-session.js';
 import { compareStarts } from '../../config/topology.js';
 import { REDIS_EMPTY_KEY } from '../../engine/digest/empty-key.js';
-import { DATA_FAMILIES, FAMILY_NOTES } from '../../engine/key.js';
+import { DATA_FAMILIES, FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
 import { containsKey } from '../../base/key-range.js';
 import type { ChangedRow } from '../../rpc/messages/changes.js';
 import {
@@ -17,7 +17,7 @@ import {
   type HistoryPart,
 } from '../../rpc/messages/follow.js';
 import type { ChangedRange } from './round-plan.js';
-import type { ResolvedRange } from './survey-answers.js';
+import type { ResolvedRange } from './resolved-ts.js';
 
 /** Changes of one column family. The changes of a key arrive in the order of their versions, also across pages. */
 export interface FamilyPage {
@@ -28,11 +28,11 @@ export interface FamilyPage {
 export interface RoundReading {
   readonly session: AdminSession;
   readonly ranges: readonly ChangedRange[];
-  /** The timestamp of the survey. */
-  readonly surveyed: number;
+  /** The timestamp that the leaders have resolved. */
+  readonly resolvedTs: number;
   /** The highest version to read. */
   readonly upTo: number;
-  surveyAgain(): Promise<readonly ResolvedRange[]>;
+  resolveAgain(): Promise<readonly ResolvedRange[]>;
 }
 
 interface Part extends HistoryPart {
@@ -48,7 +48,7 @@ const RETRY_MS = 100;
 const FAILURES_MAX = 20;
 
 /**
- * @throws (rejects) NokvError NOKV_HISTORY_GONE, or NOKV_BUSY if the round has to be planned again; the errors of `surveyAgain`; a store's
+ * @throws (rejects) NokvError NOKV_HISTORY_GONE, or NOKV_BUSY if the round has to be planned again; the errors of `resolveAgain`; a store's
  * persistent error
  */
 export async function* readRound(reading: RoundReading): AsyncGenerator<FamilyPage, void, void> {
@@ -65,7 +65,7 @@ export async function* readRound(reading: RoundReading): AsyncGenerator<FamilyPa
       if (response.status === 'rejected') failure = response;
       for (const [at, { rows, next, cutAt, unordered }] of pages.entries()) {
         const part = some[at] as Part;
-        const isNew = unordered.to === 0 || unordered.to > reading.surveyed;
+        const isNew = unordered.to === 0 || unordered.to > reading.resolvedTs;
         if (unordered.from > 0 && unordered.from <= upTo && isNew) {
           throw outdated(part.regionId);
         }
@@ -82,7 +82,7 @@ export async function* readRound(reading: RoundReading): AsyncGenerator<FamilyPa
     if (failures >= FAILURES_MAX || hasCode(failure.reason, 'NOKV_HISTORY_GONE'))
       throw failure.reason;
     await reading.session.env.clock.sleep(RETRY_MS);
-    const ranges = await reading.surveyAgain();
+    const ranges = await reading.resolveAgain();
     parts = parts.flatMap((part) => relocate(part, ranges));
   }
 }
@@ -95,7 +95,10 @@ function partsOf(range: ChangedRange): Part[] {
   });
   if (!containsKey(range, REDIS_EMPTY_KEY)) return parts;
   const successor = Uint8Array.of(...REDIS_EMPTY_KEY, 0);
-  return [...parts, { ...common, family: FAMILY_NOTES, start: REDIS_EMPTY_KEY, end: successor }];
+  return [
+    ...parts,
+    { ...common, family: FAMILY_REPLICATED_SYSTEM, start: REDIS_EMPTY_KEY, end: successor },
+  ];
 }
 
 /** Takes the leading parts of the first stores, as one request for each store. */

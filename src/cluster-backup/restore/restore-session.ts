@@ -17,7 +17,7 @@ import { reachCluster, type ReachedCluster } from '../../client/routing/reach-cl
 import { RetryPause } from '../../client/routing/retry-pause.js';
 import { BACKUP_FAMILIES } from '../../backup/cluster-backup.js';
 import { wholeRangeOf } from '../../backup/restore/restore-parts.js';
-import { FAMILY_NOTES } from '../../engine/key.js';
+import { FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
 import { ClientRecord } from '../../rpc/messages/cluster-record.js';
 import type { ReadSnapshot } from '../../rpc/messages/kv.js';
 import {
@@ -98,7 +98,7 @@ export class RestoreSession {
     this.#records.restoreRun = run;
     // A leader proposes writes in the order of their arrival. This one has no operations, and its read set takes it to every region.
     const rows = { start: undefined, end: undefined };
-    const unchanged = [{ family: FAMILY_NOTES, rows, since: 0, expiresAt: 0 }];
+    const unchanged = [{ family: FAMILY_REPLICATED_SYSTEM, rows, since: 0, expiresAt: 0 }];
     await this.calls.run(
       'restore',
       { kind: 'write', conditions: [], unchanged, operations: [] },

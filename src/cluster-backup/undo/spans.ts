@@ -1,7 +1,7 @@
 /** Maps the keys that an undo selects to ranges of rows. */
 import { REDIS_EMPTY_KEY } from '../../engine/digest/empty-key.js';
 import { intersectRanges, isEmptyRange, keyRangeOf } from '../../engine/key-range.js';
-import { FAMILY_DEFAULT, FAMILY_NOTES } from '../../engine/key.js';
+import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
 import { KEY_ROWS, rowKeyOf, spansOf } from '../../redis/keyspace/row-keys.js';
 import type { RowRange } from '../../rpc/messages/kv.js';
 
@@ -31,7 +31,10 @@ export function selectedRows(
     .filter((range) => !isEmptyRange(range));
   if (prefix.length > 0 || (database ?? 0) > 0) return ranges;
   return [
-    { family: FAMILY_NOTES, ...keyRangeOf({ gte: REDIS_EMPTY_KEY, lte: REDIS_EMPTY_KEY }) },
+    {
+      family: FAMILY_REPLICATED_SYSTEM,
+      ...keyRangeOf({ gte: REDIS_EMPTY_KEY, lte: REDIS_EMPTY_KEY }),
+    },
     ...ranges,
   ];
 }

@@ -14,7 +14,7 @@ import { NokvError } from '../../base/errors.js';
 import { type HistoryHold, holdHistory, isHistoryGone } from '../../client/history-hold.js';
 import type { ReachedCluster } from '../../client/routing/reach-cluster.js';
 import { atWallTime } from '../../client/scan-in-region.js';
-import { FAMILY_DEFAULT, FAMILY_NOTES } from '../../engine/key.js';
+import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
 import type { FamilyName } from '../../engine/options.js';
 import { familyOf } from '../../engine/requests.js';
 import { lastTimestampOf } from '../../base/time/timestamp.js';
@@ -430,11 +430,11 @@ class UndoPass {
 
 /** Redis keys are in the default family, except for the empty key of database 0. */
 const isRedisFamily = (family: number): boolean =>
-  family === FAMILY_DEFAULT || family === FAMILY_NOTES;
+  family === FAMILY_DEFAULT || family === FAMILY_REPLICATED_SYSTEM;
 
 /** The row key by which the gateway knows a stored key. */
 const rowOf = (family: number, key: Uint8Array): Uint8Array =>
-  family === FAMILY_NOTES ? NOTHING : key;
+  family === FAMILY_REPLICATED_SYSTEM ? NOTHING : key;
 
 /** Runs `step` for 0 to `count` - 1, several at a time. After a failure it starts no more steps, and waits for the running ones. */
 async function forEachIndex(count: number, step: (index: number) => Promise<void>): Promise<void> {

@@ -2,7 +2,7 @@
  * The digest of a cluster's backup. It is the digest of row-digest.ts with version 0 for every row, because a restore assigns new
  * versions. Expiry times are in wall time. The empty Redis key counts as in empty-key.ts, wherever it is stored.
  */
-import { FAMILY_DEFAULT, FAMILY_NOTES, FAMILY_SYSTEM, KEY_TERMINATOR } from '../key.js';
+import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM, FAMILY_SYSTEM, KEY_TERMINATOR } from '../key.js';
 import { digestText, NO_ROWS, RowDigest, type RowTotals, sumOf } from './row-digest.js';
 
 /** The row count and the digest of a table or of a whole backup. */
@@ -28,7 +28,7 @@ export class BackupDigest {
     valueLength: number,
   ): void {
     const family = key[keyStart];
-    if (family === FAMILY_NOTES || family === FAMILY_SYSTEM) {
+    if (family === FAMILY_REPLICATED_SYSTEM || family === FAMILY_SYSTEM) {
       this.#digest.add(
         EMPTY_KEY,
         0,

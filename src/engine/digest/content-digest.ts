@@ -1,6 +1,6 @@
 /** Adapts the digest of a backup (backup-digest.ts) to a DigestWalk, so that stored rows can be compared with the backup's tables. */
 import { NO_EXPIRY } from '../entry.js';
-import { FAMILY_DEFAULT, FAMILY_NOTES, FAMILY_SYSTEM, KEY_TERMINATOR } from '../key.js';
+import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM, FAMILY_SYSTEM, KEY_TERMINATOR } from '../key.js';
 import { RowDigest } from './row-digest.js';
 
 const EMPTY_KEY = Uint8Array.of(FAMILY_DEFAULT, KEY_TERMINATOR);
@@ -30,7 +30,7 @@ export class ContentDigest extends RowDigest {
     const wallMs = expiresAt === NO_EXPIRY ? NO_EXPIRY : Math.max(1, expiresAt - this.#offsetMs);
     if (wallMs !== NO_EXPIRY) this.earliestExpiry = Math.min(this.earliestExpiry || wallMs, wallMs);
     const family = key[keyStart];
-    if (family === FAMILY_NOTES || family === FAMILY_SYSTEM) {
+    if (family === FAMILY_REPLICATED_SYSTEM || family === FAMILY_SYSTEM) {
       super.add(EMPTY_KEY, 0, EMPTY_KEY.length, 0, wallMs, value, valueStart, valueLength);
     } else {
       super.add(key, keyStart, keyLength, 0, wallMs, value, valueStart, valueLength);

@@ -5,13 +5,13 @@
  */
 import { SEQ_MAX } from '../../base/limits.js';
 import type { EntryReader } from '../read/entry-reader.js';
-import { FAMILY_DEFAULT, FAMILY_NOTES, FAMILY_SYSTEM, KEY_TERMINATOR } from '../key.js';
+import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM, FAMILY_SYSTEM, KEY_TERMINATOR } from '../key.js';
 import { NO_ROWS, RowDigest, type RowTotals } from './row-digest.js';
 
 export const REDIS_EMPTY_KEY = new TextEncoder().encode('redis/empty');
 /** Where the key is stored in a cluster and in a standalone database. It exists in at most one of these places. */
 export const EMPTY_KEY_PLACES = [
-  { family: FAMILY_NOTES, key: REDIS_EMPTY_KEY },
+  { family: FAMILY_REPLICATED_SYSTEM, key: REDIS_EMPTY_KEY },
   { family: FAMILY_SYSTEM, key: REDIS_EMPTY_KEY },
 ] as const;
 

@@ -8,7 +8,7 @@
  * A file keeps its descriptor while an asynchronous read uses it. At most half of the limit is pinned in this way, so that the other
  * half can still be closed on demand. Reads of further files wait.
  *
- * Reopening is safe only in the writing process, where a file keeps its name while it is in use. A follower must keep its files
+ * Reopening is safe only in the writing process, where a file keeps its name while it is in use. A tailer must keep its files
  * open, because the writer may delete them.
  */
 import type { DirectoryLock, FileStat, Fs, FsFile, OpenMode } from '../../base/env.js';

@@ -6,15 +6,15 @@
  * retried if the manifest changed meanwhile, and is a real error otherwise.
  *
  * `refresh` advances to a later version. Tables and value-log segments that are still live stay open, and the manifest and the
- * WALs (followed-log.ts) are read from where the last read ended.
+ * WALs (tailed-log.ts) are read from where the last read ended.
  *
- * The workdir may have been recreated or restored from a copy, so that different files have the same numbers. The follower
+ * The workdir may have been recreated or restored from a copy, so that different files have the same numbers. The tailer
  * detects this by the chain values of the manifest and WALs, and by the identities of tables and value-log segments. It adopts
  * the new database like a later version, unless an open file's number now means another file, because older readers still look
  * files up by number.
  *
- * A slow follower may find a whole new set of WALs. The old memtables stay until they are replaced, so both sets would be in
- * memory. The follower then reads only the first new WALs, and the rest once the old memtables are released. The result is still
+ * A slow tailer may find a whole new set of WALs. The old memtables stay until they are replaced, so both sets would be in
+ * memory. The tailer then reads only the first new WALs, and the rest once the old memtables are released. The result is still
  * a consistent and later state, because every retired WAL has been flushed to tables. The exception is a table newer than the
  * WALs read so far, such as an ingested one; then all WALs are read.
  *
@@ -27,7 +27,7 @@ import { isError } from '../../base/realms.js';
 import { DiskReads } from '../async/disk-reads.js';
 import { BlockCache } from '../cache/block-cache.js';
 import { TableCache } from '../cache/table-cache.js';
-import { Core, type Follower, type FollowedState } from '../core.js';
+import { Core, type Tailer, type TailedState } from '../core.js';
 import { CURRENT_NAME, segmentPath, tableName, walName } from '../files/file-names.js';
 import { checkLeftOverLogs } from '../recovery/left-over-logs.js';
 import { LoggedMemtable } from '../write/logged-memtable.js';
@@ -52,7 +52,7 @@ import { mayBeLost } from '../recovery/value-probe.js';
 import { ValueLogFile } from '../vlog/reader.js';
 import { expectedEnd, replaySegments, type ReplayedSegment } from '../recovery/wal-recovery.js';
 import { FILE_MISSING } from './findings.js';
-import { FollowedLog } from './followed-log.js';
+import { TailedLog } from './tailed-log.js';
 import { ReadOnlyFs } from './read-only-fs.js';
 import { lostCurrent, workdirIsFile } from './workdir-files.js';
 
@@ -67,8 +67,8 @@ export async function openReadOnlyCore(env: Env, workdir: string, options: Optio
   // Recycle the arenas of flushed memtables. Dropped ones would pile up, because the garbage collector does not account for the
   // size of shared buffers.
   const pool = arenaPoolFor(options, options.memtableCount);
-  const follower = new WorkdirFollower(readEnv, fs, workdir, options, pool);
-  return Promise.resolve(follower.open());
+  const tailer = new WorkdirTailer(readEnv, fs, workdir, options, pool);
+  return Promise.resolve(tailer.open());
 }
 
 /** Returns the error for a workdir without CURRENT: either there is no database, or its CURRENT was lost. */
@@ -95,7 +95,7 @@ interface Loaded {
   readonly isWhole: boolean;
 }
 
-class WorkdirFollower implements Follower {
+class WorkdirTailer implements Tailer {
   readonly #env: Env;
   readonly #fs: ReadOnlyFs;
   readonly #reads: DiskReads;
@@ -109,7 +109,7 @@ class WorkdirFollower implements Follower {
   #manifest: LoadedManifest | undefined = undefined;
   #stamp = '';
   /** By segment number. */
-  #logs = new Map<number, FollowedLog>();
+  #logs = new Map<number, TailedLog>();
   #lastSeq = 0;
 
   constructor(env: Env, fs: ReadOnlyFs, workdir: string, options: Options, pool: ArenaPool) {
@@ -141,7 +141,7 @@ class WorkdirFollower implements Follower {
       const { replayed } = loaded;
       const common = { env, workdir, options, lock: undefined, pool: this.#pool };
       const core = Core.create(
-        { ...common, tree, blockCache, tableCache, report, follower: this },
+        { ...common, tree, blockCache, tableCache, report, tailer: this },
         replayed,
       );
       const memtables = new Map(core.sealed.map((memtable) => [memtable.logNumber, memtable]));
@@ -151,13 +151,13 @@ class WorkdirFollower implements Follower {
     });
   }
 
-  refresh(mayStop: boolean): FollowedState | undefined {
+  refresh(mayStop: boolean): TailedState | undefined {
     if (this.#stampNow() === this.#stamp && !this.#haveLogsGrown()) return undefined;
     return this.#load((loaded) => this.#takeOver(loaded), mayStop);
   }
 
   /** Installs a later state; the memtables of segments that were not read as a whole stay. */
-  #takeOver(loaded: Loaded): FollowedState {
+  #takeOver(loaded: Loaded): TailedState {
     const tree = this.#tree as Tree;
     const fixed = this.#fixed as FixedManifest;
     fixed.replace(loaded.manifest, loaded.version);
@@ -182,13 +182,13 @@ class WorkdirFollower implements Follower {
     memtableOf: (segment: ReplayedSegment) => LoggedMemtable | undefined,
   ): void {
     const { bootId } = this.#env.host;
-    const logs = new Map<number, FollowedLog>();
+    const logs = new Map<number, TailedLog>();
     for (const fileNumber of loaded.version.wals.keys()) {
       const segment = loaded.replayed.find((other) => other.fileNumber === fileNumber);
       const log =
         segment === undefined
           ? this.#logs.get(fileNumber)
-          : new FollowedLog(segment, memtableOf(segment), bootId);
+          : new TailedLog(segment, memtableOf(segment), bootId);
       if (log !== undefined) logs.set(fileNumber, log);
     }
     this.#logs = logs;

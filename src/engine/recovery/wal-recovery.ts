@@ -106,7 +106,7 @@ function lostSegment(env: Env, workdir: string, fileNumber: number): ReplayedSeg
     chainAt: 0,
     records: 0,
     entries: 0,
-    // A follower compares a segment's length with the bytes it has seen to detect new records, so count the whole file as seen.
+    // A tailer compares a segment's length with the bytes it has seen to detect new records, so count the whole file as seen.
     tornBytes: env.fs.stat(path)?.bytes ?? 0,
     maxSeq: 0,
     minValueLog: Number.POSITIVE_INFINITY,

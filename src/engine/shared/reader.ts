@@ -30,7 +30,7 @@ import { Scan, scanPlanOf } from '../read/scan.js';
 import { type Snapshot, SnapshotRegistry } from '../read/snapshot.js';
 import { ROW_BALLAST_WORDS, ValueMemory } from '../read/value-memory.js';
 import type { LookupResult } from '../sst/lookup-result.js';
-import { StateFollower, type FollowerOptions } from './follower.js';
+import { StateTailer, type TailerOptions } from './state-tailer.js';
 import { type DbHandle, GREETING, type SeeksMessage, SHARED_FORMAT } from './messages.js';
 import { type ReadPoint, ReadControl } from './read-control.js';
 import { READERS_MAX, SNAPSHOTS_MAX } from './words.js';
@@ -112,7 +112,7 @@ export class Reader {
   readonly #env: Env;
   readonly #control: ReadControl;
   readonly #channel: ThreadChannel;
-  readonly #follower: StateFollower;
+  readonly #tailer: StateTailer;
   readonly #snapshots: PinnedSnapshots;
   readonly #points: PointReader;
   readonly #key = new KeyBuffer();
@@ -132,28 +132,26 @@ export class Reader {
   constructor(
     env: Env,
     control: ReadControl,
-    follower: StateFollower,
+    tailer: StateTailer,
     channel: ThreadChannel,
     workdir: string,
   ) {
-    const { rows } = follower.blockCache;
+    const { rows } = tailer.blockCache;
     this.workdir = workdir;
     this.#env = env;
     this.#control = control;
     this.#channel = channel;
-    this.#follower = follower;
+    this.#tailer = tailer;
     this.#snapshots = new PinnedSnapshots(control);
-    this.#points = new PointReader(follower.tree.valueLog, rows, undefined, () =>
-      env.clock.nowMs(),
-    );
-    const { l0Seeks } = follower.tree.current;
+    this.#points = new PointReader(tailer.tree.valueLog, rows, undefined, () => env.clock.nowMs());
+    const { l0Seeks } = tailer.tree.current;
     l0Seeks.listener = (seeks: SeeksMessage): void => {
       l0Seeks.reset();
       channel.post(seeks);
     };
     this.#forget = (hash) => rows.remove(hash);
     this.#aliveMs = env.clock.monotonicMs();
-    follower.onReceived = () => this.#refresh();
+    tailer.onReceived = () => this.#refresh();
   }
 
   /**
@@ -224,7 +222,7 @@ export class Reader {
       const { seq, atMs } = this.#limitsOf(options);
       const query = rowQueryOf(options, seq, atMs === 0 ? this.#env.clock.nowMs() : atMs);
       const cursor = plan.isReverse ? openVisible(state, query) : openFlat(state, query);
-      const { epoch, tree } = this.#follower;
+      const { epoch, tree } = this.#tailer;
       const control = this.#control;
       const hold = new EpochHold(state, cursor, this.#holds, epoch, control, () => this.#end());
       const reused = options.reuse === true ? new ReusedRows(this.#rowMemory) : undefined;
@@ -254,7 +252,7 @@ export class Reader {
     this.#isClosed = true;
     for (const hold of [...this.#holds]) hold.release(readerClosed);
     this.#snapshots.closeAll();
-    this.#follower.close();
+    this.#tailer.close();
     this.#control.leave();
     this.#channel.close();
   }
@@ -277,28 +275,28 @@ export class Reader {
   /** Begins a call: pins the current state and takes a new read point. @throws ClosedError */
   #begin(call: string): ReadState {
     const control = this.#control;
-    const follower = this.#follower;
+    const tailer = this.#tailer;
     if (++this.#calls % ALIVE_CALLS === 0) this.#checkOtherThreads();
     if (this.#isClosed) throw readerClosed(call);
     if (control.isClosed) throw new ClosedError(call);
     const next = this.#nextReadPoint;
     try {
       do {
-        control.hold(this.#lowestEpoch(follower.epoch));
-        if (control.epoch !== follower.epoch) follower.takeOver(this.#channel);
+        control.hold(this.#lowestEpoch(tailer.epoch));
+        if (control.epoch !== tailer.epoch) tailer.takeOver(this.#channel);
         control.look(next);
         // Retry if the state has changed, because it must contain everything that is visible at the read point.
-      } while (control.epoch !== follower.epoch);
+      } while (control.epoch !== tailer.epoch);
     } catch (error) {
       this.#end();
       throw reasonOf(control, call, error);
     }
-    const { rows } = follower.blockCache;
+    const { rows } = tailer.blockCache;
     if (!rows.isEmpty && !control.written(this.#readPoint, next, this.#forget)) rows.clear();
-    follower.refreshRangeTombstones();
+    tailer.refreshRangeTombstones();
     this.#nextReadPoint = this.#readPoint;
     this.#readPoint = next;
-    return follower.state;
+    return tailer.state;
   }
 
   #checkOtherThreads(): void {
@@ -306,7 +304,7 @@ export class Reader {
     if (nowMs - this.#aliveMs < ALIVE_MS) return;
     this.#aliveMs = nowMs;
     this.#control.lookIfClosed();
-    this.#follower.trimFiles();
+    this.#tailer.trimFiles();
   }
 
   #end(): void {
@@ -367,13 +365,13 @@ export function attachWith(env: Env, handle: DbHandle, options: AttachOptions = 
   if (!control.enter(threads.current)) {
     throw busy('attach', 'threads that read', READERS_MAX);
   }
-  const follower = new StateFollower(env, handle, settings, control);
-  const channel = threads.join(handle.channel, (message) => follower.receive(message));
+  const tailer = new StateTailer(env, handle, settings, control);
+  const channel = threads.join(handle.channel, (message) => tailer.receive(message));
   try {
-    greet(env.clock, threads, control, channel, follower);
-    return new Reader(env, control, follower, channel, handle.workdir);
+    greet(env.clock, threads, control, channel, tailer);
+    return new Reader(env, control, tailer, channel, handle.workdir);
   } catch (error) {
-    follower.close();
+    tailer.close();
     control.leave();
     channel.close();
     throw error;
@@ -386,14 +384,14 @@ function greet(
   threads: Threads,
   control: ReadControl,
   channel: ThreadChannel,
-  follower: StateFollower,
+  tailer: StateTailer,
 ): void {
   // Pin every state that is posted from now on, until one has been installed.
   control.hold(1);
   let answers = control.answers;
   channel.post(GREETING);
   const deadlineMs = clock.monotonicMs() + ANSWER_MS;
-  while (follower.epoch === 0) {
+  while (tailer.epoch === 0) {
     control.waitForAnswer(answers, PAUSE_MS);
     if (control.lookIfClosed()) throw new ClosedError('attach');
     // Avoid a deadlock: the other thread may itself be attaching to a database that this thread has open.
@@ -405,13 +403,13 @@ function greet(
       });
     }
     answers = control.answers;
-    follower.takeOver(channel);
+    tailer.takeOver(channel);
   }
   control.hold(0);
 }
 
 /** @throws TypeError for an unknown name, NokvError NOKV_INVALID for a bad value */
-function settingsOf(options: AttachOptions): FollowerOptions {
+function settingsOf(options: AttachOptions): TailerOptions {
   checkNames(options, ATTACH_NAMES);
   return resolveOptions(options);
 }

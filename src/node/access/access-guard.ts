@@ -19,7 +19,7 @@ import { assert } from '../../base/assert.js';
 import type { Env, Log, LogFields, Timer } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import type { ReachedCluster } from '../../client/routing/reach-cluster.js';
-import { FAMILY_NOTES } from '../../engine/key.js';
+import { FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
 import { isInRange } from '../../engine/key-range.js';
 import type { OpenedStore } from '../../raftstore/lifecycle/open-store.js';
 import type { Peer } from '../../raftstore/peer.js';
@@ -226,7 +226,7 @@ export class AccessGuard implements AccessControl {
     const hasKey = ({ region }: Peer): boolean =>
       region.state === 'live' && isInRange(region, CATALOG_KEY);
     try {
-      const bytes = db.reader.get(FAMILY_NOTES, CATALOG_KEY, 1);
+      const bytes = db.reader.get(FAMILY_REPLICATED_SYSTEM, CATALOG_KEY, 1);
       if (bytes !== undefined) {
         if (cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4)) cluster.access.learn(peekCatalog(bytes));
       } else if (cluster.access.isUnknown && [...regions.peers.values()].some(hasKey)) {

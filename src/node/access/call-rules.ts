@@ -8,7 +8,7 @@ import { compareArrays } from '../../base/bytes/bytes.js';
 import {
   FAMILY_DEFAULT,
   FAMILY_LOCK,
-  FAMILY_NOTES,
+  FAMILY_REPLICATED_SYSTEM,
   FAMILY_WRITE,
   ROW_FAMILIES,
 } from '../../engine/key.js';
@@ -202,7 +202,7 @@ const hasHiddenFamily = (keys: KeySet, family: number): boolean =>
 
 function hasRow(caller: Permissions, keys: KeySet, family: number, key: Uint8Array): boolean {
   if (isUserFamily(family)) return keys.has(key);
-  const isCatalog = family === FAMILY_NOTES && compareArrays(key, CATALOG_KEY) === 0;
+  const isCatalog = family === FAMILY_REPLICATED_SYSTEM && compareArrays(key, CATALOG_KEY) === 0;
   return caller.isAdmin || (hasHiddenFamily(keys, family) && !isCatalog);
 }
 
@@ -210,6 +210,6 @@ function hasRange(caller: Permissions, keys: KeySet, range: RowRange): boolean {
   const { family, start, end } = range;
   if (isUserFamily(family)) return keys.covers(start, end);
   const hasCatalog =
-    family === FAMILY_NOTES && (isInRange(range, CATALOG_KEY) || isEmptyRange(range));
+    family === FAMILY_REPLICATED_SYSTEM && (isInRange(range, CATALOG_KEY) || isEmptyRange(range));
   return caller.isAdmin || (hasHiddenFamily(keys, family) && !hasCatalog);
 }

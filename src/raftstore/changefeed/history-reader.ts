@@ -1,6 +1,6 @@
 /**
  * Reads the changes of many regions for a backup follower. Unlike a watch, the read closes no version and waits for no lock, because
- * the follower's survey (survey.ts) has shown that the changes which it asks for are complete.
+ * the follower's resolved timestamp (resolve-ts.ts) has shown that the changes which it asks for are complete.
  */
 import type { Clock } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
@@ -33,7 +33,7 @@ const PARTS_PER_TURN = 16;
 
 export class HistoryReader {
   readonly #host: HistoryReaderHost;
-  /** Separate from the scans of watchers, which must not be served a result that only a survey has declared complete. */
+  /** Separate from the scans of watchers, which must not be served a result that only a resolved timestamp has declared complete. */
   readonly #stored: StoredChanges;
 
   constructor(host: HistoryReaderHost) {

@@ -9,7 +9,7 @@
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { decodeEntryChange, type Entry } from '../../raft/core/index.js';
 import type { RegionLog } from '../../raft/log/region-log.js';
-import type { RangeCopy } from '../../rpc/messages/recover.js';
+import type { ReplicaRange } from '../../rpc/messages/recover.js';
 import { isStorable } from '../applier.js';
 import { decodeRegionEntry, type RegionEntry } from '../region/entry.js';
 import type { MergedRegion, RegionMeta } from '../region/metadata.js';
@@ -29,8 +29,8 @@ const NO_WRITES: TailWrites = { operations: [], version: 0 };
 export class LogTail {
   readonly #host: TailHost;
   /** The replica's own region, and the regions that have split off it, as of the entries read so far. */
-  #own: RangeCopy;
-  readonly #splitOff: RangeCopy[] = [];
+  #own: ReplicaRange;
+  readonly #splitOff: ReplicaRange[] = [];
   #memberVersion: number;
   /** The last split or merge step that would change the range, until a later entry proves that it has. */
   #unproven: RegionEntry | undefined;
@@ -48,7 +48,7 @@ export class LogTail {
     this.merged = host.region.merged;
   }
 
-  get copies(): readonly RangeCopy[] {
+  get copies(): readonly ReplicaRange[] {
     return [this.#own, ...this.#splitOff];
   }
 

@@ -182,7 +182,7 @@ export class RequestEvaluator {
       return undefined;
     }
     // This refusal reports a value that may be uncommitted, or stale on a deposed leader. The commit of the entry confirms it. The entry
-    // also records the refusal, so that the write's followers can pass. An older leader would take that record for a success.
+    // also records the refusal, so that the write's successors can pass. An older leader would take that record for a success.
     if (request.call.kind === 'write' && this.#host.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_5))
       return this.#waiterOf(write, draft, UNMET_UPDATE, reply);
     return { client: 0, number: 0, unmet: -1, untilMs, reply, resolve };

@@ -8,14 +8,14 @@ import type {
   FollowResult,
   HistoryPage,
   ResolvedRegion,
-  SurveyResult,
+  ResolveTsResult,
   UnorderedInterval,
 } from './follow.js';
-import { CALL_HISTORY, CALL_SURVEY, RESULT_HISTORY, RESULT_SURVEY } from './tags.js';
+import { CALL_HISTORY, CALL_RESOLVE_TS, RESULT_HISTORY, RESULT_RESOLVE_TS } from './tags.js';
 
 export function writeFollowCall(writer: FrameWriter, call: FollowCall): void {
   if (call.kind === 'survey') {
-    writer.u8(CALL_SURVEY);
+    writer.u8(CALL_RESOLVE_TS);
     writer.varint(call.timestamp);
     return;
   }
@@ -32,7 +32,7 @@ export function writeFollowCall(writer: FrameWriter, call: FollowCall): void {
 
 /** Returns undefined if the tag belongs to another group of calls. */
 export function readFollowCall(reader: FieldReader, tag: number): FollowCall | undefined {
-  if (tag === CALL_SURVEY) return { kind: 'survey', timestamp: reader.read() };
+  if (tag === CALL_RESOLVE_TS) return { kind: 'survey', timestamp: reader.read() };
   if (tag !== CALL_HISTORY) return undefined;
   return {
     kind: 'history',
@@ -51,8 +51,8 @@ export function readFollowCall(reader: FieldReader, tag: number): FollowCall | u
 
 export function writeFollowResult(writer: FrameWriter, result: FollowResult): void {
   if (result.kind === 'survey') {
-    writer.u8(RESULT_SURVEY);
-    writeSurvey(writer, result);
+    writer.u8(RESULT_RESOLVE_TS);
+    writeResolvedTs(writer, result);
     return;
   }
   writer.u8(RESULT_HISTORY);
@@ -69,7 +69,7 @@ export function writeFollowResult(writer: FrameWriter, result: FollowResult): vo
 /** Returns undefined if the tag belongs to another group of results. */
 export function readFollowResult(reader: FieldReader, tag: number): FollowResult | undefined {
   if (tag === RESULT_HISTORY) return { kind: 'history', pages: reader.list(readPage) };
-  if (tag !== RESULT_SURVEY) return undefined;
+  if (tag !== RESULT_RESOLVE_TS) return undefined;
   return {
     kind: 'survey',
     stores: reader.list((from) => ({ storeId: from.read(), address: from.text() })),
@@ -87,7 +87,7 @@ export function readFollowResult(reader: FieldReader, tag: number): FollowResult
   };
 }
 
-function writeSurvey(writer: FrameWriter, result: SurveyResult): void {
+function writeResolvedTs(writer: FrameWriter, result: ResolveTsResult): void {
   writer.varint(result.stores.length);
   for (const { storeId, address } of result.stores) {
     writer.varint(storeId);

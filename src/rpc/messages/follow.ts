@@ -7,7 +7,8 @@ import type { StoreAddress } from './status.js';
 import type { TransactionId } from './txn.js';
 
 /** Asks a store which of its leaders have applied all their writes up to a timestamp. */
-export interface SurveyCall {
+export interface ResolveTsCall {
+  /** The audit log shows this name, so it stays as it was released. */
   readonly kind: 'survey';
   /** A timestamp that PD, or a region that assigns its own versions, gave out before this call was sent. 0 only finds the leaders. */
   readonly timestamp: number;
@@ -19,7 +20,7 @@ export interface UnorderedInterval {
   readonly to: number;
 }
 
-/** A leader that has applied all its writes up to the timestamp of a survey. The claim holds if a quorum is still in its term. */
+/** A leader that has applied all its writes up to the requested timestamp. The claim holds if a quorum is still in its term. */
 export interface ResolvedRegion {
   readonly regionId: number;
   readonly rangeVersion: number;
@@ -52,7 +53,7 @@ export interface BlockingLock {
   readonly isExpired: boolean;
 }
 
-export interface SurveyResult {
+export interface ResolveTsResult {
   readonly kind: 'survey';
   /** The stores that this one knows, beginning with itself. */
   readonly stores: readonly StoreAddress[];
@@ -71,7 +72,7 @@ export interface SurveyResult {
 /** The changes of one column family in a range of one region, after a position. */
 export interface HistoryPart {
   readonly regionId: number;
-  /** The term of the surveyed leader. A later leader may have come from a recovery, and lack committed writes. */
+  /** The term of the leader that has resolved the timestamp. A later leader may have come from a recovery, and lack committed writes. */
   readonly term: number;
   readonly family: number;
   readonly start: Uint8Array | undefined;
@@ -79,7 +80,7 @@ export interface HistoryPart {
   readonly after: ChangePosition;
 }
 
-/** Reads changes from the leaders on a store. A survey must have shown that they have applied everything up to `upTo`. */
+/** Reads changes from the leaders on a store. A `ResolveTsCall` must have shown that they have applied everything up to `upTo`. */
 export interface HistoryCall {
   readonly kind: 'history';
   readonly parts: readonly HistoryPart[];
@@ -105,8 +106,8 @@ export interface HistoryResult {
   readonly pages: readonly HistoryPage[];
 }
 
-export type FollowCall = SurveyCall | HistoryCall;
-export type FollowResult = SurveyResult | HistoryResult;
+export type FollowCall = ResolveTsCall | HistoryCall;
+export type FollowResult = ResolveTsResult | HistoryResult;
 
 /** The most parts that a store reads for one call. */
 export const HISTORY_PARTS_MAX = 256;

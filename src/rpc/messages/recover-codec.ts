@@ -2,7 +2,7 @@
 import type { FrameWriter } from '../net/frame-writer.js';
 import type { FieldReader } from './field-reader.js';
 import {
-  type RangeCopy,
+  type ReplicaRange,
   type RebuildStep,
   type RebuiltRegion,
   type RecoverCall,
@@ -147,14 +147,14 @@ function readReplica(reader: FieldReader): ReplicaReport {
   };
 }
 
-function writeCopy(writer: FrameWriter, copy: RangeCopy): void {
+function writeCopy(writer: FrameWriter, copy: ReplicaRange): void {
   writer.optional(copy.start);
   writer.optional(copy.end);
   const { regionId, rangeVersion, lastTerm, lastIndex, timeMs } = copy;
   for (const number of [regionId, rangeVersion, lastTerm, lastIndex, timeMs]) writer.varint(number);
 }
 
-function readCopy(reader: FieldReader): RangeCopy {
+function readCopy(reader: FieldReader): ReplicaRange {
   return {
     start: reader.optional(),
     end: reader.optional(),

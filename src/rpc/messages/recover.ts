@@ -11,7 +11,7 @@ export interface KeySpan {
 }
 
 /** A range whose rows a replica has once its whole Raft log is applied, and how recent those rows are. */
-export interface RangeCopy extends KeySpan {
+export interface ReplicaRange extends KeySpan {
   readonly regionId: number;
   readonly rangeVersion: number;
   /** The last log entry. Both are 0 for a region that a split in the unapplied log creates. */
@@ -30,7 +30,7 @@ export interface ReplicaReport {
   readonly state: (typeof REPLICA_STATES)[number];
   readonly term: number;
   /** The replica's own region comes first. A waiting replica has none. */
-  readonly copies: readonly RangeCopy[];
+  readonly copies: readonly ReplicaRange[];
   readonly peers: readonly { readonly peerId: number; readonly storeId: number }[];
   /** Peer ids. `outgoing` is empty unless the configuration is joint. */
   readonly voters: readonly number[];

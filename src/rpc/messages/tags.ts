@@ -29,7 +29,7 @@ export const CALL_REALIGN_TIME = 25;
 /** A StatusCall for the regions near some keys. */
 export const CALL_STATUS_NEAR = 30;
 export const CALL_BACKUP = 32;
-export const CALL_SURVEY = 38;
+export const CALL_RESOLVE_TS = 38;
 export const CALL_HISTORY = 39;
 export const CALL_RECOVER = 42;
 /** Precedes the tag of a call that a restore sends. */
@@ -65,7 +65,7 @@ export const RESULT_CHANGES = 12;
 export const RESULT_ESTIMATE = 13;
 export const RESULT_RECORD = 14;
 export const RESULT_BACKUP = 16;
-export const RESULT_SURVEY = 20;
+export const RESULT_RESOLVE_TS = 20;
 export const RESULT_HISTORY = 21;
 export const RESULT_PIECE = 18;
 export const RESULT_RECOVER = 23;

@@ -3,7 +3,7 @@ import type { ClusterClient } from '../../client/cluster-client.js';
 import type { AsOf } from '../../client/options.js';
 import {
   type DeleteOptions,
-  NOTES_FAMILY,
+  REPLICATED_SYSTEM_FAMILY,
   type PutOptions,
   type ReadOptions,
 } from '../../engine/requests.js';
@@ -49,10 +49,10 @@ export class ClusterRows implements RowStore {
     this.#past = past;
     this.#version = version;
     this.notes = {
-      columnFamily: NOTES_FAMILY,
+      columnFamily: REPLICATED_SYSTEM_FAMILY,
       run,
       read: async (keys) => {
-        const found = await client.getMany(keys, { columnFamily: NOTES_FAMILY });
+        const found = await client.getMany(keys, { columnFamily: REPLICATED_SYSTEM_FAMILY });
         return found.filter((value) => value !== undefined);
       },
       // There is nothing to flush, because an acknowledged write is already synced.

@@ -12,7 +12,7 @@ import { openTarget } from '../../../src/backup/target/target.js';
 import { REDIS_EMPTY_KEY } from '../../../src/engine/digest/empty-key.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import { startJob } from '../../../src/engine/jobs.js';
-import { FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_NOTES } from '../../../src/engine/key.js';
+import { FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_REPLICATED_SYSTEM } from '../../../src/engine/key.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
 import { SYSTEM_FAMILY } from '../../../src/engine/requests.js';
 import { prometheusText } from '../../../src/metrics/prometheus.js';
@@ -77,7 +77,7 @@ async function restored({ fs }: SimEnv, time: number | 'latest', readMs?: number
           : change.family === FAMILY_LOCK
             ? 'lock'
             : 'write';
-      const columnFamily = change.family === FAMILY_NOTES ? SYSTEM_FAMILY : name;
+      const columnFamily = change.family === FAMILY_REPLICATED_SYSTEM ? SYSTEM_FAMILY : name;
       if (change.type === 'del') await db.del(change.key, { columnFamily });
       else if (change.type === 'deleteRange')
         await db.clear({ gte: change.start, ...(change.end && { lt: change.end }), columnFamily });

@@ -5,7 +5,7 @@ import { Authenticator } from '../../../src/auth/authenticator.js';
 import { type Catalog, EMPTY_CATALOG } from '../../../src/auth/catalog.js';
 import { CATALOG_KEY } from '../../../src/auth/catalog-codec.js';
 import { PEER_PERMISSIONS } from '../../../src/auth/permissions.js';
-import { FAMILY_DEFAULT, FAMILY_NOTES } from '../../../src/engine/key.js';
+import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM } from '../../../src/engine/key.js';
 import { createNodeEnv } from '../../../src/env/node-env.js';
 import { sharedSecretOf } from '../../../src/env/shared-secret.js';
 import { startMetricsServer } from '../../../src/metrics/metrics-server.js';
@@ -197,8 +197,8 @@ describe('an RPC', () => {
   });
 
   it('reaches the row of the users only for an administrator', async () => {
-    const row = { family: FAMILY_NOTES, key: CATALOG_KEY };
-    const notes = { ...range, family: FAMILY_NOTES };
+    const row = { family: FAMILY_REPLICATED_SYSTEM, key: CATALOG_KEY };
+    const notes = { ...range, family: FAMILY_REPLICATED_SYSTEM };
     const write = { kind: 'write', conditions: [], operations: [] } as const;
     const after = { version: 0, key: undefined };
     const calls: Call[] = [

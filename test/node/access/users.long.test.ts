@@ -12,7 +12,7 @@ import { CallQueue } from '../../../src/client/routing/call-queue.js';
 import { resultOf } from '../../../src/client/routing/cluster-calls.js';
 import type { ReachedCluster } from '../../../src/client/routing/reach-cluster.js';
 import { openTarget } from '../../../src/backup/target/target.js';
-import { FAMILY_DEFAULT, FAMILY_NOTES } from '../../../src/engine/key.js';
+import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM } from '../../../src/engine/key.js';
 import { decideLocks } from '../../../src/engine/region/stored-locks.js';
 import { findEvidence } from '../../../src/raftstore/recovery/txn-evidence.js';
 import { timestampOf, wallMsOf } from '../../../src/base/time/timestamp.js';
@@ -371,7 +371,7 @@ describe('the catalog', () => {
     const change = await world.change((catalog) => edits.removeUser(catalog, 'app'));
     expect(change.unconfirmed).toEqual(['store 3']);
     const after = edits.removeUser(change.after, 'other');
-    const row = { family: FAMILY_NOTES, key: CATALOG_KEY, value: encodeCatalog(after) };
+    const row = { family: FAMILY_REPLICATED_SYSTEM, key: CATALOG_KEY, value: encodeCatalog(after) };
     const operations = [{ type: 'put', ...row, ttlMs: 0, expiresAt: 0 } as const];
     await new Steps(world, await world.reachAs('root')).send({
       kind: 'write',
@@ -396,7 +396,9 @@ describe('the catalog', () => {
 
   it('survives the loss of its row', async () => {
     const world = await started();
-    const operations = [{ type: 'del', family: FAMILY_NOTES, key: CATALOG_KEY } as const];
+    const operations = [
+      { type: 'del', family: FAMILY_REPLICATED_SYSTEM, key: CATALOG_KEY } as const,
+    ];
     await new Steps(world, await world.reachAs('root')).send({
       kind: 'write',
       conditions: [],

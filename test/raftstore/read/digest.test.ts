@@ -1,7 +1,7 @@
 /** Each replica computes a digest of its own rows at a given snapshot. */
 import { describe, expect, it } from 'vitest';
 import { REDIS_EMPTY_KEY } from '../../../src/engine/digest/empty-key.js';
-import { FAMILY_DEFAULT, FAMILY_NOTES, FAMILY_WRITE } from '../../../src/engine/key.js';
+import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM, FAMILY_WRITE } from '../../../src/engine/key.js';
 import { NO_ROWS, type RowTotals, sumOf } from '../../../src/engine/digest/row-digest.js';
 import type { DigestCall } from '../../../src/rpc/messages/admin.js';
 import type { RpcResponse } from '../../../src/rpc/messages/calls.js';
@@ -124,7 +124,9 @@ describe('digests of replicas', () => {
   it('count the empty Redis key in the region that stores it, once no older release can be asked', async () => {
     const two = await new TwoRegions(5).start();
     const { group } = two;
-    const operations = [{ ...put('', 'value'), family: FAMILY_NOTES, key: REDIS_EMPTY_KEY }];
+    const operations = [
+      { ...put('', 'value'), family: FAMILY_REPLICATED_SYSTEM, key: REDIS_EMPTY_KEY },
+    ];
     await two.ask('redis/empty', { kind: 'write', conditions: [], operations });
     const opened = group.stores.get(await two.leaderOf(2)) as OpenedStore;
     const at = { version: await two.timestamp(), timeMs: group.clock.nowMs(), regionId: 0 };

@@ -6,7 +6,7 @@
  * belong to one region, and Raft's rule for votes decides between them.
  */
 import { compareArrays } from '../../../base/bytes/bytes.js';
-import type { KeySpan, RangeCopy, ReplicaReport } from '../../../rpc/messages/recover.js';
+import type { KeySpan, ReplicaRange, ReplicaReport } from '../../../rpc/messages/recover.js';
 
 export interface Replica extends ReplicaReport {
   readonly storeId: number;
@@ -14,7 +14,7 @@ export interface Replica extends ReplicaReport {
 
 export interface Source {
   readonly replica: Replica;
-  readonly copy: RangeCopy;
+  readonly copy: ReplicaRange;
 }
 
 /** A range that no region serves, and whose keys all have their most recent rows in the same copy. */
@@ -118,8 +118,8 @@ function intervalsOf(
 
 /** Positive if `a` is more recent than `b`. */
 export function comparePositions(
-  a: Pick<RangeCopy, 'rangeVersion' | 'lastTerm' | 'lastIndex'>,
-  b: Pick<RangeCopy, 'rangeVersion' | 'lastTerm' | 'lastIndex'>,
+  a: Pick<ReplicaRange, 'rangeVersion' | 'lastTerm' | 'lastIndex'>,
+  b: Pick<ReplicaRange, 'rangeVersion' | 'lastTerm' | 'lastIndex'>,
 ): number {
   return a.rangeVersion - b.rangeVersion || a.lastTerm - b.lastTerm || a.lastIndex - b.lastIndex;
 }

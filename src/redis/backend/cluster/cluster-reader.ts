@@ -6,7 +6,7 @@ import { compareArrays } from '../../../base/bytes/bytes.js';
 import { type ClusterCalls, resultOf } from '../../../client/routing/cluster-calls.js';
 import { keyAfter } from '../../../engine/key-range.js';
 import { MIB } from '../../../base/limits.js';
-import { FAMILY_DEFAULT, FAMILY_NOTES } from '../../../engine/key.js';
+import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM } from '../../../engine/key.js';
 import { NO_EXPIRY } from '../../backend.js';
 import { type RowSpan, spansOf } from '../../keyspace/row-keys.js';
 import { LEAD_MS_MAX } from '../../../raftstore/time/node-clocks.js';
@@ -38,7 +38,7 @@ type ScanResult = Extract<Result, { readonly kind: 'scan' }>;
 
 /** Returns the column family of a row. The empty key is stored under a fixed name in the internal family. */
 export function familyIn(key: Uint8Array): number {
-  return key.length === 0 ? FAMILY_NOTES : familyOfRow(key);
+  return key.length === 0 ? FAMILY_REPLICATED_SYSTEM : familyOfRow(key);
 }
 
 export function rowKeyIn(key: Uint8Array): Uint8Array {

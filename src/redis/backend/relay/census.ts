@@ -12,12 +12,12 @@ import type { Timer } from '../../../base/env.js';
 import { MIB } from '../../../base/limits.js';
 import { resultOf } from '../../../client/routing/cluster-calls.js';
 import type { FeedRange } from '../../../client/watch/range-feed.js';
-import { FAMILY_NOTES } from '../../../engine/key.js';
+import { FAMILY_REPLICATED_SYSTEM } from '../../../engine/key.js';
 import { keyRangeOf } from '../../../engine/key-range.js';
 import { watchName } from '../../backend.js';
 import type { ChannelName, StopListening } from '../../relay.js';
 import type { ChangedRow } from '../../../rpc/messages/changes.js';
-import { Follower, type RelayHost } from './follower.js';
+import { Subscriber, type RelayHost } from './subscriber.js';
 import { decodeMessageRow, encodeMessageRow } from './message-row.js';
 import { writeInternalRow } from './outbox.js';
 
@@ -41,7 +41,7 @@ export class Census {
   /** Counts the local subscribers of a channel. It is set while this gateway has subscribers. */
   #count: Count | undefined;
   /** Watches the queries for as long as this gateway's member row may exist. */
-  #follower: Follower | undefined;
+  #subscriber: Subscriber | undefined;
   #renewal: Timer | undefined;
   /** True if the member row is no longer renewed and is about to expire. */
   #isLeaving = false;
@@ -54,8 +54,8 @@ export class Census {
   /** Implements `Relay.answerCounts`: registers this gateway as a member. */
   join(count: Count): StopListening {
     this.#count = count;
-    if (this.#follower === undefined) {
-      this.#follower = new Follower(this.#host, rangeOf(QUESTIONS), {
+    if (this.#subscriber === undefined) {
+      this.#subscriber = new Subscriber(this.#host, rangeOf(QUESTIONS), {
         onRow: (row) => this.#reply(row),
         onGap: () => undefined,
       });
@@ -73,7 +73,7 @@ export class Census {
     const question = `${this.#id}/${number}`;
     const answers = `${ANSWERS}${question}/`;
     const messages = names.map((name) => ({ ...name, payload: NOTHING }));
-    let follower: Follower | undefined;
+    let subscriber: Subscriber | undefined;
     let timer: Timer | undefined;
     try {
       await new Promise<void>((resolve, reject) => {
@@ -83,7 +83,10 @@ export class Census {
           counts = counts.map((sum, i) => sum + answer.readUInt32BE(i * COUNT_BYTES));
           if (awaited.size === 0) resolve();
         };
-        follower = new Follower(this.#host, rangeOf(answers), { onRow, onGap: () => undefined });
+        subscriber = new Subscriber(this.#host, rangeOf(answers), {
+          onRow,
+          onGap: () => undefined,
+        });
         this.#write(QUESTIONS + question, encodeMessageRow({ number, messages })).then(() => {
           if (awaited.size > 0) timer = this.#host.clock.setTimer(ANSWER_MS, resolve);
         }, reject);
@@ -91,15 +94,15 @@ export class Census {
       return counts;
     } finally {
       timer?.cancel();
-      follower?.stop();
+      subscriber?.stop();
     }
   }
 
   /** Stops renewing the member row and replying to queries. */
   leave(): void {
     this.#renewal?.cancel();
-    this.#follower?.stop();
-    this.#follower = undefined;
+    this.#subscriber?.stop();
+    this.#subscriber = undefined;
   }
 
   #renew(): void {
@@ -141,5 +144,5 @@ export class Census {
 }
 
 function rangeOf(prefix: string): FeedRange {
-  return { family: FAMILY_NOTES, ...keyRangeOf({ prefix: Buffer.from(prefix) }) };
+  return { family: FAMILY_REPLICATED_SYSTEM, ...keyRangeOf({ prefix: Buffer.from(prefix) }) };
 }

@@ -15,7 +15,7 @@ import type { ChannelName, KeyListener, Message, Relay, StopListening } from '..
 import type { ChangedRow } from '../../../rpc/messages/changes.js';
 import { Census } from './census.js';
 import { ExpiryWatch } from './expiry-watch.js';
-import { Follower, type RelayHost } from './follower.js';
+import { Subscriber, type RelayHost } from './subscriber.js';
 import { decodeMessageRow, MESSAGE_ROWS } from './message-row.js';
 import { Outbox } from './outbox.js';
 import { rangeOfRow, RowWatches } from './row-watches.js';
@@ -62,8 +62,8 @@ export class ClusterRelay implements Relay {
       lastNumbers.set(sender, number);
       for (const message of messages) onMessage(message);
     };
-    const follower = new Follower(this.#host, MESSAGE_ROWS, { onRow, onGap });
-    return () => follower.stop();
+    const subscriber = new Subscriber(this.#host, MESSAGE_ROWS, { onRow, onGap });
+    return () => subscriber.stop();
   }
 
   answerCounts(count: (name: ChannelName) => number): StopListening {
@@ -82,17 +82,21 @@ export class ClusterRelay implements Relay {
     const onRow = ({ key, value, expiresAt }: ChangedRow): void =>
       onWrite(key, value && { bytes: value, expiresAt });
     const emptyKey = new Uint8Array(0);
-    const followers = [
+    const subscribers = [
       ...KEY_SPANS.map(
         (span) =>
-          new Follower(this.#host, { family: FAMILY_DEFAULT, ...span }, { onRow, onGap, isUrgent }),
+          new Subscriber(
+            this.#host,
+            { family: FAMILY_DEFAULT, ...span },
+            { onRow, onGap, isUrgent },
+          ),
       ),
-      new Follower(this.#host, rangeOfRow(emptyKey), {
+      new Subscriber(this.#host, rangeOfRow(emptyKey), {
         onRow: (row) => onRow({ ...row, key: emptyKey }),
         onGap,
       }),
     ];
-    return () => followers.forEach((follower) => follower.stop());
+    return () => subscribers.forEach((subscriber) => subscriber.stop());
   }
 
   watchExpiry(onExpired: (row: Uint8Array) => void): StopListening {

@@ -12,7 +12,7 @@ import type { RowSpan } from '../../keyspace/row-keys.js';
 import { resultOf } from '../../../client/routing/cluster-calls.js';
 import type { ChangedRow } from '../../../rpc/messages/changes.js';
 import { DueKeys } from './due-keys.js';
-import { Follower, type RelayHost, type RowListener } from './follower.js';
+import { Subscriber, type RelayHost, type RowListener } from './subscriber.js';
 
 const TICK_MS = 100;
 /** The limits of one request or response. */
@@ -23,7 +23,7 @@ export class ExpiryWatch implements RowListener {
   readonly #host: RelayHost;
   readonly #span: RowSpan;
   readonly #onExpired: (row: Uint8Array) => void;
-  readonly #follower: Follower;
+  readonly #subscriber: Subscriber;
   #keys: DueKeys;
   /** The timer of the next tick. It stays set until that tick has finished, so that ticks do not overlap. */
   #timer: Timer | undefined = undefined;
@@ -34,11 +34,11 @@ export class ExpiryWatch implements RowListener {
     this.#span = span;
     this.#onExpired = onExpired;
     this.#keys = new DueKeys(host.clock.nowMs(), host.heapBytes);
-    this.#follower = new Follower(host, { family: FAMILY_DEFAULT, ...span }, this);
+    this.#subscriber = new Subscriber(host, { family: FAMILY_DEFAULT, ...span }, this);
   }
 
   stop(): void {
-    this.#follower.stop();
+    this.#subscriber.stop();
     this.#timer?.cancel();
   }
 
@@ -46,7 +46,7 @@ export class ExpiryWatch implements RowListener {
   async prepare(): Promise<void> {
     const limits = { rowsMax: PAGE_ROWS, bytesMax: PAGE_BYTES, at: undefined };
     const range = { family: FAMILY_DEFAULT, isReverse: false, isKeysOnly: true, ...this.#span };
-    while (!this.#follower.isStopped) {
+    while (!this.#subscriber.isStopped) {
       const answer = await this.#host.calls.run('read', { kind: 'scan', ...range, ...limits }, 0);
       const { rows, isEnd } = resultOf('scan', answer);
       for (const { key, expiresAt } of rows) this.#track(key, expiresAt);
@@ -76,7 +76,7 @@ export class ExpiryWatch implements RowListener {
   }
 
   #planTick(): void {
-    if (this.#keys.size === 0 || this.#follower.isStopped) return;
+    if (this.#keys.size === 0 || this.#subscriber.isStopped) return;
     const goOn = (): void => {
       this.#timer = undefined;
       this.#planTick();
@@ -98,7 +98,7 @@ export class ExpiryWatch implements RowListener {
       at: undefined,
     } as const;
     const { values, nowMs } = resultOf('get', await calls.run('read', call, 0));
-    if (this.#follower.isStopped) return;
+    if (this.#subscriber.isStopped) return;
     for (const [i, key] of due.slice(0, values.length).entries()) {
       // A key may still be live because a change to it has not arrived yet, or because the leader's clock is behind this one.
       if (values[i] !== undefined || key.expiresAt > nowMs || !this.#keys.has(key)) continue;

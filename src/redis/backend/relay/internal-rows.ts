@@ -1,7 +1,7 @@
 /** Implements SharedRows. A row's key is `redis/` followed by its name, in the internal column family. */
 import { MIB } from '../../../base/limits.js';
 import { type ClusterCalls, resultOf } from '../../../client/routing/cluster-calls.js';
-import { FAMILY_NOTES } from '../../../engine/key.js';
+import { FAMILY_REPLICATED_SYSTEM } from '../../../engine/key.js';
 import { keyRangeOf } from '../../../engine/key-range.js';
 import type { Condition, RowOperation, ScanResult } from '../../../rpc/messages/kv.js';
 import { watchName } from '../../backend.js';
@@ -9,7 +9,7 @@ import type { ListedRow, SharedRows } from '../../group/cluster-link.js';
 
 const PAGE_ROWS = 1000;
 const PAGE_BYTES = 4 * MIB;
-const family = FAMILY_NOTES;
+const family = FAMILY_REPLICATED_SYSTEM;
 
 const keyOf = (name: string): Buffer => Buffer.from(`redis/${name}`, 'latin1');
 

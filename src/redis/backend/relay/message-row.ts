@@ -6,11 +6,11 @@
  *   value:    u48 sequence number of the write, followed by the messages
  *   message:  u8 1 for a shard channel, u32 channel length, u32 payload length, channel, payload
  */
-import { FAMILY_NOTES } from '../../../engine/key.js';
+import { FAMILY_REPLICATED_SYSTEM } from '../../../engine/key.js';
 import type { Message } from '../../relay.js';
 
 export const MESSAGE_ROWS = {
-  family: FAMILY_NOTES,
+  family: FAMILY_REPLICATED_SYSTEM,
   start: Buffer.from('redis/messages/'),
   end: Buffer.from('redis/messages0'),
 } as const;

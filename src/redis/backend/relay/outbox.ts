@@ -4,7 +4,7 @@
  */
 import { MIB } from '../../../base/limits.js';
 import type { Message } from '../../relay.js';
-import type { RelayHost } from './follower.js';
+import type { RelayHost } from './subscriber.js';
 import { encodedBytesOf, encodeMessageRow, MESSAGE_ROWS } from './message-row.js';
 
 /** The size limit of one write. A single message may exceed it. */

@@ -12,7 +12,7 @@ import { watchName } from '../../backend.js';
 import { hasReservedPrefix, SECTION_BYTES } from '../../keyspace/row-keys.js';
 import type { StopListening } from '../../relay.js';
 import { familyIn, rowKeyIn } from '../cluster/cluster-reader.js';
-import { Follower, type RelayHost } from './follower.js';
+import { Subscriber, type RelayHost } from './subscriber.js';
 
 /** While there are fewer than `below` watches, a new watch covers all keys that share the first `keyBytes` bytes. */
 const WIDTHS = [
@@ -26,7 +26,7 @@ const LINGER_MS = 2000;
 
 interface Watch {
   readonly name: string;
-  readonly follower: Follower;
+  readonly subscriber: Subscriber;
   /** The listeners, by row name. */
   readonly listeners: Map<string, () => void>;
   linger: Timer | undefined;
@@ -50,7 +50,7 @@ export class RowWatches {
       watch.listeners.delete(name);
       if (watch.listeners.size > 0) return;
       watch.linger = this.#host.clock.setTimer(LINGER_MS, () => {
-        watch.follower.stop();
+        watch.subscriber.stop();
         this.#watches.delete(watch.name);
       });
     };
@@ -79,12 +79,12 @@ export class RowWatches {
 
   #open(name: string, range: FeedRange): Watch {
     const listeners = new Map<string, () => void>();
-    const follower = new Follower(this.#host, range, {
+    const subscriber = new Subscriber(this.#host, range, {
       onRow: ({ key }) => listeners.get(watchName(key))?.(),
       onGap: () => listeners.forEach((onChange) => onChange()),
       isUrgent: true,
     });
-    const watch = { name, follower, listeners, linger: undefined };
+    const watch = { name, subscriber, listeners, linger: undefined };
     this.#watches.set(name, watch);
     return watch;
   }

@@ -4,13 +4,13 @@ import { assess, type Replica } from '../../../../src/client/admin/recover/asses
 import { shownSpan, spanText } from '../../../../src/client/admin/recover/plan.js';
 import { rebuildSteps } from '../../../../src/client/admin/recover/rebuild-steps.js';
 import { Prng } from '../../../../src/base/prng.js';
-import type { RangeCopy } from '../../../../src/rpc/messages/recover.js';
+import type { ReplicaRange } from '../../../../src/rpc/messages/recover.js';
 
 /** `range` is such as "a-m", where a missing key is an open bound. The peer of region R on store S has the id 10 R + S. */
 function replica(
   [storeId, regionId]: readonly [number, number],
   range: string,
-  copy: Partial<RangeCopy> = {},
+  copy: Partial<ReplicaRange> = {},
   { stores = [storeId, 8, 9], ...rest }: Partial<Replica> & { readonly stores?: number[] } = {},
 ): Replica {
   const [start, end] = range.split('-').map((key) => (key === '' ? undefined : Buffer.from(key)));

@@ -5,14 +5,14 @@
 import { NokvError } from '../../base/errors.js';
 import type { AdminSession } from '../../client/admin/admin-session.js';
 import type { ClusterCalls } from '../../client/routing/cluster-calls.js';
-import type { SurveyResult } from '../../rpc/messages/follow.js';
-import { type Survey, SurveyAnswers } from './survey-answers.js';
+import type { ResolveTsResult } from '../../rpc/messages/follow.js';
+import { type ResolvedTs, ResolveTsAnswers } from './resolved-ts.js';
 
-const SURVEY_MS = 10_000;
+const RESOLVE_MS = 10_000;
 /** The pause before a store is asked again. It is longer than a store waits for its leaders, so that slower answers arrive first. */
 const RETRY_MS = 300;
 
-export class Surveyor {
+export class TsResolver {
   readonly #session: AdminSession;
   readonly #calls: ClusterCalls;
   /** The addresses that the stores advertise, by store id. */
@@ -26,20 +26,20 @@ export class Surveyor {
   }
 
   /**
-   * The cluster must have given out `timestamp` before this call. With 0, the survey only finds the leaders.
+   * The cluster must have given out `timestamp` before this call. With 0, this call only finds the leaders.
    * @throws (rejects) NokvError NOKV_TIMEOUT if some range stays unresolved; the reason of the signal
    */
-  async survey(timestamp: number, signal: AbortSignal): Promise<Survey> {
+  async resolveTs(timestamp: number, signal: AbortSignal): Promise<ResolvedTs> {
     signal.throwIfAborted();
     const { clock } = this.#session.env;
-    const answers = new SurveyAnswers();
+    const answers = new ResolveTsAnswers();
     const asked = new Set<string>();
     const listed = new Map<number, string>();
     let failure: unknown;
     let isOver = false;
     let end = (): void => undefined;
     const ended = new Promise<void>((resolve) => (end = resolve));
-    let survey: Survey | undefined;
+    let resolved: ResolvedTs | undefined;
 
     const poll = async (address: string): Promise<void> => {
       asked.add(address);
@@ -50,12 +50,12 @@ export class Surveyor {
         if (isOver || result === undefined) continue;
         for (const store of result.stores) listed.set(store.storeId, store.address);
         answers.add(address, result);
-        survey ??= answers.survey();
-        if (survey !== undefined) end();
+        resolved ??= answers.resolveTs();
+        if (resolved !== undefined) end();
         for (const other of this.#addressesOf(listed)) if (!asked.has(other)) void poll(other);
       }
     };
-    const timer = clock.setTimer(SURVEY_MS, end);
+    const timer = clock.setTimer(RESOLVE_MS, end);
     signal.addEventListener('abort', end);
     for (const address of this.#addressesOf(this.#stores)) void poll(address);
     await ended;
@@ -63,10 +63,10 @@ export class Surveyor {
     timer.cancel();
     signal.removeEventListener('abort', end);
     signal.throwIfAborted();
-    // Only a complete survey shows that the stores which are no longer listed are not needed.
-    this.#stores = survey === undefined ? new Map([...this.#stores, ...listed]) : listed;
-    if (survey === undefined) throw unresolved(answers.missing, failure);
-    return survey;
+    // Only a complete result shows that the stores which are no longer listed are not needed.
+    this.#stores = resolved === undefined ? new Map([...this.#stores, ...listed]) : listed;
+    if (resolved === undefined) throw unresolved(answers.missing, failure);
+    return resolved;
   }
 
   #addressesOf(stores: ReadonlyMap<number, string>): Set<string> {
@@ -75,7 +75,7 @@ export class Surveyor {
     return new Set([...this.#session.addresses, ...others]);
   }
 
-  async #ask(address: string, timestamp: number): Promise<SurveyResult> {
+  async #ask(address: string, timestamp: number): Promise<ResolveTsResult> {
     try {
       const result = await this.#session.call('survey', address, { kind: 'survey', timestamp });
       const isSeed = this.#session.addresses.includes(address);

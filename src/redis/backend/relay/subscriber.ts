@@ -30,7 +30,7 @@ export interface RowListener {
   readonly isUrgent?: boolean;
 }
 
-export class Follower implements Watcher {
+export class Subscriber implements Watcher {
   readonly requests = new Map<PendingCall, (reason: Error) => void>();
   isStopped = false;
   readonly #host: RelayHost;

@@ -20,12 +20,12 @@ import type { ReadControl } from './read-control.js';
 const NO_POOL = { release: (): void => undefined };
 const NO_MANIFEST = { fileNumber: 0, path: '', tail: { bytes: 0, chain: 0, tornBytes: 0 } };
 
-export interface FollowerOptions {
+export interface TailerOptions {
   readonly cacheBytes: number;
   readonly indexCacheBytes: number;
 }
 
-export class StateFollower {
+export class StateTailer {
   readonly blockCache: BlockCache;
   /** The epoch of `state`, or 0 before the first state is installed. */
   epoch = 0;
@@ -33,7 +33,7 @@ export class StateFollower {
   onReceived: () => void = () => undefined;
   readonly #env: Env;
   readonly #handle: DbHandle;
-  readonly #options: FollowerOptions;
+  readonly #options: TailerOptions;
   readonly #control: ReadControl;
   readonly #frugal: FrugalFs;
   readonly #manifest = new FixedManifest(NO_MANIFEST, EMPTY_VERSION);
@@ -46,7 +46,7 @@ export class StateFollower {
   /** The newest state that has been received but not installed yet. */
   #next: StateMessage | undefined = undefined;
 
-  constructor(env: Env, handle: DbHandle, options: FollowerOptions, control: ReadControl) {
+  constructor(env: Env, handle: DbHandle, options: TailerOptions, control: ReadControl) {
     this.blockCache = new BlockCache(options.cacheBytes, env.memory);
     this.#env = env;
     this.#handle = handle;

@@ -1,8 +1,8 @@
 /**
- * A WAL segment that a read-only follower is tailing. Each refresh continues where the last one stopped and reads into the same
+ * A WAL segment that a read-only database is tailing. Each refresh continues where the last one stopped and reads into the same
  * arena, so its cost depends on the new data and not on the size of the segment.
  *
- * New entries enter the memtable at once, but stay invisible until the follower's sequence number advances. A refresh that fails
+ * New entries enter the memtable at once, but stay invisible until the tailer's sequence number advances. A refresh that fails
  * halfway therefore does not affect readers, and the next one continues after those entries.
  */
 import { readU32 } from '../../base/bytes/codec.js';
@@ -14,7 +14,7 @@ import { type LogHeader, type RecordScanner, scanRecordsFrom } from '../../log/r
 import { BatchScanner, WAL_BATCH } from '../wal/format.js';
 import type { ReplayedSegment } from '../recovery/wal-recovery.js';
 
-export class FollowedLog {
+export class TailedLog {
   /** undefined while the segment holds no entry. */
   readonly memtable: LoggedMemtable | undefined;
   /** Length of the file when it was last read, torn bytes included. */

@@ -1,24 +1,24 @@
-/** Combines the answers of the stores to one survey into leaders that a quorum has confirmed and that cover all keys. Pure. */
+/** Combines the stores' answers into a resolved timestamp: leaders that a quorum has confirmed and that cover all keys. Pure. */
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { compareStarts } from '../../config/topology.js';
 import { containsKey } from '../../base/key-range.js';
-import type { ResolvedRegion, SurveyResult } from '../../rpc/messages/follow.js';
+import type { ResolvedRegion, ResolveTsResult } from '../../rpc/messages/follow.js';
 
-/** A resolved region, or the part of it that no other range of the survey covers, and the address of its leader. */
+/** A resolved region, or the part of it that no other resolved range covers, and the address of its leader. */
 export interface ResolvedRange extends ResolvedRegion {
   readonly address: string;
 }
 
-export interface Survey extends Pick<
-  SurveyResult,
+export interface ResolvedTs extends Pick<
+  ResolveTsResult,
   'offsetMs' | 'bans' | 'restoreRevision' | 'isRestoring'
 > {
   /** In key order. They cover all keys, and do not overlap. */
   readonly ranges: readonly ResolvedRange[];
 }
 
-/** The answers to one survey so far. Each was given after the timestamp was issued, so none of them becomes outdated. */
-export class SurveyAnswers {
+/** The answers for one timestamp so far. Each was given after the timestamp was issued, so none of them becomes outdated. */
+export class ResolveTsAnswers {
   /** The lowest reported term by region id and peer id. */
   readonly #terms = new Map<number, Map<number, number>>();
   /** By region id, epoch version and term. */
@@ -27,7 +27,7 @@ export class SurveyAnswers {
   /** The first key that no confirmed leader covers. */
   missing: Uint8Array | undefined;
 
-  add(address: string, result: SurveyResult): void {
+  add(address: string, result: ResolveTsResult): void {
     for (const { regionId, peerId, term } of result.terms) {
       const terms = this.#terms.get(regionId) ?? new Map<number, number>();
       this.#terms.set(regionId, terms.set(peerId, Math.min(term, terms.get(peerId) ?? term)));
@@ -46,7 +46,7 @@ export class SurveyAnswers {
   }
 
   /** Returns undefined while some keys are not covered. */
-  survey(): Survey | undefined {
+  resolveTs(): ResolvedTs | undefined {
     const claims = [...this.#claims.values()];
     // Most answers of a large cluster do not close the first hole, and need no sorting.
     const hole = this.missing ?? new Uint8Array(0);

@@ -1,21 +1,21 @@
 /**
- * Answers the survey of a backup follower: which leaders on this store have applied all their writes up to a timestamp from PD?
+ * Resolves a timestamp for a backup follower: which leaders on this store have applied all their writes up to a timestamp from PD?
  *
- * A write that arrives after the survey gets a later timestamp from PD, and so does the commit of a later prewrite. A leader is therefore
+ * A write that arrives after this request gets a later timestamp from PD, and so does the commit of a later prewrite. A leader is therefore
  * resolved as soon as it has no older write in progress and no lock of an older transaction. It needs no Raft entry to promise that,
  * and a hibernating region stays asleep. The follower checks with the terms of the other replicas that the leader was not deposed.
  * docs/internals/backups.md has the whole argument.
  */
 import type { Clock } from '../../base/env.js';
 import type { LostRanges } from '../../engine/region/lost-ranges.js';
-import type { BlockingLock, ResolvedRegion, SurveyCall } from '../../rpc/messages/follow.js';
+import type { BlockingLock, ResolvedRegion, ResolveTsCall } from '../../rpc/messages/follow.js';
 import type { AddressBook } from '../cluster/address-book.js';
 import type { Peer } from '../peer.js';
 import { assignsOwnTimestamps } from '../region/metadata.js';
 import type { Regions } from '../regions.js';
 import { found, type Reply } from '../responses.js';
 
-export interface SurveyHost {
+export interface ResolveTsHost {
   readonly clock: Clock;
   readonly regions: Regions;
   readonly book: AddressBook;
@@ -28,7 +28,7 @@ const WAIT_MS = 250;
 const RECHECK_MS = 4;
 const LOCKS_MAX = 256;
 
-export async function survey(host: SurveyHost, { timestamp }: SurveyCall): Promise<Reply> {
+export async function resolveTs(host: ResolveTsHost, { timestamp }: ResolveTsCall): Promise<Reply> {
   const { clock, regions, book } = host;
   const endMs = clock.monotonicMs() + WAIT_MS;
   const resolved: ResolvedRegion[] = [];
@@ -66,7 +66,7 @@ export async function survey(host: SurveyHost, { timestamp }: SurveyCall): Promi
 }
 
 /** Requires that the leader has applied its older writes. */
-function isResolved({ lost }: SurveyHost, leader: Peer, timestamp: number): boolean {
+function isResolved({ lost }: ResolveTsHost, leader: Peer, timestamp: number): boolean {
   const { region, locks } = leader;
   const { refused } = leader.requests;
   // The target of a merge may already be writing the keys of its prepared source.
@@ -88,7 +88,7 @@ function describe({ region, term, safePoint, requests, clock }: Peer): ResolvedR
   };
 }
 
-/** Returns one lock per region of each transaction that holds the survey back. Its client may have died, so the follower resolves it. */
+/** Returns one lock per region of each transaction that holds the timestamp back. Its client may have died, so the follower resolves it. */
 function blockingLocks(leaders: readonly Peer[], timestamp: number): BlockingLock[] {
   const blocking: BlockingLock[] = [];
   for (const { locks, clock, region } of leaders) {
