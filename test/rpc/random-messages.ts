@@ -78,13 +78,15 @@ export class RandomMessages {
       peerId,
       address: 'node-4:20170',
     } as const;
-    return this.#random.chance(1, 2) ? call : { ...call, replaces: 3 };
+    return this.#oneOf<Call>([call, { ...call, isAdded: false }, { ...call, replaces: 3 }]);
   }
 
   #call(): Call {
     const family = this.#random.below(256);
     if (this.#random.chance(1, 3)) return this.#clusterCall();
     if (this.#random.chance(1, 8)) return this.#bulkCall(family);
+    if (this.#random.chance(1, 30))
+      return { kind: 'access', offer: this.#maybe(() => this.#bytes()) };
     switch (this.#random.below(4)) {
       case 0:
         return this.#random.chance(1, 2)
@@ -506,6 +508,7 @@ export class RandomMessages {
     if (this.#random.chance(1, 20)) return this.#recoverResult();
     const found = () => ({ value: this.#bytes(), expiresAt: this.#int() });
     if (this.#random.chance(1, 20)) return { kind: 'piece', version: this.#int() };
+    if (this.#random.chance(1, 30)) return { kind: 'access', catalog: this.#bytes() };
     switch (this.#random.below(14)) {
       case 13:
         return {
