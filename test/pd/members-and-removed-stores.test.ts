@@ -60,7 +60,7 @@ it('a removed store is no longer reported, although the other stores are configu
   await world.settled(admin.raiseVersion());
   world.kill(3);
   expect(await silent()).toEqual(['10.0.0.3:20170']);
-  // Without PD's answer, a removed store cannot be told from an empty one that is down.
+  // Without PD's answer, a removed store looks like an empty one that is down.
   world.killPd(1);
   expect(await silent()).toEqual(['10.0.0.3:20170', '10.0.0.4:20170']);
 });

@@ -30,7 +30,7 @@ const edit = (file: string, search: string, replace: string): Edit => ({
   replace,
 });
 
-/** A store that has not heard from PD since its start takes the timestamps of a primary commit for future ones. */
+/** A store that has not reached PD since its start refuses the timestamps of a primary commit as being in the future. */
 const REFUSE_VALID_TIMESTAMPS = edit(
   'raftstore/write/request-evaluator.ts',
   'timestamps?.isIssued(timestamp, order.nowMs()) === false',
@@ -48,7 +48,7 @@ const REPORT_CONFLICTS_IN_DOUBT = edit(
 const NO_RETRY_IN_DOUBT =
   "assert(error.outcome === 'none', 'attempts: a commit in doubt is not repeated');";
 
-/** The leader does whatever PD orders, as long as a majority is left. */
+/** The leader executes every operator of PD, as long as a majority is left. */
 const TRUST_PD = edit(
   'raftstore/admin/change-safety.ts',
   'if (answering.has(leaves) && !facts.isRequested) {',

@@ -117,7 +117,7 @@ function settle(begun: ClusterSnapshot): { picture: ClusterSnapshot; steps: read
     const regions = picture.regions.map((region) => after(region, byRegion.get(region.regionId)));
     picture = { ...picture, regions };
   }
-  throw new Error('it never rests');
+  throw new Error('the schedule does not converge');
 }
 
 function after(region: RegionInfo, operator: Operator | undefined): RegionInfo {

@@ -83,15 +83,15 @@ describe('step refuses', () => {
       'invalid',
     ],
     [
-      'terms that sink',
+      'decreasing terms',
       message(MSG_APP, 2, { index: 3, logTerm: 2, entries: [entry(1, 4)] }),
       'invalid',
     ],
-    ['entries of the future', message(MSG_APP, 2, { entries: [entry(9, 1)] }), 'invalid'],
-    ['a previous term of the future', message(MSG_APP, 2, { logTerm: 3 }), 'invalid'],
-    ['a proposal of nothing', message(MSG_PROP, 2, { term: 0 }), 'invalid'],
+    ['entries of a future term', message(MSG_APP, 2, { entries: [entry(9, 1)] }), 'invalid'],
+    ['a previous entry of a future term', message(MSG_APP, 2, { logTerm: 3 }), 'invalid'],
+    ['a proposal without entries', message(MSG_PROP, 2, { term: 0 }), 'invalid'],
     [
-      'a conf change that is no bytes of one',
+      'a malformed conf change',
       message(MSG_PROP, 2, {
         term: 0,
         entries: [new Entry(ENTRY_CONF_CHANGE_V2, 0, 0, Uint8Array.of(8))],
@@ -100,20 +100,16 @@ describe('step refuses', () => {
     ],
     ['an acknowledgement beyond the log', message(MSG_APP_RESP, 2, { index: 77 }), 'invalid'],
     ['a local message', message(0, 2), 'local-message'],
-    ['storage work of a stranger', message(MSG_STORAGE_APPEND_RESP, 2), 'local-message'],
-    ['an answer of a stranger', message(MSG_APP_RESP, 9), 'unknown-peer'],
+    ['a storage response from another peer', message(MSG_STORAGE_APPEND_RESP, 2), 'local-message'],
+    ['a response from an unknown peer', message(MSG_APP_RESP, 9), 'unknown-peer'],
     [
       'values of other types',
       message(MSG_APP, 2, { entries: 'x' as unknown as Entry[] }),
       'invalid',
     ],
+    ['malformed entries', message(MSG_APP, 2, { entries: [{} as unknown as Entry] }), 'invalid'],
     [
-      'entries that are none',
-      message(MSG_APP, 2, { entries: [{} as unknown as Entry] }),
-      'invalid',
-    ],
-    [
-      'a snapshot that is none',
+      'a malformed snapshot',
       message(MSG_SNAP, 2, { snapshot: {} as unknown as Snapshot }),
       'invalid',
     ],
@@ -336,7 +332,7 @@ describe('random messages', () => {
     storage.append(ready.entries);
     if (ready.hardState !== undefined) storage.setHardState(ready.hardState);
     let index = ready.snapshot === undefined ? before : ready.snapshot.index;
-    // Whatever came in: what goes out to be applied is a run.
+    // After any input, the committed entries have consecutive indexes.
     for (const one of ready.committedEntries) expect(one.index).toBe(++index);
     raft.advance();
   }

@@ -125,7 +125,7 @@ describe('conf changes as bytes', () => {
     expect(decodeConfChangeV1(unknown).nodeId).toBe(3);
   });
 
-  it('that are none are refused, whatever they are', () => {
+  it('decode from random bytes, or fail with a RaftError', () => {
     rounds((random) => {
       const bytes = new Uint8Array(random.below(24));
       random.fill(bytes);

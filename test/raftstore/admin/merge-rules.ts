@@ -163,7 +163,7 @@ export const MERGE_RULES: readonly Rule[] = [
     switchOff: countAllAsReady,
   },
   {
-    story: 'the source is free again only when the target cannot take it in any more',
+    story: 'the source serves again only when the target can no longer commit the merge',
     run: async (two) => {
       const { leader } = await begin(two);
       const { group } = two;
@@ -191,7 +191,7 @@ export const MERGE_RULES: readonly Rule[] = [
     switchOff: giveUpAlone,
   },
   {
-    story: 'a replica that is tied by an earlier merge is not taken for one that is ready',
+    story: 'a replica that has prepared an earlier merge does not count as ready',
     run: async (two) => {
       const { late, other } = await begin(two);
       const { group } = two;
@@ -225,7 +225,7 @@ export const MERGE_RULES: readonly Rule[] = [
     switchOff: takeAnyTie,
   },
   {
-    story: 'a copy of the target takes the place of the source that a store still has',
+    story: 'a snapshot of the target replaces the source replica that a store still has',
     run: async (two) => {
       const { late } = await begin(two);
       await leaveBehind(two, late);
@@ -237,7 +237,7 @@ export const MERGE_RULES: readonly Rule[] = [
     switchOff: coverNothing,
   },
   {
-    story: 'a store that dies while it installs such a copy still has what it had',
+    story: 'a store that dies while it installs a snapshot of the target keeps its replicas',
     run: async (two) => {
       const { late, other } = await begin(two);
       await leaveBehind(two, late);
@@ -263,7 +263,7 @@ export const MERGE_RULES: readonly Rule[] = [
     switchOff: clearFirst,
   },
   {
-    story: 'a copy of a region that was split off behind the merge waits for the source to go',
+    story: 'a snapshot of a region split off after the merge waits until the source is destroyed',
     run: async (two) => {
       const { late } = await begin(two);
       await leaveBehind(two, late);
@@ -286,7 +286,7 @@ export const MERGE_RULES: readonly Rule[] = [
     switchOff: waitForNobody,
   },
   {
-    story: 'what was written at the target is later than what was read at the source',
+    story: 'a write at the target gets a later timestamp than the reads at the source',
     run: async (two) => {
       await begin(two);
       const moment = await two.timestamp();

@@ -75,7 +75,7 @@ async function writeMuch(two: TwoRegions, key: string): Promise<void> {
 
 export const SPLIT_RULES: readonly Rule[] = [
   {
-    story: 'a replica that was given up is not brought to life by a split that names it',
+    story: 'a split does not create a replica that its store has already destroyed',
     run: async (two) => {
       const { group } = two;
       await two.write('f', '1');
@@ -98,7 +98,7 @@ export const SPLIT_RULES: readonly Rule[] = [
     switchOff: bearAll,
   },
   {
-    story: 'a copy of the new region waits until the old one has given up its rows',
+    story: 'a snapshot of the new region waits until the parent replica has applied the split',
     run: async (two) => {
       const { group } = two;
       await two.write('f', '1');

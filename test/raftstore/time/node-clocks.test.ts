@@ -23,7 +23,7 @@ describe('the confirmed time', () => {
     ['the earlier one of two', 3, [DAY_MS, 0], 0],
     ['later, when a majority is', 3, [0, DAY_MS, DAY_MS], DAY_MS],
     ['not moved by half of the clocks', 4, [DAY_MS, DAY_MS, 0], 0],
-    ['unknown before another node is heard', 3, [0], undefined],
+    ['unknown until the clock of another node arrives', 3, [0], undefined],
     ['unknown from two clocks of four', 4, [DAY_MS, DAY_MS], undefined],
     ['the earliest of three clocks that are no majority', 9, [DAY_MS, DAY_MS, 0], 0],
   ])('is %s', (_name, size, skews, expected) => {

@@ -177,7 +177,7 @@ describe('a leader that cannot record the floor without a follower', () => {
       note.kind === 'raft' && (note.envelope.message.commit > index || hasRecorded());
     pd.points = { safePoint, released: 0 };
     await group.until(hasRecorded);
-    // A report of store 1 at this moment lets PD release the safe point.
+    // A report of store 1 at this point lets PD release the safe point.
     expect(two.peerOn(1, 1)?.isLeader).toBe(true);
     group.kill(1);
     pd.points = { safePoint, released: safePoint };

@@ -60,7 +60,7 @@ export const RULES: readonly Rule[] = [
     switchOff: askNobody,
   },
   {
-    story: 'a new leader writes nothing into a moment that was read at the old one',
+    story: 'a new leader writes nothing below a timestamp that was read at the old leader',
     run: async (two) => {
       const moment = await two.timestamp();
       const before = await two.read('a', moment);
@@ -91,7 +91,7 @@ export const RULES: readonly Rule[] = [
     switchOff: () => patch(TimestampAssigner.prototype, 'refuses', () => () => false),
   },
   {
-    story: 'a plain write between lock and commit is not lost',
+    story: 'a plain write between prewrite and commit is not lost',
     run: async (two) => {
       const id = two.transaction(await two.timestamp(), 'a');
       await two.lock(id, 'a', 'new');
@@ -134,7 +134,7 @@ export const RULES: readonly Rule[] = [
     switchOff: forgetOutcomes,
   },
   {
-    story: 'a lock that comes after its transaction was rolled back does not bring it back',
+    story: 'a prewrite that arrives after the rollback does not revive its transaction',
     run: async (two) => {
       const id = two.transaction(await two.timestamp(), 'a');
       await two.settle(id, 'a', 'roll-back');
@@ -153,7 +153,7 @@ export const RULES: readonly Rule[] = [
     switchOff: forgetOutcomes,
   },
   {
-    story: 'a commit that is sent again is the same one',
+    story: 'a repeated commit has the result of the first',
     run: async (two) => {
       const id = two.transaction(await two.timestamp(), 'a');
       await two.lock(id, 'a', 'new');
@@ -166,7 +166,7 @@ export const RULES: readonly Rule[] = [
     switchOff: forgetOutcomes,
   },
   {
-    story: 'who meets a lock before the primary one is there does not end the transaction',
+    story: 'a status check before the primary lock exists does not roll the transaction back',
     run: async (two) => {
       const id = two.transaction(await two.timestamp(), 'a');
       await two.lock(id, 'z', 'new');
@@ -187,7 +187,8 @@ export const RULES: readonly Rule[] = [
       ),
   },
   {
-    story: 'a power cut between the commit and the other regions leaves it whole',
+    story:
+      'a power cut between the primary and the secondary commits leaves the transaction atomic',
     run: async (two) => {
       const id = two.transaction(await two.timestamp(), 'a');
       await two.lock(id, 'a', 'new');
@@ -205,7 +206,7 @@ export const RULES: readonly Rule[] = [
     switchOff: forgetOutcomes,
   },
   {
-    story: 'an outcome that a lock still needs is there after ten minutes',
+    story: 'a commit record that a lock still needs exists after ten minutes',
     run: async (two) => {
       const id = two.transaction(await two.timestamp(), 'a');
       await two.lock(id, 'a', 'new');
@@ -228,8 +229,7 @@ export const RULES: readonly Rule[] = [
       ),
   },
   {
-    story:
-      'what was read, and is written by another one between lock and commit, is seen to have changed',
+    story: 'validation detects a write of a read key between prewrite and commit',
     run: async (two) => {
       const id = two.transaction(await two.timestamp(), 'z');
       await two.read('a', id.startTs);

@@ -119,7 +119,7 @@ describe('a region that cannot reach PD', () => {
     expect(await two.write('a', '2')).toBe('done');
     two.pd.isAway = false;
     await two.group.pass(1_000);
-    // At that moment the key had 1, and no write may change that.
+    // At that timestamp the key had 1, and no write may change that.
     expect(await two.read('a', seen)).toBe('NOKV_CONFLICT');
     expect(await two.read('a', await two.timestamp())).toBe('2');
     await two.close();

@@ -53,7 +53,7 @@ describe('Proposals', () => {
     expect([pending(proposals), proposals.count]).toEqual([undefined, 0]);
   });
 
-  it('settles places that come before those of older proposals', () => {
+  it('decides a new proposal whose log index is below that of an older one', () => {
     const proposals = new Proposals();
     const [old, later] = [propose(proposals, 'old'), propose(proposals, 'new')];
     place(proposals, old, 10, 5);

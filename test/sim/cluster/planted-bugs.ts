@@ -1,6 +1,6 @@
 /**
- * Bugs of a store for the simulator to find, planted from outside. Each breaks a rule that acknowledged writes, or right reads,
- * rest on.
+ * Bugs of a store that the simulator must find. Each patches a method, and so breaks a rule on which acknowledged writes or correct
+ * reads depend.
  */
 import { Core } from '../../../src/engine/core.js';
 import { Db } from '../../../src/engine/db.js';
@@ -19,9 +19,9 @@ import { RULES } from '../../raftstore/txn/transaction-rules.js';
 
 export interface PlantedBug {
   readonly name: string;
-  /** Where the search begins, for one that shows seldom; default 1. */
+  /** The first seed of the search, for a bug that few seeds show. Default: 1. */
   readonly seed?: number;
-  /** Kinds that bring it out; others would only hide it. */
+  /** The kinds of faults that expose the bug. Others would only hide it. */
   readonly faults: readonly FaultKind[];
   readonly plant: () => Undo;
 }
@@ -60,7 +60,7 @@ function plantInCore(name: string): Undo {
   return bug.plant();
 }
 
-/** One of those that transactions over several regions rest on. */
+/** Disables one of the rules on which transactions over several regions depend. */
 function switchOff(story: RegExp): Undo {
   const rule = RULES.find((one) => story.test(one.story));
   if (rule === undefined) throw new Error('the rule has another story');
@@ -69,19 +69,19 @@ function switchOff(story: RegExp): Undo {
 
 export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
-    name: 'versions do not follow the control plane',
+    name: 'versions do not follow the timestamps of PD',
     seed: 22,
     faults: ['pd', 'kill'],
     plant: () => switchOff(/^a snapshot does not show a later write/),
   },
   {
-    name: 'a region that has written on its own refuses no moments',
+    name: 'a region that has assigned versions without PD refuses no timestamps',
     seed: 11,
     faults: ['pd'],
     plant: () => switchOff(/^an old moment is refused/),
   },
   {
-    name: 'outcomes of transactions are forgotten',
+    name: 'commit records are forgotten',
     seed: 3,
     faults: ['pd', 'kill'],
     plant: () => switchOff(/^the mark of a rollback/),
@@ -92,13 +92,13 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     plant: () => switchOff(/^a scan does not pass by/),
   },
   {
-    name: 'a region is taken in before every store has its rows',
+    name: 'a merge commits before every store has the rows of the source',
     seed: 28,
     faults: ['pd', 'cut', 'kill'],
     plant: countAllAsReady,
   },
   {
-    name: 'a region that was to be taken in is free while the other one still may',
+    name: 'a merge source serves again while the target can still commit the merge',
     seed: 79,
     faults: ['pd', 'cut'],
     plant: giveUpAlone,
@@ -138,7 +138,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
       ),
   },
   {
-    name: 'a read asks no quorum',
+    name: 'a read skips ReadIndex',
     seed: 45,
     faults: ['freeze'],
     plant: () => plantInCore('a read is answered without asking a quorum'),
@@ -149,7 +149,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     plant: () => plantInCore('a conf change comes into force when it is appended'),
   },
   {
-    name: 'a replica takes the removal of another one for its own',
+    name: 'a replica mistakes the removal of another replica for its own',
     seed: 2,
     faults: ['members', 'kill', 'cut'],
     plant: () =>
@@ -170,7 +170,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
       ),
   },
   {
-    name: 'a database that goes back numbers its writes as before',
+    name: 'the rollback of a migration does not raise the sequence numbers',
     seed: 3,
     faults: ['migrate'],
     plant: () =>
@@ -184,7 +184,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
       ),
   },
   {
-    name: 'a transaction does not look at what was written since it began',
+    name: 'a transaction does not validate its reads',
     faults: ['cut'],
     plant: () => patch(RegionReader.prototype, 'isUnchanged', () => () => true),
   },
