@@ -4,7 +4,7 @@
  *   npm run bench:scale
  *   npm run bench:scale -- --only repair --mib 1600 --against ../other-checkout
  *
- *   repair   Kills one of four stores, and times the re-replication from the moment at which PD declares the store dead. One run has
+ *   repair   Kills one of four stores, and times the re-replication from the time at which PD declares the store dead. One run has
  *            empty regions, and one has data. The lost store holds three quarters of the regions.
  *   pd       Sends the reports of synthetic stores to a real PD, polls its cluster page, and requests one timestamp after the other.
  *            The stores are unbalanced, and one falls silent, so that all schedulers have work. The `cold_` figures are from the first

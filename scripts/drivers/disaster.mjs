@@ -1,6 +1,6 @@
 /**
  * Takes backups of a real cluster, loses the cluster and restores them; then loses majorities and recovers from that. It uses only the
- * command line, and kills the commands at random moments before it runs them again.
+ * command line, and kills the commands at random times before it runs them again.
  *
  *   npm run test:disaster -- --backups 20 --points 50 --majorities 10
  *

@@ -8,7 +8,7 @@
  * --file-mib sets the size of memtables, tables and value-log segments. A small run needs it, because the garbage in one
  * file of the default size would exceed the space bound.
  *
- * It checks that no snapshot changes; a follower never sees a row go back in time or another row's
+ * It checks that no snapshot changes; a tailer (--followers) never sees a row go back in time or another row's
  * bytes; no process grows beyond its budget; when all is quiet the directory holds at most 1.5 times the live
  * bytes; the last values are all there, also after reopening. Exit status 1 otherwise.
  */
@@ -91,13 +91,13 @@ function directoryBytes(directory) {
   return bytes;
 }
 
-/** Starts a follower process. On request it exits and reports what it has seen. */
+/** Starts a tailer process. On request it exits and reports what it has seen. */
 function startFollower() {
   const child = fork(join(dirname(fileURLToPath(import.meta.url)), 'soak', 'follower.mjs'), [
     JSON.stringify({ workdir, records, valueBytes }),
   ]);
   const ended = new Promise((resolve) => {
-    let report = { violation: 'the follower said nothing' };
+    let report = { violation: 'the tailer sent no report' };
     child.on('message', (message) => (report = message));
     child.on('exit', () => resolve(report));
   });
@@ -179,14 +179,14 @@ const followerRss = Math.max(0, ...reports.map((report) => report.rssPeak ?? 0))
 // The budgets count what the index cache has really held, which is less than the option indexCacheBytes allows.
 const rssMax = fixedBytes + peak.index;
 const followerIndex = Math.max(0, ...reports.map((report) => report.indexPeak ?? 0));
-// A follower reads a new WAL segment before it releases the one that the new segment replaces.
+// A tailer reads a new WAL segment before it releases the one that the new segment replaces.
 const followerRssMax = fixedBytes + followerIndex + db.options.memtableBytes;
 const spaceRatio = diskBytes / liveBytes;
 if (spaceRatio > SPACE_RATIO_MAX)
   violations.push(`space: ${spaceRatio.toFixed(2)} of ${SPACE_RATIO_MAX}`);
 if (peak.rss > rssMax) violations.push(`memory of the writer: ${peak.rss} of ${rssMax} bytes`);
 if (followerRss > followerRssMax)
-  violations.push(`memory of a follower: ${followerRss} of ${followerRssMax} bytes`);
+  violations.push(`memory of a tailer: ${followerRss} of ${followerRssMax} bytes`);
 const result = {
   ok: violations.length === 0,
   records,

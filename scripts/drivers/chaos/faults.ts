@@ -154,7 +154,7 @@ export class Faults {
     return true;
   }
 
-  /** The gateway and the clients survive with commits in doubt, and retry them at stores that have not heard from PD yet. */
+  /** The gateway and the clients survive with commits in doubt, and retry them at stores that have not reached PD yet. */
   async #killAllWithPdLast(): Promise<boolean> {
     const { cluster, run, proxies } = this.#bed;
     const hasLost = await this.#mute(proxies, 200);

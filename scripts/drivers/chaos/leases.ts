@@ -53,7 +53,7 @@ class Lease {
     });
   }
 
-  /** Notes that a call has obtained the lease by now, and checks that grant against all others. */
+  /** Records that a call has obtained the lease by now, and checks that grant against all others. */
   #granted(id: number): Grant {
     const known = this.#grants.get(id);
     if (known !== undefined) return known;

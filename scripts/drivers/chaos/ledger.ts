@@ -23,7 +23,7 @@ export class Ledger {
     if (this.#seen.has(id)) this.saw(id);
   }
 
-  /** Notes that a read has shown the effect of a write. */
+  /** Records that a read has shown the effect of a write. */
   saw(id: number): void {
     const outcome = this.#outcomes[id];
     check(outcome !== undefined, () => `${this.#name}: write ${id} exists but was never sent`);

@@ -1,5 +1,5 @@
 /**
- * Says in which phase the engine is, and can hold it there: an Env around another one that sees the
+ * Wraps an Env to report the phase of the engine, and to hold the engine in a phase. The wrapper sees the
  * calls of the main thread. Phases:
  *
  *   open                    from the start to the open database

@@ -1,4 +1,4 @@
-/** Runs the command line, and kills commands at random moments. */
+/** Runs the command line, and kills commands at random times. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';

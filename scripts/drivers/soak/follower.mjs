@@ -1,5 +1,5 @@
 /**
- * A follower of the soak test. It opens the workdir read-only, refreshes repeatedly, and reads random rows until it is told to stop. Each
+ * A tailer of the soak test. It opens the workdir read-only, refreshes repeatedly, and reads random rows until it is told to stop. Each
  * row must be intact, and never older than at an earlier read.
  */
 import { open } from '../../../dist/index.js';
@@ -40,9 +40,9 @@ try {
     for (let n = 0; n < READS_PER_REFRESH; n++) {
       const i = below(records);
       const round = checkRow(db.get(keyOf(i)), i, valueBytes);
-      if (typeof round === 'string') report.violation = `follower: row ${i} is ${round}`;
+      if (typeof round === 'string') report.violation = `tailer: row ${i} is ${round}`;
       else if (round < newest[i]) {
-        report.violation = `follower: row ${i} went back from round ${newest[i]} to ${round}`;
+        report.violation = `tailer: row ${i} went back from round ${newest[i]} to ${round}`;
       } else newest[i] = round;
       report.reads++;
     }
@@ -53,6 +53,6 @@ try {
   }
   await db.close();
 } catch (error) {
-  report.violation = `follower: ${String(error?.stack ?? error)}`;
+  report.violation = `tailer: ${String(error?.stack ?? error)}`;
 }
 process.send(report, () => process.disconnect());

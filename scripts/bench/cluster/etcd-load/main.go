@@ -63,7 +63,7 @@ func main() {
 				if err := work(client, operation, fmt.Sprintf("k%d.%d", c, i%1000)); err != nil {
 					panic(err)
 				}
-				// What is under way at the end is nobody's.
+				// An operation that is still in flight at the end is not counted.
 				if now := time.Now(); now.Before(end) {
 					times = append(times, float64(now.Sub(start).Microseconds())/1000)
 				}
