@@ -122,7 +122,12 @@ describe('parseOptions', () => {
       2,
       '"valuePolicies[0].strategy" must be',
     ],
-    ['rules that are none', 'value_policies = 1', 1, '"value_policies" must be an array of rules'],
+    [
+      'rules that are not an array',
+      'value_policies = 1',
+      1,
+      '"value_policies" must be an array of rules',
+    ],
     [
       'triggers in no order',
       'l0_compaction_trigger = 1\nl0_slowdown_trigger = 60',
@@ -141,7 +146,7 @@ describe('parseOptions', () => {
       3,
       '"STRATEGY" is "strategy" again',
     ],
-    ['what is no TOML', 'cache_bytes = 1\ncache_bytes: 2', 2, 'invalid TOML: '],
+    ['invalid syntax', 'cache_bytes = 1\ncache_bytes: 2', 2, 'invalid TOML: '],
   ])('names for %s the file, the line and the key', (_what, text, line, message) => {
     const error = failureOf(text);
     expect(error.code).toBe('NOKV_INVALID');

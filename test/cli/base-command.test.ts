@@ -153,7 +153,7 @@ describe('BaseCommand', () => {
       7,
     ],
     [
-      'damage as the cause',
+      'corruption as the cause',
       new NokvError('NOKV_READ_ONLY', 'Cannot write: failed', {
         cause: new CorruptionError('bad', { file: 'f', offset: 1 }),
       }),
@@ -169,7 +169,7 @@ describe('BaseCommand', () => {
     ['SIGINT', new Interrupted(), 130],
     ['SIGTERM', new Interrupted(143), 143],
     ['a defect', new TypeError('x is not a function'), 1],
-    ['something thrown that is no error', 'text', 1],
+    ['a thrown value that is not an Error', 'text', 1],
   ])('ends with the status of %s', async (_what, error, status) => {
     behavior = failingWith(error);
     expect((await run([])).status).toBe(status);

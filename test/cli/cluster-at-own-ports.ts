@@ -1,4 +1,4 @@
-/** The file of a playground, before its first start, with ports far from those that clusters of people have. */
+/** Writes the topology file of a playground before its first start, with ports far from those of a developer's own cluster. */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { newTopology, TOPOLOGY_NAME, writeTopology } from '../../src/config/topology-file.js';

@@ -80,7 +80,7 @@ describe('diagnoseProcess', () => {
     expect(found(sim)).toEqual(['slow-syncs']);
   });
 
-  it('notes refused writes', async () => {
+  it('reports refused writes', async () => {
     const sim = await openSim({ ...TINY, hotKeyWriteLimit: 2 });
     for (let i = 0; i < 5; i++) await sim.db.put('a', 'b').catch(() => undefined);
     expect(found(sim)).toEqual(['hot-key-refused']);

@@ -93,7 +93,7 @@ describe('beside a process that writes', () => {
     expect(looks).toBeGreaterThan(5);
   });
 
-  it('a follower keeps up, and ends with what the writer wrote last', async () => {
+  it('a tailer keeps up, and ends with what the writer wrote last', async () => {
     const db = await open(workdir, { readOnly: true });
     let last = 0;
     const looks = await lookFor(LOOK_MS, () => {

@@ -61,7 +61,7 @@ describe('nokv migrate run --nodes', () => {
     await expect
       .poll(() => nokv(['get', 'a', '--cluster', first, '--secret', 'next']).stdout)
       .toBe('old');
-    // One that was removed belongs to its cluster for good.
+    // A removed store still belongs to its cluster.
     const removal = ['--addr', first, '--store', '2', '--secret-file', secretFile];
     expect(nokv(['migrate', 'remove-peer', ...removal]).status).toBe(0);
     const other = join(base, 'other');

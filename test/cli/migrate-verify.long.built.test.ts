@@ -78,7 +78,7 @@ describe('migrate verify', () => {
     }
   });
 
-  it('notes a time that is past, and refuses what is none', () => {
+  it('warns of a past time, and refuses an invalid one', () => {
     const run = (asOf: string) => nokv(['migrate', 'verify', '-w', WORKDIR, '--as-of', asOf]);
     expect(run('2020-01-01')).toMatchObject({
       status: 0,

@@ -85,7 +85,7 @@ it('three members give timestamps and find a store at any address, while one is 
   await end(two.child, 'SIGKILL');
   for (const member of [again, three]) await ask(member);
   expect((await fetch(`${three.url}/tso?batch=x`)).status).toBe(400);
-  // One of them leads, and the other one asks it.
+  // One of them leads, and the other one queries the leader.
   for (const { url } of [again, three]) {
     expect(await (await fetch(url)).text()).toContain('<title>NoKV</title>');
     const seen = await (await fetch(`${url}/api/cluster`)).json();

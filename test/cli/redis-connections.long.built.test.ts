@@ -1,4 +1,4 @@
-/** `nokv redis` and the sockets of its clients: those that read late, and what the system does with them. */
+/** Tests how `nokv redis` and the operating system treat the sockets of clients that read late. */
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { describe, expect, it, onTestFinished } from 'vitest';

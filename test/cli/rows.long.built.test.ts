@@ -189,7 +189,7 @@ describe('put, get and del', () => {
     expect(json(asJson.stdout)).toMatchObject({ ok: false, schema: 1, error: { code } });
   });
 
-  it('say who holds a workdir that is locked', async () => {
+  it('name the process that holds a locked workdir', async () => {
     const db = await open(WORKDIR);
     try {
       const refused = nokv(['put', 'a', '2'], env);

@@ -300,7 +300,7 @@ describe('a read at a time when one region ordered its writes without PD', () =>
 
   it('is refused if a paged getMany learns only between its pages that it spans regions', async () => {
     const world = await new SplitWorld(10, ['n']).start();
-    // This client is connected to every store before the split, so no new connection tells it the new routes.
+    // This client is connected to every store before the split, so it gets no new routes from a handshake.
     await world.settled(world.nap(1_000));
     const idle = await world.settled(connectWithEnv(world.clientEnv(), world.addresses));
     await world.settled(idle.put('z', '0'));

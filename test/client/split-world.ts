@@ -1,4 +1,4 @@
-/** A whole cluster on simulated machines: three stores, regions that are cut at some keys, a control plane, and clients. */
+/** A whole cluster on simulated machines: three stores, regions that are split at some keys, PD, and clients. */
 import type { Env } from '../../src/base/env.js';
 import { connectWithEnv, type ClusterClient, type ConnectOptions } from '../../src/client/index.js';
 import { type ClusterNode, type NodeOptions, startNode } from '../../src/node/store/node.js';
@@ -106,7 +106,7 @@ export class SplitWorld extends SimulatedWorld {
     return this.#ids.map((id) => addressOf(hostOf(id)));
   }
 
-  /** When the oldest transaction began that has locks anywhere; 0: there are none. */
+  /** Returns the lowest startTs of all locks in the cluster, or 0 if there are no locks. */
   oldestLock(): number {
     const starts = [...this.nodes.values()].flatMap(({ store }) =>
       [...store.peers].map((peer) => peer.locks.oldest),
@@ -122,7 +122,7 @@ export class SplitWorld extends SimulatedWorld {
     return new Set(ids).size;
   }
 
-  /** That stores have got so far. */
+  /** Returns the number of requests that the stores have received. */
   requests(): number {
     return [...this.nodes.values()].reduce((sum, { store }) => sum + store.counters.requests, 0);
   }

@@ -333,7 +333,7 @@ describe.each(MACHINES)('on %s', (_name, makeMachine) => {
   });
 
   describe('versions', () => {
-    it('the newest up to the one asked for, whatever was written first', async () => {
+    it('a read returns the newest up to its version, in any order of the writes', async () => {
       await db.put('key', 'twenty', { version: 20 });
       await db.flush();
       await db.put('key', 'ten', { version: 10 });

@@ -4,7 +4,7 @@ import { ClusterSurveyor } from '../../src/diagnose/cluster-surveyor.js';
 import type { ClusterFlags } from '../../src/client/connect-to.js';
 import { SpreadingWorld } from '../pd/spreading-world.js';
 
-it('the doctor names each member of the control plane that is down or hangs', async () => {
+it('the doctor names each PD member that is down or hangs', async () => {
   const world = await new SpreadingWorld(1, [], 3).start([1, 2, 3]);
   const place = { cluster: '10.0.0.1:20170' } as ClusterFlags;
   const surveyor = new ClusterSurveyor(place, world.clientEnv());

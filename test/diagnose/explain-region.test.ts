@@ -68,7 +68,7 @@ const CASES: readonly [string, Nodes, readonly (string | RegExp)[]][] = [
     ],
   ],
   [
-    'a leader that hears from no follower',
+    'a leader without contact to any follower',
     [[{ ...leaderStatus(3, KEYS, ALL, [1]) }], undefined, undefined],
     [
       /^trouble: The leader on store 1 reaches only 1 of 3 replicas/,
@@ -100,12 +100,12 @@ const CASES: readonly [string, Nodes, readonly (string | RegExp)[]][] = [
     ],
   ],
   [
-    'a member that is behind',
+    'a replica that is behind',
     [[leader({ applied: 900 })], [follower({ applied: 890 })], [follower({ applied: 90 })]],
     ["note: Store 3 at s3 is 810 entries behind. It catches up from the leader's Raft log."],
   ],
   [
-    'one that is further behind',
+    'a replica that is behind the truncated log',
     [[leader({ applied: 900, firstIndex: 800 })], [follower({ applied: 890 })], [follower()]],
     [/^note: Store 3 at s3 is 891 entries behind. The leader has truncated the entries/],
   ],
@@ -120,7 +120,7 @@ const CASES: readonly [string, Nodes, readonly (string | RegExp)[]][] = [
     [/^note: A transaction that began 5 min ago still has locks here/],
   ],
   [
-    'a lock of now',
+    'a recent lock',
     [[leader({ oldestLock: timestampOf(NOW_MS - 3000) })], [follower()], [follower()]],
     [],
   ],
@@ -130,7 +130,7 @@ const CASES: readonly [string, Nodes, readonly (string | RegExp)[]][] = [
     [/^note: The region is larger than 96 MiB, .* splits automatically/],
   ],
   [
-    'its size, and what is in the way of a split',
+    'its size, and what blocks a split',
     [[leader({ bytes: 300 * MIB })], [follower()], undefined],
     [/^trouble: Store 3/, /^note: .* The region cannot split until all of its replicas answer/],
   ],
@@ -142,7 +142,7 @@ const CASES: readonly [string, Nodes, readonly (string | RegExp)[]][] = [
     ],
   ],
   [
-    'a region that is not born',
+    'a region that is not initialized',
     [[follower({ ...WAITS, problem: WAITS_TO_BE_ADDED })], [], []],
     [/^note: The region has no keys/],
   ],

@@ -1,4 +1,4 @@
-/** A follower always shows a consistent state of the database, also if tables are ingested while it refreshes. */
+/** A tailer always shows a consistent state of the database, also if tables are ingested while it refreshes. */
 import { describe, expect, it } from 'vitest';
 import { type Db, openDb } from '../../src/engine/db.js';
 import { TableWriter } from '../../src/engine/external/table-writer.js';
@@ -47,7 +47,7 @@ function movingDisk(before: MemFs): { fs: MemFs; arm(now: MemFs, after: MemFs): 
   };
 }
 
-describe('a follower', () => {
+describe('a tailer', () => {
   it('shows no write without an earlier ingest that happened between its reads of the manifest and the log', async () => {
     const { db, env } = await openSim(TINY);
     await db.put('a', '1');

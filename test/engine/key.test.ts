@@ -89,7 +89,7 @@ describe('encodeKey', () => {
     expect(compareArrays(keySuccessor(empty), encodeKey(FAMILY_DEFAULT, '\0'))).toBeLessThan(0);
   });
 
-  it('refuses a key over 65,535 bytes and anything that is no key', () => {
+  it('refuses a key over 65,535 bytes and anything that is not a key', () => {
     expect(() => encodeKey(FAMILY_DEFAULT, new Uint8Array(65_536))).toThrow(RangeError);
     expect(() => encodeKey(FAMILY_DEFAULT, 5 as unknown as string)).toThrow(TypeError);
     expect(encodeKey(FAMILY_DEFAULT, new Uint8Array(65_535)).length).toBe(131_072);

@@ -103,7 +103,7 @@ describe('TombstoneRun', () => {
     });
   });
 
-  it('asks no table that cannot decide: of other keys, or of nothing newer than the entry', () => {
+  it('skips tables that have only other keys, or nothing newer than the entry', () => {
     const of = (lower: string, upper: string, seq: number): Table => {
       const range = { lower: keyOf(lower), upper: keyOf(upper), version: seq, seq };
       return new Table(keyOf(lower), keyOf(upper), [range]);

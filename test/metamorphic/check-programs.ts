@@ -74,7 +74,7 @@ async function describeFailure(
   ].join('\n');
 }
 
-/** One line. */
+/** Describes a step in one line. */
 export function describeStep(step: Step): string {
   const { op, ...rest } = step;
   return `${op} ${JSON.stringify(rest, describePart)}`;

@@ -1,5 +1,5 @@
 /**
- * What the programs are worth: a method of the engine, or of the simulated disk, is replaced by a wrong one, and some
+ * Proves that the random programs find bugs. A method of the engine or of the simulated disk is replaced by a wrong one, and some
  * program must notice within a few seeds.
  */
 import { describe, expect, it } from 'vitest';

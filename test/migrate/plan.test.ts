@@ -86,9 +86,9 @@ describe('planMigration', () => {
   });
 
   it.each<[string, (fs: MemFs) => void, string]>([
-    ['a damaged log', (fs) => change(fs, pathOf(fs, '.wal'), flipped), REPAIR],
-    ['a damaged manifest', (fs) => change(fs, pathOf(fs, 'MANIFEST'), flipped), REPAIR],
-    ['a damaged CURRENT', (fs) => change(fs, pathOf(fs, 'CURRENT'), flipped), REPAIR],
+    ['a corrupt log', (fs) => change(fs, pathOf(fs, '.wal'), flipped), REPAIR],
+    ['a corrupt manifest', (fs) => change(fs, pathOf(fs, 'MANIFEST'), flipped), REPAIR],
+    ['a corrupt CURRENT', (fs) => change(fs, pathOf(fs, 'CURRENT'), flipped), REPAIR],
     ['a missing CURRENT', (fs) => fs.remove(pathOf(fs, 'CURRENT')), REPAIR],
     ['a missing table', (fs) => fs.remove(pathOf(fs, '.sst')), REPAIR],
     ['a missing log', (fs) => fs.remove(pathOf(fs, '.wal')), REPAIR],
@@ -157,7 +157,7 @@ describe('planMigration', () => {
     },
   );
 
-  it('relies on the host to say who holds the directory and who may change it', async () => {
+  it('relies on the host for the lock holder and the permissions of the directory', async () => {
     const env = await filled();
     const { blockers } = plan(env, {
       holder: 'pid 7',

@@ -136,7 +136,7 @@ describe.each([
     expect(await client.ask('HGETALL h')).toBe('closed');
   });
 
-  it('a caching client is told of a write during its read, after the reply', async () => {
+  it('a caching client gets the invalidation for a write during its read after the reply', async () => {
     const peers = await start();
     const client = await peers.after(FILL_HASH, 'HELLO 3', 'CLIENT TRACKING ON');
     watchSteps((count) => count === 3 && peers.after('HSET h a b'));

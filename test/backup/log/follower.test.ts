@@ -278,7 +278,7 @@ describe('a restore', () => {
   });
 
   it.each(['a chunk', 'the full backup'])(
-    'does not take an older chain for the end of the log when %s of the newest is damaged',
+    'does not take an older chain for the end of the log when %s of the newest is corrupt',
     async (what) => {
       const made = await logged(2);
       const { store } = made;

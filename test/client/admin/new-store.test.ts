@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
 import { SpreadingWorld } from '../../pd/spreading-world.js';
 
-it('asks PD for the address of a store without replicas', async () => {
+it('gets the address of a store without replicas from PD', async () => {
   const world = await new SpreadingWorld(1, []).start([1, 2, 3]);
   await world.join(4);
   await world.world.run(3000);

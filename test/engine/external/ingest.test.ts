@@ -287,7 +287,7 @@ describe('Db.ingest', () => {
     await db.close();
   });
 
-  it('is seen by a follower after its next refresh', async () => {
+  it('is seen by a tailer after its next refresh', async () => {
     const { db, env } = await openSim(TINY);
     await db.put('a', '1');
     const follower = await openDb(env, WORKDIR, { readOnly: true });

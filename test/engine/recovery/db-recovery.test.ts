@@ -111,7 +111,7 @@ describe('openDb that fails', () => {
       const fault = env.fs.injectFault({ op: ALL_CALLS, nth, errno: 'EIO' });
       const opened = await openDb(env, WORKDIR).catch(() => undefined);
       fault.cancel();
-      // What failed may be the flush that an open begins.
+      // The fault may have hit the flush that the open starts, so the close may fail.
       await opened?.close().catch(() => undefined);
       expect(env.fs.openFiles, `call ${nth}`).toBe(0);
       if (fault.hits === 0) break;

@@ -77,7 +77,7 @@ describe('a commit without writes', () => {
     return count;
   };
 
-  it('makes durable what was acknowledged before when it is asked to, as an empty batch does', async () => {
+  it('syncs the earlier writes with durability disk, as an empty batch does', async () => {
     expect(await syncs({}, (db) => db.batch([], { durability: 'disk' }))).toBe(1);
     expect(await syncs({}, (db) => db.begin().commit({ durability: 'disk' }))).toBe(1);
     expect(await syncs({}, (db) => db.update(() => 1, { durability: 'disk' }))).toBe(1);

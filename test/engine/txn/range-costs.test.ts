@@ -42,7 +42,7 @@ describe('NewestRanges', () => {
     for (let seq = 1; seq <= 400; seq++) {
       const from = random.below(300);
       const to = from + 1 + random.below(random.chance(1, 5) ? 100 : 5);
-      // An ingest notes several ranges with one number.
+      // An ingest records several ranges with one sequence number.
       const range: RangeWrite = { ...spanOfNumbers(from, to), seq: seq - (seq % 2) };
       newest.add(range);
       list.push({ from, to, seq: range.seq });

@@ -188,7 +188,7 @@ describe('holderState', () => {
 });
 
 describe('NodeFs.lockDirectory within a process', () => {
-  it('says since when the directory is held, not when it was asked', () => {
+  it('reports when the holder took the lock, not the time of the failed attempt', () => {
     const directory = temporaryDirectory();
     const lock = new NodeFs().lockDirectory(directory);
     const since = '2001-02-03T04:05:06.000Z';

@@ -1,4 +1,4 @@
-/** What the diagnostic commands tell a user who lacks the role monitor. */
+/** Tests the output of the diagnostic commands for a user who lacks the role monitor. */
 import { expect, it } from 'vitest';
 import { diagnoseCluster } from '../../../src/diagnose/checks/cluster-checks.js';
 import { ClusterSurveyor } from '../../../src/diagnose/cluster-surveyor.js';

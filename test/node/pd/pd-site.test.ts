@@ -13,7 +13,7 @@ async function statusOf(
   return (await site.answer(path, headers))?.status;
 }
 
-describe('the page of the control plane', () => {
+describe('the cluster page of PD', () => {
   it('has its files and views, and nothing else', async () => {
     const site = new PdSite({ files, isLocalOnly: false, view });
     const found = async (path: string): Promise<unknown> => {

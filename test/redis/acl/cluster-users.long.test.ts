@@ -159,7 +159,7 @@ it('the gateway of a spare store serves only while that store knows the users', 
   const gatewayOf = (local: LocalCatalog) =>
     startGateway(world, ++gateways, { secret: SECRET }, { local });
   expect(await (await gatewayOf(await startSpare(world, [])))().ask('SET b 1')).toMatch(/^LOADING/);
-  // The client connects before the store has heard from its peer, and is held until then.
+  // The client connects before the store has received a message from its peer, and is held until then.
   expect(await (await gatewayOf(await startSpare(world, [1])))().ask('SET b 1')).toBe('OK');
   expect(await (await gatewayOf(await startSpare(world, [])))().ask('GET b')).toBe('1');
   const connect = await gatewayOf(await startSpare(world, [1]));

@@ -94,7 +94,7 @@ describe('Sentinel on a cluster', () => {
     expect(await b.ask(WHO)).toBe(await c.ask(WHO));
   });
 
-  it('names the asked gateway if the cluster refuses to record a new primary', async () => {
+  it('names the queried gateway if the cluster refuses to record a new primary', async () => {
     const { world, b } = await threeGateways();
     for (const { urgentRows } of world.links.values()) {
       urgentRows.replace = () => Promise.reject(new NokvError('NOKV_NO_SPACE', 'Cannot write'));

@@ -1,4 +1,4 @@
-/** How a batch of the general path waits after a conflict, and whom it holds up meanwhile. The tests run in simulated time. */
+/** How a batch of the general path waits after a conflict, and which clients it holds up. The tests run in simulated time. */
 import { expect, it, vi } from 'vitest';
 import { Prng } from '../../../../src/base/prng.js';
 import { RUNNING_MAX } from '../../../../src/client/routing/call-queue.js';

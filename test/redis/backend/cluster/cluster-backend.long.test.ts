@@ -141,7 +141,7 @@ describe.each([
     expect(await exec(() => Promise.resolve())).toBe(2);
     // In the same turn, and so in the same batch.
     expect(await exec(() => (void set(here, 'watched', 'x'), Promise.resolve()))).toBe(CHANGED);
-    // What was written before the watch is no change, however fast it follows.
+    // A write before the watch does not count as a change, however soon the watch follows.
     void set(here, 'watched', 'y');
     expect(await exec(() => Promise.resolve())).toBe(3);
     await set(here, 'watched', 'x', 1_000);
@@ -223,7 +223,7 @@ describe.each([
     let isOver = false;
     const writes = async (): Promise<void> => {
       for (let i = 1; i <= 30; i++) {
-        // The second one is there at once, or soon.
+        // The second write starts at once, or in the next turn of the event loop.
         const first = write('a', i);
         if (i % 2 === 0) await new Promise(setImmediate);
         await Promise.all([first, write('z', i)]);
@@ -379,7 +379,7 @@ describe.each([
       });
     }
     expect(await backend.update(ALL_KEYS, (view) => view.size(0))).toBe(60_000);
-    // A count that takes long is told when it is done.
+    // A slow count is reported once it has finished.
     await expect.poll(async () => (await backend.aboutCounts())[0]?.keys).toBe(60_000);
     const drawn = new Set<string | undefined>();
     for (let i = 0; i < 10; i++) drawn.add(text(await backend.drawKey(0, () => (i + 0.5) / 10)));

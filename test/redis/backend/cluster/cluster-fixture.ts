@@ -34,8 +34,8 @@ export class OneNodeCluster {
   address = '';
 
   /**
-   * Started before the tests of the file, and closed behind them. `prepare` makes a replica of store 1 in a workdir. `cuts`: with several
-   * regions, and a control plane, the first keys of all but the first one. `evaluatorEnv` is for the commands that run at the leader.
+   * Starts a cluster before the tests of the file, and closes it afterwards. `prepare` creates a replica of store 1 in a workdir. `cuts`
+   * are the split keys of a cluster with several regions and PD. `evaluatorEnv` is for the commands that run at the leader.
    */
   static forTests(
     prepare?: (workdir: string) => Promise<void>,

@@ -1,4 +1,4 @@
-/** What Redis clients have written to a database is there when that has become a cluster, the empty key included. */
+/** The keys that Redis clients have written to a database survive its migration to a cluster, including the empty key. */
 import { expect, it } from 'vitest';
 import { SILENT_LOG } from '../../../../src/base/env.js';
 import { openDb } from '../../../../src/engine/db.js';

@@ -40,7 +40,7 @@ describe.each([
     expect(await there.connect().ask('PUBSUB NUMSUB c')).toBe('[c 0]');
   });
 
-  // Each test of a cache has keys of its own. A gateway may hear of writes from just before its first tracked read,
+  // Each test of a cache has keys of its own. A gateway may receive writes from just before its first tracked read,
   // such as the deletion of the keys of the previous test.
   it.each([
     ['GET k1', 'SET k1 1', '[k1]'],
@@ -56,7 +56,7 @@ describe.each([
     expect(await cache.read()).toBe(`>[invalidate ${keys}]`);
   });
 
-  it('invalidate a read that the news of a later write has overtaken', async () => {
+  it('invalidate a read whose reply arrives after the change event of a later write', async () => {
     const [here, there] = await gateways();
     const witness = await here.after('HELLO 3', 'CLIENT TRACKING ON', 'GET k4');
     const cache = await here.after('HELLO 3', 'CLIENT TRACKING ON');
@@ -113,7 +113,7 @@ describe.each([
     expect((await listener.read()).length).toBe('[smessage c ]'.length + 2 * 2 ** 20);
   });
 
-  it('tell events of each other, and each key that expires once', async () => {
+  it('deliver the events of each other, and one event for each expired key', async () => {
     const [here, there] = await gateways();
     const enable = 'CONFIG SET notify-keyspace-events E$x';
     const listeners = [
@@ -179,7 +179,7 @@ describe.each([
   });
 
   it.each(['SET s v', 'FLUSHALL', 'PEXPIRE s 50'])(
-    'tell a consumer of %s at the other',
+    'notify a blocked consumer of %s at the other gateway',
     async (command) => {
       const [here, there] = await gateways();
       const client = await here.after('XGROUP CREATE s g $ MKSTREAM');

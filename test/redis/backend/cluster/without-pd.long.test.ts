@@ -1,4 +1,4 @@
-/** Redis commands on a cluster of four regions whose control plane is away. */
+/** Redis commands on a cluster of four regions whose PD is down. */
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { TimeoutError } from '../../../../src/base/errors.js';
@@ -36,7 +36,7 @@ function setBoth(backend: ClusterBackend, value: string, client?: object): Promi
   return backend.update(keys, body, client);
 }
 
-it('what lies in one region goes on, together with the others; what needs several says why it cannot', async () => {
+it('concurrent commands within one region continue, and one across regions fails with the reason', async () => {
   const backend = await cluster.serve();
   const incrementAll = (): Promise<number[]> =>
     Promise.all(KEYS.map((key) => increment(backend, key)));
@@ -49,7 +49,7 @@ it('what lies in one region goes on, together with the others; what needs severa
   expect(await incrementAll()).toEqual(KEYS.map(() => 4));
 });
 
-it('what needs several regions waits for the control plane, and only its own client waits for that', async () => {
+it('a command across regions waits for PD, and holds up only its own client', async () => {
   const backend = await cluster.serve();
   await cluster.stopPd();
   const [waiting, other] = [{}, {}];
