@@ -35,7 +35,7 @@ const MUTUAL_IMPORTS = {
   'engine/external': ['region'],
   'engine/inspect': ['recovery', 'region'],
   'engine/iterators': ['sst'],
-  'engine/read': ['txn', 'vlog', 'write'],
+  'engine/read': ['vlog', 'write'],
   'engine/shared': ['write'],
   'engine/sst': ['vlog'],
   'engine/txn': ['write'],

@@ -7,7 +7,7 @@
  */
 import { ByteReader } from '../base/bytes/byte-reader.js';
 import { ByteWriter } from '../base/bytes/byte-writer.js';
-import { compareArrays } from '../base/bytes/bytes.js';
+import { compareArrays, EMPTY_BYTES } from '../base/bytes/bytes.js';
 import { NokvError } from '../base/errors.js';
 import {
   type Catalog,
@@ -33,7 +33,7 @@ export interface EncodedCatalog {
 }
 
 /** Stands for a catalog that is not known. It must never be taken for proof that there are no users. */
-export const NO_CATALOG: EncodedCatalog = { revision: 0, bytes: new Uint8Array(0) };
+export const NO_CATALOG: EncodedCatalog = { revision: 0, bytes: EMPTY_BYTES };
 
 /** The catalog of a cluster that is known never to have had users. */
 export const NO_USERS: EncodedCatalog = { revision: 0, bytes: encodeCatalog(EMPTY_CATALOG) };

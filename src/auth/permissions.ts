@@ -1,8 +1,7 @@
 /** What one identity may do, compiled from its roles. The checks of keys run for every request, and allocate nothing. */
 import { compareArrays } from '../base/bytes/bytes.js';
+import { FIRST_KEY } from '../base/key-range.js';
 import { ADMIN_ROLE, type Catalog, MONITOR_ROLE, type User } from './catalog.js';
-
-const FIRST_KEY = new Uint8Array(0);
 
 /** The keys from `start` up to but excluding `end`. An undefined end is open. */
 interface Span {

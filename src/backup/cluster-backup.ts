@@ -12,6 +12,7 @@ import { TextDecoder, TextEncoder } from 'node:util';
 import { compareArrays } from '../base/bytes/bytes.js';
 import { crc32Of } from '../base/bytes/crc32.js';
 import { CorruptionError, FormatError, NokvError } from '../base/errors.js';
+import type { UserRange } from '../base/key-range.js';
 import type { ObjectStore } from '../base/object-store.js';
 import { type BackupTotals, sumOfTotals } from '../engine/digest/backup-digest.js';
 import { ROW_FAMILIES } from '../engine/key.js';
@@ -37,12 +38,6 @@ export interface BackupTable extends BackupTotals {
   readonly earliestExpiry: number;
 }
 
-/** The keys from `start` up to but excluding `end`. An undefined bound is open. */
-export interface BackupRange {
-  readonly start: Uint8Array | undefined;
-  readonly end: Uint8Array | undefined;
-}
-
 export interface ClusterBackupRecord extends BackupTotals {
   readonly id: number;
   /** The wall time of the snapshot, in milliseconds. Rows that had expired by then are not in the backup. */
@@ -53,7 +48,7 @@ export interface ClusterBackupRecord extends BackupTotals {
   /** The identity in the cluster record. */
   readonly identity: number;
   /** The ranges that were read, in key order. They cover all keys without gaps, and follow the borders of the regions. */
-  readonly ranges: readonly BackupRange[];
+  readonly ranges: readonly UserRange[];
   /** Sorted by family and then by key. The tables of one family do not overlap. */
   readonly tables: readonly BackupTable[];
 }
@@ -154,7 +149,7 @@ const keyOf = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text, 'b
 function flawOf({ ranges, tables, rows, digest }: ClusterBackupRecord): string | undefined {
   const isClosed = ranges[0]?.start !== undefined || ranges.at(-1)?.end !== undefined;
   const hasGap = ranges.slice(1).some(({ start }, i) => {
-    const { end } = ranges[i] as BackupRange;
+    const { end } = ranges[i] as UserRange;
     return start === undefined || end === undefined || compareArrays(start, end) !== 0;
   });
   if (ranges.length === 0 || isClosed || hasGap) return 'backup does not cover all keys';
@@ -194,7 +189,7 @@ class Fields {
     throw this.#invalid(name);
   }
 
-  ranges(): BackupRange[] {
+  ranges(): UserRange[] {
     const listOf = (value: unknown): readonly unknown[] => {
       if (Array.isArray(value)) return value;
       throw this.#invalid('ranges');

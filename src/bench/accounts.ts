@@ -6,6 +6,7 @@
  */
 import { compareArrays } from '../base/bytes/bytes.js';
 import { NokvError } from '../base/errors.js';
+import { FIRST_KEY, type UserRange } from '../base/key-range.js';
 import { type AttemptCounts, runCounted, type Transactional } from './counted-transaction.js';
 
 /**
@@ -42,12 +43,6 @@ export interface MoneyDb extends Transactional<MoneyTransaction> {
   view(fn: (transaction: MoneyTransaction) => Found | Promise<Found>): Found | Promise<Found>;
 }
 
-/** User keys [start, end); undefined: no bound. */
-export interface AccountRegion {
-  readonly start: Uint8Array | undefined;
-  readonly end: Uint8Array | undefined;
-}
-
 export class Accounts {
   /** The account keys, assigned to regions round robin: account i is in region i mod `regions`. */
   readonly keys: readonly Uint8Array[];
@@ -60,18 +55,18 @@ export class Accounts {
   /** `run` distinguishes this run's rows from others. A region whose range cannot hold the keys gets no accounts. */
   constructor(
     db: MoneyDb,
-    regions: readonly AccountRegion[],
+    regions: readonly UserRange[],
     { accounts, valueBytes, run }: { accounts: number; valueBytes: number; run: string },
   ) {
-    const keyIn = ({ start }: AccountRegion, account: number): Uint8Array =>
-      Buffer.concat([start ?? new Uint8Array(0), Buffer.from(`${PREFIX}${run} ${account}`)]);
+    const keyIn = ({ start }: UserRange, account: number): Uint8Array =>
+      Buffer.concat([start ?? FIRST_KEY, Buffer.from(`${PREFIX}${run} ${account}`)]);
     const usable = regions.filter(
       (region) => region.end === undefined || compareArrays(keyIn(region, 9), region.end) < 0,
     );
     this.#db = db;
     this.regions = usable.length;
     this.keys = Array.from({ length: accounts }, (_, i) =>
-      keyIn(usable[i % usable.length] as AccountRegion, i),
+      keyIn(usable[i % usable.length] as UserRange, i),
     );
     this.#valueBytes = valueBytes;
     this.#balances = new Float64Array(accounts).fill(START);

@@ -3,13 +3,14 @@
  * or on a cluster, whose other rows are left alone. Results use the YCSB row format: a transfer counts as a read-modify-write,
  * and a sum of all accounts as a scan.
  */
+import type { UserRange } from '../base/key-range.js';
 import type { ClusterClient } from '../client/cluster-client.js';
 import type { OpenOptions } from '../engine/options.js';
 import { claimDirectory } from '../env/claimed-directory.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { ProcessMeter } from '../env/process-meter.js';
 import { open } from '../index.js';
-import { type AccountRegion, Accounts, type MoneyDb } from './accounts.js';
+import { Accounts, type MoneyDb } from './accounts.js';
 import { type BenchMachine, type Progress, writtenBetween } from './machine.js';
 import { type BenchRow, latencyFigures } from './rows.js';
 import type { TransferSettings } from './transfer-settings.js';
@@ -18,7 +19,7 @@ import { invalid } from './workloads.js';
 
 export interface TransferCluster {
   connect(): Promise<ClusterClient>;
-  regions(): Promise<readonly AccountRegion[]>;
+  regions(): Promise<readonly UserRange[]>;
 }
 
 export interface TransferRequest {
@@ -37,13 +38,13 @@ export interface TransferRequest {
 interface Place {
   readonly engine: 'nokv' | 'cluster';
   readonly db: MoneyDb;
-  readonly regions: readonly AccountRegion[];
+  readonly regions: readonly UserRange[];
   /** Resolves when no background work is left. */
   idle(): Promise<void>;
   close(): Promise<void>;
 }
 
-const ONE_REGION: readonly AccountRegion[] = [{ start: undefined, end: undefined }];
+const ONE_REGION: readonly UserRange[] = [{ start: undefined, end: undefined }];
 
 /**
  * Rows of every round, in the order they ran.

@@ -11,17 +11,12 @@
 import { rangeError } from '../base/errors.js';
 import { checkNumeric } from '../base/arguments.js';
 import { compareArrays, detach } from '../base/bytes/bytes.js';
+import { intersectRanges, isEmptyRange, type RowRange, type UserRange } from '../base/key-range.js';
 import { MIB } from '../base/limits.js';
 import type { SimulationHooks } from '../base/simulation.js';
 import type { Result } from '../rpc/messages/calls.js';
 import type { FoundRow, ReadSnapshot, ScanCall } from '../rpc/messages/kv.js';
-import {
-  intersectRanges,
-  isEmptyRange,
-  keyAfter,
-  type KeyRange,
-  keyRangeOf,
-} from '../engine/key-range.js';
+import { keyAfter, keyRangeOf } from '../engine/key-range.js';
 import { boundOf, type Key } from '../engine/requests.js';
 
 /** A row of a scan. The caller owns both arrays. */
@@ -33,10 +28,7 @@ export interface Row {
   readonly expiresAt: number;
 }
 
-export interface ScanPlan {
-  readonly family: number;
-  readonly start: Uint8Array | undefined;
-  readonly end: Uint8Array | undefined;
+export interface ScanPlan extends RowRange {
   readonly isReverse: boolean;
   readonly isKeysOnly: boolean;
   /** The maximum number of rows. */
@@ -59,7 +51,7 @@ export class ClusterScan implements AsyncIterable<Row> {
   readonly #run: (call: ScanCall) => Promise<Result>;
   readonly #plan: ScanPlan;
   /** The keys after the current page, or undefined if that page is the last one. */
-  #rest: KeyRange | undefined;
+  #rest: UserRange | undefined;
   #rows: readonly FoundRow[] = [];
   #at = 0;
   #snapshot: ReadSnapshot | undefined;
@@ -208,7 +200,7 @@ export class ClusterScan implements AsyncIterable<Row> {
     else if (this.#rest !== undefined && this.#left > page.rows.length) this.#prefetch(this.#rest);
   }
 
-  #prefetch(range: KeyRange): void {
+  #prefetch(range: UserRange): void {
     const next = this.#fetchPage(range);
     this.#next = next;
     // A failed prefetch is dropped, so that the next read requests the page again. Only a read that is waiting gets the error.
@@ -217,13 +209,13 @@ export class ClusterScan implements AsyncIterable<Row> {
     });
   }
 
-  #fetchPage(range: KeyRange): Promise<ScanResult> {
+  #fetchPage(range: UserRange): Promise<ScanResult> {
     const wanted = this.#left - (this.#rows.length - this.#at);
     const pageRows = this.#isFirstPage ? PAGE_ROWS_FIRST : PAGE_ROWS_MAX;
     return this.#fetch(range, Math.min(wanted, pageRows, this.#pageRowsMax));
   }
 
-  async #fetch({ start, end }: KeyRange, rowsMax: number): Promise<ScanResult> {
+  async #fetch({ start, end }: UserRange, rowsMax: number): Promise<ScanResult> {
     const { family, isReverse, isKeysOnly } = this.#plan;
     const result = await this.#run({
       kind: 'scan',
@@ -241,19 +233,19 @@ export class ClusterScan implements AsyncIterable<Row> {
 }
 
 /** Returns the part of a plan's range that a scan covers after a seek to `key`. @throws TypeError, RangeError for an invalid key */
-export function rangeFrom(plan: ScanPlan, key: Key): KeyRange {
+export function rangeFrom(plan: ScanPlan, key: Key): UserRange {
   boundOf(plan.family, key);
   return intersectRanges(plan, keyRangeOf(plan.isReverse ? { lte: key } : { gte: key }));
 }
 
 /** True if a scan in the given direction meets `key` before it reaches the range. */
-function precedes(key: Uint8Array, { start, end }: KeyRange, isReverse: boolean): boolean {
+function precedes(key: Uint8Array, { start, end }: UserRange, isReverse: boolean): boolean {
   if (isReverse) return end !== undefined && compareArrays(key, end) >= 0;
   return start !== undefined && compareArrays(key, start) < 0;
 }
 
 /** Returns the part of a range that follows its first page, or undefined if there is none. */
-function restAfter(page: ScanResult, range: KeyRange, isReverse: boolean): KeyRange | undefined {
+function restAfter(page: ScanResult, range: UserRange, isReverse: boolean): UserRange | undefined {
   const last = page.rows.at(-1);
   if (page.isEnd || last === undefined) return undefined;
   if (isReverse) return { start: range.start, end: last.key };

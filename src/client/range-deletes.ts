@@ -3,14 +3,10 @@
  * per row. Watches, backups and conflict checks therefore see ordinary deletes. txn/range-write.ts prepares such a write.
  */
 import { NokvError } from '../base/errors.js';
+import type { RowRange } from '../base/key-range.js';
 import { keyRangeOf } from '../engine/key-range.js';
 import { type Key, rangeToDelete } from '../engine/requests.js';
-import {
-  CLEAR_RANGES_MAX,
-  CLEAR_REFUSED,
-  type RowOperation,
-  type RowRange,
-} from '../rpc/messages/kv.js';
+import { CLEAR_RANGES_MAX, CLEAR_REFUSED, type RowOperation } from '../rpc/messages/kv.js';
 import { RangeSet } from './txn/range-set.js';
 
 /** Validates the bounds of `deleteRange` and copies them. @throws TypeError; RangeError unless start < end */

@@ -2,18 +2,13 @@
  * The range operations `clear`, `count` and `estimate`. Each holds at most two pages of keys in memory, however large the range
  * is.
  */
+import { isEmptyRange, type RowRange } from '../base/key-range.js';
 import { unlessAborted } from '../base/time/aborted.js';
 import { NokvError, TimeoutError } from '../base/errors.js';
 import { MIB } from '../base/limits.js';
-import {
-  isEmptyRange,
-  keyAfter,
-  keyRangeOf,
-  type RangeOptions,
-  rangeToClear,
-} from '../engine/key-range.js';
+import { keyAfter, keyRangeOf, type RangeOptions, rangeToClear } from '../engine/key-range.js';
 import { durabilityOf, familyOf, NAMES, type WriteOptions } from '../engine/requests.js';
-import type { RangeEstimate, RowRange } from '../rpc/messages/kv.js';
+import type { RangeEstimate } from '../rpc/messages/kv.js';
 import { type ClusterCalls, resultOf } from './routing/cluster-calls.js';
 import type { ClusterScan } from './cluster-scan.js';
 import { checkOptions } from './options.js';

@@ -2,6 +2,7 @@
 import { detach } from '../base/bytes/bytes.js';
 import type { Clock } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
+import type { RowRange } from '../base/key-range.js';
 import { type AtomicOperator, KEEP_EXPIRY } from '../base/rows/row-update.js';
 import { encodeKey } from '../engine/key.js';
 import {
@@ -22,7 +23,6 @@ import type { Result } from '../rpc/messages/calls.js';
 import {
   type Condition,
   type RowOperation,
-  type RowRange,
   WRITE_BYTES_MAX,
   WRITE_OPERATIONS_MAX,
 } from '../rpc/messages/kv.js';

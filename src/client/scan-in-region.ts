@@ -3,7 +3,7 @@
  * (docs/internals/transactions.md). It still serves that wall time to a request that stays within the region. A transaction has
  * the same version in all regions, so such requests show it whole or not at all.
  */
-import { intersectRanges } from '../engine/key-range.js';
+import { intersectRanges } from '../base/key-range.js';
 import type { Result } from '../rpc/messages/calls.js';
 import type { ReadSnapshot, ScanCall, ScanResult } from '../rpc/messages/kv.js';
 import { isHistoryGone } from './history-hold.js';

@@ -4,6 +4,7 @@
  *
  * A few ranges are read at a time. Each has one table in transfer and one with the caller, which bounds the memory.
  */
+import type { RowRange, UserRange } from '../base/key-range.js';
 import { unlessAborted } from '../base/time/aborted.js';
 import { compareArrays, detach } from '../base/bytes/bytes.js';
 import type { Env } from '../base/env.js';
@@ -11,13 +12,11 @@ import { NokvError } from '../base/errors.js';
 import { MIB } from '../base/limits.js';
 import { type HistoryHold, isHistoryGone } from '../client/history-hold.js';
 import { type ClusterCalls, resultOf } from '../client/routing/cluster-calls.js';
-import type { BackupRange } from '../backup/cluster-backup.js';
 import type { TableContent } from '../engine/copy/table-in-memory.js';
 import { REDIS_EMPTY_KEY } from '../engine/digest/empty-key.js';
 import { keyAfter } from '../engine/key-range.js';
 import { DATA_FAMILIES, FAMILY_LOCK, FAMILY_REPLICATED_SYSTEM } from '../engine/key.js';
 import type { Call, Result } from '../rpc/messages/calls.js';
-import type { RowRange } from '../rpc/messages/kv.js';
 
 export interface PatienceOptions {
   readonly signal?: AbortSignal | undefined;
@@ -86,7 +85,7 @@ export async function readSnapshotTables(
   hold: HistoryHold,
   sink: TableSink,
   options: SnapshotTablesOptions = {},
-): Promise<readonly BackupRange[]> {
+): Promise<readonly UserRange[]> {
   const stop = new AbortController();
   const signal = AbortSignal.any([stop.signal, ...(options.signal ? [options.signal] : [])]);
   const run = (call: Call): Promise<Result> =>
@@ -117,7 +116,7 @@ export async function readSnapshotTables(
     await taking;
   };
 
-  const ranges: BackupRange[] = [];
+  const ranges: UserRange[] = [];
   const work = rangesToRead(run, ranges);
   const readers = Array.from({ length: RANGES_AT_ONCE }, async () => {
     for await (const range of work) {
@@ -133,7 +132,7 @@ export async function readSnapshotTables(
 /** Yields the range of each region for each column family, and appends it to `ranges`. */
 async function* rangesToRead(
   run: (call: Call) => Promise<Result>,
-  ranges: BackupRange[],
+  ranges: UserRange[],
 ): AsyncGenerator<RowRange, void, void> {
   yield EMPTY_KEY_RANGE;
   let start: Uint8Array | undefined;

@@ -1,17 +1,13 @@
 import { integer, option, string } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
+import { containsKey, type UserRange } from '../base/key-range.js';
 import { keyFormatFlag, targetFlags } from '../cli/flags/common-flags.js';
 import { formatBytes } from '../base/text/units.js';
 import { InspectingCommand } from '../cli/command/inspecting-command.js';
 import { type KeyFormat, parseKey } from '../cli/format/key-format.js';
 import { regionBound } from '../cli/format/region-bound.js';
 import type { Row } from '../cli/format/table.js';
-import {
-  containsKey,
-  type KeyGap,
-  REGION_MEASURES,
-  TOP_REGIONS,
-} from '../diagnose/choose-regions.js';
+import { REGION_MEASURES, TOP_REGIONS } from '../diagnose/choose-regions.js';
 import { REGION_PROBLEMS } from '../client/admin/replica-health.js';
 import type { ReportedRegion } from '../diagnose/region-report.js';
 import type { StoredRegion } from '../diagnose/inspect/stored-regions.js';
@@ -162,7 +158,7 @@ export default class Regions extends InspectingCommand<typeof Regions> {
     await this.#showReplicas(first);
   }
 
-  async #showGaps(gaps: readonly KeyGap[]): Promise<void> {
+  async #showGaps(gaps: readonly UserRange[]): Promise<void> {
     const { 'key-format': format } = this.flags;
     for (const { start, end } of gaps) {
       const from = start === undefined ? 'the first one' : regionBound(start, format);

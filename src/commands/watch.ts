@@ -1,5 +1,6 @@
 import { string } from '@oclif/core/args';
 import { integer, string as text } from '@oclif/core/flags';
+import { EMPTY_BYTES } from '../base/bytes/bytes.js';
 import type { Change } from '../base/rows/change.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { encodingFlags, formatFor } from '../cli/flags/app-flags.js';
@@ -15,8 +16,6 @@ import { connectTo, seedAddressesOf } from '../client/connect-to.js';
 import type { RowCodec, ShownRow } from '../transfer/app-data/app-view.js';
 import { openRowCodec } from '../transfer/app-data/open-view.js';
 import { encodeListedRow } from '../transfer/lines/row-line.js';
-
-const NO_VALUE = new Uint8Array(0);
 
 /** How changes are shown. */
 interface Display {
@@ -125,7 +124,7 @@ export default class Watch extends BaseCommand<typeof Watch> {
 function decodedChange(change: Change, codec: RowCodec): { change: Change; row?: ShownRow } {
   if (change.type === 'deleteRange') return { change };
   if (change.type === 'del') {
-    const row = codec.shownRow({ key: change.key, value: NO_VALUE, expiresAt: 0 }, true);
+    const row = codec.shownRow({ key: change.key, value: EMPTY_BYTES, expiresAt: 0 }, true);
     return { change: { ...change, key: row.key }, row };
   }
   const { key, value, expiresAt = 0 } = change;

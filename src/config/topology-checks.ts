@@ -2,12 +2,13 @@
 import { compareArrays } from '../base/bytes/bytes.js';
 import { WHOLE_REGION } from '../base/cluster-ids.js';
 import { NokvError } from '../base/errors.js';
+import { byStart, compareStarts, type UserRange } from '../base/key-range.js';
 import { readableKey, unescapeText } from '../base/text/escaped-text.js';
 import { KEY_BYTES_MAX } from '../base/limits.js';
 import { hostOf, isWildcard } from '../rpc/address.js';
 import { isLoopback } from '../rpc/net/server.js';
 import { PD_REGION } from '../rpc/pd-region.js';
-import { compareStarts, pdMembersOf, type Topology, type TopologyRegion } from './topology.js';
+import { pdMembersOf, type Topology, type TopologyRegion } from './topology.js';
 
 /** The maximum number of stores in a topology. */
 export const STORES_MAX = 99;
@@ -150,10 +151,8 @@ function checkWhole(
 }
 
 /** A region's key range, with the path of the region in the file. An undefined bound is open. */
-interface Range {
+interface Range extends UserRange {
   readonly at: string;
-  readonly start: Uint8Array | undefined;
-  readonly end: Uint8Array | undefined;
 }
 
 /** Checks that the regions cover the key space: in key order, each one starts where the previous one ends. */
@@ -166,7 +165,7 @@ function checkRanges(regions: readonly TopologyRegion[], file: string): void {
     if (isEmpty) throw invalid(file, `${at}.end_key`, 'it must be greater than start_key');
     return { at, start, end };
   });
-  ranges.sort((a, b) => compareStarts(a.start, b.start));
+  ranges.sort(byStart);
   let before: Range | undefined;
   for (const range of ranges) {
     // A start after the previous region's end is a gap, and a start before it is an overlap.

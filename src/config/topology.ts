@@ -2,7 +2,7 @@
  * The topology of a cluster as stored in raft_config.json: its stores, PD members and initial regions. The functions here resolve
  * defaults and templates. topology-parse.ts reads the file, and docs/operations/cluster.md documents it.
  */
-import { compareArrays } from '../base/bytes/bytes.js';
+import { byStart } from '../base/key-range.js';
 import { unescapeText } from '../base/text/escaped-text.js';
 import { type InitialRegion, wholeRegion } from '../raftstore/region/initial-regions.js';
 
@@ -141,16 +141,9 @@ export function regionsOf({ regions = [], stores }: Topology): readonly InitialR
     end: boundOf(end),
     members: peers.map(({ store_id: storeId }) => storeId),
   }));
-  return found.sort((a, b) => compareStarts(a.start, b.start));
+  return found.sort(byStart);
 }
 
 /** Decodes a bound that topology-checks.ts has validated. Returns undefined for an open bound. */
 const boundOf = (text: string | undefined): Uint8Array | undefined =>
   text === undefined || text === '' ? undefined : unescapeText(text);
-
-/** Compares two start keys. An undefined start sorts before all keys. */
-export function compareStarts(a: Uint8Array | undefined, b: Uint8Array | undefined): number {
-  return compareArrays(a ?? NO_KEY, b ?? NO_KEY);
-}
-
-const NO_KEY = new Uint8Array(0);

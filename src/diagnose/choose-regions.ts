@@ -1,5 +1,5 @@
 /** Filters the regions for `nokv regions`, and finds the key ranges that no known region covers. Pure. */
-import { compareArrays } from '../base/bytes/bytes.js';
+import { containsKey, gapsBetween, type UserRange } from '../base/key-range.js';
 import type { RegionProblem } from '../client/admin/replica-health.js';
 import type { ReportedRegion } from './region-report.js';
 
@@ -41,30 +41,8 @@ export function chooseRegions(
   return found.sort((a, b) => measure(b) - measure(a)).slice(0, TOP_REGIONS);
 }
 
-/** True if the range contains the key. An undefined bound is open. */
-export function containsKey({ start, end }: KeyGap, key: Uint8Array): boolean {
-  if (start !== undefined && compareArrays(key, start) < 0) return false;
-  return end === undefined || compareArrays(key, end) < 0;
-}
-
-/** A key range that no known region covers, because all stores of its region are unreachable. */
-export interface KeyGap {
-  readonly start: Uint8Array | undefined;
-  readonly end: Uint8Array | undefined;
-}
-
-/** `regions` must be the complete list, in key order. */
-export function gapsIn(regions: readonly ReportedRegion[]): readonly KeyGap[] {
-  const gaps: KeyGap[] = [];
-  let end: Uint8Array | undefined = new Uint8Array(0);
-  for (const region of regions.filter(({ members }) => members.length > 0)) {
-    if (end === undefined) break;
-    const start: Uint8Array = region.start ?? new Uint8Array(0);
-    if (compareArrays(end, start) < 0)
-      gaps.push({ start: end.length === 0 ? undefined : end, end: start });
-    // Two regions overlap if a lagging replica still reports its range from before a split.
-    if (region.end === undefined || compareArrays(region.end, end) > 0) end = region.end;
-  }
-  if (end !== undefined && end.length > 0) gaps.push({ start: end, end: undefined });
-  return gaps;
+/** Returns the key ranges whose region is unknown, because all its stores are unreachable. `regions` must be the complete list. */
+export function gapsIn(regions: readonly ReportedRegion[]): readonly UserRange[] {
+  const known = regions.filter(({ members }) => members.length > 0);
+  return known.length === 0 ? [] : gapsBetween(known);
 }

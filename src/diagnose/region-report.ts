@@ -1,4 +1,5 @@
 /** Builds the output of `nokv regions --cluster`: each region, with the state of each of its replicas. Pure. */
+import type { UserRange } from '../base/key-range.js';
 import type { RegionStatus, Traffic } from '../rpc/messages/status.js';
 import {
   addressesOf,
@@ -27,11 +28,8 @@ export interface ReportedReplica {
   readonly problem: string;
 }
 
-export interface ReportedRegion {
+export interface ReportedRegion extends UserRange {
   readonly id: number;
-  /** An undefined bound is open. */
-  readonly start: Uint8Array | undefined;
-  readonly end: Uint8Array | undefined;
   readonly rangeVersion: number;
   readonly memberVersion: number;
   /** The leader's address, or undefined if there is no leader. */

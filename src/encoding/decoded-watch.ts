@@ -1,5 +1,6 @@
 /** Wraps a byte-level watch and decodes each change. The database and the cluster client share it. */
 import { compareArrays } from '../base/bytes/bytes.js';
+import { containsKey } from '../base/key-range.js';
 import type { Change, DeleteRangeChange, Watch } from '../base/rows/change.js';
 import type { RowFormat } from './row-format.js';
 
@@ -64,12 +65,8 @@ function decodeRange(change: DeleteRangeChange, format: RowFormat): AnyChange {
     compareArrays(bound.subarray(0, prefix.length), prefix) === 0
       ? bound.slice(prefix.length)
       : undefined;
-  const includes = (key: unknown): boolean => {
-    const stored = Buffer.from(format.keyOf(key));
-    return (
-      compareArrays(stored, start) >= 0 && (end === undefined || compareArrays(stored, end) < 0)
-    );
-  };
+  const includes = (key: unknown): boolean =>
+    containsKey({ start, end }, Buffer.from(format.keyOf(key)));
   const own = {
     ...change,
     start: ownPart(start) ?? new Uint8Array(0),

@@ -8,6 +8,7 @@
  *   background.ts         -> flush-runner.ts, compaction-runner.ts -> tree.ts (manifest)
  *   transactions: txn/oracle.ts, on top of all of these
  */
+import { EMPTY_BYTES } from '../base/bytes/bytes.js';
 import { ClosedError, NokvError, ReadOnlyError } from '../base/errors.js';
 import { SEQ_MAX } from '../base/limits.js';
 import { runAll } from '../base/run-all.js';
@@ -63,7 +64,6 @@ import {
   type DeleteOptions,
   type DeleteRangeOptions,
   durabilityOf,
-  EMPTY,
   expiryOf,
   familyOf,
   type GetOptions,
@@ -350,7 +350,7 @@ export class Db {
       buffer.encode(family, key);
       const version = checkVersion(options.version) ?? 0;
       const durability = durabilityOf(options, this.options.durability);
-      return queue.write(KIND_DELETE, buffer, family, EMPTY, NO_EXPIRY, version, durability);
+      return queue.write(KIND_DELETE, buffer, family, EMPTY_BYTES, NO_EXPIRY, version, durability);
     } catch (error) {
       return rejectedWith(error);
     }

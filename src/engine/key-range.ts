@@ -1,6 +1,7 @@
-/** Ranges of user keys, with an inclusive start and an exclusive end. Scan bounds mean the same here as in the embedded database. */
+/** Converts between scan bounds and key ranges. Scan bounds mean the same in the client as in the embedded database. */
 import { rangeError, typeError } from '../base/errors.js';
 import { compareArrays, detach } from '../base/bytes/bytes.js';
+import { type EncodedRange, FIRST_KEY, type UserRange } from '../base/key-range.js';
 import { KEY_BYTES_MAX } from '../base/limits.js';
 import { boundOf, familyOf, type Key, NAMES, type ScanOptions } from './requests.js';
 import { encodeKey } from './key.js';
@@ -10,11 +11,6 @@ export type RangeOptions = Pick<
   ScanOptions,
   'columnFamily' | 'gte' | 'gt' | 'lte' | 'lt' | 'prefix'
 >;
-
-export interface KeyRange {
-  readonly start: Uint8Array | undefined;
-  readonly end: Uint8Array | undefined;
-}
 
 /** Returns the smallest valid key greater than `key`, or undefined if there is none. */
 export function keyAfter(key: Uint8Array): Uint8Array | undefined {
@@ -35,7 +31,7 @@ function prefixEnd(prefix: Uint8Array): Uint8Array | undefined {
 }
 
 /** Converts scan bounds to a range. @throws TypeError, RangeError for an invalid bound */
-export function keyRangeOf(options: Omit<ScanOptions, 'snapshot' | 'version'>): KeyRange {
+export function keyRangeOf(options: Omit<ScanOptions, 'snapshot' | 'version'>): UserRange {
   let start: Uint8Array | undefined;
   let end: Uint8Array | undefined;
   const raise = (bound: Uint8Array | undefined): void => {
@@ -60,26 +56,8 @@ export function keyRangeOf(options: Omit<ScanOptions, 'snapshot' | 'version'>): 
   return { start, end };
 }
 
-/** True if the range cannot contain any key. */
-export function isEmptyRange({ start = new Uint8Array(0), end }: KeyRange): boolean {
-  return end !== undefined && compareArrays(start, end) >= 0;
-}
-
-/** Returns the keys that lie in both ranges. The result may be empty. */
-export function intersectRanges(a: KeyRange, b: KeyRange): KeyRange {
-  const isLater =
-    b.start !== undefined && (a.start === undefined || compareArrays(b.start, a.start) > 0);
-  const isEarlier = b.end !== undefined && (a.end === undefined || compareArrays(b.end, a.end) < 0);
-  return { start: isLater ? b.start : a.start, end: isEarlier ? b.end : a.end };
-}
-
-export function isInRange({ start, end }: KeyRange, key: Uint8Array): boolean {
-  if (start !== undefined && compareArrays(key, start) < 0) return false;
-  return end === undefined || compareArrays(key, end) < 0;
-}
-
 /** Converts a range to scan bounds. */
-export function boundsOf({ start, end }: KeyRange): { gte?: Uint8Array; lt?: Uint8Array } {
+export function boundsOf({ start, end }: UserRange): { gte?: Uint8Array; lt?: Uint8Array } {
   return {
     ...(start === undefined ? {} : { gte: start }),
     ...(end === undefined ? {} : { lt: end }),
@@ -107,10 +85,10 @@ export function mustBeMeant(range: object): void {
 }
 
 /** The encoded bounds of a range to delete. @throws TypeError, RangeError when no key can lie in the range */
-export function rangeToClear(range: RangeOptions): { lower: Uint8Array; upper: Uint8Array } {
+export function rangeToClear(range: RangeOptions): EncodedRange {
   const family = familyOf(range, NAMES.range);
   mustBeMeant(range);
-  const { start = new Uint8Array(0), end } = keyRangeOf(range);
+  const { start = FIRST_KEY, end } = keyRangeOf(range);
   const lower = encodeKey(family, start);
   const upper = end === undefined ? Uint8Array.of(family + 1) : encodeKey(family, end);
   if (compareArrays(lower, upper) < 0) return { lower, upper };

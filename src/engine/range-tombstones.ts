@@ -17,21 +17,17 @@
  * instead of a search.
  */
 import { compareArrays, compareBytes, indexAbove } from '../base/bytes/bytes.js';
+import type { EncodedRange } from '../base/key-range.js';
 import { SEQ_MAX } from '../base/limits.js';
 
 /** One range tombstone. It deletes the entries of [lower, upper) that sort before (version, seq). */
-export interface RangeTombstone {
-  /** Encoded keys, half-open. */
-  readonly lower: Uint8Array;
-  readonly upper: Uint8Array;
+export interface RangeTombstone extends EncodedRange {
   readonly version: number;
   readonly seq: number;
 }
 
 /** A piece of the key space with its tombstones, newest first, each once; `versions` and `seqs` run in parallel. */
-export interface RangeFragment {
-  readonly lower: Uint8Array;
-  readonly upper: Uint8Array;
+export interface RangeFragment extends EncodedRange {
   readonly versions: readonly number[];
   readonly seqs: readonly number[];
 }

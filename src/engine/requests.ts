@@ -4,7 +4,7 @@
  */
 import { rangeError, typeError } from '../base/errors.js';
 import { checkNumeric, checkObject, shownValue } from '../base/arguments.js';
-import { compareArrays } from '../base/bytes/bytes.js';
+import { compareArrays, EMPTY_BYTES } from '../base/bytes/bytes.js';
 import { closestName } from '../base/text/closest-name.js';
 import { VALUE_BYTES_MAX } from '../base/limits.js';
 import { isBytes, isError } from '../base/realms.js';
@@ -196,7 +196,6 @@ const FAMILIES: Readonly<Record<FamilyName, number>> = {
   [nameOfFamily(FAMILY_OWNERS)]: FAMILY_OWNERS,
   ...Object.fromEntries([...LOCKS_FAMILIES].map(([family, name]) => [name, locksOf(family)])),
 };
-export const EMPTY = new Uint8Array(0);
 /** The lower bound of each family byte. Ranges share these arrays, so they must not be modified. */
 const FAMILY_BOUNDS = Array.from({ length: 256 }, (_, family) => Uint8Array.of(family));
 
@@ -418,7 +417,7 @@ function checkOperation(operation: BatchInput, nowMs: number): BatchOperation {
         kind: KIND_DELETE,
         family,
         key: operation.key,
-        value: EMPTY,
+        value: EMPTY_BYTES,
         expiresAt: NO_EXPIRY,
         version,
       };

@@ -1,8 +1,9 @@
 /** Batches of a `Level`. They copy keys and values at once: callers of classic-level may use their buffers again. */
+import { EMPTY_BYTES } from '../base/bytes/bytes.js';
 import type { BatchOperation } from '../engine/batch.js';
 import { KIND_DELETE, KIND_PUT, NO_EXPIRY } from '../engine/entry.js';
 import { FAMILY_DEFAULT } from '../engine/key.js';
-import { EMPTY, expiryOf } from '../engine/requests.js';
+import { expiryOf } from '../engine/requests.js';
 import { AbstractChainedBatch } from './abstract.js';
 import type { Data } from './format.js';
 
@@ -27,7 +28,7 @@ export function batchOperation(operation: Operation, nowMs: number): BatchOperat
     kind: isPut ? KIND_PUT : KIND_DELETE,
     family: FAMILY_DEFAULT,
     key: copyOf(key),
-    value: isPut ? Buffer.from(value as Data) : EMPTY,
+    value: isPut ? Buffer.from(value as Data) : EMPTY_BYTES,
     expiresAt: isPut ? expiryOf(operation, nowMs) : NO_EXPIRY,
     version: 0,
   };

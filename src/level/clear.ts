@@ -1,6 +1,7 @@
 /** `clear()` of a `Level` or a `ClusterLevel`. */
 import type { DatabaseRows, DatabaseSnapshot } from '../api/database.js';
-import { isEmptyRange, keyRangeOf } from '../engine/key-range.js';
+import { isEmptyRange } from '../base/key-range.js';
+import { keyRangeOf } from '../engine/key-range.js';
 import type { Range } from './rows.js';
 
 /** The maximum batch size when keys are deleted individually. */

@@ -3,9 +3,9 @@
  * current rows, including those written while it was part of a cluster. After a crash at any point, a second run continues the
  * rollback.
  */
-import { compareArrays } from '../base/bytes/bytes.js';
 import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
+import { byStart, compareStarts, FIRST_KEY } from '../base/key-range.js';
 import type { BatchOperation } from '../engine/batch.js';
 import { type ClusterDb, continueAbove, openClusterDb } from '../engine/region/cluster-db.js';
 import { LOST_RANGES_KEY } from '../engine/region/lost-ranges-row.js';
@@ -41,8 +41,6 @@ import { clearDirectory } from '../raftstore/snapshot/clear-directory.js';
 import { storedTimeOffset } from '../raftstore/time/clock-exchange.js';
 import { deletion } from '../raftstore/write/write-evaluator.js';
 import { writeProgress } from './progress-file.js';
-
-const FIRST_KEY = new Uint8Array(0);
 
 export interface RollbackOptions {
   /** Returns the operations that move NoKV's own bookkeeping rows; see bookkeeping.ts. */
@@ -160,11 +158,10 @@ function mustBeAlone(db: ClusterDb): void {
 
 /** The store's regions must cover all keys, or the database would silently lack the other rows. @throws NokvError NOKV_REFUSED */
 function mustHaveAllKeys(db: ClusterDb): void {
-  const startOf = ({ start }: RegionMeta): Uint8Array => start ?? FIRST_KEY;
-  const rows = regionRows(db).sort((a, b) => compareArrays(startOf(a), startOf(b)));
+  const rows = regionRows(db).sort(byStart);
   let next: Uint8Array | undefined = FIRST_KEY;
   for (const region of rows) {
-    if (next === undefined || compareArrays(startOf(region), next) !== 0) break;
+    if (next === undefined || compareStarts(region.start, next) !== 0) break;
     next = region.end;
   }
   if (next === undefined) return;

@@ -5,9 +5,9 @@
  * only from that row, so they agree even if stores of two clusters call an empty PD at once. A rebuilt PD learns it in the same way.
  */
 import type { EncodedCatalog } from '../auth/catalog-codec.js';
-import { compareArrays } from '../base/bytes/bytes.js';
 import type { Env, Timer } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
+import { overlaps } from '../base/key-range.js';
 import type { ClusterState } from '../raftstore/cluster/cluster-state.js';
 import { observeNode } from '../raftstore/cluster/record-calls.js';
 import {
@@ -121,9 +121,7 @@ function checkReplicas(status: ReportedStatus, known: KnownRoutes): void {
   const { storeId, regions } = status;
   const live = regions.slice(0, regions.length).filter(({ members }) => members.length > 0);
   const isRouted = (region: RegionStatus): boolean =>
-    known.routes.some(
-      ({ route }) => isBelow(route.start, region.end) && isBelow(region.start, route.end),
-    );
+    known.routes.some(({ route }) => overlaps(route, region));
   if (!live.some(isRouted)) return;
   const message = `Cannot accept store ${storeId}: its replicas belong to another cluster`;
   throw new NokvError('NOKV_REFUSED', message, { hint: 'Check the addresses in --pd' });
@@ -144,9 +142,4 @@ function namesKnownPeer({ regions }: ReportedStatus, known: KnownRoutes): boolea
   return regions
     .slice(0, regions.length)
     .some(({ members }) => members.some(({ peerId }) => peerIds.has(peerId)));
-}
-
-/** True if a range that begins at `start` has keys below `end`. Undefined means no bound. */
-function isBelow(start: Uint8Array | undefined, end: Uint8Array | undefined): boolean {
-  return start === undefined || end === undefined || compareArrays(start, end) < 0;
 }

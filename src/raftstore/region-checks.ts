@@ -1,8 +1,13 @@
 /** Checks that a request fits the current range and epoch of its region. NOKV_EPOCH makes the client refresh its routes. */
 import { NokvError } from '../base/errors.js';
-import { isEmptyRange } from '../engine/key-range.js';
 import type { GetCall, ReadSnapshot, ScanCall, Unchanged } from '../rpc/messages/kv.js';
-import { containsRange, containsKey, containsRead, type Range } from '../base/key-range.js';
+import {
+  containsKey,
+  containsRange,
+  containsRead,
+  isEmptyRange,
+  type UserRange,
+} from '../base/key-range.js';
 import type { RegionMeta, RegionDependency } from './region/metadata.js';
 
 /** @throws NokvError NOKV_EPOCH */
@@ -11,7 +16,7 @@ export function checkKeyInRegion(region: RegionMeta, key: Uint8Array): void {
 }
 
 /** Checks that the region contains the whole range. @throws NokvError NOKV_EPOCH */
-export function checkRangeInRegion(region: RegionMeta, range: Range): void {
+export function checkRangeInRegion(region: RegionMeta, range: UserRange): void {
   if (!containsRange(region, range)) throw keyNotInRegion();
 }
 

@@ -25,7 +25,7 @@ import { contentDigestPage } from './read/content-digest.js';
 import { digestPage } from './read/digest.js';
 import { estimateRegion } from './read/estimate.js';
 import { NO_ROWS } from './read/region-reader.js';
-import { containsKey } from '../base/key-range.js';
+import { containsKey, FIRST_KEY } from '../base/key-range.js';
 import type { Recovery } from './recovery/recovery.js';
 import type { Regions } from './regions.js';
 import type { Repair } from './repair/repair.js';
@@ -347,10 +347,10 @@ function findPeer(peers: ReadonlyMap<number, Peer>, { regionId, call }: Request)
 function firstKeyOf(call: Call): Uint8Array | undefined {
   if (call.kind === 'get') return call.keys[0];
   if (call.kind === 'scan' || call.kind === 'changes' || call.kind === 'estimate') {
-    return call.start ?? new Uint8Array(0);
+    return call.start ?? FIRST_KEY;
   }
-  if (call.kind === 'content-digest') return call.start ?? new Uint8Array(0);
-  if (call.kind === 'backup') return call.start ?? new Uint8Array(0);
+  if (call.kind === 'content-digest') return call.start ?? FIRST_KEY;
+  if (call.kind === 'backup') return call.start ?? FIRST_KEY;
   if (call.kind === 'settle' || call.kind === 'execute') return call.key;
   if (isBulkCall(call)) return keysOfBulkCall(call)[0];
   if (call.kind !== 'write' && call.kind !== 'lock') return undefined;

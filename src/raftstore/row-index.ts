@@ -3,13 +3,13 @@
  * 200,000 ranges, and the list may have 100,000 rows, so the list is sorted once it has been searched a few times.
  */
 import { compareArrays } from '../base/bytes/bytes.js';
+import { FIRST_KEY, type RowRange } from '../base/key-range.js';
 import { PUT_KEYS_MAX } from '../engine/read/newer-entries.js';
-import type { RowRange, Unchanged } from '../rpc/messages/kv.js';
+import type { Unchanged } from '../rpc/messages/kv.js';
 import type { RowKey } from '../rpc/messages/txn.js';
 
 /** Sorting costs about as much as this many linear searches. */
 const LINEAR_SEARCHES_MAX = 16;
-const NO_KEY = new Uint8Array(0);
 
 export class RowIndex<T extends RowKey> {
   readonly #load: () => T[];
@@ -45,7 +45,7 @@ export class RowIndex<T extends RowKey> {
     return this.#search(range, Infinity);
   }
 
-  #search({ family, start = NO_KEY, end }: RowRange, countMax: number): T[] {
+  #search({ family, start = FIRST_KEY, end }: RowRange, countMax: number): T[] {
     const rows = (this.#rows ??= this.#load());
     const first = { family, key: start };
     const isBelowEnd = (row: T): boolean =>

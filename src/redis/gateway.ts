@@ -2,6 +2,7 @@
  * The Redis server, without its sockets. It accepts connections from a listener, keeps the table of clients, and runs the
  * periodic work: expiry, closing idle clients, and the sync once a second. It closes neither the Backend nor the listeners.
  */
+import { EMPTY_BYTES } from '../base/bytes/bytes.js';
 import type { Clock, Connection, ConnectionHandler, Log, Random, Timer } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import { runSoon } from '../base/time/microtask.js';
@@ -58,7 +59,6 @@ const REFUSED_MAX = 64;
 /** A new client waits this long for the gateway to learn its users, so that the start of a cluster fails no command. */
 const USERS_WAIT_MS = 3_000;
 const RUN_ID_DIGITS = 40;
-const NOTHING = new Uint8Array(0);
 
 export interface GatewayOptions {
   readonly backend: Backend;
@@ -237,7 +237,7 @@ export class Gateway implements SessionHost, QuickPathHost {
   /** Returns the error to send if the connection must be refused (empty to close it silently), or undefined to admit it. */
   #refusalOf({ remoteAddress }: Connection, isKnown: boolean): Uint8Array | undefined {
     const { config } = this;
-    if (this.#isClosing) return NOTHING;
+    if (this.#isClosing) return EMPTY_BYTES;
     if (this.acl.isUnknown) return USERS_UNKNOWN;
     if (this.#sessions.size >= config.clientsMax) return CLIENTS_MAX_REACHED;
     const isOpen = isKnown || !config.isProtected || !this.acl.isOpen;

@@ -4,17 +4,14 @@
  * use binary search, since there may be thousands of regions.
  */
 import { compareArrays } from '../base/bytes/bytes.js';
+import { compareStarts, FIRST_KEY, type UserRange } from '../base/key-range.js';
 import { ChunkedList } from './chunked-list.js';
 
 /** The user keys [start, end) of a region. An undefined bound is open. The range changes only together with the epoch version. */
-export interface RegionRange {
+export interface RegionRange extends UserRange {
   readonly regionId: number;
-  readonly start: Uint8Array | undefined;
-  readonly end: Uint8Array | undefined;
   readonly rangeVersion: number;
 }
-
-const FIRST_KEY: Uint8Array = new Uint8Array(0);
 
 /** Called with 1 after an entry was inserted, and with -1 before one is removed. */
 export type RegionMapListener<T> = (known: T, sign: 1 | -1) => void;
@@ -79,7 +76,7 @@ export class RegionMap<T> {
     for (let i = Math.max(0, index - 1); i < this.#list.length; i++) {
       const known = this.#list.get(i) as T;
       const range = this.#rangeOf(known);
-      if (end !== undefined && compareArrays(range.start ?? FIRST_KEY, end) >= 0) break;
+      if (end !== undefined && compareStarts(range.start, end) >= 0) break;
       if (range.end === undefined || compareArrays(start, range.end) < 0) found.push(known);
     }
     return found;

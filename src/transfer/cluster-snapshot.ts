@@ -1,4 +1,5 @@
 /** The rows of a cluster at one snapshot, which stays readable until it is closed. */
+import { isEmptyRange } from '../base/key-range.js';
 import type { RowRange, RowSnapshot, StoredRow } from './rows/row-store.js';
 import type { Env } from '../base/env.js';
 import { TimeoutError } from '../base/errors.js';
@@ -7,7 +8,7 @@ import { type HistoryHold, holdHistory, isHistoryGone } from '../client/history-
 import { type ClusterCalls, resultOf } from '../client/routing/cluster-calls.js';
 import type { ReachedCluster } from '../client/routing/reach-cluster.js';
 import { atWallTime, scanInRegion } from '../client/scan-in-region.js';
-import { isEmptyRange, keyRangeOf } from '../engine/key-range.js';
+import { keyRangeOf } from '../engine/key-range.js';
 import { familyOf, REPLICATED_SYSTEM_FAMILY, type ReadOptions } from '../engine/requests.js';
 import { lastTimestampOf } from '../base/time/timestamp.js';
 import type { Result } from '../rpc/messages/calls.js';

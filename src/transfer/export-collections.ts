@@ -3,8 +3,9 @@
  * prefix that a key range usually does not cover (docs/internals/redis.md). For a key range, memory grows by one id for each
  * exported collection.
  */
+import { containsKey } from '../base/key-range.js';
 import type { RowPages, RowRange, RowSnapshot, StoredRow } from './rows/row-store.js';
-import { isInRange, keyAfter, keyRangeOf } from '../engine/key-range.js';
+import { keyAfter, keyRangeOf } from '../engine/key-range.js';
 import { collectionIdOf, elementSpan, isLocalId } from '../redis/keyspace/element-keys.js';
 import { dueKey, ownerKey } from '../redis/keyspace/ownership.js';
 import {
@@ -15,7 +16,7 @@ import {
   type RowSpan,
 } from '../redis/keyspace/row-keys.js';
 import { isLocalRow, scanRows } from './export-rows.js';
-import { compareArrays } from '../base/bytes/bytes.js';
+import { compareArrays, EMPTY_BYTES } from '../base/bytes/bytes.js';
 
 /** Keys are kept as Latin-1 strings, which are compact and sort like their bytes. */
 const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin1');
@@ -60,11 +61,11 @@ async function* withOwnRows(pages: RowPages, range: RowRange, source: Source): P
   const keys = keyRangeOf(range);
   const hasFarRows =
     range.limit === undefined &&
-    isInRange(keys, ELEMENT_ROWS.start) &&
-    isInRange(keys, DUE_ROWS.end);
+    containsKey(keys, ELEMENT_ROWS.start) &&
+    containsKey(keys, DUE_ROWS.end);
   const [far, local] = [new Set<string>(), new Set<string>()];
   const dueKeys = new Set<string>();
-  let last: Uint8Array = new Uint8Array(0);
+  let last = EMPTY_BYTES;
   for await (const page of pages) {
     for (const { value, expiresAt } of page) {
       const id = collectionIdOf(value);
@@ -82,7 +83,7 @@ async function* withOwnRows(pages: RowPages, range: RowRange, source: Source): P
   const exported = { start: keys.start, end: keyAfter(last) };
   for (const span of spansOf([...[...far].sort(), ...[...local].sort()], [...dueKeys].sort())) {
     for await (const page of scanRows(source, span)) {
-      const rows = page.filter(({ key }) => isLocalRow(key) || !isInRange(exported, key));
+      const rows = page.filter(({ key }) => isLocalRow(key) || !containsKey(exported, key));
       if (rows.length > 0) yield rows;
     }
   }

@@ -2,8 +2,9 @@
  * Adds the empty key of Redis database 0 to an export. Scans do not return that key, because it is stored in a hidden column
  * family (docs/internals/redis.md). It is distinct from the plain empty key, and a database may have both.
  */
+import { isEmptyRange } from '../base/key-range.js';
 import { REDIS_EMPTY_KEY } from '../engine/digest/empty-key.js';
-import { isEmptyRange, keyRangeOf } from '../engine/key-range.js';
+import { keyRangeOf } from '../engine/key-range.js';
 import { REPLICATED_SYSTEM_FAMILY } from '../engine/requests.js';
 import type { RowRange, RowSnapshot, StoredRow } from './rows/row-store.js';
 

@@ -2,19 +2,19 @@
  * The rows in the workdir of one store of a cluster. A store has only the regions of which it is a replica, and it keeps the writes of
  * unfinished transactions in locks. This snapshot includes the locks of committed transactions, and reports what it lacks.
  */
-import type { RowRange, RowSnapshot, StoredRow } from './rows/row-store.js';
-import { compareArrays } from '../base/bytes/bytes.js';
-import type { Env } from '../base/env.js';
-import { NokvError } from '../base/errors.js';
 import {
-  boundsOf,
+  byStart,
+  containsKey,
+  gapsBetween,
   intersectRanges,
   isEmptyRange,
-  isInRange,
-  keyAfter,
-  type KeyRange,
-  keyRangeOf,
-} from '../engine/key-range.js';
+  type UserRange,
+} from '../base/key-range.js';
+import type { RowRange, RowSnapshot, StoredRow } from './rows/row-store.js';
+import { EMPTY_BYTES } from '../base/bytes/bytes.js';
+import type { Env } from '../base/env.js';
+import { NokvError } from '../base/errors.js';
+import { boundsOf, keyAfter, keyRangeOf } from '../engine/key-range.js';
 import {
   COLLECTION_FAMILIES,
   FAMILY_DEFAULT,
@@ -37,7 +37,7 @@ import { storedSpanOf } from '../redis/backend/local-rows.js';
 /** What the rows of one store lack. */
 export interface StoreGaps {
   /** The key ranges of which the store has no replica. */
-  readonly missingRanges: readonly KeyRange[];
+  readonly missingRanges: readonly UserRange[];
   /** The regions whose Raft log has entries that the store has not applied. */
   readonly incompleteRegions: readonly RegionMeta[];
   /** The transactions whose outcome the store does not know, with the keys that they have locked here. Their writes are left out. */
@@ -50,8 +50,6 @@ export interface StoreGaps {
   readonly missingCollections: readonly Uint8Array[];
 }
 
-const NOTHING = new Uint8Array(0);
-
 export class StoreSnapshot implements RowSnapshot {
   readonly notes = { columnFamily: REPLICATED_SYSTEM_FAMILY };
   readonly #env: Env;
@@ -59,7 +57,7 @@ export class StoreSnapshot implements RowSnapshot {
   readonly #rows: DbRows;
   /** The live regions, in key order. */
   readonly #regions: readonly RegionMeta[];
-  readonly #missing: readonly KeyRange[];
+  readonly #missing: readonly UserRange[];
   readonly #undecided: readonly StoredLock[];
   readonly #missingCollections: Uint8Array[] = [];
 
@@ -72,11 +70,11 @@ export class StoreSnapshot implements RowSnapshot {
       .regions.map((regionId) => db.reader.get(FAMILY_SYSTEM, regionKey(regionId), 1))
       .flatMap((bytes) => (bytes === undefined ? [] : [decodeRegionMeta(bytes, workdir)]))
       .filter(({ state }) => state === 'live')
-      .sort((a, b) => compareArrays(a.start ?? NOTHING, b.start ?? NOTHING));
+      .sort(byStart);
     this.#missing = gapsBetween(this.#regions);
     const { undecided } = db.db.parts.showCommittedLocks();
     this.#undecided = undecided.filter(({ key }) =>
-      this.#regions.some((region) => isInRange(region, key)),
+      this.#regions.some((region) => containsKey(region, key)),
     );
   }
 
@@ -132,7 +130,7 @@ export class StoreSnapshot implements RowSnapshot {
     );
     if (!this.#missing.some((gap) => spans.some((span) => overlap(gap, span)))) return true;
     this.#missingCollections.push(
-      family === FAMILY_REPLICATED_SYSTEM ? NOTHING : new Uint8Array(key),
+      family === FAMILY_REPLICATED_SYSTEM ? EMPTY_BYTES : new Uint8Array(key),
     );
     return false;
   }
@@ -146,7 +144,7 @@ export class StoreSnapshot implements RowSnapshot {
     const undecided = new Map<number, Uint8Array[]>();
     for (const { family: locked, key, startTs } of this.#undecided) {
       const shown = COLLECTION_FAMILIES.includes(locked) ? FAMILY_DEFAULT : locked;
-      if (shown !== family || !isInRange(keys, key)) continue;
+      if (shown !== family || !containsKey(keys, key)) continue;
       if (!undecided.has(startTs)) undecided.set(startTs, []);
       undecided.get(startTs)?.push(key);
     }
@@ -190,17 +188,4 @@ export class StoreSnapshot implements RowSnapshot {
   }
 }
 
-const overlap = (a: KeyRange, b: KeyRange): boolean => !isEmptyRange(intersectRanges(a, b));
-
-/** Returns the keys that none of the sorted ranges covers. */
-function gapsBetween(ranges: readonly KeyRange[]): KeyRange[] {
-  const gaps: KeyRange[] = [];
-  let start: Uint8Array | undefined;
-  for (const range of ranges) {
-    gaps.push({ start, end: range.start ?? NOTHING });
-    start = range.end;
-    if (start === undefined) break;
-  }
-  if (start !== undefined || ranges.length === 0) gaps.push({ start, end: undefined });
-  return gaps.filter((gap) => !isEmptyRange(gap));
-}
+const overlap = (a: UserRange, b: UserRange): boolean => !isEmptyRange(intersectRanges(a, b));

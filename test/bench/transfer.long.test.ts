@@ -2,7 +2,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { type AccountRegion, Accounts, type MoneyDb } from '../../src/bench/accounts.js';
+import type { UserRange } from '../../src/base/key-range.js';
+import { Accounts, type MoneyDb } from '../../src/bench/accounts.js';
 import { SILENT_PROGRESS } from '../../src/bench/machine.js';
 import { runTransferPhase, type TransferPhase } from '../../src/bench/transfers.js';
 import { runTransfers, type TransferRequest } from '../../src/bench/transfer.js';
@@ -19,7 +20,7 @@ afterAll(() => {
 });
 
 const bytes = (text: string): Uint8Array => Buffer.from(text, 'latin1');
-const region = (start?: string, end?: string): AccountRegion => {
+const region = (start?: string, end?: string): UserRange => {
   return {
     start: start === undefined ? undefined : bytes(start),
     end: end === undefined ? undefined : bytes(end),
@@ -93,7 +94,7 @@ describe('accounts', () => {
     expect(accounts.regions).toBe(3);
     const used = [regions[0], regions[1], regions[3]];
     for (const [i, key] of accounts.keys.entries()) {
-      const { start, end } = used[i % 3] as AccountRegion;
+      const { start, end } = used[i % 3] as UserRange;
       expect(start === undefined || compareArrays(start, key) <= 0).toBe(true);
       expect(end === undefined || compareArrays(key, end) < 0).toBe(true);
     }

@@ -3,7 +3,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { AssertionError } from '../../src/base/assert.js';
 import { bootstrappedRegion } from '../../src/raftstore/lifecycle/initial-metadata.js';
 import { Peer } from '../../src/raftstore/peer.js';
-import type { Range } from '../../src/base/key-range.js';
+import type { UserRange } from '../../src/base/key-range.js';
 import { assertAdvances, assertDisjoint } from '../../src/raftstore/region/invariants.js';
 import type { RegionMeta } from '../../src/raftstore/region/metadata.js';
 import { SnapshotInstaller } from '../../src/raftstore/snapshot/install.js';
@@ -11,7 +11,7 @@ import { patch } from '../patch.js';
 import { IDS, putCall } from './store-group.js';
 import { bytes, TwoRegions } from './two-regions.js';
 
-const range = (start?: string, end?: string): Range => ({
+const range = (start?: string, end?: string): UserRange => ({
   start: start === undefined ? undefined : bytes(start),
   end: end === undefined ? undefined : bytes(end),
 });

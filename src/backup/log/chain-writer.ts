@@ -3,6 +3,7 @@
  * the outcome of the last put is unknown: the caller must drop the writer, and resume from what the target has.
  */
 import { TextEncoder } from 'node:util';
+import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { unlessAborted } from '../../base/time/aborted.js';
 import { ByteWriter } from '../../base/bytes/byte-writer.js';
 import type { Env } from '../../base/env.js';
@@ -39,7 +40,6 @@ import {
 
 /** A chunk of this size is stored even in the middle of a transaction. A single change is never split. */
 const CHUNK_BYTES_MAX = 2 * BATCH_BYTES;
-const NO_BYTES = new Uint8Array(0);
 
 export interface WriterParts {
   readonly env: Env;
@@ -157,7 +157,7 @@ export class ChainWriter {
     const beforeMs = Math.max(this.#unknown?.beforeMs ?? 0, stretch.beforeMs);
     if (afterMs === this.#unknown?.afterMs && beforeMs === this.#unknown.beforeMs) return;
     if (beforeMs - afterMs <= 1) return;
-    await put(this.#parts, unknownName(this.chain, afterMs, beforeMs), NO_BYTES);
+    await put(this.#parts, unknownName(this.chain, afterMs, beforeMs), EMPTY_BYTES);
     this.#unknown = { afterMs, beforeMs };
   }
 
@@ -185,7 +185,7 @@ export class ChainWriter {
   }
 
   async #storeHead(): Promise<void> {
-    await put(this.#parts, headName(this.chain), this.#encode(NO_BYTES).bytes);
+    await put(this.#parts, headName(this.chain), this.#encode(EMPTY_BYTES).bytes);
     this.stored = this.#point as LogPoint;
   }
 
@@ -215,7 +215,7 @@ export function endChain(parts: WriterParts, chain: string, reason: string): Pro
 
 /** Records that the full backup with this sequence number must not become a base of a chain. */
 export function markUnproven(parts: WriterParts, chain: string, sequence: number): Promise<void> {
-  return put(parts, unprovenName(chain, sequence), NO_BYTES);
+  return put(parts, unprovenName(chain, sequence), EMPTY_BYTES);
 }
 
 async function put(

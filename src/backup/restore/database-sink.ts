@@ -1,5 +1,7 @@
 /** Writes the tables and the logged changes of a restore into an embedded database. */
+import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { Env, Executor } from '../../base/env.js';
+import type { RowRange } from '../../base/key-range.js';
 import { MIB } from '../../base/limits.js';
 import { writeWhole } from '../../log/write-whole.js';
 import type { BatchOperation } from '../../engine/batch.js';
@@ -11,10 +13,10 @@ import { KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE, NO_EXPIRY } from '../../engin
 import { PlainTable } from '../../engine/external/plain-table.js';
 import { encodeKey, FAMILY_REPLICATED_SYSTEM, FAMILY_SYSTEM } from '../../engine/key.js';
 import type { OpenOptions } from '../../engine/options.js';
-import { EMPTY, nameOfFamily, type ScanOptions, SYSTEM_FAMILY } from '../../engine/requests.js';
+import { nameOfFamily, type ScanOptions, SYSTEM_FAMILY } from '../../engine/requests.js';
 import type { LoggedChange } from '../log/change-source.js';
 import { bytesOf } from './restore-meter.js';
-import type { RestoreRange, RestoreTable, TableSink, TimedTotals } from './restore-parts.js';
+import type { RestoreTable, TableSink, TimedTotals } from './restore-parts.js';
 
 const BATCH_BYTES = 4 * MIB;
 const BATCH_CHANGES = 10_000;
@@ -31,7 +33,7 @@ export function openBorrowing(env: Env, workdir: string, options: OpenOptions): 
 }
 
 /** Returns the scan of a backup's range in a database, which keeps the empty Redis key in its system family. */
-export function scanOf({ family, start, end }: RestoreRange): ScanOptions {
+export function scanOf({ family, start, end }: RowRange): ScanOptions {
   return {
     columnFamily: family === FAMILY_REPLICATED_SYSTEM ? SYSTEM_FAMILY : nameOfFamily(family),
     ...(start === undefined ? {} : { gte: start }),
@@ -66,7 +68,7 @@ export class DatabaseSink implements TableSink {
     for (const source of leftBehind) fs.remove(source);
   }
 
-  async digest(range: RestoreRange): Promise<TimedTotals> {
+  async digest(range: RowRange): Promise<TimedTotals> {
     const { clock } = this.#env;
     const atMs = clock.nowMs();
     const walk = this.#db.entryReader().digest(scanOf(range), atMs, new ContentDigest());
@@ -117,7 +119,8 @@ function operationOf(change: LoggedChange): BatchOperation {
     return { kind: KIND_PUT, family, key, value, expiresAt, version: 0 };
   }
   const common = { family, expiresAt: NO_EXPIRY, version: 0 };
-  if (change.type === 'del') return { kind: KIND_DELETE, key: change.key, value: EMPTY, ...common };
+  if (change.type === 'del')
+    return { kind: KIND_DELETE, key: change.key, value: EMPTY_BYTES, ...common };
   const { start, end } = change;
   const upper = end === undefined ? Uint8Array.of(family + 1) : encodeKey(family, end);
   return { kind: KIND_RANGE_DELETE, key: start, value: upper, ...common };

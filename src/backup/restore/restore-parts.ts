@@ -7,6 +7,7 @@
  */
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
+import type { RowRange } from '../../base/key-range.js';
 import { MIB } from '../../base/limits.js';
 import type { ObjectStore } from '../../base/object-store.js';
 import { BackupDigest, type BackupTotals, sumOfTotals } from '../../engine/digest/backup-digest.js';
@@ -32,13 +33,6 @@ export interface RestoreTable extends BackupTotals {
   read(signal: AbortSignal | undefined): Promise<Uint8Array>;
 }
 
-/** The keys of one column family from `start` up to but excluding `end`. An undefined bound is open. */
-export interface RestoreRange {
-  readonly family: number;
-  readonly start: Uint8Array | undefined;
-  readonly end: Uint8Array | undefined;
-}
-
 export interface TimedTotals extends BackupTotals {
   /** The wall time at which expiry was evaluated. */
   readonly atMs: number;
@@ -51,10 +45,10 @@ export interface TableSink {
   /** Repeating the call is harmless. */
   ingest(table: RestoreTable, bytes: Uint8Array): Promise<void>;
   /** Returns the backup digest of the rows that are live now. */
-  digest(range: RestoreRange): Promise<TimedTotals>;
+  digest(range: RowRange): Promise<TimedTotals>;
 }
 
-interface Part extends RestoreRange {
+interface Part extends RowRange {
   /** Undefined for a column family without rows. */
   readonly table: RestoreTable | undefined;
 }
@@ -67,7 +61,7 @@ const TURN_ROWS = 10_000;
 const NO_TOTALS = sumOfTotals([]);
 
 /** Returns the keys of a column family that a backup covers. Of the notes, that is only the empty Redis key. */
-export function wholeRangeOf(family: number): RestoreRange {
+export function wholeRangeOf(family: number): RowRange {
   const start = family === FAMILY_REPLICATED_SYSTEM ? REDIS_EMPTY_KEY : undefined;
   return { family, start, end: start && keyAfter(start) };
 }

@@ -2,9 +2,8 @@
  * Decodes the fields that byte-writer.ts writes, from untrusted input. It never throws, and never allocates for a length beyond
  * the input. At the first truncated field `ok` becomes false and stays false; that read returns zero or an empty array.
  */
+import { EMPTY_BYTES } from './bytes.js';
 import { VarintReader } from './codec.js';
-
-const NOTHING = new Uint8Array(0);
 
 export class ByteReader extends VarintReader {
   u8(): number {
@@ -19,7 +18,7 @@ export class ByteReader extends VarintReader {
   raw(length: number): Uint8Array {
     if (length > this.end - this.at) {
       this.ok = false;
-      return NOTHING;
+      return EMPTY_BYTES;
     }
     const start = this.at;
     this.at += length;

@@ -3,6 +3,12 @@
  * JavaScript, because at the usual 10-30 bytes a call into native code costs more than the loop.
  */
 
+/**
+ * The shared empty array. Do not hand it to users or transfer its buffer, because a detached buffer would break all its other uses.
+ * A sentinel that is compared by identity needs an array of its own.
+ */
+export const EMPTY_BYTES: Uint8Array = new Uint8Array(0);
+
 /** Lexicographic order of two byte ranges: negative, zero or positive. A prefix sorts first. */
 export function compareBytes(
   a: Uint8Array,

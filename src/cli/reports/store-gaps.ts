@@ -1,16 +1,12 @@
 /** Describes what the export of one store's workdir lacks. */
+import { describeRange, type UserRange } from '../../base/key-range.js';
 import { formatKey, type KeyFormat } from '../format/key-format.js';
 import { formatCount, formatTime } from '../../base/text/units.js';
 
-interface KeyRange {
-  readonly start: Uint8Array | undefined;
-  readonly end: Uint8Array | undefined;
-}
-
 /** What `StoreSnapshot.gapsIn` returns. */
 interface StoreGaps {
-  readonly missingRanges: readonly KeyRange[];
-  readonly incompleteRegions: readonly (KeyRange & { readonly regionId: number })[];
+  readonly missingRanges: readonly UserRange[];
+  readonly incompleteRegions: readonly (UserRange & { readonly regionId: number })[];
   readonly undecided: readonly {
     readonly startTs: number;
     readonly startMs: number;
@@ -24,8 +20,7 @@ const KEYS_NAMED_MAX = 10;
 
 export function gapLines(gaps: StoreGaps, format: KeyFormat): string[] {
   const keyText = (key: Uint8Array): string => `"${formatKey(key, format, true)}"`;
-  const rangeText = ({ start, end }: KeyRange): string =>
-    `from ${start === undefined ? 'the first key' : keyText(start)} to ${end === undefined ? 'the last key' : `before ${keyText(end)}`}`;
+  const rangeText = (range: UserRange): string => describeRange(range, keyText);
   const keysText = (keys: readonly Uint8Array[]): string => {
     const more = keys.length - KEYS_NAMED_MAX;
     return (
@@ -54,7 +49,7 @@ export function gapLines(gaps: StoreGaps, format: KeyFormat): string[] {
 
 /** The gaps as --json prints them. */
 export function gapFields(gaps: StoreGaps): object {
-  const boundsOf = ({ start, end }: KeyRange): object => ({
+  const boundsOf = ({ start, end }: UserRange): object => ({
     start: start ?? null,
     end: end ?? null,
   });

@@ -1,7 +1,7 @@
 /** Combines the statuses of a cluster's nodes into a view of its regions and their leaders. Pure. */
 import { NokvError } from '../../base/errors.js';
+import { compareStarts } from '../../base/key-range.js';
 import type { NodeStatus, RegionStatus } from '../../rpc/messages/status.js';
-import { compareStarts } from '../../config/topology.js';
 import { Routes } from '../routing/routes.js';
 
 /** Node statuses by address. The value is undefined for a node that does not answer. */

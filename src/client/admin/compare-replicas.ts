@@ -4,6 +4,7 @@
  * page. That page is then searched for the first row that differs.
  */
 import { NokvError } from '../../base/errors.js';
+import type { RowRange } from '../../base/key-range.js';
 import { digestText, NO_ROWS, type RowTotals, sumOf } from '../../engine/digest/row-digest.js';
 import { DATA_FAMILIES } from '../../engine/key.js';
 import type { FamilyName } from '../../engine/options.js';
@@ -12,14 +13,6 @@ import {
   type FamilyTotals,
   publicFamilyOf,
 } from '../../engine/digest/family-totals.js';
-
-/** A range of user keys. `start` is inclusive, `end` is exclusive, and undefined means unbounded. */
-export interface KeySpan {
-  /** One of DATA_FAMILIES. */
-  readonly family: number;
-  readonly start: Uint8Array | undefined;
-  readonly end: Uint8Array | undefined;
-}
 
 export interface DigestPage {
   readonly totals: RowTotals;
@@ -31,12 +24,12 @@ export interface DigestPage {
  * Fetches the digest of at most `rowsMax` rows from one replica. @throws (rejects) NokvError if the replica has become
  * unreachable
  */
-export type PageReader = (family: number, span: KeySpan, rowsMax: number) => Promise<DigestPage>;
+export type PageReader = (family: number, span: RowRange, rowsMax: number) => Promise<DigestPage>;
 
 export interface ReplicaDigest {
   readonly families: FamilyTotals;
   /** The first key range in which this replica differs from the majority. */
-  readonly difference: KeySpan | undefined;
+  readonly difference: RowRange | undefined;
   /** Why the replica could not be read to the end, or ''. */
   readonly problem: string;
 }
@@ -44,7 +37,7 @@ export interface ReplicaDigest {
 interface Replica {
   readonly read: PageReader;
   readonly families: Record<FamilyName, RowTotals>;
-  difference: KeySpan | undefined;
+  difference: RowRange | undefined;
   problem: string;
 }
 
@@ -80,7 +73,7 @@ export async function compareReplicas(
 /** Compares one page. Returns the reference page, or undefined if no replica is reachable any more. */
 async function comparePage(
   all: readonly Replica[],
-  span: KeySpan,
+  span: RowRange,
 ): Promise<DigestPage | undefined> {
   const first = all.find(({ problem }) => problem === '');
   if (first === undefined) return undefined;
@@ -116,7 +109,7 @@ function majorityOf(found: ReadonlyMap<Replica, RowTotals>): [Replica, readonly 
 }
 
 /** Narrows a mismatch to one row of `good` that differs in `other`, or to the gap after that row in which `other` has extra rows. */
-async function narrowDifference(good: Replica, other: Replica, whole: KeySpan): Promise<KeySpan> {
+async function narrowDifference(good: Replica, other: Replica, whole: RowRange): Promise<RowRange> {
   let span = whole;
   try {
     for (const rowsMax of NARROWING_PAGE_ROWS)
@@ -131,9 +124,9 @@ async function narrowDifference(good: Replica, other: Replica, whole: KeySpan): 
 async function firstDifference(
   good: Replica,
   other: Replica,
-  span: KeySpan,
+  span: RowRange,
   rowsMax: number,
-): Promise<KeySpan> {
+): Promise<RowRange> {
   for (let { start } = span; ;) {
     const { totals, next } = await readPage(good, { ...span, start }, rowsMax);
     const part = { ...span, start, end: next ?? span.end };
@@ -143,7 +136,7 @@ async function firstDifference(
   }
 }
 
-async function readRange(replica: Replica, span: KeySpan): Promise<RowTotals> {
+async function readRange(replica: Replica, span: RowRange): Promise<RowTotals> {
   let sum = NO_ROWS;
   for (let { start } = span; ;) {
     const { totals, next } = await readPage(replica, { ...span, start }, ANY_ROWS);
@@ -153,7 +146,7 @@ async function readRange(replica: Replica, span: KeySpan): Promise<RowTotals> {
   }
 }
 
-function readPage({ read }: Replica, span: KeySpan, rowsMax: number): Promise<DigestPage> {
+function readPage({ read }: Replica, span: RowRange, rowsMax: number): Promise<DigestPage> {
   return read(span.family, span, rowsMax);
 }
 

@@ -2,9 +2,8 @@
  * Merges a source region into an adjacent target region, for `nokv regions merge` and for PD's scheduler. The operation only starts
  * the merge and watches it. The stores commit it or roll it back by themselves, whatever happens to the caller.
  */
-import { compareArrays } from '../../base/bytes/bytes.js';
 import { NokvError } from '../../base/errors.js';
-import type { RegionStatus } from '../../rpc/messages/status.js';
+import { containsRange } from '../../base/key-range.js';
 import { type AdminSession, retryOnStaleRoute } from './admin-session.js';
 import {
   type ClusterStatus,
@@ -74,18 +73,10 @@ function outcomeOf(
 ): 'committed' | 'rolled-back' | 'pending' {
   const before = pair.source.status;
   const target = cluster.leader(pair.target.status.regionId);
-  if (target !== undefined && covers(target.status, before)) return 'committed';
+  if (target !== undefined && containsRange(target.status, before)) return 'committed';
   // The prepare-merge entry raises the version of the source's epoch once, and a rollback raises it again.
   const version = cluster.leader(before.regionId)?.status.rangeVersion ?? 0;
   return version > before.rangeVersion + 1 ? 'rolled-back' : 'pending';
-}
-
-function covers(outer: RegionStatus, { start, end }: RegionStatus): boolean {
-  const coversStart =
-    outer.start === undefined || (start !== undefined && compareArrays(outer.start, start) <= 0);
-  const coversEnd =
-    outer.end === undefined || (end !== undefined && compareArrays(end, outer.end) <= 0);
-  return coversStart && coversEnd;
 }
 
 /** @throws NokvError NOKV_NOT_FOUND, NOKV_REFUSED, NOKV_NOT_LEADER */

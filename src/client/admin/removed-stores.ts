@@ -3,9 +3,9 @@
  * or `--peer` flags name it, but it must not count as a node that is down.
  */
 import { hasCode, NokvError } from '../../base/errors.js';
-import { compareStarts } from '../../config/topology.js';
+import { gapsBetween } from '../../base/key-range.js';
 import type { AdminSession } from './admin-session.js';
-import { type ObservedRegion, observedRegions, type Statuses } from './cluster-status.js';
+import { observedRegions, type Statuses } from './cluster-status.js';
 import { callPd, LIST_STORES } from './stores.js';
 
 /** PD is asked through this many stores, because one of them may be cut off from PD. */
@@ -24,7 +24,7 @@ export async function withoutRemovedStores(
   );
   if (answered.length === statuses.size) return statuses;
   const regions = observedRegions(statuses).filter(({ best }) => best.status.members.length > 0);
-  if (!coverAllKeys(regions)) return statuses;
+  if (gapsBetween(regions.map(({ best }) => best.status)).length > 0) return statuses;
   const inUse = new Set([
     ...answered.map(({ status }) => status.storeId),
     ...regions.flatMap(({ best }) => best.status.members.map(({ storeId }) => storeId)),
@@ -61,15 +61,4 @@ async function registeredStores(
     if (!(error instanceof NokvError)) throw error;
     return hasCode(error, 'NOKV_INVALID') ? [] : undefined;
   }
-}
-
-/** `regions` are sorted by start key, and may overlap if a replica has missed a split. */
-function coverAllKeys(regions: readonly ObservedRegion[]): boolean {
-  let covered: Uint8Array | undefined;
-  for (const { start, end } of regions.map(({ best }) => best.status)) {
-    if (compareStarts(start, covered) > 0) return false;
-    if (end === undefined) return true;
-    if (compareStarts(end, covered) > 0) covered = end;
-  }
-  return false;
 }

@@ -2,8 +2,8 @@
  * A manual split, for `nokv regions split`. The operation gets a region id from PD through the leader, creates an uninitialized peer
  * of the new region on each store of the old one, and sends the split with those peer ids to the leader.
  */
-import { compareArrays } from '../../base/bytes/bytes.js';
 import { hasCode, NokvError } from '../../base/errors.js';
+import { compareStarts } from '../../base/key-range.js';
 import { type AdminSession, retryOnStaleRoute } from './admin-session.js';
 import type { ClusterStatus } from './cluster-status.js';
 
@@ -13,7 +13,6 @@ export interface SplitResult {
   readonly newRegion: number;
 }
 
-const FIRST_KEY = new Uint8Array(0);
 const TIMEOUT_MS = 10_000;
 const POLL_MS = 50;
 /** After one of these errors, the leader has certainly not proposed the split. */
@@ -46,7 +45,7 @@ async function submitSplit(session: AdminSession, key: Uint8Array): Promise<Spli
     });
   }
   const { regionId: region, rangeVersion, start, members } = leader.status;
-  if (compareArrays(start ?? FIRST_KEY, key) === 0) {
+  if (compareStarts(start, key) === 0) {
     throw new NokvError('NOKV_INVALID', `Cannot split: region ${region} begins with the key`);
   }
   const stores = members.map(({ storeId }) => requireStore(cluster, storeId));

@@ -1,10 +1,8 @@
 /** Decides whether a cluster keeps all its data, and stays available, if one store loses everything. Pure. */
-import { compareArrays } from '../../base/bytes/bytes.js';
+import { compareStarts, FIRST_KEY } from '../../base/key-range.js';
 import { ruleOf } from '../../rpc/messages/alarms.js';
 import type { Member } from '../../rpc/messages/status.js';
 import { type ClusterStatus, observedRegions, type ObservedReplica } from './cluster-status.js';
-
-const FIRST_KEY = new Uint8Array(0);
 
 /**
  * Returns why the cluster needs the store, or '' if it does not. The store itself is stopped and cannot say which regions it has, so every
@@ -31,7 +29,7 @@ export function needOf(cluster: ClusterStatus, storeId: number): string {
 export function coverAllKeys(leaders: readonly ObservedReplica[]): boolean {
   let end: Uint8Array | undefined = FIRST_KEY;
   for (const { status } of leaders) {
-    if (end === undefined || compareArrays(status.start ?? FIRST_KEY, end) !== 0) return false;
+    if (end === undefined || compareStarts(status.start, end) !== 0) return false;
     end = status.end;
   }
   return end === undefined;

@@ -8,6 +8,7 @@
  */
 import type { Env } from '../../base/env.js';
 import { ClosedError, hasCode } from '../../base/errors.js';
+import type { UserRange } from '../../base/key-range.js';
 import type { ContentDigestCall } from '../../rpc/messages/admin.js';
 import type { Call, Result } from '../../rpc/messages/calls.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../rpc/messages/cluster-record.js';
@@ -26,7 +27,7 @@ import type { Nodes } from './nodes.js';
 import { WriteAttempts } from './pending-call.js';
 import { RegionCalls } from './region-calls.js';
 import { resultOf, type ResultOf, snapshotAt } from './results.js';
-import { noRoute, type Route } from './routes.js';
+import { noRoute } from './routes.js';
 import type { Timestamps } from './timestamps.js';
 import { WriteOrder } from './write-order.js';
 
@@ -127,7 +128,7 @@ export class ClusterCalls {
   }
 
   /** Returns the bounds of the region that contains the key, according to the cached routes. */
-  rangeOf(key: Uint8Array | undefined): Pick<Route, 'start' | 'end'> | undefined {
+  rangeOf(key: Uint8Array | undefined): UserRange | undefined {
     return this.#nodes.routes.find(key);
   }
 

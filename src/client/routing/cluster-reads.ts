@@ -3,7 +3,7 @@
  * timestamp from PD. A get then reads the regions in parallel, and a scan reads them in key order until its page is full.
  */
 import { MIB } from '../../base/limits.js';
-import { partIn } from '../../base/key-range.js';
+import { intersectRanges } from '../../base/key-range.js';
 import type { Result } from '../../rpc/messages/calls.js';
 import type { FoundValue, GetCall, ScanCall } from '../../rpc/messages/kv.js';
 import { costOf } from '../../rpc/request-cost.js';
@@ -102,7 +102,7 @@ export class ClusterReads {
     let bytes = 0;
     for (;;) {
       const route = await this.#routeOfScan(name, { ...call, start, end }, endMs);
-      const part = partIn(route, start, end);
+      const part = intersectRanges({ start, end }, route);
       const isWhole = part.start === start && part.end === end;
       if (!isWhole) {
         at ??= snapshotAt(await this.#regions.timestamps.next(0, endMs));

@@ -7,7 +7,7 @@
  * a leader keeps contradicting it. If that leader was merely deposed, the client only has to fetch its routes again.
  */
 import { NokvError } from '../../base/errors.js';
-import { compareStarts } from '../../config/topology.js';
+import { FIRST_KEY, isSameRange } from '../../base/key-range.js';
 import type { NodeStatus, RegionStatus } from '../../rpc/messages/status.js';
 import { RegionMap, type RegionRange } from '../../rpc/region-map.js';
 import { WantedRoutes } from './wanted-routes.js';
@@ -29,8 +29,6 @@ const NO_LEADER: Leader = { store: 0, term: 0 };
 /** A leader that was deposed, or that lags behind a split or merge, usually agrees with the cache again within this time. */
 const CONTRADICTION_MS_MAX = 3_000;
 
-const FIRST_KEY = new Uint8Array(0);
-
 /** The error of a call that lacks a current route. Its code makes the caller refresh the routes and send the call again. */
 export function noRoute(name: string): NokvError {
   return new NokvError(
@@ -38,11 +36,6 @@ export function noRoute(name: string): NokvError {
     `Cannot ${name}: no node reports a region that contains the key`,
   );
 }
-
-type Bounds = Pick<RegionRange, 'start' | 'end'>;
-
-const hasSameBounds = (a: Bounds, b: Bounds): boolean =>
-  compareStarts(a.start, b.start) === 0 && compareStarts(a.end, b.end) === 0;
 
 export class Routes {
   readonly wanted: WantedRoutes;
@@ -93,7 +86,7 @@ export class Routes {
     const isAccepted =
       known?.rangeVersion === rangeVersion &&
       known.memberVersion === memberVersion &&
-      hasSameBounds(known, region) &&
+      isSameRange(known, region) &&
       this.leaderOf(regionId).term <= term;
     if (isAccepted) this.#contradictions.delete(regionId);
     else if (!this.#contradictions.has(regionId)) this.#contradictions.set(regionId, nowMs);
@@ -106,7 +99,7 @@ export class Routes {
       known !== undefined &&
       (known.rangeVersion > rangeVersion ||
         (known.rangeVersion === rangeVersion &&
-          (known.memberVersion >= memberVersion || !hasSameBounds(known, range))));
+          (known.memberVersion >= memberVersion || !isSameRange(known, range))));
     if (isOlder) return;
     const [start, end] = [range.start?.slice(), range.end?.slice()];
     const stores = members.map(({ storeId }) => storeId);

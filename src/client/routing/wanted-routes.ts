@@ -3,6 +3,7 @@
  * regions, so the client fetches only the regions near these keys.
  */
 import { compareArrays } from '../../base/bytes/bytes.js';
+import { FIRST_KEY } from '../../base/key-range.js';
 import { NEAR_KEYS_MAX, type NearKeys } from '../../rpc/messages/admin.js';
 import { NEARBY_REGIONS_MAX } from '../../rpc/nearby-regions.js';
 
@@ -10,7 +11,6 @@ import { NEARBY_REGIONS_MAX } from '../../rpc/nearby-regions.js';
 export const NEARBY_REGIONS = 8;
 /** A client that misses again within this time, as a long scan does, fetches twice as many regions. */
 const READ_AHEAD_MS = 1_000;
-const FIRST_KEY = new Uint8Array(0);
 
 export interface RouteRequest {
   readonly near: NearKeys;

@@ -15,9 +15,10 @@
  */
 import type { Clock } from '../../base/env.js';
 import { TimeoutError } from '../../base/errors.js';
+import { FIRST_KEY, type RowRange } from '../../base/key-range.js';
 import { rowName } from '../../base/rows/row-name.js';
 import { PREDECESSORS_MAX, type Result } from '../../rpc/messages/calls.js';
-import type { RowRange, WriteCall } from '../../rpc/messages/kv.js';
+import type { WriteCall } from '../../rpc/messages/kv.js';
 import { isKeepAlive } from '../../rpc/request-cost.js';
 import { CALLS_BYTES_MAX, CALLS_MAX, RUNNING_MAX, tooMany } from './call-queue.js';
 import { isOutOfOrder, WriteAttempts } from './pending-call.js';
@@ -37,7 +38,6 @@ export interface OrderHost {
   readonly send: SendWrite;
 }
 
-const NO_KEY = new Uint8Array(0);
 const NO_CALL: WriteCall = { kind: 'write', conditions: [], operations: [] };
 const NO_ROWS: readonly string[] = [];
 const NO_WRITES: readonly Write[] = [];
@@ -214,8 +214,9 @@ export class WriteOrder {
   /** The write replaces the keys and spans within its range, because a later write that waits for it also waits for their writes. */
   #indexRange(write: Write, range: RowRange): void {
     const { family } = range;
-    const start = rowName(family, range.start ?? NO_KEY);
-    const end = range.end === undefined ? rowName(family + 1, NO_KEY) : rowName(family, range.end);
+    const start = rowName(family, range.start ?? FIRST_KEY);
+    const end =
+      range.end === undefined ? rowName(family + 1, FIRST_KEY) : rowName(family, range.end);
     if (start >= end) return;
     for (const [row, earlier] of this.#latest) {
       if (row < start || row >= end) continue;

@@ -5,7 +5,7 @@
 import { compareArrays, sharedPrefixLength } from '../../base/bytes/bytes.js';
 import type { Clock, Random } from '../../base/env.js';
 import { keyRangeOf } from '../../engine/key-range.js';
-import { containsKey, partIn, type Range } from '../../base/key-range.js';
+import { containsKey, intersectRanges, type UserRange } from '../../base/key-range.js';
 import type { Unchanged } from '../../rpc/messages/kv.js';
 import { LEASE_MS_MAX, newHolder } from '../../rpc/messages/txn.js';
 import { sizeOfOperations } from '../../rpc/request-cost.js';
@@ -26,7 +26,7 @@ export const WAIT_TIMEOUTS_MAX = 10;
 export interface ReservingCalls {
   readonly mayExecute: boolean;
   readonly timeoutMs: number;
-  rangeOf(key: Uint8Array | undefined): Range | undefined;
+  rangeOf(key: Uint8Array | undefined): UserRange | undefined;
   reserve(request: ReserveRequest, endMs: number): Promise<Reserved | undefined>;
 }
 
@@ -94,8 +94,8 @@ export class Contention {
       );
     }
     if (shared < 0) return [];
-    const { start, end } = keyRangeOf({ prefix: key.subarray(0, Math.max(0, shared - 1)) });
-    return [rangeAsRead({ family, ...partIn(region, start, end) })];
+    const range = keyRangeOf({ prefix: key.subarray(0, Math.max(0, shared - 1)) });
+    return [rangeAsRead({ family, ...intersectRanges(range, region) })];
   }
 
   get shouldReserve(): boolean {

@@ -6,27 +6,28 @@
 import { ConflictError } from '../../base/errors.js';
 import { conflictOn } from '../../engine/shown-key.js';
 import { CONTENDED_KEYS_MAX, type Ticket } from '../../engine/txn/wait-lines.js';
-import { containsKey, overlaps, partIn, type Range } from '../../base/key-range.js';
-import type { Result } from '../../rpc/messages/calls.js';
 import {
-  isAtomicOperation,
+  containsKey,
+  FIRST_KEY,
+  intersectRanges,
+  overlaps,
   type RowRange,
-  type Unchanged,
-  type WriteCall,
-} from '../../rpc/messages/kv.js';
+  type UserRange,
+} from '../../base/key-range.js';
+import type { Result } from '../../rpc/messages/calls.js';
+import { isAtomicOperation, type Unchanged, type WriteCall } from '../../rpc/messages/kv.js';
 import type { Contention } from './contention.js';
 import { rangeAsRead } from './reserve-rows.js';
 import { rowName } from './write-buffer.js';
 import { contendedKey, readsOf } from './write-turn.js';
 
-const NO_KEY = new Uint8Array(0);
 /** An attempt remembers the bounds of this many scans. */
 const SCANS_MAX = 100;
 
 /** The part of ClusterCalls that an attempt needs. */
 export interface AttemptCalls {
   nowMs(): number;
-  rangeOf(key: Uint8Array | undefined): Range | undefined;
+  rangeOf(key: Uint8Array | undefined): UserRange | undefined;
 }
 
 export class ManagedAttempt {
@@ -83,7 +84,7 @@ export class ManagedAttempt {
     if (changed !== undefined) {
       const { family, rows } = changed;
       // Transactions that scan one range and insert different keys into it meet in the line of its lower bound.
-      ticket.want(rowName(family, 'key' in rows ? rows.key : (rows.start ?? NO_KEY)));
+      ticket.want(rowName(family, 'key' in rows ? rows.key : (rows.start ?? FIRST_KEY)));
     }
     const lostOn = changed === undefined ? [] : [changed, ...this.#scansAround(changed)];
     this.#contention.onConflict(call, lostOn, this.#calls.nowMs() - this.#startedMs);
@@ -105,7 +106,7 @@ export class ManagedAttempt {
         (scan) =>
           scan.family === family && (isKey ? containsKey(scan, rows.key) : overlaps(scan, rows)),
       )
-      .map(({ start, end }) => rangeAsRead({ family, ...partIn(regions, start, end) }));
+      .map((scan) => rangeAsRead({ family, ...intersectRanges(scan, regions) }));
   }
 }
 

@@ -3,9 +3,7 @@
  * Ranges that overlap or touch are merged, because a store would count their common rows twice against its limit.
  */
 import { compareArrays } from '../../base/bytes/bytes.js';
-import type { RowRange } from '../../rpc/messages/kv.js';
-
-const NO_KEY = new Uint8Array(0);
+import { compareStarts, FIRST_KEY, type RowRange } from '../../base/key-range.js';
 
 export class RangeSet {
   static readonly EMPTY = new RangeSet([]);
@@ -26,7 +24,7 @@ export class RangeSet {
     const after = this.list.filter((one) => isApart(range, one));
     const met = this.list.slice(before.length, this.list.length - after.length);
     const [first = range, last = range] = [met[0], met.at(-1)];
-    const isFirstLower = compareArrays(first.start ?? NO_KEY, range.start ?? NO_KEY) < 0;
+    const isFirstLower = compareStarts(first.start, range.start) < 0;
     const isLastHigher =
       range.end !== undefined && (last.end === undefined || compareArrays(last.end, range.end) > 0);
     const { start } = isFirstLower ? first : range;
@@ -44,7 +42,8 @@ export class RangeSet {
     while (low < high) {
       const middle = (low + high) >>> 1;
       const range = this.list[middle] as RowRange;
-      if ((family - range.family || compareArrays(key, range.start ?? NO_KEY)) < 0) high = middle;
+      if ((family - range.family || compareArrays(key, range.start ?? FIRST_KEY)) < 0)
+        high = middle;
       else low = middle + 1;
     }
     const range = this.list[low - 1];
@@ -58,5 +57,5 @@ const lengthOf = (bound: Uint8Array | undefined): number => bound?.length ?? 0;
 /** True if `a` ends before `b` starts, with a gap between them. */
 function isApart(a: RowRange, b: RowRange): boolean {
   if (a.family !== b.family) return a.family < b.family;
-  return a.end !== undefined && compareArrays(a.end, b.start ?? NO_KEY) < 0;
+  return a.end !== undefined && compareArrays(a.end, b.start ?? FIRST_KEY) < 0;
 }

@@ -3,6 +3,7 @@
  * See docs/internals/transactions.md.
  */
 import { NokvError } from '../../base/errors.js';
+import type { RowRange } from '../../base/key-range.js';
 import { MIB } from '../../base/limits.js';
 import { FAMILY_DEFAULT } from '../../engine/key.js';
 import { keyAfter } from '../../engine/key-range.js';
@@ -13,7 +14,6 @@ import {
   CLEAR_ROWS_MAX,
   type GetCall,
   type ReadSnapshot,
-  type RowRange,
   type ScanCall,
   type WriteCall,
 } from '../../rpc/messages/kv.js';

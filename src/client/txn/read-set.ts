@@ -6,7 +6,8 @@
  * conflict.
  */
 import { compareArrays } from '../../base/bytes/bytes.js';
-import { keyAfter, type KeyRange } from '../../engine/key-range.js';
+import { compareStarts, FIRST_KEY, type UserRange } from '../../base/key-range.js';
+import { keyAfter } from '../../engine/key-range.js';
 import {
   type KeyOrRange,
   type Unchanged,
@@ -18,7 +19,6 @@ import { rowName } from './write-buffer.js';
 
 /** A merge leaves at most this many ranges. A store compares each range with its locks, so they must be few. */
 const MERGED_RANGES_MAX = 256;
-const NO_KEY = new Uint8Array(0);
 
 interface Read {
   readonly family: number;
@@ -28,7 +28,7 @@ interface Read {
 }
 
 interface ReadRange extends Read {
-  readonly rows: KeyRange;
+  readonly rows: UserRange;
 }
 
 export class ReadSet {
@@ -44,7 +44,7 @@ export class ReadSet {
     this.#mergeIfLarge();
   }
 
-  addRange(family: number, rows: KeyRange): void {
+  addRange(family: number, rows: UserRange): void {
     this.#ranges.push({ family, rows, expiresAt: 0 });
     this.#bytes += bytesOf(rows);
     this.#mergeIfLarge();
@@ -102,10 +102,10 @@ function asRange({ family, rows, expiresAt }: Read): ReadRange {
 }
 
 const byStart = (a: ReadRange, b: ReadRange): number =>
-  a.family - b.family || compareArrays(a.rows.start ?? NO_KEY, b.rows.start ?? NO_KEY);
+  a.family - b.family || compareStarts(a.rows.start, b.rows.start);
 
 const isApart = ({ rows: { end } }: ReadRange, { rows: { start } }: ReadRange): boolean =>
-  end !== undefined && compareArrays(end, start ?? NO_KEY) < 0;
+  end !== undefined && compareArrays(end, start ?? FIRST_KEY) < 0;
 
 /** Joins each of the sorted ranges to its predecessor if both are in the same family and `shallJoin` returns true. */
 function joined(
@@ -129,8 +129,8 @@ function union(last: ReadRange, next: ReadRange): ReadRange {
 }
 
 /** The length of the common prefix of the end of one range and the start of the next. */
-function sharedPrefix({ rows: { end = NO_KEY } }: ReadRange, next: ReadRange): number {
-  const { start = NO_KEY } = next.rows;
+function sharedPrefix({ rows: { end = FIRST_KEY } }: ReadRange, next: ReadRange): number {
+  const { start = FIRST_KEY } = next.rows;
   let length = 0;
   while (length < end.length && end[length] === start[length]) length++;
   return length;

@@ -2,10 +2,10 @@
  * The client's side of reservations (raftstore/write/reservations.ts). A reservation is only advice, so this file ignores failures: the
  * caller then goes on without its turn, and its own calls report an outage.
  */
-import { compareArrays } from '../../base/bytes/bytes.js';
 import { hasCode, TimeoutError } from '../../base/errors.js';
+import { compareStarts, type RowRange } from '../../base/key-range.js';
 import type { Result } from '../../rpc/messages/calls.js';
-import type { RowRange, Unchanged } from '../../rpc/messages/kv.js';
+import type { Unchanged } from '../../rpc/messages/kv.js';
 import { type ReserveCall, type RowKey, STILL_WAITING } from '../../rpc/messages/txn.js';
 import type { RegionCalls } from '../routing/region-calls.js';
 import type { Route } from '../routing/routes.js';
@@ -14,7 +14,6 @@ import { splitWrite, type WritePart } from './split-write.js';
 /** The interval between the renewals of a reservation, and the number of reads that each of them names. */
 const RENEW_MS = 500;
 const RENEWED_READS_MAX = 100;
-const FIRST_KEY = new Uint8Array(0);
 
 export interface ReserveRequest extends Pick<ReserveCall, 'holder' | 'leaseMs' | 'reads'> {
   /** The monotonic time at which the application's call began. */
@@ -57,7 +56,7 @@ export async function reserveRows(
   if (freeSlot === undefined) return undefined;
   // All clients reserve regions in key order, so that they do not wait for each other in a cycle.
   const parts = split(regions, request.reads).toSorted((a, b) =>
-    compareArrays(a.route.start ?? FIRST_KEY, b.route.start ?? FIRST_KEY),
+    compareStarts(a.route.start, b.route.start),
   );
   let hasTimedOut = false;
   for (const { route, unchanged } of parts) {

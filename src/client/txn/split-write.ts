@@ -1,10 +1,10 @@
 /** Divides a write into one part per region, according to the cached routes. It sends no requests. */
 import { compareArrays } from '../../base/bytes/bytes.js';
+import type { RowRange } from '../../base/key-range.js';
 import type {
   Condition,
   KeyOrRange,
   RowOperation,
-  RowRange,
   Unchanged,
   WriteCall,
 } from '../../rpc/messages/kv.js';

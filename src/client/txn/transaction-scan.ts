@@ -5,9 +5,10 @@
  */
 import { checkNumeric } from '../../base/arguments.js';
 import { compareArrays, detach } from '../../base/bytes/bytes.js';
+import { containsKey, isEmptyRange, type UserRange } from '../../base/key-range.js';
 import type { RowOperation } from '../../rpc/messages/kv.js';
 import { type ClusterScan, rangeFrom, type Row, type ScanPlan } from '../cluster-scan.js';
-import { isEmptyRange, isInRange, keyAfter, type KeyRange } from '../../engine/key-range.js';
+import { keyAfter } from '../../engine/key-range.js';
 import type { Key } from '../../engine/requests.js';
 import { rowAfter } from '../updates.js';
 import type { RangeSet } from './range-set.js';
@@ -23,7 +24,7 @@ export interface TransactionScanParts {
   /** Opens a scan of the stored rows. It is called when the first row is requested, and again after each seek. */
   open(plan: ScanPlan): Promise<ClusterScan>;
   /** Called with each key range that the scan has covered. */
-  onRead(range: KeyRange): void;
+  onRead(range: UserRange): void;
   /** Called with each stored row that the scan returns, or that a buffered write replaces. */
   onRow(row: Row): void;
   /** Called once when the scan ends. */
@@ -39,7 +40,7 @@ export class TransactionScan implements AsyncIterable<Row> {
   /** The remaining buffered writes, ordered so that the next one in the scan's direction is last. */
   #own: RowOperation[];
   /** The part of the plan's range from the last seek on. Each seek replaces the object. */
-  #range: KeyRange;
+  #range: UserRange;
   #stored: ClusterScan | undefined;
   /** The stored row that has been read but not returned yet. */
   #next: Row | undefined;
@@ -115,7 +116,7 @@ export class TransactionScan implements AsyncIterable<Row> {
   }
 
   #ownInRange(): RowOperation[] {
-    const own = this.#parts.own.filter(({ key }) => isInRange(this.#range, key));
+    const own = this.#parts.own.filter(({ key }) => containsKey(this.#range, key));
     return this.#parts.plan.isReverse ? own : own.reverse();
   }
 
@@ -141,7 +142,7 @@ export class TransactionScan implements AsyncIterable<Row> {
   }
 
   /** Moves the scan of the stored rows from `key` to the far end of the deleted range that contains it. */
-  #skip(stored: ClusterScan, key: Uint8Array, { start, end }: KeyRange): void {
+  #skip(stored: ClusterScan, key: Uint8Array, { start, end }: UserRange): void {
     const target = this.#parts.plan.isReverse ? start : end;
     if (target === undefined) this.#isStoredOver = true;
     // A reverse scan lands on the start of the range, which is deleted too. Seeking there again would never end.

@@ -19,6 +19,7 @@ import {
   TransactionDoneError,
   type TransactionEnd,
 } from '../../base/errors.js';
+import { isEmptyRange, type RowRange, type UserRange } from '../../base/key-range.js';
 import { type AtomicOperator, KEEP_EXPIRY } from '../../base/rows/row-update.js';
 import {
   checkKeys,
@@ -46,11 +47,10 @@ import {
   isAtomicOperation,
   type ReadSnapshot,
   type RowOperation,
-  type RowRange,
   type WriteCall,
 } from '../../rpc/messages/kv.js';
 import { ClusterScan, ownValue, type ScanPlan } from '../cluster-scan.js';
-import { isEmptyRange, type KeyRange, keyRangeOf, rangeToClear } from '../../engine/key-range.js';
+import { keyRangeOf, rangeToClear } from '../../engine/key-range.js';
 import { atomicPutOf, entryOf, GET_ENTRY, rowAfter } from '../updates.js';
 import type { Contention } from './contention.js';
 import type { ManagedAttempt } from './managed-attempt.js';
@@ -445,7 +445,7 @@ export class ClusterTransaction implements Attempted<object> {
     return new ClusterScan(run, plan, at, this.#host.env.simulation);
   }
 
-  #recordRange(family: number, rows: KeyRange): void {
+  #recordRange(family: number, rows: UserRange): void {
     if (!this.#isValidated || isEmptyRange(rows) || this.#at === undefined) return;
     this.#reads.addRange(family, rows);
   }

@@ -1,15 +1,14 @@
 /** The write buffer of a transaction: the last write of each key, the deleted ranges, and an undo log for savepoints. */
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { NokvError, TransactionTooLargeError } from '../../base/errors.js';
+import { containsKey, type RowRange, type UserRange } from '../../base/key-range.js';
 import { rowName } from '../../base/rows/row-name.js';
 import {
   CLEAR_RANGES_MAX,
   type RowOperation,
-  type RowRange,
   WRITE_BYTES_MAX,
   WRITE_OPERATIONS_MAX,
 } from '../../rpc/messages/kv.js';
-import type { KeyRange } from '../../engine/key-range.js';
 import { combinedWrite } from '../updates.js';
 import { RangeSet } from './range-set.js';
 
@@ -92,11 +91,9 @@ export class WriteBuffer {
   }
 
   /** Returns the writes within a range of one family, in key order. */
-  within(family: number, { start, end }: KeyRange): RowOperation[] {
+  within(family: number, range: UserRange): RowOperation[] {
     const isIn = (one: RowOperation): boolean =>
-      one.family === family &&
-      (start === undefined || compareArrays(one.key, start) >= 0) &&
-      (end === undefined || compareArrays(one.key, end) < 0);
+      one.family === family && containsKey(range, one.key);
     return this.operations.filter(isIn).sort((a, b) => compareArrays(a.key, b.key));
   }
 

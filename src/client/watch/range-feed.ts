@@ -15,6 +15,7 @@
  */
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { hasCode } from '../../base/errors.js';
+import type { RowRange, UserRange } from '../../base/key-range.js';
 import {
   type ChangedRow,
   type ChangePosition,
@@ -27,12 +28,6 @@ import { noRoute, type Routes } from '../routing/routes.js';
 import { lockOf } from '../txn/lock-resolver.js';
 import type { Watcher, WatchCalls } from './watch-calls.js';
 
-export interface FeedRange {
-  readonly family: number;
-  readonly start: Uint8Array | undefined;
-  readonly end: Uint8Array | undefined;
-}
-
 /** Consecutive changes in the order of the feed. */
 export interface ChangeBatch {
   readonly rows: readonly ChangedRow[];
@@ -41,9 +36,7 @@ export interface ChangeBatch {
 }
 
 /** A part of the watched range, with the position up to which its changes have been delivered. */
-export interface Part {
-  readonly start: Uint8Array | undefined;
-  readonly end: Uint8Array | undefined;
+export interface Part extends UserRange {
   readonly after: ChangePosition;
 }
 
@@ -84,7 +77,7 @@ const FEW_REGIONS = 10;
 export class RangeFeed {
   readonly #calls: WatchCalls;
   readonly #watcher: Watcher;
-  readonly #range: FeedRange;
+  readonly #range: RowRange;
   /** The parts of the range in key order. The list is empty until the starting position is known. */
   #parts: readonly Part[] = [];
   /**
@@ -98,7 +91,7 @@ export class RangeFeed {
   /** Finds the starting position again. It is set only while the feed stands at a guessed start. */
   #beginAgain: (() => Promise<void>) | undefined;
 
-  constructor(calls: WatchCalls, watcher: Watcher, range: FeedRange) {
+  constructor(calls: WatchCalls, watcher: Watcher, range: RowRange) {
     this.#calls = calls;
     this.#watcher = watcher;
     this.#range = range;

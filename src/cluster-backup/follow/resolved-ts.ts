@@ -1,7 +1,6 @@
 /** Combines the stores' answers into a resolved timestamp: leaders that a quorum has confirmed and that cover all keys. Pure. */
 import { compareArrays } from '../../base/bytes/bytes.js';
-import { compareStarts } from '../../config/topology.js';
-import { containsKey } from '../../base/key-range.js';
+import { compareStarts, containsKey, FIRST_KEY } from '../../base/key-range.js';
 import type { ResolvedRegion, ResolveTsResult } from '../../rpc/messages/follow.js';
 
 /** A resolved region, or the part of it that no other resolved range covers, and the address of its leader. */
@@ -49,7 +48,7 @@ export class ResolveTsAnswers {
   resolveTs(): ResolvedTs | undefined {
     const claims = [...this.#claims.values()];
     // Most answers of a large cluster do not close the first hole, and need no sorting.
-    const hole = this.missing ?? new Uint8Array(0);
+    const hole = this.missing ?? FIRST_KEY;
     if (!claims.some((claim) => containsKey(claim, hole) && this.#isConfirmed(claim)))
       return undefined;
     const confirmed = claims.filter((claim) => this.#isConfirmed(claim));

@@ -6,10 +6,9 @@ import { compareArrays } from '../../base/bytes/bytes.js';
 import { hasCode, NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import type { AdminSession } from '../../client/admin/admin-session.js';
-import { compareStarts } from '../../config/topology.js';
 import { REDIS_EMPTY_KEY } from '../../engine/digest/empty-key.js';
 import { DATA_FAMILIES, FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
-import { containsKey } from '../../base/key-range.js';
+import { compareStarts, containsKey } from '../../base/key-range.js';
 import type { ChangedRow } from '../../rpc/messages/changes.js';
 import {
   HISTORY_PARTS_MAX,

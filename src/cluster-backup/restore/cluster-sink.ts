@@ -1,17 +1,13 @@
 /** Writes the tables and the logged changes of a restore into a cluster. */
 import type { Env } from '../../base/env.js';
+import type { RowRange } from '../../base/key-range.js';
 import { MIB } from '../../base/limits.js';
 import { rowName } from '../../base/rows/row-name.js';
 import { clearedRange, clearRange } from '../../client/ranges.js';
 import type { ClusterCalls } from '../../client/routing/cluster-calls.js';
 import type { LoggedChange } from '../../backup/log/change-source.js';
 import { bytesOf } from '../../backup/restore/restore-meter.js';
-import type {
-  RestoreRange,
-  RestoreTable,
-  TableSink,
-  TimedTotals,
-} from '../../backup/restore/restore-parts.js';
+import type { RestoreTable, TableSink, TimedTotals } from '../../backup/restore/restore-parts.js';
 import { digestText, NO_ROWS, sumOf } from '../../engine/digest/row-digest.js';
 import { familyNameOf, NO_ROWS as NO_KEYS } from '../../raftstore/read/region-reader.js';
 import type { RowOperation } from '../../rpc/messages/kv.js';
@@ -46,7 +42,7 @@ export class ClusterSink implements TableSink {
     await ingestIntoCluster(this.#env, this.#calls, bytes, { signal: this.#signal });
   }
 
-  async digest({ family, start: first, end }: RestoreRange): Promise<TimedTotals> {
+  async digest({ family, start: first, end }: RowRange): Promise<TimedTotals> {
     const calls = this.#calls;
     // A read reports the cluster's time. The stores would refuse a digest as of this machine's clock if that is too far behind.
     if (calls.clusterMs === 0) await calls.run('restore', NO_KEYS, 0);
@@ -102,7 +98,7 @@ export class ClusterSink implements TableSink {
   }
 
   /** Deletes the rows of a range. */
-  clear({ family, start, end }: RestoreRange): Promise<void> {
+  clear({ family, start, end }: RowRange): Promise<void> {
     const calls = this.#calls;
     const range = {
       columnFamily: familyNameOf(family),

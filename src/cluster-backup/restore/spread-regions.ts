@@ -4,7 +4,7 @@
  *
  * Both steps only save time: a region that stays too large splits by itself, and PD balances the stores. So a failure is only logged.
  */
-import { compareArrays } from '../../base/bytes/bytes.js';
+import { compareArrays, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { hasCode, NokvError } from '../../base/errors.js';
 import type { AdminSession } from '../../client/admin/admin-session.js';
 import { observedRegions } from '../../client/admin/cluster-status.js';
@@ -63,7 +63,7 @@ export function splitKeysOf(
   regionBytes: number,
 ): Uint8Array[] {
   const keys: Uint8Array[] = [];
-  let [size, previous]: [number, Uint8Array] = [0, new Uint8Array(0)];
+  let [size, previous]: [number, Uint8Array] = [0, EMPTY_BYTES];
   for (const { first, bytes } of [...tables].sort((a, b) => compareArrays(a.first, b.first))) {
     if (size > 0 && size + bytes > regionBytes && compareArrays(previous, first) < 0) {
       const rest = { start: keys.at(-1), end: undefined };

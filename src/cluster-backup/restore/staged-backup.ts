@@ -4,6 +4,7 @@
  */
 import type { Env, Fs } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
+import { FIRST_KEY, type RowRange } from '../../base/key-range.js';
 import { MIB } from '../../base/limits.js';
 import type { ObjectStore } from '../../base/object-store.js';
 import { lockPatiently } from '../../base/files/patient-lock.js';
@@ -13,11 +14,7 @@ import { copyBackup } from '../../backup/restore/copy-backup.js';
 import { openBorrowing, scanOf } from '../../backup/restore/database-sink.js';
 import { removeDirectory } from '../../backup/restore/restore-directory.js';
 import type { RestoreMeter } from '../../backup/restore/restore-meter.js';
-import {
-  type RestoreRange,
-  type RestoreTable,
-  wholeRangeOf,
-} from '../../backup/restore/restore-parts.js';
+import { type RestoreTable, wholeRangeOf } from '../../backup/restore/restore-parts.js';
 import type { Db } from '../../engine/db.js';
 import { ContentDigest } from '../../engine/digest/content-digest.js';
 import { digestText } from '../../engine/digest/row-digest.js';
@@ -115,7 +112,7 @@ async function* tablesIn(
   snapshot: Snapshot,
   family: number,
 ): AsyncGenerator<RestoreTable, void, void> {
-  const { start: lowest = new Uint8Array(0), end } = wholeRangeOf(family);
+  const { start: lowest = FIRST_KEY, end } = wholeRangeOf(family);
   let start: Uint8Array | undefined = lowest;
   while (start !== undefined) {
     const totals = new ContentDigest();
@@ -153,7 +150,7 @@ async function* tablesIn(
   }
 }
 
-function* rowsIn(db: Db, snapshot: Snapshot, range: RestoreRange): Generator<PlainRow, void, void> {
+function* rowsIn(db: Db, snapshot: Snapshot, range: RowRange): Generator<PlainRow, void, void> {
   const iterator = db.iterator({ ...scanOf(range), snapshot });
   try {
     for (let isThere = iterator.first(); isThere; isThere = iterator.next()) yield iterator;

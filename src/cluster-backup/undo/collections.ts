@@ -7,6 +7,7 @@
  * while the copy runs, and deletes them after a crash. Every later write requires that the staging row still exists, so a copy whose
  * rows may have been reaped is never published.
  */
+import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { FAMILY_DEFAULT } from '../../engine/key.js';
@@ -37,7 +38,6 @@ import { familyOfRow, storedKeyOfRow, storedSpanOf } from '../../redis/backend/l
 export const STAGING_MS = 15 * 60_000;
 /** The write of an element also has its id, the staging row, and either the owner row or a condition. */
 const ELEMENT_BYTES_MAX = WRITE_BYTES_MAX - 1024;
-const NOTHING = new Uint8Array(0);
 
 /** The row of a key at a snapshot. */
 export interface KeyState {
@@ -74,7 +74,7 @@ export async function hasLargeElement(
 
 /** Tells the reaper to check a collection at this time. It deletes the rows only if their owner no longer names the id. */
 export function checkAt(timeMs: number, id: Uint8Array): RowOperation {
-  return putOf(FAMILY_DEFAULT, dueKey(timeMs, id), NOTHING);
+  return putOf(FAMILY_DEFAULT, dueKey(timeMs, id), EMPTY_BYTES);
 }
 
 export class CollectionCopy {
@@ -102,7 +102,7 @@ export class CollectionCopy {
     this.#staging = {
       family: FAMILY_DEFAULT,
       key,
-      value: encodeHead(typeOfValue(head.value), this.#id, NOTHING, 0),
+      value: encodeHead(typeOfValue(head.value), this.#id, EMPTY_BYTES, 0),
     };
   }
 
@@ -143,7 +143,7 @@ export class CollectionCopy {
     const fieldDue = fieldDueKeyOf(head, this.#calls.nowMs);
     return [
       putOf(family, key, head, expiresAt),
-      ...(fieldDue === undefined ? [] : [putOf(FAMILY_DEFAULT, fieldDue, NOTHING)]),
+      ...(fieldDue === undefined ? [] : [putOf(FAMILY_DEFAULT, fieldDue, EMPTY_BYTES)]),
       putRow(ownerKey(this.#id), ownerValue(owner)),
       ...(expiresAt === 0 ? [] : [checkAt(expiresAt, this.#id)]),
       ...(this.isStaged ? [this.#unstaging] : []),

@@ -5,13 +5,14 @@ import type { Env } from '../../base/env.js';
 import { NokvError, refineHint } from '../../base/errors.js';
 import { type ChosenBackup, chooseSource } from '../../backup/restore/restore-source.js';
 import { type TargetOptions, withTarget } from '../../backup/target/target.js';
+import type { RowRange } from '../../base/key-range.js';
 import type { Db } from '../../engine/db.js';
 import {
   CLUSTER_VERSION_OF_PROTOCOL_4,
   type ClusterRecord,
   identityText,
 } from '../../rpc/messages/cluster-record.js';
-import type { FoundRow, RowRange } from '../../rpc/messages/kv.js';
+import type { FoundRow } from '../../rpc/messages/kv.js';
 import { openStaged, stagingPath, withStaging } from '../restore/staged-backup.js';
 
 export interface UndoBackups extends TargetOptions {

@@ -2,20 +2,20 @@
 import { compareArrays } from '../../base/bytes/bytes.js';
 import type { Clock } from '../../base/env.js';
 import { NokvError, TimeoutError } from '../../base/errors.js';
+import { isEmptyRange, type RowRange } from '../../base/key-range.js';
 import { KIB } from '../../base/limits.js';
 import { RateLimiter } from '../../base/time/rate-limiter.js';
 import { isHistoryGone } from '../../client/history-hold.js';
 import { isSnapshotUnavailable, resultOf } from '../../client/routing/cluster-calls.js';
 import type { ReachedCluster } from '../../client/routing/reach-cluster.js';
 import { atWallTime, scanInRegion } from '../../client/scan-in-region.js';
-import { isEmptyRange, keyAfter } from '../../engine/key-range.js';
+import { keyAfter } from '../../engine/key-range.js';
 import type { Call, Result } from '../../rpc/messages/calls.js';
 import type {
   FoundRow,
   FoundValue,
   ReadSnapshot,
   RowOperation,
-  RowRange,
   WriteCall,
 } from '../../rpc/messages/kv.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../rpc/messages/cluster-record.js';

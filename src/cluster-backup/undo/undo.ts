@@ -9,8 +9,10 @@
  * since, so the undo compares the key's content with the present instead, and requires that it has not been written since the present.
  */
 import { assert } from '../../base/assert.js';
+import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
+import type { RowRange } from '../../base/key-range.js';
 import { type HistoryHold, holdHistory, isHistoryGone } from '../../client/history-hold.js';
 import type { ReachedCluster } from '../../client/routing/reach-cluster.js';
 import { atWallTime } from '../../client/scan-in-region.js';
@@ -24,7 +26,6 @@ import {
   type FoundValue,
   type ReadSnapshot,
   type RowOperation,
-  type RowRange,
   WRITE_BYTES_MAX,
 } from '../../rpc/messages/kv.js';
 import {
@@ -116,7 +117,6 @@ const PARALLEL_KEYS = 8;
 const CLOCK_SKEW_MS = 5_000;
 /** The safe point advances in steps, so a time this far before the history window may still be readable. */
 const SAFE_POINT_LAG_MS = 600_000;
-const NOTHING = new Uint8Array(0);
 
 /**
  * Runs an undo. Each key changes atomically, but the range as a whole does not.
@@ -434,7 +434,7 @@ const isRedisFamily = (family: number): boolean =>
 
 /** The row key by which the gateway knows a stored key. */
 const rowOf = (family: number, key: Uint8Array): Uint8Array =>
-  family === FAMILY_REPLICATED_SYSTEM ? NOTHING : key;
+  family === FAMILY_REPLICATED_SYSTEM ? EMPTY_BYTES : key;
 
 /** Runs `step` for 0 to `count` - 1, several at a time. After a failure it starts no more steps, and waits for the running ones. */
 async function forEachIndex(count: number, step: (index: number) => Promise<void>): Promise<void> {

@@ -1,5 +1,6 @@
 import type { Command } from '@oclif/core/command';
 import { NokvError } from '../../base/errors.js';
+import type { RowRange } from '../../base/key-range.js';
 import { formatBytes, formatCount, formatTime } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { formatKey } from '../../cli/format/key-format.js';
@@ -7,7 +8,6 @@ import { type Progress, startProgress } from '../../cli/io/progress.js';
 import { digestText } from '../../engine/digest/row-digest.js';
 import { openDb } from '../../engine/db.js';
 import { createNodeEnv } from '../../index.js';
-import type { KeySpan } from '../../client/admin/compare-replicas.js';
 import { digestDatabase } from '../../migrate/digest-database.js';
 import { FAMILIES, type FamilyTotals, sumOfFamilies } from '../../engine/digest/family-totals.js';
 import type { ClusterFlags } from '../../client/connect-to.js';
@@ -172,6 +172,6 @@ function jsonOf(replica: NodeDigest, isOneMoment: boolean): object {
 }
 
 /** Converts a key range to JSON. `from` is inclusive, `to` is exclusive, and null means unbounded. */
-function spanOf({ family, start, end }: KeySpan): object {
+function spanOf({ family, start, end }: RowRange): object {
   return { family: familyName(family), from: start ?? null, to: end ?? null };
 }

@@ -5,6 +5,7 @@
 import { equalBytes } from '../../base/bytes/bytes.js';
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
+import { containsKey } from '../../base/key-range.js';
 import { KIND_DELETE } from '../../engine/entry.js';
 import { PlainTable } from '../../engine/external/plain-table.js';
 import type { KeyFinder } from '../../engine/inspect/key-history.js';
@@ -19,7 +20,6 @@ import {
   decodeCommitRecord,
   type LockRecord,
 } from '../../engine/region/transaction-rows.js';
-import { containsKey } from '../choose-regions.js';
 import { readRegions, type StoredRegion } from './stored-regions.js';
 
 export interface KeyInCluster {

@@ -3,7 +3,7 @@
  * the scan seeks to the row after the last one that it has returned. The fetched bytes are read ahead and kept for a while
  * (async-read.ts), so that such seeks are rare and find their blocks in memory.
  */
-import { copyBytes } from '../../base/bytes/bytes.js';
+import { copyBytes, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { KIB } from '../../base/limits.js';
 import { KIND_VALUE_POINTER } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
@@ -27,7 +27,7 @@ export class AsyncSteps {
   /** The step that waits for the disk. */
   #waiting: Promise<unknown> | undefined = undefined;
   /** The encoded key of `markPosition` is #key[0, #keyLength). */
-  #key: Uint8Array = new Uint8Array(0);
+  #key = EMPTY_BYTES;
   #keyLength = 0;
   /** It starts small, because the caller may want only a few rows. */
   #aheadRows: number = AHEAD_ROWS_FIRST;

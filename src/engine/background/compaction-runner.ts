@@ -3,9 +3,9 @@
  * time; its inputs are claimed from when it is picked until its edit is installed.
  */
 import type { Env } from '../../base/env.js';
+import type { EncodedRange } from '../../base/key-range.js';
 import { LEVEL_COUNT } from '../../base/limits.js';
 import { Claims } from '../compaction/claims.js';
-import type { KeyRange } from '../compaction/drop-rules.js';
 import { GarbageJudge } from '../compaction/garbage.js';
 import {
   ALL_KEYS,
@@ -45,7 +45,7 @@ export const COMPACTION_LANE = 'compaction';
 
 export interface CompactionPlan extends CompactionPick {
   /** Makes the job a salvage (compaction/salvage-job.ts). It gets the ranges that the job has lost, and rejects to discard the outputs. */
-  readonly checkLoss?: (lost: readonly KeyRange[]) => Promise<void>;
+  readonly checkLoss?: (lost: readonly EncodedRange[]) => Promise<void>;
   /** For a salvage; see SalvageJob. */
   readonly skipsUnreadable?: boolean;
 }
@@ -230,7 +230,7 @@ export class CompactionRunner {
   }
 
   /** Returns a cutter that removes `ranges` from the tree. No compaction may be running. */
-  cutterOf(ranges: readonly KeyRange[]): RangeCutter {
+  cutterOf(ranges: readonly EncodedRange[]): RangeCutter {
     const parts = {
       env: this.#env,
       tree: this.#core.tree,

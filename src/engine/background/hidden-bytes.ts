@@ -3,8 +3,9 @@
  * entry, so no size or count of its memtable or table shows what a compaction would free. Only indexes are read.
  * Policy: docs/internals/compaction.md.
  */
+import type { EncodedRange } from '../../base/key-range.js';
 import { MIB } from '../../base/limits.js';
-import type { KeyRange, Retention } from '../compaction/drop-rules.js';
+import type { Retention } from '../compaction/drop-rules.js';
 import type { LoggedMemtable } from '../write/logged-memtable.js';
 import { estimateTableBytes } from '../read/range-estimate.js';
 import type { TombstoneSet } from '../range-tombstones.js';
@@ -80,7 +81,7 @@ function hiddenBy(deletes: TombstoneSet, older: Tables, except: readonly Tombsto
 }
 
 /** Returns the tables of a level that overlap a range. The last one may lie entirely after the range. */
-function tablesIn(level: Level, { lower, upper }: KeyRange): OpenTable[] {
+function tablesIn(level: Level, { lower, upper }: EncodedRange): OpenTable[] {
   const first = level.indexFor(lower, 0, lower.length);
   return level.tables.slice(first, level.indexFor(upper, 0, upper.length) + 1);
 }

@@ -23,7 +23,7 @@
  * The cache belongs to one thread. The bytes of a row are *borrowed* until the next `put`.
  */
 import { assert } from '../../base/assert.js';
-import { copyBytes } from '../../base/bytes/bytes.js';
+import { copyBytes, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { viewOf } from '../../base/bytes/codec.js';
 import { KIND_PUT } from '../entry.js';
 import type { KeyBuffer } from '../key.js';
@@ -78,7 +78,6 @@ const HITS_MAX = 3;
 /** The number of chunks sampled to estimate the hit score of the row cache. */
 const SAMPLES = 8;
 
-const EMPTY = new Uint8Array(0);
 const EMPTY_WORDS = new Uint32Array(0);
 const EMPTY_DOUBLES = new Float64Array(0);
 
@@ -127,7 +126,7 @@ export class RowCache {
     const chunks = Math.min(lender.chunksMax, CHUNKS_MAX);
     this.#indexBytes = chunks === 0 ? 0 : indexBytes;
     this.#chunkOf = new Int32Array(lender.chunksMax).fill(NONE);
-    this.#bytes = Array.from({ length: chunks }, () => EMPTY);
+    this.#bytes = Array.from({ length: chunks }, () => EMPTY_BYTES);
     this.#words = Array.from({ length: chunks }, () => EMPTY_WORDS);
     this.#doubles = Array.from({ length: chunks }, () => EMPTY_DOUBLES);
     this.#views = Array.from({ length: chunks }, () => undefined);
@@ -251,7 +250,7 @@ export class RowCache {
     this.#free.push(chunk);
     this.#retire(chunk, 0);
     this.#order.splice(this.#order.indexOf(chunk), 1);
-    this.#bytes[chunk] = EMPTY;
+    this.#bytes[chunk] = EMPTY_BYTES;
     this.#words[chunk] = EMPTY_WORDS;
     this.#doubles[chunk] = EMPTY_DOUBLES;
     this.#views[chunk] = undefined;

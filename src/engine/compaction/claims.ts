@@ -6,10 +6,11 @@
  * Owned by the foreground thread.
  */
 import { assert } from '../../base/assert.js';
+import type { EncodedRange } from '../../base/key-range.js';
+import { rangesMeet } from '../encoded-ranges.js';
 import type { TableMeta } from '../table-meta.js';
-import { rangesMeet, type KeyRange } from './drop-rules.js';
 
-interface LevelRange extends KeyRange {
+interface LevelRange extends EncodedRange {
   readonly level: number;
 }
 
@@ -19,7 +20,7 @@ interface Claim {
 }
 
 /** What a job takes: satisfied by a CompactionPick. */
-export interface Claimable extends KeyRange {
+export interface Claimable extends EncodedRange {
   readonly inputs: readonly { readonly level: number; readonly meta: TableMeta }[];
   readonly outputLevel: number;
 }
@@ -68,7 +69,7 @@ export class Claims {
   }
 
   /** Returns true if a running job reads or writes this range of the level. */
-  hasRange(level: number, range: KeyRange): boolean {
+  hasRange(level: number, range: EncodedRange): boolean {
     for (const claim of this.#claims.values()) {
       for (const held of claim.ranges) {
         if (held.level === level && rangesMeet(held, range)) return true;

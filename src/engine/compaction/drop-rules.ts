@@ -25,7 +25,9 @@
  */
 import { assert } from '../../base/assert.js';
 import { compareArrays, compareBytes } from '../../base/bytes/bytes.js';
+import type { EncodedRange } from '../../base/key-range.js';
 import { SEQ_MAX } from '../../base/limits.js';
+import { rangesMeet } from '../encoded-ranges.js';
 import { KIND_DELETE, NO_EXPIRY } from '../entry.js';
 import { NEVER } from '../background/garbage-forecast.js';
 import type { PieceWalk, RangeTombstones } from '../range-tombstones.js';
@@ -42,12 +44,6 @@ export const HOLD_EXPIRED = 3;
 export const DROP_SHADOWED = 4;
 /** A range tombstone hides it from every reader. */
 export const DROP_COVERED = 5;
-
-/** A half-open range of encoded keys. */
-export interface KeyRange {
-  readonly lower: Uint8Array;
-  readonly upper: Uint8Array;
-}
 
 /**
  * What must stay readable. It is plain data, because it is part of a job spec. The two version bounds protect only managed
@@ -109,8 +105,8 @@ export class DropRules {
   constructor(
     retention: Retention,
     rangeTombstones: RangeTombstones,
-    olderRanges: readonly KeyRange[],
-    vacated: readonly KeyRange[] = [],
+    olderRanges: readonly EncodedRange[],
+    vacated: readonly EncodedRange[] = [],
   ) {
     this.#retention = retention;
     this.#pinned = retention.pinnedSeqs;
@@ -204,18 +200,18 @@ export class DropRules {
 
 /** Tests keys, in ascending order, for membership in a list of sorted, disjoint ranges. */
 class RangeWalk {
-  readonly #ranges: readonly KeyRange[];
+  readonly #ranges: readonly EncodedRange[];
   /** The first range whose upper bound is above the last key. */
   #at = 0;
 
-  constructor(ranges: readonly KeyRange[]) {
+  constructor(ranges: readonly EncodedRange[]) {
     this.#ranges = ranges;
   }
 
   holds(keyBytes: Uint8Array, keyStart: number, keyLength: number): boolean {
     const ranges = this.#ranges;
     for (; this.#at < ranges.length; this.#at++) {
-      const { lower, upper } = ranges[this.#at] as KeyRange;
+      const { lower, upper } = ranges[this.#at] as EncodedRange;
       if (compareBytes(upper, 0, upper.length, keyBytes, keyStart, keyLength) <= 0) continue;
       return compareBytes(lower, 0, lower.length, keyBytes, keyStart, keyLength) <= 0;
     }
@@ -302,8 +298,8 @@ export interface KeptTombstones {
 export class KeptFragments {
   readonly #walk: PieceWalk;
   readonly #retention: Retention;
-  readonly #olderRanges: readonly KeyRange[];
-  readonly #ranges: KeyRange[] = [];
+  readonly #olderRanges: readonly EncodedRange[];
+  readonly #ranges: EncodedRange[] = [];
   /** For each fragment, the index of its first piece. All pieces of a fragment have the same list. */
   readonly #pieces: number[] = [];
   /** The index of the fragment whose list is cached in `#made`, or -1. */
@@ -311,7 +307,11 @@ export class KeptFragments {
   #made: KeptTombstones = NONE_KEPT;
 
   /** `tombstones` must not change afterwards. */
-  constructor(tombstones: RangeTombstones, retention: Retention, olderRanges: readonly KeyRange[]) {
+  constructor(
+    tombstones: RangeTombstones,
+    retention: Retention,
+    olderRanges: readonly EncodedRange[],
+  ) {
     this.#walk = tombstones.walk();
     this.#retention = retention;
     this.#olderRanges = olderRanges;
@@ -323,8 +323,8 @@ export class KeptFragments {
   }
 
   /** Ascending, disjoint. */
-  range(at: number): KeyRange {
-    return this.#ranges[at] as KeyRange;
+  range(at: number): EncodedRange {
+    return this.#ranges[at] as EncodedRange;
   }
 
   /** Not empty: the newest tombstone of a fragment is always kept here. */
@@ -393,27 +393,8 @@ function isSame(a: KeptTombstones, b: KeptTombstones): boolean {
   );
 }
 
-function meetsAny(ranges: readonly KeyRange[], range: KeyRange): boolean {
+function meetsAny(ranges: readonly EncodedRange[], range: EncodedRange): boolean {
   return ranges.some((other) => rangesMeet(other, range));
-}
-
-/** What is left of a range outside of others, which are sorted and disjoint. */
-export function outsideOf(range: KeyRange, others: readonly KeyRange[]): KeyRange[] {
-  const pieces: KeyRange[] = [];
-  let { lower } = range;
-  for (const other of others) {
-    if (compareArrays(other.upper, lower) <= 0) continue;
-    if (compareArrays(other.lower, range.upper) >= 0) break;
-    if (compareArrays(other.lower, lower) > 0) pieces.push({ lower, upper: other.lower });
-    lower = other.upper;
-  }
-  if (compareArrays(lower, range.upper) < 0) pieces.push({ lower, upper: range.upper });
-  return pieces;
-}
-
-/** Do two half-open ranges share a key? */
-export function rangesMeet(a: KeyRange, b: KeyRange): boolean {
-  return compareArrays(a.lower, b.upper) < 0 && compareArrays(b.lower, a.upper) < 0;
 }
 
 function checkPinned(pinned: readonly number[]): void {

@@ -1,10 +1,11 @@
 /** The input tables of a job: opened when they are reached; those of a run are closed when it moves on. */
+import type { EncodedRange } from '../../base/key-range.js';
+import { outsideOf } from '../encoded-ranges.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { MergingCursor } from '../iterators/merging.js';
 import { RunCursor } from '../iterators/run-cursor.js';
 import { type RangeTombstone, RangeTombstones } from '../range-tombstones.js';
 import { sumOfBytes } from '../table-meta.js';
-import { type KeyRange, outsideOf } from './drop-rules.js';
 import type { CompactionJobInput } from './job-spec.js';
 import type { TableAccess, TableSource } from './table-access.js';
 
@@ -24,7 +25,7 @@ export class JobInputs {
   }
 
   /** Returns the range tombstones of the inputs, without the parts inside `vacated`. */
-  rangeTombstones(vacated: readonly KeyRange[]): RangeTombstones {
+  rangeTombstones(vacated: readonly EncodedRange[]): RangeTombstones {
     const list: RangeTombstone[] = [];
     for (const input of this.#inputs) {
       if (input.meta.rangeTombstones === 0) continue;

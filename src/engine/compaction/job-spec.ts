@@ -5,10 +5,11 @@
  *
  * File numbers are reserved by the caller before the job starts, and never used again if it fails.
  */
+import type { EncodedRange } from '../../base/key-range.js';
 import type { MemtableDescriptor } from '../memtable/memtable.js';
 import type { PlainPrefixRule } from '../sst/prefix-rules.js';
 import type { TableMeta, ValueLogReference } from '../table-meta.js';
-import type { KeyRange, Retention } from './drop-rules.js';
+import type { Retention } from './drop-rules.js';
 
 /** How tables are written. */
 export interface TableSettings {
@@ -38,7 +39,7 @@ export interface FlushJob extends RewriteJob {
   readonly memtable: MemtableDescriptor;
   readonly fileNumber: number;
   /** Where tables may hold older data; all keys when absent. */
-  readonly olderRanges?: readonly KeyRange[] | undefined;
+  readonly olderRanges?: readonly EncodedRange[] | undefined;
 }
 
 export interface FlushResult {
@@ -86,9 +87,9 @@ export interface CompactionJob extends RewriteJob {
   readonly targetTableBytes: number;
   readonly fileNumbers: { readonly first: number; readonly count: number };
   /** Where tables that are not inputs may hold older data of the same keys; sorted, disjoint. */
-  readonly olderRanges: readonly KeyRange[];
+  readonly olderRanges: readonly EncodedRange[];
   /** Sorted, disjoint ranges in which all entries and range tombstones are dropped. Default: none. */
-  readonly vacated?: readonly KeyRange[] | undefined;
+  readonly vacated?: readonly EncodedRange[] | undefined;
   readonly valueLog?:
     { readonly sources: readonly ValueLogSource[]; readonly target: ValueLogTarget } | undefined;
 }
@@ -131,4 +132,4 @@ export interface RewriteStatistics {
 }
 
 /** Every encoded key: the first byte is a family, below 0xFF. */
-export const ALL_KEYS: KeyRange = { lower: new Uint8Array(0), upper: Uint8Array.of(0xff) };
+export const ALL_KEYS: EncodedRange = { lower: new Uint8Array(0), upper: Uint8Array.of(0xff) };

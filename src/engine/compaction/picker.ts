@@ -9,11 +9,13 @@
  *  - only one job at a time writes to a given range of a level.
  */
 import { compareArrays } from '../../base/bytes/bytes.js';
+import type { EncodedRange } from '../../base/key-range.js';
 import { KIB, LEVEL_COUNT, MIB } from '../../base/limits.js';
+import { hullOf, joinRanges, rangesMeet } from '../encoded-ranges.js';
 import { firstTableAbove } from '../iterators/run-cursor.js';
 import type { TableMeta } from '../table-meta.js';
 import type { Claims } from './claims.js';
-import { rangesMeet, type KeyRange, type Retention } from './drop-rules.js';
+import type { Retention } from './drop-rules.js';
 import { GarbageJudge, STALE_RATIO } from './garbage.js';
 import {
   LAST_LEVEL,
@@ -77,7 +79,7 @@ export interface CompactionInput {
 }
 
 /** A compaction to do. Input tables come upper level first, L0 newest first, then by key. */
-export interface CompactionPick extends KeyRange {
+export interface CompactionPick extends EncodedRange {
   readonly reason: CompactionReason;
   readonly score: number;
   readonly inputs: readonly CompactionInput[];
@@ -87,7 +89,7 @@ export interface CompactionPick extends KeyRange {
   /** Outputs are cut at this size. */
   readonly targetTableBytes: number;
   /** Where tables that are not inputs may hold older data of the same keys; sorted, disjoint. */
-  readonly olderRanges: readonly KeyRange[];
+  readonly olderRanges: readonly EncodedRange[];
   /** Value-log files to be emptied that the inputs refer to: the job must be told to move their values. */
   readonly valueLogsToEmpty: readonly number[];
   /** File numbers to reserve for the outputs. */
@@ -134,7 +136,7 @@ export function pickManual(
   tree: Tree,
   options: PickOptions,
   context: PickContext,
-  range: KeyRange,
+  range: EncodedRange,
   seqMax: number,
 ): CompactionPick | undefined {
   return new Picker(tree, options, context).pickRange(range, seqMax);
@@ -195,7 +197,7 @@ class Picker {
     );
   }
 
-  pickRange(range: KeyRange, seqMax: number): CompactionPick | undefined {
+  pickRange(range: EncodedRange, seqMax: number): CompactionPick | undefined {
     const isMeant = (table: TableMeta): boolean =>
       table.minSeq <= seqMax && rangesMeet(table, range);
     const runs = tablesOf(this.#tree, 0);
@@ -405,7 +407,7 @@ class Picker {
 
   /** The tables of the level that lie within the range of `below` and `table`. */
   #neighbours(level: number, table: TableMeta, below: readonly TableMeta[]): TableMeta[] {
-    const range = rangeOf([table, ...below]);
+    const range = hullOf([table, ...below]);
     let bytes = tablesBytes(below);
     const bytesMax = INPUT_TABLES_MAX * this.#options.tableBytes;
     return tablesOf(this.#tree, level).filter((other) => {
@@ -420,7 +422,7 @@ class Picker {
   }
 
   /** Requires a level below L0. */
-  #overlapping(level: number, range: KeyRange): TableMeta[] {
+  #overlapping(level: number, range: EncodedRange): TableMeta[] {
     const tables = tablesOf(this.#tree, level);
     const first = firstTableAbove(tables, range.lower, 0, range.lower.length);
     let end = first;
@@ -436,9 +438,9 @@ class Picker {
     tables: readonly TableMeta[],
     outputLevel: number,
   ): CompactionPick | undefined {
-    const range = rangeOf(tables);
+    const range = hullOf(tables);
     const below = this.#overlapping(outputLevel, range);
-    const whole = rangeOf([...tables, ...below]);
+    const whole = hullOf([...tables, ...below]);
     if ([...tables, ...below].some((table) => this.#claims.hasTable(table))) return undefined;
     if (level > 0 && this.#claims.hasRange(level, range)) return undefined;
     if (this.#claims.hasRange(outputLevel, whole)) return undefined;
@@ -456,7 +458,7 @@ class Picker {
     tables: readonly TableMeta[],
   ): CompactionPick | undefined {
     if (tables.some((table) => this.#claims.hasTable(table))) return undefined;
-    if (level > 0 && this.#claims.hasRange(level, rangeOf(tables))) return undefined;
+    if (level > 0 && this.#claims.hasRange(level, hullOf(tables))) return undefined;
     const inputs = tables.map((meta) => ({ level, meta }));
     return this.#plan(reason, this.#scores[level] as number, inputs, level, false);
   }
@@ -598,14 +600,14 @@ class Picker {
       outputsMax: isMove ? 0 : outputsMax,
       olderRanges: this.#olderRanges(inputs),
       valueLogsToEmpty: this.#emptiedBy(metas),
-      ...rangeOf(metas),
+      ...hullOf(metas),
     };
   }
 
   /** Tables that are no inputs and hold older data: older L0 runs, and every level below the first input. */
-  #olderRanges(inputs: readonly CompactionInput[]): KeyRange[] {
+  #olderRanges(inputs: readonly CompactionInput[]): EncodedRange[] {
     const metas = new Set(inputs.map((input) => input.meta));
-    const range = rangeOf([...metas]);
+    const range = hullOf([...metas]);
     const source = Math.min(...inputs.map((input) => input.level));
     const older: TableMeta[] = [];
     if (source === 0) {
@@ -614,31 +616,7 @@ class Picker {
     }
     for (let level = source + 1; level < LEVEL_COUNT; level++)
       older.push(...tablesOf(this.#tree, level));
-    return joinRanges(older.filter((table) => !metas.has(table) && rangesMeet(table, range)));
+    const met = older.filter((table) => !metas.has(table) && rangesMeet(table, range));
+    return joinRanges(met.map(({ lower, upper }) => ({ lower, upper })));
   }
-}
-
-/** The least range that holds all of them. Requires at least one. */
-function rangeOf(ranges: readonly KeyRange[]): KeyRange {
-  let { lower, upper } = ranges[0] as KeyRange;
-  for (const range of ranges) {
-    if (compareArrays(range.lower, lower) < 0) lower = range.lower;
-    if (compareArrays(range.upper, upper) > 0) upper = range.upper;
-  }
-  return { lower, upper };
-}
-
-/** Sorted and disjoint ranges that cover the same keys. */
-export function joinRanges(ranges: readonly KeyRange[]): KeyRange[] {
-  const sorted = [...ranges].sort((a, b) => compareArrays(a.lower, b.lower));
-  const joined: KeyRange[] = [];
-  for (const { lower, upper } of sorted) {
-    const before = joined.at(-1);
-    if (before === undefined || compareArrays(before.upper, lower) < 0) {
-      joined.push({ lower, upper });
-    } else if (compareArrays(before.upper, upper) < 0) {
-      joined[joined.length - 1] = { lower: before.lower, upper };
-    }
-  }
-  return joined;
 }

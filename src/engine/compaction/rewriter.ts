@@ -7,7 +7,7 @@
  * A generator: it yields after every 64 KiB or so of input or moved values, so that tests can interleave
  * it, and looks at the cancel flag there.
  */
-import { copyBytes, equalBytes } from '../../base/bytes/bytes.js';
+import { copyBytes, EMPTY_BYTES, equalBytes } from '../../base/bytes/bytes.js';
 import { ClosedError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
 import { KIND_DELETE, KIND_VALUE_POINTER, NO_EXPIRY } from '../entry.js';
@@ -30,7 +30,6 @@ import type { ValueRelocation } from './value-relocation.js';
 const YIELD_BYTES = 64 * KIB;
 /** What handling an entry costs beside its bytes, in bytes. */
 const ENTRY_COST = 16;
-const NO_BYTES = new Uint8Array(0);
 
 export class Rewriter {
   readonly #input: EntryCursor;
@@ -234,7 +233,18 @@ export class Rewriter {
   #writeDelete(version: number, seq: number): void {
     this.#startOutputKey();
     const length = this.#keyLength;
-    this.#outputs.add(this.#key, 0, length, version, seq, KIND_DELETE, NO_EXPIRY, NO_BYTES, 0, 0);
+    this.#outputs.add(
+      this.#key,
+      0,
+      length,
+      version,
+      seq,
+      KIND_DELETE,
+      NO_EXPIRY,
+      EMPTY_BYTES,
+      0,
+      0,
+    );
   }
 
   #startOutputKey(): void {

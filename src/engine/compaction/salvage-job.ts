@@ -7,10 +7,11 @@
  *
  * Only a cluster store runs this job, because it can fetch the lost ranges from another replica (region/salvager.ts).
  */
-import { compareArrays } from '../../base/bytes/bytes.js';
 import type { Fs, JobEnv } from '../../base/env.js';
 import { CorruptionError, IoError } from '../../base/errors.js';
+import type { EncodedRange } from '../../base/key-range.js';
 import type { BlockCache } from '../cache/block-cache.js';
+import { hullOf } from '../encoded-ranges.js';
 import { KIND_VALUE_POINTER } from '../entry.js';
 import { withBadSectors } from '../inspect/bad-sectors.js';
 import { SoundCursor } from '../inspect/sound-cursor.js';
@@ -21,7 +22,6 @@ import { TableReader } from '../sst/table-reader.js';
 import type { TableMeta } from '../table-meta.js';
 import { ValueLogFile, ValueLogReader } from '../vlog/reader.js';
 import { pointerFileNumber } from '../vlog/value-pointer.js';
-import type { KeyRange } from './drop-rules.js';
 import type { CompactionJob, CompactionResult, ValueLogSource } from './job-spec.js';
 import { runCompaction } from './job.js';
 import type { TableAccess, TableSource } from './table-access.js';
@@ -34,7 +34,7 @@ export interface SalvageJob extends Omit<CompactionJob, 'kind'> {
 
 export interface SalvageResult extends CompactionResult {
   /** The ranges of encoded keys in which the output may lack entries of the input. They may overlap. */
-  readonly lost: readonly KeyRange[];
+  readonly lost: readonly EncodedRange[];
 }
 
 /** Further losses widen the last range, so that the result stays small. */
@@ -64,7 +64,7 @@ export function* runSalvage(
 }
 
 class SalvageInput {
-  readonly lost: KeyRange[] = [];
+  readonly lost: EncodedRange[] = [];
   readonly #fs: Fs;
   readonly #skipsUnreadable: boolean;
   readonly #cache: BlockCache;
@@ -117,7 +117,7 @@ class SalvageInput {
   }
 
   /** Returns the result of `read`. If `read` meets corruption, `range` counts as lost and the result is undefined. */
-  #attempt<T>(range: KeyRange, read: () => T): T | undefined {
+  #attempt<T>(range: EncodedRange, read: () => T): T | undefined {
     try {
       return read();
     } catch (error) {
@@ -128,11 +128,8 @@ class SalvageInput {
     }
   }
 
-  #lose({ lower, upper }: KeyRange): void {
+  #lose(range: EncodedRange): void {
     const last = this.lost.length < LOST_RANGES_MAX ? undefined : this.lost.pop();
-    this.lost.push({
-      lower: last !== undefined && compareArrays(last.lower, lower) < 0 ? last.lower : lower,
-      upper: last !== undefined && compareArrays(last.upper, upper) > 0 ? last.upper : upper,
-    });
+    this.lost.push(hullOf(last === undefined ? [range] : [range, last]));
   }
 }

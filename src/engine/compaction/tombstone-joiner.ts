@@ -8,7 +8,7 @@
  *
  * Invariant: the open ones all end at #end, newest first; what they were opened with is not in the sink yet.
  */
-import { compareArrays } from '../../base/bytes/bytes.js';
+import { compareArrays, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { RangeTombstone } from '../range-tombstones.js';
 import type { TableSink } from './table-access.js';
 
@@ -18,7 +18,7 @@ type OpenTombstone = Omit<RangeTombstone, 'upper'>;
 export class TombstoneJoiner {
   readonly #sink: TableSink;
   #open: OpenTombstone[] = [];
-  #end: Uint8Array = new Uint8Array(0);
+  #end = EMPTY_BYTES;
 
   constructor(sink: TableSink) {
     this.#sink = sink;

@@ -4,8 +4,8 @@
  */
 import { detach } from '../../base/bytes/bytes.js';
 import type { JobEnv } from '../../base/env.js';
+import type { EncodedRange } from '../../base/key-range.js';
 import { KIB } from '../../base/limits.js';
-import type { KeyRange } from '../compaction/drop-rules.js';
 import { JobInputs } from '../compaction/job-inputs.js';
 import type { CompactionJobInput, TableSettings, ValueLogSource } from '../compaction/job-spec.js';
 import type { TableAccess } from '../compaction/table-access.js';
@@ -34,7 +34,7 @@ export interface RangeTablePlan {
   readonly msMax: number;
 }
 
-export interface RangeTableJob extends RangeTablePlan, KeyRange {
+export interface RangeTableJob extends RangeTablePlan, EncodedRange {
   readonly kind: 'range-table';
   readonly seqMax: number;
   readonly memtables: readonly ListedEntries[];

@@ -6,10 +6,11 @@
  */
 import { compareArrays, compareBytes, detach } from '../../base/bytes/bytes.js';
 import type { Clock } from '../../base/env.js';
+import type { EncodedRange } from '../../base/key-range.js';
 import { tableSettings } from '../background/compaction-runner.js';
-import { type KeyRange, rangesMeet } from '../compaction/drop-rules.js';
 import type { CompactionJobInput, ValueLogSource } from '../compaction/job-spec.js';
 import type { Core } from '../core.js';
+import { rangesMeet } from '../encoded-ranges.js';
 import { newIdentity } from '../files/unique-identity.js';
 import { keyRangeOf } from '../inspect/findings.js';
 import { encodeKey, userKeyOf } from '../key.js';
@@ -34,7 +35,7 @@ const TURN_ENTRIES = 2048;
 export async function readRangeTable(
   core: Core,
   { state, seqMax }: { readonly state: ReadState; readonly seqMax: number },
-  range: KeyRange,
+  range: EncodedRange,
   plan: RangeTablePlan,
 ): Promise<RangeTable> {
   const { env, tree } = core;
@@ -69,7 +70,7 @@ export async function readRangeTable(
 }
 
 /** Returns the upper bound of the range, or an encoded key before which no sorted level has too many tables. */
-function limitByTables({ tree }: ReadState, range: KeyRange): Uint8Array {
+function limitByTables({ tree }: ReadState, range: EncodedRange): Uint8Array {
   let { upper } = range;
   for (const metas of tree.version.levels.slice(1)) {
     const beyond = metas.filter((meta) => rangesMeet(meta, range))[LEVEL_TABLES_MAX];
@@ -85,7 +86,7 @@ function limitByTables({ tree }: ReadState, range: KeyRange): Uint8Array {
 async function listEntries(
   clock: Clock,
   memtable: Memtable,
-  { lower, upper }: KeyRange,
+  { lower, upper }: EncodedRange,
   seqMax: number,
   versionMax: number,
 ): Promise<{ readonly offsets: Uint32Array; readonly upper: Uint8Array }> {
@@ -113,7 +114,7 @@ async function listEntries(
   }
 }
 
-function inputsOf(core: Core, { tree }: ReadState, range: KeyRange): CompactionJobInput[] {
+function inputsOf(core: Core, { tree }: ReadState, range: EncodedRange): CompactionJobInput[] {
   return tree.version.levels.flatMap((metas, level) =>
     metas
       .filter((meta) => rangesMeet(meta, range))
@@ -136,7 +137,7 @@ function segmentsOf(
     });
 }
 
-function tombstonesIn(state: ReadState, range: KeyRange): RangeTombstone[] {
+function tombstonesIn(state: ReadState, range: EncodedRange): RangeTombstone[] {
   const fragments = state
     .rangeTombstones()
     .flatMap((set) => [...set.clip(range.lower, range.upper)]);

@@ -15,9 +15,9 @@
 import { compareBytes, copyBytes, detach } from '../../base/bytes/bytes.js';
 import type { JobEnv } from '../../base/env.js';
 import { ClosedError, IoError } from '../../base/errors.js';
+import type { EncodedRange } from '../../base/key-range.js';
 import { KIB, SEQ_MAX } from '../../base/limits.js';
 import { Prng } from '../../base/prng.js';
-import type { KeyRange } from '../compaction/drop-rules.js';
 import { JobInputs } from '../compaction/job-inputs.js';
 import type { CompactionJobInput, ValueLogSource } from '../compaction/job-spec.js';
 import type { TableAccess } from '../compaction/table-access.js';
@@ -48,7 +48,7 @@ export interface ExportJob extends PartLimits {
   readonly inputs: readonly CompactionJobInput[];
   readonly valueLog: readonly ValueLogSource[];
   /** Sorted, disjoint. */
-  readonly ranges: readonly KeyRange[];
+  readonly ranges: readonly EncodedRange[];
   /** Entries above this sequence number are newer than the snapshot and are skipped. */
   readonly seqMax: number;
   /** No read uses a timestamp below the safe point. */

@@ -15,7 +15,7 @@
  * The order between an ordinary and a managed write compares unrelated numbers, and an ingest changes that of the ordinary write.
  * Where both kinds meet, in one key or as a range delete over a key, a covered entry is omitted and any other is an error.
  */
-import { compareArrays, compareBytes, detach } from '../../base/bytes/bytes.js';
+import { compareArrays, compareBytes, detach, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { MIB, SEQ_MAX } from '../../base/limits.js';
@@ -73,7 +73,7 @@ export interface ExportSource {
 
 const RANGE_NAMES = new Set(['columnFamily', 'gte', 'gt', 'lte', 'lt', 'prefix']);
 const OPTION_NAMES = new Set([...TABLE_OPTION_NAMES, 'allVersions', 'snapshot', 'onProgress']);
-const FIRST_KEY = encodeKey(FAMILY_DEFAULT, new Uint8Array(0));
+const FIRST_KEY = encodeKey(FAMILY_DEFAULT, EMPTY_BYTES);
 /** Numbers set aside between two range deletes. */
 const EPOCH = 16 * 1024;
 /** The two numbers at the ends of an epoch belong to range deletes. */
@@ -144,7 +144,7 @@ class ExportRun {
   /** Fragments before it were written. */
   #fragmentAt = 0;
   /** The current key, and the numbering state of its entries. */
-  #lastKey: Uint8Array = new Uint8Array(0);
+  #lastKey = EMPTY_BYTES;
   #taken = 0;
   #lastVersion = 0;
   #turnEntries = 0;

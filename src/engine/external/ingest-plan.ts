@@ -1,8 +1,9 @@
 /** Chooses the levels and the sequence number base of ingested tables. It is a pure function of metadata. */
 import { NokvError } from '../../base/errors.js';
+import type { EncodedRange } from '../../base/key-range.js';
 import { LEVEL_COUNT, SEQ_MAX } from '../../base/limits.js';
 import type { Claims } from '../compaction/claims.js';
-import { type KeyRange, rangesMeet } from '../compaction/drop-rules.js';
+import { rangesMeet } from '../encoded-ranges.js';
 import type { AddTable } from '../manifest/version-edit.js';
 import type { Version } from '../manifest/version.js';
 import { freeBase } from '../sst/external-facts.js';
@@ -48,7 +49,7 @@ export function planIngest(
  * The deepest level where nothing overlaps in it or above it, and no running compaction reads or writes:
  * ingested rows are newer than all others, and of two tables that share keys the older one lies deeper.
  */
-export function levelFor(version: Version, claims: Claims, range: KeyRange): number {
+export function levelFor(version: Version, claims: Claims, range: EncodedRange): number {
   let level = 0;
   for (let next = 0; next < LEVEL_COUNT; next++) {
     if ((version.levels[next] ?? []).some((meta) => rangesMeet(meta, range))) break;

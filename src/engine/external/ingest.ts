@@ -21,8 +21,9 @@
 import { compareBytes } from '../../base/bytes/bytes.js';
 import type { Env } from '../../base/env.js';
 import { ClosedError, NokvError, typeError } from '../../base/errors.js';
-import { type KeyRange, rangesMeet } from '../compaction/drop-rules.js';
+import type { EncodedRange } from '../../base/key-range.js';
 import type { CompactionRunner } from '../background/compaction-runner.js';
+import { rangesMeet } from '../encoded-ranges.js';
 import { tableName } from '../files/file-names.js';
 import type { FormatGate } from '../write/format-gate.js';
 import type { LoggedMemtable } from '../write/logged-memtable.js';
@@ -86,7 +87,7 @@ export interface IngestQueue {
   rotate(): boolean;
   hold(): Promise<() => void>;
   sync(): Promise<void>;
-  jumpTo(seq: number, ranges: readonly KeyRange[]): void;
+  jumpTo(seq: number, ranges: readonly EncodedRange[]): void;
   /** Makes the queue reject all further writes. */
   fail(error: unknown): void;
 }
@@ -94,7 +95,7 @@ export interface IngestQueue {
 /** The part of the change history (watch/change-history.ts) that an ingest needs. */
 interface History {
   readonly isOn: boolean;
-  readonly audience: { ingested(log: number, ranges: readonly KeyRange[]): void } | undefined;
+  readonly audience: { ingested(log: number, ranges: readonly EncodedRange[]): void } | undefined;
   keepIngest(
     end: { readonly log: number; readonly bytes: number },
     tables: readonly TableMeta[],
@@ -157,7 +158,7 @@ export class Ingester {
    * @throws NokvError NOKV_BUSY if a write touches the ranges; otherwise as Db.ingest
    */
   replace(
-    ranges: readonly KeyRange[],
+    ranges: readonly EncodedRange[],
     paths: readonly string[],
     salvage?: CutSalvage,
   ): Promise<IngestResult> {
@@ -195,7 +196,7 @@ export class Ingester {
   async #ingest(
     paths: readonly string[],
     options: IngestOptions,
-    replaced: readonly KeyRange[] = [],
+    replaced: readonly EncodedRange[] = [],
     salvage?: CutSalvage,
   ): Promise<IngestResult> {
     const { move = false, verify = true, signal } = checkRequest(paths, options);
@@ -312,7 +313,7 @@ export class Ingester {
   async #replace(
     placed: readonly PlacedTable[],
     firstNumber: number,
-    replaced: readonly KeyRange[],
+    replaced: readonly EncodedRange[],
     salvage: CutSalvage | undefined,
   ): Promise<IngestPlan> {
     const ranges = [...replaced, ...placed.map(({ meta: { lower, upper } }) => ({ lower, upper }))];
@@ -393,11 +394,11 @@ export class Ingester {
   }
 
   /** True if no table has an entry in the ranges, or a range tombstone that may reach into them. */
-  #isVacant(ranges: readonly KeyRange[]): boolean {
+  #isVacant(ranges: readonly EncodedRange[]): boolean {
     const state = this.#host.state();
     if (state === undefined) throw new ClosedError('ingest');
     const deleting = state.tree.version.levels.flat().filter((meta) => meta.rangeTombstones > 0);
-    const isUsed = (range: KeyRange): boolean =>
+    const isUsed = (range: EncodedRange): boolean =>
       deleting.some((meta) => rangesMeet(meta, range)) ||
       hasNewerEntry(state, range.lower, range.upper, -1);
     try {
@@ -409,7 +410,7 @@ export class Ingester {
     }
   }
 
-  #isInMemory(ranges: readonly KeyRange[]): boolean {
+  #isInMemory(ranges: readonly EncodedRange[]): boolean {
     const state = this.#host.state();
     if (state === undefined) throw new ClosedError('ingest');
     const memtables: LoggedMemtable[] = [state.active, ...state.sealed];
@@ -451,7 +452,7 @@ function checkRequest(paths: readonly string[], options: IngestOptions): IngestO
 }
 
 /** A key that was deleted counts, too. Entries that are not visible yet are not looked at. */
-function hasKeyIn(logged: LoggedMemtable, { lower, upper }: KeyRange): boolean {
+function hasKeyIn(logged: LoggedMemtable, { lower, upper }: EncodedRange): boolean {
   const { memtable } = logged;
   if (memtable.rangeTombstones.length > 0) {
     const fragments = logged.rangeTombstones().clip(lower, upper);

@@ -5,6 +5,7 @@
  * One owner. Rows are written synchronously, in pieces; `finish` waits for the disk. A row that was refused for its order
  * was not added, and the writer goes on; after an I/O error only `abort` is of use.
  */
+import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { Env, Fs } from '../../base/env.js';
 import { ClosedError, NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
@@ -14,7 +15,6 @@ import type { Compression, FamilyName, OpenOptions } from '../options.js';
 import {
   checkNames,
   checkVersion,
-  EMPTY,
   expiryOf,
   familyOf,
   type Key,
@@ -117,7 +117,7 @@ export class TableWriter {
     this.#mustBeOpen('del');
     const family = familyOf(options, NAMES.laterDelete);
     const version = checkVersion(options.version);
-    this.#add(family, key, version, KIND_DELETE, NO_EXPIRY, EMPTY);
+    this.#add(family, key, version, KIND_DELETE, NO_EXPIRY, EMPTY_BYTES);
   }
 
   /**

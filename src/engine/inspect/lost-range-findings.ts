@@ -1,5 +1,5 @@
 /** Reports the lost ranges of a cluster store. Its files are sound after a salvage, so no checksum shows that rows are missing. */
-import { compareArrays } from '../../base/bytes/bytes.js';
+import { hullOf } from '../encoded-ranges.js';
 import { MEMBER_MODES, readMode } from '../files/mode-file.js';
 import { encodeKey, FAMILY_SYSTEM, keySuccessor } from '../key.js';
 import {
@@ -20,9 +20,7 @@ export function listLostRanges(inspection: Inspection): void {
     for (const lost of storedLostRanges(inspection)) {
       const place = `${lost.error.file} ${lost.error.offset}`;
       const span = spans.get(place) ?? lost;
-      const lower = compareArrays(span.lower, lost.lower) < 0 ? span.lower : lost.lower;
-      const upper = compareArrays(span.upper, lost.upper) > 0 ? span.upper : lost.upper;
-      spans.set(place, { ...span, lower, upper });
+      spans.set(place, { ...span, ...hullOf([lost, span]) });
     }
     for (const span of spans.values()) {
       const { file, offset } = span.error;

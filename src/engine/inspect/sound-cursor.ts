@@ -3,21 +3,20 @@
  * blocks.
  */
 import { unreachable } from '../../base/assert.js';
+import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { NO_EXPIRY } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 
-const EMPTY = new Uint8Array(0);
-
 export class SoundCursor implements EntryCursor {
   valid = false;
-  keyBytes: Uint8Array = EMPTY;
+  keyBytes = EMPTY_BYTES;
   keyStart = 0;
   keyLength = 0;
   version = 0;
   seq = 0;
   kind = 0;
   expiresAt = NO_EXPIRY;
-  valueBytes: Uint8Array = EMPTY;
+  valueBytes = EMPTY_BYTES;
   valueStart = 0;
   valueLength = 0;
   /** The level of the table. */

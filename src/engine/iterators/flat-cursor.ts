@@ -11,14 +11,12 @@
  * leaves the cursor invalid until the next seek.
  */
 import { assert, unreachable } from '../../base/assert.js';
-import { compareBytes } from '../../base/bytes/bytes.js';
+import { compareBytes, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { KIND_DELETE, NO_EXPIRY } from '../entry.js';
 import type { TombstoneSet } from '../range-tombstones.js';
 import { compareKeyMemory } from '../sst/key-memory.js';
 import type { EntryCursor } from './entry-cursor.js';
 import { FlatSource } from './flat-source.js';
-
-const NO_BYTES: Uint8Array = new Uint8Array(0);
 
 /** Selects the rows of a cursor. */
 export interface RowQuery {
@@ -36,14 +34,14 @@ export interface RowQuery {
 
 export class FlatCursor implements EntryCursor {
   valid = false;
-  keyBytes = NO_BYTES;
+  keyBytes = EMPTY_BYTES;
   readonly keyStart = 0;
   keyLength = 0;
   version = 0;
   seq = 0;
   kind = 0;
   expiresAt = 0;
-  valueBytes = NO_BYTES;
+  valueBytes = EMPTY_BYTES;
   valueStart = 0;
   valueLength = 0;
 
@@ -113,7 +111,7 @@ export class FlatCursor implements EntryCursor {
   close(): void {
     this.valid = false;
     this.#isClosed = true;
-    this.valueBytes = NO_BYTES;
+    this.valueBytes = EMPTY_BYTES;
     for (const source of this.#sources) source.close();
   }
 

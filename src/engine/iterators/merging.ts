@@ -16,10 +16,8 @@
  * Ownership: the cursor owns its sources and closes them. Buffers are borrowed until the next move.
  */
 import { assert, INVARIANTS } from '../../base/assert.js';
-import { compareBytes, copyBytes, equalBytes } from '../../base/bytes/bytes.js';
+import { compareBytes, copyBytes, EMPTY_BYTES, equalBytes } from '../../base/bytes/bytes.js';
 import type { EntryCursor } from './entry-cursor.js';
-
-const NO_BYTES = new Uint8Array(0);
 
 /** The place of one source in the tree: a copy of what comparisons need. */
 class Head {
@@ -27,7 +25,7 @@ class Head {
   /** Index among the sources: the earlier one wins a tie. */
   readonly order: number;
   valid = false;
-  keyBytes: Uint8Array = NO_BYTES;
+  keyBytes = EMPTY_BYTES;
   keyStart = 0;
   keyLength = 0;
   version = 0;
@@ -82,14 +80,14 @@ function sameKey(a: Head, b: Head): boolean {
 
 export class MergingCursor implements EntryCursor {
   valid = false;
-  keyBytes: Uint8Array = NO_BYTES;
+  keyBytes = EMPTY_BYTES;
   keyStart = 0;
   keyLength = 0;
   version = 0;
   seq = 0;
   kind = 0;
   expiresAt = 0;
-  valueBytes: Uint8Array = NO_BYTES;
+  valueBytes = EMPTY_BYTES;
   valueStart = 0;
   valueLength = 0;
 
@@ -102,7 +100,7 @@ export class MergingCursor implements EntryCursor {
   #forward = true;
   #closed = false;
   /** Scratch copy of a key that must outlive a move. */
-  #saved: Uint8Array = NO_BYTES;
+  #saved = EMPTY_BYTES;
 
   /** Earlier sources win ties; nothing is positioned yet. */
   constructor(sources: readonly EntryCursor[]) {

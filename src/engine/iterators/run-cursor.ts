@@ -10,22 +10,20 @@
  * This cursor closes the cursors that `openCursor` returns. The tables must outlive it, as those of a pinned version or a job do.
  */
 import { assert, INVARIANTS } from '../../base/assert.js';
-import { compareArrays, compareBytes } from '../../base/bytes/bytes.js';
+import { compareArrays, compareBytes, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { TableMeta } from '../table-meta.js';
 import type { EntryCursor } from './entry-cursor.js';
 
-const NO_BYTES = new Uint8Array(0);
-
 export class RunCursor implements EntryCursor {
   valid = false;
-  keyBytes: Uint8Array = NO_BYTES;
+  keyBytes = EMPTY_BYTES;
   keyStart = 0;
   keyLength = 0;
   version = 0;
   seq = 0;
   kind = 0;
   expiresAt = 0;
-  valueBytes: Uint8Array = NO_BYTES;
+  valueBytes = EMPTY_BYTES;
   valueStart = 0;
   valueLength = 0;
 

@@ -20,13 +20,11 @@
  * visible ones of every source, and may grow meanwhile.
  */
 import { assert } from '../../base/assert.js';
-import { compareBytes, copyBytes, equalBytes } from '../../base/bytes/bytes.js';
+import { compareBytes, copyBytes, EMPTY_BYTES, equalBytes } from '../../base/bytes/bytes.js';
 import { KIND_DELETE, NO_EXPIRY } from '../entry.js';
 import type { TombstoneSet } from '../range-tombstones.js';
 import type { EntryCursor } from './entry-cursor.js';
 import type { MergingCursor } from './merging.js';
-
-const NO_BYTES = new Uint8Array(0);
 
 export interface VisibleCursorOptions {
   /** Highest sequence number that the reader sees. */
@@ -44,14 +42,14 @@ export interface VisibleCursorOptions {
 
 export class VisibleCursor implements EntryCursor {
   valid = false;
-  keyBytes: Uint8Array = NO_BYTES;
+  keyBytes = EMPTY_BYTES;
   keyStart = 0;
   keyLength = 0;
   version = 0;
   seq = 0;
   kind = 0;
   expiresAt = 0;
-  valueBytes: Uint8Array = NO_BYTES;
+  valueBytes = EMPTY_BYTES;
   valueStart = 0;
   valueLength = 0;
   /** The total number of gone keys that forward moves may still skip. */
@@ -69,8 +67,8 @@ export class VisibleCursor implements EntryCursor {
   /** True while the merge stands at the shown entry, false while it stands before its key. */
   #forward = true;
   /** The shown entry of a reverse move; the key also serves seeks. */
-  #key: Uint8Array = NO_BYTES;
-  #value: Uint8Array = NO_BYTES;
+  #key = EMPTY_BYTES;
+  #value = EMPTY_BYTES;
 
   constructor(merge: MergingCursor, options: VisibleCursorOptions) {
     this.#merge = merge;

@@ -9,6 +9,7 @@
  * ones are kept on a stack while going back, 4 bytes per version of the one current key.
  */
 import { assert } from '../../base/assert.js';
+import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import {
   entryExpiresAt,
@@ -31,7 +32,6 @@ export interface EntrySource {
   find(keyBytes: Uint8Array, keyStart: number, keyLength: number): number;
 }
 
-const NO_BYTES = new Uint8Array(0);
 const NO_WORDS = new Uint32Array(0);
 const NEWER_INITIAL = 16;
 /** The value of #newerCount when the stack does not hold the newer entries of the current key. */
@@ -143,8 +143,8 @@ export class MemtableCursor implements EntryCursor {
   close(): void {
     this.valid = false;
     this.at = 0;
-    this.keyBytes = NO_BYTES;
-    this.valueBytes = NO_BYTES;
+    this.keyBytes = EMPTY_BYTES;
+    this.valueBytes = EMPTY_BYTES;
   }
 
   #list(): SkipListPath {

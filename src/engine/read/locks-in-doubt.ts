@@ -4,8 +4,8 @@
  */
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { NokvError } from '../../base/errors.js';
+import type { EncodedRange } from '../../base/key-range.js';
 import { readableKey } from '../../base/text/escaped-text.js';
-import type { KeyRange } from '../compaction/drop-rules.js';
 import { encodeKey, type KeyBuffer, keySuccessor } from '../key.js';
 
 interface Lock {
@@ -42,7 +42,7 @@ export class LocksInDoubt {
   }
 
   /** @throws NokvError NOKV_KEY_LOCKED if a key of this encoded range is in doubt */
-  checkRange(range: KeyRange): void {
+  checkRange(range: EncodedRange): void {
     const lock = this.firstIn(range, false);
     if (lock === undefined) return;
     const [workdir, key] = [this.#workdir, readableKey(lock.key)];
@@ -54,7 +54,7 @@ export class LocksInDoubt {
   }
 
   /** Returns the lock that a scan of this encoded range would meet first. */
-  firstIn({ lower, upper }: KeyRange, isReverse: boolean): Lock | undefined {
+  firstIn({ lower, upper }: EncodedRange, isReverse: boolean): Lock | undefined {
     const [from, to] = [this.#countBelow(lower), this.#countBelow(upper)];
     return from < to ? this.#locks[isReverse ? to - 1 : from] : undefined;
   }

@@ -8,6 +8,7 @@
  * contains it.
  */
 import { compareArrays, compareBytes } from '../../base/bytes/bytes.js';
+import type { EncodedRange } from '../../base/key-range.js';
 import {
   entryKeyLength,
   entryKeyStart,
@@ -25,7 +26,7 @@ import type { TombstoneSet } from '../range-tombstones.js';
 import type { ReadState } from './read-view.js';
 import type { TableMeta } from '../table-meta.js';
 import type { OpenTable } from '../tree-version.js';
-import { type KeySpan, mergeSpans } from '../txn/key-spans.js';
+import { mergeSpans } from '../encoded-ranges.js';
 import { VALUE_RECORD_HEADER_BYTES } from '../vlog/format.js';
 import { pointerRawLength, VALUE_POINTER_SIZE } from '../vlog/value-pointer.js';
 
@@ -65,7 +66,7 @@ class Sum {
 }
 
 /** Estimates the encoded range [lower, upper). @throws CorruptionError, IoError if an index has to be read */
-export function estimateRange(state: ReadState, span: KeySpan): RangeEstimate {
+export function estimateRange(state: ReadState, span: EncodedRange): RangeEstimate {
   const sum = new Sum();
   if (compareArrays(span.lower, span.upper) >= 0) return sum.estimate;
   const tombstones = state.rangeTombstones();
@@ -79,7 +80,7 @@ export function estimateRange(state: ReadState, span: KeySpan): RangeEstimate {
 /** Estimates the bytes of one table in a range, excluding what `tombstones` cover. @throws the errors of `estimateRange` */
 export function estimateTableBytes(
   table: OpenTable,
-  span: KeySpan,
+  span: EncodedRange,
   tombstones: readonly TombstoneSet[],
 ): number {
   const sum = new Sum();
@@ -90,7 +91,7 @@ export function estimateTableBytes(
 /** Adds a memtable's entries in the range one by one. If there are too many, adds nothing and returns false. */
 function walk(
   memtable: Memtable,
-  { lower, upper }: KeySpan,
+  { lower, upper }: EncodedRange,
   tombstones: readonly TombstoneSet[],
   sum: Sum,
 ): boolean {
@@ -123,7 +124,7 @@ function isBefore(cursor: EntryCursor, upper: Uint8Array): boolean {
 
 function sample(
   { samples, data, view }: Memtable,
-  { lower, upper }: KeySpan,
+  { lower, upper }: EncodedRange,
   tombstones: readonly TombstoneSet[],
   sum: Sum,
 ): void {
@@ -172,7 +173,7 @@ function rowBytes(
 
 function addTable(
   table: OpenTable,
-  span: KeySpan,
+  span: EncodedRange,
   tombstones: readonly TombstoneSet[],
   sum: Sum,
 ): void {
@@ -191,7 +192,7 @@ function addTable(
 }
 
 /** Returns the fraction of a table's data that lies in a subrange of the table. */
-function shareOf({ meta, reader }: OpenTable, { lower, upper }: KeySpan): number {
+function shareOf({ meta, reader }: OpenTable, { lower, upper }: EncodedRange): number {
   const before = compareArrays(lower, meta.lower) <= 0 ? 0 : reader.shareBefore(lower);
   const until = compareArrays(upper, meta.upper) >= 0 ? 1 : reader.shareBefore(upper);
   return Math.max(0, until - before);
@@ -200,10 +201,10 @@ function shareOf({ meta, reader }: OpenTable, { lower, upper }: KeySpan): number
 /** Returns the spans that are covered by a range tombstone newer than every entry of the table. */
 function coveredIn(
   meta: TableMeta,
-  { lower, upper }: KeySpan,
+  { lower, upper }: EncodedRange,
   tombstones: readonly TombstoneSet[],
-): KeySpan[] {
-  const spans: KeySpan[] = [];
+): EncodedRange[] {
+  const spans: EncodedRange[] = [];
   for (const set of tombstones) {
     let left = FRAGMENTS_MAX;
     for (const fragment of set.clip(lower, upper)) {

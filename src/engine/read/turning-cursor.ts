@@ -3,23 +3,22 @@
  * move, and the general cursor from then on. Each is opened by the first move that needs it.
  */
 import { assert } from '../../base/assert.js';
+import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import type { RowQuery } from '../iterators/flat-cursor.js';
 import { openFlat, openVisible } from './open-visible.js';
 import type { ReadState } from './read-view.js';
 
-const NO_BYTES: Uint8Array = new Uint8Array(0);
-
 export class TurningCursor implements EntryCursor {
   valid = false;
-  keyBytes = NO_BYTES;
+  keyBytes = EMPTY_BYTES;
   keyStart = 0;
   keyLength = 0;
   version = 0;
   seq = 0;
   kind = 0;
   expiresAt = 0;
-  valueBytes = NO_BYTES;
+  valueBytes = EMPTY_BYTES;
   valueStart = 0;
   valueLength = 0;
 

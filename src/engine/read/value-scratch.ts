@@ -1,5 +1,5 @@
 /** A buffer that holds one value at a time, so that a point read can copy a value without allocating. */
-import { copyBytes, copyThroughViews, detach } from '../../base/bytes/bytes.js';
+import { copyBytes, copyThroughViews, detach, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { viewOf } from '../../base/bytes/codec.js';
 import { KIB } from '../../base/limits.js';
 import type { LookupResult } from '../sst/lookup-result.js';
@@ -11,7 +11,7 @@ const BYTES_MAX = 256 * KIB;
 const SHORT_BYTES_MAX = 200;
 
 export class ValueScratch {
-  #bytes: Uint8Array = new Uint8Array(0);
+  #bytes = EMPTY_BYTES;
   #view: DataView;
   /** The array that `arrayOf` returned last. It serves again for a value of the same length. */
   #array: Uint8Array;

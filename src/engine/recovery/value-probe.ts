@@ -1,5 +1,5 @@
 /** Checks whether the values that WAL entries point to survived a loss of unsynced data. Recovery and inspection use it. */
-import { equalBytes } from '../../base/bytes/bytes.js';
+import { EMPTY_BYTES, equalBytes } from '../../base/bytes/bytes.js';
 import { getU64, viewOf } from '../../base/bytes/codec.js';
 import type { Env, Fs } from '../../base/env.js';
 import { CorruptionError, IoError } from '../../base/errors.js';
@@ -32,7 +32,7 @@ export class ValueProbe {
   #verdict: ValueVerdict = 'wrong';
   #segment: ValueLogFile | undefined = undefined;
   /** Bytes [#windowStart, #windowStart + #windowLength) of the segment. */
-  #window: Uint8Array = new Uint8Array(0);
+  #window = EMPTY_BYTES;
   #windowView: DataView;
   #windowStart = 0;
   #windowLength = 0;

@@ -7,8 +7,8 @@
  * walk then passes over the same rows again, so a caller that needs no order across keys lets the walk end at an earlier key instead.
  */
 import { compareArrays, compareBytes } from '../../base/bytes/bytes.js';
+import type { EncodedRange } from '../../base/key-range.js';
 import { KIB } from '../../base/limits.js';
-import type { KeyRange } from '../compaction/drop-rules.js';
 import { KIND_DELETE, KIND_VALUE_POINTER } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { MergingCursor } from '../iterators/merging.js';
@@ -38,7 +38,7 @@ export interface ChangesHost {
 
 export interface ChangesPlan {
   /** Encoded keys. */
-  readonly range: KeyRange;
+  readonly range: EncodedRange;
   readonly above: number;
   /** The highest version to collect. No new write may have this version or a lower one. */
   readonly upTo: number;
@@ -195,7 +195,7 @@ export function rangeIn(
   family: number,
   start: Uint8Array | undefined,
   end: Uint8Array | undefined,
-): KeyRange {
+): EncodedRange {
   return {
     lower: start === undefined ? Uint8Array.of(family) : encodeKey(family, start),
     upper: end === undefined ? Uint8Array.of(family + 1) : encodeKey(family, end),

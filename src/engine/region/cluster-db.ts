@@ -7,13 +7,14 @@ import { assert } from '../../base/assert.js';
 import { detach } from '../../base/bytes/bytes.js';
 import type { Env } from '../../base/env.js';
 import { CorruptionError, IoError } from '../../base/errors.js';
+import type { EncodedRange, UserRange } from '../../base/key-range.js';
 import { MIB } from '../../base/limits.js';
 import type { DiskReads } from '../async/disk-reads.js';
 import { readRangeTable } from '../copy/range-table.js';
 import type { RangeTable, RangeTablePlan } from '../copy/range-table-job.js';
 import type { BatchOperation } from '../batch.js';
+import { rangesMeet } from '../encoded-ranges.js';
 import { type ChangesPlan, ChangesSince, rangeIn } from './changes-since.js';
-import { type KeyRange, rangesMeet } from '../compaction/drop-rules.js';
 import { FORMAT_COMPRESSED_VALUES } from '../write/format-gate.js';
 import { identitySeed, tableSettings } from '../background/compaction-runner.js';
 import type { Core } from '../core.js';
@@ -34,7 +35,7 @@ import type { OpenOptions } from '../options.js';
 import { hasNewerEntry } from '../read/newer-entries.js';
 import { openFor } from '../recovery/recovery.js';
 import { RangeSizes } from '../read/range-sizes.js';
-import { keyRangeOf, LostRanges, type UserRange } from './lost-ranges.js';
+import { keyRangeOf, LostRanges } from './lost-ranges.js';
 import { Salvager } from './salvager.js';
 import { SharedInput } from './shared-input.js';
 import { DbWithSystemRows } from '../db-with-system-rows.js';
@@ -112,7 +113,7 @@ export class ClusterDb {
     const ranges = rangesOf(start, end);
     const metas = this.#metasOf(tree.version, ranges).map(({ meta }) => meta);
     const host = {
-      build: (some: readonly KeyRange[], directory: string) =>
+      build: (some: readonly EncodedRange[], directory: string) =>
         this.#export(tree, { ranges: some, seqMax, safePoint, ...limits }, directory),
       release: () => {
         tree.release();
@@ -222,7 +223,7 @@ export class ClusterDb {
 
   #metasOf(
     { levels }: Pick<Version, 'levels'>,
-    ranges: readonly KeyRange[],
+    ranges: readonly EncodedRange[],
   ): { readonly level: number; readonly meta: TableMeta }[] {
     return levels.flatMap((metas, level) =>
       metas
@@ -234,7 +235,7 @@ export class ClusterDb {
   /** Tables with keys of the ranges, and the segments that they point into. */
   #sourcesOf(
     { levels, valueLog }: Version,
-    ranges: readonly KeyRange[],
+    ranges: readonly EncodedRange[],
   ): Pick<ExportJob, 'inputs' | 'valueLog'> {
     const { tree } = this.#core;
     const inputs = this.#metasOf({ levels }, ranges).map(({ level, meta }) => {
@@ -371,10 +372,7 @@ export class ClusterDb {
    */
   changesSince(
     family: number,
-    {
-      start,
-      end,
-    }: { readonly start: Uint8Array | undefined; readonly end: Uint8Array | undefined },
+    { start, end }: UserRange,
     plan: Omit<ChangesPlan, 'range'>,
   ): ChangesSince {
     const host = () => {
@@ -445,6 +443,6 @@ function highestVersionOf({ tree, lastSeq }: Core, memtables: readonly LoggedMem
 }
 
 /** Returns the encoded ranges of [start, end), one for each family of a region. */
-function rangesOf(start: Uint8Array | undefined, end: Uint8Array | undefined): KeyRange[] {
+function rangesOf(start: Uint8Array | undefined, end: Uint8Array | undefined): EncodedRange[] {
   return REGION_FAMILIES.map((family) => rangeIn(family, start, end));
 }

@@ -3,14 +3,14 @@ import { TextDecoder, TextEncoder } from 'node:util';
 import { ByteReader } from '../../base/bytes/byte-reader.js';
 import { ByteWriter } from '../../base/bytes/byte-writer.js';
 import { CorruptionError } from '../../base/errors.js';
-import type { KeyRange } from '../compaction/drop-rules.js';
+import type { EncodedRange } from '../../base/key-range.js';
 
 const utf8 = new TextEncoder();
 export const LOST_RANGES_KEY = utf8.encode('cluster/lost-ranges');
 const FORMAT = 1;
 
 /** The bounds are encoded keys of the default family, which stands for all families. */
-export interface LostRange extends KeyRange {
+export interface LostRange extends EncodedRange {
   /** Reads of the range fail with this error. */
   readonly error: CorruptionError;
   /** False if the range is kept in memory only. */

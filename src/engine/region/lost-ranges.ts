@@ -8,9 +8,9 @@
  */
 import { compareArrays } from '../../base/bytes/bytes.js';
 import type { CorruptionError } from '../../base/errors.js';
+import type { EncodedRange, UserRange } from '../../base/key-range.js';
 import type { BatchOperation } from '../batch.js';
-import { type KeyRange, outsideOf, rangesMeet } from '../compaction/drop-rules.js';
-import { joinRanges } from '../compaction/picker.js';
+import { joinRanges, outsideOf, rangesMeet } from '../encoded-ranges.js';
 import { KIND_PUT } from '../entry.js';
 import { encodeKey, FAMILY_DEFAULT, FAMILY_SYSTEM, keySuccessor, REGION_FAMILIES } from '../key.js';
 import type { Durability } from '../options.js';
@@ -27,12 +27,6 @@ interface RowStore {
   readonly workdir: string;
   entryReader(): EntryReader;
   commit(operations: readonly BatchOperation[], durability: Durability): Promise<void>;
-}
-
-/** A range of user keys. An undefined bound is open. */
-export interface UserRange {
-  readonly start: Uint8Array | undefined;
-  readonly end: Uint8Array | undefined;
 }
 
 export class LostRanges {
@@ -77,7 +71,7 @@ export class LostRanges {
   }
 
   /** Adds ranges in memory. They replace the parts of earlier ones that they overlap, so a repeated call adds nothing. */
-  add(ranges: readonly KeyRange[], error: CorruptionError, isStored: boolean): void {
+  add(ranges: readonly EncodedRange[], error: CorruptionError, isStored: boolean): void {
     // A stored range must not give way to one that a restart forgets.
     const earlier = this.#all.flatMap((lost) =>
       lost.isStored && !isStored ? [lost] : without(lost, ranges),
@@ -97,7 +91,7 @@ export class LostRanges {
    * Takes `range` out of the lost ranges in `known`, because its rows have been replaced or are no longer needed. A range that is not in
    * `known` stays, because it may be a loss among the new rows.
    */
-  remove(range: KeyRange, known: readonly LostRange[]): void {
+  remove(range: EncodedRange, known: readonly LostRange[]): void {
     const removed = new Set(known.filter((lost) => rangesMeet(lost, range)));
     if (removed.size === 0) return;
     this.#all = this.#all.flatMap((lost) => (removed.has(lost) ? without(lost, [range]) : [lost]));
@@ -105,19 +99,19 @@ export class LostRanges {
     if ([...removed].some(({ isStored }) => isStored)) this.save().catch(() => undefined);
   }
 
-  #find(range: KeyRange): CorruptionError | undefined {
+  #find(range: EncodedRange): CorruptionError | undefined {
     return this.#all.find((lost) => rangesMeet(lost, range))?.error;
   }
 }
 
 /** `ranges` are sorted and disjoint. A range that they do not touch keeps its identity, by which `remove` knows it. */
-const without = (lost: LostRange, ranges: readonly KeyRange[]): LostRange[] =>
+const without = (lost: LostRange, ranges: readonly EncodedRange[]): LostRange[] =>
   ranges.some((range) => rangesMeet(range, lost))
     ? outsideOf(lost, ranges).map((piece) => ({ ...lost, ...piece }))
     : [lost];
 
 /** Encodes a range of user keys in the form of a LostRange. */
-export function keyRangeOf({ start, end }: UserRange): KeyRange {
+export function keyRangeOf({ start, end }: UserRange): EncodedRange {
   return {
     lower: start === undefined ? Uint8Array.of(FAMILY_DEFAULT) : encodeKey(FAMILY_DEFAULT, start),
     upper: end === undefined ? Uint8Array.of(FAMILY_DEFAULT + 1) : encodeKey(FAMILY_DEFAULT, end),
@@ -125,7 +119,7 @@ export function keyRangeOf({ start, end }: UserRange): KeyRange {
 }
 
 /** Returns the user keys that ranges of encoded keys cover in any family of a region, as sorted, disjoint ranges of the default family. */
-export function userKeysOf(ranges: readonly KeyRange[]): KeyRange[] {
+export function userKeysOf(ranges: readonly EncodedRange[]): EncodedRange[] {
   const all = keyRangeOf({ start: undefined, end: undefined });
   const moved = (bound: Uint8Array): Uint8Array =>
     Uint8Array.from(bound).fill(FAMILY_DEFAULT, 0, 1);

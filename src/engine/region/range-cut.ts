@@ -7,8 +7,8 @@
  */
 import { compareArrays } from '../../base/bytes/bytes.js';
 import type { Env } from '../../base/env.js';
+import type { EncodedRange } from '../../base/key-range.js';
 import type { Claims } from '../compaction/claims.js';
-import { type KeyRange, rangesMeet } from '../compaction/drop-rules.js';
 import {
   ALL_KEYS,
   type CompactionJob,
@@ -16,6 +16,7 @@ import {
   type CompactionResult,
 } from '../compaction/job-spec.js';
 import type { SalvageResult } from '../compaction/salvage-job.js';
+import { hullOf, rangesMeet } from '../encoded-ranges.js';
 import type { AddTable, RemoveTable, VersionEdit } from '../manifest/version-edit.js';
 import type { Version } from '../manifest/version.js';
 import type { RetentionSource } from '../background/retention.js';
@@ -34,7 +35,7 @@ export interface CutSalvage {
   /** Returns how to salvage this table, or undefined if corruption in it must fail the cut. */
   of(
     fileNumber: number,
-  ): { readonly skipsUnreadable: boolean; onLoss(lost: readonly KeyRange[]): void } | undefined;
+  ): { readonly skipsUnreadable: boolean; onLoss(lost: readonly EncodedRange[]): void } | undefined;
   /** The cut calls this after its last rewrite. A rejection fails the cut. */
   admit(): Promise<void>;
 }
@@ -52,14 +53,14 @@ export interface RangeCutParts {
 export class RangeCutter {
   readonly #parts: RangeCutParts;
   /** Sorted, disjoint. */
-  readonly #ranges: readonly KeyRange[];
+  readonly #ranges: readonly EncodedRange[];
   /** The tables that overlap the ranges, by level. */
   readonly #inputs: readonly (readonly CompactionJobInput[])[];
   #claims: readonly number[] = [];
   #made: RangeCut = { removeTables: [], addTables: [], discard: [] };
 
   /** Claims the overlapping tables. No running compaction may be using any of them. */
-  constructor(parts: RangeCutParts, ranges: readonly KeyRange[]) {
+  constructor(parts: RangeCutParts, ranges: readonly EncodedRange[]) {
     this.#parts = parts;
     this.#ranges = [...ranges].sort((a, b) => compareArrays(a.lower, b.lower));
     const { tree } = parts;
@@ -153,14 +154,8 @@ export class RangeCutter {
   }
 }
 
-function spanOf(inputs: readonly CompactionJobInput[]): KeyRange {
-  let { lower, upper } = (inputs[0] as CompactionJobInput).meta;
-  for (const { meta } of inputs) {
-    if (compareArrays(meta.lower, lower) < 0) lower = meta.lower;
-    if (compareArrays(meta.upper, upper) > 0) upper = meta.upper;
-  }
-  return { lower, upper };
-}
+const spanOf = (inputs: readonly CompactionJobInput[]): EncodedRange =>
+  hullOf(inputs.map(({ meta }) => meta));
 
 /** Returns the version as it will be after the cut, for choosing the levels of the ingested tables. */
 export function versionWith(version: Version, cut: RangeCut | undefined): Version {

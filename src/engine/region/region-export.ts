@@ -1,13 +1,13 @@
 /** Exports a snapshot of key ranges part by part, so that only one part has to be in memory at a time. */
 import { compareArrays } from '../../base/bytes/bytes.js';
-import type { KeyRange } from '../compaction/drop-rules.js';
+import type { EncodedRange } from '../../base/key-range.js';
 import type { ExportedPart, ExportedTable } from '../external/export-history.js';
 import { type TableMeta, valueLogBytes } from '../table-meta.js';
 
 /** What an export needs from the database. */
 export interface RegionExportHost {
   /** Builds the first part of `ranges`. */
-  build(ranges: readonly KeyRange[], directory: string): Promise<ExportedPart>;
+  build(ranges: readonly EncodedRange[], directory: string): Promise<ExportedPart>;
   /** Releases the pinned tables. */
   release(): void;
 }
@@ -15,10 +15,10 @@ export interface RegionExportHost {
 export class RegionExport {
   readonly #host: RegionExportHost;
   /** The ranges that remain, in the groups of `groupsOf`. */
-  readonly #groups: (readonly KeyRange[])[];
+  readonly #groups: (readonly EncodedRange[])[];
   #isOpen = true;
 
-  constructor(host: RegionExportHost, groups: readonly (readonly KeyRange[])[]) {
+  constructor(host: RegionExportHost, groups: readonly (readonly EncodedRange[])[]) {
     this.#host = host;
     this.#groups = [...groups];
   }
@@ -48,7 +48,7 @@ export class RegionExport {
   }
 }
 
-function rangesFrom(key: Uint8Array, ranges: readonly KeyRange[]): KeyRange[] {
+function rangesFrom(key: Uint8Array, ranges: readonly EncodedRange[]): EncodedRange[] {
   return ranges
     .filter(({ upper }) => compareArrays(key, upper) < 0)
     .map(({ lower, upper }) => ({ lower: compareArrays(lower, key) < 0 ? key : lower, upper }));
@@ -56,10 +56,10 @@ function rangesFrom(key: Uint8Array, ranges: readonly KeyRange[]): KeyRange[] {
 
 /** Splits sorted, disjoint ranges at table boundaries into groups of about `groupBytes` each, so that one job has few input tables. */
 export function groupsOf(
-  ranges: readonly KeyRange[],
+  ranges: readonly EncodedRange[],
   tables: readonly TableMeta[],
   groupBytes: number,
-): KeyRange[][] {
+): EncodedRange[][] {
   const sorted = [...tables].sort((a, b) => compareArrays(a.lower, b.lower));
   const cuts: Uint8Array[] = [];
   let bytes = 0;
@@ -70,7 +70,7 @@ export function groupsOf(
     }
     bytes += meta.bytes + valueLogBytes(meta);
   }
-  const groups: KeyRange[][] = [[]];
+  const groups: EncodedRange[][] = [[]];
   for (const range of ranges) {
     let { lower } = range;
     for (const cut of cuts) {

@@ -13,11 +13,12 @@
  */
 import type { Timer } from '../../base/env.js';
 import { CorruptionError, hasCode, NokvError } from '../../base/errors.js';
+import type { EncodedRange } from '../../base/key-range.js';
 import type { CompactionPlan, CompactionRunner } from '../background/compaction-runner.js';
-import { type KeyRange, outsideOf, rangesMeet } from '../compaction/drop-rules.js';
 import { ALL_KEYS } from '../compaction/job-spec.js';
 import type { CompactionInput } from '../compaction/picker.js';
 import { isUnreadable } from '../compaction/salvage-job.js';
+import { outsideOf, rangesMeet } from '../encoded-ranges.js';
 import { parseFileName } from '../files/file-names.js';
 import { userKeysOf } from './lost-ranges.js';
 import type { CutSalvage } from './range-cut.js';
@@ -36,7 +37,7 @@ export interface QuarantinedFile {
   /** The error that revealed the corruption. */
   readonly error: CorruptionError;
   /** The user keys that the last salvage could not read (see `userKeysOf`), less those that a snapshot has replaced since. */
-  unreadable: readonly KeyRange[];
+  unreadable: readonly EncodedRange[];
   /** The number of salvages that have failed on a bad sector or a missing file. */
   readFailures: number;
   /** True once the file holds nothing that exists only on this store: the system rows have been written again. */
@@ -47,7 +48,7 @@ export interface QuarantinedFile {
 /** The user keys that a salvage is about to drop from a quarantined file. */
 export interface Loss {
   readonly file: QuarantinedFile;
-  readonly ranges: readonly KeyRange[];
+  readonly ranges: readonly EncodedRange[];
   /** The files that the salvage replaces. */
   readonly paths: readonly string[];
 }
@@ -134,20 +135,20 @@ export class Salvager {
   }
 
   /** Returns the error of a quarantined file that cannot be read somewhere in this range of user keys, if there is one. */
-  errorIn(range: KeyRange): CorruptionError | undefined {
+  errorIn(range: EncodedRange): CorruptionError | undefined {
     for (const { unreadable, error } of this.#files.values())
       if (unreadable.some((one) => rangesMeet(one, range))) return error;
     return undefined;
   }
 
   /** Lets a cut that replaces this range of user keys skip the unreadable parts of quarantined tables. */
-  forCut(replaced: KeyRange): CutSalvage {
+  forCut(replaced: EncodedRange): CutSalvage {
     const losses: Loss[] = [];
     return {
       of: (fileNumber) => {
         const file = this.#files.get(fileNumber);
         if (file?.isEvacuated !== true) return undefined;
-        const onLoss = (lost: readonly KeyRange[]): void => {
+        const onLoss = (lost: readonly EncodedRange[]): void => {
           const keys = userKeysOf(lost);
           const ranges = keys.flatMap((range) => outsideOf(range, [replaced]));
           if (ranges.length === 0) return;
@@ -161,7 +162,7 @@ export class Salvager {
   }
 
   /** Notes that all rows of this range of user keys have been replaced, so that no quarantined file is needed for them. */
-  onReplaced(replaced: KeyRange): void {
+  onReplaced(replaced: EncodedRange): void {
     for (const file of this.#files.values()) {
       file.unreadable = file.unreadable.flatMap((range) => outsideOf(range, [replaced]));
       if (this.#tablesOf(file.fileNumber).length === 0) file.unreadable = [];
@@ -279,7 +280,7 @@ export class Salvager {
   /** @throws (rejects) LossRefusedError; the file's error if the system rows have no copy yet */
   async #checkLoss(
     file: QuarantinedFile,
-    ranges: readonly KeyRange[],
+    ranges: readonly EncodedRange[],
     paths: readonly string[],
   ): Promise<void> {
     if (ranges.length === 0) return;

@@ -5,14 +5,16 @@
  *
  * A transaction has committed if its commit record says so, or if the store has already turned another of its locks into a row.
  */
+import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
+import type { UserRange } from '../../base/key-range.js';
 import { MIB, SEQ_MAX } from '../../base/limits.js';
 import type { BatchOperation } from '../batch.js';
 import { KIND_DELETE, KIND_PUT } from '../entry.js';
 import { commitRecordsOf, locksOf, ROW_FAMILIES } from '../key.js';
-import { keyAfter, type KeyRange } from '../key-range.js';
+import { keyAfter } from '../key-range.js';
 import type { DbIterator } from '../read/db-iterator.js';
 import type { EntryReader } from '../read/entry-reader.js';
-import { EMPTY, LOCKS_FAMILIES, type ScanOptions } from '../requests.js';
+import { LOCKS_FAMILIES, type ScanOptions } from '../requests.js';
 import { type ChangesHost, ChangesSince, rangeIn, type RowChange } from './changes-since.js';
 import { decodeCommitRecord, decodeLock, type LockRecord } from './transaction-rows.js';
 
@@ -37,7 +39,7 @@ interface LockSource {
   entryReader(): EntryReader;
 }
 
-const ALL_KEYS: KeyRange = { start: undefined, end: undefined };
+const ALL_KEYS: UserRange = { start: undefined, end: undefined };
 const WALK_BYTES = 64 * MIB;
 
 const textOf = (key: Uint8Array): string => Buffer.from(key).toString('latin1');
@@ -68,7 +70,7 @@ export function decideLocks(db: LockSource): DecidedLocks {
     // A key with a version at or above commitTs was locked by a delayed duplicate of the prewrite (raftstore/txn/resolve-lock.ts).
     if (version === 0 || reader.newestVersion(family, key) >= version) return [];
     return value === undefined
-      ? { kind: KIND_DELETE, family, key, value: EMPTY, expiresAt: 0, version }
+      ? { kind: KIND_DELETE, family, key, value: EMPTY_BYTES, expiresAt: 0, version }
       : { kind: KIND_PUT, family, key, value, expiresAt, version };
   });
   return { all, writes, undecided: all.filter((lock) => !outcomes.has(ownerName(lock))) };
@@ -141,7 +143,7 @@ function findCommits(
 function* changesOf(
   db: LockSource,
   family: number,
-  { start, end }: KeyRange,
+  { start, end }: UserRange,
   after: number,
   upTo: number,
 ): Generator<RowChange> {

@@ -6,7 +6,7 @@
  * keyBytes[0, keyLength) is the key of the entry at entryAt. Anything else in the block is corruption:
  * `damaged` throws.
  */
-import { compareBytes, equalBytes } from '../../base/bytes/bytes.js';
+import { compareBytes, EMPTY_BYTES, equalBytes } from '../../base/bytes/bytes.js';
 import { viewOf } from '../../base/bytes/codec.js';
 import { WASM } from '../../base/bytes/wasm.js';
 import {
@@ -21,8 +21,7 @@ import { checkedEntriesEnd, findRestart, readU32, readVarint, skipVarint } from 
 import { RESTART_BYTES } from './format.js';
 import { KeyMemory } from './key-memory.js';
 
-const EMPTY: Uint8Array = new Uint8Array(0);
-const EMPTY_VIEW = viewOf(EMPTY);
+const EMPTY_VIEW = viewOf(EMPTY_BYTES);
 /** From this length on, `set` copies the new part of a key faster than a loop. */
 const LONG_SUFFIX_BYTES = 200;
 
@@ -39,7 +38,7 @@ export abstract class BlockCursor {
   kind = 0;
   expiresAt = 0;
   /** The block's memory: private to the cursor, valid until it moves to another block. */
-  valueBytes: Uint8Array = EMPTY;
+  valueBytes = EMPTY_BYTES;
   valueStart = 0;
   valueLength = 0;
 

@@ -8,7 +8,7 @@
  * A cached block is copied, so that no eviction can change the payload. Filling the cache costs a scan more than reading an
  * uncompressed block again, so only two kinds of blocks enter it: compressed ones, and those that were read alone, as by a point read.
  */
-import { copyBytes } from '../../base/bytes/bytes.js';
+import { copyBytes, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { KIB } from '../../base/limits.js';
 import type { BlockCache } from '../cache/block-cache.js';
 import type { BlockOwner } from '../cache/block-owner.js';
@@ -35,11 +35,10 @@ const UNKNOWN_READ_BYTES = 16 * KIB;
 const EXTRA_READ_BYTES = 4 * KIB;
 /** Only blocks within this many bytes after a seek may enter the cache, so that a long scan evicts little. */
 const FILL_BYTES_MAX = 64 * KIB;
-const EMPTY: Uint8Array = new Uint8Array(0);
 
 export class BlockFeed {
   /** The payload of the last `load`, which is valid until the next one: bytes[start, start + length). */
-  bytes: Uint8Array = EMPTY;
+  bytes = EMPTY_BYTES;
   start = 0;
   length = 0;
   readonly #upper: Uint8Array;
@@ -101,7 +100,7 @@ export class BlockFeed {
     const table = this.#table;
     if (table === undefined) return;
     this.#table = undefined;
-    this.bytes = EMPTY;
+    this.bytes = EMPTY_BYTES;
     table.index.release();
     this.#stored.release(table.cache.buffers);
     this.#payload.release(table.cache.buffers);

@@ -2,7 +2,7 @@
  * A reusable holder of one found entry, so that a lookup allocates nothing. `bytes[start, start + length)` is
  * the value (or value pointer), *borrowed* until the next call into the database unless `isOwned` is set.
  */
-import { detach } from '../../base/bytes/bytes.js';
+import { detach, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 
 export class LookupResult {
   /** KIND_PUT, KIND_DELETE or KIND_VALUE_POINTER; 0 before the first lookup. */
@@ -11,7 +11,7 @@ export class LookupResult {
   seq = 0;
   /** Wall milliseconds or NO_EXPIRY. */
   expiresAt = 0;
-  bytes: Uint8Array = new Uint8Array(0);
+  bytes = EMPTY_BYTES;
   /** A view of all of `bytes`, if one is available. Short values are copied faster through it. */
   view: DataView | undefined = undefined;
   start = 0;

@@ -9,6 +9,7 @@
  * The next scan overwrites a released slot, so no view of a window may ever reach the user.
  */
 import { INVARIANTS } from '../../base/assert.js';
+import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { KIB } from '../../base/limits.js';
 import { WASM, WINDOWS_BYTES, WINDOWS_START } from '../../base/bytes/wasm.js';
 import type { BufferPool } from '../cache/buffer-pool.js';
@@ -19,7 +20,6 @@ const PAYLOAD_WINDOW_BYTES = 16 * KIB;
 const SLOT_COUNT =
   WASM === undefined ? 0 : Math.floor(WINDOWS_BYTES / (READ_WINDOW_BYTES + PAYLOAD_WINDOW_BYTES));
 const NO_SLOT = -1;
-const EMPTY: Uint8Array = new Uint8Array(0);
 
 export interface Slots {
   readonly slotBytes: number;
@@ -41,11 +41,11 @@ export const PAYLOAD_SLOTS = slotsFrom(
 
 export class ScanWindow {
   /** The room of the last `reserve` begins at bytes[start]. */
-  bytes: Uint8Array = EMPTY;
+  bytes = EMPTY_BYTES;
   start = 0;
   readonly #slots: Slots;
   #slot = NO_SLOT;
-  #buffer: Uint8Array = EMPTY;
+  #buffer = EMPTY_BYTES;
 
   constructor(slots: Slots) {
     this.#slots = slots;
@@ -78,7 +78,7 @@ export class ScanWindow {
     }
     buffers.give(this.#buffer);
     this.#slot = NO_SLOT;
-    this.#buffer = EMPTY;
-    this.bytes = EMPTY;
+    this.#buffer = EMPTY_BYTES;
+    this.bytes = EMPTY_BYTES;
   }
 }

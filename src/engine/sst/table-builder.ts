@@ -6,7 +6,7 @@
  * One owner, used once: add*, then finish. After an error the file is garbage and the builder unusable.
  */
 import { assert } from '../../base/assert.js';
-import { compareArrays, compareBytes } from '../../base/bytes/bytes.js';
+import { compareArrays, compareBytes, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { checksum, newChecksumType } from '../../base/bytes/checksum.js';
 import type { FsFile } from '../../base/env.js';
 import { IoError, NokvError } from '../../base/errors.js';
@@ -73,7 +73,6 @@ const OUTPUT_BYTES = 2 * WRITE_BYTES;
 const LARGE_ROWS = 8;
 /** While blocks compress, they take this many times the block size, which compresses better and is about the block size on disk. */
 const COMPRESSED_BLOCK_FACTOR = 2;
-const EMPTY: Uint8Array = new Uint8Array(0);
 /** Kept free of entries for filter, index and properties, which are far below it at this size. */
 const TABLE_TAIL_BYTES = 512 * MIB;
 
@@ -102,8 +101,8 @@ export class TableBuilder {
   #pendingSize = 0;
   #hashes: Uint32Array;
   #hashCount = 0;
-  #scratch: Uint8Array = EMPTY;
-  #firstKey: Uint8Array = EMPTY;
+  #scratch = EMPTY_BYTES;
+  #firstKey = EMPTY_BYTES;
   #lastVersion = 0;
   #lastSeq = 0;
   #entries = 0;
@@ -454,7 +453,7 @@ export class TableBuilder {
     const isFromKeys =
       this.#entries > 0 && (first === undefined || compareArrays(this.#firstKey, first.lower) <= 0);
     const lower = isFromKeys ? this.#firstKey : (first as RangeTombstone).lower;
-    let upper: Uint8Array = EMPTY;
+    let upper = EMPTY_BYTES;
     if (this.#entries > 0)
       upper = keySuccessor(this.#blocks.lastKey.subarray(0, this.#blocks.lastKeyLength));
     for (const t of this.#tombstones) {

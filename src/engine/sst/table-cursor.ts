@@ -11,7 +11,7 @@
  * A seek target must not lie in the cursor's own keyBytes, which the search overwrites. The cursor pins the table's index until
  * it is closed, even if the table drops the index meanwhile.
  */
-import { copyBytes } from '../../base/bytes/bytes.js';
+import { copyBytes, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { KIB } from '../../base/limits.js';
 import type { BlockCache } from '../cache/block-cache.js';
 import type { BlockOwner } from '../cache/block-owner.js';
@@ -45,7 +45,6 @@ const NO_READ = -1;
 const GAP_BLOCKS_MAX = 2;
 /** Bytes read since a seek that may enter the cache. */
 const FILL_BYTES_MAX = 64 * KIB;
-const EMPTY: Uint8Array = new Uint8Array(0);
 
 export class TableCursor extends BlockCursor implements EntryCursor {
   readonly #file: TableFile;
@@ -61,9 +60,9 @@ export class TableCursor extends BlockCursor implements EntryCursor {
   /** Stored blocks [windowFirst, windowEnd) lie in #buffer. */
   #windowFirst = 0;
   #windowEnd = 0;
-  #buffer: Uint8Array = EMPTY;
+  #buffer = EMPTY_BYTES;
   /** Payload of a compressed block, or the copy of a cached one. */
-  #restored: Uint8Array = EMPTY;
+  #restored = EMPTY_BYTES;
   /** Size of the last read; NO_READ: none since the seek. */
   #readBytes = NO_READ;
   #bytesSinceSeek = 0;
@@ -162,9 +161,9 @@ export class TableCursor extends BlockCursor implements EntryCursor {
     this.#held.release();
     this.#cache.buffers.give(this.#buffer);
     this.#cache.buffers.give(this.#restored);
-    this.#buffer = EMPTY;
-    this.#restored = EMPTY;
-    this.valueBytes = EMPTY;
+    this.#buffer = EMPTY_BYTES;
+    this.#restored = EMPTY_BYTES;
+    this.valueBytes = EMPTY_BYTES;
     this.#windowEnd = 0;
   }
 

@@ -3,7 +3,7 @@
  * the properties and in the manifest are true. Collects corruption and goes on where it can, so that one report shows the
  * full extent. Reads past the cache.
  */
-import { compareArrays, compareBytes } from '../../base/bytes/bytes.js';
+import { compareArrays, compareBytes, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { CorruptionError, FormatError } from '../../base/errors.js';
 import type { BufferPool } from '../cache/buffer-pool.js';
 import { KIND_DELETE, KIND_VALUE_POINTER } from '../entry.js';
@@ -67,7 +67,7 @@ class TableCheck {
   #external: ExternalFacts | undefined = undefined;
   #filter: Uint8Array | undefined = undefined;
   #prefixRules: PrefixRules = NO_PREFIX_RULES;
-  #lastKey: Uint8Array = new Uint8Array(0);
+  #lastKey = EMPTY_BYTES;
   #lastVersion = 0;
   #lastSeq = 0;
   #entries = 0;

@@ -4,13 +4,14 @@
  */
 import { compareBytes } from '../../base/bytes/bytes.js';
 import type { ConflictError, ConflictReason } from '../../base/errors.js';
+import type { EncodedRange } from '../../base/key-range.js';
 import { MergingCursor } from '../iterators/merging.js';
 import { keySuccessor, userKeyOf } from '../key.js';
 import type { RangeFragment, TombstoneSet } from '../range-tombstones.js';
 import type { ReadState } from '../read/read-view.js';
 import { conflictOn } from '../shown-key.js';
 import { openSources } from '../read/sources.js';
-import { type KeySpan, mergeSpans, spanOf } from './key-spans.js';
+import { mergeSpans, spanOf } from '../encoded-ranges.js';
 import type { ReadSet } from './read-set.js';
 import type { RecentWrite, RecentWrites } from './recent-writes.js';
 import type { Footprint } from './reservation.js';
@@ -136,7 +137,10 @@ function* fragmentsIn(
   for (const set of sets) yield* set.clip(lower, upper);
 }
 
-function* touched(writes: WriteSet, reads: ReadSet | undefined): Generator<KeySpan, void, void> {
+function* touched(
+  writes: WriteSet,
+  reads: ReadSet | undefined,
+): Generator<EncodedRange, void, void> {
   for (const { key } of writes.points()) yield { lower: key, upper: keySuccessor(key) };
   yield* writes.deleted;
   if (reads === undefined) return;

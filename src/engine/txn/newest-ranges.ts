@@ -6,15 +6,16 @@
  * Ranges and bounds are not copied, so callers must not modify them.
  */
 import { compareArrays } from '../../base/bytes/bytes.js';
-import { firstAt, firstBehind, type KeySpan, spanOf } from './key-spans.js';
+import type { EncodedRange } from '../../base/key-range.js';
+import { firstAt, firstBehind, spanOf } from '../encoded-ranges.js';
 
 /** A write of every key in [lower, upper). */
-export interface RangeWrite extends KeySpan {
+export interface RangeWrite extends EncodedRange {
   readonly seq: number;
 }
 
 /** A part of a range. */
-interface Piece extends KeySpan {
+interface Piece extends EncodedRange {
   readonly range: RangeWrite;
 }
 

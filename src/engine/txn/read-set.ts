@@ -7,9 +7,10 @@
  * regularly, so that overlapping ones do not exhaust the limit.
  */
 import { TransactionTooLargeError } from '../../base/errors.js';
+import type { EncodedRange } from '../../base/key-range.js';
 import { GIB } from '../../base/limits.js';
 import type { KeyBuffer } from '../key.js';
-import { type KeySpan, mergeSpans } from './key-spans.js';
+import { mergeSpans } from '../encoded-ranges.js';
 import { keyText } from './write-set.js';
 
 /** The maximum number of keys and disjoint ranges that one transaction may read. */
@@ -90,7 +91,7 @@ export class ReadSet {
   }
 
   /** Sorted and disjoint. */
-  spans(): KeySpan[] {
+  spans(): EncodedRange[] {
     return mergeSpans(this.#spans);
   }
 
@@ -121,6 +122,6 @@ export class ReadSet {
   }
 }
 
-function sizeOf({ lower, upper }: KeySpan): number {
+function sizeOf({ lower, upper }: EncodedRange): number {
   return SPAN_BYTES + lower.length + upper.length;
 }

@@ -15,6 +15,7 @@
  * above the last `forget`. That holds whether the write's group is visible, is waiting for a sync, or is later undone.
  */
 import { copyBytes, equalBytes } from '../../base/bytes/bytes.js';
+import type { EncodedRange } from '../../base/key-range.js';
 import { KIB, MIB } from '../../base/limits.js';
 import {
   entryKeyLength,
@@ -25,7 +26,7 @@ import {
   entryValueStart,
   KIND_RANGE_DELETE,
 } from '../entry.js';
-import { type KeySpan, meetsSpans, spanOf } from './key-spans.js';
+import { meetsSpans, spanOf } from '../encoded-ranges.js';
 import { NewestRanges, type RangeWrite } from './newest-ranges.js';
 
 const SEGMENT_ROWS_MIN = 256;
@@ -233,7 +234,7 @@ export class RecentWrites {
   }
 
   /** A write above `sinceSeq` of any key in the spans (a merged set), or undefined. Looks at every write since. */
-  findInSpans(spans: readonly KeySpan[], sinceSeq: number): RecentWrite | undefined {
+  findInSpans(spans: readonly EncodedRange[], sinceSeq: number): RecentWrite | undefined {
     if (spans.length === 0) return undefined;
     for (let i = this.#segments.length - 1; i >= 0; i--) {
       const segment = this.#segments[i] as Segment;

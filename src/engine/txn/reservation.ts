@@ -8,9 +8,10 @@
  * A reservation is only advice, and the commit is validated as usual. See docs/internals/waiting.md.
  */
 import { compareArrays } from '../../base/bytes/bytes.js';
+import type { EncodedRange } from '../../base/key-range.js';
 import type { KeyBuffer } from '../key.js';
 import type { ReservedKeys } from '../write/write-waiters.js';
-import { type KeySpan, meetsSpans, mergeSpans, spanOf } from './key-spans.js';
+import { meetsSpans, mergeSpans, spanOf } from '../encoded-ranges.js';
 import type { ReadSet } from './read-set.js';
 import { leaseMsFor } from './wait-lines.js';
 import { keyText, type WriteSet } from './write-set.js';
@@ -21,7 +22,7 @@ const REMEMBERED_MAX = 100_000;
 const LEASE_MS_MAX = 5000;
 
 /** The keys that a cursor can reach from the position that it was set to. */
-export interface ScannedRange extends KeySpan {
+export interface ScannedRange extends EncodedRange {
   /** That position: `lower`, or `upper` for a reverse scan. It names the wait line of the range. */
   readonly origin: Uint8Array;
 }
@@ -44,7 +45,7 @@ export class Reservation implements ReservedKeys {
   /** Encoded keys as latin-1 strings. Undefined before the first conflict, which most transactions never have. */
   #keys: Set<string> | undefined = undefined;
   /** Sorted and disjoint. */
-  #spans: readonly KeySpan[] = [];
+  #spans: readonly EncodedRange[] = [];
   #startedMs = 0;
   /** The longest attempt so far. One that ran under the reservation does not count, because it may have waited for its own lease. */
   #attemptMs = 0;

@@ -12,13 +12,13 @@
  * The cursor owns the row cursor and closes it. Its buffers are valid until the next move.
  */
 import { assert } from '../../base/assert.js';
-import { compareArrays, compareBytes, detach } from '../../base/bytes/bytes.js';
+import { compareArrays, compareBytes, detach, EMPTY_BYTES } from '../../base/bytes/bytes.js';
+import type { EncodedRange } from '../../base/key-range.js';
 import { KIND_PUT, NO_EXPIRY } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { keySuccessor } from '../key.js';
-import { EMPTY } from '../requests.js';
 import type { ExpiringReads } from '../../base/rows/expiring-reads.js';
-import { type KeySpan, spanOf } from './key-spans.js';
+import { spanOf } from '../encoded-ranges.js';
 import type { ReadSet, ReadSpan } from './read-set.js';
 import type { ScannedRange } from './reservation.js';
 import { keyText, lowerBound, type PendingWrite } from './write-set.js';
@@ -38,7 +38,7 @@ export interface TxnCursorOptions {
   /** All own writes, in key order. */
   readonly own: readonly PendingWrite[];
   /** Ranges deleted: sorted, disjoint. */
-  readonly deleted: readonly KeySpan[];
+  readonly deleted: readonly EncodedRange[];
   /** Wall milliseconds at which expiry is judged. */
   readonly nowMs: number;
   /** The read set, or undefined if reads are not recorded. */
@@ -51,14 +51,14 @@ export interface TxnCursorOptions {
 
 export class TxnCursor implements EntryCursor {
   valid = false;
-  keyBytes: Uint8Array = EMPTY;
+  keyBytes: Uint8Array = EMPTY_BYTES;
   keyStart = 0;
   keyLength = 0;
   version = 0;
   seq = 0;
   kind = 0;
   expiresAt: number = NO_EXPIRY;
-  valueBytes: Uint8Array = EMPTY;
+  valueBytes: Uint8Array = EMPTY_BYTES;
   valueStart = 0;
   valueLength = 0;
 
@@ -127,7 +127,7 @@ export class TxnCursor implements EntryCursor {
     }
     const movesRows = !this.#isOwn || this.#isOver;
     if (this.#isOwn) this.#at++;
-    this.#move(movesRows ? STEP : STAY, EMPTY);
+    this.#move(movesRows ? STEP : STAY, EMPTY_BYTES);
   }
 
   prev(): void {
@@ -142,7 +142,7 @@ export class TxnCursor implements EntryCursor {
     }
     const movesRows = !this.#isOwn || this.#isOver;
     if (this.#isOwn) this.#at--;
-    this.#move(movesRows ? STEP : STAY, EMPTY);
+    this.#move(movesRows ? STEP : STAY, EMPTY_BYTES);
   }
 
   /** One entry per key is shown, so this is `next`. */
@@ -215,7 +215,7 @@ export class TxnCursor implements EntryCursor {
   }
 
   /** Returns the deleted range that hides the row cursor's current row, if any. */
-  #hiddenBy(): KeySpan | undefined {
+  #hiddenBy(): EncodedRange | undefined {
     const { deleted } = this.#options;
     const rows = this.#rows;
     if (deleted.length === 0 || !rows.valid) return undefined;

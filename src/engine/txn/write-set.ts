@@ -13,22 +13,15 @@
  *
  * Invariant: if #sorted is defined, it holds exactly the writes of #points, in key order.
  */
-import { compareArrays, detach } from '../../base/bytes/bytes.js';
+import { compareArrays, detach, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { TransactionTooLargeError } from '../../base/errors.js';
+import type { EncodedRange } from '../../base/key-range.js';
 import { BATCH_BYTES_MAX, BATCH_ENTRIES_MAX } from '../../base/limits.js';
 import { isNumberUpdate, type RowUpdate } from '../../base/rows/row-update.js';
 import { entrySize, KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE, NO_EXPIRY } from '../entry.js';
 import { type KeyBuffer, userKeyOf } from '../key.js';
-import { EMPTY } from '../requests.js';
 import type { BatchOperation } from '../batch.js';
-import {
-  addSpan,
-  type KeySpan,
-  firstBehind,
-  type SpanChange,
-  spanOf,
-  withoutChange,
-} from './key-spans.js';
+import { addSpan, firstBehind, type SpanChange, spanOf, withoutChange } from '../encoded-ranges.js';
 
 /** One write of a key. */
 export interface PendingWrite {
@@ -48,7 +41,7 @@ export interface PendingWrite {
   readonly savepoint: number;
 }
 
-interface RangeDelete extends KeySpan {
+interface RangeDelete extends EncodedRange {
   readonly version: number;
 }
 
@@ -92,7 +85,7 @@ export class WriteSet {
   readonly #bytesMax: number;
   readonly #points = new Map<string, PendingWrite>();
   /** The deleted ranges as a merged set, for reads. */
-  #deleted: KeySpan[] = [];
+  #deleted: EncodedRange[] = [];
   /** True if #deleted has been handed out, so the next change must copy it. */
   #isDeletedShared = false;
   /** The range deletes as they were requested, in order. */
@@ -125,7 +118,7 @@ export class WriteSet {
   }
 
   /** The ranges deleted: sorted, disjoint; never changed afterwards. */
-  get deleted(): readonly KeySpan[] {
+  get deleted(): readonly EncodedRange[] {
     this.#isDeletedShared = true;
     return this.#deleted;
   }
@@ -149,7 +142,7 @@ export class WriteSet {
   }
 
   /** Returns a key of the range that the transaction writes, or else the start of a range delete that overlaps it, or undefined. */
-  writeIn({ lower, upper }: KeySpan): Uint8Array | undefined {
+  writeIn({ lower, upper }: EncodedRange): Uint8Array | undefined {
     const sorted = this.#inOrder();
     const first = sorted[lowerBound(sorted, keyText(lower, 0, lower.length))];
     if (first !== undefined && compareArrays(first.key, upper) < 0) return first.key;
@@ -184,7 +177,7 @@ export class WriteSet {
 
   /** Deletes a key. @throws TransactionTooLargeError: nothing was changed */
   del(key: KeyBuffer, version: number): void {
-    this.#set(pendingOf(key, true, EMPTY, NO_EXPIRY, version, this.#savepoint));
+    this.#set(pendingOf(key, true, EMPTY_BYTES, NO_EXPIRY, version, this.#savepoint));
   }
 
   /** Deletes [lower, upper), which is not empty; keeps the bounds. @throws TransactionTooLargeError: nothing was changed */
@@ -350,7 +343,7 @@ export class WriteSet {
   }
 
   /** Returns #deleted for modification, copying it first if it is shared. */
-  #ownDeleted(): KeySpan[] {
+  #ownDeleted(): EncodedRange[] {
     if (this.#isDeletedShared) this.#deleted = this.#deleted.slice();
     this.#isDeletedShared = false;
     return this.#deleted;

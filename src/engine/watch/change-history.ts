@@ -15,6 +15,7 @@
  */
 import type { Env } from '../../base/env.js';
 import { IoError, NokvError } from '../../base/errors.js';
+import type { EncodedRange } from '../../base/key-range.js';
 import { LOG_HEADER_BYTES } from '../../log/record-log.js';
 import { CHANGES_DIRECTORY, isOwnFileName, walName } from '../files/file-names.js';
 import { freeBytes } from '../write/free-bytes.js';
@@ -28,7 +29,6 @@ import {
   type RetentionSettings,
   storeRetention,
 } from './retention-file.js';
-import type { Ranged } from './range-index.js';
 import {
   type ChangeIndex,
   decodeIndex,
@@ -70,7 +70,7 @@ export interface Audience {
   readonly neededLog: number;
   endAll(): void;
   /** Announces that an ingest into `ranges` has become visible. It is positioned at the start of segment `log`. */
-  ingested(log: number, ranges: readonly Ranged[]): void;
+  ingested(log: number, ranges: readonly EncodedRange[]): void;
 }
 
 export interface HistoryParts {

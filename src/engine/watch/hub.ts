@@ -7,6 +7,7 @@
  */
 import { assert } from '../../base/assert.js';
 import { NokvError } from '../../base/errors.js';
+import type { EncodedRange } from '../../base/key-range.js';
 import { RECORD_HEADER_BYTES } from '../../log/record-log.js';
 import {
   entryBytes,
@@ -25,10 +26,10 @@ import type { WriteGroup } from '../write/write-group.js';
 import type { Audience } from './change-history.js';
 import { LogReader, type LogRecord } from './log-reader.js';
 import { behind, type Place } from './place.js';
-import { meets, type Ranged, RangeIndex } from './range-index.js';
+import { meets, RangeIndex } from './range-index.js';
 
 /** A watcher, as the hub sees it. */
-export interface Listener extends Ranged {
+export interface Listener extends EncodedRange {
   /**
    * Announces the entry at `at`, which is its offset in both the memtable's arena and the log. It is visible by the end of this
    * turn.
@@ -118,7 +119,7 @@ export class WatchHub implements Audience {
     for (const listener of [...this.#listeners]) listener.end(error);
   }
 
-  ingested(log: number, ranges: readonly Ranged[]): void {
+  ingested(log: number, ranges: readonly EncodedRange[]): void {
     if (this.#visible === undefined) return;
     for (const listener of this.#listeners)
       if (ranges.some(({ lower, upper }) => meets(listener, lower, upper))) listener.readOn();
@@ -174,7 +175,7 @@ export class WatchHub implements Audience {
 }
 
 /** The bounds of a range delete. */
-export function rangeAt(bytes: Uint8Array, view: DataView, at: number): Ranged {
+export function rangeAt(bytes: Uint8Array, view: DataView, at: number): EncodedRange {
   const keyStart = entryKeyStart(view, at);
   const valueStart = entryValueStart(view, at);
   return {

@@ -2,6 +2,7 @@
  * Produces the change events of an ingest from its tables. For each table, the range deletes come first, and then the rows in key
  * order, with the oldest version of a key first. Rows that a range delete of the same table covers are omitted.
  */
+import type { EncodedRange } from '../../base/key-range.js';
 import type { Change } from '../../base/rows/change.js';
 import { compareBytes, equalBytes } from '../../base/bytes/bytes.js';
 import { SEQ_MAX } from '../../base/limits.js';
@@ -13,7 +14,7 @@ import { TableReader } from '../sst/table-reader.js';
 import type { TableMeta } from '../table-meta.js';
 import { ingestName } from './change-history.js';
 import { rangeDeleted } from './change-of.js';
-import { meets, type Ranged } from './range-index.js';
+import { meets } from './range-index.js';
 
 /** Placeholders. The caller fills in the token and marks the last change. */
 const UNPLACED = { token: '', isWhole: false };
@@ -22,7 +23,7 @@ const UNPLACED = { token: '', isWhole: false };
 export function* changesOfIngest(
   parts: DbParts,
   tables: readonly TableMeta[],
-  range: Ranged,
+  range: EncodedRange,
 ): Generator<Change, void, undefined> {
   const { core, env } = parts;
   for (const meta of tables) {
@@ -37,7 +38,7 @@ export function* changesOfIngest(
   }
 }
 
-function* changesOf(table: TableReader, range: Ranged): Generator<Change, void, undefined> {
+function* changesOf(table: TableReader, range: EncodedRange): Generator<Change, void, undefined> {
   const all = table.rangeTombstones();
   for (const { lower, upper, version, seq } of all) {
     if (meets(range, lower, upper))

@@ -5,16 +5,11 @@
  * New ranges wait in a short list, which is searched linearly, until the tree is rebuilt.
  */
 import { compareArrays, compareBytes } from '../../base/bytes/bytes.js';
-
-/** A half-open range of encoded keys. */
-export interface Ranged {
-  readonly lower: Uint8Array;
-  readonly upper: Uint8Array;
-}
+import type { EncodedRange } from '../../base/key-range.js';
 
 const RECENT_MAX = 32;
 
-export class RangeIndex<T extends Ranged> {
+export class RangeIndex<T extends EncodedRange> {
   readonly #all = new Set<T>();
   /** Not in the tree yet. */
   #recent: T[] = [];
@@ -105,7 +100,7 @@ export class RangeIndex<T extends Ranged> {
 }
 
 export function holds(
-  { lower, upper }: Ranged,
+  { lower, upper }: EncodedRange,
   bytes: Uint8Array,
   start: number,
   length: number,
@@ -117,6 +112,6 @@ export function holds(
 }
 
 /** True if [lower, upper) overlaps the range. */
-export function meets(range: Ranged, lower: Uint8Array, upper: Uint8Array): boolean {
+export function meets(range: EncodedRange, lower: Uint8Array, upper: Uint8Array): boolean {
   return compareArrays(range.lower, upper) < 0 && compareArrays(lower, range.upper) < 0;
 }

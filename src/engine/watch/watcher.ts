@@ -4,6 +4,7 @@
  * way, a change event is built only when the consumer asks for it. A slow consumer therefore costs a few offsets in memory, plus
  * the retained segments on disk (change-history.ts).
  */
+import type { EncodedRange } from '../../base/key-range.js';
 import type { Change, Watch } from '../../base/rows/change.js';
 import { KIB } from '../../base/limits.js';
 import {
@@ -32,7 +33,7 @@ import {
   memtableOf,
 } from './log-reader.js';
 import { behind, historyGone, isBefore, type Place, tokenOf } from './place.js';
-import { holds, meets, type Ranged } from './range-index.js';
+import { holds, meets } from './range-index.js';
 import { placeAfter } from './resume.js';
 
 /** The maximum number of pushed entries that are queued for one watcher. */
@@ -85,7 +86,7 @@ export class Watcher implements Watch, Listener {
   constructor(
     parts: DbParts,
     hub: WatchHub,
-    { lower, upper }: Ranged,
+    { lower, upper }: EncodedRange,
     after: string | undefined,
     signal: AbortSignal | undefined,
   ) {
@@ -308,7 +309,7 @@ export class Watcher implements Watch, Listener {
     return found;
   }
 
-  #meets({ lower, upper }: Ranged): boolean {
+  #meets({ lower, upper }: EncodedRange): boolean {
     return meets(this, lower, upper);
   }
 }

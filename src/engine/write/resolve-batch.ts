@@ -9,7 +9,7 @@
  * A batch never outlives a write that it has seen. A write in the open group fails together with the batch, which joins that group.
  * A write in an earlier group can only fail with the whole queue.
  */
-import { compareArrays, compareBytes } from '../../base/bytes/bytes.js';
+import { compareArrays, compareBytes, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { ClosedError } from '../../base/errors.js';
 import { SEQ_MAX } from '../../base/limits.js';
 import { isNumberUpdate, updatedValue } from '../../base/rows/row-update.js';
@@ -17,7 +17,6 @@ import { type BatchOperation, hasUpdate, type PendingGroups, type RowCondition }
 import { KIND_PUT, KIND_RANGE_DELETE, KIND_VALUE_POINTER, NO_EXPIRY } from '../entry.js';
 import { encodeKey, type KeyBuffer } from '../key.js';
 import type { PointReader, ReadState } from '../read/read-view.js';
-import { EMPTY } from '../requests.js';
 import { unmetCondition } from '../shown-key.js';
 import { keyText } from '../txn/write-set.js';
 import type { ValueLogReader } from '../vlog/reader.js';
@@ -114,12 +113,12 @@ function newestRow(
   // A visible entry with a higher managed version hides a later write.
   if (entry !== undefined && entry.version >= reader.newestVersion(state, key, SEQ_MAX)) {
     if (entry.kind !== KIND_VALUE_POINTER) return rowOf(entry, nowMs);
-    const value = needsValue ? valueLog.read(entry.value, 0) : EMPTY;
+    const value = needsValue ? valueLog.read(entry.value, 0) : EMPTY_BYTES;
     return rowOf({ ...entry, kind: KIND_PUT, value }, nowMs);
   }
   if (!needsValue) {
     if (!reader.has(state, key, SEQ_MAX, SEQ_MAX, nowMs)) return undefined;
-    return { value: EMPTY, version: reader.foundVersion, expiresAt: reader.foundExpiresAt };
+    return { value: EMPTY_BYTES, version: reader.foundVersion, expiresAt: reader.foundExpiresAt };
   }
   const found = reader.borrow(state, key, SEQ_MAX, SEQ_MAX, nowMs, false);
   if (found === undefined) return undefined;

@@ -21,6 +21,7 @@
 import { copyBytes, detach } from '../../base/bytes/bytes.js';
 import type { Clock } from '../../base/env.js';
 import { ReadOnlyError } from '../../base/errors.js';
+import type { EncodedRange } from '../../base/key-range.js';
 import { MIB } from '../../base/limits.js';
 import { runSoon } from '../../base/time/microtask.js';
 import {
@@ -34,7 +35,6 @@ import {
   UPDATE_GROWTH_BYTES,
 } from '../batch.js';
 import type { RowCache } from '../cache/row-cache.js';
-import type { KeyRange } from '../compaction/drop-rules.js';
 import {
   entryBytes,
   entrySize,
@@ -276,7 +276,7 @@ export class WriteQueue {
    * Makes ingested data with sequence numbers up to `seq` visible. The queue must be held, and all earlier writes must be
    * visible.
    */
-  jumpTo(seq: number, ranges: readonly KeyRange[]): void {
+  jumpTo(seq: number, ranges: readonly EncodedRange[]): void {
     for (const { lower, upper } of ranges) this.#tracker?.noteRange(lower, upper, seq);
     this.lastSeq = seq;
     this.visibleSeq = seq;

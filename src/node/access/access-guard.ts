@@ -18,9 +18,9 @@ import type { Permissions } from '../../auth/permissions.js';
 import { assert } from '../../base/assert.js';
 import type { Env, Log, LogFields, Timer } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
+import { containsKey } from '../../base/key-range.js';
 import type { ReachedCluster } from '../../client/routing/reach-cluster.js';
 import { FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
-import { isInRange } from '../../engine/key-range.js';
 import type { OpenedStore } from '../../raftstore/lifecycle/open-store.js';
 import type { Peer } from '../../raftstore/peer.js';
 import { WAITS_TO_BE_ADDED } from '../../raftstore/region/bootstrap-agreement.js';
@@ -224,7 +224,7 @@ export class AccessGuard implements AccessControl {
   #readReplica(): void {
     const { db, cluster, regions } = this.#opened;
     const hasKey = ({ region }: Peer): boolean =>
-      region.state === 'live' && isInRange(region, CATALOG_KEY);
+      region.state === 'live' && containsKey(region, CATALOG_KEY);
     try {
       const bytes = db.reader.get(FAMILY_REPLICATED_SYSTEM, CATALOG_KEY, 1);
       if (bytes !== undefined) {

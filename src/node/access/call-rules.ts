@@ -5,6 +5,7 @@
 import { CATALOG_KEY } from '../../auth/catalog-codec.js';
 import type { KeySet, Permissions } from '../../auth/permissions.js';
 import { compareArrays } from '../../base/bytes/bytes.js';
+import { containsKey, isEmptyRange, type RowRange } from '../../base/key-range.js';
 import {
   FAMILY_DEFAULT,
   FAMILY_LOCK,
@@ -12,10 +13,9 @@ import {
   FAMILY_WRITE,
   ROW_FAMILIES,
 } from '../../engine/key.js';
-import { isEmptyRange, isInRange } from '../../engine/key-range.js';
 import type { Call, Request } from '../../rpc/messages/calls.js';
 import { type ClusterRecord, mergeRecords } from '../../rpc/messages/cluster-record.js';
-import type { RowRange, Unchanged, WriteCall } from '../../rpc/messages/kv.js';
+import type { Unchanged, WriteCall } from '../../rpc/messages/kv.js';
 import { isMarkerPutOf } from '../../cluster-backup/follow/log-marker.js';
 import { TIMESTAMP_BATCH_MAX } from '../../rpc/messages/pd.js';
 
@@ -210,6 +210,6 @@ function hasRange(caller: Permissions, keys: KeySet, range: RowRange): boolean {
   const { family, start, end } = range;
   if (isUserFamily(family)) return keys.covers(start, end);
   const hasCatalog =
-    family === FAMILY_REPLICATED_SYSTEM && (isInRange(range, CATALOG_KEY) || isEmptyRange(range));
+    family === FAMILY_REPLICATED_SYSTEM && (containsKey(range, CATALOG_KEY) || isEmptyRange(range));
   return caller.isAdmin || (hasHiddenFamily(keys, family) && !hasCatalog);
 }

@@ -8,6 +8,7 @@
  */
 import { compareArrays } from '../../base/bytes/bytes.js';
 import type { Clock } from '../../base/env.js';
+import { FIRST_KEY } from '../../base/key-range.js';
 import type { Traffic } from '../../rpc/messages/status.js';
 import type { KnownRoute } from '../routes.js';
 import { forEachSlice } from '../slices.js';
@@ -79,8 +80,6 @@ export class TrafficHistory {
   }
 }
 
-const NO_KEY = new Uint8Array(0);
-
 function newSpan(
   fromMs: number,
   routes: readonly KnownRoute[],
@@ -92,7 +91,9 @@ function newSpan(
     (_, i) => routes[i * step] as KnownRoute,
   );
   // The keys are copied, because they are views of a larger network buffer.
-  const own = firsts.map(({ route }) => beginningOf(route.start ?? NO_KEY, KEY_BYTES_MAX).slice());
+  const own = firsts.map(({ route }) =>
+    beginningOf(route.start ?? FIRST_KEY, KEY_BYTES_MAX).slice(),
+  );
   const isSame =
     own.length === before.length &&
     own.every((key, i) => compareArrays(key, before[i] as Uint8Array) === 0);
@@ -108,7 +109,7 @@ function add(span: Span, routes: readonly KnownRoute[]): void {
   const { starts, sums } = span;
   let row = 0;
   for (const { route, status } of routes) {
-    const start = route.start ?? NO_KEY;
+    const start = route.start ?? FIRST_KEY;
     while (row + 1 < starts.length && compareArrays(starts[row + 1] as Uint8Array, start) <= 0) {
       row++;
     }

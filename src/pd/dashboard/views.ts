@@ -1,4 +1,5 @@
 /** Builds the data of PD's dashboard page, which is served as JSON. Keys are formatted for display, and long keys are truncated. */
+import { describeRange, GapFinder, type UserRange } from '../../base/key-range.js';
 import { readableKey } from '../../base/text/escaped-text.js';
 import type { Clock } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
@@ -15,8 +16,7 @@ import {
   SPAN_MS,
   type TrafficHistory,
 } from './traffic-history.js';
-import { KeyGaps } from './key-gaps.js';
-import type { ClusterView, RegionView, TrafficView } from './view-types.js';
+import type { AlarmView, ClusterView, RegionView, TrafficView } from './view-types.js';
 
 /** The name of the view of stores and regions. The other views are named after the traffic measures. */
 export const CLUSTER_VIEW = 'cluster';
@@ -24,6 +24,7 @@ export const CLUSTER_VIEW = 'cluster';
 /** With six levels per doubling, one byte covers rates up to 2^42. */
 const LEVELS_PER_DOUBLING = 6;
 const KEY_LENGTH_MAX = 120;
+const GAPS_LISTED_MAX = 5;
 /** A follower is shown as lagging when it is more than this many entries behind its leader. */
 const LAG_MAX = 100;
 /** The most regions that the page lists. Those with a problem have priority. */
@@ -61,11 +62,11 @@ export async function clusterViewJson(
   let healthyLeft = listedMax - troubled.size;
   const unlisted = { regions: 0, problems: 0, bytes: 0, writes: 0, reads: 0 };
   const parts: string[] = [];
-  const gaps = new KeyGaps(shown);
+  const finder = new GapFinder();
   await forEachSlice(clock, all, (slice) => {
     const listed: RegionView[] = [];
     for (const known of slice) {
-      gaps.visit(known.route);
+      finder.visit(known.route);
       if (troubled.has(known) || healthyLeft-- > 0) {
         listed.push(regionView(known, nowMs));
         continue;
@@ -82,11 +83,24 @@ export async function clusterViewJson(
   });
   const rest = {
     ...head,
-    alarms: [...gaps.alarms(), ...(head.alarms ?? [])],
+    alarms: [...gapAlarms(finder.gaps), ...(head.alarms ?? [])],
     regions: undefined,
     unlisted: unlisted.regions > 0 ? unlisted : undefined,
   };
   return `${JSON.stringify(rest).slice(0, -1)},"regions":[${parts.join(',')}]}`;
+}
+
+/** Returns one alarm for all key ranges that the routing table does not cover, or none. */
+function gapAlarms(gaps: readonly UserRange[]): AlarmView[] {
+  if (gaps.length === 0) return [];
+  const listed = gaps.slice(0, GAPS_LISTED_MAX).map((gap) => describeRange(gap, shown));
+  const more =
+    gaps.length > listed.length ? `; and ${gaps.length - listed.length} more ranges` : '';
+  const text = `no region leader has reported these keys: ${listed.join('; ')}${more}`;
+  const help =
+    'This is normal for a few seconds after a start or a split. ' +
+    'If it lasts, start the stores that are down, and run: nokv doctor --cluster ADDRESSES';
+  return [{ kind: 'keys-unserved', severity: 'failure', text, help, ageMs: 0 }];
 }
 
 const isLedAt = ({ status, heardMs }: KnownRoute, nowMs: number): boolean =>

@@ -2,13 +2,11 @@
  * The start of a PD that has no stored bounds for timestamps and ids. It cannot tell a new cluster from one whose PD lost all its disks. So
  * it gives out nothing until the leaders of regions that cover all keys have reported, and then continues above everything in the reports.
  */
+import { compareStarts, FIRST_KEY } from '../../base/key-range.js';
 import { readableKey } from '../../base/text/escaped-text.js';
-import { compareArrays } from '../../base/bytes/bytes.js';
 import { timestampOf, TIME_MS_MAX } from '../../base/time/timestamp.js';
 import type { RegionStatus, ReportedStatus } from '../../rpc/messages/status.js';
 import type { KnownRoute } from '../routes.js';
-
-const NO_KEY = new Uint8Array(0);
 
 /** The highest timestamp that a store may have read at, as far as its report shows. */
 export function highestRead({ clock }: ReportedStatus): number {
@@ -27,9 +25,9 @@ export function highestWritten(regions: readonly RegionStatus[]): number {
 
 /** Says which keys PD still waits for. Requires that the reported routes do not cover all keys. */
 export function missingKeys(routes: readonly KnownRoute[]): string {
-  let end: Uint8Array | undefined = NO_KEY;
+  let end: Uint8Array | undefined = FIRST_KEY;
   for (const { route, status } of routes) {
-    if (status === undefined || compareArrays(route.start ?? NO_KEY, end) !== 0) break;
+    if (status === undefined || compareStarts(route.start, end) !== 0) break;
     end = route.end ?? end;
   }
   const from = end.length === 0 ? 'the first key' : `key ${readableKey(end)}`;

@@ -7,6 +7,7 @@
  * A field is a varint tag (number * 8 + wire type) and a varint or a length and bytes. Unknown fields
  * are skipped; absent ones are zero, so no bytes at all are the empty change of version 2.
  */
+import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { RaftError } from '../../base/errors.js';
 import { ENTRY_CONF_CHANGE, ENTRY_NORMAL, varintSize, type Entry } from './entry.js';
 import { isCount, NODE_ID_MAX } from './ids.js';
@@ -69,7 +70,7 @@ export function decodeEntryChange(entry: Entry): AnyConfChange | undefined {
 export function decodeConfChangeV1(data: Uint8Array): ConfChange {
   let type = 0;
   let nodeId = 0;
-  let context: Uint8Array = EMPTY;
+  let context = EMPTY_BYTES;
   const reader = new FieldReader(data, 0, data.length);
   while (reader.next()) {
     if (reader.field === 2) type = reader.number();
@@ -82,7 +83,7 @@ export function decodeConfChangeV1(data: Uint8Array): ConfChange {
 /** @throws RaftError `invalid` when the bytes are no configuration change. */
 export function decodeConfChangeV2(data: Uint8Array): ConfChangeV2 {
   let transition = 0;
-  let context: Uint8Array = EMPTY;
+  let context = EMPTY_BYTES;
   const changes: ConfChangeSingle[] = [];
   const reader = new FieldReader(data, 0, data.length);
   while (reader.next()) {
@@ -103,8 +104,6 @@ function decodeSingle(data: Uint8Array): ConfChangeSingle {
   }
   return { type, nodeId };
 }
-
-const EMPTY = new Uint8Array(0);
 
 class FieldWriter {
   readonly #target: Uint8Array;

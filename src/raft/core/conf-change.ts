@@ -3,6 +3,7 @@
  * through a joint configuration, and an empty one leaves a joint configuration. How they become bytes
  * of an entry: conf-change-codec.ts. What they do to a configuration: conf-changer.ts.
  */
+import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 
 export const CONF_ADD_NODE = 0;
 export const CONF_REMOVE_NODE = 1;
@@ -53,12 +54,10 @@ export interface ConfChangeV2 {
 
 export type AnyConfChange = ConfChange | ConfChangeV2;
 
-const NO_CONTEXT = new Uint8Array(0);
-
 export function confChange(
   type: ConfChangeType,
   nodeId: number,
-  context: Uint8Array = NO_CONTEXT,
+  context: Uint8Array = EMPTY_BYTES,
 ): ConfChange {
   return { version: 1, type, nodeId, context };
 }
@@ -66,7 +65,7 @@ export function confChange(
 export function confChangeV2(
   changes: readonly ConfChangeSingle[],
   transition: ConfChangeTransition = TRANSITION_AUTO,
-  context: Uint8Array = NO_CONTEXT,
+  context: Uint8Array = EMPTY_BYTES,
 ): ConfChangeV2 {
   return { version: 2, transition, changes, context };
 }

@@ -27,7 +27,7 @@ import type { Call, Request, RpcResponse } from '../../rpc/messages/calls.js';
 import type { Pd } from '../../rpc/messages/pd.js';
 import type { NodeStatus } from '../../rpc/messages/status.js';
 import type { Peer } from '../peer.js';
-import { containsKey } from '../../base/key-range.js';
+import { containsKey, FIRST_KEY } from '../../base/key-range.js';
 import { assignsOwnTimestamps, type RegionDependency } from '../region/metadata.js';
 import { chooseSplitKey, OVERLOAD_MAX } from '../region/split-key.js';
 import type { Regions } from '../regions.js';
@@ -37,7 +37,6 @@ import { NOT_LEADER, refused, type Reply } from '../responses.js';
 export const REGION_BYTES = 96 * MIB;
 /** The default load above which a region is split, in rows read and written per second. It is high, as commits across regions cost more. */
 export const REGION_ROWS = 20_000;
-const FIRST_KEY = new Uint8Array(0);
 const CHECK_MS = 10_000;
 /** A region is split for its load only if this many consecutive checks find it busy. */
 const BUSY_CHECKS = 3;

@@ -1,10 +1,10 @@
 /** An in-memory cache of a region's latest changes for its watchers. A new leader rebuilds it from the Raft log. */
 import { compareArrays } from '../../base/bytes/bytes.js';
+import type { RowRange } from '../../base/key-range.js';
 import type { BatchOperation } from '../../engine/batch.js';
 import { KIND_PUT } from '../../engine/entry.js';
 import { ROW_FAMILIES } from '../../engine/key.js';
 import type { ChangedRow } from '../../rpc/messages/changes.js';
-import type { RowRange } from '../../rpc/messages/kv.js';
 import { ENTRY_NORMAL } from '../../raft/core/index.js';
 import type { RegionLog } from '../../raft/log/region-log.js';
 import { decodeRegionEntry, type RegionEntry } from '../region/entry.js';

@@ -16,6 +16,7 @@
  */
 import type { Clock, Timer } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
+import type { RowRange } from '../../base/key-range.js';
 import { MIB } from '../../base/limits.js';
 import { ROW_FAMILIES } from '../../engine/key.js';
 import type { LostRanges } from '../../engine/region/lost-ranges.js';
@@ -25,7 +26,6 @@ import {
   OLDEST_KEPT,
   PASS_LOCKS,
 } from '../../rpc/messages/changes.js';
-import type { RowRange } from '../../rpc/messages/kv.js';
 import type { RegionLog } from '../../raft/log/region-log.js';
 import type { RegionEntry } from '../region/entry.js';
 import type { RegionMeta } from '../region/metadata.js';

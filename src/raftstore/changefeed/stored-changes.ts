@@ -5,10 +5,10 @@
  */
 import { compareArrays } from '../../base/bytes/bytes.js';
 import type { Clock, Timer } from '../../base/env.js';
+import type { RowRange } from '../../base/key-range.js';
 import { MIB } from '../../base/limits.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import type { ChangedRow } from '../../rpc/messages/changes.js';
-import type { RowRange } from '../../rpc/messages/kv.js';
 
 /** All changes of a range with versions in (above, upTo], sorted by version and key. */
 export interface FoundChanges {

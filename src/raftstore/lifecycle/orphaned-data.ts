@@ -5,11 +5,10 @@
  * entry writes outside a live region or one that is still being destroyed, and because a snapshot for an overlapping range waits until
  * the deletion has finished.
  */
-import { compareArrays } from '../../base/bytes/bytes.js';
 import type { Log } from '../../base/env.js';
 import { hasCode } from '../../base/errors.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
-import { overlaps, type Range } from '../../base/key-range.js';
+import { gapsBetween, isSameRange, overlaps, type UserRange } from '../../base/key-range.js';
 import { WAITS_TO_BE_ADDED } from '../region/bootstrap-agreement.js';
 import type { Regions } from '../regions.js';
 
@@ -31,8 +30,8 @@ export class OrphanedDataCleaner {
   /** Ticks until the next scan. */
   #ticksLeft: number;
   /** The gaps deleted since a replica was last destroyed. Size estimates may still show data there, so scans skip them. */
-  #cleared: readonly Range[] = [];
-  #clearing: Range | undefined = undefined;
+  #cleared: readonly UserRange[] = [];
+  #clearing: UserRange | undefined = undefined;
 
   constructor(host: OrphanedDataHost) {
     this.#host = host;
@@ -51,7 +50,7 @@ export class OrphanedDataCleaner {
   }
 
   /** True if data in this range is being deleted. */
-  isDeleting(range: Range): boolean {
+  isDeleting(range: UserRange): boolean {
     return this.#clearing !== undefined && overlaps(this.#clearing, range);
   }
 
@@ -71,20 +70,20 @@ export class OrphanedDataCleaner {
     if (next !== undefined) void this.#clear(next);
   }
 
-  #findOrphanedRanges(): readonly Range[] {
+  #findOrphanedRanges(): readonly UserRange[] {
     const { db, regions } = this.#host;
     const live = [...regions.peers.values()].flatMap((peer) =>
       peer.region.state === 'live' ? [peer.region] : [],
     );
     const gaps = gapsBetween([...live, ...regions.leaving]).filter(
-      (gap) => !this.#cleared.some((one) => isSame(one, gap)),
+      (gap) => !this.#cleared.some((one) => isSameRange(one, gap)),
     );
     if (gaps.length === 0) return [];
     const sizes = db.sizes();
     return gaps.filter(({ start, end }) => sizes.bytesIn(start, end) > 0);
   }
 
-  async #clear(range: Range): Promise<void> {
+  async #clear(range: UserRange): Promise<void> {
     const { db, log } = this.#host;
     this.#clearing = range;
     try {
@@ -104,28 +103,4 @@ export class OrphanedDataCleaner {
       this.#clearing = undefined;
     }
   }
-}
-
-const isSame = (a: Range, b: Range): boolean =>
-  compareArrays(a.start ?? NO_KEY, b.start ?? NO_KEY) === 0 &&
-  (a.end === undefined || b.end === undefined
-    ? a.end === b.end
-    : compareArrays(a.end, b.end) === 0);
-
-const NO_KEY = new Uint8Array(0);
-
-/** The parts of the key space that none of the ranges covers, in key order. */
-export function gapsBetween(ranges: readonly Range[]): readonly Range[] {
-  const sorted = [...ranges].sort((a, b) => compareArrays(a.start ?? NO_KEY, b.start ?? NO_KEY));
-  const gaps: Range[] = [];
-  /** All keys below this one have been accounted for. Undefined stands for the end of the key space. */
-  let from: Uint8Array | undefined = NO_KEY;
-  for (const { start = NO_KEY, end } of sorted) {
-    if (from === undefined) break;
-    if (compareArrays(from, start) < 0) gaps.push({ start: from, end: start });
-    from = end === undefined || compareArrays(end, from) > 0 ? end : from;
-  }
-  if (from !== undefined) gaps.push({ start: from, end: undefined });
-  // A range that starts at the first key has no lower bound.
-  return gaps.map(({ start, end }) => ({ start: start === NO_KEY ? undefined : start, end }));
 }

@@ -1,6 +1,6 @@
 /** The part of a backup call that one region serves. The read queue admits the call like a scan, and the engine then reads the table. */
-import { compareArrays } from '../../base/bytes/bytes.js';
 import { NokvError } from '../../base/errors.js';
+import { FIRST_KEY, intersectRanges } from '../../base/key-range.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { BACKUP_BYTES_MAX, type BackupCall } from '../../rpc/messages/backup.js';
 import type { ScanCall } from '../../rpc/messages/kv.js';
@@ -25,10 +25,8 @@ export function scanOf(region: RegionMeta, { family, start, end, at }: BackupCal
   if (at.version === 0 || at.regionId !== 0) {
     throw new NokvError('NOKV_INVALID', 'Cannot back up: the snapshot must be a timestamp');
   }
-  checkKeyInRegion(region, start ?? new Uint8Array(0));
-  const isLonger =
-    region.end !== undefined && (end === undefined || compareArrays(end, region.end) > 0);
-  const range = { family, start, end: isLonger ? region.end : end };
+  checkKeyInRegion(region, start ?? FIRST_KEY);
+  const range = { family, start, end: intersectRanges({ start, end }, region).end };
   return {
     kind: 'scan',
     ...range,

@@ -6,7 +6,7 @@ import { NokvError } from '../../base/errors.js';
 import { ContentDigest } from '../../engine/digest/content-digest.js';
 import type { ContentDigestCall } from '../../rpc/messages/admin.js';
 import type { Peer } from '../peer.js';
-import { containsRange } from '../../base/key-range.js';
+import { containsRange, FIRST_KEY } from '../../base/key-range.js';
 import { wallMsOf } from '../../base/time/timestamp.js';
 import { checkKeyInRegion, checkNotMerging } from '../region-checks.js';
 import { found, NOT_LEADER, refusedFor, type Reply } from '../responses.js';
@@ -28,7 +28,7 @@ export function contentDigestPage(
   // A hibernating follower has to wake up to notice that its leader is gone.
   if (!isLeader) peer.wake();
   if (!isLeader || region.appliedTerm !== term) return NOT_LEADER;
-  const { family, start = new Uint8Array(0) } = call;
+  const { family, start = FIRST_KEY } = call;
   try {
     checkNotMerging(region);
     checkKeyInRegion(region, start);

@@ -3,7 +3,7 @@ import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { encodeKey } from '../../engine/key.js';
 import { estimateRange } from '../../engine/read/range-estimate.js';
 import type { EstimateCall } from '../../rpc/messages/kv.js';
-import { containsRange } from '../../base/key-range.js';
+import { containsRange, FIRST_KEY } from '../../base/key-range.js';
 import { found, NOT_LEADER, refusedFor, type Reply } from '../responses.js';
 import type { Peer } from '../peer.js';
 import { checkKeyInRegion } from '../region-checks.js';
@@ -14,7 +14,7 @@ export function estimateRegion(db: ClusterDb, peer: Peer, call: EstimateCall): R
   // A hibernating follower has to wake up to notice that its leader is gone.
   if (!isLeader) peer.wake();
   if (!isLeader || region.appliedTerm !== term) return NOT_LEADER;
-  const { family, start = new Uint8Array(0) } = call;
+  const { family, start = FIRST_KEY } = call;
   try {
     familyNameOf(family);
     checkKeyInRegion(region, start);

@@ -3,15 +3,10 @@
  * lock that could commit into the snapshot, and no entry in flight may write into it.
  */
 import { compareArrays } from '../../base/bytes/bytes.js';
+import type { RowRange } from '../../base/key-range.js';
 import { rowName } from '../../base/rows/row-name.js';
 import type { BatchOperation } from '../../engine/batch.js';
-import type {
-  GetCall,
-  ReadSnapshot,
-  RowRange,
-  ScanCall,
-  Unchanged,
-} from '../../rpc/messages/kv.js';
+import type { GetCall, ReadSnapshot, ScanCall, Unchanged } from '../../rpc/messages/kv.js';
 import type { RowKey, ValidateCall } from '../../rpc/messages/txn.js';
 import { spanHolds, spanMeets } from '../region/ingest.js';
 import type { RegionMeta } from '../region/metadata.js';

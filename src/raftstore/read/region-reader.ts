@@ -2,7 +2,9 @@
  * MVCC reads of a region from the engine. A snapshot consists of a version, and of a time that decides which rows have expired.
  * This file knows nothing of Raft: the caller ensures that the replica has applied enough of the log.
  */
+import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { NokvError } from '../../base/errors.js';
+import type { RowRange } from '../../base/key-range.js';
 import type { SimulationHooks } from '../../base/simulation.js';
 import { SEQ_MAX } from '../../base/limits.js';
 import { ROUND_RANGES_MAX } from '../../engine/async/async-read.js';
@@ -22,7 +24,6 @@ import {
   type FoundValue,
   type GetCall,
   type ReadSnapshot,
-  type RowRange,
   type ScanCall,
   type Unchanged,
 } from '../../rpc/messages/kv.js';
@@ -259,10 +260,10 @@ export class RegionReader {
         const { expiresAt } = iterator;
         if (hasExpired(expiresAt, leaderMs)) return TIME_UNKNOWN;
         const { key } = iterator;
-        const value = call.isKeysOnly ? NOTHING : valueUnlessDeferred(iterator);
+        const value = call.isKeysOnly ? EMPTY_BYTES : valueUnlessDeferred(iterator);
         // The scan goes on after a deferred value, so that the values of a page are fetched together.
         if (value === undefined && ++deferred === ROUND_RANGES_MAX) break;
-        rows.push({ key, value: value ?? NOTHING, expiresAt });
+        rows.push({ key, value: value ?? EMPTY_BYTES, expiresAt });
         bytes += key.length + (value?.length ?? iterator.valueBytes);
         isThere = call.isReverse ? iterator.prev() : iterator.next();
       }
@@ -281,8 +282,6 @@ export class RegionReader {
 const timesAt = ({ timeMs }: ReadSnapshot, { regionMs }: ReadTimes): ReadTimes => {
   return { regionMs: Math.min(regionMs, timeMs), leaderMs: timeMs };
 };
-
-const NOTHING = new Uint8Array(0);
 
 function valueUnlessDeferred(iterator: DbIterator): Uint8Array | undefined {
   try {

@@ -8,7 +8,7 @@ import { isAddress } from '../../rpc/address.js';
 import type { RebuildStep, RebuiltRegion } from '../../rpc/messages/recover.js';
 import { PD_REGION } from '../../rpc/pd-region.js';
 import { emptyRegion } from '../lifecycle/initial-metadata.js';
-import { containsKey, overlaps } from '../../base/key-range.js';
+import { containsKey, FIRST_KEY, overlaps } from '../../base/key-range.js';
 import { MERGED_MAX } from '../region/merge.js';
 import type { RegionMeta } from '../region/metadata.js';
 import { timestampOf, TIME_MS_MAX, wallMsOf } from '../../base/time/timestamp.js';
@@ -17,7 +17,6 @@ import type { LogTail } from './log-tail.js';
 
 /** Leaves room for all later elections, splits and merges. */
 const EPOCH_MAX = 2 ** 48;
-const NO_KEY = new Uint8Array(0);
 
 export const invalidStep = (reason: string): NokvError =>
   new NokvError('NOKV_INVALID', `Cannot rebuild the regions: ${reason}`);
@@ -33,7 +32,7 @@ export function checkRebuild(step: RebuildStep, storeId: number): void {
     const before = regions[i - 1];
     if (
       before &&
-      (before.end === undefined || compareArrays(before.end, region.start ?? NO_KEY) > 0)
+      (before.end === undefined || compareArrays(before.end, region.start ?? FIRST_KEY) > 0)
     )
       throw invalidStep('the ranges overlap or are not sorted');
     checkRegion(region, storeId);

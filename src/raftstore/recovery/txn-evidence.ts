@@ -7,10 +7,11 @@
  */
 import type { Clock } from '../../base/env.js';
 import { hasCode } from '../../base/errors.js';
+import type { UserRange } from '../../base/key-range.js';
 import { MIB } from '../../base/limits.js';
 import { commitRecordsOf, locksOf, ROW_FAMILIES } from '../../engine/key.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
-import type { KeySpan, TxnEvidence } from '../../rpc/messages/recover.js';
+import type { TxnEvidence } from '../../rpc/messages/recover.js';
 import { type TransactionId, transactionName } from '../../rpc/messages/txn.js';
 import { decodeCommitRecord, decodeLock } from '../../engine/region/transaction-rows.js';
 import { ownerName } from '../row-name.js';
@@ -31,7 +32,7 @@ const PASS_BYTES = 16 * MIB;
 /** Searches the rows in `spans`, which must all be readable. @throws (rejects) CorruptionError, IoError, ClosedError */
 export async function findEvidence(
   host: EvidenceHost,
-  spans: readonly KeySpan[],
+  spans: readonly UserRange[],
   transactions: readonly TransactionId[],
 ): Promise<TxnEvidence[]> {
   const commits = new Map(transactions.map((transaction) => [transactionName(transaction), 0]));
@@ -72,7 +73,7 @@ async function commitTsOf(host: EvidenceHost, family: number, lock: Change): Pro
 async function* changesOf(
   { db, clock }: EvidenceHost,
   family: number,
-  span: KeySpan,
+  span: UserRange,
   above: number,
 ): AsyncGenerator<Change, undefined> {
   const upTo = db.highestVersion;

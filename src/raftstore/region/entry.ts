@@ -11,6 +11,7 @@
  */
 import { ByteReader } from '../../base/bytes/byte-reader.js';
 import { ByteWriter } from '../../base/bytes/byte-writer.js';
+import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { CorruptionError, FormatError } from '../../base/errors.js';
 import type { BatchOperation } from '../../engine/batch.js';
 import { KIND_DELETE, KIND_PUT } from '../../engine/entry.js';
@@ -209,8 +210,6 @@ function maxEncodedSize(entry: RegionEntry): number {
   return entry.ingest === undefined ? size : size + ingestBytes(entry.ingest);
 }
 
-const NO_VALUE = new Uint8Array(0);
-
 /** The decoded keys and values are views of `bytes`. `where` names the entry in errors. @throws FormatError, CorruptionError */
 export function decodeRegionEntry(bytes: Uint8Array, where: string): RegionEntry {
   const reader = new ByteReader(bytes, 0, bytes.length);
@@ -225,7 +224,7 @@ export function decodeRegionEntry(bytes: Uint8Array, where: string): RegionEntry
     const version = (flags & OWN_VERSION) === 0 ? head.version : reader.read();
     const key = reader.sized();
     const expiresAt = kind === KIND_PUT ? reader.read() : 0;
-    const value = kind === KIND_PUT ? reader.sized() : NO_VALUE;
+    const value = kind === KIND_PUT ? reader.sized() : EMPTY_BYTES;
     if (kind !== KIND_PUT && kind !== KIND_DELETE) reader.ok = false;
     operations.push({ kind, family, key, value, expiresAt, version });
   }

@@ -2,7 +2,7 @@
 import type { ByteReader } from '../../base/bytes/byte-reader.js';
 import type { ByteWriter } from '../../base/bytes/byte-writer.js';
 import { compareArrays } from '../../base/bytes/bytes.js';
-import type { RegionMeta } from './metadata.js';
+import type { RowRange } from '../../base/key-range.js';
 
 /** The keys of one column family from `first` to `last`, both inclusive. */
 interface KeySpan {
@@ -10,8 +10,6 @@ interface KeySpan {
   readonly first: Uint8Array;
   readonly last: Uint8Array;
 }
-
-type RowRange = Pick<RegionMeta, 'start' | 'end'> & { readonly family: number };
 
 /** The rows of a plain table. */
 export interface TableIngest extends KeySpan {

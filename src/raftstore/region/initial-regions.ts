@@ -1,10 +1,8 @@
 /** A region that a new cluster starts with. */
 import { WHOLE_REGION } from '../../base/cluster-ids.js';
-export interface InitialRegion {
+import type { UserRange } from '../../base/key-range.js';
+export interface InitialRegion extends UserRange {
   readonly regionId: number;
-  /** The range [start, end) of user keys. Undefined means no bound. */
-  readonly start: Uint8Array | undefined;
-  readonly end: Uint8Array | undefined;
   /** The store ids of its replicas. */
   readonly members: readonly number[];
 }

@@ -1,10 +1,7 @@
 /** Assertions on region metadata. A failure is a bug of the store, which stops rather than serve or replicate wrong data. */
 import { assert } from '../../base/assert.js';
-import { compareArrays } from '../../base/bytes/bytes.js';
-import { containsRange, overlaps, type Range } from '../../base/key-range.js';
+import { byStart, containsRange, overlaps, type UserRange } from '../../base/key-range.js';
 import type { RegionMeta } from './metadata.js';
-
-const FIRST_KEY = new Uint8Array(0);
 
 /** Asserts that `next` can follow `previous` on one replica, through applied entries or a snapshot. Cheap enough for every batch. */
 export function assertAdvances(previous: RegionMeta, next: RegionMeta): void {
@@ -24,15 +21,13 @@ export function assertAdvances(previous: RegionMeta, next: RegionMeta): void {
 }
 
 /** Asserts that no key lies in two of the ranges. Sorts them, so callers run it only when costly checks are on. */
-export function assertDisjoint(ranges: readonly Range[]): void {
-  const sorted = [...ranges].sort((a, b) =>
-    compareArrays(a.start ?? FIRST_KEY, b.start ?? FIRST_KEY),
-  );
+export function assertDisjoint(ranges: readonly UserRange[]): void {
+  const sorted = [...ranges].sort(byStart);
   for (let i = 1; i < sorted.length; i++) {
-    const isDisjoint = !overlaps(sorted[i - 1] as Range, sorted[i] as Range);
+    const isDisjoint = !overlaps(sorted[i - 1] as UserRange, sorted[i] as UserRange);
     assert(isDisjoint, 'store: the ranges of its regions do not overlap');
   }
 }
 
-const isSameRange = (a: Range, b: Range): boolean =>
+const isSameRange = (a: UserRange, b: UserRange): boolean =>
   (a.start === b.start && a.end === b.end) || (containsRange(a, b) && containsRange(b, a));

@@ -13,6 +13,7 @@ import { ByteReader } from '../../base/bytes/byte-reader.js';
 import { ByteWriter } from '../../base/bytes/byte-writer.js';
 import { CorruptionError } from '../../base/errors.js';
 import { checkRowFormat } from '../../base/bytes/format-byte.js';
+import type { UserRange } from '../../base/key-range.js';
 import { ConfState } from '../../raft/core/index.js';
 
 export type RegionState = 'empty' | 'live' | 'gone' | 'waiting';
@@ -60,14 +61,11 @@ export interface MergedRegion {
   readonly version: number;
 }
 
-export interface RegionMeta {
+export interface RegionMeta extends UserRange {
   readonly regionId: number;
   readonly state: RegionState;
   /** The peer id of the replica on this store. */
   readonly peerId: number;
-  /** The range [start, end) of user keys. Undefined means no bound. */
-  readonly start: Uint8Array | undefined;
-  readonly end: Uint8Array | undefined;
   /** The epoch version (TiKV's `RegionEpoch.version`). It grows with each split and merge step; 0 means no range yet. */
   readonly rangeVersion: number;
   /** The conf version (TiKV's `RegionEpoch.conf_ver`). It grows with each configuration change. */

@@ -11,7 +11,7 @@
  * waits only for its first split. Locality affects only speed, never correctness.
  */
 import { compareArrays } from '../../base/bytes/bytes.js';
-import type { Range } from '../../base/key-range.js';
+import type { UserRange } from '../../base/key-range.js';
 
 /** A region may reach this multiple of its limit to keep a key group together. */
 export const OVERLOAD_MAX = 4;
@@ -42,7 +42,7 @@ interface Candidate {
  */
 export function chooseSplitKey(
   samples: readonly KeySample[],
-  region: Range,
+  region: UserRange,
   overload: number,
   keepsGroups = true,
 ): Uint8Array | undefined {
@@ -57,7 +57,7 @@ export function chooseSplitKey(
 }
 
 /** True if a split at `key` would divide a key group that lies entirely in the region. */
-export function dividesGroup(key: Uint8Array, { start, end }: Range): boolean {
+export function dividesGroup(key: Uint8Array, { start, end }: UserRange): boolean {
   // It suffices to check the innermost group: if a bound of the region divides that one, it divides the enclosing groups too.
   const prefixLength = 1 + key.findLastIndex((byte) => DELIMITERS.includes(byte));
   const isInGroup = (bound: Uint8Array | undefined): boolean =>

@@ -8,7 +8,8 @@
  * Two replicas therefore cannot drop a range on each other's word. Only leaders give proofs, so the two proofs would be of different terms,
  * and the replica that leads the later term can no longer use the earlier proof. The replica that gave the latest proof keeps its files.
  */
-import { type KeyRange, rangesMeet } from '../../engine/compaction/drop-rules.js';
+import type { EncodedRange } from '../../base/key-range.js';
+import { rangesMeet } from '../../engine/encoded-ranges.js';
 import { keyRangeOf } from '../../engine/region/lost-ranges.js';
 import type { QuarantinedFile, Salvager } from '../../engine/region/salvager.js';
 import { BAD_REPLICA } from '../fitness/handicaps.js';
@@ -51,7 +52,7 @@ export class LossProofs {
   }
 
   /** True if every local replica with keys in `ranges` has a proof for this file. Keys that belong to no replica need none. */
-  cover(file: QuarantinedFile, ranges: readonly KeyRange[]): boolean {
+  cover(file: QuarantinedFile, ranges: readonly EncodedRange[]): boolean {
     for (const peer of this.#regions.peers.values()) {
       if (peer.region.state !== 'live' || this.#proofOf(file, peer) !== undefined) continue;
       const own = keyRangeOf(peer.region);

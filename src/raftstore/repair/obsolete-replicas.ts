@@ -9,12 +9,11 @@
  */
 import type { NodeStatus, RegionStatus } from '../../rpc/messages/status.js';
 import type { Peer } from '../peer.js';
-import { containsKey } from '../../base/key-range.js';
+import { containsKey, FIRST_KEY } from '../../base/key-range.js';
 import type { RepairHost } from './repair-host.js';
 
 /** The removal query is cheaper, so it gets this many election timeouts to settle the matter first. */
 const SILENT_ELECTIONS = 6;
-const FIRST_KEY = new Uint8Array(0);
 
 export class ObsoleteReplicas {
   readonly #host: RepairHost;

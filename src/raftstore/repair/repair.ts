@@ -11,7 +11,8 @@
  */
 import type { Env } from '../../base/env.js';
 import { CorruptionError, IoError } from '../../base/errors.js';
-import { type KeyRange, rangesMeet } from '../../engine/compaction/drop-rules.js';
+import type { EncodedRange } from '../../base/key-range.js';
+import { rangesMeet } from '../../engine/encoded-ranges.js';
 import { CORRUPT_DIRECTORY } from '../../engine/files/file-names.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { keyRangeOf } from '../../engine/region/lost-ranges.js';
@@ -252,7 +253,7 @@ export class Repair {
   }
 
   /** Returns why no snapshot can replace the unreadable rows in these ranges, or '' if one may. */
-  #obstacleTo(lost: readonly KeyRange[]): string {
+  #obstacleTo(lost: readonly EncodedRange[]): string {
     // An older release would not know of the lost ranges, and would serve the incomplete rows.
     if (!this.#host.regions.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4))
       return `the cluster version is below ${CLUSTER_VERSION_OF_PROTOCOL_4}`;

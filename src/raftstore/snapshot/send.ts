@@ -12,6 +12,7 @@
  *
  * A store sends one snapshot at a time, at a limited rate. Its other leaders take their turns in the order in which they asked.
  */
+import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { Env, FsFile } from '../../base/env.js';
 import { hasCode } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
@@ -40,7 +41,6 @@ const BACKOFF_TICKS = 20;
 const DISK_FULL_BACKOFF_TICKS = 300;
 /** The time that a prompted leader has to ask for its snapshot, before the leader of the previous one may ask again. */
 const PROMPT_TICKS = 5;
-const NO_DATA = new Uint8Array(0);
 
 interface Offer {
   readonly ticket: number;
@@ -191,7 +191,7 @@ export class SnapshotSender {
     if (table !== undefined) {
       this.#sendChunk(fromStore, pull, offer, table, isMore ? total + 1 : total);
     } else if (!isMore) {
-      this.#answer(fromStore, pull, 'data', { files: total, fileBytes: 0, data: NO_DATA });
+      this.#answer(fromStore, pull, 'data', { files: total, fileBytes: 0, data: EMPTY_BYTES });
     } else {
       offer.files = undefined;
       offer.earlierFiles = total;
@@ -313,7 +313,7 @@ export class SnapshotSender {
     piece: Pick<SnapshotChunk, 'files' | 'fileBytes' | 'data'> = {
       files: 0,
       fileBytes: 0,
-      data: NO_DATA,
+      data: EMPTY_BYTES,
     },
   ): void {
     const note = { regionId, ticket, state, file, at, ...piece };

@@ -1,6 +1,6 @@
 /** A sample of the keys in recent requests. A load-based split uses it to find a key that divides the traffic of a region. */
 import { compareArrays } from '../../base/bytes/bytes.js';
-import { containsKey, type Range } from '../../base/key-range.js';
+import { containsKey, type UserRange } from '../../base/key-range.js';
 import { chooseSplitKey, type KeySample } from '../region/split-key.js';
 
 /** One request in this many is sampled. */
@@ -32,7 +32,7 @@ export class KeySamples {
    * goes to one key, or to one key group whose requests need locality.
    * @param overload the load of the region, divided by the limit above which it is split
    */
-  splitKey(region: Range, overload: number): Uint8Array | undefined {
+  splitKey(region: UserRange, overload: number): Uint8Array | undefined {
     // Samples from before a split may belong to the other region.
     const samples = this.#samples.filter(({ key }) => containsKey(region, key));
     if (samples.length < SAMPLES_MIN) return undefined;

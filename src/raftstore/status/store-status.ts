@@ -1,5 +1,6 @@
 /** Builds the status of a store from memory, for clients, PD, `nokv regions --cluster`, metrics and health checks. */
 import { compareArrays } from '../../base/bytes/bytes.js';
+import { FIRST_KEY } from '../../base/key-range.js';
 import type { NearKeys } from '../../rpc/messages/admin.js';
 import { regionsNear } from '../../rpc/nearby-regions.js';
 import {
@@ -47,11 +48,9 @@ export interface StatusHost {
 export const FROZEN_PROBLEM =
   'frozen by a recovery; if "nokv recover apply" has stopped, run it again';
 
-const NO_KEY = new Uint8Array(0);
-
 /** The initialized peers near some keys. */
 function peersNear(peers: readonly Peer[], near: NearKeys): Peer[] {
-  const startOf = ({ region }: Peer): Uint8Array => region.start ?? NO_KEY;
+  const startOf = ({ region }: Peer): Uint8Array => region.start ?? FIRST_KEY;
   const initialized = peers.filter(({ region }) => region.rangeVersion > 0);
   initialized.sort((a, b) => compareArrays(startOf(a), startOf(b)));
   return regionsNear(initialized, startOf, near);

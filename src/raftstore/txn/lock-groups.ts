@@ -3,7 +3,7 @@
  * key order, so its groups hardly overlap, and a search for a range looks into few of them.
  */
 import { compareArrays } from '../../base/bytes/bytes.js';
-import type { RowRange } from '../../rpc/messages/kv.js';
+import type { RowRange } from '../../base/key-range.js';
 import type { RowKey } from '../../rpc/messages/txn.js';
 
 const GROUP_LOCKS_MAX = 1024;

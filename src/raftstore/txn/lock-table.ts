@@ -4,6 +4,7 @@
  * can add a million locks, so no regular request may walk all of them.
  */
 import { compareArrays } from '../../base/bytes/bytes.js';
+import { containsKey, type RowRange, type UserRange } from '../../base/key-range.js';
 import { rowName } from '../../base/rows/row-name.js';
 import type { BatchOperation } from '../../engine/batch.js';
 import { CorruptionError, IoError } from '../../base/errors.js';
@@ -14,7 +15,6 @@ import { KIND_PUT } from '../../engine/entry.js';
 import { locksOf, ROW_FAMILIES } from '../../engine/key.js';
 import { LOCKS_FAMILIES } from '../../engine/requests.js';
 import type { FamilyName } from '../../engine/options.js';
-import type { RowRange } from '../../rpc/messages/kv.js';
 import type { RegionMeta } from '../region/metadata.js';
 import { decodeLock, type CommitRecord } from '../../engine/region/transaction-rows.js';
 import { type LockGroup, LockGroups, mayOverlap } from './lock-groups.js';
@@ -93,12 +93,7 @@ export class LockTable {
     }
   }
 
-  #load(
-    { db }: ClusterDb,
-    family: number,
-    name: FamilyName,
-    { start, end }: Pick<RegionMeta, 'start' | 'end'>,
-  ): void {
+  #load({ db }: ClusterDb, family: number, name: FamilyName, { start, end }: UserRange): void {
     const iterator = db.iterator({
       columnFamily: name,
       ...(start === undefined ? {} : { gte: start }),
@@ -188,9 +183,9 @@ export class LockTable {
   }
 
   /** Drops the locks outside the region's range after a split. */
-  keepWithin({ start, end }: Pick<RegionMeta, 'start' | 'end'>): void {
+  keepWithin({ start, end }: UserRange): void {
     for (const [name, lock] of this.all()) {
-      if (!isWithin(lock, lock.family, start, end)) this.#remove(name);
+      if (!containsKey({ start, end }, lock.key)) this.#remove(name);
     }
   }
 
@@ -240,19 +235,7 @@ function firstIn(groups: Iterable<LockGroup<HeldLock>>, range: RowRange): HeldLo
   for (const group of groups) {
     if (!mayOverlap(group, range)) continue;
     for (const lock of group.locks.values())
-      if (isWithin(lock, range.family, range.start, range.end)) return lock;
+      if (lock.family === range.family && containsKey(range, lock.key)) return lock;
   }
   return undefined;
-}
-
-/** True if the locked key is in the family and in [start, end). An undefined bound is open. */
-export function isWithin(
-  lock: HeldLock,
-  family: number,
-  start: Uint8Array | undefined,
-  end: Uint8Array | undefined,
-): boolean {
-  if (lock.family !== family) return false;
-  if (start !== undefined && compareArrays(lock.key, start) < 0) return false;
-  return end === undefined || compareArrays(lock.key, end) < 0;
 }

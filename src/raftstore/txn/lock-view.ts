@@ -3,9 +3,9 @@
  * flight and then with the draft of the next entry.
  */
 import { NokvError } from '../../base/errors.js';
+import type { RowRange } from '../../base/key-range.js';
 import { rowName } from '../../base/rows/row-name.js';
 import { locksOf } from '../../engine/key.js';
-import type { RowRange } from '../../rpc/messages/kv.js';
 import { type RowKey, type TransactionId, transactionName } from '../../rpc/messages/txn.js';
 import type { CommitRecord } from '../../engine/region/transaction-rows.js';
 import type { Proposals } from '../write/proposals.js';

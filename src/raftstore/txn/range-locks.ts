@@ -6,7 +6,7 @@
  * clear atomic: the client validates at commitTs that the range has no new rows, and retries otherwise. The locks make that validation
  * succeed under a steady stream of inserts.
  */
-import type { RowRange } from '../../rpc/messages/kv.js';
+import type { RowRange } from '../../base/key-range.js';
 import type { RowKey, TransactionId } from '../../rpc/messages/txn.js';
 import { RowIndex } from '../row-index.js';
 import type { HeldLock } from './lock-table.js';

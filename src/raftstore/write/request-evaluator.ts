@@ -4,6 +4,7 @@
  */
 import type { Clock } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
+import { FIRST_KEY } from '../../base/key-range.js';
 import { isUpdateRefusal } from '../../base/rows/row-update.js';
 import type { SimulationHooks } from '../../base/simulation.js';
 import { FAMILY_ELEMENTS } from '../../engine/key.js';
@@ -374,7 +375,7 @@ export class RequestEvaluator {
 
 /** Returns a key for the refusal of a write. It is one that the caller has named, because the caller may not read any other. */
 const ownKeyOf = ({ clears, operations }: Write): Uint8Array =>
-  clears?.[0]?.start ?? operations[0]?.key ?? new Uint8Array(0);
+  clears?.[0]?.start ?? operations[0]?.key ?? FIRST_KEY;
 
 /** The reply to a request whose first attempt had this result in the deduplication table. */
 function repeatedReply({ kind }: Call, first: number | Uint8Array): Reply {

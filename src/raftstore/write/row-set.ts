@@ -1,6 +1,6 @@
 /** A set of rows and key ranges, as the leader's queue compares them. Rows and bounds are `rowName` strings, which sort like their keys. */
+import { FIRST_KEY, type RowRange } from '../../base/key-range.js';
 import { rowName } from '../../base/rows/row-name.js';
-import type { RowRange } from '../../rpc/messages/kv.js';
 import type { RowKey } from '../../rpc/messages/txn.js';
 
 /** The names in [start, end). */
@@ -14,12 +14,10 @@ export interface RowSet {
   readonly spans: Span[];
 }
 
-const NO_KEY = new Uint8Array(0);
-
-export function spanOf({ family, start = NO_KEY, end }: RowRange): Span {
+export function spanOf({ family, start = FIRST_KEY, end }: RowRange): Span {
   return {
     start: rowName(family, start),
-    end: end === undefined ? rowName(family + 1, NO_KEY) : rowName(family, end),
+    end: end === undefined ? rowName(family + 1, FIRST_KEY) : rowName(family, end),
   };
 }
 

@@ -4,8 +4,9 @@
  * A write is evaluated on the applied state, overlaid with the entries in flight and with the draft of the next entry. It
  * therefore never waits for an earlier write to commit, and a hot key does not cost one Raft round trip per write.
  */
-import { equalBytes } from '../../base/bytes/bytes.js';
+import { EMPTY_BYTES, equalBytes } from '../../base/bytes/bytes.js';
 import { NokvError } from '../../base/errors.js';
+import type { RowRange } from '../../base/key-range.js';
 import { KEY_BYTES_MAX, MIB } from '../../base/limits.js';
 import { rowName } from '../../base/rows/row-name.js';
 import type { BatchOperation } from '../../engine/batch.js';
@@ -20,7 +21,6 @@ import {
   hasUpdate,
   type PutOperation,
   type RowOperation,
-  type RowRange,
   type Unchanged,
   UNCHANGED_BYTES_MAX,
   UNCHANGED_MAX,
@@ -41,7 +41,6 @@ import { familyNameOf, type RegionReader, TIME_UNKNOWN } from '../read/region-re
 import { rangesIn, RowIndex } from '../row-index.js';
 import { completeNames } from '../row-name.js';
 
-const NOTHING = new Uint8Array(0);
 /** An entry must fit one frame to the followers, together with the smaller writes that share it. */
 const ENTRY_BYTES_MAX = FRAME_BYTES_MAX_CALL - 2 * MIB;
 /** An upper bound on the bytes that a lock takes in an entry, apart from its keys and its value. */
@@ -387,7 +386,7 @@ export function changeOf(operation: RowOperation, { version, timeMs }: EntryDraf
 }
 
 export function deletion(family: number, key: Uint8Array, version: number): BatchOperation {
-  return { kind: KIND_DELETE, family, key, value: NOTHING, expiresAt: 0, version };
+  return { kind: KIND_DELETE, family, key, value: EMPTY_BYTES, expiresAt: 0, version };
 }
 
 /**

@@ -1,12 +1,11 @@
 /** LCS: the longest common subsequence of two values, its length, or where it lies in both. */
+import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { KeyCommand } from '../command.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { RedisError, type Reply, ReplyMap } from '../protocol/reply.js';
 import { spend } from '../time-slice.js';
 import { arg, isWord, positionArg, STRING_BYTES_MAX, SYNTAX_ERROR } from './data-arguments.js';
 import { keyCommand, READ, TWO_KEYS } from './command-specs.js';
-
-const EMPTY = new Uint8Array(0);
 
 interface Options {
   readonly isLength: boolean;
@@ -112,7 +111,7 @@ class Walk {
 
 function stringOf(keyspace: Keyspace, key: Buffer): Uint8Array {
   const bytes = keyspace.getIfString(key);
-  if (bytes !== undefined || keyspace.facts(key) === undefined) return bytes ?? EMPTY;
+  if (bytes !== undefined || keyspace.facts(key) === undefined) return bytes ?? EMPTY_BYTES;
   throw new RedisError('ERR The specified keys must contain string values');
 }
 

@@ -1,4 +1,5 @@
 /** Commands on the bytes of values: whole, several at once, and parts of them. */
+import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { NO_EXPIRY } from '../backend.js';
 import type { KeyCommand } from '../command.js';
 import { EVENT_GENERIC, EVENT_STRING } from '../keyspace/events.js';
@@ -25,8 +26,6 @@ import {
   WRITE_FAST,
 } from './command-specs.js';
 import { setString } from './set.js';
-
-const EMPTY = new Uint8Array(0);
 
 function get(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   return keyspace.borrow(arg(args, 1)) ?? null;
@@ -108,12 +107,12 @@ function getrange(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   let start = positionArg(args, 2);
   let end = positionArg(args, 3);
   const string = keyspace.openString(arg(args, 1));
-  if (string === undefined || (start < 0 && end < 0 && start > end)) return EMPTY;
+  if (string === undefined || (start < 0 && end < 0 && start > end)) return EMPTY_BYTES;
   const { length } = string;
   if (start < 0) start = Math.max(0, length + start);
   if (end < 0) end = Math.max(0, length + end);
   end = Math.min(end, length - 1);
-  return start > end ? EMPTY : string.read(start, end + 1);
+  return start > end ? EMPTY_BYTES : string.read(start, end + 1);
 }
 
 function setrange(keyspace: Keyspace, args: readonly Buffer[]): Reply {

@@ -8,6 +8,7 @@
  * A chunk of zeros has no row, and a string of zeros has no id. A clear group bit means that none of the group's chunks has a row, so
  * that a scan of a sparse bitmap does not look up every chunk.
  */
+import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { KIB } from '../../base/limits.js';
 import { pooledBytes } from '../protocol/pooled-bytes.js';
 import { portionsOf } from '../types/portions.js';
@@ -27,7 +28,6 @@ const CHUNK_TAG = 0x63;
 const LENGTH_AT = CHUNKED_PREFIX.length;
 const STORED_AT = LENGTH_AT + 4;
 const GROUPS_AT = STORED_AT + 4;
-const EMPTY = new Uint8Array(0);
 
 interface ChangedChunk {
   /** The length of the row that the chunk replaces, or 0 if there is none. */
@@ -50,7 +50,7 @@ export class ChunkedString implements StringDraft {
   #length: number;
   /** The row that was read last. A change usually follows a read of the same chunk. */
   #lastChunk = -1;
-  #lastRow: Uint8Array = EMPTY;
+  #lastRow = EMPTY_BYTES;
 
   /** @throws RedisError if the head is corrupt */
   constructor(collection: Collection<'string'>, expiresAt: number) {
@@ -164,9 +164,9 @@ export class ChunkedString implements StringDraft {
   #bytesOf(chunk: number): Uint8Array {
     const changed = this.#changed.get(chunk);
     if (changed !== undefined) return changed.bytes;
-    if (!this.#mayHaveRow(chunk)) return EMPTY;
+    if (!this.#mayHaveRow(chunk)) return EMPTY_BYTES;
     if (chunk !== this.#lastChunk) {
-      this.#lastRow = this.#collection.get(CHUNK_TAG, chunk) ?? EMPTY;
+      this.#lastRow = this.#collection.get(CHUNK_TAG, chunk) ?? EMPTY_BYTES;
       this.#lastChunk = chunk;
     }
     requireIntact(this.#lastRow.length <= CHUNK_BYTES);
@@ -202,5 +202,5 @@ function patched(old: Uint8Array, offset: number, part: Uint8Array): Uint8Array 
 function withoutTrailingZeros(bytes: Uint8Array): Uint8Array {
   let { length } = bytes;
   while (length > 0 && bytes[length - 1] === 0) length--;
-  return length === 0 ? EMPTY : bytes.subarray(0, length);
+  return length === 0 ? EMPTY_BYTES : bytes.subarray(0, length);
 }

@@ -13,6 +13,7 @@
  * - Never modify bytes that were read, or that were passed to `put`.
  */
 import { assert } from '../../base/assert.js';
+import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { NO_EXPIRY, type StoredValue, type View } from '../backend.js';
 import { RedisError } from '../protocol/reply.js';
 import { elementKey, elementSpan, newCollectionId } from './element-keys.js';
@@ -32,7 +33,6 @@ import { canWrite, expectWrites } from './write-limit.js';
 /** Bytes of any length, or a safe integer from 0 on. The rows of one tag use one of the two. */
 export type RowName = Uint8Array | number;
 
-const NO_BODY = new Uint8Array(0);
 const ROW_MISSING = new RedisError(
   'ERR a row of this collection is missing: restore the key from a backup, or delete it',
 );
@@ -105,7 +105,7 @@ export class Collection<Type extends ValueType = CollectionType> {
 
   /** The last saved body, which is empty for a new collection. Each call creates a view or a copy. */
   get body(): Uint8Array {
-    return this.#head === undefined ? NO_BODY : bodyOfHead(this.#head);
+    return this.#head === undefined ? EMPTY_BYTES : bodyOfHead(this.#head);
   }
 
   /** `tag`: an ASCII letter that says what kind of row it is. The value stays valid, and may be replied. */

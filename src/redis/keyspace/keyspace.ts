@@ -5,6 +5,7 @@
  * On a cluster any read may throw, so that the backend can fetch the missing rows and run the closure again. Commands must
  * therefore catch nothing but RedisError, and have no side effects outside this object.
  */
+import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { Guard } from '../acl/guard.js';
 import {
   COUNT_NONE,
@@ -40,8 +41,6 @@ import { PlainDraft, PlainString, type StringDraft, type StringValue } from './s
 export const WRONG_TYPE = new RedisError(
   'WRONGTYPE Operation against a key holding the wrong kind of value',
 );
-
-const EMPTY = new Uint8Array(0);
 
 /** Thrown by a read that exceeds `Keyspace.rowBytesMax`. */
 export const READ_TOO_LARGE = new Error('the read must continue in steps');
@@ -263,7 +262,7 @@ export class Keyspace implements CollectionHost {
       old.grow(minLength);
       return old;
     }
-    const bytes = old?.read(0, Infinity) ?? EMPTY;
+    const bytes = old?.read(0, Infinity) ?? EMPTY_BYTES;
     const expiresAt = old?.expiresAt ?? NO_EXPIRY;
     const length = Math.max(bytes.length, minLength);
     if (length <= PLAIN_BYTES_MAX || this.view.hasOldFormat === true)

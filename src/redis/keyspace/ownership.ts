@@ -9,6 +9,7 @@
  * Due rows and field due rows are sorted by time, so they cannot lie in the region of a local collection. A cluster gateway writes them
  * after the command (see `setHint`), and may lose them. The reaper's round over all owner rows makes up for that.
  */
+import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { pooledBytes } from '../protocol/pooled-bytes.js';
 import { NO_EXPIRY, type View } from '../backend.js';
 import { isLocalId, SERIAL_BYTES } from './element-keys.js';
@@ -21,7 +22,6 @@ import {
   SECTION_BYTES,
 } from './row-keys.js';
 
-const NOTHING = new Uint8Array(0);
 const OWNED = Uint8Array.of(0x6b);
 
 export function ownerKey(id: Uint8Array): Uint8Array {
@@ -29,12 +29,12 @@ export function ownerKey(id: Uint8Array): Uint8Array {
 }
 
 /** Builds the key of a due row. Without an id, it is the lower bound of all due rows of that time. */
-export function dueKey(atMs: number, id: Uint8Array = NOTHING): Uint8Array {
+export function dueKey(atMs: number, id: Uint8Array = EMPTY_BYTES): Uint8Array {
   return timedKey(DUE_ROWS.start, atMs, id);
 }
 
 /** Like `dueKey`, for a field due row. */
-export function fieldDueKey(atMs: number, id: Uint8Array = NOTHING): Uint8Array {
+export function fieldDueKey(atMs: number, id: Uint8Array = EMPTY_BYTES): Uint8Array {
   return timedKey(FIELD_DUE_ROWS.start, atMs, id);
 }
 
@@ -80,7 +80,7 @@ export function setOwner(view: View, id: Uint8Array, row: Uint8Array): void {
 export function setHint(view: View, key: Uint8Array, isPresent: boolean): void {
   if (view.hints !== undefined && isLocalId(idOfRow(key)))
     view.hints.push([key, isPresent ? 1 : 0]);
-  else if (isPresent) view.putRow(key, NOTHING);
+  else if (isPresent) view.putRow(key, EMPTY_BYTES);
   else view.deleteRow(key);
 }
 
@@ -93,6 +93,6 @@ export function moveDue(view: View, id: Uint8Array, before: number, after: numbe
 
 /** Releases the rows of a collection to the reaper. `expiresAt` is the expiry of their owner. */
 export function giveUpRows(view: View, id: Uint8Array, expiresAt: number): void {
-  view.putRow(ownerKey(id), NOTHING);
+  view.putRow(ownerKey(id), EMPTY_BYTES);
   moveDue(view, id, expiresAt, view.nowMs);
 }

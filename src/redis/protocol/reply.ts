@@ -20,7 +20,7 @@
  *
  * A reply belongs to the writer from the moment it is returned: bytes in it must not change any more.
  */
-import { detach } from '../../base/bytes/bytes.js';
+import { detach, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { formatShortest } from './float-text.js';
 
 export type Reply =
@@ -48,7 +48,7 @@ export type Reply =
  * the backend. A caller that writes the reply later, or combines it with other replies, must copy it with `kept`.
  */
 export class BorrowedBytes {
-  bytes: Uint8Array = new Uint8Array(0);
+  bytes = EMPTY_BYTES;
   start = 0;
   length = 0;
 }

@@ -6,6 +6,7 @@
  * allowance must read before they are served again; the others are unaffected. An unauthenticated client gets only the free
  * allowance.
  */
+import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { Connection } from '../../base/env.js';
 import { GIB, KIB, MIB } from '../../base/limits.js';
 import type { ByteSink } from '../protocol/resp-writer.js';
@@ -22,8 +23,6 @@ const OUTPUT_BYTES_FREE = 64 * KIB;
 const HANDED_BYTES = MIB;
 /** The approximate memory overhead of a buffered piece. */
 const PIECE_BYTES = 128;
-
-const NOTHING = new Uint8Array(0);
 
 /** Tracks the memory that the unread replies of all clients occupy. */
 export class OutputBudget {
@@ -122,7 +121,7 @@ export class ClientOutput implements ByteSink {
       this.#hand(piece.subarray(0, HANDED_BYTES));
       return;
     }
-    this.#pieces[this.#first++] = NOTHING;
+    this.#pieces[this.#first++] = EMPTY_BYTES;
     this.#count(-piece.length - PIECE_BYTES);
     this.#hand(piece);
   }

@@ -2,6 +2,7 @@
  * Admin calls to a store, and their results. admin-codec.ts encodes them. Unless a call says otherwise, its result is the status of the
  * store. A region applies a change some time after that response, or not at all, so the caller polls the status to learn the outcome.
  */
+import type { RowRange } from '../../base/key-range.js';
 import type { AccessCall, AccessResult } from './access.js';
 import type { RecordCall, RecordResult } from './cluster-record.js';
 import type { ReadSnapshot } from './kv.js';
@@ -98,13 +99,8 @@ export interface ForgetCall {
 }
 
 /** Computes a digest of a replica's rows at a snapshot, one page per call. Followers serve it too. */
-export interface DigestCall {
+export interface DigestCall extends RowRange {
   readonly kind: 'digest';
-  readonly family: number;
-  /** Inclusive. */
-  readonly start: Uint8Array | undefined;
-  /** Exclusive. */
-  readonly end: Uint8Array | undefined;
   readonly rowsMax: number;
   /** The call fails with NOKV_BUSY until the replica has applied the log up to this index. */
   readonly applied: number;
@@ -115,13 +111,8 @@ export interface DigestCall {
  * Computes one page of the digest of a range as a backup defines it: without versions, and with expiry in wall time. It goes to the leader
  * of the region that contains `start`, and the result is a DigestResult.
  */
-export interface ContentDigestCall {
+export interface ContentDigestCall extends RowRange {
   readonly kind: 'content-digest';
-  readonly family: number;
-  /** Inclusive. */
-  readonly start: Uint8Array | undefined;
-  /** Exclusive. */
-  readonly end: Uint8Array | undefined;
   /** The wall time at which expiry is evaluated. */
   readonly timeMs: number;
 }

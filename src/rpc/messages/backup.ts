@@ -1,9 +1,10 @@
 /** The call with which a backup reads a cluster, its result, and their wire format (docs/internals/formats/rpc.md). */
+import type { RowRange } from '../../base/key-range.js';
 import { MIB } from '../../base/limits.js';
 import type { FrameWriter } from '../net/frame-writer.js';
 import type { FieldReader } from './field-reader.js';
 import { readSnapshot, writeSnapshot } from './kv-codec.js';
-import type { ReadSnapshot, RowRange } from './kv.js';
+import type { ReadSnapshot } from './kv.js';
 import { CALL_BACKUP, RESULT_BACKUP } from './tags.js';
 
 /** A store lowers a larger `bytesMax` to this size. */

@@ -2,6 +2,7 @@
  * The calls of the change feed. A region returns the changes of a range ordered by version, and by key within a version. The
  * region keeps no state per watcher: each request names the position to continue from, so any later leader can serve it.
  */
+import type { RowRange } from '../../base/key-range.js';
 
 /**
  * A position in the feed: after all changes of earlier versions, and after those of `version` up to `key`, or all of them if
@@ -13,13 +14,8 @@ export interface ChangePosition {
 }
 
 /** Requests the next changes of a range from the leader of its region. */
-export interface ChangesCall {
+export interface ChangesCall extends RowRange {
   readonly kind: 'changes';
-  readonly family: number;
-  /** Inclusive. An undefined bound is open. */
-  readonly start: Uint8Array | undefined;
-  /** Exclusive. */
-  readonly end: Uint8Array | undefined;
   /** The position to continue from. If it is undefined, the call only asks for the position that corresponds to `sinceMs`. */
   readonly after: ChangePosition | undefined;
   /** A lower bound for when the watch began, on the receiving store's monotonic clock (`clockMs` of its responses). */

@@ -2,6 +2,7 @@
  * The calls with which `nokv backup follow` reads the changes of a whole cluster. Each call addresses a store and covers many regions,
  * and neither writes a Raft entry or wakes a region. See docs/internals/backups.md.
  */
+import type { RowRange, UserRange } from '../../base/key-range.js';
 import type { ChangedRow, ChangePosition } from './changes.js';
 import type { StoreAddress } from './status.js';
 import type { TransactionId } from './txn.js';
@@ -21,14 +22,10 @@ export interface UnorderedInterval {
 }
 
 /** A leader that has applied all its writes up to the requested timestamp. The claim holds if a quorum is still in its term. */
-export interface ResolvedRegion {
+export interface ResolvedRegion extends UserRange {
   readonly regionId: number;
   readonly rangeVersion: number;
   readonly term: number;
-  /** Inclusive. An undefined bound is open. */
-  readonly start: Uint8Array | undefined;
-  /** Exclusive. */
-  readonly end: Uint8Array | undefined;
   /** The peer ids of the voters, and of the outgoing voters of a joint configuration. */
   readonly voters: readonly number[];
   readonly votersOutgoing: readonly number[];
@@ -70,13 +67,10 @@ export interface ResolveTsResult {
 }
 
 /** The changes of one column family in a range of one region, after a position. */
-export interface HistoryPart {
+export interface HistoryPart extends RowRange {
   readonly regionId: number;
   /** The term of the leader that has resolved the timestamp. A later leader may have come from a recovery, and lack committed writes. */
   readonly term: number;
-  readonly family: number;
-  readonly start: Uint8Array | undefined;
-  readonly end: Uint8Array | undefined;
   readonly after: ChangePosition;
 }
 

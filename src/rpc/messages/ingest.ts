@@ -1,6 +1,6 @@
 /** The calls with which a client loads tables into a cluster (docs/internals/replication-safety.md). ingest-codec.ts encodes them. */
+import type { RowRange } from '../../base/key-range.js';
 import { MIB } from '../../base/limits.js';
-import type { RowRange } from './kv.js';
 
 /** The limit on the table or the piece of one call, in bytes. */
 export const INGEST_BYTES_MAX = 16 * MIB;

@@ -1,4 +1,5 @@
 /** The wire format of key-value calls and results (docs/internals/formats/rpc.md). */
+import type { RowRange } from '../../base/key-range.js';
 import { KEEP_EXPIRY, type NumberUpdate } from '../../base/rows/row-update.js';
 import { NUMBER_FORMATS } from '../../base/rows/stored-number.js';
 import type { FrameWriter } from '../net/frame-writer.js';
@@ -13,7 +14,6 @@ import type {
   KvResult,
   ReadSnapshot,
   RowOperation,
-  RowRange,
   ScanCall,
   Unchanged,
   WriteCall,

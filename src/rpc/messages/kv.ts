@@ -1,4 +1,5 @@
 /** Key-value calls and their results: writes within one region, point reads, scans and size estimates. kv-codec.ts encodes them. */
+import type { RowRange, UserRange } from '../../base/key-range.js';
 import { MIB } from '../../base/limits.js';
 import { isNumberUpdate, type RowUpdate } from '../../base/rows/row-update.js';
 
@@ -72,9 +73,7 @@ export interface Condition {
 }
 
 /** One key, or the range from `start` up to but excluding `end`. An undefined bound is open. */
-export type KeyOrRange =
-  | { readonly key: Uint8Array }
-  | { readonly start: Uint8Array | undefined; readonly end: Uint8Array | undefined };
+export type KeyOrRange = { readonly key: Uint8Array } | UserRange;
 
 /**
  * An entry of a transaction's read set. It holds if no row in it has been written since the read, and a row that was found has
@@ -92,13 +91,6 @@ export interface Unchanged {
    * does not count as a write, unless that put has expired by the commit. It needs cluster version 3.
    */
   readonly listedAtMs?: number | undefined;
-}
-
-/** The rows from `start` up to but excluding `end`. An undefined bound is open. */
-export interface RowRange {
-  readonly family: number;
-  readonly start: Uint8Array | undefined;
-  readonly end: Uint8Array | undefined;
 }
 
 /** An atomic write within one region. A transaction that touches only one region commits with this call, in one phase. */
@@ -174,13 +166,8 @@ export interface GetResult {
 }
 
 /** Reads one page of a scan. The response to the first page names a snapshot, and all later pages read that snapshot. */
-export interface ScanCall {
+export interface ScanCall extends RowRange {
   readonly kind: 'scan';
-  readonly family: number;
-  /** Inclusive. */
-  readonly start: Uint8Array | undefined;
-  /** Exclusive. */
-  readonly end: Uint8Array | undefined;
   readonly isReverse: boolean;
   readonly rowsMax: number;
   /** The page ends after the row that exceeds this size. */
@@ -207,13 +194,8 @@ export interface ScanResult {
 }
 
 /** Estimates the size of a range from table metadata. It goes to the leader of the region that contains `start`. */
-export interface EstimateCall {
+export interface EstimateCall extends RowRange {
   readonly kind: 'estimate';
-  readonly family: number;
-  /** Inclusive. */
-  readonly start: Uint8Array | undefined;
-  /** Exclusive. */
-  readonly end: Uint8Array | undefined;
 }
 
 export interface RangeEstimate {

@@ -2,16 +2,11 @@
  * The calls with which `nokv recover` drives the surviving stores (docs/internals/repair.md), and their results. recover-codec.ts
  * encodes them. All steps except `survey` and `identify` need cluster version 2.
  */
+import type { UserRange } from '../../base/key-range.js';
 import type { TransactionId } from './txn.js';
 
-/** The user keys [start, end). An undefined bound is open. */
-export interface KeySpan {
-  readonly start: Uint8Array | undefined;
-  readonly end: Uint8Array | undefined;
-}
-
 /** A range whose rows a replica has once its whole Raft log is applied, and how recent those rows are. */
-export interface ReplicaRange extends KeySpan {
+export interface ReplicaRange extends UserRange {
   readonly regionId: number;
   readonly rangeVersion: number;
   /** The last log entry. Both are 0 for a region that a split in the unapplied log creates. */
@@ -55,7 +50,7 @@ export interface TxnDecision {
 }
 
 /** A region to create, whose only voter is on the store that gets the call. */
-export interface RebuiltRegion extends KeySpan {
+export interface RebuiltRegion extends UserRange {
   readonly regionId: number;
   /** The peer id of the frozen replica that has the rows, or 0 for an empty region. */
   readonly source: number;

@@ -2,6 +2,7 @@
  * One end of a framed connection (docs/internals/formats/rpc.md). It passes each incoming message to its host, and sends the
  * host's outgoing messages once per turn of the event loop. Malformed input closes the connection and has no other effect.
  */
+import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { Clock, Connection, ConnectionHandler, Timer } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { readU32 } from '../../base/bytes/codec.js';
@@ -28,8 +29,6 @@ export interface ChannelHost {
   onClosed(reason: Error | undefined): void;
 }
 
-const NOTHING = new Uint8Array(0);
-
 export class Channel implements ConnectionHandler, Sender {
   readonly connection: Connection;
   isSlow = false;
@@ -39,7 +38,7 @@ export class Channel implements ConnectionHandler, Sender {
   readonly #outbox: TurnOutbox;
   readonly #host: ChannelHost;
   readonly #frames = new FrameReader(FRAME_BYTES_MAX_OPENING);
-  readonly #fields = new FieldReader(NOTHING, 0, 0);
+  readonly #fields = new FieldReader(EMPTY_BYTES, 0, 0);
   #isFlushScheduled = false;
   #isClosed = false;
   #lingering: Timer | undefined = undefined;
@@ -107,7 +106,7 @@ export class Channel implements ConnectionHandler, Sender {
       this.#host.receive(bytes[at + 4] as number, this.#fields);
       at = next;
     }
-    this.#fields.reset(NOTHING, 0, 0);
+    this.#fields.reset(EMPTY_BYTES, 0, 0);
   }
 
   onDrain(): void {

@@ -6,6 +6,7 @@
  *   frames.add(bytes);
  *   while (frames.next()) ... frames.bytes, from frames.start to frames.end
  */
+import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { readU32 } from '../../base/bytes/codec.js';
 import { crc32 } from '../../base/bytes/crc32.js';
 import { KIB } from '../../base/limits.js';
@@ -13,22 +14,21 @@ import { FRAME_HEADER_BYTES, MESSAGE_HEADER_BYTES, protocolViolation } from '../
 
 const FIRST_BYTES = 256 * KIB;
 const TRUSTED_SHARE = 1 / 16;
-const NOTHING = new Uint8Array(0);
 
 export class FrameReader {
   /**
    * The buffer of the current frame. It is never reused, because decoded keys, values and Raft entries are views of it. The cache of
    * the Raft log and the proposals of a leader keep those views long after the frame has been handled.
    */
-  bytes: Uint8Array = NOTHING;
+  bytes = EMPTY_BYTES;
   start = 0;
   end = 0;
   /** The frame size limit. It is raised after the handshake. */
   bytesMax: number;
-  #input: Uint8Array = NOTHING;
+  #input = EMPTY_BYTES;
   #at = 0;
   /** The buffer of an incomplete frame. Its first #heldBytes bytes are filled, including the header. */
-  #held: Uint8Array = NOTHING;
+  #held = EMPTY_BYTES;
   #heldBytes = 0;
 
   constructor(bytesMax: number) {
@@ -64,8 +64,8 @@ export class FrameReader {
     const isWhole = this.#heldBytes > 0 ? this.#nextHeld() : this.#nextOfInput();
     if (isWhole) return true;
     // Releases the input and the last frame, so that an idle connection holds no buffer.
-    this.#input = NOTHING;
-    this.bytes = NOTHING;
+    this.#input = EMPTY_BYTES;
+    this.bytes = EMPTY_BYTES;
     return false;
   }
 
@@ -91,7 +91,7 @@ export class FrameReader {
     this.#holdUpTo(total);
     if (this.#heldBytes < total) return false;
     const frame = this.#held;
-    this.#held = NOTHING;
+    this.#held = EMPTY_BYTES;
     this.#heldBytes = 0;
     this.#show(frame, 0, total);
     return true;

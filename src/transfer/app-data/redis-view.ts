@@ -1,16 +1,12 @@
 /** The view of one Redis database: its keys with their types and contents, and none of the gateway's internal rows. It only reads. */
+import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
+import { containsKey, intersectRanges, isEmptyRange } from '../../base/key-range.js';
 import { readRedisRow } from '../redis-empty-key.js';
 import type { StoredRow } from '../rows/row-store.js';
 import { NokvError } from '../../base/errors.js';
 import { readableKey } from '../../base/text/escaped-text.js';
 import { KEY_BYTES_MAX } from '../../base/limits.js';
-import {
-  boundsOf,
-  intersectRanges,
-  isEmptyRange,
-  isInRange,
-  keyRangeOf,
-} from '../../engine/key-range.js';
+import { boundsOf, keyRangeOf } from '../../engine/key-range.js';
 import { NodeClock } from '../../env/node-clock.js';
 import { memorySize } from '../../env/node-host.js';
 import { collectionIdOf, elementSpan } from '../../redis/keyspace/element-keys.js';
@@ -22,7 +18,6 @@ import { scanRows } from '../export-rows.js';
 import type { AppView, RowSource, ShownPages, ShownRange, ShownRow } from './app-view.js';
 import { contentOf } from './redis-content.js';
 
-const EMPTY = new Uint8Array(0);
 /** The share of the heap that the element rows of one key may take. */
 const HEAP_SHARE = 1 / 4;
 const SHOWN_BYTES = 200;
@@ -91,7 +86,9 @@ export class RedisView implements AppView {
       .map((span) => (): ShownPages => source.scan({ ...boundsOf(span), reverse, keysOnly }));
     // The empty key of database 0 lies in a hidden column family.
     const empty =
-      this.#db === 0 && isInRange(keys, EMPTY) ? await this.#head(source, EMPTY) : undefined;
+      this.#db === 0 && containsKey(keys, EMPTY_BYTES)
+        ? await this.#head(source, EMPTY_BYTES)
+        : undefined;
     if (empty !== undefined) parts.unshift(() => [[empty]]);
     for (const part of reverse ? parts.reverse() : parts) {
       for await (const page of part())

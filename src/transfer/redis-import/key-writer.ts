@@ -4,7 +4,7 @@
  * Each key appears atomically. A value that is too large for one batch is built under a temporary key, which is renamed together
  * with the last portion. The temporary key has a TTL, and a repeated import reuses its name.
  */
-import { compareArrays } from '../../base/bytes/bytes.js';
+import { compareArrays, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import { type Backend, NO_EXPIRY, type View } from '../../redis/backend.js';
@@ -149,7 +149,7 @@ export class KeyWriter {
   #grow(keyspace: Keyspace, { start, items, isFirst, isLast }: Portion): Uint8Array | Outcome {
     const name = temporaryName(start);
     const head = (): Uint8Array =>
-      keyspace.view.get(rowKeyOf(start.db, name))?.bytes ?? new Uint8Array(0);
+      keyspace.view.get(rowKeyOf(start.db, name))?.bytes ?? EMPTY_BYTES;
     const outcome = isFirst || isLast ? this.#outcomeOf(keyspace, start) : 'added';
     if (isFirst || !isWritten(outcome)) keyspace.delete(name);
     else if (compareArrays(head(), this.#temporary?.head as Uint8Array) !== 0)

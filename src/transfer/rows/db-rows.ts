@@ -1,4 +1,5 @@
 /** The RowStore for a database that this process has opened. */
+import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { Db } from '../../engine/db.js';
 import type { DbIterator } from '../../engine/read/db-iterator.js';
 import {
@@ -17,7 +18,6 @@ const PAGE_ROWS = 256;
 const PAGE_BYTES = 256 * 1024;
 /** The time argument that makes an entry reader use the current time. */
 const NOW = 0;
-const EMPTY = new Uint8Array(0);
 
 export class DbRows implements RowStore {
   readonly notes: ImportNotes;
@@ -113,6 +113,6 @@ export class DbRows implements RowStore {
 }
 
 function rowAt(iterator: DbIterator, keysOnly: boolean): StoredRow {
-  const value = keysOnly ? EMPTY : iterator.value;
+  const value = keysOnly ? EMPTY_BYTES : iterator.value;
   return { key: iterator.key, value, expiresAt: iterator.expiresAt };
 }

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { NokvError } from '../../../src/base/errors.js';
+import type { RowRange } from '../../../src/base/key-range.js';
 import { KIND_DELETE, KIND_PUT } from '../../../src/engine/entry.js';
 import { FAMILY_DEFAULT, familyName } from '../../../src/engine/key.js';
 import {
   type PageReader,
   compareReplicas,
-  type KeySpan,
   type ReplicaDigest,
 } from '../../../src/client/admin/compare-replicas.js';
 import { digestText } from '../../../src/engine/digest/row-digest.js';
@@ -69,7 +69,7 @@ async function compare(group: StoreGroup, ids: readonly number[] = IDS) {
 const digestsOf = (found: readonly ReplicaDigest[]): string[] =>
   found.map(({ families }) => digestText(sumOfFamilies(families)));
 
-const shown = (span: KeySpan | undefined): string =>
+const shown = (span: RowRange | undefined): string =>
   span === undefined
     ? 'same'
     : [familyName(span.family), span.start, span.end]

@@ -4,12 +4,13 @@
  */
 import { describe, expect, it } from 'vitest';
 import { compareArrays } from '../../../src/base/bytes/bytes.js';
+import type { EncodedRange } from '../../../src/base/key-range.js';
 import { SEQ_MAX } from '../../../src/base/limits.js';
 import { Prng } from '../../../src/base/prng.js';
-import type { KeyRange, Retention } from '../../../src/engine/compaction/drop-rules.js';
+import type { Retention } from '../../../src/engine/compaction/drop-rules.js';
 import { runCompaction } from '../../../src/engine/compaction/job.js';
 import type { CompactionJob } from '../../../src/engine/compaction/job-spec.js';
-import { joinRanges } from '../../../src/engine/compaction/picker.js';
+import { joinRanges } from '../../../src/engine/encoded-ranges.js';
 import { KIND_DELETE } from '../../../src/engine/entry.js';
 import { dueOf, HALF, QUARTER } from '../../../src/engine/background/garbage-forecast.js';
 import { type RangeTombstone, RangeTombstones } from '../../../src/engine/range-tombstones.js';
@@ -39,7 +40,7 @@ interface Scene {
 /** The versions of a database that was migrated to a cluster are above all of its sequence numbers. */
 const MIGRATED_VERSION = 10_000;
 
-function cutTo(range: KeyRange, tombstones: readonly RangeTombstone[]): RangeTombstone[] {
+function cutTo(range: EncodedRange, tombstones: readonly RangeTombstone[]): RangeTombstone[] {
   const pieces: RangeTombstone[] = [];
   for (const piece of new RangeTombstones(tombstones).clip(range.lower, range.upper)) {
     piece.seqs.forEach((seq, i) => {
@@ -70,7 +71,7 @@ function tablesOfLayer(
   return tables;
 }
 
-function isIn(range: KeyRange, key: Uint8Array): boolean {
+function isIn(range: EncodedRange, key: Uint8Array): boolean {
   return compareArrays(range.lower, key) <= 0 && compareArrays(key, range.upper) < 0;
 }
 
@@ -123,7 +124,7 @@ function randomRetention(random: Prng, scene: Scene, newer: readonly ArrayTable[
 interface Job {
   readonly inputs: readonly { readonly level: number; readonly table: ArrayTable }[];
   readonly rest: readonly ArrayTable[];
-  readonly older: readonly KeyRange[];
+  readonly older: readonly EncodedRange[];
   readonly newer: readonly ArrayTable[];
 }
 

@@ -1,8 +1,9 @@
 /** Range deletes of others beside a commit: which one is found, and by how many comparisons. */
 import { beforeEach, describe, expect, it, vi } from 'vitest';
+import type { EncodedRange } from '../../../src/base/key-range.js';
 import { Prng } from '../../../src/base/prng.js';
 import { encodeKey, FAMILY_DEFAULT, hashEncodedKey } from '../../../src/engine/key.js';
-import { type KeySpan, meetsSpans, mergeSpans } from '../../../src/engine/txn/key-spans.js';
+import { meetsSpans, mergeSpans } from '../../../src/engine/encoded-ranges.js';
 import { NewestRanges, type RangeWrite } from '../../../src/engine/txn/newest-ranges.js';
 import { RecentWrites } from '../../../src/engine/txn/recent-writes.js';
 
@@ -29,7 +30,7 @@ beforeEach(() => {
 const MIB = 1024 * 1024;
 const encoded = (key: string): Uint8Array => encodeKey(FAMILY_DEFAULT, key);
 const nameOf = (number: number): string => `k${String(number).padStart(7, '0')}`;
-const spanOfNumbers = (from: number, to: number): KeySpan => ({
+const spanOfNumbers = (from: number, to: number): EncodedRange => ({
   lower: encoded(nameOf(from)),
   upper: encoded(nameOf(to)),
 });

@@ -8,7 +8,7 @@ import {
   putEntryHeader,
 } from '../../../src/engine/entry.js';
 import { encodeKey, hashEncodedKey } from '../../../src/engine/key.js';
-import { mergeSpans } from '../../../src/engine/txn/key-spans.js';
+import { mergeSpans } from '../../../src/engine/encoded-ranges.js';
 import { RecentWrites } from '../../../src/engine/txn/recent-writes.js';
 
 const FAMILY = 0x10;

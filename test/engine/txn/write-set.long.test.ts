@@ -1,8 +1,9 @@
 /** Compares WriteSet with a simple model, including savepoints, and measures the cost of a range delete. */
 import { beforeEach, describe, expect, it, vi } from 'vitest';
+import type { EncodedRange } from '../../../src/base/key-range.js';
 import { Prng } from '../../../src/base/prng.js';
 import { encodeKey, FAMILY_DEFAULT, KeyBuffer } from '../../../src/engine/key.js';
-import { type KeySpan, mergeSpans } from '../../../src/engine/txn/key-spans.js';
+import { mergeSpans } from '../../../src/engine/encoded-ranges.js';
 import { type PendingWrite, type Savepoint, WriteSet } from '../../../src/engine/txn/write-set.js';
 
 /** Counts the calls that a change must not make once per existing entry. */
@@ -35,7 +36,7 @@ beforeEach(() => {
 
 const encoded = (key: string): Uint8Array => encodeKey(FAMILY_DEFAULT, key);
 const nameOf = (number: number): string => `k${String(number).padStart(7, '0')}`;
-const textOf = (spans: readonly KeySpan[]): string[] =>
+const textOf = (spans: readonly EncodedRange[]): string[] =>
   spans.map(({ lower, upper }) => `${String(lower)}-${String(upper)}`);
 const keysOf = (writes: readonly PendingWrite[]): string[] => writes.map(({ text }) => text);
 
@@ -48,9 +49,9 @@ function put(writes: WriteSet, key: string): void {
 /** The model is a list of steps, in which a savepoint is a length. */
 type Step = { readonly key: string } | { readonly from: string; readonly to: string };
 
-function modelOf(steps: readonly Step[]): { keys: string[]; spans: KeySpan[] } {
+function modelOf(steps: readonly Step[]): { keys: string[]; spans: EncodedRange[] } {
   const keys = new Set<string>();
-  const spans: KeySpan[] = [];
+  const spans: EncodedRange[] = [];
   for (const step of steps) {
     if ('key' in step) keys.add(step.key);
     else {

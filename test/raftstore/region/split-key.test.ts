@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
-import { containsKey, type Range } from '../../../src/base/key-range.js';
+import { containsKey, type UserRange } from '../../../src/base/key-range.js';
 import { chooseSplitKey } from '../../../src/raftstore/region/split-key.js';
 import { KeySamples } from '../../../src/raftstore/status/key-samples.js';
 
-const WHOLE: Range = { start: undefined, end: undefined };
+const WHOLE: UserRange = { start: undefined, end: undefined };
 const bytesOf = (text: string): Buffer => Buffer.from(text, 'latin1');
 const textOf = (key: Uint8Array | undefined): string | undefined =>
   key && Buffer.from(key).toString('latin1');

@@ -1,8 +1,9 @@
 /** A write clears key ranges atomically. */
 import { expect, it } from 'vitest';
+import type { RowRange } from '../../../src/base/key-range.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import type { RpcResponse } from '../../../src/rpc/messages/calls.js';
-import { CLEAR_REFUSED, CLEAR_ROWS_MAX, type RowRange } from '../../../src/rpc/messages/kv.js';
+import { CLEAR_REFUSED, CLEAR_ROWS_MAX } from '../../../src/rpc/messages/kv.js';
 import { putCall, StoreGroup } from '../store-group.js';
 
 const utf8 = new TextEncoder();

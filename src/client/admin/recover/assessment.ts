@@ -6,7 +6,8 @@
  * belong to one region, and Raft's rule for votes decides between them.
  */
 import { compareArrays } from '../../../base/bytes/bytes.js';
-import type { KeySpan, ReplicaRange, ReplicaReport } from '../../../rpc/messages/recover.js';
+import type { UserRange } from '../../../base/key-range.js';
+import type { ReplicaRange, ReplicaReport } from '../../../rpc/messages/recover.js';
 
 export interface Replica extends ReplicaReport {
   readonly storeId: number;
@@ -18,7 +19,7 @@ export interface Source {
 }
 
 /** A range that no region serves, and whose keys all have their most recent rows in the same copy. */
-export interface UnservedRange extends KeySpan {
+export interface UnservedRange extends UserRange {
   /** Undefined if no survivor has the keys. */
   readonly source: Source | undefined;
   /** All replicas that have any of the keys. */

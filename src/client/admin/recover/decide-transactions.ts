@@ -4,8 +4,8 @@
  */
 import { transactionName } from '../../../rpc/messages/txn.js';
 import type { AdminSession } from '../admin-session.js';
-import { containsKey } from '../../../base/key-range.js';
-import type { KeySpan, TxnDecision, TxnEvidence } from '../../../rpc/messages/recover.js';
+import { containsKey, type UserRange } from '../../../base/key-range.js';
+import type { TxnDecision, TxnEvidence } from '../../../rpc/messages/recover.js';
 import type { StoreAddress } from '../../../rpc/messages/status.js';
 import type { UnservedRange } from './assessment.js';
 import { sendStep } from './survivors.js';
@@ -41,5 +41,7 @@ export async function decideTransactions(
   });
 }
 
-export const rangeOf = <T extends KeySpan>(ranges: readonly T[], key: Uint8Array): T | undefined =>
-  ranges.find((range) => containsKey(range, key));
+export const rangeOf = <T extends UserRange>(
+  ranges: readonly T[],
+  key: Uint8Array,
+): T | undefined => ranges.find((range) => containsKey(range, key));

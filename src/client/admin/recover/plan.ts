@@ -2,11 +2,11 @@
 import { drawIdentity } from '../../../base/cluster-ids.js';
 import type { Env } from '../../../base/env.js';
 import { NokvError } from '../../../base/errors.js';
+import type { UserRange } from '../../../base/key-range.js';
 import { readableKey } from '../../../base/text/escaped-text.js';
 import { type AdminCredentials, AdminSession } from '../admin-session.js';
 import { NODE_SILENCE_MS_MAX } from '../../../rpc/format.js';
 import { identityText } from '../../../rpc/messages/cluster-record.js';
-import type { KeySpan } from '../../../rpc/messages/recover.js';
 import type { NodeClock, StoreAddress } from '../../../rpc/messages/status.js';
 import { isPdStore } from '../../../rpc/pd-region.js';
 import type { UnservedRange } from './assessment.js';
@@ -151,7 +151,7 @@ export async function clocksOf(
   return statuses.flatMap(({ clock }) => clock ?? []);
 }
 
-export function shownSpan({ start, end }: KeySpan): ShownSpan {
+export function shownSpan({ start, end }: UserRange): ShownSpan {
   return { start: start ? readableKey(start) : null, end: end ? readableKey(end) : null };
 }
 

@@ -1,8 +1,10 @@
 /** Builds the write that commits a batch: the changes of its commands, conditional on their read set and their watched keys. */
+import { EMPTY_BYTES } from '../../../base/bytes/bytes.js';
+import type { RowRange } from '../../../base/key-range.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
 import { NO_EXPIRY, type Stamp } from '../../backend.js';
 import { databasesIn, hasDatabase, spansOf } from '../../keyspace/row-keys.js';
-import type { RowOperation, RowRange, Unchanged, WriteCall } from '../../../rpc/messages/kv.js';
+import type { RowOperation, Unchanged, WriteCall } from '../../../rpc/messages/kv.js';
 import type { Change, Changes } from './changes.js';
 import { familyIn, rowKeyIn } from './cluster-reader.js';
 import type { Dependencies } from './cluster-view.js';
@@ -44,8 +46,6 @@ export function watcherOf(watching: readonly Job[], index: number): Job | undefi
   return watching.find(({ watched }) => index < (end += watched?.size ?? 0));
 }
 
-const EMPTY = new Uint8Array(0);
-
 /** Returns the key ranges of the databases in a bit mask. They do not include the empty key. */
 function rangesOf(databases: number): RowRange[] {
   return databasesIn(databases)
@@ -55,7 +55,7 @@ function rangesOf(databases: number): RowRange[] {
 
 function changed({ byName, cleared }: Changes): Pick<WriteCall, 'clears' | 'operations'> {
   const operations: RowOperation[] = [];
-  const emptyRow = { family: familyIn(EMPTY), key: rowKeyIn(EMPTY) };
+  const emptyRow = { family: familyIn(EMPTY_BYTES), key: rowKeyIn(EMPTY_BYTES) };
   if (hasDatabase(cleared, 0)) operations.push({ type: 'del', ...emptyRow });
   for (const change of byName.values()) operations.push(operationOf(change));
   return { clears: rangesOf(cleared), operations };

@@ -2,7 +2,7 @@
  * Fetches the rows, key listings and counts that command closures are missing. All fetches of a batch use one snapshot.
  * docs/internals/redis.md describes how Redis keys map to rows.
  */
-import { compareArrays } from '../../../base/bytes/bytes.js';
+import { compareArrays, EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import { type ClusterCalls, resultOf } from '../../../client/routing/cluster-calls.js';
 import { keyAfter } from '../../../engine/key-range.js';
 import { MIB } from '../../../base/limits.js';
@@ -170,7 +170,7 @@ export class ClusterReader {
       return true;
     };
     await this.visit(spansOf(db), undefined, Infinity, reads, count);
-    if (db === 0 && !reads.rows.has('')) await this.#get([['', new Uint8Array(0)]], reads, 1);
+    if (db === 0 && !reads.rows.has('')) await this.#get([['', EMPTY_BYTES]], reads, 1);
     const empty = db === 0 ? reads.rows.get('') : undefined;
     if (empty !== undefined) keys++;
     if (empty !== undefined && empty.expiresAt !== NO_EXPIRY) expiring++;
@@ -188,7 +188,7 @@ export class ClusterReader {
     reads: SnapshotReads,
     visit: (row: FoundRow) => boolean | Promise<boolean>,
   ): Promise<boolean> {
-    const least = after === undefined ? new Uint8Array(0) : keyAfter(after);
+    const least = after === undefined ? EMPTY_BYTES : keyAfter(after);
     if (least === undefined) return true;
     for (const { start, end } of spans) {
       if (end !== undefined && compareArrays(least, end) >= 0) continue;

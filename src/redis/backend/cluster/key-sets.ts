@@ -4,8 +4,9 @@
  * From cluster version 3 on, the leader validates just that, so only an insert or a delete makes the closure run again. Before it, any
  * write to a listed range does.
  */
+import { intersectRanges, isEmptyRange } from '../../../base/key-range.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
-import { intersectRanges, isEmptyRange, keyAfter } from '../../../engine/key-range.js';
+import { keyAfter } from '../../../engine/key-range.js';
 import type { Unchanged } from '../../../rpc/messages/kv.js';
 import { NO_EXPIRY } from '../../backend.js';
 import { databasesIn, spansOf } from '../../keyspace/row-keys.js';

@@ -1,6 +1,7 @@
 /** Lists the keys of internal rows for background tasks, without a common snapshot between pages. */
+import { intersectRanges, isEmptyRange } from '../../../base/key-range.js';
 import type { Routes } from '../../../client/routing/routes.js';
-import { intersectRanges, isEmptyRange, keyAfter } from '../../../engine/key-range.js';
+import { keyAfter } from '../../../engine/key-range.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
 import type { RowPage } from '../../backend.js';
 import type { RowSpan } from '../../keyspace/row-keys.js';

@@ -1,4 +1,5 @@
 /** The requests of the general path: jobs, which run in batches, and tasks, which run alone. Each belongs to a caller. */
+import { EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import type { ClusterCalls } from '../../../client/routing/cluster-calls.js';
 import type { KeyspaceView, Stamp } from '../../backend.js';
 import type { Postponed } from '../../postponed.js';
@@ -145,9 +146,8 @@ export function regionOf(
     }
   }
   // A command without keys can run in the batch of any region.
-  return found ?? calls.regionOf(rowKeyIn(NO_KEY));
+  return found ?? calls.regionOf(rowKeyIn(EMPTY_BYTES));
 }
 
-const NO_KEY = new Uint8Array(0);
 /** Converts a key of the `watched` map, which has one latin1 character per byte, back to bytes. */
 const keyOfName = (name: string): Uint8Array => Buffer.from(name, 'latin1');

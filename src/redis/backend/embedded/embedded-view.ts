@@ -3,6 +3,7 @@
  * changes. One instance serves all commands in turn. Its writes also maintain the key counts, the expiry index and the WATCH
  * stamps.
  */
+import { EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import type { Random } from '../../../base/env.js';
 import { VALUE_BYTES_MAX } from '../../../base/limits.js';
 import { pooledCopy } from '../../protocol/pooled-bytes.js';
@@ -34,7 +35,6 @@ import { KnownKeys } from './known-keys.js';
 import { LARGE_BYTES_MIN, LargeValues } from './large-values.js';
 import { EXPIRING, familyOfKey, KEYS, rangeOfSpan, storedKey } from './layout.js';
 import { liveKeysAfter, PASSED_MAX } from './live-keys.js';
-import { NOTHING } from './operations.js';
 import type { PendingWrites } from './pending.js';
 import type { PendingWrite } from './pending-write.js';
 import { randomLiveKey } from './random-key.js';
@@ -230,7 +230,7 @@ export class EmbeddedView implements KeyspaceView {
     else if (reader.has(family, storedKey(key), this.nowMs)) {
       const { valueBytes, expiresAt } = reader;
       const mayBeHead = valueBytes >= HEAD_BYTES_MIN && valueBytes <= HEAD_BYTES_MAX;
-      value = mayBeHead ? this.#stored(key) : new LiveValue(NOTHING, expiresAt);
+      value = mayBeHead ? this.#stored(key) : new LiveValue(EMPTY_BYTES, expiresAt);
     }
     this.#seenKey = key;
     this.#seenExpiresAt = value === undefined ? ABSENT : value.expiresAt;
@@ -302,7 +302,7 @@ export class EmbeddedView implements KeyspaceView {
     const hash = this.#hashOf(key);
     const before = this.#expiryOf(key);
     if (before === ABSENT) return false;
-    this.#pending.write(KIND_DELETE, familyOfKey(key), own, NOTHING, NO_EXPIRY, hash);
+    this.#pending.write(KIND_DELETE, familyOfKey(key), own, EMPTY_BYTES, NO_EXPIRY, hash);
     const db = databaseOf(key);
     this.#pending.addCount(KEYS + db, -1);
     this.#known.remove(key, hash);
@@ -328,7 +328,7 @@ export class EmbeddedView implements KeyspaceView {
   deleteRow(key: Uint8Array): void {
     const family = key.length === 0 ? familyOfKey(key) : familyOfRow(key);
     const stored = key.length === 0 ? storedKey(key) : storedKeyOfRow(key, family);
-    this.#pending.write(KIND_DELETE, family, stored, NOTHING, NO_EXPIRY);
+    this.#pending.write(KIND_DELETE, family, stored, EMPTY_BYTES, NO_EXPIRY);
   }
 
   random(): number {

@@ -9,6 +9,7 @@
  *
  * The index changes in the same batch as the keys, so the count is exact at any point.
  */
+import { EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import { KIND_DELETE, KIND_PUT, NO_EXPIRY } from '../../../engine/entry.js';
 import type { EntryReader } from '../../../engine/read/entry-reader.js';
 import { AT_END, AT_GONE, AT_KEY, type KeyWalk } from '../../../engine/read/key-walk.js';
@@ -16,7 +17,6 @@ import { FAMILY_SYSTEM } from '../../../engine/key.js';
 import { SYSTEM_FAMILY } from '../../../engine/requests.js';
 import { EMPTY_KEY, EXPIRING, expiryBound, expiryKey, expiryOfIndexKey, KEYS } from './layout.js';
 import { PASSED_MAX } from './live-keys.js';
-import { NOTHING } from './operations.js';
 import type { PendingWrites } from './pending.js';
 import type { PendingWrite } from './pending-write.js';
 
@@ -110,7 +110,7 @@ export class ExpiryIndex {
   }
 
   #write(kind: number, key: Uint8Array): void {
-    this.#pending.write(kind, FAMILY_SYSTEM, key, NOTHING, NO_EXPIRY);
+    this.#pending.write(kind, FAMILY_SYSTEM, key, EMPTY_BYTES, NO_EXPIRY);
   }
 
   #pop(key: Uint8Array): void {

@@ -2,7 +2,7 @@
  * Iterates over the live keys in order, merging the stored keys with the pending changes. Within a long run of deleted keys it
  * periodically yields its position (PassedKeys), so that the caller can stop there instead of blocking the event loop.
  */
-import { compareArrays } from '../../../base/bytes/bytes.js';
+import { compareArrays, EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import type { Clock } from '../../../base/env.js';
 import { KIND_PUT } from '../../../engine/entry.js';
 import type { EntryReader } from '../../../engine/read/entry-reader.js';
@@ -68,7 +68,7 @@ function* storedKeysAfter(
   passedMax: number,
 ): Generator<Uint8Array | PassedKeys, void, void> {
   if (db === 0 && after === undefined && reader.has(FAMILY_SYSTEM, EMPTY_KEY, nowMs))
-    yield new Uint8Array(0);
+    yield EMPTY_BYTES;
   for (const span of spansOf(db)) {
     if (after !== undefined && span.end !== undefined && compareArrays(after, span.end) >= 0)
       continue;

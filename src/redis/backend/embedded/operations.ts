@@ -1,16 +1,15 @@
 /** Constructors for the batch operations that the gateway adds to the writes of its clients. */
+import { EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import type { BatchOperation } from '../../../engine/batch.js';
 import { KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE, NO_EXPIRY } from '../../../engine/entry.js';
 import { encodeKey } from '../../../engine/key.js';
-
-export const NOTHING = new Uint8Array(0);
 
 export function putOf(family: number, key: Uint8Array, value: Uint8Array): BatchOperation {
   return operation(KIND_PUT, family, key, value);
 }
 
 export function deleteOf(family: number, key: Uint8Array): BatchOperation {
-  return operation(KIND_DELETE, family, key, NOTHING);
+  return operation(KIND_DELETE, family, key, EMPTY_BYTES);
 }
 
 /** Returns a range delete of [start, end). An undefined `end` stands for the end of the family. */

@@ -1,11 +1,11 @@
 /** A write that waits in a pending batch (pending.ts) until it is committed. */
+import { EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import type { BatchOperation } from '../../../engine/batch.js';
 import { KIND_PUT } from '../../../engine/entry.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
 import { databaseOf, NO_DATABASE } from '../../keyspace/row-keys.js';
 import type { KeyListener } from '../../relay.js';
 import { EMPTY_KEY, nameOfStored } from './layout.js';
-import { NOTHING } from './operations.js';
 
 /** A put or delete. It implements BatchOperation, so it is passed to the engine without a copy. */
 export class PendingWrite implements BatchOperation {
@@ -52,7 +52,7 @@ export function reportKeyWrites(writes: readonly PendingWrite[], onWrite: KeyLis
     const isKey = family === FAMILY_DEFAULT ? databaseOf(key) !== NO_DATABASE : key === EMPTY_KEY;
     if (!isKey) continue;
     onWrite(
-      key === EMPTY_KEY ? NOTHING : key,
+      key === EMPTY_KEY ? EMPTY_BYTES : key,
       kind === KIND_PUT ? { bytes: value, expiresAt } : undefined,
     );
   }

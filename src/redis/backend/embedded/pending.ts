@@ -9,6 +9,7 @@
  *
  * All changes of a command closure go into one batch, and can be rolled back until the closure has finished.
  */
+import { EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import { BATCH_BYTES_MAX, MIB } from '../../../base/limits.js';
 import { KIND_DELETE, NO_EXPIRY } from '../../../engine/entry.js';
 import type { CommitSignal, CommitWaiter } from '../../backend.js';
@@ -17,7 +18,6 @@ import { RedisError } from '../../protocol/reply.js';
 import { keyHash, keyHashOfPart } from './key-hash.js';
 import { LARGE_BYTES_MIN } from './large-values.js';
 import { addCount, type Counts, databaseOfStored, EXPIRING, KEYS, noCounts } from './layout.js';
-import { NOTHING } from './operations.js';
 import { PendingWrite } from './pending-write.js';
 import { WriteTable } from './write-table.js';
 
@@ -113,7 +113,7 @@ const WRITE_BYTES = 64;
 const BATCH_BYTES_LIMIT = BATCH_BYTES_MAX - 2 * BATCH_BYTES_FULL;
 
 /** The write that `find` returns for a key whose database has a pending flush. */
-const CLEARED = new PendingWrite(KIND_DELETE, 0, NOTHING, NOTHING, NO_EXPIRY, 0);
+const CLEARED = new PendingWrite(KIND_DELETE, 0, EMPTY_BYTES, EMPTY_BYTES, NO_EXPIRY, 0);
 
 export class PendingWrites {
   /** The uncommitted batches, oldest first. The first one may be in flight. */

@@ -1,4 +1,5 @@
 /** Lists and deletes spans of internal rows, such as the elements of collections, in an embedded database. */
+import { EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import { KIND_DELETE, KIND_RANGE_DELETE, NO_EXPIRY } from '../../../engine/entry.js';
 import type { EntryReader } from '../../../engine/read/entry-reader.js';
 import { encodeKey } from '../../../engine/key.js';
@@ -7,7 +8,6 @@ import type { RowPage } from '../../backend.js';
 import type { BoundedSpan, RowSpan } from '../../keyspace/row-keys.js';
 import { rangeOfSpan } from './layout.js';
 import { type KeySource, PASSED_MAX } from './live-keys.js';
-import { NOTHING } from './operations.js';
 import { nameOfFamily } from '../../../engine/requests.js';
 import { familyOfRow, rowOfStored, storedKeyOfRow, storedSpanOf } from '../local-rows.js';
 
@@ -37,7 +37,7 @@ export function dropStoredRows({ reader, pending }: KeySource, span: BoundedSpan
   const family = familyOfRow(span.start);
   if (next === undefined) {
     for (const key of keys)
-      pending.write(KIND_DELETE, family, storedKeyOfRow(key), NOTHING, NO_EXPIRY);
+      pending.write(KIND_DELETE, family, storedKeyOfRow(key), EMPTY_BYTES, NO_EXPIRY);
     return;
   }
   const upper = encodeKey(family, storedKeyOfRow(span.end));

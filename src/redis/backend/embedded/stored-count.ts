@@ -6,6 +6,7 @@
  * program has written since, such as an import, or if the clock has been set back to before the time of the counts, all keys are
  * counted again and the expiry index is rebuilt.
  */
+import { EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import type { Clock } from '../../../base/env.js';
 import type { BatchOperation } from '../../../engine/batch.js';
 import type { Db } from '../../../engine/db.js';
@@ -29,7 +30,7 @@ import {
   noCounts,
   rangeOfSpan,
 } from './layout.js';
-import { NOTHING, putOf, rangeDeleteOf } from './operations.js';
+import { putOf, rangeDeleteOf } from './operations.js';
 
 /** The number of keys that are counted in one turn of the event loop. */
 const KEYS_PER_TURN = 4096;
@@ -55,9 +56,9 @@ async function recount(db: Db, reader: EntryReader, clock: Clock): Promise<Count
     addCount(counts, KEYS + databaseOf(key), 1);
     if (expiresAt === NO_EXPIRY) return;
     addCount(counts, EXPIRING + databaseOf(key), 1);
-    writes.push(putOf(FAMILY_SYSTEM, expiryKey(expiresAt, key), NOTHING));
+    writes.push(putOf(FAMILY_SYSTEM, expiryKey(expiresAt, key), EMPTY_BYTES));
   };
-  if (reader.has(FAMILY_SYSTEM, EMPTY_KEY, nowMs)) add(NOTHING, reader.expiresAt);
+  if (reader.has(FAMILY_SYSTEM, EMPTY_KEY, nowMs)) add(EMPTY_BYTES, reader.expiresAt);
   for (const span of Array.from({ length: DATABASES }, (_, i) => spansOf(i)).flat()) {
     const iterator = db.iterator(rangeOfSpan(span));
     try {

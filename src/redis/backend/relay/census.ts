@@ -8,10 +8,11 @@
  *   redis/questions/QUERY          the channels, encoded as messages without payload (message-row.ts)
  *   redis/answers/QUERY/GATEWAY    the number of subscribers of each channel, as big-endian u32
  */
+import { EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import type { Timer } from '../../../base/env.js';
+import type { RowRange } from '../../../base/key-range.js';
 import { MIB } from '../../../base/limits.js';
 import { resultOf } from '../../../client/routing/cluster-calls.js';
-import type { FeedRange } from '../../../client/watch/range-feed.js';
 import { FAMILY_REPLICATED_SYSTEM } from '../../../engine/key.js';
 import { keyRangeOf } from '../../../engine/key-range.js';
 import { watchName } from '../../backend.js';
@@ -30,7 +31,6 @@ const RENEW_MS = 5000;
 const ANSWER_MS = 2000;
 const MEMBERS_MAX = 10_000;
 const COUNT_BYTES = 4;
-const NOTHING = new Uint8Array(0);
 
 type Count = (name: ChannelName) => number;
 
@@ -72,7 +72,7 @@ export class Census {
     const number = ++this.#queries;
     const question = `${this.#id}/${number}`;
     const answers = `${ANSWERS}${question}/`;
-    const messages = names.map((name) => ({ ...name, payload: NOTHING }));
+    const messages = names.map((name) => ({ ...name, payload: EMPTY_BYTES }));
     let subscriber: Subscriber | undefined;
     let timer: Timer | undefined;
     try {
@@ -115,7 +115,7 @@ export class Census {
     }
     this.#renewal = clock.setTimer(RENEW_MS, () => this.#renew());
     // A failure is ignored, because the next renewal writes the row again.
-    this.#write(MEMBERS + this.#id, NOTHING).catch(() => undefined);
+    this.#write(MEMBERS + this.#id, EMPTY_BYTES).catch(() => undefined);
   }
 
   #reply({ key, value }: ChangedRow): void {
@@ -143,6 +143,6 @@ export class Census {
   }
 }
 
-function rangeOf(prefix: string): FeedRange {
+function rangeOf(prefix: string): RowRange {
   return { family: FAMILY_REPLICATED_SYSTEM, ...keyRangeOf({ prefix: Buffer.from(prefix) }) };
 }

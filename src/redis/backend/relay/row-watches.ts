@@ -6,7 +6,7 @@
  * further rows share watches on ever shorter prefixes.
  */
 import type { Timer } from '../../../base/env.js';
-import type { FeedRange } from '../../../client/watch/range-feed.js';
+import type { RowRange } from '../../../base/key-range.js';
 import { keyAfter, keyRangeOf } from '../../../engine/key-range.js';
 import { watchName } from '../../backend.js';
 import { hasReservedPrefix, SECTION_BYTES } from '../../keyspace/row-keys.js';
@@ -77,7 +77,7 @@ export class RowWatches {
     );
   }
 
-  #open(name: string, range: FeedRange): Watch {
+  #open(name: string, range: RowRange): Watch {
     const listeners = new Map<string, () => void>();
     const subscriber = new Subscriber(this.#host, range, {
       onRow: ({ key }) => listeners.get(watchName(key))?.(),
@@ -90,7 +90,7 @@ export class RowWatches {
   }
 }
 
-export function rangeOfRow(row: Uint8Array): FeedRange {
+export function rangeOfRow(row: Uint8Array): RowRange {
   const start = rowKeyIn(row);
   return { family: familyIn(row), start, end: keyAfter(start) };
 }

@@ -1,10 +1,11 @@
 /** Passes the change feed of a key range to a listener until it is stopped. It restarts the feed after a permanent error. */
 import type { Clock, Log, Timer } from '../../../base/env.js';
 import { ClosedError } from '../../../base/errors.js';
+import type { RowRange } from '../../../base/key-range.js';
 import type { ClusterCalls } from '../../../client/routing/cluster-calls.js';
 import type { PendingCall } from '../../../client/routing/pending-call.js';
 import { LockBypass } from '../../../client/watch/lock-bypass.js';
-import { type FeedRange, type Part, RangeFeed } from '../../../client/watch/range-feed.js';
+import { type Part, RangeFeed } from '../../../client/watch/range-feed.js';
 import type { Watcher, WatchCalls } from '../../../client/watch/watch-calls.js';
 import type { ChangedRow } from '../../../rpc/messages/changes.js';
 
@@ -34,14 +35,14 @@ export class Subscriber implements Watcher {
   readonly requests = new Map<PendingCall, (reason: Error) => void>();
   isStopped = false;
   readonly #host: RelayHost;
-  readonly #range: FeedRange;
+  readonly #range: RowRange;
   readonly #listener: RowListener;
   #restart: Timer | undefined = undefined;
   #hasFailed = false;
   #bypass: LockBypass | undefined = undefined;
 
   /** The listener receives every change that is written after this call. */
-  constructor(host: RelayHost, range: FeedRange, listener: RowListener) {
+  constructor(host: RelayHost, range: RowRange, listener: RowListener) {
     this.#host = host;
     this.#range = range;
     this.#listener = listener;

@@ -1,5 +1,5 @@
 /** SORT and SORT_RO. ALPHA compares bytes, as Redis does in the C locale. */
-import { compareArrays } from '../../../base/bytes/bytes.js';
+import { compareArrays, EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import { MIB } from '../../../base/limits.js';
 import { COUNT_NONE, COUNT_VALUES } from '../../backend.js';
 import type { KeyCommand } from '../../command.js';
@@ -21,7 +21,6 @@ const LOOKED_UP_BYTES_MAX = 1024 * MIB;
 const TOO_LARGE = new RedisError(
   `ERR SORT takes and gives up to ${ELEMENTS_MAX} elements, and looks up at most 1 GiB`,
 );
-const EMPTY = new Uint8Array(0);
 
 export interface SortOptions {
   isDescending: boolean;
@@ -159,7 +158,7 @@ function compareWeights(a: Uint8Array | undefined, b: Uint8Array | undefined): n
 }
 
 /** Parses a weight as strtod does: leading blanks are allowed, and an empty string is 0. */
-export function scoreOf(weight: Uint8Array = EMPTY): number {
+export function scoreOf(weight: Uint8Array = EMPTY_BYTES): number {
   spend(ELEMENT_STEPS + weight.length);
   const text = beforeNul(weight);
   if (text.length === 0) return 0;
@@ -201,7 +200,7 @@ function sort(keyspace: Keyspace, args: readonly Buffer[], mayStore: boolean): R
   keyspace.view.counting = COUNT_NONE;
   if (values.length > 0) {
     const list = new List(keyspace.replace(store, 'list'));
-    const stored = values.map((value) => value ?? EMPTY);
+    const stored = values.map((value) => value ?? EMPTY_BYTES);
     list.push('right', stored);
     list.save();
     keyspace.notify(EVENT_LIST, 'sortstore', store);

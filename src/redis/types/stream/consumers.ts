@@ -3,7 +3,7 @@
  * and a record: time last seen | root of the tree of its pending ids. If the consumer last got an entry at another time, a third
  * row has that time plus 1, or 0 for never. A busy consumer thus needs no third row, and a store of an old format never gets one.
  */
-import { compareArrays } from '../../../base/bytes/bytes.js';
+import { compareArrays, EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import { Tree } from '../tree/tree.js';
 import { encodeRecord, numberIn, RecordReader } from './record.js';
 import {
@@ -93,7 +93,7 @@ export class Consumers {
     const number = this.#rows.trees.next++;
     this.#names.tree.put(name, encodeRecord([number]));
     this.#rows.collection.put(CONSUMER_NAME, number, name);
-    const consumer = this.#open(number, new Uint8Array(0), undefined);
+    const consumer = this.#open(number, EMPTY_BYTES, undefined);
     consumer.seenAt = seenAt;
     consumer.activeAt = activeAt;
     return consumer;
