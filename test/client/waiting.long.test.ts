@@ -212,3 +212,45 @@ it.each([6, 1])(
     expect(await world.settled(dbs[0]!.count({ prefix }))).toBe(jobs.length);
   },
 );
+
+it('reserves the range of a moving key for a user who may write nothing around it', async () => {
+  const world = await started(new SecuredWorld(1, ['m', 't']));
+  await world.addAccounts({ shop: { read: ['cost'], write: ['last', 'done/', 'q/'] } });
+  const dbs = await distantClients(world, 6, 2, credentialsOf('shop'), 2);
+  const jobs = many(60, (i) => String.fromCharCode(0x30 + i));
+  await world.settled(putAll(dbs[0]!, ...jobs.map((job) => `q/${job}`)));
+  const takeOne = (db: ClusterClient) =>
+    db.transaction(
+      async (txn) => {
+        await txn.get('cost');
+        const [job] = await txn.scan({ prefix: 'q/', limit: 1 }).take(1);
+        if (job === undefined) return false;
+        txn.del(job.key);
+        txn.put(`done/${text(job.key)!.slice(2)}`, '');
+        return true;
+      },
+      { isolation: 'serializable', retries: 5 },
+    );
+  const consume = async (i: number): Promise<void> => {
+    while (await takeOne(dbs[i % dbs.length]!));
+  };
+  await world.settled(Promise.all(many(24, consume)), 600_000);
+  expect(await world.settled(dbs[0]!.count({ prefix: 'done/' }))).toBe(jobs.length);
+});
+
+it('reserves no range for a transaction that loses once on a key which it has not touched before', async () => {
+  const world = await started(new SplitWorld(1, ['t']));
+  const [db, rival] = [await world.connect({}), await world.connect({})];
+  const keys = ['account', 'limits'];
+  let attempts = 0;
+  const hasPassed = db.transaction(
+    async (txn) => {
+      await txn.getMany(keys.slice(0, attempts + 1));
+      txn.put('account', '');
+      const writing = rival.put(keys[attempts++] ?? 'billing', '').then(() => true);
+      return Promise.race([writing, world.nap(300).then(() => false)]);
+    },
+    { isolation: 'serializable' },
+  );
+  expect([await world.settled(hasPassed), attempts]).toEqual([true, 3]);
+});

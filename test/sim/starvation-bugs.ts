@@ -45,15 +45,15 @@ export const STARVATION_BUGS: readonly KnownBug[] = [
     'a queue consumer reserves rows, but not the range in which the head moves',
     [
       'client/txn/contention.ts',
-      '[...this.#lostOn, ...this.#rows]',
-      "[...this.#lostOn, ...this.#rows].filter(({ rows }) => 'key' in rows)",
+      '[...touched, ...moving]',
+      "touched.filter(({ rows }) => 'key' in rows)",
     ],
     seedOfPair('queue consumer', 'one region', 'get', 1),
   ),
   starves('a transaction reserves a derived key, but not the range in which it moves', [
     'client/txn/contention.ts',
-    'if (shared < 0) return [];',
-    'if (shared >= -1) return [];',
+    'if (lengths.length === 0) return;',
+    'if (lengths.length >= 0) return;',
   ]),
   starves('the renewal of a lock waits behind reads', [
     'rpc/request-cost.ts',

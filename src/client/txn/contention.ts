@@ -7,7 +7,7 @@ import type { Clock, Random } from '../../base/env.js';
 import { keyRangeOf } from '../../engine/key-range.js';
 import { containsKey, intersectRanges, type UserRange } from '../../base/key-range.js';
 import type { Unchanged } from '../../rpc/messages/kv.js';
-import { LEASE_MS_MAX, newHolder } from '../../rpc/messages/txn.js';
+import { LEASE_MS_MAX, newHolder, type RowKey } from '../../rpc/messages/txn.js';
 import { sizeOfOperations } from '../../rpc/request-cost.js';
 import { asRead, rangeAsRead, type Reserved, type ReserveRequest } from './reserve-rows.js';
 import type { Write } from './split-write.js';
@@ -51,6 +51,9 @@ export class Contention {
   #written: readonly Unchanged[] = [];
   #writtenBytes = 0;
   readonly #lostOn: Unchanged[] = [];
+  /** The keys on which the call has lost although its previous attempt had not touched them, and the ranges in which they move. */
+  readonly #newKeys: RowKey[] = [];
+  readonly #movingRanges: Unchanged[] = [];
   #leaseMs = 0;
   #reserved: Reserved | undefined = undefined;
 
@@ -62,8 +65,9 @@ export class Contention {
   /** Records an attempt that has failed after `attemptMs`. `lostOn` has the rows that have caused the failure, as far as they are known. */
   onConflict(write: Write, lostOn: readonly Unchanged[], attemptMs: number): void {
     const { unchanged = [], clears = [], operations } = write;
+    if (this.#hasLost) for (const row of lostOn) this.#trackMovingKey(row);
     this.#hasLost = true;
-    this.#lostOn.push(...lostOn, ...lostOn.flatMap((row) => this.#rangeOfMovingKey(row)));
+    this.#lostOn.push(...lostOn);
     this.#written = [...clears.map(rangeAsRead), ...endsOf(operations).map(asRead)];
     // A reserved set of keys would hold up the updates of those keys, so a call reserves it only after it has lost on it.
     const reads = unchanged.filter(({ listedAtMs }) => listedAtMs === undefined);
@@ -75,27 +79,24 @@ export class Contention {
   }
 
   /**
-   * A call can lose its turn on a key that its previous attempt has not touched, such as one that it derives from a counter. The next
-   * attempt may touch yet another one. So this returns the range in which the key moves: the prefix that it shares with the nearest key of
-   * the previous attempt in its region. The prefix is one byte shorter, so that the range also covers a carry.
+   * A call can lose its turn on a key that its previous attempt has not touched. If that happens again in the same region, the key
+   * probably moves, like one that is derived from a counter, and the next attempt would lose on yet another one. The call then reserves
+   * the prefix that this key shares with the nearest of those. A key that leaves this prefix widens it at the next loss.
    */
-  #rangeOfMovingKey({ family, rows }: Unchanged): Unchanged[] {
-    const region = 'key' in rows ? this.#host.calls.rangeOf(rows.key) : undefined;
-    // The turn of a large write has no time limit, so it must not hold up the writers of other keys.
-    if (!('key' in rows) || region === undefined || this.isLarge) return [];
+  #trackMovingKey({ family, rows }: Unchanged): void {
+    if (!('key' in rows)) return;
     const { key } = rows;
-    let shared = -1;
-    for (const { family: otherFamily, rows: other } of this.#rows) {
-      if (otherFamily !== family || !('key' in other) || !containsKey(region, other.key)) continue;
-      if (compareArrays(other.key, key) === 0) return [];
-      shared = Math.max(
-        shared,
-        sharedPrefixLength(key, 0, key.length, other.key, 0, other.key.length),
-      );
-    }
-    if (shared < 0) return [];
-    const range = keyRangeOf({ prefix: key.subarray(0, Math.max(0, shared - 1)) });
-    return [rangeAsRead({ family, ...intersectRanges(range, region) })];
+    const isSame = (other: Unchanged): boolean =>
+      other.family === family && 'key' in other.rows && compareArrays(other.rows.key, key) === 0;
+    const region = this.#host.calls.rangeOf(key);
+    if (region === undefined || this.#rows.some(isSame) || this.#lostOn.some(isSame)) return;
+    const lengths = this.#newKeys
+      .filter((other) => other.family === family && containsKey(region, other.key))
+      .map((other) => sharedPrefixLength(key, 0, key.length, other.key, 0, other.key.length));
+    this.#newKeys.push({ family, key });
+    if (lengths.length === 0) return;
+    const range = keyRangeOf({ prefix: key.subarray(0, Math.max(...lengths)) });
+    this.#movingRanges.push(rangeAsRead({ family, ...intersectRanges(range, region) }));
   }
 
   get shouldReserve(): boolean {
@@ -107,13 +108,17 @@ export class Contention {
     // A call that kept some rows while it waits for others could close a cycle of waits.
     this.release();
     const { calls, random } = this.#host;
+    // The turn of a large write has no time limit, so it must not hold up the writers of other keys.
+    const moving = this.isLarge ? [] : this.#movingRanges;
+    const touched = [...this.#lostOn, ...this.#rows];
+    const written = this.#written;
     const request = {
       holder: newHolder(random),
       leaseMs: this.#leaseMs,
-      reads: [...this.#lostOn, ...this.#rows],
+      reads: [...touched, ...moving],
       bytes: this.#writtenBytes + ROW_BYTES * this.#rows.length,
       sinceMs: this.#sinceMs,
-      written: this.#written,
+      fallbacks: moving.length === 0 ? [written] : [[...written, ...moving], touched, written],
       isRenewed: this.isLarge,
     };
     this.#reserved = await calls.reserve(request, endMs);

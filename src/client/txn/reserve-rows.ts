@@ -18,8 +18,8 @@ const RENEWED_READS_MAX = 100;
 export interface ReserveRequest extends Pick<ReserveCall, 'holder' | 'leaseMs' | 'reads'> {
   /** The monotonic time at which the application's call began. */
   readonly sinceMs: number;
-  /** These rows are reserved instead of `reads` if the user may not write all of those. */
-  readonly written: readonly Unchanged[];
+  /** In a region in which the user may not write all of `reads`, the first of these lists that the user may write is reserved. */
+  readonly fallbacks: readonly (readonly Unchanged[])[];
   /** The approximate size of the write and its reservation. */
   readonly bytes: number;
   /** If true, the lease is renewed until the reservation is released. */
@@ -61,10 +61,10 @@ export async function reserveRows(
   let hasTimedOut = false;
   for (const { route, unchanged } of parts) {
     let error = await waitForTurn(regions, request, route, unchanged, endMs);
-    if (hasCode(error, 'NOKV_DENIED')) {
-      const written =
-        split(regions, request.written).find((part) => part.route === route)?.unchanged ?? [];
-      if (written.length > 0) error = await waitForTurn(regions, request, route, written, endMs);
+    for (const fallback of request.fallbacks) {
+      if (!hasCode(error, 'NOKV_DENIED')) break;
+      const rows = split(regions, fallback).find((part) => part.route === route)?.unchanged ?? [];
+      if (rows.length > 0) error = await waitForTurn(regions, request, route, rows, endMs);
     }
     hasTimedOut = error instanceof TimeoutError;
     if (hasTimedOut) break;
