@@ -7,6 +7,7 @@
  * sequence of statements that contains the key.
  */
 import { parse, TomlDate, TomlError, type TomlTable } from 'smol-toml';
+import { lowerBound } from '../base/lower-bound.js';
 import { parseBytes } from '../base/text/byte-size.js';
 import { closestName } from '../base/text/closest-name.js';
 import type { Fs } from '../base/env.js';
@@ -169,13 +170,8 @@ class OptionsText {
   #lineWhere(isThere: (table: TomlTable) => boolean): number | undefined {
     const text = this.#text;
     const starts = statementStarts(text);
-    let [low, high] = [0, starts.length];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (isThere(parse(text.slice(0, starts[middle + 1])))) high = middle;
-      else low = middle + 1;
-    }
-    return low === starts.length ? undefined : text.slice(0, starts[low]).split('\n').length;
+    const at = lowerBound(starts, (_, i) => !isThere(parse(text.slice(0, starts[i + 1]))));
+    return at === starts.length ? undefined : text.slice(0, starts[at]).split('\n').length;
   }
 }
 

@@ -6,6 +6,7 @@
  */
 import { compareArrays, compareBytes } from '../base/bytes/bytes.js';
 import type { EncodedRange } from '../base/key-range.js';
+import { lowerBound } from '../base/lower-bound.js';
 
 /** The same keys as sorted, disjoint, non-empty spans; neighbours that touch are joined. */
 export function mergeSpans(spans: readonly EncodedRange[]): EncodedRange[] {
@@ -55,26 +56,12 @@ export function withoutChange(spans: EncodedRange[], { at, removed }: SpanChange
 
 /** Returns the index of the first span of a sorted, disjoint list that ends after the key. */
 export function firstBehind(spans: readonly EncodedRange[], key: Uint8Array): number {
-  let low = 0;
-  let high = spans.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (compareArrays((spans[middle] as EncodedRange).upper, key) <= 0) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return lowerBound(spans, ({ upper }) => compareArrays(upper, key) <= 0);
 }
 
 /** Returns the index of the first span of a sorted, disjoint list that begins at or after the key. */
 export function firstAt(spans: readonly EncodedRange[], key: Uint8Array): number {
-  let low = 0;
-  let high = spans.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (compareArrays((spans[middle] as EncodedRange).lower, key) < 0) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return lowerBound(spans, ({ lower }) => compareArrays(lower, key) < 0);
 }
 
 /** The span of a merged set that holds the key, or undefined. */

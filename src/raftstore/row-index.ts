@@ -4,6 +4,7 @@
  */
 import { compareArrays } from '../base/bytes/bytes.js';
 import { FIRST_KEY, type RowRange } from '../base/key-range.js';
+import { lowerBound } from '../base/lower-bound.js';
 import { PUT_KEYS_MAX } from '../engine/read/newer-entries.js';
 import type { Unchanged } from '../rpc/messages/kv.js';
 import type { RowKey } from '../rpc/messages/txn.js';
@@ -55,12 +56,8 @@ export class RowIndex<T extends RowKey> {
       return rows.filter(isIn).slice(0, countMax);
     }
     if (this.#searches === LINEAR_SEARCHES_MAX) rows.sort(compareRows);
-    let [low, high] = [0, rows.length];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (compareRows(rows[middle] as T, first) < 0) low = middle + 1;
-      else high = middle;
-    }
+    const low = lowerBound(rows, (row) => compareRows(row, first) < 0);
+    let high = low;
     while (high < rows.length && high - low < countMax && isBelowEnd(rows[high] as T)) high++;
     return rows.slice(low, high);
   }

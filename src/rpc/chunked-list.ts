@@ -2,6 +2,7 @@
  * A list for many insertions and removals in the middle, as in a large sorted table. In a plain array each of them moves half of the
  * items, and V8 runs its write barrier for every moved reference. This list moves only the items of one chunk.
  */
+import { lowerBound } from '../base/lower-bound.js';
 
 /** A chunk that grows beyond this length is split in two. */
 const CHUNK_LENGTH_MAX = 512;
@@ -71,13 +72,13 @@ export class ChunkedList<T> {
   /** Counts the leading items that pass a test, by binary search. No item that passes may follow one that fails. */
   countWhile(test: (item: T) => boolean): number {
     const chunks = this.#chunks;
-    const number = countLeading(chunks, (chunk) => test(chunk[0] as T)) - 1;
+    const number = lowerBound(chunks, (chunk) => test(chunk[0] as T)) - 1;
     if (number < 0) return 0;
-    return (this.#offsets[number] as number) + countLeading(chunks[number] as T[], test);
+    return (this.#offsets[number] as number) + lowerBound(chunks[number] as T[], test);
   }
 
   #chunkOf(index: number): number {
-    return countLeading(this.#offsets, (offset) => offset <= index) - 1;
+    return lowerBound(this.#offsets, (offset) => offset <= index) - 1;
   }
 
   /** Records that a chunk has grown or shrunk by one item. */
@@ -87,15 +88,4 @@ export class ChunkedList<T> {
     this.#length += change;
     this.#flat = undefined;
   }
-}
-
-function countLeading<T>(items: readonly T[], test: (item: T) => boolean): number {
-  let low = 0;
-  let high = items.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (test(items[middle] as T)) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }

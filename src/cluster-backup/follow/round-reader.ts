@@ -5,10 +5,11 @@
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { hasCode, NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
+import { lowerBound } from '../../base/lower-bound.js';
 import type { AdminSession } from '../../client/admin/admin-session.js';
 import { REDIS_EMPTY_KEY } from '../../engine/digest/empty-key.js';
 import { DATA_FAMILIES, FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
-import { compareStarts, containsKey } from '../../base/key-range.js';
+import { byStart, containsKey } from '../../base/key-range.js';
 import type { ChangedRow } from '../../rpc/messages/changes.js';
 import {
   HISTORY_PARTS_MAX,
@@ -126,15 +127,10 @@ async function send(
 
 /** Cuts a part at the borders of the ranges, which are sorted and cover all keys. */
 function relocate(part: Part, ranges: readonly ResolvedRange[]): Part[] {
-  let [low, high] = [0, ranges.length - 1];
-  while (low < high) {
-    const middle = (low + high + 1) >>> 1;
-    if (compareStarts((ranges[middle] as ResolvedRange).start, part.start) <= 0) low = middle;
-    else high = middle - 1;
-  }
+  let at = lowerBound(ranges, (range) => byStart(range, part) <= 0) - 1;
   const pieces: Part[] = [];
-  for (let { start } = part; ; low++) {
-    const { address, regionId, term, end } = ranges[low] as ResolvedRange;
+  for (let { start } = part; ; at++) {
+    const { address, regionId, term, end } = ranges[at] as ResolvedRange;
     const isLast =
       end === undefined || (part.end !== undefined && compareArrays(part.end, end) <= 0);
     pieces.push({ ...part, address, regionId, term, start, end: isLast ? part.end : end });

@@ -5,6 +5,7 @@
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { NokvError } from '../../base/errors.js';
 import type { EncodedRange } from '../../base/key-range.js';
+import { lowerBound } from '../../base/lower-bound.js';
 import { readableKey } from '../../base/text/escaped-text.js';
 import { encodeKey, type KeyBuffer, keySuccessor } from '../key.js';
 
@@ -60,12 +61,6 @@ export class LocksInDoubt {
   }
 
   #countBelow(bound: Uint8Array): number {
-    let [low, high] = [0, this.#locks.length];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (compareArrays(this.#locks[middle]?.encoded ?? bound, bound) < 0) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return lowerBound(this.#locks, ({ encoded }) => compareArrays(encoded, bound) < 0);
   }
 }

@@ -6,6 +6,7 @@
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { IoError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
+import { lowerBound } from '../../base/lower-bound.js';
 import {
   entryKeyLength,
   entryKeyStart,
@@ -84,13 +85,7 @@ export class RangeSizes {
 
   /** Returns the index of the first sample at or after `key`. */
   #find(key: Uint8Array): number {
-    let [low, high] = [0, this.#samples.length];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (compareArrays((this.#samples[middle] as Sample).key, key) < 0) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return lowerBound(this.#samples, (sample) => compareArrays(sample.key, key) < 0);
   }
 }
 

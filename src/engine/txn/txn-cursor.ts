@@ -21,7 +21,7 @@ import type { ExpiringReads } from '../../base/rows/expiring-reads.js';
 import { spanOf } from '../encoded-ranges.js';
 import type { ReadSet, ReadSpan } from './read-set.js';
 import type { ScannedRange } from './reservation.js';
-import { keyText, lowerBound, type PendingWrite } from './write-set.js';
+import { firstWriteAt, keyText, type PendingWrite } from './write-set.js';
 
 /** How a move affects the row cursor. */
 const STAY = 0;
@@ -81,8 +81,8 @@ export class TxnCursor implements EntryCursor {
     this.#rows = rows;
     this.#options = options;
     this.#own = own;
-    this.#from = lowerBound(own, keyText(lower, 0, lower.length));
-    this.#to = Math.max(this.#from, lowerBound(own, keyText(upper, 0, upper.length)));
+    this.#from = firstWriteAt(own, keyText(lower, 0, lower.length));
+    this.#to = Math.max(this.#from, firstWriteAt(own, keyText(upper, 0, upper.length)));
   }
 
   seek(key: Uint8Array, start: number, length: number): void {
@@ -91,7 +91,7 @@ export class TxnCursor implements EntryCursor {
     if (compareArrays(target, lower) < 0) target = lower;
     if (compareArrays(target, upper) > 0) target = upper;
     this.#begin(target, true);
-    this.#at = Math.max(this.#from, lowerBound(this.#own, keyText(target, 0, target.length)));
+    this.#at = Math.max(this.#from, firstWriteAt(this.#own, keyText(target, 0, target.length)));
     this.#move(SEEK, target);
   }
 
@@ -101,7 +101,7 @@ export class TxnCursor implements EntryCursor {
     if (compareArrays(target, lower) < 0) target = lower;
     if (compareArrays(target, upper) > 0) target = upper;
     this.#begin(target, false);
-    this.#at = Math.min(this.#to, lowerBound(this.#own, keyText(target, 0, target.length))) - 1;
+    this.#at = Math.min(this.#to, firstWriteAt(this.#own, keyText(target, 0, target.length))) - 1;
     this.#move(SEEK_BEFORE, target);
   }
 
@@ -121,7 +121,7 @@ export class TxnCursor implements EntryCursor {
       this.#widen();
       const key = keySuccessor(this.#key());
       this.#isForward = true;
-      this.#at = Math.max(this.#from, lowerBound(this.#own, keyText(key, 0, key.length)));
+      this.#at = Math.max(this.#from, firstWriteAt(this.#own, keyText(key, 0, key.length)));
       this.#move(SEEK, key);
       return;
     }
@@ -136,7 +136,7 @@ export class TxnCursor implements EntryCursor {
       this.#widen();
       const key = this.#key();
       this.#isForward = false;
-      this.#at = Math.min(this.#to, lowerBound(this.#own, keyText(key, 0, key.length))) - 1;
+      this.#at = Math.min(this.#to, firstWriteAt(this.#own, keyText(key, 0, key.length))) - 1;
       this.#move(SEEK_BEFORE, key);
       return;
     }

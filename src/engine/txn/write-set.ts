@@ -144,7 +144,7 @@ export class WriteSet {
   /** Returns a key of the range that the transaction writes, or else the start of a range delete that overlaps it, or undefined. */
   writeIn({ lower, upper }: EncodedRange): Uint8Array | undefined {
     const sorted = this.#inOrder();
-    const first = sorted[lowerBound(sorted, keyText(lower, 0, lower.length))];
+    const first = sorted[firstWriteAt(sorted, keyText(lower, 0, lower.length))];
     if (first !== undefined && compareArrays(first.key, upper) < 0) return first.key;
     const deleted = this.#deleted[firstBehind(this.#deleted, lower)];
     return deleted && compareArrays(deleted.lower, upper) < 0 ? deleted.lower : undefined;
@@ -184,8 +184,8 @@ export class WriteSet {
   deleteRange(lower: Uint8Array, upper: Uint8Array, version: number): void {
     const range = { lower, upper, version };
     const sorted = this.#points.size === 0 ? [] : this.#inOrder();
-    const from = lowerBound(sorted, keyText(lower, 0, lower.length));
-    const to = lowerBound(sorted, keyText(upper, 0, upper.length));
+    const from = firstWriteAt(sorted, keyText(lower, 0, lower.length));
+    const to = firstWriteAt(sorted, keyText(upper, 0, upper.length));
     const undoBytes = this.#marks.length === 0 ? 0 : UNDO_BYTES * (1 + to - from);
     this.#checkLimits(1, sizeOfRange(range) + undoBytes);
     if (from < to) this.#drop(from, to);
@@ -306,7 +306,7 @@ export class WriteSet {
 
   #place(text: string, before: PendingWrite | undefined, write: PendingWrite | undefined): void {
     const sorted = this.#ownSorted();
-    const at = lowerBound(sorted, text);
+    const at = firstWriteAt(sorted, text);
     const removed = before === undefined ? 0 : 1;
     if (write === undefined) sorted.splice(at, removed);
     else sorted.splice(at, removed, write);
@@ -351,7 +351,7 @@ export class WriteSet {
 }
 
 /** Index of the first write whose key is not before `text`. */
-export function lowerBound(sorted: readonly PendingWrite[], text: string): number {
+export function firstWriteAt(sorted: readonly PendingWrite[], text: string): number {
   let low = 0;
   let high = sorted.length;
   while (low < high) {

@@ -1,6 +1,7 @@
 /** An in-memory cache of a region's latest changes for its watchers. A new leader rebuilds it from the Raft log. */
 import { compareArrays } from '../../base/bytes/bytes.js';
-import type { RowRange } from '../../base/key-range.js';
+import { compareStarts, type RowRange } from '../../base/key-range.js';
+import { lowerBound } from '../../base/lower-bound.js';
 import type { BatchOperation } from '../../engine/batch.js';
 import { KIND_PUT } from '../../engine/entry.js';
 import { ROW_FAMILIES } from '../../engine/key.js';
@@ -96,13 +97,7 @@ export class RecentChanges {
   }
 
   #firstAbove(version: number): number {
-    let [low, high] = [0, this.#list.length];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((this.#list[middle] as ChangedRows).highest > version) high = middle;
-      else low = middle + 1;
-    }
-    return low;
+    return lowerBound(this.#list, ({ highest }) => highest <= version);
   }
 }
 
@@ -120,17 +115,7 @@ const compareRows = (a: BatchOperation, b: BatchOperation): number =>
 
 /** Returns the index of the first row at or after the start of the range. */
 function firstIn(rows: readonly BatchOperation[], { family, start }: RowRange): number {
-  let [low, high] = [0, rows.length];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    const row = rows[middle] as BatchOperation;
-    const isBefore =
-      row.family < family ||
-      (row.family === family && start !== undefined && compareArrays(keyOf(row), start) < 0);
-    if (isBefore) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return lowerBound(rows, (row) => (row.family - family || compareStarts(keyOf(row), start)) < 0);
 }
 
 /** Requires that the row is at or after the start of the range. */

@@ -3,6 +3,7 @@
  * between SCAN and writes without sorting all of its writes at each step. A name has one character per byte, so string order equals
  * byte order.
  */
+import { lowerBound } from '../../base/lower-bound.js';
 
 /** A page is split when it has this many names, which bounds the cost of an insertion. */
 const PAGE_NAMES_MAX = 512;
@@ -20,7 +21,7 @@ export class SortedNames {
       pages.push([name]);
       return;
     }
-    const position = countLeading(page, (other) => other <= name);
+    const position = lowerBound(page, (other) => other <= name);
     if (page[position - 1] === name) return;
     page.splice(position, 0, name);
     if (page.length === PAGE_NAMES_MAX) pages.splice(at + 1, 0, page.splice(PAGE_NAMES_MAX / 2));
@@ -30,12 +31,12 @@ export class SortedNames {
   after(name: string | undefined): string | undefined {
     if (name === undefined) return this.#pages[0]?.[0];
     const page = this.#pages[this.#pageAfter(name)];
-    return page?.[countLeading(page, (other) => other <= name)];
+    return page?.[lowerBound(page, (other) => other <= name)];
   }
 
   /** Returns the index of the first page that has a greater name. */
   #pageAfter(name: string): number {
-    return countLeading(this.#pages, (page) => (page.at(-1) as string) <= name);
+    return lowerBound(this.#pages, (page) => (page.at(-1) as string) <= name);
   }
 }
 
@@ -50,15 +51,4 @@ export function nameAfter(
     if (next !== undefined && (least === undefined || next < least)) least = next;
   }
   return least;
-}
-
-/** A binary search for the number of items that satisfy `isBefore`. These items must precede all others. */
-export function countLeading<T>(items: readonly T[], isBefore: (item: T) => boolean): number {
-  let [low, high] = [0, items.length];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (isBefore(items[middle] as T)) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }

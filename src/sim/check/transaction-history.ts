@@ -2,10 +2,11 @@
  * Records the transactions of a run and their results. The history is checked together with all row versions on the disks, which
  * reveal the commit order and the outcome of each commit whose response was lost.
  */
+import { lowerBound } from '../../base/lower-bound.js';
 import type { WrittenRow } from '../program.js';
 import { Violation } from '../violation.js';
 import type { Value } from './register.js';
-import { firstAt, type Found, judge, type Op, type Txn } from './transactions.js';
+import { type Found, judge, type Op, type Txn } from './transactions.js';
 
 /** `open` means that the outcome is unknown, for example because the client died. */
 type End = 'open' | 'done' | 'none';
@@ -156,7 +157,7 @@ export class TransactionHistory {
       // The transaction's own version is on disk, so it is not hidden.
       if (versions.of(op.key, valueOf({ writer: id, ...op })).size > 0) return false;
       const writers = versions.writersOf(op.key, this.#all);
-      const later = firstAt(writers.length, (i) => (writers[i] as Writer).began >= ended);
+      const later = lowerBound(writers, (writer) => writer.began < ended);
       return later > 0 && began < (writers[later - 1] as Writer).endedMax;
     });
   }

@@ -15,6 +15,7 @@
  * To avoid a quadratic number of rt edges, each acknowledgement gets a time node. Each time node has an edge to the next one, and
  * each transaction has an edge from the last time node before its start.
  */
+import { lowerBound } from '../../base/lower-bound.js';
 
 /** Identifies the write that a read saw: the transaction, and which of its writes. A read of an absent row has undefined instead. */
 export interface Found {
@@ -152,7 +153,7 @@ class Judge {
     own: ReadonlyMap<string, Op & { type: 'write' }>,
   ): void {
     const keys = new Set([...op.rows.keys(), ...own.keys()]);
-    const first = firstAt(this.#keys.length, (i) => (this.#keys[i] as string) >= op.lower);
+    const first = lowerBound(this.#keys, (key) => key < op.lower);
     for (let i = first; i < this.#keys.length && (this.#keys[i] as string) < op.upper; i++) {
       keys.add(this.#keys[i] as string);
     }
@@ -210,7 +211,7 @@ class Judge {
     if (horizon === undefined) this.#horizons.set(txn, (horizon = this.#horizonOf(txn)));
     const commitOf = (i: number): number =>
       this.#byId.get((absent[i] as Version).writer)?.commit as number;
-    const later = firstAt(absent.length, (i) => i > 0 && commitOf(i) > horizon);
+    const later = lowerBound(absent, (_, i) => !(i > 0 && commitOf(i) > horizon));
     return absent[later - 1] as Version;
   }
 
@@ -239,7 +240,7 @@ class Judge {
   /** Returns the number of transactions that were acknowledged before this one began. */
   #endedBefore({ began }: Txn): number {
     if (began === undefined) return 0;
-    return firstAt(this.#ended.length, (i) => (this.#ended[i]?.txn.ended ?? 0) >= began);
+    return lowerBound(this.#ended, ({ txn }) => (txn.ended ?? 0) < began);
   }
 
   #addRealTime(committed: readonly Txn[]): void {
@@ -256,17 +257,6 @@ class Judge {
   #edge(graph: Graph, from: number, to: number): void {
     if (from !== 0) add(graph, from, to);
   }
-}
-
-/** Binary search: returns the first index below `count` at which the monotonic predicate `is` holds, or `count` if there is none. */
-export function firstAt(count: number, is: (place: number) => boolean): number {
-  let [low, high] = [0, count];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (is(middle)) high = middle;
-    else low = middle + 1;
-  }
-  return low;
 }
 
 function endedOf(committed: readonly Txn[]): { txn: Txn; highest: number }[] {

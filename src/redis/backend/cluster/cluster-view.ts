@@ -7,6 +7,7 @@
  */
 import { compareArrays } from '../../../base/bytes/bytes.js';
 import { KEY_BYTES_MAX } from '../../../base/limits.js';
+import { lowerBound } from '../../../base/lower-bound.js';
 import {
   COUNT_ALL,
   COUNT_NONE,
@@ -24,7 +25,7 @@ import { idOfElementRow } from '../../keyspace/element-keys.js';
 import { type BoundedSpan, checkRowKey, databaseOf, hasDatabase } from '../../keyspace/row-keys.js';
 import { OVERSIZED } from '../../oversized.js';
 import { SLICE_MS, spendOnRow } from '../../time-slice.js';
-import { countLeading, nameAfter } from '../sorted-names.js';
+import { nameAfter } from '../sorted-names.js';
 import { checkChanges, ONE_ENTRY, type WriteLimits } from './command-limits.js';
 import { type Change, Changes } from './changes.js';
 import { KeySets } from './key-sets.js';
@@ -335,10 +336,7 @@ export class ClusterView implements KeyspaceView {
       yield EMPTY_KEY;
     const run = this.#reads.runAfter(db, after);
     const { keys } = run;
-    const first = countLeading(
-      keys,
-      (key) => after !== undefined && compareArrays(key, after) <= 0,
-    );
+    const first = lowerBound(keys, (key) => after !== undefined && compareArrays(key, after) <= 0);
     for (let i = first; i < keys.length; i++) {
       keySets.addListing(run, i + 1);
       yield keys[i] as Uint8Array;

@@ -7,8 +7,8 @@
  */
 import { NokvError } from '../../../base/errors.js';
 import { MIB } from '../../../base/limits.js';
+import { lowerBound } from '../../../base/lower-bound.js';
 import { NO_EXPIRY, type StoredValue, watchName } from '../../backend.js';
-import { countLeading } from '../sorted-names.js';
 import type { BatchHost } from './batch-host.js';
 import { familyIn, rowKeyIn } from './cluster-reader.js';
 import type { ClusterView } from './cluster-view.js';
@@ -63,7 +63,7 @@ export class ReadAhead implements RowsAhead {
     const known = this.#families.get(familyIn(key));
     if (known === undefined) return undefined;
     const name = watchName(rowKeyIn(key));
-    const span = known.spans[countLeading(known.spans, ({ end }) => end <= name)];
+    const span = known.spans[lowerBound(known.spans, ({ end }) => end <= name)];
     return span !== undefined && span.start <= name ? (known.rows.get(name) ?? null) : undefined;
   }
 
@@ -78,7 +78,7 @@ export class ReadAhead implements RowsAhead {
     const known: FamilyRows = this.#families.get(family) ?? { spans: [], rows: new Map() };
     this.#families.set(family, known);
     const name = watchName(stored);
-    const index = countLeading(known.spans, ({ end }) => end <= name);
+    const index = lowerBound(known.spans, ({ end }) => end <= name);
     const first = known.spans[index - 1]?.end ?? '';
     const last = known.spans[index]?.start ?? NO_END;
     const lower = region.start && watchName(region.start) > first ? watchName(region.start) : first;
