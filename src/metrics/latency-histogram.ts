@@ -1,6 +1,6 @@
 /** A histogram of the execution times of one Redis command, with power-of-two buckets, as LATENCY HISTOGRAM reports it. */
 
-import type { DurationMetrics } from '../base/time/duration-histogram.js';
+import { type DurationMetrics, metricsOf } from '../base/time/duration-histogram.js';
 
 /** The first bound is 1.024 microseconds, and each further one doubles. The last bucket counts everything above half a second. */
 const BUCKETS = 21;
@@ -32,12 +32,7 @@ export class LatencyHistogram {
 
   /** Returns the histogram in the format of the stats object. */
   figures(totalMs: number): DurationMetrics {
-    const buckets: Record<string, number> = {};
-    LATENCY_BOUNDS_MS.forEach((bound, i) => {
-      const count = this.#counts[i] as number;
-      if (count > 0) buckets[bound] = count;
-    });
-    return { count: this.calls, total_ms: totalMs, buckets };
+    return metricsOf(LATENCY_BOUNDS_MS, this.#counts, totalMs);
   }
 
   /** Returns the cumulative count at each bound of a non-empty bucket. The bounds are in microseconds, rounded as Redis does. */

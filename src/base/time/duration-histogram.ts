@@ -30,12 +30,20 @@ export class DurationHistogram {
   }
 
   figures(): DurationMetrics {
-    const buckets: Record<string, number> = {};
-    DURATION_BOUNDS_MS.forEach((bound, i) => {
-      const count = this.#counts[i] as number;
-      if (count > 0) buckets[bound] = count;
-    });
-    const count = this.#counts.reduce((sum, one) => sum + one, 0);
-    return { count, total_ms: this.#totalMs, buckets };
+    return metricsOf(DURATION_BOUNDS_MS, this.#counts, this.#totalMs);
   }
+}
+
+/** Returns the JSON form of a histogram. `counts` has one more bucket than `boundsMs`, for the durations above all bounds. */
+export function metricsOf(
+  boundsMs: readonly number[],
+  counts: Float64Array,
+  totalMs: number,
+): DurationMetrics {
+  const buckets: Record<string, number> = {};
+  boundsMs.forEach((bound, i) => {
+    const count = counts[i] as number;
+    if (count > 0) buckets[bound] = count;
+  });
+  return { count: counts.reduce((sum, one) => sum + one, 0), total_ms: totalMs, buckets };
 }

@@ -8,6 +8,7 @@
  *
  * A stall is not overload: while no call succeeds, as during an election, calls wait as long as their deadlines allow.
  */
+import { Fifo } from '../../base/fifo.js';
 import { isNewWork } from '../../rpc/request-cost.js';
 import type { PendingCall } from './pending-call.js';
 
@@ -29,40 +30,35 @@ interface Work {
   cost: number;
 }
 
-class Fifo implements Work {
+/** The calls of one priority, in order of arrival, and their total. */
+class WaitingCalls implements Work {
   calls = 0;
   cost = 0;
-  #list: PendingCall[] = [];
+  readonly #fifo = new Fifo<PendingCall>();
 
   /** The oldest call that is not settled. */
   get head(): PendingCall | undefined {
-    while (this.calls > 0) {
-      const head = this.#list[this.#list.length - this.calls] as PendingCall;
-      if (!head.isSettled) return head;
-      this.shift();
-    }
-    return undefined;
+    while (this.#fifo.first?.isSettled === true) this.shift();
+    return this.#fifo.first;
   }
 
   push(pending: PendingCall): void {
-    this.#list.push(pending);
+    this.#fifo.push(pending);
     this.calls++;
     this.cost += pending.cost;
   }
 
   shift(): void {
-    this.cost -= (this.#list[this.#list.length - this.calls--] as PendingCall).cost;
-    // The array is compacted only when half of it is consumed, which keeps the amortized cost per call constant.
-    if (2 * this.calls <= this.#list.length)
-      this.#list = this.#list.slice(this.#list.length - this.calls);
+    this.cost -= (this.#fifo.shift() as PendingCall).cost;
+    this.calls--;
   }
 }
 
 export class Backlog {
   readonly #timeoutMs: number;
   /** The calls that finish work which has begun. They go first. */
-  readonly #urgent = new Fifo();
-  readonly #ordinary = new Fifo();
+  readonly #urgent = new WaitingCalls();
+  readonly #ordinary = new WaitingCalls();
   #rates: Work[] = [];
   /** The work that has succeeded since `#sampleStartMs`. */
   #sample: Work = { calls: 0, cost: 0 };

@@ -5,7 +5,7 @@
  * A read keeps its bytes until it ends, and may need more on the way. Reads that hold memory could therefore wait for each other
  * forever. To prevent that, the oldest holder never waits, so the budget can be exceeded by the bytes of one read.
  */
-import { Fifo } from './fifo.js';
+import { Fifo } from '../../base/fifo.js';
 
 interface Claim {
   readonly owner: object;

@@ -4,7 +4,7 @@
  */
 import type { FsFile } from '../../base/env.js';
 import { readAsyncFrom } from '../files/read-async.js';
-import { Fifo } from './fifo.js';
+import { Fifo } from '../../base/fifo.js';
 
 /** The bytes [position, position + length) of a file. */
 export interface FileRange {
