@@ -5,7 +5,13 @@
  */
 import { NokvError } from '../../base/errors.js';
 import type { RowRange } from '../../base/key-range.js';
-import { digestText, NO_ROWS, type RowTotals, sumOf } from '../../engine/digest/row-digest.js';
+import {
+  type DigestPage,
+  digestText,
+  type RowTotals,
+  sumOf,
+  sumOfPages,
+} from '../../engine/digest/row-digest.js';
 import { DATA_FAMILIES } from '../../engine/key.js';
 import type { FamilyName } from '../../engine/options.js';
 import {
@@ -13,12 +19,6 @@ import {
   type FamilyTotals,
   publicFamilyOf,
 } from '../../engine/digest/family-totals.js';
-
-export interface DigestPage {
-  readonly totals: RowTotals;
-  /** The start of the next page, or undefined after the last one. */
-  readonly next: Uint8Array | undefined;
-}
 
 /**
  * Fetches the digest of at most `rowsMax` rows from one replica. @throws (rejects) NokvError if the replica has become
@@ -136,14 +136,8 @@ async function firstDifference(
   }
 }
 
-async function readRange(replica: Replica, span: RowRange): Promise<RowTotals> {
-  let sum = NO_ROWS;
-  for (let { start } = span; ;) {
-    const { totals, next } = await readPage(replica, { ...span, start }, ANY_ROWS);
-    sum = sumOf(sum, totals);
-    if (next === undefined) return sum;
-    start = next;
-  }
+function readRange(replica: Replica, span: RowRange): Promise<RowTotals> {
+  return sumOfPages(span.start, (start) => readPage(replica, { ...span, start }, ANY_ROWS));
 }
 
 function readPage({ read }: Replica, span: RowRange, rowsMax: number): Promise<DigestPage> {

@@ -2,13 +2,14 @@
  * Adds the visible rows of a range to a digest. It works in bounded steps, so that the caller can yield to the event loop between
  * them. It pins its sources until `close`.
  */
+import type { Clock } from '../../base/env.js';
 import { KIB } from '../../base/limits.js';
 import { KIND_VALUE_POINTER } from '../entry.js';
 import type { VisibleCursor } from '../iterators/visible.js';
 import { userKeyOf } from '../key.js';
 import type { Hold } from '../read/read-view.js';
 import type { ValueLogReader } from '../vlog/reader.js';
-import { RowDigest } from './row-digest.js';
+import { type DigestPage, RowDigest } from './row-digest.js';
 
 /** A step ends after the row that exceeds this many bytes. */
 const STEP_BYTES = 64 * KIB;
@@ -16,6 +17,12 @@ const STEP_BYTES = 64 * KIB;
 const ROW_COST = 64;
 /** The maximum number of deleted or expired keys that the cursor skips in one move. */
 const GONE_MAX = 1000;
+
+/** A page ends after this time, or after this many steps. */
+export interface PageLimits {
+  readonly ms: number;
+  readonly steps: number;
+}
 
 export class DigestWalk {
   readonly digest: RowDigest;
@@ -53,6 +60,21 @@ export class DigestWalk {
       left -= this.#take();
     }
     return cursor.valid || cursor.isAtGone;
+  }
+
+  /** Steps until the end of the range or one of the limits, and closes the walk. @throws as `step` */
+  readPage(clock: Clock, limits: PageLimits, rowsMax = Number.POSITIVE_INFINITY): DigestPage {
+    try {
+      const endMs = clock.monotonicMs() + limits.ms;
+      let isMore = this.step(rowsMax);
+      for (let steps = 1; isMore && steps < limits.steps; steps++) {
+        if (this.digest.rows >= rowsMax || clock.monotonicMs() >= endMs) break;
+        isMore = this.step(rowsMax);
+      }
+      return { totals: this.digest, next: isMore ? this.nextKey : undefined };
+    } finally {
+      this.close();
+    }
   }
 
   /**

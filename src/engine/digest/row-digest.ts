@@ -92,3 +92,23 @@ export function sumOf(a: RowTotals, b: RowTotals): RowTotals {
 export function digestText({ low, high }: RowTotals): string {
   return [high, low].map((half) => half.toString(16).padStart(8, '0')).join('');
 }
+
+export interface DigestPage {
+  readonly totals: RowTotals;
+  /** The start of the next page, or undefined after the last one. */
+  readonly next: Uint8Array | undefined;
+}
+
+/** Adds up the pages of a range that begins at `start`. `read` returns the page that begins at the given key. */
+export async function sumOfPages(
+  start: Uint8Array | undefined,
+  read: (start: Uint8Array | undefined) => Promise<DigestPage>,
+): Promise<RowTotals> {
+  let sum = NO_ROWS;
+  for (let from = start; ;) {
+    const { totals, next } = await read(from);
+    sum = sumOf(sum, totals);
+    if (next === undefined) return sum;
+    from = next;
+  }
+}

@@ -7,21 +7,20 @@
  */
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
+import { FIRST_KEY, type RowRange } from '../../base/key-range.js';
 import { readableKey } from '../../base/text/escaped-text.js';
 import type { SweepLimits } from '../../raftstore/scrub/sweep-limits.js';
 import type { AdminSession } from '../../client/admin/admin-session.js';
-import { digestText } from '../../engine/digest/row-digest.js';
+import { digestText, type RowTotals } from '../../engine/digest/row-digest.js';
 import { ROW_FAMILIES } from '../../engine/key.js';
 import type { Peer } from '../../raftstore/peer.js';
 import { Sweep } from '../../raftstore/scrub/sweep.js';
 import type { Store } from '../../raftstore/store.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../rpc/messages/cluster-record.js';
-import { ReplicaDigests, type Span } from './replica-digests.js';
+import { ReplicaDigests } from './replica-digests.js';
 
 /** A region with the alarm is compared again after this time, until the alarm can be cleared. */
 const RECHECK_MS = 10_000;
-/** A digest without a start key would include the empty Redis key, whose row may belong to another region. */
-const FIRST_KEY = new Uint8Array(0);
 
 export interface ComparerHost {
   readonly env: Pick<Env, 'clock' | 'log' | 'simulation'>;
@@ -131,6 +130,7 @@ export class ReplicaComparer {
   async #compare(comparison: Comparison): Promise<Verdict> {
     const { peer, others } = comparison;
     for (const family of ROW_FAMILIES) {
+      // A digest without a start key would include the empty Redis key, whose row may belong to another region.
       let start: Uint8Array | undefined = peer.region.start ?? FIRST_KEY;
       while (start !== undefined) {
         const digests = this.#digestsOf(comparison);
@@ -139,8 +139,8 @@ export class ReplicaComparer {
           start,
           end: undefined,
         });
-        const span: Span = { family, start, end: own.next };
-        const theirs = await firstDigest(digests, others, span);
+        const span: RowRange = { family, start, end: own.next };
+        const theirs = digestText(await firstDigest(digests, others, span));
         const verdict =
           theirs === digestText(own.totals) ? 'sound' : await this.#resolve(comparison, span);
         if (verdict !== 'sound') return verdict;
@@ -163,10 +163,10 @@ export class ReplicaComparer {
   }
 
   /** Decides who is wrong about a span, and acts on it. @throws NokvError NOKV_CHANGED if the two votes differ */
-  async #resolve(comparison: Comparison, span: Span): Promise<Verdict> {
+  async #resolve(comparison: Comparison, span: RowRange): Promise<Verdict> {
     const { env, store } = this.#host;
     const { peer, others } = comparison;
-    const place = `the rows from "${readableKey(span.start)}" on differ from those of store ${others[0]}`;
+    const place = `the rows from "${readableKey(span.start ?? FIRST_KEY)}" on differ from those of store ${others[0]}`;
     env.log.write('warn', 'replica digests differ', {
       region: peer.regionId,
       family: span.family,
@@ -191,13 +191,13 @@ export class ReplicaComparer {
   }
 
   /** A voter that gives no digest counts for no side. @throws NokvError if too few answer to show any difference */
-  async #vote(comparison: Comparison, span: Span): Promise<Verdict> {
+  async #vote(comparison: Comparison, span: RowRange): Promise<Verdict> {
     const digests = this.#digestsOf(comparison);
-    const own = await digests.range(this.#host.store.options.storeId, span);
+    const own = digestText(await digests.range(this.#host.store.options.storeId, span));
     const all = [own];
     for (const storeId of comparison.others) {
       const digest = await digests.range(storeId, span).catch(ignoreRefusal);
-      if (digest !== undefined) all.push(digest);
+      if (digest !== undefined) all.push(digestText(digest));
     }
     const majority = all.find(
       (one) => 2 * all.filter((other) => other === one).length > comparison.others.length + 1,
@@ -209,7 +209,11 @@ export class ReplicaComparer {
 }
 
 /** Returns the digest of the first store that gives one, and moves the stores before it to the end of the list. */
-async function firstDigest(digests: ReplicaDigests, stores: number[], span: Span): Promise<string> {
+async function firstDigest(
+  digests: ReplicaDigests,
+  stores: number[],
+  span: RowRange,
+): Promise<RowTotals> {
   for (let left = stores.length; left > 1; left--) {
     const digest = await digests.range(stores[0] as number, span).catch(ignoreRefusal);
     if (digest !== undefined) return digest;

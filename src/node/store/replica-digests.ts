@@ -1,20 +1,14 @@
 /** Reads the digests of one region's replicas at a snapshot of the local replica, for replica-comparer.ts. */
 import { NokvError } from '../../base/errors.js';
+import type { RowRange } from '../../base/key-range.js';
 import { KIB } from '../../base/limits.js';
 import type { AdminSession } from '../../client/admin/admin-session.js';
-import { digestText, NO_ROWS, sumOf } from '../../engine/digest/row-digest.js';
+import { type RowTotals, sumOfPages } from '../../engine/digest/row-digest.js';
 import type { Peer } from '../../raftstore/peer.js';
 import type { Sweep } from '../../raftstore/scrub/sweep.js';
 import type { Store } from '../../raftstore/store.js';
 import type { DigestCall, DigestResult } from '../../rpc/messages/admin.js';
 import type { RpcResponse } from '../../rpc/messages/calls.js';
-
-/** A key range of one column family. `end` is exclusive, and undefined means the end of the region. */
-export interface Span {
-  readonly family: number;
-  readonly start: Uint8Array;
-  readonly end: Uint8Array | undefined;
-}
 
 /** A replica refuses a digest while it is behind or holds locks from before the snapshot. Both normally end within milliseconds. */
 const ATTEMPTS = 10;
@@ -45,8 +39,11 @@ export class ReplicaDigests {
     this.#snapshot = { applied, at: { version: Math.max(1, maxVersion), timeMs, regionId: 0 } };
   }
 
-  /** Returns the digest of the first rows of a span on one store. @throws (rejects) NokvError if the replica gives none */
-  async page(storeId: number, span: Span): Promise<DigestResult> {
+  /**
+   * Returns the digest of the first rows of a span on one store. An open end is the end of the region.
+   * @throws (rejects) NokvError if the replica gives none
+   */
+  async page(storeId: number, span: RowRange): Promise<DigestResult> {
     const call = {
       kind: 'digest',
       ...span,
@@ -70,15 +67,9 @@ export class ReplicaDigests {
     }
   }
 
-  /** Returns the digest of a whole span on one store, as text. @throws as `page` */
-  async range(storeId: number, span: Span): Promise<string> {
-    let sum = NO_ROWS;
-    for (let { start } = span; ;) {
-      const { totals, next } = await this.page(storeId, { ...span, start });
-      sum = sumOf(sum, totals);
-      if (next === undefined) return digestText(sum);
-      start = next;
-    }
+  /** Returns the digest of a whole span on one store. @throws as `page` */
+  range(storeId: number, span: RowRange): Promise<RowTotals> {
+    return sumOfPages(span.start, (start) => this.page(storeId, { ...span, start }));
   }
 
   #send(storeId: number, call: DigestCall): Promise<RpcResponse> {

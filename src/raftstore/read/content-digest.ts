@@ -4,6 +4,8 @@
  */
 import { NokvError } from '../../base/errors.js';
 import { ContentDigest } from '../../engine/digest/content-digest.js';
+import type { PageLimits } from '../../engine/digest/digest-walk.js';
+import { boundsOf } from '../../engine/key-range.js';
 import type { ContentDigestCall } from '../../rpc/messages/admin.js';
 import type { Peer } from '../peer.js';
 import { containsRange, FIRST_KEY } from '../../base/key-range.js';
@@ -13,9 +15,7 @@ import { found, NOT_LEADER, refusedFor, type Reply } from '../responses.js';
 import type { DigestHost } from './digest.js';
 import { familyNameOf } from './region-reader.js';
 
-/** A page ends after this time, or after this many steps of the iteration. */
-const PAGE_MS = 20;
-const PAGE_STEPS = 128;
+const PAGE: PageLimits = { ms: 20, steps: 128 };
 
 /** `offsetMs` is the lead of the cluster time over wall time. */
 export function contentDigestPage(
@@ -37,23 +37,10 @@ export function contentDigestPage(
     if (timeMs < wallMsOf(peer.safePoint)) throw expiredRowsAreGone();
     const regionEnd = containsRange(region, call) ? undefined : region.end;
     const end = regionEnd ?? call.end;
-    const range = {
-      columnFamily: familyNameOf(family),
-      gte: start,
-      ...(end === undefined ? {} : { lt: end }),
-    };
+    const range = { columnFamily: familyNameOf(family), ...boundsOf({ start, end }) };
     const walk = db.reader.digest(range, timeMs, new ContentDigest(offsetMs));
-    try {
-      const endMs = clock.monotonicMs() + PAGE_MS;
-      let isMore = walk.step();
-      for (let steps = 1; isMore && steps < PAGE_STEPS && clock.monotonicMs() < endMs; steps++) {
-        isMore = walk.step();
-      }
-      const next = isMore ? walk.nextKey : regionEnd;
-      return found({ kind: 'digest', totals: walk.digest, next });
-    } finally {
-      walk.close();
-    }
+    const { totals, next } = walk.readPage(clock, PAGE);
+    return found({ kind: 'digest', totals, next: next ?? regionEnd });
   } catch (error) {
     return refusedFor(error);
   }

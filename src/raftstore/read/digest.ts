@@ -5,6 +5,8 @@
  */
 import type { Clock } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
+import type { PageLimits } from '../../engine/digest/digest-walk.js';
+import { boundsOf } from '../../engine/key-range.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { digestEmptyKey, REDIS_EMPTY_KEY } from '../../engine/digest/empty-key.js';
 import { sumOf } from '../../engine/digest/row-digest.js';
@@ -19,10 +21,7 @@ import { found, refused, refusedFor, type Reply } from '../responses.js';
 import type { Peer } from '../peer.js';
 import { familyNameOf } from './region-reader.js';
 
-/** A page ends after this time. */
-const PAGE_MS = 5;
-/** A page also ends after this many steps of the iteration. */
-const PAGE_STEPS = 16;
+const PAGE: PageLimits = { ms: 5, steps: 16 };
 
 export interface DigestHost {
   readonly clock: Clock;
@@ -72,25 +71,13 @@ function readPage({ clock, db, cluster }: DigestHost, region: RegionMeta, call: 
   const [start, end] = [call.start ?? region.start, call.end ?? region.end];
   const range = {
     columnFamily: familyNameOf(family),
-    ...(start === undefined ? {} : { gte: start }),
-    ...(end === undefined ? {} : { lt: end }),
+    ...boundsOf({ start, end }),
     version: at.version,
   };
-  const walk = db.reader.digest(range, at.timeMs);
-  try {
-    const endMs = clock.monotonicMs() + PAGE_MS;
-    let isMore = walk.step(rowsMax);
-    for (let steps = 1; isMore && steps < PAGE_STEPS; steps++) {
-      if (walk.digest.rows >= rowsMax || clock.monotonicMs() >= endMs) break;
-      isMore = walk.step(rowsMax);
-    }
-    const next = isMore ? walk.nextKey : undefined;
-    const isFirstPage = call.start === undefined && family === FAMILY_DEFAULT;
-    if (!isFirstPage || !countsEmptyKey(cluster, region)) return { totals: walk.digest, next };
-    return { totals: sumOf(walk.digest, digestEmptyKey(db.reader, at.timeMs, at.version)), next };
-  } finally {
-    walk.close();
-  }
+  const { totals, next } = db.reader.digest(range, at.timeMs).readPage(clock, PAGE, rowsMax);
+  const isFirstPage = call.start === undefined && family === FAMILY_DEFAULT;
+  if (!isFirstPage || !countsEmptyKey(cluster, region)) return { totals, next };
+  return { totals: sumOf(totals, digestEmptyKey(db.reader, at.timeMs, at.version)), next };
 }
 
 /**
