@@ -13,6 +13,7 @@ import { LEAD_MS_MAX } from '../../../raftstore/time/node-clocks.js';
 import type { Result } from '../../../rpc/messages/calls.js';
 import type { FoundRow, FoundValue, ReadSnapshot, ScanCall } from '../../../rpc/messages/kv.js';
 import { EMPTY_KEY } from '../embedded/layout.js';
+import { isLive } from '../view-rules.js';
 import { READ_BYTES_MAX } from './command-limits.js';
 import { drawKey } from './draw-key.js';
 import { type KeyRun, SnapshotReads, type Wants } from './snapshot-reads.js';
@@ -128,7 +129,7 @@ export class ClusterReader {
   }
 
   #add([name]: Named, found: FoundValue | undefined, reads: SnapshotReads): void {
-    const isThere = found !== undefined && isLive(found, reads.nowMs);
+    const isThere = found !== undefined && isLive(found.expiresAt, reads.nowMs);
     reads.rows.set(name, isThere ? { bytes: found.value, expiresAt: found.expiresAt } : undefined);
     reads.bytes += found?.value.length ?? 0;
   }
@@ -211,7 +212,7 @@ export class ClusterReader {
         reads,
       );
       for (const row of page.rows) {
-        const isWanted = !isLive(row, reads.nowMs) || visit(row);
+        const isWanted = !isLive(row.expiresAt, reads.nowMs) || visit(row);
         if (isWanted !== true && !(await isWanted)) return false;
       }
       const last = page.rows.at(-1);
@@ -219,10 +220,6 @@ export class ClusterReader {
       if (page.isEnd || start === undefined) return true;
     }
   }
-}
-
-function isLive({ expiresAt }: FoundValue, nowMs: number): boolean {
-  return expiresAt === NO_EXPIRY || expiresAt > nowMs;
 }
 
 /** Returns as many keys from index `first` on as fit into one request. */

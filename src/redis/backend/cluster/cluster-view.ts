@@ -9,7 +9,6 @@ import { compareArrays } from '../../../base/bytes/bytes.js';
 import { KEY_BYTES_MAX } from '../../../base/limits.js';
 import { lowerBound } from '../../../base/lower-bound.js';
 import {
-  COUNT_ALL,
   COUNT_NONE,
   type Counting,
   type CursorStore,
@@ -26,13 +25,12 @@ import { type BoundedSpan, checkRowKey, databaseOf, hasDatabase } from '../../ke
 import { OVERSIZED } from '../../oversized.js';
 import { SLICE_MS, spendOnRow } from '../../time-slice.js';
 import { nameAfter } from '../sorted-names.js';
+import { countCheck, countRead, valueToStore } from '../view-rules.js';
 import { checkChanges, ONE_ENTRY, type WriteLimits } from './command-limits.js';
 import { type Change, Changes } from './changes.js';
 import { KeySets } from './key-sets.js';
 import { MISSING, type SnapshotReads, type Wants } from './snapshot-reads.js';
 
-/** The latest expiry time that can be stored. */
-const EXPIRES_AT_MAX = Number.MAX_SAFE_INTEGER;
 const EMPTY_KEY = new Uint8Array(0);
 
 /** The read set of a closure or a batch: the rows on which its result depends. */
@@ -130,13 +128,13 @@ export class ClusterView implements KeyspaceView {
   get(key: Uint8Array): StoredValue | undefined {
     const value = this.#find(key);
     spendOnRow(value?.bytes.length);
-    if (this.counting !== COUNT_NONE) this.#count(value !== undefined);
+    countRead(this, this.counting, value !== undefined);
     return value;
   }
 
   peek(key: Uint8Array): StoredValue | undefined {
     const value = this.#find(key);
-    if (this.counting === COUNT_ALL) this.#count(value !== undefined);
+    countCheck(this, this.counting, value !== undefined);
     return value;
   }
 
@@ -211,11 +209,6 @@ export class ClusterView implements KeyspaceView {
     return id !== undefined && unused.has(watchName(id));
   }
 
-  #count(isThere: boolean): void {
-    if (isThere) this.hits++;
-    else this.misses++;
-  }
-
   #find(key: Uint8Array): StoredValue | undefined {
     checkRowKey(key);
     this.#step(1);
@@ -246,9 +239,7 @@ export class ClusterView implements KeyspaceView {
 
   set(key: Uint8Array, value: Uint8Array, expiresAt: number): void {
     checkRowKey(key);
-    const isLive = expiresAt === NO_EXPIRY || expiresAt > this.nowMs;
-    const until = Math.min(expiresAt, EXPIRES_AT_MAX);
-    this.changes.set(watchName(key), key, isLive ? { bytes: value, expiresAt: until } : undefined);
+    this.changes.set(watchName(key), key, valueToStore(this, value, expiresAt));
     this.#onChange();
   }
 

@@ -8,7 +8,8 @@
 import { NokvError } from '../../../base/errors.js';
 import { MIB } from '../../../base/limits.js';
 import { lowerBound } from '../../../base/lower-bound.js';
-import { NO_EXPIRY, type StoredValue, watchName } from '../../backend.js';
+import { type StoredValue, watchName } from '../../backend.js';
+import { isLive } from '../view-rules.js';
 import type { BatchHost } from './batch-host.js';
 import { familyIn, rowKeyIn } from './cluster-reader.js';
 import type { ClusterView } from './cluster-view.js';
@@ -107,8 +108,7 @@ export class ReadAhead implements RowsAhead {
       const page = await this.#host.reader.scan(call, this.#reads);
       for (const { key, value, expiresAt } of page.rows) {
         const name = watchName(key);
-        if (expiresAt === NO_EXPIRY || expiresAt > nowMs)
-          known.set(name, { bytes: value, expiresAt });
+        if (isLive(expiresAt, nowMs)) known.set(name, { bytes: value, expiresAt });
         if (isReverse) left.end = name;
         else left.start = `${name}\0`;
         this.#rowsLeft--;

@@ -13,8 +13,8 @@ import type { EntryReader } from '../../../engine/read/entry-reader.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
 import { FORMAT_REDIS_7_4 } from '../../../engine/write/format-gate.js';
 import {
-  COUNT_ALL,
   COUNT_NONE,
+  COUNT_VALUES,
   type Counting,
   type FoundBytes,
   type KeyspaceView,
@@ -30,6 +30,7 @@ import { HEAD_BYTES_MAX, HEAD_BYTES_MIN, isHead, isHeadWith } from '../../keyspa
 import { checkRowKey, databaseOf, type RowSpan, spansOf } from '../../keyspace/row-keys.js';
 import { BorrowedBytes, RedisError } from '../../protocol/reply.js';
 import type { ScanCursors } from '../../scan-cursors.js';
+import { countCheck, countRead, EXPIRES_AT_MAX, isLive } from '../view-rules.js';
 import type { ExpiryIndex } from './expiry-index.js';
 import { KnownKeys } from './known-keys.js';
 import { LARGE_BYTES_MIN, LargeValues } from './large-values.js';
@@ -45,8 +46,6 @@ import { familyOfRow, storedKeyOfRow } from '../local-rows.js';
 const ABSENT = -1;
 /** A flush deletes up to this many keys individually, because a range tombstone would slow down every read for a while. */
 const CLEAR_ONE_BY_ONE_MAX = 1000;
-/** The latest expiry time that the engine can store, in the year 287396. */
-const EXPIRES_AT_MAX = Number.MAX_SAFE_INTEGER;
 const TOO_LONG = new RedisError('ERR string exceeds maximum allowed size (proto-max-bulk-len)');
 
 export interface ViewParts {
@@ -136,13 +135,8 @@ export class EmbeddedView implements KeyspaceView {
 
   get(key: Uint8Array): StoredValue | undefined {
     const value = this.#get(key);
-    if (this.counting !== COUNT_NONE) this.#count(value !== undefined);
+    countRead(this.lookups, this.counting, value !== undefined);
     return value;
-  }
-
-  #count(isThere: boolean): void {
-    if (isThere) this.lookups.hits++;
-    else this.lookups.misses++;
   }
 
   #get(key: Uint8Array): StoredValue | undefined {
@@ -198,7 +192,7 @@ export class EmbeddedView implements KeyspaceView {
     if (!this.#pending.isEmpty || key.length === 0) return this.get(key)?.bytes;
     checkRowKey(key);
     const found = this.#reader.borrow(FAMILY_DEFAULT, key, this.nowMs);
-    if (this.counting !== COUNT_NONE) this.#count(found !== undefined);
+    countRead(this.lookups, this.counting, found !== undefined);
     if (found === undefined) return undefined;
     if (found.isOwned) return found.bytes;
     const borrowed = this.#borrowed;
@@ -217,7 +211,7 @@ export class EmbeddedView implements KeyspaceView {
   ): FoundBytes | typeof UNSETTLED | undefined {
     const found = this.#reader.borrowPart(FAMILY_DEFAULT, bytes, start, length, nowMs);
     if (found !== undefined && isHead(found.bytes, found.start, found.length)) return UNSETTLED;
-    this.#count(found !== undefined);
+    countRead(this.lookups, COUNT_VALUES, found !== undefined);
     return found;
   }
 
@@ -234,7 +228,7 @@ export class EmbeddedView implements KeyspaceView {
     }
     this.#seenKey = key;
     this.#seenExpiresAt = value === undefined ? ABSENT : value.expiresAt;
-    if (this.counting === COUNT_ALL) this.#count(value !== undefined);
+    countCheck(this.lookups, this.counting, value !== undefined);
     return value;
   }
 
@@ -247,7 +241,7 @@ export class EmbeddedView implements KeyspaceView {
   has(key: Uint8Array): boolean {
     checkRowKey(key);
     const isThere = this.#expiryOf(key) !== ABSENT;
-    if (this.counting === COUNT_ALL) this.#count(isThere);
+    countCheck(this.lookups, this.counting, isThere);
     return isThere;
   }
 
@@ -436,8 +430,4 @@ export class EmbeddedView implements KeyspaceView {
     this.#seenKey = undefined;
     if (!this.#watched.isEmpty) this.#watched.touch(watchName(key), expiresAt);
   }
-}
-
-function isLive(expiresAt: number, nowMs: number): boolean {
-  return expiresAt === NO_EXPIRY || expiresAt > nowMs;
 }

@@ -6,11 +6,12 @@ import { compareArrays, EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import type { Clock } from '../../../base/env.js';
 import { KIND_PUT } from '../../../engine/entry.js';
 import type { EntryReader } from '../../../engine/read/entry-reader.js';
-import { AT_END, AT_KEY, type KeyWalk } from '../../../engine/read/key-walk.js';
+import { AT_END, AT_KEY } from '../../../engine/read/key-walk.js';
 import { FAMILY_SYSTEM } from '../../../engine/key.js';
-import { NO_EXPIRY, PassedKeys, watchName } from '../../backend.js';
+import { PassedKeys, watchName } from '../../backend.js';
 import { spansOf } from '../../keyspace/row-keys.js';
 import { nameAfter } from '../sorted-names.js';
+import { isLive } from '../view-rules.js';
 import { EMPTY_KEY, familyOfKey, rangeOfSpan, storedKey } from './layout.js';
 import type { PendingWrites } from './pending.js';
 
@@ -42,7 +43,7 @@ export function* liveKeysAfter(
     for (; next !== undefined && (end === undefined || next < end); next = nameAfter(names, next)) {
       const key = Buffer.from(next, 'latin1');
       const write = pending.peek(familyOfKey(key), storedKey(key));
-      if (write?.kind === KIND_PUT && isLive(write, nowMs)) yield key;
+      if (write?.kind === KIND_PUT && isLive(write.expiresAt, nowMs)) yield key;
     }
   }
   if (!pending.isCleared(db)) {
@@ -78,17 +79,12 @@ function* storedKeysAfter(
     try {
       for (let step = walk.step(passedMax); step !== AT_END; step = walk.step(passedMax)) {
         if (step !== AT_KEY) yield new PassedKeys(walk.key);
-        else if (isLive(walk, nowMs)) yield walk.key;
+        else if (isLive(walk.expiresAt, nowMs)) yield walk.key;
       }
     } finally {
       walk.close();
     }
   }
-}
-
-/** Checks the expiry again, because the database's clock may be behind the gateway's. It is never ahead. */
-function isLive({ expiresAt }: Pick<KeyWalk, 'expiresAt'>, nowMs: number): boolean {
-  return expiresAt === NO_EXPIRY || expiresAt > nowMs;
 }
 
 /** Calls `visit` for each committed key that is live at `nowMs`, until it returns false. It regularly yields to the event loop. */

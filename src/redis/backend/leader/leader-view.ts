@@ -6,7 +6,6 @@ import type { Random } from '../../../base/env.js';
 import { MIB } from '../../../base/limits.js';
 import type { LeaderRows } from '../../../raftstore/execute/evaluator.js';
 import {
-  COUNT_ALL,
   COUNT_NONE,
   type Counting,
   type Hint,
@@ -22,6 +21,7 @@ import { operationOf } from '../cluster/batch-write.js';
 import type { Change } from '../cluster/changes.js';
 import { familyIn, rowKeyIn } from '../cluster/cluster-reader.js';
 import { WRITE_ROWS_MAX } from '../cluster/command-limits.js';
+import { countCheck, countRead, valueToStore } from '../view-rules.js';
 
 /** A program that reads or writes more runs in the gateway, where it does not hold up the store. */
 const READ_BYTES_MAX = 4 * MIB;
@@ -80,20 +80,21 @@ export class LeaderView implements KeyspaceView {
       throw ABANDONED;
   }
 
-  #lookUp(key: Uint8Array, isCounted: boolean): StoredValue | undefined {
+  #lookUp(key: Uint8Array): StoredValue | undefined {
     checkRowKey(key);
-    const value = this.#find(key);
-    if (isCounted && value !== undefined) this.hits++;
-    else if (isCounted) this.misses++;
-    return value;
+    return this.#find(key);
   }
 
   get(key: Uint8Array): StoredValue | undefined {
-    return this.#lookUp(key, this.counting !== COUNT_NONE);
+    const value = this.#lookUp(key);
+    countRead(this, this.counting, value !== undefined);
+    return value;
   }
 
   peek(key: Uint8Array): StoredValue | undefined {
-    return this.#lookUp(key, this.counting === COUNT_ALL);
+    const value = this.#lookUp(key);
+    countCheck(this, this.counting, value !== undefined);
+    return value;
   }
 
   has(key: Uint8Array): boolean {
@@ -102,13 +103,11 @@ export class LeaderView implements KeyspaceView {
 
   set(key: Uint8Array, bytes: Uint8Array, expiresAt: number): void {
     checkRowKey(key);
-    const isLive = expiresAt === NO_EXPIRY || expiresAt > this.nowMs;
-    const until = Math.min(expiresAt, Number.MAX_SAFE_INTEGER);
-    this.#change(key, isLive ? { bytes, expiresAt: until } : undefined);
+    this.#change(key, valueToStore(this, bytes, expiresAt));
   }
 
   delete(key: Uint8Array): boolean {
-    if (this.#lookUp(key, false) === undefined) return false;
+    if (this.#lookUp(key) === undefined) return false;
     this.#change(key, undefined);
     return true;
   }
