@@ -25,6 +25,13 @@ export interface EncodedRange {
 /** The empty key, which sorts before all others. It stands for an open start where a key is needed. */
 export const FIRST_KEY = EMPTY_BYTES;
 
+/** Returns the least key above `key`, which is `key` with a zero byte appended. It may exceed the length limit of keys. */
+export function successorOf(key: Uint8Array): Uint8Array {
+  const next = new Uint8Array(key.length + 1);
+  next.set(key);
+  return next;
+}
+
 const isLess = (a: Uint8Array, b: Uint8Array): boolean => compareArrays(a, b) < 0;
 
 /** Compares two start keys. An undefined start equals FIRST_KEY. */

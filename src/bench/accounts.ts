@@ -4,7 +4,7 @@
  *
  *   key    start of its region, PREFIX, run, account        value    the balance as text, blanks up to the size
  */
-import { compareArrays } from '../base/bytes/bytes.js';
+import { asBuffer, compareArrays } from '../base/bytes/bytes.js';
 import { NokvError } from '../base/errors.js';
 import { FIRST_KEY, type UserRange } from '../base/key-range.js';
 import { type AttemptCounts, runCounted, type Transactional } from './counted-transaction.js';
@@ -145,7 +145,7 @@ export class Accounts {
   /** @throws NokvError NOKV_UNHEALTHY when there is none */
   #balanceIn(value: Uint8Array | undefined, account: number): number {
     if (value === undefined) throw lost(`account ${account} is not there`, { account });
-    return Number(Buffer.from(value.buffer, value.byteOffset, value.length).toString('latin1'));
+    return Number(asBuffer(value).toString('latin1'));
   }
 }
 

@@ -1,7 +1,7 @@
 /** Converts between scan bounds and key ranges. Scan bounds mean the same in the client as in the embedded database. */
 import { rangeError, typeError } from '../base/errors.js';
 import { compareArrays, detach } from '../base/bytes/bytes.js';
-import { type EncodedRange, FIRST_KEY, type UserRange } from '../base/key-range.js';
+import { type EncodedRange, FIRST_KEY, successorOf, type UserRange } from '../base/key-range.js';
 import { KEY_BYTES_MAX } from '../base/limits.js';
 import { boundOf, familyOf, type Key, NAMES, type ScanOptions } from './requests.js';
 import { encodeKey } from './key.js';
@@ -14,10 +14,7 @@ export type RangeOptions = Pick<
 
 /** Returns the smallest valid key greater than `key`, or undefined if there is none. */
 export function keyAfter(key: Uint8Array): Uint8Array | undefined {
-  if (key.length === KEY_BYTES_MAX) return prefixEnd(key);
-  const next = new Uint8Array(key.length + 1);
-  next.set(key);
-  return next;
+  return key.length === KEY_BYTES_MAX ? prefixEnd(key) : successorOf(key);
 }
 
 /** Returns the smallest key greater than all keys with this prefix, or undefined if there is none. */

@@ -112,3 +112,9 @@ export interface ChangeSource {
   /** Adds an ordinary full backup of the present state to the target. It runs concurrently with the other calls. */
   fullBackup(signal: AbortSignal): Promise<unknown>;
 }
+
+/** The size of the keys and the value of a change. */
+export function bytesOf(change: LoggedChange): number {
+  if (change.type === 'deleteRange') return change.start.length + (change.end?.length ?? 0);
+  return change.key.length + (change.type === 'put' ? change.value.length : 0);
+}

@@ -41,7 +41,7 @@ import {
 } from '../../engine/watch/log-reader.js';
 import { behind, isBefore, type Place } from '../../engine/watch/place.js';
 import { holds, meets } from '../../engine/watch/range-index.js';
-import type { LoggedChange } from './change-source.js';
+import { bytesOf, type LoggedChange } from './change-source.js';
 
 const ENCODED_EMPTY_KEY = encodeKey(FAMILY_SYSTEM, REDIS_EMPTY_KEY);
 const EMPTY_KEY_RANGE = { lower: ENCODED_EMPTY_KEY, upper: keySuccessor(ENCODED_EMPTY_KEY) };
@@ -211,9 +211,4 @@ function loggedChange(family: number, change: Change): LoggedChange | undefined 
   // Bounds that differ when encoded may enclose no key.
   if (end !== undefined && compareArrays(start, end) >= 0) return undefined;
   return { type: 'deleteRange', family, start, end };
-}
-
-function bytesOf(change: LoggedChange): number {
-  if (change.type === 'deleteRange') return change.start.length + (change.end?.length ?? 0);
-  return change.key.length + (change.type === 'put' ? change.value.length : 0);
 }

@@ -14,8 +14,7 @@ import { PlainTable } from '../../engine/external/plain-table.js';
 import { encodeKey, FAMILY_REPLICATED_SYSTEM, FAMILY_SYSTEM } from '../../engine/key.js';
 import type { OpenOptions } from '../../engine/options.js';
 import { nameOfFamily, type ScanOptions, SYSTEM_FAMILY } from '../../engine/requests.js';
-import type { LoggedChange } from '../log/change-source.js';
-import { bytesOf } from './restore-meter.js';
+import { bytesOf, type LoggedChange } from '../log/change-source.js';
 import type { RestoreTable, TableSink, TimedTotals } from './restore-parts.js';
 
 const BATCH_BYTES = 4 * MIB;

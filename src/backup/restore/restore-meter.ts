@@ -1,7 +1,7 @@
 /** The progress and the rate limit of one restore. */
 import type { Clock } from '../../base/env.js';
 import { RateLimiter } from '../../base/time/rate-limiter.js';
-import type { LoggedChange } from '../log/change-source.js';
+import { bytesOf, type LoggedChange } from '../log/change-source.js';
 import type { RestorePlan } from '../log/restore-plan.js';
 
 export interface MeterOptions {
@@ -53,10 +53,4 @@ export class RestoreMeter {
       yield page;
     }
   }
-}
-
-/** The size of the keys and the value of a change. */
-export function bytesOf(change: LoggedChange): number {
-  if (change.type === 'deleteRange') return change.start.length + (change.end?.length ?? 0);
-  return change.key.length + (change.type === 'put' ? change.value.length : 0);
 }

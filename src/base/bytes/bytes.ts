@@ -75,11 +75,7 @@ const IN_HEAP_BYTES_MAX = 64;
  * unless both are aligned alike, whereas `fill` always uses memcpy.
  */
 export function copyBulk(source: Uint8Array, target: Uint8Array, targetStart: number): void {
-  Buffer.from(target.buffer, target.byteOffset, target.length).fill(
-    source,
-    targetStart,
-    targetStart + source.length,
-  );
+  asBuffer(target).fill(source, targetStart, targetStart + source.length);
 }
 
 /** Copies `length` bytes; the ranges must not overlap in one buffer. */
@@ -129,6 +125,11 @@ const BufferView = (Buffer as unknown as Record<symbol, unknown>)[Symbol.species
 /** A Buffer over `length` bytes of `memory` from `start` on. */
 export function bufferOver(memory: ArrayBufferLike, start: number, length: number): Buffer {
   return new BufferView(memory, start, length);
+}
+
+/** A Buffer that shares the memory of `bytes`. */
+export function asBuffer(bytes: Uint8Array): Buffer {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
 /** Length of the common prefix of two byte ranges. */

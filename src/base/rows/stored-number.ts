@@ -5,6 +5,7 @@
  *   text     a JSON number, which is also how Redis stores a counter. As in JSON, whitespace may surround it.
  *   msgpack  the shortest MessagePack integer of up to 32 bits, and otherwise a float 64
  */
+import { asBuffer } from '../bytes/bytes.js';
 
 /** The index of a format is its value on the wire. */
 export const NUMBER_FORMATS = ['text', 'msgpack'] as const;
@@ -34,7 +35,7 @@ export function encodeNumber(value: number, format: NumberFormat): Uint8Array {
 export function decodeNumber(bytes: Uint8Array, format: NumberFormat): number | undefined {
   if (format === 'msgpack') return unpack(bytes);
   if (bytes.length > TEXT_BYTES_MAX) return undefined;
-  const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1');
+  const text = asBuffer(bytes).toString('latin1');
   return JSON_NUMBER.test(text) ? Number(text) : undefined;
 }
 

@@ -13,6 +13,7 @@
  * Input that contains U+FFFD is rejected, because the original bytes are lost.
  */
 import { isUtf8 } from 'node:buffer';
+import { asBuffer } from '../../base/bytes/bytes.js';
 import { NokvError } from '../../base/errors.js';
 import {
   escapeBytes,
@@ -194,8 +195,4 @@ function malformed(text: string, format: TextFormat): NokvError {
     hint: 'Correct it, or choose another --key-format or --value-format',
     details: { text, format },
   });
-}
-
-function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

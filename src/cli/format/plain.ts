@@ -3,6 +3,7 @@
  * printable text. A bigint becomes a string and a Set a list. A Map becomes an object if its keys are strings, and a list of
  * pairs otherwise.
  */
+import { asBuffer } from '../../base/bytes/bytes.js';
 import { printableText } from '../../base/text/escaped-text.js';
 
 /** Returns a copy of `value` that JSON.stringify prints without loss. `value` must have no cycles. */
@@ -36,5 +37,5 @@ function plainObject(entries: Iterable<[string, unknown]>): Record<string, unkno
 
 /** Encodes bytes as base64 with padding. */
 export function base64Of(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('base64');
+  return asBuffer(bytes).toString('base64');
 }

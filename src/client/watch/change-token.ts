@@ -7,6 +7,7 @@
  *
  * Older clients, and clients of a cluster that has no identity yet, omit the identity. Every cluster accepts such a token.
  */
+import { asBuffer } from '../../base/bytes/bytes.js';
 import { NokvError, typeError } from '../../base/errors.js';
 import { KEY_BYTES_MAX } from '../../base/limits.js';
 import type { ChangePosition } from '../../rpc/messages/changes.js';
@@ -23,7 +24,7 @@ export function tokenOf(
   const cluster = identity === 0 ? '' : `~${identityText(identity)}`;
   const whole = `c${version.toString(36)}`;
   if (key === undefined) return whole + cluster;
-  const bytes = Buffer.from(key.buffer, key.byteOffset, key.length);
+  const bytes = asBuffer(key);
   return `${whole}.${(family >>> 4).toString(16)}${bytes.toString('base64url')}${cluster}`;
 }
 

@@ -3,6 +3,7 @@
  * builder's options as JSON, so that a table can be described, and adopted, without a manifest.
  */
 import { TextDecoder, TextEncoder } from 'node:util';
+import { asBuffer } from '../../base/bytes/bytes.js';
 import { CorruptionError } from '../../base/errors.js';
 import { forecastOf } from '../background/garbage-forecast.js';
 import type { TableMeta, ValueLogReference } from '../table-meta.js';
@@ -105,7 +106,7 @@ function isReference(value: unknown): value is ValueLogReference {
 }
 
 function toHex(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('hex');
+  return asBuffer(bytes).toString('hex');
 }
 
 function fromHex(text: unknown): Uint8Array | undefined {

@@ -3,7 +3,7 @@
  * lock that could commit into the snapshot, and no entry in flight may write into it.
  */
 import { compareArrays } from '../../base/bytes/bytes.js';
-import type { RowRange } from '../../base/key-range.js';
+import { type RowRange, successorOf } from '../../base/key-range.js';
 import { rowName } from '../../base/rows/row-name.js';
 import type { BatchOperation } from '../../engine/batch.js';
 import type { GetCall, ReadSnapshot, ScanCall, Unchanged } from '../../rpc/messages/kv.js';
@@ -204,13 +204,6 @@ export function rangeRead(call: ScanCall, last: Uint8Array | undefined): RowRang
   const { family, start, end, isReverse } = call;
   if (last === undefined) return { family, start, end };
   return isReverse ? { family, start: last, end } : { family, start, end: successorOf(last) };
-}
-
-/** Returns the immediate successor of a key. */
-function successorOf(key: Uint8Array): Uint8Array {
-  const next = new Uint8Array(key.length + 1);
-  next.set(key);
-  return next;
 }
 
 const NEWEST = Number.MAX_SAFE_INTEGER;

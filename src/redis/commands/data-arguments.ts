@@ -2,6 +2,7 @@
  * Argument parsing for data commands: case-insensitive keywords, integers as Redis parses them, and the related errors. Valid
  * arguments are parsed without allocation. Integers are numbers where that is exact, and bigints otherwise.
  */
+import { asBuffer } from '../../base/bytes/bytes.js';
 import { pooledBytes } from '../protocol/pooled-bytes.js';
 import { RedisError } from '../protocol/reply.js';
 import { parseLongDouble } from './long-double.js';
@@ -60,7 +61,7 @@ export function parseInteger(bytes: Uint8Array): number | bigint | undefined {
 
 /** Parses digits with an optional minus sign. */
 function bigInteger(bytes: Uint8Array): number | bigint | undefined {
-  const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1');
+  const text = asBuffer(bytes).toString('latin1');
   const value = BigInt(text);
   if (value > INT64_MAX || value < INT64_MIN) return undefined;
   return narrow(value);
@@ -122,7 +123,7 @@ export function parseDouble(bytes: Uint8Array): number | undefined {
   const integer = parseInteger(bytes);
   if (integer !== undefined) return Number(integer);
   if (bytes.length > FLOAT_CHARACTERS_MAX) return undefined;
-  const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1');
+  const text = asBuffer(bytes).toString('latin1');
   if (DECIMAL.test(text)) return inRange(Number(text), !/^[+-]?[0.]*[1-9]/.test(text));
   // Hexadecimal, or an infinity.
   const long = parseLongDouble(bytes);
@@ -144,10 +145,6 @@ export function integerBytes(value: number | bigint): Buffer {
   const bytes = pooledBytes(text.length);
   for (let i = 0; i < text.length; i++) bytes[i] = text.charCodeAt(i);
   return bytes;
-}
-
-export function wrongNumberOfArguments(name: string): RedisError {
-  return new RedisError(`ERR wrong number of arguments for '${name}' command`);
 }
 
 /** @throws RedisError if `bytes` exceeds the maximum length of a string */

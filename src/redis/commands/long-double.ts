@@ -3,6 +3,7 @@
  * decimals. The same sums come out here bit for bit: a number is mantissa x 2^exponent, rounded to nearest, ties to
  * even, after reading and after adding; printing is exact and then rounded.
  */
+import { asBuffer } from '../../base/bytes/bytes.js';
 import { ELEMENT_STEPS, spend } from '../time-slice.js';
 
 export interface LongDouble {
@@ -32,7 +33,7 @@ const DECIMAL_EXPONENT_MAX = 20_000;
  */
 export function parseLongDouble(bytes: Uint8Array): LongDouble | undefined {
   if (bytes.length === 0 || bytes.length > CHARACTERS_MAX) return undefined;
-  const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1');
+  const text = asBuffer(bytes).toString('latin1');
   const decimal = /^([+-]?)(\d*)(?:\.(\d*))?(?:[eE]([+-]?\d+))?$/.exec(text);
   if (decimal !== null) return parseDecimal(decimal);
   const infinity = /^([+-]?)inf(?:inity)?$/i.exec(text);

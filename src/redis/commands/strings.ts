@@ -5,15 +5,9 @@ import type { KeyCommand } from '../command.js';
 import { EVENT_GENERIC, EVENT_STRING } from '../keyspace/events.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import type { StringValue } from '../keyspace/string-value.js';
+import { wrongArity } from '../protocol/error-text.js';
 import { OK, RedisError, type Reply } from '../protocol/reply.js';
-import {
-  arg,
-  checkStringLength,
-  clamp,
-  integerArg,
-  positionArg,
-  wrongNumberOfArguments,
-} from './data-arguments.js';
+import { arg, checkStringLength, clamp, integerArg, positionArg } from './data-arguments.js';
 import {
   ALL_ARGUMENTS,
   EVERY_OTHER,
@@ -51,13 +45,13 @@ function setPairs(keyspace: Keyspace, args: readonly Buffer[]): void {
 }
 
 function mset(keyspace: Keyspace, args: readonly Buffer[]): Reply {
-  if (args.length % 2 === 0) throw wrongNumberOfArguments('mset');
+  if (args.length % 2 === 0) throw wrongArity('mset');
   setPairs(keyspace, args);
   return OK;
 }
 
 function msetnx(keyspace: Keyspace, args: readonly Buffer[]): Reply {
-  if (args.length % 2 === 0) throw wrongNumberOfArguments('msetnx');
+  if (args.length % 2 === 0) throw wrongArity('msetnx');
   for (let i = 1; i < args.length; i += 2) if (keyspace.has(arg(args, i))) return 0;
   setPairs(keyspace, args);
   return 1;

@@ -9,6 +9,7 @@
  * Bytes that are not UTF-8 are {"$bytes":"BASE64"} as in tagged-json.ts, and "$bytes:BASE64" as the name of a hash field.
  */
 import { isUtf8 } from 'node:buffer';
+import { asBuffer } from '../../base/bytes/bytes.js';
 import type { StoredRow } from '../rows/row-store.js';
 import { MIB } from '../../base/limits.js';
 import type { View } from '../../redis/backend.js';
@@ -114,7 +115,7 @@ function elementsOf(collection: Collection): Elements {
 }
 
 function jsonOf(bytes: Uint8Array): string {
-  const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+  const buffer = asBuffer(bytes);
   return isUtf8(buffer)
     ? JSON.stringify(buffer.toString())
     : `{"$bytes":"${buffer.toString('base64')}"}`;

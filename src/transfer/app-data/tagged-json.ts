@@ -7,6 +7,7 @@
  *   {"$msgpack":"BASE64"}    any other built-in object, such as a typed array or a RegExp
  *   {"$object":{"$date":1}}  an ordinary object that would be mistaken for one of these
  */
+import { asBuffer } from '../../base/bytes/bytes.js';
 import { jsonErrorReason } from '../../base/text/secrets.js';
 import { decodeMsgpack, encodeMsgpack } from '../../encoding/msgpack.js';
 import { numbersIn } from '../lines/json-text.js';
@@ -172,5 +173,5 @@ function readBytes(given: unknown): [Uint8Array] | undefined {
 }
 
 function base64Of(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64');
+  return asBuffer(bytes).toString('base64');
 }

@@ -4,6 +4,7 @@
  *
  * Lines end with 0x0A. A last line without one is returned by `finish`. A chunk is borrowed until the next call of `push`.
  */
+import { asBuffer } from '../../base/bytes/bytes.js';
 import { crc32 } from '../../base/bytes/crc32.js';
 import { NokvError } from '../../base/errors.js';
 import { LINE_BYTES_MAX, MIB } from '../../base/limits.js';
@@ -45,7 +46,7 @@ export class LineReader {
 
   /** Provides the next chunk. The last call of `next` must have returned false. */
   push(chunk: Uint8Array): void {
-    this.#chunk = Buffer.from(chunk.buffer, chunk.byteOffset, chunk.byteLength);
+    this.#chunk = asBuffer(chunk);
     this.#at = 0;
   }
 

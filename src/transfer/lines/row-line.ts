@@ -17,6 +17,7 @@
  */
 import { isUtf8 } from 'node:buffer';
 import { assert } from '../../base/assert.js';
+import { asBuffer } from '../../base/bytes/bytes.js';
 import { NokvError } from '../../base/errors.js';
 import { KEY_BYTES_MAX, LINE_BYTES_MAX, MIB } from '../../base/limits.js';
 import { jsonErrorReason } from '../../base/text/secrets.js';
@@ -316,8 +317,4 @@ function jsonText(bytes: Uint8Array): string {
 
 function base64(bytes: Uint8Array): string {
   return asBuffer(bytes).toString('base64');
-}
-
-function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

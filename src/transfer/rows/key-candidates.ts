@@ -2,6 +2,7 @@
  * Finds tab-completion candidates for a key prefix. Keys are cut after their next separator, so that millions of keys collapse
  * into a few candidates. Each candidate costs one seek, and no values are read.
  */
+import { successorOf } from '../../base/key-range.js';
 import type { ShownPages, ShownRange } from '../app-data/app-view.js';
 
 interface KeySource {
@@ -32,7 +33,7 @@ export async function keyCandidates(
     }
     const candidate = cutAfterSeparator(key, prefix.length);
     found.push(candidate);
-    const next = candidate.length === key.length ? withZero(key) : successor(candidate);
+    const next = candidate.length === key.length ? successorOf(key) : successor(candidate);
     if (next === undefined) return found;
     from = next;
   }
@@ -55,12 +56,6 @@ async function oneKey(
 function cutAfterSeparator(key: Uint8Array, at: number): Uint8Array {
   const found = key.subarray(at).findIndex((byte) => SEPARATORS.has(byte));
   return found < 0 ? key : key.slice(0, at + found + 1);
-}
-
-function withZero(key: Uint8Array): Uint8Array {
-  const next = new Uint8Array(key.length + 1);
-  next.set(key);
-  return next;
 }
 
 /** Returns the least key that is greater than all keys with the prefix, or undefined if there is none. */

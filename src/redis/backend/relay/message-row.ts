@@ -6,6 +6,7 @@
  *   value:    u48 sequence number of the write, followed by the messages
  *   message:  u8 1 for a shard channel, u32 channel length, u32 payload length, channel, payload
  */
+import { asBuffer } from '../../../base/bytes/bytes.js';
 import { FAMILY_REPLICATED_SYSTEM } from '../../../engine/key.js';
 import type { Message } from '../../relay.js';
 
@@ -44,7 +45,7 @@ export function encodeMessageRow({ number, messages }: MessageRow): Buffer {
 
 /** Decodes a row into messages that own their memory. @throws RangeError for a truncated value */
 export function decodeMessageRow(bytes: Uint8Array): MessageRow {
-  const value = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+  const value = asBuffer(bytes);
   const messages: Message[] = [];
   for (let at = NUMBER_BYTES; at < value.length;) {
     const middle = at + HEADER_BYTES + value.readUInt32BE(at + 1);

@@ -2,17 +2,12 @@
 import { NO_EXPIRY } from '../../backend.js';
 import type { KeyCommand } from '../../command.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
+import { wrongArity } from '../../protocol/error-text.js';
 import { OK, RedisError, type Reply, ReplyMap } from '../../protocol/reply.js';
 import type { MemberTable } from '../../types/table/member-table.js';
 import { GROW_FAST, keyCommand, ONE_KEY, READ, READ_FAST, WRITE_FAST } from '../command-specs.js';
 import { floatSumOf, NOT_A_FLOAT, sumOf } from '../counters.js';
-import {
-  arg,
-  integerArg,
-  integerBytes,
-  parseInteger,
-  wrongNumberOfArguments,
-} from '../data-arguments.js';
+import { arg, integerArg, integerBytes, parseInteger } from '../data-arguments.js';
 import { parseLongDouble, ZERO } from '../long-double.js';
 import { randomCountArg, randomMembers, randomNames } from '../table/random-members.js';
 import { allEntries, allNames, allValues } from '../table/reply-size.js';
@@ -26,7 +21,7 @@ function hashOf(keyspace: Keyspace, args: readonly Buffer[]): MemberTable {
 }
 
 function hset(keyspace: Keyspace, args: readonly Buffer[]): number {
-  if (args.length % 2 === 1) throw wrongNumberOfArguments(String(args[0]).toLowerCase());
+  if (args.length % 2 === 1) throw wrongArity(String(args[0]).toLowerCase());
   const hash = hashToChange(keyspace, arg(args, 1));
   const before = hash.size;
   hash.prefetchChanges(() => args.filter((_, i) => i >= 2 && i % 2 === 0));

@@ -2,10 +2,11 @@
 import type { KeyCommand } from '../../command.js';
 import { EVENT_LIST } from '../../keyspace/events.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
+import { wrongArity } from '../../protocol/error-text.js';
 import { NIL_ARRAY, type Reply } from '../../protocol/reply.js';
 import { List, type Side } from '../../types/list/list.js';
 import { quickPop, quickPush } from '../../types/list/quick-ends.js';
-import { arg, isWord, SYNTAX_ERROR, wrongNumberOfArguments } from '../data-arguments.js';
+import { arg, isWord, SYNTAX_ERROR } from '../data-arguments.js';
 import { type MultiPop, multiPopOf, popCountArg } from '../pop-arguments.js';
 import { timeoutArg } from '../timeout-argument.js';
 import { openList, saveList } from './list-key.js';
@@ -66,7 +67,7 @@ function popFrom(
 export function pop(side: Side): Run {
   return (keyspace, args) => {
     if (args.length === 2) return popFrom(keyspace, arg(args, 1), side, 1)?.[0] ?? null;
-    if (args.length > 3) throw wrongNumberOfArguments(popEvent(side));
+    if (args.length > 3) throw wrongArity(popEvent(side));
     return popFrom(keyspace, arg(args, 1), side, popCountArg(args)) ?? NIL_ARRAY;
   };
 }

@@ -1,6 +1,7 @@
 /** Commands on the entries of a stream: XADD, XTRIM, XDEL, XLEN, XRANGE, XREVRANGE and XSETID. */
 import { EVENT_STREAM } from '../../keyspace/events.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
+import { wrongArity } from '../../protocol/error-text.js';
 import { NIL_ARRAY, OK, RedisError, type Reply } from '../../protocol/reply.js';
 import { fieldsBytes } from '../../types/stream/entry-fields.js';
 import { ID_MAX, idText, PART_MAX, type StreamId, streamId } from '../../types/stream/stream-id.js';
@@ -12,7 +13,6 @@ import {
   positionArg,
   STRING_BYTES_MAX,
   SYNTAX_ERROR,
-  wrongNumberOfArguments,
 } from '../data-arguments.js';
 import { firstIdOf, idOf, lastIdOf } from './id-arguments.js';
 import { entryReply, NO_SUCH_KEY } from './replies.js';
@@ -57,7 +57,7 @@ export function xadd(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const [low, high] = allowedIds(args[idAt], keyspace.nowMs);
   trimming.check('optional');
   const fields = args.slice(idAt + 1);
-  if (fields.length === 0 || fields.length % 2 === 1) throw wrongNumberOfArguments('xadd');
+  if (fields.length === 0 || fields.length % 2 === 1) throw wrongArity('xadd');
   if (high === 0n) throw ZERO_ID;
 
   const key = arg(args, 1);

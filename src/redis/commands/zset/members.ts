@@ -1,11 +1,12 @@
 /** Commands that look up, sample or scan the members of a sorted set. */
+import { wrongArity } from '../../protocol/error-text.js';
 import { formatG, formatShortest } from '../../protocol/float-text.js';
 import type { KeyCommand } from '../../command.js';
 import { matchesGlob } from '../../protocol/glob-pattern.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { NIL_ARRAY, type Reply } from '../../protocol/reply.js';
 import { SortedSet } from '../../types/zset/sorted-set.js';
-import { arg, isWord, SYNTAX_ERROR, wrongNumberOfArguments } from '../data-arguments.js';
+import { arg, isWord, SYNTAX_ERROR } from '../data-arguments.js';
 import { cursorNumber, scanOptionsOf } from '../scan-arguments.js';
 import { randomCountArg, randomMembers, randomSlot } from '../table/random-members.js';
 import { readAheadStart, scanStep } from '../table/table-scan.js';
@@ -29,7 +30,7 @@ export function zmscore(keyspace: Keyspace, args: readonly Buffer[]): Reply {
 /** ZRANK and ZREVRANK. */
 export function rankFrom(end: 'min' | 'max'): KeyCommand['run'] {
   return (keyspace, args) => {
-    if (args.length > 4) throw wrongNumberOfArguments(end === 'min' ? 'zrank' : 'zrevrank');
+    if (args.length > 4) throw wrongArity(end === 'min' ? 'zrank' : 'zrevrank');
     const withScore = args.length === 4;
     if (withScore && !isWord(arg(args, 3), 'withscore')) throw SYNTAX_ERROR;
     const set = SortedSet.open(keyspace, arg(args, 1));

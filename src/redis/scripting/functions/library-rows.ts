@@ -9,6 +9,7 @@
  * Every change reads and writes the catalog, so concurrent changes conflict. FCALL reads only the small row of its function, and the
  * code if the gateway has not compiled that SHA-1 yet. A gateway therefore never runs a library that has been replaced.
  */
+import { asBuffer } from '../../../base/bytes/bytes.js';
 import { MIB } from '../../../base/limits.js';
 import { COUNT_NONE } from '../../backend.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
@@ -140,7 +141,7 @@ function readJson({ view }: Keyspace, row: Uint8Array): unknown {
   view.counting = COUNT_NONE;
   view.onCommand?.([]);
   const bytes = view.get(row)?.bytes;
-  return bytes && JSON.parse(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString());
+  return bytes && JSON.parse(asBuffer(bytes).toString());
 }
 
 function codeRow(library: string): Buffer {
