@@ -10,7 +10,7 @@ import { GatewayConfig } from '../../src/redis/config.js';
 import { Gateway } from '../../src/redis/gateway.js';
 import { fieldDueKey, idOfRow } from '../../src/redis/keyspace/ownership.js';
 import { FIELD_DUE_ROWS } from '../../src/redis/keyspace/row-keys.js';
-import { MemNet } from '../../src/sim/env/mem-net.js';
+import { MemNet } from './mem-net.js';
 import { SplitWorld } from '../client/split-world.js';
 import { serve } from './backend/embedded/backend-fixture.js';
 import { FACTS } from './gateway-fixture.js';

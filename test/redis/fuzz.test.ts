@@ -3,7 +3,7 @@
  */
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
-import type { MemClient } from '../../src/sim/env/mem-net.js';
+import type { MemClient } from './mem-net.js';
 import { GatewayFixture, request } from './gateway-fixture.js';
 
 const CLIENTS = 4;

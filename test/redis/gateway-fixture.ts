@@ -1,5 +1,5 @@
 /** A gateway over memory: a simulated clock and network, and a backend whose commits the test holds back. */
-import { MemNet, type MemClient } from '../../src/sim/env/mem-net.js';
+import { MemNet, type MemClient } from './mem-net.js';
 import { SCRIPT_TOOLS } from '../../src/env/script-tools.js';
 import { createSimEnv, type SimEnv } from '../../src/sim/env/sim-env.js';
 import type { ServerFacts } from '../../src/redis/session/client.js';

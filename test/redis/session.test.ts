@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
 import { IoError } from '../../src/base/errors.js';
-import type { MemClient } from '../../src/sim/env/mem-net.js';
+import type { MemClient } from './mem-net.js';
 import { GatewayFixture, request } from './gateway-fixture.js';
 
 describe('HTTP', () => {

@@ -8,7 +8,6 @@
  */
 import {
   isLocalTarget,
-  MemoryStorage,
   NO_DATA,
   RaftNode,
   STATE_LEADER,
@@ -17,6 +16,7 @@ import {
   type Message,
 } from '../../../src/raft/core/index.js';
 import { Prng } from '../../../src/base/prng.js';
+import { MemoryStorage } from '../../../test/raft/harness/memory-storage.js';
 
 const ROUNDS = 5;
 const PAYLOAD = new Uint8Array(1024);

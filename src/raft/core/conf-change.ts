@@ -4,6 +4,7 @@
  * of an entry: conf-change-codec.ts. What they do to a configuration: conf-changer.ts.
  */
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
+import { quoteBytes } from './go-text.js';
 
 export const CONF_ADD_NODE = 0;
 export const CONF_REMOVE_NODE = 1;
@@ -101,4 +102,15 @@ export function confChangeTypeName(type: ConfChangeType): string {
 
 export function transitionName(transition: ConfChangeTransition): string {
   return TRANSITION_NAMES[transition] ?? String(transition);
+}
+
+/** Describes a change for the log, in the format of etcd's raft. */
+export function describeConfChange(change: AnyConfChange): string {
+  const { transition, changes, context } = asV2(change);
+  let text = `transition:${transitionName(transition)}`;
+  for (const { type, nodeId } of changes) {
+    text += ` changes:{type:${confChangeTypeName(type)} node_id:${nodeId}}`;
+  }
+  if (context.length > 0) text += ` context:${quoteBytes(context)}`;
+  return text;
 }

@@ -3,7 +3,7 @@
  * the same state and the same message give the same output. Behaviour is that of etcd's raft, whose
  * scripted tests replay on it text for text.
  *
- *   const storage = new MemoryStorage();                    // or your own RaftStorage
+ *   // `storage` is a RaftStorage
  *   const node = new RaftNode({ id: 1, storage, random, electionTicks: 10, heartbeatTicks: 1 });
  *   node.bootstrap([{ id: 1 }, { id: 2 }, { id: 3 }]);      // a new group only
  *
@@ -35,7 +35,6 @@ export type { RaftConfig } from './config.js';
 export { Ready } from './ready.js';
 export { BasicStatus, Status } from './status.js';
 export type { InitialState, RaftStorage } from './storage.js';
-export { MemoryStorage } from './memory-storage.js';
 export { SILENT_LOGGER, type RaftLogger } from './logger.js';
 export { READ_ONLY_LEASE_BASED, READ_ONLY_SAFE, type ReadOnlyOption } from './read-index.js';
 export {
@@ -115,11 +114,3 @@ export {
   MSG_VOTE_RESP,
 } from './messages.js';
 export { Progress, ProgressMap, progressStateName, type ProgressState } from './progress.js';
-export {
-  describeConfState,
-  describeEntries,
-  describeEntry,
-  describeMessage,
-  describeReady,
-  describeSnapshot,
-} from './describe.js';

@@ -1,8 +1,7 @@
 /** What a leader does with a message of its term. */
 import { RaftError } from '../../base/errors.js';
 import { decodeEntryChange } from './conf-change-codec.js';
-import { asV2, type AnyConfChange } from './conf-change.js';
-import { describeConfChange } from './describe.js';
+import { type AnyConfChange, asV2, describeConfChange } from './conf-change.js';
 import { isConfChangeEntry, type Entries, type Entry } from './entry.js';
 import { hex, INDEX_MAX, NONE } from './ids.js';
 import {

@@ -5,16 +5,15 @@
 import { describe, expect, it } from 'vitest';
 import { NokvError, RaftError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
+import { describeEntries } from '../harness/describe.js';
 import {
   ConfState,
-  describeEntries,
   ENTRY_CONF_CHANGE_V2,
   ENTRY_NORMAL,
   Entry,
   HardState,
   INDEX_MAX,
   LOCAL_APPEND_THREAD,
-  MemoryStorage,
   Message,
   MESSAGE_TYPE_NAMES,
   MSG_APP,
@@ -32,6 +31,7 @@ import {
   type RaftConfig,
   type RaftStorage,
 } from '../../../src/raft/core/index.js';
+import { MemoryStorage } from '../harness/memory-storage.js';
 import { Cluster, newNode, RANDOM, type Member } from './cluster.js';
 
 function message(type: number, from: number, fields: Partial<Message> = {}): Message {

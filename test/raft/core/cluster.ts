@@ -7,7 +7,6 @@ import {
   decodeEntryChange,
   HardState,
   isLocalTarget,
-  MemoryStorage,
   NO_DATA,
   RaftNode,
   Snapshot,
@@ -16,6 +15,7 @@ import {
   type RaftConfig,
   type ReadState,
 } from '../../../src/raft/core/index.js';
+import { MemoryStorage } from '../harness/memory-storage.js';
 
 export interface Member {
   readonly raft: RaftNode;

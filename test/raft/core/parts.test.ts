@@ -9,7 +9,7 @@ import {
 } from '../../../src/raft/core/conf-change-codec.js';
 import { confChange, confChangeV2 } from '../../../src/raft/core/conf-change.js';
 import { ConfChanger, restoreMembership } from '../../../src/raft/core/conf-changer.js';
-import { confChangesText } from '../../../src/raft/core/describe.js';
+import { confChangesText } from '../harness/describe.js';
 import {
   countWithin,
   EMPTY_DATA,
@@ -23,7 +23,7 @@ import {
 import { quoteBytes } from '../../../src/raft/core/go-text.js';
 import { INDEX_MAX, NODE_ID_MAX, NO_LIMIT, TERM_MAX } from '../../../src/raft/core/ids.js';
 import { Inflights } from '../../../src/raft/core/inflights.js';
-import { MemoryStorage } from '../../../src/raft/core/memory-storage.js';
+import { MemoryStorage } from '../harness/memory-storage.js';
 import { JointConfig, MajorityConfig } from '../../../src/raft/core/quorum.js';
 import { ConfState, equalConfStates, Snapshot } from '../../../src/raft/core/state.js';
 import { ProgressTracker } from '../../../src/raft/core/tracker.js';

@@ -5,7 +5,6 @@ import {
   CONF_ADD_LEARNER,
   confChange,
   confChangeV2,
-  MemoryStorage,
   Message,
   MSG_APP,
   MSG_HEARTBEAT,
@@ -19,6 +18,7 @@ import {
   Entry,
   ENTRY_NORMAL,
 } from '../../../src/raft/core/index.js';
+import { MemoryStorage } from '../harness/memory-storage.js';
 import { Cluster, newNode, RANDOM } from './cluster.js';
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);

@@ -3,16 +3,13 @@
  * 1, as in the scripts.
  */
 import { NokvError } from '../../../src/base/errors.js';
+import { describeEntries, describeMessage, describeReady } from './describe.js';
 import {
   ConfState,
   decodeEntryChange,
-  describeEntries,
-  describeMessage,
-  describeReady,
   HardState,
   isEmptyHardState,
   isLocalTarget,
-  MemoryStorage,
   MSG_SNAP,
   MSG_STORAGE_APPEND,
   MSG_STORAGE_APPLY,
@@ -26,6 +23,7 @@ import {
   type Entry,
   type RaftConfig,
 } from '../../../src/raft/core/index.js';
+import { MemoryStorage } from './memory-storage.js';
 import { EnvLog } from './env-log.js';
 import { ReportedError, ScriptError } from './go-parse.js';
 

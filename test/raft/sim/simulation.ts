@@ -3,11 +3,11 @@
  * same step. actions.ts implements the steps.
  */
 import { Prng } from '../../../src/base/prng.js';
+import { describeMessage } from '../harness/describe.js';
 import {
   CONF_ADD_NODE,
   confChange,
   ConfState,
-  describeMessage,
   encodeConfChange,
   Entry,
   ENTRY_CONF_CHANGE,

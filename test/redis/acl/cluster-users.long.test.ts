@@ -11,7 +11,7 @@ import { ClusterBackend } from '../../../src/redis/backend/cluster/cluster-backe
 import { DATA_COMMANDS } from '../../../src/redis/commands/data-commands.js';
 import { GatewayConfig } from '../../../src/redis/config.js';
 import { Gateway } from '../../../src/redis/gateway.js';
-import { MemClient } from '../../../src/sim/env/mem-net.js';
+import { MemClient } from '../mem-net.js';
 import { credentialsOf, SECRET, SecuredWorld } from '../../node/access/secured-world.js';
 import { FACTS } from '../gateway-fixture.js';
 import { Peer } from '../push/peers.js';

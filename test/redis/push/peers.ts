@@ -1,7 +1,7 @@
 /** A gateway with all commands on any backend, and clients in memory that show each reply as one line of text. */
 import { onTestFinished } from 'vitest';
 import type { Env } from '../../../src/base/env.js';
-import { MemClient } from '../../../src/sim/env/mem-net.js';
+import { MemClient } from '../mem-net.js';
 import { SCRIPT_TOOLS } from '../../../src/env/script-tools.js';
 import type { UserOptions } from '../../../src/redis/acl/user-store.js';
 import type { Backend } from '../../../src/redis/backend.js';

@@ -2,14 +2,8 @@
 import { crc32 } from '../../../src/base/bytes/crc32.js';
 import type { Fs, FsFile } from '../../../src/base/env.js';
 import { writeWhole } from '../../../src/log/write-whole.js';
-import {
-  ConfState,
-  Entry,
-  HardState,
-  MemoryStorage,
-  type Ready,
-  Snapshot,
-} from '../../../src/raft/core/index.js';
+import { ConfState, Entry, HardState, type Ready, Snapshot } from '../../../src/raft/core/index.js';
+import { MemoryStorage } from '../../raft/harness/memory-storage.js';
 
 const PATH = '/log';
 

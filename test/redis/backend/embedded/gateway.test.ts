@@ -1,6 +1,6 @@
 /** The gateway on an embedded database with all its commands, on a simulated machine. */
 import { describe, expect, it } from 'vitest';
-import { MemNet, type MemClient } from '../../../../src/sim/env/mem-net.js';
+import { MemNet, type MemClient } from '../../mem-net.js';
 import { DATA_COMMANDS } from '../../../../src/redis/commands/data-commands.js';
 import { GatewayConfig } from '../../../../src/redis/config.js';
 import { Gateway } from '../../../../src/redis/gateway.js';

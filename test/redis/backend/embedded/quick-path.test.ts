@@ -1,6 +1,6 @@
 /** The fast path takes only commands that arrive as arrays, so the same commands sent inline show what it has to do. */
 import { describe, expect, it, vi } from 'vitest';
-import { MemNet } from '../../../../src/sim/env/mem-net.js';
+import { MemNet } from '../../mem-net.js';
 import { DATA_COMMANDS } from '../../../../src/redis/commands/data-commands.js';
 import { GatewayConfig } from '../../../../src/redis/config.js';
 import { Gateway } from '../../../../src/redis/gateway.js';

@@ -4,7 +4,7 @@ import { SCRIPT_TOOLS } from '../../../../src/env/script-tools.js';
 import { DATA_COMMANDS } from '../../../../src/redis/commands/data-commands.js';
 import { GatewayConfig } from '../../../../src/redis/config.js';
 import { Gateway } from '../../../../src/redis/gateway.js';
-import { MemNet, type MemClient } from '../../../../src/sim/env/mem-net.js';
+import { MemNet, type MemClient } from '../../mem-net.js';
 import { HeldReads, nextTurn, slowDown } from '../../../engine/async/held-reads.js';
 import { FACTS, request } from '../../gateway-fixture.js';
 import { serve } from './backend-fixture.js';

@@ -1,24 +1,23 @@
-/**
- * Values of the core as text, in the words of etcd's raft: scripted tests compare it, log lines and
- * people use it. Not parsed by anything.
- */
-import { decodeEntryChange } from './conf-change-codec.js';
+/** Values of the Raft core as text, in the format of etcd's raft. The scripted tests compare this text. */
+import { decodeEntryChange } from '../../../src/raft/core/conf-change-codec.js';
 import {
   asV2,
-  confChangeTypeName,
   CONF_ADD_LEARNER,
   CONF_ADD_NODE,
   CONF_REMOVE_NODE,
   CONF_UPDATE_NODE,
-  transitionName,
-  type AnyConfChange,
   type ConfChangeSingle,
-} from './conf-change.js';
-import { ENTRY_NORMAL, entryTypeName, type Entries, type Entry } from './entry.js';
-import { listText, quoteBytes } from './go-text.js';
-import { hex, LOCAL_APPEND_THREAD, LOCAL_APPLY_THREAD, NONE } from './ids.js';
-import { messageTypeName, type Message } from './messages.js';
-import type { Ready } from './ready.js';
+} from '../../../src/raft/core/conf-change.js';
+import {
+  ENTRY_NORMAL,
+  entryTypeName,
+  type Entries,
+  type Entry,
+} from '../../../src/raft/core/entry.js';
+import { listText, quoteBytes } from '../../../src/raft/core/go-text.js';
+import { hex, LOCAL_APPEND_THREAD, LOCAL_APPLY_THREAD, NONE } from '../../../src/raft/core/ids.js';
+import { messageTypeName, type Message } from '../../../src/raft/core/messages.js';
+import type { Ready } from '../../../src/raft/core/ready.js';
 import {
   isEmptyHardState,
   stateName,
@@ -27,7 +26,7 @@ import {
   type ReadState,
   type Snapshot,
   type SoftState,
-} from './state.js';
+} from '../../../src/raft/core/state.js';
 
 /** How the data of a normal entry is shown. */
 export type EntryFormatter = (data: Uint8Array) => string;
@@ -135,16 +134,6 @@ function describeChangeOf(entry: Entry): string {
   } catch (error) {
     return error instanceof Error ? error.message : String(error);
   }
-}
-
-export function describeConfChange(change: AnyConfChange): string {
-  const { transition, changes, context } = asV2(change);
-  let text = `transition:${transitionName(transition)}`;
-  for (const { type, nodeId } of changes) {
-    text += ` changes:{type:${confChangeTypeName(type)} node_id:${nodeId}}`;
-  }
-  if (context.length > 0) text += ` context:${quoteBytes(context)}`;
-  return text;
 }
 
 /** "v1 l2 r3 u4": voter, learner, removed, updated. */

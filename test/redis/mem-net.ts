@@ -9,8 +9,8 @@ import type {
   Listener,
   Net,
   TlsMaterial,
-} from '../../base/env.js';
-import { IoError } from '../../base/errors.js';
+} from '../../src/base/env.js';
+import { IoError } from '../../src/base/errors.js';
 
 /** The high-water mark of the write buffer, as in a Node socket. */
 const ROOM_BYTES = 16 * 1024;

@@ -5,10 +5,21 @@
  * Invariant: #entries[0] stands for the last entry of the snapshot (its data is not there), and
  * #entries[i] has index #entries[0].index + i.
  */
-import { RaftError } from '../../base/errors.js';
-import { countWithin, Entry, ENTRY_NORMAL, NO_DATA, type Entries } from './entry.js';
-import { ConfState, EMPTY_HARD_STATE, Snapshot, type HardState } from './state.js';
-import type { InitialState, RaftStorage } from './storage.js';
+import { RaftError } from '../../../src/base/errors.js';
+import {
+  countWithin,
+  Entry,
+  ENTRY_NORMAL,
+  NO_DATA,
+  type Entries,
+} from '../../../src/raft/core/entry.js';
+import {
+  ConfState,
+  EMPTY_HARD_STATE,
+  Snapshot,
+  type HardState,
+} from '../../../src/raft/core/state.js';
+import type { InitialState, RaftStorage } from '../../../src/raft/core/storage.js';
 
 export class MemoryStorage implements RaftStorage {
   #hardState: HardState = EMPTY_HARD_STATE;
