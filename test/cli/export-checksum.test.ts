@@ -33,6 +33,12 @@ async function check(path: string, content?: string | Buffer): Promise<void> {
   await checkExport(source, canonicalLines, true).finally(source.close);
 }
 
+it('has the released format', async () => {
+  expect(readFileSync(`${await exportTo('format')}.checksum`, 'utf8')).toBe(
+    '{"format":1,"rows":2,"sha256":"e667aa59c3352814bbc011162ff58ce4b17453052c52849a60301aad0f23cb9c"}\n',
+  );
+});
+
 it('accepts the rows of an export however both files were saved', async () => {
   const path = await exportTo('saved');
   await check(path);
