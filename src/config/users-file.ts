@@ -2,6 +2,7 @@
 import type { Catalog } from '../auth/catalog.js';
 import { decodeCatalog, encodeCatalog } from '../auth/catalog-codec.js';
 import { NokvError } from '../base/errors.js';
+import { decodeLoosely } from '../base/text/text.js';
 import { readInputFile } from '../env/input-file.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { NODE_HASHES } from '../env/node-hashes.js';
@@ -19,7 +20,8 @@ export function writeUsersFile(path: string, catalog: Catalog): void {
 
 /** @throws NokvError NOKV_INVALID for any other file or a corrupt one; NOKV_FORMAT for the file of a newer release; IoError */
 export function readUsersFile(path: string): Catalog {
-  const { nokv_users: encoded, sha256 } = fieldsOf(readInputFile(createNodeEnv().fs, path));
+  const text = decodeLoosely(readInputFile(createNodeEnv().fs, path), path);
+  const { nokv_users: encoded, sha256 } = fieldsOf(text);
   const bytes = Buffer.from(typeof encoded === 'string' ? encoded : '', 'base64');
   if (sha256 === checksumOf(bytes)) return decodeCatalog(bytes);
   throw new NokvError('NOKV_INVALID', `Cannot read the users: ${path} is not an intact export`, {
@@ -29,9 +31,9 @@ export function readUsersFile(path: string): Catalog {
 }
 
 /** A parse error is dropped, because it quotes the input, which may be a secret that was named by mistake. */
-function fieldsOf(json: Uint8Array): Readonly<Record<string, unknown>> {
+function fieldsOf(json: string): Readonly<Record<string, unknown>> {
   try {
-    return { ...(JSON.parse(new TextDecoder().decode(json)) as object) };
+    return { ...(JSON.parse(json) as object) };
   } catch {
     return {};
   }

@@ -3,8 +3,9 @@
  * order, detected by the BOM or by the zero byte in the first character. Lines may end with LF, CRLF or CR. A compressed file is
  * rejected with an error that names its format.
  *
- *   decodeText   decodes a whole file into a string with LF line endings
- *   textChunks   streams a large file as UTF-8 with LF or CRLF line endings; UTF-8 input keeps its byte offsets and its BOM
+ *   decodeText     decodes a whole file into a string with LF line endings
+ *   decodeLoosely  decodes a whole file that has its own checksum, and tolerates invalid bytes
+ *   textChunks     streams a large file as UTF-8 with LF or CRLF line endings; UTF-8 input keeps its byte offsets and its BOM
  */
 import { isUtf8 } from 'node:buffer';
 import { NokvError } from '../errors.js';
@@ -44,6 +45,14 @@ export function decodeText(bytes: Uint8Array, name: string, isLatinToo = false):
   const decoder = new TextDecoder(encoding, { fatal: true });
   const text = decoded(() => decoder.decode(bytes), name, encoding);
   return withLineFeeds(text);
+}
+
+/**
+ * Like `decodeText`, but keeps the line endings and replaces invalid bytes with U+FFFD. The caller verifies a checksum.
+ * @throws NokvError NOKV_INVALID for a compressed file
+ */
+export function decodeLoosely(bytes: Uint8Array, name: string): string {
+  return new TextDecoder(encodingOf(bytes, name)).decode(bytes);
 }
 
 function withLineFeeds(text: string): string {

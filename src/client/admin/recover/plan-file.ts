@@ -4,6 +4,7 @@
  */
 import { crc32 } from '../../../base/bytes/crc32.js';
 import { NokvError } from '../../../base/errors.js';
+import { decodeLoosely } from '../../../base/text/text.js';
 import type { RecoveryPlan } from './plan.js';
 
 const FORMAT = 'nokv-recovery-plan-1';
@@ -24,15 +25,14 @@ export function decodePlan(bytes: Uint8Array, file: string): RecoveryPlan {
       hint: 'Write a new one with "nokv recover plan"',
       details: { file },
     });
-  // Windows PowerShell saves text as UTF-16. The decoder drops the byte order mark of either encoding.
-  const encoding = bytes[0] === 0xff && bytes[1] === 0xfe ? 'utf-16le' : 'utf-8';
+  const text = decodeLoosely(bytes, file);
   let parsed: {
     readonly format?: unknown;
     readonly plan?: unknown;
     readonly checksum?: unknown;
   } | null;
   try {
-    parsed = JSON.parse(new TextDecoder(encoding).decode(bytes)) as typeof parsed;
+    parsed = JSON.parse(text) as typeof parsed;
   } catch {
     throw invalid('it is cut off, or is not JSON');
   }

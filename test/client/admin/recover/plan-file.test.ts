@@ -13,10 +13,21 @@ const PLAN: RecoveryPlan = {
 };
 const TEXT = encodePlan(PLAN);
 
+it('has the released format', () => {
+  const document = { format: 'nokv-recovery-plan-1', plan: PLAN, checksum: 1426844933 };
+  expect(TEXT).toBe(`${JSON.stringify(document, undefined, 2)}\n`);
+});
+
 it.each([
   ['as it was written', Buffer.from(TEXT)],
   ['with a byte order mark and CRLF', Buffer.from(`\uFEFF${TEXT.replaceAll('\n', '\r\n')}`)],
   ['as UTF-16', Buffer.from(`\uFEFF${TEXT}`, 'utf16le')],
+  ['as UTF-16 without a byte order mark', Buffer.from(TEXT, 'utf16le')],
+  ['as big-endian UTF-16', Buffer.from(`\uFEFF${TEXT}`, 'utf16le').swap16()],
+  [
+    'with an added field that is not UTF-8',
+    Buffer.concat([Buffer.from('{"note":"é",', 'latin1'), Buffer.from(TEXT.slice(1))]),
+  ],
   ['on one line', Buffer.from(JSON.stringify(JSON.parse(TEXT)))],
 ])('reads a plan %s', (_, bytes) => {
   expect(decodePlan(bytes, 'plan.json')).toEqual(PLAN);
