@@ -111,7 +111,7 @@ const isolationRules = [
     'client/admin/',
     [
       ...['base/', 'auth/', 'env/', 'rpc/', 'config/', 'client/'],
-      'engine/(digest/|(options|key|files/mode-file)\\.ts$)',
+      'engine/(digest/|(options|key)\\.ts$)',
     ],
     'Administration reaches stores only through RPCs.',
   ),

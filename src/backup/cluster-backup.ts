@@ -8,15 +8,18 @@
  * The first and the last line have the form of version 1, so that older releases report a newer format instead of corruption.
  * Keys are in base64.
  */
-import { TextDecoder, TextEncoder } from 'node:util';
+import { TextDecoder } from 'node:util';
 import { compareArrays } from '../base/bytes/bytes.js';
 import { crc32Of } from '../base/bytes/crc32.js';
 import { CorruptionError, FormatError, NokvError } from '../base/errors.js';
+import { jsonLine } from '../base/files/json-file.js';
+import { fail, type Fields, fieldsOf, ShapeError } from '../base/json-fields.js';
 import type { UserRange } from '../base/key-range.js';
 import type { ObjectStore } from '../base/object-store.js';
+import { hex32 } from '../base/text/hex.js';
 import { type BackupTotals, sumOfTotals } from '../engine/digest/backup-digest.js';
 import { ROW_FAMILIES } from '../engine/key.js';
-import { recordName, TABLES_FOLDER } from './format.js';
+import { checkedLines, objectOf, recordName, TABLES_FOLDER, withChecksum } from './format.js';
 
 export const CLUSTER_RECORD_VERSION = 2;
 /** The column families of a backup, in the order of its tables. Of FAMILY_REPLICATED_SYSTEM, a backup holds only the empty Redis key. */
@@ -53,10 +56,7 @@ export interface ClusterBackupRecord extends BackupTotals {
   readonly tables: readonly BackupTable[];
 }
 
-/** The last line has eight digits and a newline. */
-const CRC_BYTES = 9;
 const TABLE_NAME = /^tables\/[0-9a-f]{1,64}\/\d{1,15}\.sst$/;
-const DIGEST = /^[0-9a-f]{16}$/;
 
 export const tableName = (run: string, number: number): string =>
   `${TABLES_FOLDER}${run}/${String(number).padStart(6, '0')}.sst`;
@@ -71,7 +71,6 @@ export const compareTables = (a: BackupTable, b: BackupTable): number =>
 export const tableBytesOf = ({ tables }: ClusterBackupRecord): number =>
   tables.reduce((sum, { bytes }) => sum + bytes, 0);
 
-const hexOf = (crc32: number): string => crc32.toString(16).padStart(8, '0');
 const textOf = (key: Uint8Array): string => Buffer.from(key).toString('base64');
 
 export function encodeClusterRecord({
@@ -85,9 +84,7 @@ export function encodeClusterRecord({
     ranges: ranges.map(({ start, end }) => [start && textOf(start), end && textOf(end)]),
   };
   const rest = tables.map((one) => ({ ...one, first: textOf(one.first), last: textOf(one.last) }));
-  const text = [head, ...rest].map((line) => `${JSON.stringify(line)}\n`).join('');
-  const utf8 = new TextEncoder();
-  return utf8.encode(`${text}${hexOf(crc32Of(utf8.encode(text)))}\n`);
+  return withChecksum([head, ...rest].map(jsonLine).join(''));
 }
 
 /** True if the bytes begin like a record of version 2. This function checks nothing else. */
@@ -98,16 +95,19 @@ export function isClusterRecord(bytes: Uint8Array): boolean {
 
 /** `file` names the record in errors. @throws CorruptionError, FormatError */
 export function decodeClusterRecord(bytes: Uint8Array, file: string): ClusterBackupRecord {
-  const offset = Math.max(0, bytes.length - CRC_BYTES);
-  const utf8 = new TextDecoder();
-  const expected = utf8.decode(bytes.subarray(offset));
-  const actual = hexOf(crc32Of(bytes.subarray(0, offset)));
-  if (expected !== `${actual}\n`) {
-    const place = { file, offset, expected: expected.trim(), actual };
-    throw new CorruptionError('checksum of the backup differs', place);
+  const text = new TextDecoder().decode(checkedLines(bytes, file));
+  try {
+    return recordOf(text.trimEnd().split('\n'), file);
+  } catch (error) {
+    if (!(error instanceof ShapeError)) throw error;
+    throw new CorruptionError(`backup lacks the field ${error.field}`, { file, offset: 0 });
   }
-  const [first = '', ...lines] = utf8.decode(bytes.subarray(0, offset)).trimEnd().split('\n');
-  const head = new Fields(first, file);
+}
+
+/** Unknown fields are ignored. */
+function recordOf([first = '', ...lines]: readonly string[], file: string): ClusterBackupRecord {
+  const fieldsIn = (line: string): Fields => fieldsOf(objectOf(line, file), 'backup');
+  const head = fieldsIn(first);
   const found = head.number('version');
   if (found !== CLUSTER_RECORD_VERSION) {
     const message = `Cannot read ${file}: a cluster backup cannot have backup format ${found}`;
@@ -117,12 +117,12 @@ export function decodeClusterRecord(bytes: Uint8Array, file: string): ClusterBac
     id: head.number('id'),
     createdMs: head.number('createdMs'),
     timestamp: head.number('timestamp'),
-    clusterId: head.text('clusterId'),
+    clusterId: head.string('clusterId'),
     identity: head.number('identity'),
-    ranges: head.ranges(),
-    tables: lines.map((line) => tableOf(new Fields(line, file))),
+    ranges: head.list('ranges', rangeOf),
+    tables: lines.map((line) => tableOf(fieldsIn(line))),
     rows: head.number('rows'),
-    digest: head.text('digest', DIGEST),
+    digest: head.identity('digest'),
   };
   const flaw = flawOf(record);
   if (flaw !== undefined) throw new CorruptionError(flaw, { file, offset: 0 });
@@ -131,16 +131,26 @@ export function decodeClusterRecord(bytes: Uint8Array, file: string): ClusterBac
 
 function tableOf(fields: Fields): BackupTable {
   return {
-    name: fields.text('name', TABLE_NAME),
+    name: fields.matching('name', TABLE_NAME, 'the name of a table'),
     family: fields.number('family'),
-    first: keyOf(fields.text('first')),
-    last: keyOf(fields.text('last')),
+    first: keyOf(fields.string('first')),
+    last: keyOf(fields.string('last')),
     bytes: fields.number('bytes'),
     crc32: fields.number('crc32'),
     rows: fields.number('rows'),
-    digest: fields.text('digest', DIGEST),
+    digest: fields.identity('digest'),
     earliestExpiry: fields.number('earliestExpiry'),
   };
+}
+
+function rangeOf(pair: unknown): UserRange {
+  if (!Array.isArray(pair)) fail('a range is not a list', 'ranges');
+  return { start: boundOf(pair[0]), end: boundOf(pair[1]) };
+}
+
+function boundOf(bound: unknown): Uint8Array | undefined {
+  if (bound === null) return undefined;
+  return typeof bound === 'string' ? keyOf(bound) : fail('a bound is not a key', 'ranges');
 }
 
 const keyOf = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text, 'base64'));
@@ -161,51 +171,6 @@ function flawOf({ ranges, tables, rows, digest }: ClusterBackupRecord): string |
   }
   const sum = sumOfTotals(tables);
   return sum.rows === rows && sum.digest === digest ? undefined : 'backup lacks a table';
-}
-
-/** The fields of one line. Each method throws CorruptionError if its field is missing or has the wrong type. */
-class Fields {
-  readonly #values: Readonly<Record<string, unknown>>;
-  readonly #file: string;
-
-  constructor(line: string, file: string) {
-    this.#file = file;
-    try {
-      this.#values = (JSON.parse(line) ?? {}) as Record<string, unknown>;
-    } catch (cause) {
-      throw new CorruptionError('not JSON', { file, offset: 0 }, { cause });
-    }
-  }
-
-  number(name: string): number {
-    const value = this.#values[name];
-    if (typeof value === 'number' && Number.isSafeInteger(value) && value >= 0) return value;
-    throw this.#invalid(name);
-  }
-
-  text(name: string, pattern?: RegExp): string {
-    const value = this.#values[name];
-    if (typeof value === 'string' && pattern?.test(value) !== false) return value;
-    throw this.#invalid(name);
-  }
-
-  ranges(): UserRange[] {
-    const listOf = (value: unknown): readonly unknown[] => {
-      if (Array.isArray(value)) return value;
-      throw this.#invalid('ranges');
-    };
-    const boundOf = (value: unknown): Uint8Array | undefined => {
-      if (value === null) return undefined;
-      if (typeof value === 'string') return keyOf(value);
-      throw this.#invalid('ranges');
-    };
-    const pairs = listOf(this.#values['ranges']).map(listOf);
-    return pairs.map(([start, end]) => ({ start: boundOf(start), end: boundOf(end) }));
-  }
-
-  #invalid(name: string): CorruptionError {
-    return new CorruptionError(`backup lacks the field ${name}`, { file: this.#file, offset: 0 });
-  }
 }
 
 /** @throws (rejects) NokvError NOKV_NOT_FOUND; CorruptionError, FormatError; the errors of the store */
@@ -239,7 +204,7 @@ export async function readTable(
     const lengths = { expected: table.bytes, actual: bytes.length };
     throw new CorruptionError('length of the table differs', { ...place, ...lengths });
   }
-  const sums = { expected: hexOf(table.crc32), actual: hexOf(crc32Of(bytes)) };
+  const sums = { expected: hex32(table.crc32), actual: hex32(crc32Of(bytes)) };
   if (sums.actual === sums.expected) return bytes;
   throw new CorruptionError('checksum of the table differs', { ...place, ...sums });
 }

@@ -16,6 +16,7 @@ import type { Env, Fs } from '../base/env.js';
 import { ClosedError, hasCode, NokvError } from '../base/errors.js';
 import { LEVEL_COUNT } from '../base/limits.js';
 import type { ObjectStore } from '../base/object-store.js';
+import { hex32 } from '../base/text/hex.js';
 import { shellWord } from '../base/text/shell-word.js';
 import { segmentPath } from '../engine/files/file-names.js';
 import { FIRST_RECORD_AT, type LoggedMemtable } from '../engine/write/logged-memtable.js';
@@ -250,7 +251,7 @@ function contentIdentity({ data, cursor }: LoggedMemtable, seq: number): string 
   const sums = [CHECKSUM_CRC32, CHECKSUM_XXH64].map((type) => {
     return checksum(type, data, FIRST_RECORD_AT, cursor - FIRST_RECORD_AT, seq >>> 0);
   });
-  return sums.map((sum) => sum.toString(16).padStart(8, '0')).join('');
+  return sums.map(hex32).join('');
 }
 
 /** Returns the version that describes the backup. It omits value-log segments that no table points into. */

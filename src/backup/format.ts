@@ -10,8 +10,10 @@
  * A file's name describes it completely, so a later backup can reuse the files of an interrupted one.
  */
 import { TextDecoder, TextEncoder } from 'node:util';
-import { crc32Of } from '../base/bytes/crc32.js';
 import { CorruptionError, FormatError } from '../base/errors.js';
+import { CHECKSUM_LINE_BYTES, checksumLine } from '../base/files/checksum-line.js';
+import { jsonLine, type JsonObject, parseObject } from '../base/files/json-file.js';
+import { hex32 } from '../base/text/hex.js';
 import {
   FORMAT_VERSION,
   FORMAT_VERSION_COMPATIBLE,
@@ -96,8 +98,7 @@ export function recordId(name: string): number | undefined {
 export function storedName(file: StoredFile): string {
   const { kind, fileNumber, identity, start, bytes, crc32 } = file;
   const extent = kind === 'part' ? `${start}+${bytes}` : String(bytes);
-  const sum = crc32.toString(16).padStart(8, '0');
-  return `${String(fileNumber).padStart(6, '0')}-${identity}-${extent}-${sum}.${kind}`;
+  return `${String(fileNumber).padStart(6, '0')}-${identity}-${extent}-${hex32(crc32)}.${kind}`;
 }
 
 const STORED =
@@ -120,7 +121,7 @@ export function parseStoredName(name: string): StoredFile | undefined {
 }
 
 export function encodeMarker(): Uint8Array {
-  return utf8.encode(`${JSON.stringify({ format: MARKER_WORD, version: BACKUP_FORMAT })}\n`);
+  return utf8.encode(jsonLine({ format: MARKER_WORD, version: BACKUP_FORMAT }));
 }
 
 /** @throws CorruptionError, FormatError */
@@ -138,41 +139,29 @@ export function checkMarker(bytes: Uint8Array, file: string): void {
 export function encodeRecord({ files, ...head }: BackupHead, edit: VersionEdit): Uint8Array {
   const isNewer = (head.workdirFormat ?? 0) > FORMAT_VERSION_COMPATIBLE;
   const version = isNewer ? RECORD_FORMAT_OF_NEWER_WORKDIR : BACKUP_FORMAT;
-  const first = utf8.encode(`${JSON.stringify({ version, ...head, files: [...files.keys()] })}\n`);
-  const state = encodeEdit(edit);
-  const sum = crc32Of(NEWLINE, crc32Of(state, crc32Of(first)));
-  const last = utf8.encode(crcLine(sum));
-  const bytes = new Uint8Array(first.length + state.length + 1 + last.length);
-  bytes.set(first);
-  bytes.set(state, first.length);
-  bytes.set(NEWLINE, first.length + state.length);
-  bytes.set(last, first.length + state.length + 1);
-  return bytes;
+  const first = jsonLine({ version, ...head, files: [...files.keys()] });
+  return withChecksum(`${first}${new TextDecoder().decode(encodeEdit(edit))}\n`);
 }
 
-const NEWLINE = Uint8Array.of(0x0a);
-/** The last line: eight digits and a newline. */
-const CRC_BYTES = 9;
+/** Returns the bytes of a record of any version: its lines, and a last line with their checksum. */
+export function withChecksum(lines: string): Uint8Array {
+  return utf8.encode(lines + checksumLine(lines));
+}
 
-function crcLine(sum: number): string {
-  return `${sum.toString(16).padStart(8, '0')}\n`;
+/** Returns the lines of a record without the last one. @throws CorruptionError if the checksum differs */
+export function checkedLines(bytes: Uint8Array, file: string): Uint8Array {
+  const offset = Math.max(0, bytes.length - CHECKSUM_LINE_BYTES);
+  const lines = bytes.subarray(0, offset);
+  const expected = new TextDecoder().decode(bytes.subarray(offset));
+  const actual = checksumLine(lines);
+  if (actual === expected) return lines;
+  const place = { file, offset, expected: expected.trim(), actual: actual.trim() };
+  throw new CorruptionError('checksum of the backup differs', place);
 }
 
 /** @throws CorruptionError, FormatError */
-function decodeHead(bytes: Uint8Array, file: string): BackupHead {
-  const at = Math.max(0, bytes.length - CRC_BYTES);
-  const expected = new TextDecoder().decode(bytes.subarray(at));
-  const actual = crcLine(crc32Of(bytes.subarray(0, at)));
-  if (actual !== expected) {
-    const what = 'checksum of the backup differs';
-    throw new CorruptionError(what, {
-      file,
-      offset: at,
-      expected: expected.trim(),
-      actual: actual.trim(),
-    });
-  }
-  const fields = objectOf(bytes.subarray(0, bytes.indexOf(0x0a)), file);
+function decodeHead(line: Uint8Array, file: string): BackupHead {
+  const fields = objectOf(line, file);
   if (fields['version'] !== RECORD_FORMAT_OF_NEWER_WORKDIR) checkVersion(fields['version'], file);
   const { id, createdMs, workdir, database, databaseCreatedMs, workdirFormat, files } = fields;
   if (
@@ -210,9 +199,10 @@ function checkedWorkdirFormat(found: unknown, file: string): number | undefined 
 
 /** @throws CorruptionError, FormatError */
 export function decodeRecord(bytes: Uint8Array, file: string): BackupRecord {
-  const head = decodeHead(bytes, file);
+  const { length } = checkedLines(bytes, file);
   const start = bytes.indexOf(0x0a) + 1;
-  const version = versionOf(bytes, start, bytes.length - CRC_BYTES - 1 - start, file);
+  const head = decodeHead(bytes.subarray(0, start - 1), file);
+  const version = versionOf(bytes, start, length - 1 - start, file);
   const record = { ...head, version };
   mustBeWhole(record, file);
   return record;
@@ -275,13 +265,10 @@ function mustBeWhole({ version, files }: BackupRecord, file: string): void {
   }
 }
 
-function objectOf(bytes: Uint8Array, file: string): Readonly<Record<string, unknown>> {
-  try {
-    return (JSON.parse(new TextDecoder().decode(bytes)) ?? {}) as Record<string, unknown>;
-  } catch (error) {
-    if (!(error instanceof SyntaxError)) throw error;
-    throw new CorruptionError('not JSON', { file, offset: 0 }, { cause: error });
-  }
+/** Parses the marker or a line of a record. @throws CorruptionError */
+export function objectOf(json: string | Uint8Array, file: string): JsonObject {
+  const place = { file, offset: 0 };
+  return parseObject(json, (cause) => new CorruptionError('not JSON', place, { cause }));
 }
 
 function checkVersion(version: unknown, file: string): void {

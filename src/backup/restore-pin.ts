@@ -13,6 +13,7 @@ import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import type { ObjectStore } from '../base/object-store.js';
 import { xxh64 } from '../base/bytes/xxh64.js';
+import { hex32 } from '../base/text/hex.js';
 
 const RENEWAL_MS = 86_400_000;
 const PIN_MS = 3 * RENEWAL_MS;
@@ -35,7 +36,7 @@ export class RestorePin {
     const hash = xxh64(bytes, 0, bytes.length, 0) >>> 0;
     this.#env = env;
     this.#store = store;
-    this.#suffix = `-${hash.toString(16).padStart(8, '0')}.pin`;
+    this.#suffix = `-${hex32(hash)}.pin`;
     this.#signal = signal;
   }
 

@@ -3,6 +3,7 @@
  * engine and workload. Unmatched rows are reported, and fail the comparison only if no row matches.
  */
 import { NokvError } from '../base/errors.js';
+import { parseObject } from '../base/files/json-file.js';
 import type { BenchRow } from './rows.js';
 import { invalid } from './workloads.js';
 
@@ -45,7 +46,7 @@ export function parseShare(text: string): number {
 
 /** Takes the envelope of --json, its `data`, or `{rows: [...]}`. @throws NokvError NOKV_INVALID. */
 export function parseBase(text: string): BaseRow[] {
-  const document = field(parseJson(text), 'data') ?? parseJson(text);
+  const document = documentOf(text);
   const rows = field(document, 'rows');
   if (!Array.isArray(rows)) throw notResults();
   return rows.map((row: unknown) => {
@@ -68,7 +69,7 @@ export function parseBase(text: string): BaseRow[] {
  * form that --json prints. A baseline without settings has no differences.
  */
 export function differentSettings(text: string, settings: unknown): string[] {
-  const document = field(parseJson(text), 'data') ?? parseJson(text);
+  const document = documentOf(text);
   const inBase = field(document, 'settings');
   if (typeof inBase !== 'object' || inBase === null) return [];
   const here = new Map(settingsIn(settings));
@@ -150,12 +151,9 @@ function compareRow(row: BenchRow, base: BaseRow, limit: number): ComparedRow {
   };
 }
 
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text) as unknown;
-  } catch {
-    throw notResults();
-  }
+function documentOf(text: string): unknown {
+  const whole = parseObject(text, notResults);
+  return whole['data'] ?? whole;
 }
 
 function field(value: unknown, name: string): unknown {

@@ -1,12 +1,12 @@
 /** Reads, generates and writes topology files. topology.ts describes their content. */
 import { compareArrays } from '../base/bytes/bytes.js';
 import { NokvError } from '../base/errors.js';
+import { createSynced, writeDraft } from '../base/files/replace-file.js';
 import { readableKey } from '../base/text/escaped-text.js';
 import { MIB } from '../base/limits.js';
 import { readInputFile } from '../env/input-file.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { memorySize } from '../env/node-host.js';
-import { writeWhole } from '../log/write-whole.js';
 import { newClusterId } from './cluster-id.js';
 import { evenSplitKeys } from './split-keys.js';
 import type {
@@ -153,29 +153,22 @@ export function writeTopology(path: string, topology: Topology): void {
       hint: 'An existing cluster needs its topology file. Choose another path, or remove the file',
     });
   }
-  writeText(path, topology);
+  createSynced(fs, path, encodeTopology(topology, path));
 }
 
 /** Replaces a topology file atomically. @throws IoError */
 export function replaceTopology(path: string, topology: Topology): void {
   const { fs } = createNodeEnv();
   const draft = `${path}.new`;
-  if (fs.stat(draft) !== undefined) fs.remove(draft);
-  writeText(draft, topology);
+  writeDraft(fs, draft, encodeTopology(topology, draft));
   fs.rename(draft, path);
 }
 
-/** Creates and syncs the file. @throws NokvError NOKV_INVALID for a topology that `readTopology` would reject */
-function writeText(path: string, topology: Topology): void {
+/** `path` names the file in errors. @throws NokvError NOKV_INVALID for a topology that `readTopology` would reject */
+function encodeTopology(topology: Topology, path: string): Uint8Array {
   const bytes = new TextEncoder().encode(textOf(topology));
   parseTopology(bytes, path);
-  const file = createNodeEnv().fs.open(path, 'create');
-  try {
-    writeWhole(file, bytes, 0, bytes.length, 0);
-    file.syncBlocking();
-  } finally {
-    file.close();
-  }
+  return bytes;
 }
 
 /** Formats a topology as JSON with one line per region, because there may be thousands of regions. */

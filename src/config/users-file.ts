@@ -2,6 +2,7 @@
 import type { Catalog } from '../auth/catalog.js';
 import { decodeCatalog, encodeCatalog } from '../auth/catalog-codec.js';
 import { NokvError } from '../base/errors.js';
+import { jsonLine, parseObject } from '../base/files/json-file.js';
 import { decodeLoosely } from '../base/text/text.js';
 import { readInputFile } from '../env/input-file.js';
 import { createNodeEnv } from '../env/node-env.js';
@@ -15,26 +16,18 @@ const checksumOf = (bytes: Uint8Array): string =>
 export function writeUsersFile(path: string, catalog: Catalog): void {
   const bytes = Buffer.from(encodeCatalog(catalog));
   const document = { nokv_users: bytes.toString('base64'), sha256: checksumOf(bytes) };
-  replaceFiles([{ path, text: `${JSON.stringify(document)}\n`, isPrivate: true }]);
+  replaceFiles([{ path, text: jsonLine(document), isPrivate: true }]);
 }
 
 /** @throws NokvError NOKV_INVALID for any other file or a corrupt one; NOKV_FORMAT for the file of a newer release; IoError */
 export function readUsersFile(path: string): Catalog {
   const text = decodeLoosely(readInputFile(createNodeEnv().fs, path), path);
-  const { nokv_users: encoded, sha256 } = fieldsOf(text);
+  // A parse error is dropped, because it quotes the input, which may be a secret that was named by mistake.
+  const { nokv_users: encoded, sha256 } = parseObject(text);
   const bytes = Buffer.from(typeof encoded === 'string' ? encoded : '', 'base64');
   if (sha256 === checksumOf(bytes)) return decodeCatalog(bytes);
   throw new NokvError('NOKV_INVALID', `Cannot read the users: ${path} is not an intact export`, {
     hint: 'Give a file that "nokv user export" has written',
     details: { path },
   });
-}
-
-/** A parse error is dropped, because it quotes the input, which may be a secret that was named by mistake. */
-function fieldsOf(json: string): Readonly<Record<string, unknown>> {
-  try {
-    return { ...(JSON.parse(json) as object) };
-  } catch {
-    return {};
-  }
 }

@@ -11,6 +11,7 @@
  *
  * The first condition of a holder's write is on the lease row. That gives the write priority on a cluster (rpc/request-cost.ts).
  */
+import { parseObject } from '../base/files/json-file.js';
 import type { Watch } from '../base/rows/change.js';
 import {
   ConflictError,
@@ -228,13 +229,8 @@ export class LockRows<Txn = unknown> {
 
   #decode(stored: Uint8Array | undefined): Holder {
     if (stored === undefined) return { token: 0, ticket: 0 };
-    let holder: Partial<Holder> | null;
-    try {
-      holder = JSON.parse(Buffer.from(stored).toString()) as Partial<Holder> | null;
-    } catch {
-      throw this.#malformed();
-    }
-    if (!isCount(holder?.token) || !isCount(holder?.ticket)) throw this.#malformed();
+    const holder: Partial<Holder> = parseObject(Buffer.from(stored).toString());
+    if (!isCount(holder.token) || !isCount(holder.ticket)) throw this.#malformed();
     return holder as Holder;
   }
 

@@ -13,7 +13,7 @@ import { checksum, newChecksumType } from '../base/bytes/checksum.js';
 import { crc32 } from '../base/bytes/crc32.js';
 import { ClosedError, IoError, type Outcome, ReadOnlyError } from '../base/errors.js';
 import type { Fs, FsFile } from '../base/env.js';
-import { writeWhole } from './write-whole.js';
+import { writeWhole } from '../base/files/write-whole.js';
 import { recordHeaderCrc } from './record-log-crc.js';
 import {
   encodeLogHeader,

@@ -3,10 +3,10 @@
  * is only informative. Each step decides what to do from MODE.json and the stored rows, and can be repeated whatever this file
  * says.
  */
-import { TextDecoder } from 'node:util';
 import type { Env, Fs } from '../base/env.js';
+import { jsonLine, readObjectFile } from '../base/files/json-file.js';
+import { replaceText } from '../base/files/replace-file.js';
 import { PROGRESS_NAME } from '../engine/files/file-names.js';
-import { replaceText } from '../engine/files/mode-file.js';
 
 /** For each stage, the advice for a migration that stopped there. */
 const RESUME_HINTS = {
@@ -56,7 +56,7 @@ export function writeProgress(
   // The time comes from the clock; this writes it down.
   // eslint-disable-next-line no-restricted-globals
   const stored = { ...progress, updated_at: new Date(clock.nowMs()).toISOString() };
-  replaceText(fs, workdir, PROGRESS_NAME, `${JSON.stringify(stored)}\n`);
+  replaceText(fs, workdir, PROGRESS_NAME, jsonLine(stored));
   failpoints?.hit(`migrate-${progress.stage}`);
 }
 
@@ -65,15 +65,8 @@ export function readProgress(
   fs: Pick<Fs, 'join' | 'stat' | 'readFile'>,
   workdir: string,
 ): StoredProgress | undefined {
-  const path = fs.join(workdir, PROGRESS_NAME);
-  if (fs.stat(path) === undefined) return undefined;
-  try {
-    const found = JSON.parse(new TextDecoder().decode(fs.readFile(path))) as StoredProgress | null;
-    return found !== null && Object.hasOwn(RESUME_HINTS, found.stage) ? found : undefined;
-  } catch (error) {
-    if (error instanceof SyntaxError) return undefined;
-    throw error;
-  }
+  const found = readObjectFile(fs, fs.join(workdir, PROGRESS_NAME)) as StoredProgress | undefined;
+  return found !== undefined && Object.hasOwn(RESUME_HINTS, found.stage) ? found : undefined;
 }
 
 /** Returns the advice for a migration that stopped at this point. */

@@ -27,7 +27,7 @@ import {
   signalProcess,
   startDetached,
 } from '../env/node-processes.js';
-import { writeWhole } from '../log/write-whole.js';
+import { writeWhole } from '../base/files/write-whole.js';
 import { isPdStore, PD_REGION, pdStoreId } from '../rpc/pd-region.js';
 import { ClusterAdmin } from '../client/admin/cluster-admin.js';
 import { CACHE_FILE_NAME, cacheFileText, readCacheFile } from './cache-file.js';

@@ -6,7 +6,7 @@
  *
  * Opening a chain and searching it list only a few folders, however long the chain is.
  */
-import { TextDecoder, TextEncoder } from 'node:util';
+import { TextDecoder } from 'node:util';
 import { CorruptionError, FormatError, type NokvError } from '../../base/errors.js';
 import type { ObjectStore } from '../../base/object-store.js';
 import { locationOf } from '../target/target.js';
@@ -19,9 +19,9 @@ import {
   corruptLog,
   decodeChunk,
   isClosed,
-  LOG_FORMAT,
   parseChunkName,
   versionedJson,
+  versionedLine,
 } from './chunk.js';
 import {
   BASE_NAME,
@@ -48,9 +48,8 @@ export async function chainIds(store: ObjectStore, signal?: AbortSignal): Promis
   return ids.sort((a, b) => counterOf(a) - counterOf(b) || (a < b ? -1 : 1));
 }
 
-export function encodeChain(source: SourceIdentity): Uint8Array {
-  const { kind, id, name } = source;
-  return new TextEncoder().encode(`${JSON.stringify({ version: LOG_FORMAT, kind, id, name })}\n`);
+export function encodeChain({ kind, id, name }: SourceIdentity): Uint8Array {
+  return versionedLine({ kind, id, name });
 }
 
 /** True for the errors that say that an object's content cannot be used. */

@@ -8,13 +8,15 @@
  * A chunk's name repeats its number, its sum and the sum of its predecessor. A listing therefore shows how the chunks connect, and two
  * different chunks never have the same name: a late or repeated put cannot replace anything.
  */
-import { TextDecoder, TextEncoder } from 'node:util';
+import { TextEncoder } from 'node:util';
 import { ByteReader } from '../../base/bytes/byte-reader.js';
 import type { ByteWriter } from '../../base/bytes/byte-writer.js';
 import { readU32, writeU32 } from '../../base/bytes/codec.js';
 import { crc32 } from '../../base/bytes/crc32.js';
 import { CorruptionError, FormatError } from '../../base/errors.js';
+import { jsonLine, parseObject } from '../../base/files/json-file.js';
 import type { StoredObject } from '../../base/object-store.js';
+import { hex32 } from '../../base/text/hex.js';
 import type { LoggedChange, LoggedTransaction, LogPoint, Stretch } from './change-source.js';
 import { chunkFolder, folderOf, padded } from './layout.js';
 
@@ -93,7 +95,7 @@ export function writeChange(body: ByteWriter, change: LoggedChange): void {
 }
 
 export function encodeChunk(header: ChunkHeader, body: Uint8Array): Chunk {
-  const line = new TextEncoder().encode(`${JSON.stringify({ version: LOG_FORMAT, ...header })}\n`);
+  const line = versionedLine(header);
   const length = line.length + body.length;
   const bytes = new Uint8Array(length + SUM_BYTES);
   bytes.set(line);
@@ -140,8 +142,6 @@ function readChange(reader: ByteReader, type: number): LoggedChange {
   return { type: 'deleteRange', family, start: key, end: reader.optional() };
 }
 
-const hex = (sum: number): string => sum.toString(16).padStart(8, '0');
-
 function infoOf(
   { chain, number, previous, run, point }: ChunkHeader,
   bytes: Uint8Array,
@@ -150,7 +150,7 @@ function infoOf(
   const end = point && { checkpointMs: point.checkpointMs, sequence: point.sequence, run };
   const ending = end === undefined ? '' : `-${end.checkpointMs}-${end.sequence}-${run}`;
   const folder = chunkFolder(chain, folderOf(number));
-  const name = `${folder}${padded(number)}-${hex(previous)}-${hex(sum)}${ending}.chunk`;
+  const name = `${folder}${padded(number)}-${hex32(previous)}-${hex32(sum)}${ending}.chunk`;
   return { name, bytes: bytes.length, number, previous, sum, end };
 }
 
@@ -175,16 +175,16 @@ export function parseChunkName({ name, bytes }: StoredObject): ChunkInfo | undef
   };
 }
 
+/** Encodes the fields as a line of JSON, after the version of this format. */
+export function versionedLine(fields: object): Uint8Array {
+  return new TextEncoder().encode(jsonLine({ version: LOG_FORMAT, ...fields }));
+}
+
 /** Parses a JSON object that has the version of this format. @throws CorruptionError, FormatError */
 export function versionedJson(bytes: Uint8Array, file: string): object {
-  let fields: { readonly version?: unknown } | null;
-  try {
-    fields = JSON.parse(new TextDecoder().decode(bytes)) as typeof fields;
-  } catch {
-    throw corruptLog('not JSON', file);
-  }
-  const found = fields?.version;
-  if (fields === null || typeof found !== 'number') throw corruptLog('no format version', file);
+  const fields = parseObject(bytes, () => corruptLog('not JSON', file));
+  const found = fields['version'];
+  if (typeof found !== 'number') throw corruptLog('no format version', file);
   if (found === LOG_FORMAT) return fields;
   const message = `Cannot read ${file}: change log format ${found} is newer than this build`;
   throw new FormatError(message, { file, found, supported: LOG_FORMAT });

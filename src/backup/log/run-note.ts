@@ -6,8 +6,8 @@
 import { TextDecoder } from 'node:util';
 import type { Fs } from '../../base/env.js';
 import { IoError } from '../../base/errors.js';
+import { replaceText } from '../../base/files/replace-file.js';
 import { CHANGES_DIRECTORY } from '../../engine/files/file-names.js';
-import { replaceText } from '../../engine/files/mode-file.js';
 
 export const RUN_NOTE_NAME = 'follower';
 

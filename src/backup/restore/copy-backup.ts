@@ -4,7 +4,7 @@
  */
 import type { Env } from '../../base/env.js';
 import type { ObjectStore } from '../../base/object-store.js';
-import { writeWhole } from '../../log/write-whole.js';
+import { writeWhole } from '../../base/files/write-whole.js';
 import { segmentPath, tableName, VALUE_LOG_DIRECTORY } from '../../engine/files/file-names.js';
 import { FORMAT_VERSION_COMPATIBLE } from '../../log/format-version.js';
 import { ManifestLog } from '../../engine/manifest/manifest-log.js';

@@ -3,7 +3,7 @@ import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { Env, Executor } from '../../base/env.js';
 import type { RowRange } from '../../base/key-range.js';
 import { MIB } from '../../base/limits.js';
-import { writeWhole } from '../../log/write-whole.js';
+import { writeWhole } from '../../base/files/write-whole.js';
 import type { BatchOperation } from '../../engine/batch.js';
 import { type Db, openDb } from '../../engine/db.js';
 import { ContentDigest } from '../../engine/digest/content-digest.js';

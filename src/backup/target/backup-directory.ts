@@ -8,7 +8,7 @@
 import type { DirectoryLock, Env, Fs } from '../../base/env.js';
 import { CorruptionError, IoError } from '../../base/errors.js';
 import { lockPatiently } from '../../base/files/patient-lock.js';
-import { writeWhole } from '../../log/write-whole.js';
+import { writeWhole } from '../../base/files/write-whole.js';
 import { makeDurableDirectory } from '../../engine/files/durable-directory.js';
 import { BACKUPS_NAME } from '../../engine/files/file-names.js';
 import type { VersionEdit } from '../../engine/manifest/version-edit.js';

@@ -14,7 +14,7 @@ import type {
 } from '../../base/object-store.js';
 import { lockPatiently } from '../../base/files/patient-lock.js';
 import { isStrayName } from '../../base/files/stray-names.js';
-import { writeWhole } from '../../log/write-whole.js';
+import { writeWhole } from '../../base/files/write-whole.js';
 import { makeDurableDirectory } from '../../engine/files/durable-directory.js';
 import { BACKUPS_NAME, CURRENT_NAME, LOCK_NAME } from '../../engine/files/file-names.js';
 import { TEMPORARY } from '../format.js';

@@ -9,6 +9,7 @@
 import { createHash } from 'node:crypto';
 import { readFile, realpath, rm } from 'node:fs/promises';
 import { NokvError } from '../../base/errors.js';
+import { parseObject } from '../../base/files/json-file.js';
 import { decodeText, textChunks } from '../../base/text/text.js';
 import { formatBytes, formatCount, formatCountOf } from '../../base/text/units.js';
 import { OutputFile } from './output-file.js';
@@ -155,7 +156,7 @@ async function readChecksum(
   if (bytes === undefined) return undefined;
   const text = decodeText(bytes, path);
   if (FOREIGN_CHECKSUM.test(text)) return undefined;
-  const { format, rows, sha256, key_encoding, value_encoding } = fieldsOf(text);
+  const { format, rows, sha256, key_encoding, value_encoding } = parseObject(text);
   if (format === FORMAT && Number.isSafeInteger(rows) && typeof sha256 === 'string') {
     return {
       rows: rows as number,
@@ -173,12 +174,4 @@ async function readChecksum(
     hint: 'Give --ignore-checksum to import without the check',
     details: { path },
   });
-}
-
-function fieldsOf(text: string): Readonly<Record<string, unknown>> {
-  try {
-    return (JSON.parse(text) as Record<string, unknown> | null) ?? {};
-  } catch {
-    return {};
-  }
 }

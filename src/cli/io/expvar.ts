@@ -2,6 +2,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { ClientTls } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
+import { isJsonObject, parseObject } from '../../base/files/json-file.js';
 import { lacksKeyNames } from '../../base/text/key-names.js';
 
 const STATS_NAME = 'NoKV.Stats';
@@ -207,19 +208,9 @@ async function bodyOf(response: Response, url: URL): Promise<string> {
 }
 
 function statsIn(body: string): Record<string, unknown> | undefined {
-  let document: unknown;
-  try {
-    document = JSON.parse(body);
-  } catch {
-    return undefined;
-  }
-  if (!isObject(document)) return undefined;
+  const document = parseObject(body);
   const named = document[STATS_NAME];
-  if (isObject(named)) return named;
+  if (isJsonObject(named)) return named;
   // Without this check, an unrelated JSON document would print as all zeros.
   return 'lsm' in document && 'wal' in document ? document : undefined;
-}
-
-function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }

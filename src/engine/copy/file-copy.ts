@@ -9,7 +9,7 @@ import { crc32 } from '../../base/bytes/crc32.js';
 import type { Fs, FsFile } from '../../base/env.js';
 import { ClosedError, CorruptionError, IoError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
-import { writeWhole } from '../../log/write-whole.js';
+import { writeWhole } from '../../base/files/write-whole.js';
 import { BlockCache } from '../cache/block-cache.js';
 import { TableReader } from '../sst/table-reader.js';
 import type { TableMeta } from '../table-meta.js';

@@ -7,11 +7,11 @@
  *   {"mode":"seeded", ...}                                                               a store that has never been served
  *   {"mode":"cluster","cluster_id":"1f0c...","store_id":1}                               a store of a cluster (nokv serve)
  */
-import { TextDecoder } from 'node:util';
 import type { Fs } from '../../base/env.js';
 import { CorruptionError, ModeError } from '../../base/errors.js';
+import { jsonLine, type JsonObject, readObjectFile } from '../../base/files/json-file.js';
+import { replaceText } from '../../base/files/replace-file.js';
 import { shellWord } from '../../base/text/shell-word.js';
-import { writeWhole } from '../../log/write-whole.js';
 import { CURRENT_NAME, MODE_NAME } from './file-names.js';
 
 export const STANDALONE = 'standalone';
@@ -58,41 +58,22 @@ export function writeMode(
     region_id: regionId,
     peer_id: peerId,
   };
-  replaceText(fs, workdir, MODE_NAME, `${JSON.stringify(fields)}\n`);
-}
-
-/** Creates or replaces a small file in a workdir, atomically and durably. @throws IoError */
-export function replaceText(fs: Fs, workdir: string, name: string, text: string): void {
-  const temp = fs.join(workdir, `${name}.tmp`);
-  if (fs.stat(temp) !== undefined) fs.remove(temp);
-  const bytes = new TextEncoder().encode(text);
-  const file = fs.open(temp, 'create');
-  try {
-    writeWhole(file, bytes, 0, bytes.length, 0);
-    file.syncBlocking();
-  } finally {
-    file.close();
-  }
-  fs.rename(temp, fs.join(workdir, name));
-  fs.syncDirectory(workdir);
+  replaceText(fs, workdir, MODE_NAME, jsonLine(fields));
 }
 
 /** Reads the mode of a workdir. @throws CorruptionError if the file is not JSON or has no mode; IoError */
 export function readMode(fs: Pick<Fs, 'join' | 'stat' | 'readFile'>, workdir: string): Mode {
   const path = fs.join(workdir, MODE_NAME);
-  const fields = fs.stat(path) === undefined ? NO_FILE : parse(fs.readFile(path), path);
+  const corrupt = (what: string, init = {}): CorruptionError =>
+    new CorruptionError(what, { file: path, offset: 0 }, { hint: MODE_HINT, ...init });
+  const notJson = (cause: unknown): Error => corrupt('mode file is not JSON', { cause });
+  const fields = readObjectFile(fs, path, notJson) ?? NO_FILE;
   const numberOf = (name: string): number | undefined => {
     const value = fields[name];
     return Number.isSafeInteger(value) && (value as number) > 0 ? (value as number) : undefined;
   };
-  const { mode, cluster_id: clusterId } = fields as { mode?: unknown; cluster_id?: unknown };
-  if (typeof mode !== 'string') {
-    throw new CorruptionError(
-      'mode file has no "mode" field',
-      { file: path, offset: 0 },
-      MODE_HINT,
-    );
-  }
+  const { mode, cluster_id: clusterId } = fields;
+  if (typeof mode !== 'string') throw corrupt('mode file has no "mode" field');
   return {
     mode,
     clusterId: typeof clusterId === 'string' ? clusterId : undefined,
@@ -102,23 +83,10 @@ export function readMode(fs: Pick<Fs, 'join' | 'stat' | 'readFile'>, workdir: st
   };
 }
 
-const MODE_HINT = {
-  hint: 'Put back MODE.json as it was, in UTF-8; remove it when the directory was never migrated or served as a node',
-};
+const MODE_HINT =
+  'Put back MODE.json as it was, in UTF-8; remove it when the directory was never migrated or served as a node';
 
-type Fields = Readonly<Record<string, unknown>>;
-const NO_FILE: Fields = { mode: STANDALONE };
-
-function parse(bytes: Uint8Array, path: string): Fields {
-  try {
-    const value: unknown = JSON.parse(new TextDecoder().decode(bytes));
-    return (value ?? {}) as Fields;
-  } catch (error) {
-    if (!(error instanceof SyntaxError)) throw error;
-    const where = { file: path, offset: 0 };
-    throw new CorruptionError('mode file is not JSON', where, { ...MODE_HINT, cause: error });
-  }
-}
+const NO_FILE: JsonObject = { mode: STANDALONE };
 
 /** Returns the error for a workdir whose mode is not in `supported`. The error names the command to run instead. */
 export function wrongMode(workdir: string, found: Mode, supported: readonly string[]): ModeError {

@@ -5,9 +5,10 @@
  *   "MANIFEST-000007 6d6f0f2b\n"     name, space, crc32 of the name as 8 lower-case digits, newline
  */
 import { TextEncoder } from 'node:util';
-import { crc32Of } from '../../base/bytes/crc32.js';
 import type { Fs } from '../../base/env.js';
 import { CorruptionError } from '../../base/errors.js';
+import { checksumLine } from '../../base/files/checksum-line.js';
+import { writeDraft } from '../../base/files/replace-file.js';
 import { FILE_NUMBER_MAX } from '../../base/limits.js';
 import {
   CURRENT_NAME,
@@ -15,13 +16,12 @@ import {
   manifestName,
   parseFileName,
 } from '../files/file-names.js';
-import { writeWhole } from '../../log/write-whole.js';
 
 const utf8 = new TextEncoder();
 
 export function encodeCurrent(fileNumber: number): Uint8Array {
   const name = manifestName(fileNumber);
-  return utf8.encode(`${name} ${crc32Of(utf8.encode(name)).toString(16).padStart(8, '0')}\n`);
+  return utf8.encode(`${name} ${checksumLine(name)}`);
 }
 
 /** The manifest number. @throws CorruptionError for anything that encodeCurrent does not make. */
@@ -56,16 +56,7 @@ export function readCurrent(fs: Fs, workdir: string): number | undefined {
  * @throws IoError
  */
 export function prepareCurrent(fs: Fs, workdir: string, fileNumber: number): void {
-  const path = fs.join(workdir, CURRENT_TEMP_NAME);
-  if (fs.stat(path) !== undefined) fs.remove(path);
-  const file = fs.open(path, 'create');
-  try {
-    const bytes = encodeCurrent(fileNumber);
-    writeWhole(file, bytes, 0, bytes.length, 0);
-    file.syncBlocking();
-  } finally {
-    file.close();
-  }
+  writeDraft(fs, fs.join(workdir, CURRENT_TEMP_NAME), encodeCurrent(fileNumber));
 }
 
 /** Renames CURRENT.tmp over CURRENT. The rename is durable only after syncDirectory. @throws IoError */

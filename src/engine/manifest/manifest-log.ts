@@ -27,7 +27,7 @@ import {
   MAGIC_MANIFEST,
   RECORD_HEADER_BYTES,
 } from '../../log/record-log.js';
-import { writeAgain } from '../../log/write-whole.js';
+import { writeAgain } from '../../base/files/write-whole.js';
 import { prepareCurrent, publishCurrent, readCurrent } from './current.js';
 import { type LoadedManifest, MANIFEST_EDIT } from './manifest-reader.js';
 import {

@@ -63,7 +63,7 @@ import { manifestInit, Tree } from '../tree.js';
 import { replaySegments, type ReplayedSegment } from './wal-recovery.js';
 import { loadRetention } from '../watch/retention-file.js';
 import { FORMAT_VERSION, FORMAT_VERSION_COMPATIBLE } from '../../log/format-version.js';
-import { writeAgain } from '../../log/write-whole.js';
+import { writeAgain } from '../../base/files/write-whole.js';
 
 /**
  * Opens a workdir and passes its Core to `make`. If `make` throws, the Core is closed here, because the caller has no way to

@@ -12,6 +12,7 @@ import { getU64, putU64, viewOf } from '../../base/bytes/codec.js';
 import { CHECKSUM_TYPES, isChecksumType } from '../../base/bytes/checksum.js';
 import { crc32 } from '../../base/bytes/crc32.js';
 import { CorruptionError, FormatError } from '../../base/errors.js';
+import { hex32 } from '../../base/text/hex.js';
 
 export const TABLE_FORMAT_VERSION = 1; // on disk, frozen
 /** The format version of an external table (external-facts.ts), whose sequence numbers are relative. */
@@ -165,8 +166,4 @@ export function decodeFooter(bytes: Uint8Array, file: string, offset: number): F
   }
   if (end !== offset) throw bad('table parts do not fill the file');
   return footer;
-}
-
-function hex32(value: number): string {
-  return value.toString(16).padStart(8, '0');
 }

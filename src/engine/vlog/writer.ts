@@ -13,7 +13,7 @@ import { checksum, newChecksumType } from '../../base/bytes/checksum.js';
 import type { Fs, FsFile } from '../../base/env.js';
 import { IoError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
-import { writeWhole } from '../../log/write-whole.js';
+import { writeWhole } from '../../base/files/write-whole.js';
 import { CODEC_LZ4, CODEC_NONE } from '../sst/codec.js';
 import { CompressionBackoff } from '../sst/compression-backoff.js';
 import { COMPRESSED_VALUE_BYTES_MIN, compressValue } from './compressed-value.js';

@@ -15,11 +15,11 @@
  */
 import type { Env } from '../../base/env.js';
 import { IoError, NokvError } from '../../base/errors.js';
+import { replaceText } from '../../base/files/replace-file.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import { LOG_HEADER_BYTES } from '../../log/record-log.js';
 import { CHANGES_DIRECTORY, isOwnFileName, walName } from '../files/file-names.js';
 import { freeBytes } from '../write/free-bytes.js';
-import { replaceText } from '../files/mode-file.js';
 import type { Options } from '../options.js';
 import type { TableMeta } from '../table-meta.js';
 import {

@@ -3,11 +3,11 @@
  * has one line: JSON, a space, and the CRC-32 of the JSON as eight hexadecimal digits. A malformed file is treated as missing,
  * and the history then starts over.
  */
-import { TextDecoder, TextEncoder } from 'node:util';
-import { crc32 } from '../../base/bytes/crc32.js';
+import { TextDecoder } from 'node:util';
+import { CHECKSUM_LINE_BYTES, checksumLine } from '../../base/files/checksum-line.js';
 import { FILE_NUMBER_MAX, SEQ_MAX } from '../../base/limits.js';
 import { LOG_BYTES_MAX } from '../../log/record-log.js';
-import { fieldsOf, ShapeError } from '../manifest/json-fields.js';
+import { fieldsOf, ShapeError } from '../../base/json-fields.js';
 import { jsonOfMeta, metaOf } from '../manifest/version-edit.js';
 import type { TableMeta } from '../table-meta.js';
 
@@ -58,25 +58,20 @@ export function encodeIndex({ next, isWatched, watchedMs, logs, ingests }: Chang
     ),
     ingests: ingests.map(({ log, seq, tables }) => ({ log, seq, tables: tables.map(jsonOfMeta) })),
   });
-  return `${line} ${sumOf(line)}\n`;
+  return `${line} ${checksumLine(line)}`;
 }
 
 /** Returns undefined unless the bytes are exactly what `encodeIndex` produces. */
 export function decodeIndex(bytes: Uint8Array): ChangeIndex | undefined {
   const text = new TextDecoder().decode(bytes);
-  const line = text.slice(0, -10);
-  if (text !== `${line} ${sumOf(line)}\n`) return undefined;
+  const line = text.slice(0, -1 - CHECKSUM_LINE_BYTES);
+  if (text !== `${line} ${checksumLine(line)}`) return undefined;
   try {
     return indexOf(JSON.parse(line));
   } catch (error) {
     if (error instanceof ShapeError || error instanceof SyntaxError) return undefined;
     throw error;
   }
-}
-
-function sumOf(line: string): string {
-  const bytes = new TextEncoder().encode(line);
-  return crc32(bytes, 0, bytes.length).toString(16).padStart(8, '0');
 }
 
 function indexOf(json: unknown): ChangeIndex {

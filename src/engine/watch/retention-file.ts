@@ -7,11 +7,11 @@
  * The file is written when an open gives other settings, and always before the index of the history. Builds that do not know the file
  * delete it. An index without it therefore means that the history was kept under unknown settings.
  */
-import { TextDecoder } from 'node:util';
 import type { Fs } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
+import { jsonLine, readObjectFile } from '../../base/files/json-file.js';
+import { replaceText } from '../../base/files/replace-file.js';
 import { CHANGES_DIRECTORY } from '../files/file-names.js';
-import { replaceText } from '../files/mode-file.js';
 import {
   CHANGE_HISTORY_MS_MAX,
   type OpenOptions,
@@ -52,20 +52,17 @@ export function storeRetention(fs: Fs, workdir: string, settings: RetentionSetti
   const { changeHistoryMs, changeHistoryBytes } = settings;
   const directory = fs.join(workdir, CHANGES_DIRECTORY);
   fs.makeDirectory(directory);
-  const text = `${JSON.stringify({ changeHistoryMs, changeHistoryBytes })}\n`;
-  replaceText(fs, directory, RETENTION_NAME, text);
+  replaceText(fs, directory, RETENTION_NAME, jsonLine({ changeHistoryMs, changeHistoryBytes }));
   fs.syncDirectory(workdir);
 }
 
 function readStored(fs: Fs, path: string): RetentionSettings | undefined {
   try {
-    if (fs.stat(path) === undefined) return undefined;
-    const fields = JSON.parse(new TextDecoder().decode(fs.readFile(path))) as OpenOptions | null;
-    const { changeHistoryMs, changeHistoryBytes } = fields ?? {};
+    const { changeHistoryMs, changeHistoryBytes } = (readObjectFile(fs, path) ?? {}) as OpenOptions;
     if (changeHistoryMs === undefined || changeHistoryBytes === undefined) return undefined;
     return resolveOptions({ changeHistoryMs, changeHistoryBytes });
   } catch (error) {
-    if (error instanceof NokvError || error instanceof SyntaxError) return undefined;
+    if (error instanceof NokvError) return undefined;
     throw error;
   }
 }

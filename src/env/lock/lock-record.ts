@@ -11,6 +11,7 @@
 import { readFileSync, readlinkSync } from 'node:fs';
 import type { Host } from '../../base/env.js';
 import { LockedError } from '../../base/errors.js';
+import { jsonLine, parseObject } from '../../base/files/json-file.js';
 import { commandLine } from '../process-facts.js';
 import { errnoOf } from '../system-error.js';
 
@@ -70,25 +71,18 @@ export function beatOf(count: number): string {
 }
 
 export function encodeLockRecord(record: LockRecord): string {
-  return `${JSON.stringify(record)}\n`;
+  return jsonLine(record);
 }
 
 /** undefined when the text is not a whole record. */
 export function decodeLockRecord(text: string): LockRecord | undefined {
-  let value: unknown;
-  try {
-    value = JSON.parse(text);
-  } catch {
-    return undefined;
-  }
-  if (typeof value !== 'object' || value === null) return undefined;
-  const found = value as Partial<Record<keyof LockRecord, unknown>>;
+  const found: Partial<Record<keyof LockRecord, unknown>> = parseObject(text);
   if (!Number.isSafeInteger(found.pid) || (found.pid as number) <= 0) return undefined;
   const words = [found.startTime, found.bootId, found.host, found.command, found.since];
   if (!words.every((word) => typeof word === 'string')) return undefined;
   const { beatMs } = found;
   return {
-    ...(value as LockRecord),
+    ...(found as LockRecord),
     kernelLock: found.kernelLock === true,
     pidSpace: textOf(found.pidSpace),
     inode: textOf(found.inode),

@@ -25,7 +25,7 @@ import {
   MAGIC_RAFT,
   RECORD_HEADER_BYTES,
 } from '../../log/record-log.js';
-import { writeAgain } from '../../log/write-whole.js';
+import { writeAgain } from '../../base/files/write-whole.js';
 import { type Entries, HardState } from '../core/index.js';
 import { RAFT_DIRECTORY, segmentName } from '../../log/raft-log-files.js';
 import {

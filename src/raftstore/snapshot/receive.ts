@@ -7,7 +7,7 @@
  */
 import type { Env, FsFile } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
-import { writeWhole } from '../../log/write-whole.js';
+import { writeWhole } from '../../base/files/write-whole.js';
 import type { Transport } from '../../rpc/services.js';
 import type { SnapshotChunk } from '../../rpc/messages/peer.js';
 import type { Message } from '../../raft/core/index.js';

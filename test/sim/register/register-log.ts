@@ -1,7 +1,7 @@
 /** The log of a register store: one file of records, each with length and checksum; a torn end is cut off. */
 import { crc32 } from '../../../src/base/bytes/crc32.js';
 import type { Fs, FsFile } from '../../../src/base/env.js';
-import { writeWhole } from '../../../src/log/write-whole.js';
+import { writeWhole } from '../../../src/base/files/write-whole.js';
 import { ConfState, Entry, HardState, type Ready, Snapshot } from '../../../src/raft/core/index.js';
 import { MemoryStorage } from '../../raft/harness/memory-storage.js';
 

@@ -2,16 +2,16 @@
  * The file of a recovery plan: a JSON object with the fields `format`, `plan` and `checksum`. The checksum covers the parsed plan, so an
  * editor or a shell may change the white space, the line ends and the encoding, but nothing else.
  */
-import { crc32 } from '../../../base/bytes/crc32.js';
+import { crc32Of } from '../../../base/bytes/crc32.js';
 import { NokvError } from '../../../base/errors.js';
+import { parseObject } from '../../../base/files/json-file.js';
 import { decodeLoosely } from '../../../base/text/text.js';
 import type { RecoveryPlan } from './plan.js';
 
 const FORMAT = 'nokv-recovery-plan-1';
 
 function checksumOf(plan: unknown): number {
-  const bytes = new TextEncoder().encode(JSON.stringify(plan));
-  return crc32(bytes, 0, bytes.length, 0);
+  return crc32Of(new TextEncoder().encode(JSON.stringify(plan)));
 }
 
 export function encodePlan(plan: RecoveryPlan): string {
@@ -25,19 +25,9 @@ export function decodePlan(bytes: Uint8Array, file: string): RecoveryPlan {
       hint: 'Write a new one with "nokv recover plan"',
       details: { file },
     });
-  const text = decodeLoosely(bytes, file);
-  let parsed: {
-    readonly format?: unknown;
-    readonly plan?: unknown;
-    readonly checksum?: unknown;
-  } | null;
-  try {
-    parsed = JSON.parse(text) as typeof parsed;
-  } catch {
-    throw invalid('it is cut off, or is not JSON');
-  }
-  if (parsed?.format !== FORMAT) throw invalid('it is not a plan of this release');
-  if (!parsed.plan || parsed.checksum !== checksumOf(parsed.plan))
-    throw invalid('it has been edited');
-  return parsed.plan as RecoveryPlan;
+  const notJson = (): Error => invalid('it is cut off, or is not JSON');
+  const { format, plan, checksum } = parseObject(decodeLoosely(bytes, file), notJson);
+  if (format !== FORMAT) throw invalid('it is not a plan of this release');
+  if (!plan || checksum !== checksumOf(plan)) throw invalid('it has been edited');
+  return plan as RecoveryPlan;
 }

@@ -1,6 +1,6 @@
 /** Runs the steps of a recovery for the command line, with the plan in a file. */
+import { replaceText } from '../../../base/files/replace-file.js';
 import { type ClusterFlags, credentialsOf, seedAddressesOf } from '../../connect-to.js';
-import { replaceText } from '../../../engine/files/mode-file.js';
 import { readInputFile } from '../../../env/input-file.js';
 import { createNodeEnv } from '../../../env/node-env.js';
 import { type ApplyOptions, applyRecovery, type RecoveryReport } from './apply.js';

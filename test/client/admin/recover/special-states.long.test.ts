@@ -13,7 +13,7 @@ import { connectWithEnv } from '../../../../src/client/index.js';
 import { reachCluster } from '../../../../src/client/routing/reach-cluster.js';
 import { openTarget } from '../../../../src/backup/target/target.js';
 import { keyRangeOf } from '../../../../src/engine/region/lost-ranges.js';
-import { writeWhole } from '../../../../src/log/write-whole.js';
+import { writeWhole } from '../../../../src/base/files/write-whole.js';
 import type * as Identity from '../../../../src/raftstore/region/cluster-identity.js';
 import { Store } from '../../../../src/raftstore/store.js';
 import type * as Records from '../../../../src/rpc/messages/cluster-record.js';

@@ -1,6 +1,6 @@
-/** The one loop around a write call that may be short: for logs, value-log segments and CURRENT. */
-import type { FsFile } from '../base/env.js';
-import { IoError } from '../base/errors.js';
+/** The one loop around a write call that may be short, for logs, value-log segments and small files. */
+import type { FsFile } from '../env.js';
+import { IoError } from '../errors.js';
 
 /** Writes a whole range; continues after short writes. @throws IoError */
 export function writeWhole(
