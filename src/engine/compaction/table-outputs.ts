@@ -18,6 +18,7 @@ import { compareArrays, compareBytes, detach } from '../../base/bytes/bytes.js';
 import type { FsFile, JobEnv } from '../../base/env.js';
 import { Prng } from '../../base/prng.js';
 import { tableName } from '../files/file-names.js';
+import { discardFiles, syncAndClose } from '../files/new-files.js';
 import type { TableMeta } from '../table-meta.js';
 import { newIdentity } from '../files/unique-identity.js';
 import type { KeptFragments, KeptTombstones } from './drop-rules.js';
@@ -126,15 +127,8 @@ export class TableOutputs {
 
   /** Removes everything written. Errors here are logged only: the caller has a first one to report. */
   abort(): void {
-    const { fs, log } = this.#env;
     this.#file?.close();
-    for (const path of this.#created) {
-      try {
-        fs.remove(path);
-      } catch (error) {
-        log.write('warn', 'compaction.orphan', { path, error: String(error) });
-      }
-    }
+    discardFiles(this.#env, this.#created, 'compaction.orphan');
   }
 
   #openTable(): TableSink {
@@ -161,8 +155,7 @@ export class TableOutputs {
     this.#addTombstones(sink, cutKey);
     this.#cutKey = cutKey;
     const table = sink.finish();
-    file.syncBlocking();
-    file.close();
+    syncAndClose(file);
     this.#tables.push(table);
     this.#file = undefined;
     this.#sink = undefined;

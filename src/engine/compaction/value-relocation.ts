@@ -9,6 +9,7 @@
  */
 import type { JobEnv } from '../../base/env.js';
 import { valueLogName } from '../files/file-names.js';
+import { discardFiles } from '../files/new-files.js';
 import { ValueLogFile, ValueLogReader } from '../vlog/reader.js';
 import {
   COMPRESSED_POINTER_SIZE,
@@ -96,14 +97,7 @@ export class ValueRelocation {
     const writer = this.#writer;
     if (writer === undefined) return;
     writer.close();
-    try {
-      this.#env.fs.remove(writer.file.path);
-    } catch (error) {
-      this.#env.log.write('warn', 'compaction.orphan', {
-        path: writer.file.path,
-        error: String(error),
-      });
-    }
+    discardFiles(this.#env, [writer.file.path], 'compaction.orphan');
   }
 
   #create(): ValueLogWriter {

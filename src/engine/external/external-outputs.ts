@@ -19,6 +19,7 @@ import { NokvError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
 import type { TableSettings } from '../compaction/job-spec.js';
 import { makeDurableDirectory } from '../files/durable-directory.js';
+import { discardFiles, syncAndClose } from '../files/new-files.js';
 import type { RangeTombstone } from '../range-tombstones.js';
 import { shownKey } from '../shown-key.js';
 import { FactCounter } from '../sst/external-facts.js';
@@ -188,14 +189,7 @@ export class ExternalOutputs {
     this.#file?.close();
     this.#file = undefined;
     this.#builder = undefined;
-    const { fs, log } = this.#env;
-    for (const path of this.#created.splice(0)) {
-      try {
-        fs.remove(path);
-      } catch (error) {
-        log.write('warn', 'external table left behind', { path, error: String(error) });
-      }
-    }
+    discardFiles(this.#env, this.#created.splice(0), 'external table left behind');
   }
 
   /** True for a key not met before. */
@@ -336,7 +330,7 @@ export class ExternalOutputs {
     this.#wholeBytes += meta.bytes;
     this.#builder = undefined;
     this.#file = undefined;
-    if (this.#isJob) syncNow(file);
+    if (this.#isJob) syncAndClose(file);
     else this.#syncs.push(this.#sync(file));
   }
 
@@ -360,14 +354,6 @@ export class ExternalOutputs {
   #shownLastKey(): string | null {
     if (this.#lastKeyLength === 0) return null;
     return shownKey(this.#lastKey.subarray(0, this.#lastKeyLength));
-  }
-}
-
-function syncNow(file: FsFile): void {
-  try {
-    file.syncBlocking();
-  } finally {
-    file.close();
   }
 }
 

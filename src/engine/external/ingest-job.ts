@@ -7,8 +7,10 @@
 import { compareArrays } from '../../base/bytes/bytes.js';
 import type { FsFile, JobEnv } from '../../base/env.js';
 import { ClosedError, IoError, NokvError } from '../../base/errors.js';
+import { writeWhole } from '../../base/files/write-whole.js';
 import { MIB } from '../../base/limits.js';
 import { BlockCache } from '../cache/block-cache.js';
+import { discardFiles, syncAndClose } from '../files/new-files.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM } from '../key.js';
 import type { ExternalFacts } from '../sst/external-facts.js';
 import { TableReader } from '../sst/table-reader.js';
@@ -84,13 +86,7 @@ function mustGoOn({ cancel }: IngestJob): void {
 
 /** Removes tables that nothing refers to; one that stays is an orphan, which the next open removes. */
 export function removeTables(env: Pick<JobEnv, 'fs' | 'log'>, paths: readonly string[]): void {
-  for (const path of paths) {
-    try {
-      env.fs.remove(path);
-    } catch (error) {
-      env.log.write('warn', 'ingested table left behind', { path, error: String(error) });
-    }
-  }
+  discardFiles(env, paths, 'ingested table left behind');
 }
 
 function checkSource(source: IngestSource, job: IngestJob, env: JobEnv): PlacedTable {
@@ -173,11 +169,7 @@ function maybeLink(env: JobEnv, { path, target }: IngestSource, created: string[
     created.pop();
     return false;
   }
-  try {
-    file.syncBlocking();
-  } finally {
-    file.close();
-  }
+  syncAndClose(file);
   return true;
 }
 
@@ -195,7 +187,7 @@ function* copy(
       const piece = new Uint8Array(PIECE_BYTES);
       let at = 0;
       for (let count = from.read(piece, 0, PIECE_BYTES, 0); count > 0;) {
-        writeAll(to, piece, count, at);
+        writeWhole(to, piece, 0, count, at);
         at += count;
         yield;
         mustGoOn(job);
@@ -207,14 +199,5 @@ function* copy(
     }
   } finally {
     from.close();
-  }
-}
-
-function writeAll(file: FsFile, bytes: Uint8Array, length: number, position: number): void {
-  for (let done = 0; done < length;) {
-    const count = file.write(bytes, done, length - done, position + done);
-    if (count <= 0)
-      throw new IoError({ op: 'write', path: file.path, errno: 'EIO', bytes: length });
-    done += count;
   }
 }
