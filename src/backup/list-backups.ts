@@ -2,7 +2,7 @@
 import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import { settledPath } from '../engine/files/settled-path.js';
-import { BackupDirectory } from './target/backup-directory.js';
+import { readDirectoryCatalog } from './target/backup-directory.js';
 import { type Catalog, type CatalogEntry, readCatalog } from './catalog.js';
 import { type ClusterBackupRecord, tableBytesOf } from './cluster-backup.js';
 import type { BackupHead } from './format.js';
@@ -71,7 +71,7 @@ export function listWith(env: Env, directory: string): BackupEntry[] {
       hint: 'Call describeBackups, which takes a directory or s3://bucket/prefix',
     });
   }
-  return entriesOf(BackupDirectory.open(env.fs, settledPath(env.fs, directory)).catalog());
+  return entriesOf(readDirectoryCatalog(env.fs, settledPath(env.fs, directory)));
 }
 
 const DESCRIBE_NAMES = new Set(['signal', 's3']);

@@ -6,6 +6,7 @@ import { listWith } from '../../src/backup/list-backups.js';
 import { pruneWith } from '../../src/backup/prune-backups.js';
 import { verifyWith } from '../../src/backup/verify-backups.js';
 import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
+import { IoError } from '../../src/base/errors.js';
 import { writeMode } from '../../src/engine/files/mode-file.js';
 import { randomSteps } from '../../src/sim/env/inline-executor.js';
 import { SMALL } from '../crash/simulation.js';
@@ -219,6 +220,26 @@ describe('a directory of backups', () => {
     expect(await restoredRows(env.fs)).toEqual(rows);
     await db.backup(BACKUPS);
     expect(await restoredRows(env.fs)).toEqual(rowsOf(db));
+    await db.close();
+  });
+
+  it.each([
+    ['before the rename of its record removes its files', false],
+    ['after the rename of its record keeps its files', true],
+  ])('a disk that fills up %s', async (_, isRenamed) => {
+    const { db, env } = await openOn();
+    await db.put('k', 'v');
+    const record = `${BACKUPS}/000001.backup`;
+    let hasDraft = false;
+    env.fs.onOperation = ({ op, path }) => {
+      hasDraft ||= path === `${record}.tmp`;
+      if (hasDraft && op === (isRenamed ? 'syncdir' : 'write'))
+        throw new IoError({ op, path, errno: 'ENOSPC' });
+    };
+    await expect(db.backup(BACKUPS)).rejects.toMatchObject({ code: 'NOKV_NO_SPACE' });
+    env.fs.onOperation = undefined;
+    if (isRenamed) expect(await restoredRows(env.fs)).toEqual(rowsOf(db));
+    else expect(env.fs.list(`${BACKUPS}/files`)).toEqual([]);
     await db.close();
   });
 

@@ -2,7 +2,7 @@
  * Crashes at every file operation of a backup. Earlier backups stay intact, an interrupted one does not count, and the next one succeeds.
  */
 import { expect, it } from 'vitest';
-import { BackupDirectory } from '../../src/backup/target/backup-directory.js';
+import { readDirectoryCatalog } from '../../src/backup/target/backup-directory.js';
 import { workdirRecords } from '../../src/backup/catalog.js';
 import { verifyWith } from '../../src/backup/verify-backups.js';
 import { LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
@@ -56,9 +56,7 @@ function sizesOf(disk: MemFs): string {
 async function checkCrash({ disk, promised }: Crash): Promise<void> {
   const env = envOn(disk, 7);
   const before =
-    disk.stat(`${BACKUPS}/NOKV-BACKUPS`) === undefined
-      ? []
-      : BackupDirectory.open(disk, BACKUPS).catalog();
+    disk.stat(`${BACKUPS}/NOKV-BACKUPS`) === undefined ? [] : readDirectoryCatalog(disk, BACKUPS);
   // The last one may have got its name just before the crash.
   expect([promised.length, promised.length + 1]).toContain(before.length);
   for (const { id, kind } of before) {
@@ -73,7 +71,7 @@ async function checkCrash({ disk, promised }: Crash): Promise<void> {
   expect(id).toBe(before.length + 1);
   expect(await restoredRows(disk)).toEqual(rows);
   expect((await verifyWith(env, BACKUPS)).damage).toEqual([]);
-  const records = workdirRecords(BackupDirectory.open(disk, BACKUPS).catalog());
+  const records = workdirRecords(readDirectoryCatalog(disk, BACKUPS));
   const needed = records.flatMap(({ files }) => [...files.keys()]);
   expect(disk.list(`${BACKUPS}/files`)).toEqual([...new Set(needed)].sort());
   expect(disk.list(BACKUPS).filter((name) => !/^\d+\.backup$/.test(name))).toEqual([

@@ -1,7 +1,7 @@
 /** Pruning and restoring in a directory that holds the backups of several databases. */
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../src/api/open.js';
-import { BackupDirectory } from '../../src/backup/target/backup-directory.js';
+import { BackupDirectory, readDirectoryCatalog } from '../../src/backup/target/backup-directory.js';
 import { workdirRecords } from '../../src/backup/catalog.js';
 import { listWith } from '../../src/backup/list-backups.js';
 import { pruneWith } from '../../src/backup/prune-backups.js';
@@ -38,7 +38,7 @@ class Host {
   async forgetIdentities(database?: string): Promise<void> {
     const backups = await BackupDirectory.claim(this.env, BACKUPS);
     const unknown = { database, databaseCreatedMs: undefined, workdirFormat: undefined };
-    for (const { version, ...head } of workdirRecords(backups.catalog())) {
+    for (const { version, ...head } of workdirRecords(readDirectoryCatalog(this.env.fs, BACKUPS))) {
       await backups.add({ ...head, ...unknown }, snapshotEdit(version, head.createdMs, 'backup'));
     }
     backups.finish();
@@ -48,12 +48,12 @@ class Host {
   /** Removes a file of a backup, or cuts it to length 0. */
   damage(id: number, how: 'missing' | 'empty'): void {
     const { fs } = this.env;
-    const backups = BackupDirectory.open(fs, BACKUPS);
-    const [name = ''] = workdirRecords(backups.catalog())
+    const [name = ''] = workdirRecords(readDirectoryCatalog(fs, BACKUPS))
       .find((one) => one.id === id)!
       .files.keys();
-    fs.remove(backups.pathOf(name));
-    if (how === 'empty') fs.open(backups.pathOf(name), 'create').close();
+    const path = `${BACKUPS}/files/${name}`;
+    fs.remove(path);
+    if (how === 'empty') fs.open(path, 'create').close();
   }
 
   databases(): unknown[] {

@@ -1,14 +1,13 @@
 /**
- * A backup directory: its backups and the files that they share. Changing it requires its lock. Reading takes no lock, so the
- * directory may be on a read-only mount.
+ * The destination of a workdir's backup in a directory. A DirectoryStore locks the directory and publishes the records. The files of
+ * the database bypass the store, because a worker thread hard-links or copies them.
  *
  * A backup exists once its record has been renamed into place, and all its files are durable before that. A file is deleted when
  * no record names it, but nothing is deleted while any record is unreadable.
  */
-import type { DirectoryLock, Env, Fs } from '../../base/env.js';
+import type { Env, Fs } from '../../base/env.js';
 import { CorruptionError, IoError } from '../../base/errors.js';
-import { lockPatiently } from '../../base/files/patient-lock.js';
-import { writeWhole } from '../../base/files/write-whole.js';
+import type { TargetLock } from '../../base/object-store.js';
 import { makeDurableDirectory } from '../../engine/files/durable-directory.js';
 import { BACKUPS_NAME } from '../../engine/files/file-names.js';
 import type { VersionEdit } from '../../engine/manifest/version-edit.js';
@@ -17,7 +16,7 @@ import { TableReader } from '../../engine/sst/table-reader.js';
 import type { TableMeta } from '../../engine/table-meta.js';
 import { type Catalog, decodeEntry, neededNames, unreadableEntry } from '../catalog.js';
 import type { Destination, Transfer } from './destination.js';
-import { contentOf } from './directory-store.js';
+import { contentOf, DirectoryStore } from './directory-store.js';
 import type { BackupFileJob, BackupFileResult } from '../../engine/copy/file-copy.js';
 import {
   type BackupHead,
@@ -36,73 +35,93 @@ import {
 import { isOwnTemporary } from './own-names.js';
 import { unmarkedTarget } from './target.js';
 
+/**
+ * Reads the records of a directory synchronously. It takes no lock, so the directory may be on a read-only mount.
+ * @throws NokvError NOKV_NOT_FOUND; NOKV_INVALID if it is not a backup directory; FormatError, CorruptionError
+ */
+export function readDirectoryCatalog(fs: Fs, path: string): Catalog {
+  if (!isMarked(fs, path)) throw unmarkedTarget(path, contentOf(fs, path));
+  return catalogOf(fs, path);
+}
+
+/** @throws FormatError, CorruptionError if the marker exists but is not valid */
+function isMarked(fs: Fs, path: string): boolean {
+  const marker = fs.join(path, BACKUPS_NAME);
+  if (fs.stat(marker) === undefined) return false;
+  checkMarker(fs.readFile(marker), marker);
+  return true;
+}
+
+/** Returns the ids of the backups in ascending order. */
+function idsOf(fs: Fs, path: string): number[] {
+  const ids = fs.list(path).map(recordId);
+  return ids.filter((id) => id !== undefined).sort((a, b) => a - b);
+}
+
+function catalogOf(fs: Fs, path: string): Catalog {
+  return idsOf(fs, path).map((id) => {
+    const file = fs.join(path, recordName(id));
+    try {
+      return decodeEntry(id, fs.readFile(file), file);
+    } catch (error) {
+      return unreadableEntry(id, error);
+    }
+  });
+}
+
 export class BackupDirectory implements Destination {
-  readonly path: string;
-  readonly files: string;
   readonly scratch: Fs;
   readonly #fs: Fs;
+  readonly #store: DirectoryStore;
+  readonly #lock: TargetLock;
+  readonly #path: string;
+  readonly #files: string;
   /** The paths of the files that `keep` created. */
-  readonly #created: string[] = [];
-  #lock: DirectoryLock | undefined;
+  #created: string[] = [];
   wasCutOff = false;
 
-  private constructor(fs: Fs, path: string, lock: DirectoryLock | undefined) {
-    this.path = path;
-    this.files = fs.join(path, FILES_DIRECTORY);
+  private constructor(fs: Fs, store: DirectoryStore, lock: TargetLock) {
     this.scratch = fs;
     this.#fs = fs;
+    this.#store = store;
     this.#lock = lock;
-  }
-
-  /**
-   * Opens a directory for reading.
-   * @throws NokvError NOKV_NOT_FOUND; NOKV_INVALID if it is not a backup directory; FormatError, CorruptionError
-   */
-  static open(fs: Fs, path: string): BackupDirectory {
-    const marker = fs.join(path, BACKUPS_NAME);
-    if (fs.stat(marker) === undefined) throw unmarkedTarget(path, contentOf(fs, path));
-    checkMarker(fs.readFile(marker), marker);
-    return new BackupDirectory(fs, path, undefined);
+    this.#path = store.directory;
+    this.#files = fs.join(store.directory, FILES_DIRECTORY);
   }
 
   /**
    * Locks a directory for changing it, and creates it if necessary. Deletes the temporary files of an interrupted backup, but
    * keeps its complete files.
-   * @throws LockedError; the errors of `open`
+   * @throws (rejects) LockedError; the errors of `readDirectoryCatalog`
    */
   static async claim(env: Env, path: string): Promise<BackupDirectory> {
     const { fs } = env;
-    const marker = fs.join(path, BACKUPS_NAME);
     const content = contentOf(fs, path);
-    if (content === 'absent') makeDurableDirectory(fs, path);
-    else if (content !== 'empty' && fs.stat(marker) === undefined)
+    const isNew = content === 'absent' || content === 'empty';
+    if (!isNew && fs.stat(fs.join(path, BACKUPS_NAME)) === undefined)
       throw unmarkedTarget(path, content);
-    const lock = await lockPatiently(() => fs.lockDirectory(path), env.clock, env.log);
+    const store = new DirectoryStore(env, path);
+    const directory = new BackupDirectory(fs, store, await store.lock(''));
     try {
-      const directory = new BackupDirectory(fs, path, lock);
-      directory.#prepare(marker);
+      await directory.#prepare();
       return directory;
     } catch (error) {
-      lock.release();
+      await directory.close();
       throw error;
     }
   }
 
-  #prepare(marker: string): void {
+  async #prepare(): Promise<void> {
     const fs = this.#fs;
-    this.#removeTemporary(this.path, '');
-    if (fs.stat(marker) === undefined) this.#publish(BACKUPS_NAME, encodeMarker());
-    else checkMarker(fs.readFile(marker), marker);
-    if (fs.stat(this.files) === undefined) {
-      fs.makeDirectory(this.files);
-      fs.syncDirectory(this.path);
-    }
-    this.#removeTemporary(this.files, FILES_FOLDER);
-    const unfinished = fs.join(this.path, UNFINISHED_NAME);
+    this.#removeTemporary(this.#path, '');
+    if (!isMarked(fs, this.#path)) await this.#store.put(BACKUPS_NAME, encodeMarker());
+    makeDurableDirectory(fs, this.#files);
+    this.#removeTemporary(this.#files, FILES_FOLDER);
+    const unfinished = fs.join(this.#path, UNFINISHED_NAME);
     this.wasCutOff = fs.stat(unfinished) !== undefined;
     if (this.wasCutOff) return;
     fs.open(unfinished, 'create').close();
-    fs.syncDirectory(this.path);
+    fs.syncDirectory(this.#path);
   }
 
   #removeTemporary(directory: string, folder: string): void {
@@ -112,38 +131,19 @@ export class BackupDirectory implements Destination {
     }
   }
 
-  /** Returns the ids of the backups in ascending order. */
-  #ids(): number[] {
-    const ids = this.#fs.list(this.path).map(recordId);
-    return ids.filter((id) => id !== undefined).sort((a, b) => a - b);
-  }
-
-  catalog(): Catalog {
-    return this.#ids().map((id) => {
-      const path = this.#fs.join(this.path, recordName(id));
-      try {
-        return decodeEntry(id, this.#fs.readFile(path), path);
-      } catch (error) {
-        return unreadableEntry(id, error);
-      }
-    });
-  }
-
   nextId(): number {
-    return 1 + (this.#ids().at(-1) ?? 0);
+    return 1 + (idsOf(this.#fs, this.#path).at(-1) ?? 0);
   }
 
   stored(): StoredFile[] {
-    return this.#fs.list(this.files).flatMap((name) => {
-      const stored = parseStoredName(name);
-      return stored !== undefined && this.#fs.stat(this.pathOf(name))?.bytes === stored.bytes
-        ? [stored]
-        : [];
+    return this.#store.filesIn(FILES_FOLDER, false).flatMap(({ name, bytes }) => {
+      const stored = parseStoredName(name.slice(FILES_FOLDER.length));
+      return stored?.bytes === bytes ? [stored] : [];
     });
   }
 
   pathOf(name: string): string {
-    return this.#fs.join(this.files, name);
+    return this.#fs.join(this.#files, name);
   }
 
   async isSound(stored: StoredFile, transfer: Transfer): Promise<boolean> {
@@ -191,15 +191,22 @@ export class BackupDirectory implements Destination {
     return Promise.resolve();
   }
 
-  add(head: BackupHead, edit: VersionEdit): Promise<void> {
-    this.#fs.syncDirectory(this.files);
-    this.#publish(recordName(head.id), encodeRecord(head, edit));
-    return Promise.resolve();
+  async add(head: BackupHead, edit: VersionEdit): Promise<void> {
+    const name = recordName(head.id);
+    this.#fs.syncDirectory(this.#files);
+    const created = this.#created.splice(0);
+    try {
+      await this.#store.put(name, encodeRecord(head, edit));
+    } catch (error) {
+      // If only the sync of the directory has failed, the record exists, and `undo` must leave its files.
+      if (this.#fs.stat(this.#fs.join(this.#path, name)) === undefined) this.#created = created;
+      throw error;
+    }
   }
 
   removeUnused(isWanted: (stored: StoredFile) => boolean): Promise<void> {
-    const needed = neededNames(this.catalog());
-    for (const name of this.#fs.list(this.files)) {
+    const needed = neededNames(catalogOf(this.#fs, this.#path));
+    for (const name of this.#fs.list(this.#files)) {
       const stored = parseStoredName(name);
       if (stored === undefined || needed?.has(FILES_FOLDER + name) !== false) continue;
       if (!isWanted(stored)) this.#fs.remove(this.pathOf(name));
@@ -208,31 +215,10 @@ export class BackupDirectory implements Destination {
   }
 
   finish(): void {
-    this.#fs.remove(this.#fs.join(this.path, UNFINISHED_NAME));
+    this.#fs.remove(this.#fs.join(this.#path, UNFINISHED_NAME));
   }
 
   close(): Promise<void> {
-    this.#lock?.release();
-    this.#lock = undefined;
-    return Promise.resolve();
-  }
-
-  #publish(name: string, bytes: Uint8Array): void {
-    const fs = this.#fs;
-    const temporary = fs.join(this.path, `${name}.tmp`);
-    const file = fs.open(temporary, 'create');
-    try {
-      writeWhole(file, bytes, 0, bytes.length, 0);
-      file.syncBlocking();
-    } catch (error) {
-      file.close();
-      fs.remove(temporary);
-      throw error;
-    }
-    file.close();
-    fs.rename(temporary, fs.join(this.path, name));
-    // The record now refers to the new files, so they must stay even if the sync fails.
-    this.#created.length = 0;
-    fs.syncDirectory(this.path);
+    return this.#lock.release();
   }
 }

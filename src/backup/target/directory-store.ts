@@ -94,11 +94,24 @@ export class DirectoryStore implements ObjectStore {
   }
 
   list(folder: string, signal?: AbortSignal): Promise<StoredObject[]> {
-    return this.#step(signal, () => objectsAmong(this.#filesIn(folder, true)));
+    return this.#step(signal, () => objectsAmong(this.filesIn(folder, true)));
   }
 
   listDirect(folder: string, signal?: AbortSignal): Promise<StoredObject[]> {
-    return this.#step(signal, () => objectsAmong(this.#filesIn(folder, false)));
+    return this.#step(signal, () => objectsAmong(this.filesIn(folder, false)));
+  }
+
+  /** Lists a folder at once. Unlike `list`, it includes temporary files, and does not sort them. */
+  filesIn(folder: string, isRecursive: boolean): StoredObject[] {
+    const entries = unlessAbsent(() => this.#fs.list(this.#pathOf(folder))) ?? [];
+    return entries.flatMap((entry) => {
+      if (isOfLock(entry) || isStrayName(entry)) return [];
+      const name = folder + entry;
+      const stat = this.#fs.stat(this.#pathOf(name));
+      if (stat === undefined) return [];
+      if (!stat.isDirectory) return [{ name, bytes: stat.bytes }];
+      return isRecursive ? this.filesIn(`${name}/`, true) : [];
+    });
   }
 
   remove(name: string, signal?: AbortSignal): Promise<void> {
@@ -107,7 +120,7 @@ export class DirectoryStore implements ObjectStore {
 
   discardUnfinished(folder: string, signal?: AbortSignal): Promise<void> {
     return this.#step(signal, () => {
-      for (const { name } of this.#filesIn(folder, true)) {
+      for (const { name } of this.filesIn(folder, true)) {
         if (isOwnTemporary(name)) this.#remove(name);
       }
     });
@@ -142,18 +155,6 @@ export class DirectoryStore implements ObjectStore {
 
   #pathOf(name: string): string {
     return this.#fs.join(this.directory, ...name.split('/').filter((part) => part !== ''));
-  }
-
-  #filesIn(folder: string, isRecursive: boolean): StoredObject[] {
-    const entries = unlessAbsent(() => this.#fs.list(this.#pathOf(folder))) ?? [];
-    return entries.flatMap((entry) => {
-      if (isOfLock(entry) || isStrayName(entry)) return [];
-      const name = folder + entry;
-      const stat = this.#fs.stat(this.#pathOf(name));
-      if (stat === undefined) return [];
-      if (!stat.isDirectory) return [{ name, bytes: stat.bytes }];
-      return isRecursive ? this.#filesIn(`${name}/`, true) : [];
-    });
   }
 
   /** The removal is durable, so that a record cannot reappear without its files. Emptied folders below the top level are removed too. */
