@@ -74,6 +74,11 @@ export function seedAddressesOf({ cluster }: ClusterFlags): string[] {
   });
 }
 
+/** Returns the addresses together with the credentials. @throws as `seedAddressesOf` and `credentialsOf` */
+export function clusterOf(place: ClusterFlags): Credentials & { readonly addresses: string[] } {
+  return { addresses: seedAddressesOf(place), ...credentialsOf(place) };
+}
+
 /** Reads the files of the credentials. @throws IoError for an unreadable file; NokvError NOKV_INVALID for incomplete TLS flags */
 export function credentialsOf(place: Omit<ClusterFlags, 'cluster'>): Credentials {
   const { user, password, secret } = place;

@@ -112,7 +112,7 @@ export default class BackupCreate extends BaseCommand<typeof BackupCreate> {
     const { flags, signal } = this;
     const startMs = performance.now();
     // The backup of a workdir does not load the cluster's client.
-    const { backupClusterAt } = await import('../../cluster-backup/backup-cluster-at.js');
+    const { backupClusterAt } = await import('../../cluster-backup/cluster-backups.js');
     let lastNote = '';
     const record = await backupClusterAt(flags, flags.to, {
       ...targetOptionsOf(flags),

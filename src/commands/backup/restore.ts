@@ -136,7 +136,7 @@ export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
   async #restore(from: string, options: RestoreOptions): Promise<RestoredBackup> {
     const { to, 'staging-dir': stagingDirectory } = this.flags;
     if (to !== undefined) return restoreBackup(from, to, options);
-    const { restoreClusterAt } = await import('../../cluster-backup/restore/restore-cluster-at.js');
+    const { restoreClusterAt } = await import('../../cluster-backup/cluster-backups.js');
     return restoreClusterAt(this.flags, from, { ...options, stagingDirectory });
   }
 
@@ -147,7 +147,7 @@ export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
         hint: 'To give up the restore into a workdir, delete that directory',
       });
     }
-    const { abandonRestoreAt } = await import('../../cluster-backup/restore/restore-cluster-at.js');
+    const { abandonRestoreAt } = await import('../../cluster-backup/cluster-backups.js');
     const options = { signal: this.signal, stagingDirectory };
     const abandoned = await abandonRestoreAt(this.flags, options);
     this.log(

@@ -1,16 +1,11 @@
 /** Runs the steps of a recovery for the command line, with the plan in a file. */
 import { replaceText } from '../../../base/files/replace-file.js';
-import { type ClusterFlags, credentialsOf, seedAddressesOf } from '../../connect-to.js';
+import { type ClusterFlags, clusterOf } from '../../connect-to.js';
 import { readInputFile } from '../../../env/input-file.js';
 import { createNodeEnv } from '../../../env/node-env.js';
 import { type ApplyOptions, applyRecovery, type RecoveryReport } from './apply.js';
 import { decodePlan, encodePlan } from './plan-file.js';
 import { type PlanOptions, planRecovery, type RecoveryPlan } from './plan.js';
-
-const clusterOf = (flags: ClusterFlags) => ({
-  addresses: seedAddressesOf(flags),
-  ...credentialsOf(flags),
-});
 
 /** Makes a plan, and writes it to `file`. @throws (rejects) the errors of `planRecovery`; IoError */
 export async function writePlanFile(

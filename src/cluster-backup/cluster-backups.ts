@@ -1,0 +1,43 @@
+/** Backs up and restores a cluster on the real machine, for the command line. Each function closes the target and its connections. */
+import type { ClusterBackupRecord } from '../backup/cluster-backup.js';
+import { type ClusterFlags, clusterOf, credentialsOf } from '../client/connect-to.js';
+import type { RestoredBackup } from '../backup/restore/restore-result.js';
+import { type TargetOptions, withTarget } from '../backup/target/target.js';
+import { createNodeEnv } from '../env/node-env.js';
+import { type ClusterBackupOptions, connectAndBackUp } from './backup-cluster.js';
+import {
+  type AbandonOptions,
+  abandonRestore,
+  type ClusterRestoreOptions,
+  restoreIntoCluster,
+} from './restore/restore-cluster.js';
+
+/** @throws (rejects) the errors of `connect`, of `openTarget` and of `backupCluster` */
+export function backupClusterAt(
+  flags: ClusterFlags,
+  target: string,
+  options: ClusterBackupOptions & TargetOptions,
+): Promise<ClusterBackupRecord> {
+  const env = createNodeEnv();
+  return withTarget(env, target, options, (store) => {
+    const cluster = { addresses: flags.cluster ?? '', credentials: credentialsOf(flags) };
+    return connectAndBackUp(env, cluster, store, options);
+  });
+}
+
+/** @throws (rejects) the errors of `openTarget` and of `restoreIntoCluster` */
+export function restoreClusterAt(
+  flags: ClusterFlags,
+  target: string,
+  options: ClusterRestoreOptions & TargetOptions,
+): Promise<RestoredBackup> {
+  const env = createNodeEnv();
+  return withTarget(env, target, options, (store) =>
+    restoreIntoCluster(env, clusterOf(flags), store, options),
+  );
+}
+
+/** @throws (rejects) the errors of `abandonRestore` */
+export function abandonRestoreAt(flags: ClusterFlags, options: AbandonOptions): Promise<boolean> {
+  return abandonRestore(createNodeEnv(), clusterOf(flags), options);
+}
