@@ -1,13 +1,8 @@
-/**
- * The encoding of the access catalog, which is the same in rows and on the wire (docs/internals/formats/cluster-rows.md).
- *
- *   catalog = u8 format, int revision, text change, bytes decoy key, role*, user*
- *   role    = text name, (bytes prefix, u8 is writable)*
- *   user    = text name, (text role)*, bytes salt, int iterations, (32 bytes StoredKey, 32 bytes ServerKey)*, text Redis rules
- */
+/** The encoding of the access catalog, which is the same in rows and on the wire (docs/internals/formats/cluster-rows.md). */
 import { ByteReader } from '../base/bytes/byte-reader.js';
 import { ByteWriter } from '../base/bytes/byte-writer.js';
 import { compareArrays, EMPTY_BYTES } from '../base/bytes/bytes.js';
+import { bool, bytes, checked, type Codec, int, list, struct } from '../base/bytes/schema.js';
 import { NokvError } from '../base/errors.js';
 import {
   type Catalog,
@@ -20,8 +15,44 @@ import {
 } from './catalog.js';
 import { isSalting, KEY_BYTES } from './scram.js';
 
+/** The first byte. CATALOG describes the rest. */
 const FORMAT = 1;
 const utf8 = new TextEncoder();
+
+/** Unlike the types of the wire protocol, these two reject nothing: invalid UTF-8 is replaced, and any byte other than 1 is false. */
+const TEXT: Codec<string> = {
+  write: (writer, value) => writer.sized(utf8.encode(value)),
+  read: (reader) => Buffer.from(reader.sized()).toString(),
+};
+const FLAG: Codec<boolean> = { ...bool, read: (reader) => reader.u8() === 1 };
+
+const NAME = checked(TEXT, isName);
+const KEY: Codec<Uint8Array> = {
+  write: (writer, key) => writer.raw(key),
+  read: (reader) => reader.raw(KEY_BYTES),
+};
+
+const ROLE = struct<Role>({
+  name: NAME,
+  grants: list(struct({ prefix: bytes, isWritable: FLAG })),
+});
+
+const USER = struct<User>({
+  name: NAME,
+  roles: list(NAME),
+  salt: bytes,
+  iterations: int,
+  passwords: list(struct({ storedKey: KEY, serverKey: KEY }), PASSWORDS_MAX),
+  redisRules: TEXT,
+});
+
+const CATALOG = struct<Catalog>({
+  revision: int,
+  change: TEXT,
+  decoyKey: bytes,
+  roles: list(ROLE),
+  users: list(checked<User>(USER, isSalting)),
+});
 
 /** The key of the catalog's row in the notes family. Only administrators and nodes may access it. */
 export const CATALOG_KEY: Uint8Array = utf8.encode('access/catalog');
@@ -39,11 +70,11 @@ export const NO_CATALOG: EncodedCatalog = { revision: 0, bytes: EMPTY_BYTES };
 export const NO_USERS: EncodedCatalog = { revision: 0, bytes: encodeCatalog(EMPTY_CATALOG) };
 
 /** Reads only the revision, which is 0 for empty or malformed bytes. The result shares the bytes. */
-export function peekCatalog(bytes: Uint8Array): EncodedCatalog {
-  const reader = new ByteReader(bytes, 0, bytes.length);
+export function peekCatalog(encoded: Uint8Array): EncodedCatalog {
+  const reader = new ByteReader(encoded, 0, encoded.length);
   reader.u8();
   const revision = reader.read();
-  return reader.ok ? { revision, bytes } : NO_CATALOG;
+  return reader.ok ? { revision, bytes: encoded } : NO_CATALOG;
 }
 
 /**
@@ -58,42 +89,17 @@ export function isNewerCatalog(other: EncodedCatalog, own: EncodedCatalog): bool
 /** @throws NokvError NOKV_INVALID if the result exceeds CATALOG_BYTES_MAX */
 export function encodeCatalog(catalog: Catalog): Uint8Array {
   const writer = new ByteWriter();
-  const text = (value: string): void => writer.sized(utf8.encode(value));
-  const list = <T>(items: readonly T[], write: (item: T) => void): void => {
-    writer.varint(items.length);
-    for (const item of items) write(item);
-  };
   writer.u8(FORMAT);
-  writer.varint(catalog.revision);
-  text(catalog.change);
-  writer.sized(catalog.decoyKey);
-  list(catalog.roles, ({ name, grants }) => {
-    text(name);
-    list(grants, ({ prefix, isWritable }) => {
-      writer.sized(prefix);
-      writer.u8(Number(isWritable));
-    });
-  });
-  list(catalog.users, (user) => {
-    text(user.name);
-    list(user.roles, text);
-    writer.sized(user.salt);
-    writer.varint(user.iterations);
-    list(user.passwords, ({ storedKey, serverKey }) => {
-      writer.raw(storedKey);
-      writer.raw(serverKey);
-    });
-    text(user.redisRules);
-  });
+  CATALOG.write(writer, catalog);
   if (writer.length <= CATALOG_BYTES_MAX) return writer.copy();
   throw new NokvError('NOKV_INVALID', 'Cannot store the users and roles: they exceed 1 MiB', {
     hint: 'Remove users or grants that are no longer needed',
   });
 }
 
-/** The result shares `bytes`. @throws NokvError NOKV_FORMAT for a newer format; NOKV_INVALID for malformed bytes */
-export function decodeCatalog(bytes: Uint8Array): Catalog {
-  const reader = new ByteReader(bytes, 0, bytes.length);
+/** The result shares `encoded`. @throws NokvError NOKV_FORMAT for a newer format; NOKV_INVALID for malformed bytes */
+export function decodeCatalog(encoded: Uint8Array): Catalog {
+  const reader = new ByteReader(encoded, 0, encoded.length);
   const format = reader.u8();
   if (format > FORMAT) {
     throw new NokvError(
@@ -101,52 +107,7 @@ export function decodeCatalog(bytes: Uint8Array): Catalog {
       `Cannot read the users and roles: they have format ${format}`,
     );
   }
-  const catalog = {
-    revision: reader.read(),
-    change: readText(reader),
-    decoyKey: reader.sized(),
-    roles: readList(reader, readRole),
-    users: readList(reader, readUser),
-  };
-  if (reader.isDone && format === FORMAT && bytes.length <= CATALOG_BYTES_MAX) return catalog;
+  const catalog = CATALOG.read(reader);
+  if (reader.isDone && format === FORMAT && encoded.length <= CATALOG_BYTES_MAX) return catalog;
   throw new NokvError('NOKV_INVALID', 'Cannot read the users and roles: they are malformed');
-}
-
-function readRole(reader: ByteReader): Role {
-  const name = readName(reader);
-  const grants = readList(reader, () => ({
-    prefix: reader.sized(),
-    isWritable: reader.u8() === 1,
-  }));
-  return { name, grants };
-}
-
-function readUser(reader: ByteReader): User {
-  const user = {
-    name: readName(reader),
-    roles: readList(reader, readName),
-    salt: reader.sized(),
-    iterations: reader.read(),
-    passwords: readList(reader, () => ({
-      storedKey: reader.raw(KEY_BYTES),
-      serverKey: reader.raw(KEY_BYTES),
-    })),
-    redisRules: readText(reader),
-  };
-  if (!isSalting(user) || user.passwords.length > PASSWORDS_MAX) reader.ok = false;
-  return user;
-}
-
-const readText = (reader: ByteReader): string => Buffer.from(reader.sized()).toString();
-
-function readName(reader: ByteReader): string {
-  const name = readText(reader);
-  if (!isName(name)) reader.ok = false;
-  return name;
-}
-
-function readList<T>(reader: ByteReader, read: (reader: ByteReader) => T): T[] {
-  const items: T[] = [];
-  for (let left = reader.read(); left > 0 && reader.ok; left--) items.push(read(reader));
-  return items;
 }

@@ -4,6 +4,7 @@
  */
 import { ByteReader } from '../base/bytes/byte-reader.js';
 import { ByteWriter } from '../base/bytes/byte-writer.js';
+import { type Codec, int, struct, text } from '../base/bytes/schema.js';
 import { CorruptionError } from '../base/errors.js';
 import { checkRowFormat } from '../base/bytes/format-byte.js';
 import type { SafePoints } from '../rpc/messages/pd.js';
@@ -42,52 +43,47 @@ export const keyOf = (name: string): Uint8Array => utf8.encode(name);
 /** All rows are encoded in one buffer, because a PD that learns a large cluster writes one row per region. */
 const scratch = new ByteWriter();
 
-function rowOf(name: string, write: (writer: ByteWriter) => void): PdRow {
+function rowOf<T>(name: string, codec: Codec<T>, value: T): PdRow {
   scratch.reset();
   scratch.u8(FORMAT);
-  write(scratch);
+  codec.write(scratch, value);
   return { name, value: scratch.copy() };
 }
 
 /** @throws FormatError, CorruptionError */
-function readRow<T>({ name, value }: PdRow, read: (reader: ByteReader) => T): T {
+function readRow<T>({ name, value }: PdRow, codec: Codec<T>): T {
   const bytes = value ?? new Uint8Array(0);
   const reader = new ByteReader(bytes, 0, bytes.length);
   checkRowFormat(reader.u8(), FORMAT, name);
-  const found = read(reader);
+  const found = codec.read(reader);
   if (!reader.isDone) throw new CorruptionError('row does not decode', { file: name, offset: 0 });
   return found;
 }
 
-export const numberRow = (name: string, number: number): PdRow =>
-  rowOf(name, (writer) => writer.varint(number));
+export const numberRow = (name: string, number: number): PdRow => rowOf(name, int, number);
 
 /** Returns 0 if the row is absent. @throws FormatError, CorruptionError, like all readers in this file */
 export const readNumber = (row: PdRow | undefined): number =>
-  row === undefined ? 0 : readRow(row, (reader) => reader.read());
+  row === undefined ? 0 : readRow(row, int);
 
-export const safePointsRow = ({ safePoint, released }: SafePoints): PdRow =>
-  rowOf(SAFE_POINTS_ROW, (writer) => {
-    writer.varint(safePoint);
-    writer.varint(released);
-  });
+const SAFE_POINTS = struct<SafePoints>({ safePoint: int, released: int });
 
-export function readSafePoints(row: PdRow | undefined): SafePoints {
-  if (row === undefined) return { safePoint: 0, released: 0 };
-  return readRow(row, (reader) => ({ safePoint: reader.read(), released: reader.read() }));
-}
+export const safePointsRow = (points: SafePoints): PdRow =>
+  rowOf(SAFE_POINTS_ROW, SAFE_POINTS, points);
 
-export const storeRow = ({ storeId, address }: StoreAddress): PdRow =>
-  rowOf(storeName(storeId), (writer) => {
-    writer.varint(storeId);
-    writer.sized(utf8.encode(address));
-  });
+export const readSafePoints = (row: PdRow | undefined): SafePoints =>
+  row === undefined ? { safePoint: 0, released: 0 } : readRow(row, SAFE_POINTS);
 
-export const readStore = (row: PdRow): StoreAddress =>
-  readRow(row, (reader) => {
-    const storeId = reader.read();
-    return { storeId, address: new TextDecoder().decode(reader.sized()) };
-  });
+const STORE = struct<StoreAddress>({
+  storeId: int,
+  // Unlike `text`, this decoder does not reject invalid UTF-8.
+  address: { ...text, read: (reader) => new TextDecoder().decode(reader.sized()) },
+});
+
+export const storeRow = (store: StoreAddress): PdRow =>
+  rowOf(storeName(store.storeId), STORE, store);
+
+export const readStore = (row: PdRow): StoreAddress => readRow(row, STORE);
 
 /** Returns the row that marks a store as drained, or the deletion of that row. */
 export const drainedRow = (storeId: number, isSo: boolean): PdRow =>
@@ -95,8 +91,9 @@ export const drainedRow = (storeId: number, isSo: boolean): PdRow =>
 
 const ROLES: readonly Member['role'][] = ['voter', 'learner'];
 
-export const routeRow = (route: Route): PdRow =>
-  rowOf(regionName(route.regionId), (writer) => {
+/** This codec is hand-written, because a new PD leader decodes one row per region before it serves, and a `struct` is slower. */
+const ROUTE: Codec<Route> = {
+  write(writer, route) {
     writer.varint(route.regionId);
     writer.optional(route.start);
     writer.optional(route.end);
@@ -110,10 +107,8 @@ export const routeRow = (route: Route): PdRow =>
       writer.varint(storeId);
       writer.u8(ROLES.indexOf(role));
     }
-  });
-
-export const readRoute = (row: PdRow): Route =>
-  readRow(row, (reader) => ({
+  },
+  read: (reader) => ({
     regionId: reader.read(),
     start: reader.optional()?.slice(),
     end: reader.optional()?.slice(),
@@ -126,7 +121,12 @@ export const readRoute = (row: PdRow): Route =>
       storeId: reader.read(),
       role: ROLES[reader.u8()] ?? 'learner',
     })),
-  }));
+  }),
+};
+
+export const routeRow = (route: Route): PdRow => rowOf(regionName(route.regionId), ROUTE, route);
+
+export const readRoute = (row: PdRow): Route => readRow(row, ROUTE);
 
 /** Bounds the allocation when a corrupt row claims more members than any region has. */
 const MEMBERS_MAX = 1000;

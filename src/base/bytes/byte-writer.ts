@@ -50,6 +50,20 @@ export class ByteWriter {
     this.raw(source);
   }
 
+  bool(value: boolean): void {
+    this.u8(value ? 1 : 0);
+  }
+
+  text(value: string): void {
+    this.sized(Buffer.from(value, 'utf8'));
+  }
+
+  /** Writes a clock reading in milliseconds, rounded down to a microsecond. It may be negative. */
+  clock(ms: number): void {
+    const thousandths = Math.floor(ms * 1000);
+    this.varint(thousandths >= 0 ? 2 * thousandths : -2 * thousandths - 1);
+  }
+
   /** A private copy of what was written. */
   copy(): Uint8Array {
     return this.bytes.slice(0, this.length);

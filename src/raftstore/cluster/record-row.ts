@@ -4,13 +4,13 @@
  */
 import { ByteReader } from '../../base/bytes/byte-reader.js';
 import { ByteWriter } from '../../base/bytes/byte-writer.js';
+import { int, struct } from '../../base/bytes/schema.js';
 import { CorruptionError } from '../../base/errors.js';
 import { checkRowFormat } from '../../base/bytes/format-byte.js';
 import {
+  CLUSTER_RECORD,
   CLUSTER_VERSION_MAX,
   type ClusterRecord,
-  readRecord,
-  writeRecord,
 } from '../../rpc/messages/cluster-record.js';
 
 export const RECORD_KEY = new TextEncoder().encode('cluster/record');
@@ -23,11 +23,12 @@ export interface RecordRow {
   readonly proposal: number;
 }
 
-export function encodeRecordRow({ record, proposal }: RecordRow): Uint8Array {
+const ROW = struct<RecordRow>({ record: CLUSTER_RECORD, proposal: int });
+
+export function encodeRecordRow(row: RecordRow): Uint8Array {
   const writer = new ByteWriter(64);
   writer.u8(FORMAT);
-  writeRecord(writer, record);
-  writer.varint(proposal);
+  ROW.write(writer, row);
   return writer.copy();
 }
 
@@ -35,7 +36,7 @@ export function encodeRecordRow({ record, proposal }: RecordRow): Uint8Array {
 export function decodeRecordRow(bytes: Uint8Array, file: string): RecordRow {
   const reader = new ByteReader(bytes, 0, bytes.length);
   checkRowFormat(reader.u8(), FORMAT, file);
-  const row = { record: readRecord(reader), proposal: reader.read() };
+  const row = ROW.read(reader);
   if (!reader.isDone) {
     throw new CorruptionError('cluster record does not decode', { file, offset: 0 });
   }

@@ -1,9 +1,18 @@
 /** The call with which a backup reads a cluster, its result, and their wire format (docs/internals/formats/rpc.md). */
+import {
+  bytes,
+  checked,
+  int,
+  optional,
+  optionalBytes,
+  struct,
+  text,
+  variant,
+  type Variants,
+} from '../../base/bytes/schema.js';
 import type { RowRange } from '../../base/key-range.js';
 import { MIB } from '../../base/limits.js';
-import type { FrameWriter } from '../net/frame-writer.js';
-import type { FieldReader } from './field-reader.js';
-import { readSnapshot, writeSnapshot } from './kv-codec.js';
+import { RANGE, SNAPSHOT } from './common-fields.js';
 import type { ReadSnapshot } from './kv.js';
 import { CALL_BACKUP, RESULT_BACKUP } from './tags.js';
 
@@ -43,52 +52,20 @@ export interface BackupResult {
   readonly next: Uint8Array | undefined;
 }
 
-export function writeBackupCall(writer: FrameWriter, call: BackupCall): void {
-  writer.u8(CALL_BACKUP);
-  writer.u8(call.family);
-  writer.optional(call.start);
-  writer.optional(call.end);
-  writeSnapshot(writer, call.at);
-  writer.varint(call.offsetMs);
-  writer.varint(call.bytesMax);
-}
+export const BACKUP_CALLS: Variants<BackupCall, 'kind'> = {
+  backup: variant(CALL_BACKUP, { ...RANGE, at: SNAPSHOT, offsetMs: int, bytesMax: int }),
+};
 
-export function readBackupCall(reader: FieldReader): BackupCall {
-  return {
-    kind: 'backup',
-    family: reader.u8(),
-    start: reader.optional(),
-    end: reader.optional(),
-    at: readSnapshot(reader),
-    offsetMs: reader.read(),
-    bytesMax: reader.read(),
-  };
-}
+const TABLE = struct<BackupTable>({
+  first: bytes,
+  last: bytes,
+  rows: int,
+  earliestExpiry: int,
+  crc32: int,
+  digest: checked(text, (digest) => /^[0-9a-f]{16}$/.test(digest)),
+  content: bytes,
+});
 
-export function writeBackupResult(writer: FrameWriter, { table, next }: BackupResult): void {
-  writer.u8(RESULT_BACKUP);
-  writer.optional(next);
-  writer.bool(table !== undefined);
-  if (table === undefined) return;
-  writer.sized(table.first);
-  writer.sized(table.last);
-  for (const number of [table.rows, table.earliestExpiry, table.crc32]) writer.varint(number);
-  writer.text(table.digest);
-  writer.sized(table.content);
-}
-
-export function readBackupResult(reader: FieldReader): BackupResult {
-  const next = reader.optional();
-  if (!reader.bool()) return { kind: 'backup', table: undefined, next };
-  const table = {
-    first: reader.sized(),
-    last: reader.sized(),
-    rows: reader.read(),
-    earliestExpiry: reader.read(),
-    crc32: reader.read(),
-    digest: reader.text(),
-    content: reader.sized(),
-  };
-  if (!/^[0-9a-f]{16}$/.test(table.digest)) reader.ok = false;
-  return { kind: 'backup', table, next };
-}
+export const BACKUP_RESULTS: Variants<BackupResult, 'kind'> = {
+  backup: variant(RESULT_BACKUP, { next: optionalBytes, table: optional(TABLE) }),
+};

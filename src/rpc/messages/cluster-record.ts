@@ -4,16 +4,10 @@
  * survives the loss of PD. See docs/operations/upgrading.md and docs/internals/formats/cluster-rows.md.
  */
 import type { EncodedCatalog } from '../../auth/catalog-codec.js';
-import type { ByteReader } from '../../base/bytes/byte-reader.js';
+import { checked, int, list, oneOf, struct } from '../../base/bytes/schema.js';
 import { NokvError } from '../../base/errors.js';
 import { VERSION_OF_CLUSTER_RECORD, VERSION_OF_PREDECESSORS } from '../format.js';
-import {
-  laterRestore,
-  NO_RESTORE,
-  readRestore,
-  type RestoreState,
-  writeRestore,
-} from './restore-state.js';
+import { laterRestore, NO_RESTORE, RESTORE_STATE, type RestoreState } from './restore-state.js';
 
 /** The version of a cluster that was created before cluster versions existed. It admits nodes of protocol version 3. */
 export const CLUSTER_VERSION_MIN = 1;
@@ -212,52 +206,20 @@ export interface RecordResult {
   readonly nokvVersion: string;
 }
 
-/** Writes the fields, for a message or a row. */
-export function writeRecord(writer: { varint(value: number): void }, record: ClusterRecord): void {
-  writer.varint(record.identity);
-  writer.varint(record.version);
-  writer.varint(ISOLATIONS.indexOf(record.isolation));
-  writer.varint(record.revision);
-  writer.varint(record.history.value);
-  writer.varint(record.history.revision);
-  writer.varint(record.lastBackup.value);
-  writer.varint(record.lastBackup.revision);
-  writeRestore(writer, record.restore);
-  writer.varint(record.bannedStores.length);
-  for (const storeId of record.bannedStores) writer.varint(storeId);
-}
-
-/** Clears `reader.ok` if a field is out of range. */
-export function readRecord(reader: ByteReader): ClusterRecord {
-  const [identity, version] = [reader.read(), reader.read()];
-  const isolation = ISOLATIONS[reader.read()];
-  const revision = reader.read();
-  if (isolation === undefined || version < CLUSTER_VERSION_MIN || revision > REVISION_MAX) {
-    reader.ok = false;
-  }
-  return {
-    identity,
-    version,
-    isolation: isolation ?? 'snapshot',
-    revision,
-    history: readSetting(reader),
-    lastBackup: readSetting(reader),
-    restore: readRestore(reader, REVISION_MAX),
-    bannedStores: readBannedStores(reader),
-  };
-}
-
-function readSetting(reader: ByteReader): Setting {
-  const setting = { value: reader.read(), revision: reader.read() };
-  if (setting.revision > REVISION_MAX) reader.ok = false;
-  return setting;
-}
-
-function readBannedStores(reader: ByteReader): number[] {
-  const count = reader.read();
-  if (count > BANNED_STORES_MAX) reader.ok = false;
-  return reader.ok ? Array.from({ length: count }, () => reader.read()) : [];
-}
-
 /** Each setting can be changed this many times. */
 const REVISION_MAX = 2 ** 32;
+
+const REVISION = checked(int, (revision) => revision <= REVISION_MAX);
+const SETTING = struct<Setting>({ value: int, revision: REVISION });
+
+/** The encoding of a record, in a message or a row. */
+export const CLUSTER_RECORD = struct<ClusterRecord>({
+  identity: int,
+  version: checked(int, (version) => version >= CLUSTER_VERSION_MIN),
+  isolation: oneOf(ISOLATIONS, int),
+  revision: REVISION,
+  history: SETTING,
+  lastBackup: SETTING,
+  restore: checked(RESTORE_STATE, ({ revision }) => revision <= REVISION_MAX),
+  bannedStores: list(int, BANNED_STORES_MAX),
+});

@@ -1,4 +1,6 @@
 /** The wire format of key-value calls and results (docs/internals/formats/rpc.md). */
+import type { ByteReader } from '../../base/bytes/byte-reader.js';
+import type { ByteWriter } from '../../base/bytes/byte-writer.js';
 import type { RowRange } from '../../base/key-range.js';
 import { KEEP_EXPIRY, type NumberUpdate } from '../../base/rows/row-update.js';
 import { NUMBER_FORMATS } from '../../base/rows/stored-number.js';
@@ -316,7 +318,7 @@ export function readUnchanged(reader: FieldReader): Unchanged {
   return type === READ_KEY_SET ? { listedAtMs: reader.read(), ...read } : read;
 }
 
-export function writeRange(writer: FrameWriter, { family, start, end }: RowRange): void {
+function writeRange(writer: FrameWriter, { family, start, end }: RowRange): void {
   writer.u8(family);
   writer.optional(start);
   writer.optional(end);
@@ -340,7 +342,7 @@ function readScan(reader: FieldReader): ScanCall {
   };
 }
 
-export function writeSnapshot(writer: FrameWriter, at: ReadSnapshot): void {
+export function writeSnapshot(writer: ByteWriter, at: ReadSnapshot): void {
   writer.varint(at.version);
   writer.varint(at.timeMs);
   writer.varint(at.regionId);
@@ -351,7 +353,7 @@ function writeOptionalMoment(writer: FrameWriter, at: ReadSnapshot | undefined):
   if (at !== undefined) writeSnapshot(writer, at);
 }
 
-export function readSnapshot(reader: FieldReader): ReadSnapshot {
+export function readSnapshot(reader: ByteReader): ReadSnapshot {
   return { version: reader.read(), timeMs: reader.read(), regionId: reader.read() };
 }
 

@@ -1,26 +1,32 @@
 /** The wire format of a request's envelope (docs/internals/formats/rpc.md). The codec of each group of calls encodes the call itself. */
+import { union } from '../../base/bytes/schema.js';
 import { KIND_REQUEST, VERSION_MAX, VERSION_OF_PREDECESSORS } from '../format.js';
 import type { FrameWriter } from '../net/frame-writer.js';
-import { readAdminCall, writeAdminCall } from './admin-codec.js';
-import { readBackupCall, writeBackupCall } from './backup.js';
+import { ADMIN_CALLS } from './admin-codec.js';
+import { BACKUP_CALLS } from './backup.js';
 import { type Call, PREDECESSORS_MAX, type Request, type RequestId } from './calls.js';
-import { readChangesCall, writeChangesCall } from './changes-codec.js';
-import { readExecuteCall, writeExecuteCall } from './execute.js';
+import { CHANGES_CALLS } from './changes-codec.js';
+import { type ExecuteCall, readExecuteCall, writeExecuteCall } from './execute.js';
 import type { FieldReader } from './field-reader.js';
-import { readFollowCall, writeFollowCall } from './follow-codec.js';
-import { readBulkCall, writeBulkCall } from './ingest-codec.js';
+import { FOLLOW_CALLS } from './follow-codec.js';
+import { BULK_CALLS } from './ingest-codec.js';
 import { readKvCall, writeKvCall } from './kv-codec.js';
-import { readPdCall, writePdCall } from './pd-codec.js';
+import type { KvCall } from './kv.js';
+import { PD_CALLS } from './pd-codec.js';
 import { writeStatusTrailer } from './status-codec.js';
-import {
-  CALL_AFTER,
-  CALL_BACKUP,
-  CALL_CHANGES,
-  CALL_EXECUTE,
-  CALL_OF_HOLDER,
-  CALL_OF_RESTORE,
-} from './tags.js';
+import { CALL_AFTER, CALL_EXECUTE, CALL_OF_HOLDER, CALL_OF_RESTORE } from './tags.js';
 import { readTxnCall, writeTxnCall } from './txn-codec.js';
+import type { TxnCall } from './txn.js';
+
+/** All calls except those on the hot path, which have hand-written codecs. */
+const CALLS = union<Exclude<Call, KvCall | TxnCall | ExecuteCall>, 'kind'>('kind', {
+  ...ADMIN_CALLS,
+  ...BACKUP_CALLS,
+  ...BULK_CALLS,
+  ...CHANGES_CALLS,
+  ...FOLLOW_CALLS,
+  ...PD_CALLS,
+});
 
 /** `protocol` is the protocol version of the connection. */
 export function writeRequest(
@@ -76,14 +82,6 @@ function writeCall(writer: FrameWriter, call: Call): void {
     case 'execute':
       writeExecuteCall(writer, call);
       return;
-    case 'backup':
-      writeBackupCall(writer, call);
-      return;
-    case 'ingest':
-    case 'piece':
-    case 'assemble':
-      writeBulkCall(writer, call);
-      return;
     case 'lock':
     case 'settle':
     case 'validate':
@@ -91,23 +89,8 @@ function writeCall(writer: FrameWriter, call: Call): void {
     case 'region-timestamp':
       writeTxnCall(writer, call);
       return;
-    case 'changes':
-      writer.u8(CALL_CHANGES);
-      writeChangesCall(writer, call);
-      return;
-    case 'survey':
-    case 'history':
-      writeFollowCall(writer, call);
-      return;
-    case 'timestamp':
-    case 'ids':
-    case 'report':
-    case 'stores':
-    case 'view':
-      writePdCall(writer, call);
-      return;
     default:
-      writeAdminCall(writer, call);
+      CALLS.write(writer, call);
   }
 }
 
@@ -158,15 +141,7 @@ function readCallOfHolder(reader: FieldReader): Call {
 function readCall(reader: FieldReader, tag: number): Call {
   if (tag === CALL_EXECUTE) return readExecuteCall(reader);
   if (tag === CALL_OF_HOLDER) return readCallOfHolder(reader);
-  if (tag === CALL_BACKUP) return readBackupCall(reader);
-  if (tag === CALL_CHANGES) return readChangesCall(reader);
-  const call =
-    readKvCall(reader, tag) ??
-    readTxnCall(reader, tag) ??
-    readFollowCall(reader, tag) ??
-    readBulkCall(reader, tag) ??
-    readPdCall(reader, tag) ??
-    readAdminCall(reader, tag);
+  const call = readKvCall(reader, tag) ?? readTxnCall(reader, tag) ?? CALLS.readBody(reader, tag);
   if (call === undefined) reader.ok = false;
   return call ?? { kind: 'status' };
 }

@@ -1,25 +1,33 @@
 /** The wire format of a response's envelope (docs/internals/formats/rpc.md). The codec of each group of calls encodes the result itself. */
+import { union } from '../../base/bytes/schema.js';
 import type { Details, NokvErrorCode } from '../../base/errors.js';
 import { KIND_RESPONSE, VERSION_MAX } from '../format.js';
 import type { FrameWriter } from '../net/frame-writer.js';
-import { readAdminResult, writeAdminResult } from './admin-codec.js';
-import { readBackupResult, writeBackupResult } from './backup.js';
+import { ADMIN_RESULTS } from './admin-codec.js';
+import { BACKUP_RESULTS } from './backup.js';
 import type { Failure, Result, RpcResponse } from './calls.js';
-import { readChanges, writeChanges } from './changes-codec.js';
-import { writeExecuteResult } from './execute.js';
+import { CHANGES_RESULTS } from './changes-codec.js';
+import { type ExecuteResult, writeExecuteResult } from './execute.js';
 import type { FieldReader } from './field-reader.js';
-import { readFollowResult, writeFollowResult } from './follow-codec.js';
+import { FOLLOW_RESULTS } from './follow-codec.js';
+import { BULK_RESULTS } from './ingest-codec.js';
 import { readKvResult, writeKvResult } from './kv-codec.js';
-import { readPdResult, writePdResult } from './pd-codec.js';
+import type { KvResult } from './kv.js';
+import { PD_RESULTS } from './pd-codec.js';
 import { writeStatusTrailer } from './status-codec.js';
-import {
-  RESULT_BACKUP,
-  RESULT_CHANGES,
-  RESULT_EXECUTE,
-  RESULT_FAILURE,
-  RESULT_PIECE,
-} from './tags.js';
+import { RESULT_EXECUTE, RESULT_FAILURE } from './tags.js';
 import { readTxnResult, writeTxnResult } from './txn-codec.js';
+import type { TxnResult } from './txn.js';
+
+/** All results except those on the hot path, which have hand-written codecs. */
+const RESULTS = union<Exclude<Result, KvResult | TxnResult | ExecuteResult>, 'kind'>('kind', {
+  ...ADMIN_RESULTS,
+  ...BACKUP_RESULTS,
+  ...BULK_RESULTS,
+  ...CHANGES_RESULTS,
+  ...FOLLOW_RESULTS,
+  ...PD_RESULTS,
+});
 
 /** The index is the value on the wire. */
 const OUTCOMES = ['done', 'none', 'unknown'] as const;
@@ -72,33 +80,12 @@ function writeResult(writer: FrameWriter, result: Result, protocol: number): voi
     case 'execute':
       writeExecuteResult(writer, result);
       return;
-    case 'backup':
-      writeBackupResult(writer, result);
-      return;
-    case 'piece':
-      writer.u8(RESULT_PIECE);
-      writer.varint(result.version);
-      return;
     case 'lock':
     case 'settle':
       writeTxnResult(writer, result, protocol);
       return;
-    case 'changes':
-      writer.u8(RESULT_CHANGES);
-      writeChanges(writer, result);
-      return;
-    case 'survey':
-    case 'history':
-      writeFollowResult(writer, result);
-      return;
-    case 'numbers':
-    case 'report':
-    case 'stores':
-    case 'view':
-      writePdResult(writer, result);
-      return;
     default:
-      writeAdminResult(writer, result);
+      RESULTS.write(writer, result);
   }
 }
 
@@ -146,15 +133,8 @@ function readDetails(reader: FieldReader): Details {
 
 function readResult(reader: FieldReader, tag: number): Result {
   if (tag === RESULT_EXECUTE) return { kind: 'execute', output: reader.optional() };
-  if (tag === RESULT_BACKUP) return readBackupResult(reader);
-  if (tag === RESULT_CHANGES) return readChanges(reader);
-  if (tag === RESULT_PIECE) return { kind: 'piece', version: reader.read() };
   const result =
-    readKvResult(reader, tag) ??
-    readTxnResult(reader, tag) ??
-    readFollowResult(reader, tag) ??
-    readPdResult(reader, tag) ??
-    readAdminResult(reader, tag);
+    readKvResult(reader, tag) ?? readTxnResult(reader, tag) ?? RESULTS.readBody(reader, tag);
   if (result === undefined) reader.ok = false;
   return result ?? { kind: 'write', unmet: -1 };
 }

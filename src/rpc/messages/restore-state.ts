@@ -1,5 +1,5 @@
 /** The part of the cluster record that describes the restore of a backup into the cluster. See docs/internals/backups.md. */
-import type { ByteReader } from '../../base/bytes/byte-reader.js';
+import { checked, type Fields, int, struct } from '../../base/bytes/schema.js';
 import { TEXT_TIME_MS_MAX, timeText } from '../../base/text/time-text.js';
 
 export interface RestoreState {
@@ -21,16 +21,19 @@ export interface RestoreState {
 }
 
 /** The fields in their order on the wire and on disk. Of two copies, the one with the higher value in the first different field wins. */
-const FIELDS = [
-  'revision',
-  'finishedTs',
-  'step',
-  'run',
-  'value',
-  'finishedId',
-  'backup',
-  'atMs',
-] as const satisfies readonly (keyof RestoreState)[];
+const FIELDS: Fields<RestoreState> = {
+  revision: int,
+  finishedTs: int,
+  step: int,
+  run: int,
+  value: int,
+  finishedId: int,
+  backup: int,
+  atMs: checked(int, (atMs) => atMs <= TEXT_TIME_MS_MAX),
+};
+const NAMES = Object.keys(FIELDS) as (keyof RestoreState)[];
+
+export const RESTORE_STATE = struct<RestoreState>(FIELDS);
 
 /** The gate is closed, but the restore has not confirmed yet that the cluster is empty. Any rows belong to the cluster's users. */
 export const STEP_CHECK = 0;
@@ -47,16 +50,13 @@ export const RUNS_PER_REVISION = 2 ** 20;
 /** The `value` of a restore whose rows are being deleted again. */
 export const ABANDONED_RESTORE = 1;
 
-export const NO_RESTORE: RestoreState = restoreStateOf(() => 0);
-
-function restoreStateOf(next: () => number): RestoreState {
-  const entries = FIELDS.map((field) => [field, next()] as const);
-  return Object.fromEntries(entries) as Record<keyof RestoreState, number>;
-}
+export const NO_RESTORE: RestoreState = Object.fromEntries(
+  NAMES.map((name) => [name, 0]),
+) as Record<keyof RestoreState, number>;
 
 /** Returns `own` itself unless `other` wins. */
 export function laterRestore(own: RestoreState, other: RestoreState): RestoreState {
-  const field = FIELDS.find((name) => own[name] !== other[name]);
+  const field = NAMES.find((name) => own[name] !== other[name]);
   return field !== undefined && other[field] > own[field] ? other : own;
 }
 
@@ -65,19 +65,6 @@ export function restoreText({ value, backup, atMs }: RestoreState): string {
   if (value === ABANDONED_RESTORE) return 'the rows of an abandoned restore are being deleted';
   const what = atMs === 0 ? `backup ${backup}` : `the state of ${timeText(atMs)}`;
   return `${what} is being restored`;
-}
-
-export function writeRestore(writer: { varint(value: number): void }, state: RestoreState): void {
-  for (const field of FIELDS) writer.varint(state[field]);
-}
-
-/** Clears `reader.ok` if a field is out of range. */
-export function readRestore(reader: ByteReader, revisionMax: number): RestoreState {
-  const state = restoreStateOf(() => reader.read());
-  if (state.revision > revisionMax || state.atMs > TEXT_TIME_MS_MAX) {
-    reader.ok = false;
-  }
-  return state;
 }
 
 /** The state that keeps a restore from continuing after a recovery may have lost its rows. Undefined if there is no such restore. */

@@ -1,16 +1,24 @@
-/** The wire format of a node's status (docs/internals/formats/rpc.md). */
+/**
+ * The wire format of a node's status (docs/internals/formats/rpc.md). A status can have 100,000 regions, and a `struct` would take
+ * twice as long for them. So `writeRegion`, `readRegion` and `skipRegion` are hand-written, and must list the same fields.
+ */
+import { ByteReader } from '../../base/bytes/byte-reader.js';
+import type { ByteWriter } from '../../base/bytes/byte-writer.js';
+import { type Codec, int, list, optional, struct, text } from '../../base/bytes/schema.js';
+import { VERSION_OF_STATUS_TRAILER } from '../format.js';
+import type { StatusResult } from './admin.js';
 import type { Alarm } from './alarms.js';
+import { STORE_ADDRESS } from './common-fields.js';
+import type { ReportCall } from './pd.js';
 import type {
   Member,
+  NodeClock,
   NodeStatus,
   RegionStatus,
   ReportedStatus,
   Sliceable,
   Traffic,
 } from './status.js';
-import { FieldReader } from './field-reader.js';
-import { VERSION_OF_STATUS_TRAILER } from '../format.js';
-import type { FrameWriter } from '../net/frame-writer.js';
 
 /** In these lists, the index is the value on the wire. */
 const MEMBER_ROLES = ['voter', 'learner'] as const;
@@ -24,16 +32,44 @@ const REPLICA_ROLES = [
   'removed',
 ] as const;
 
-export function writeStatus(writer: FrameWriter, status: ReportedStatus): void {
-  writer.text(status.clusterId);
-  writer.varint(status.storeId);
-  writer.text(status.host);
-  writer.varint(status.freeBytes);
-  writer.varint(status.stores.length);
-  for (const { storeId, address } of status.stores) {
-    writer.varint(storeId);
-    writer.text(address);
-  }
+/** The fields of a status that precede its regions. */
+const NODE = struct<Omit<NodeStatus, 'regions'>>({
+  clusterId: text,
+  storeId: int,
+  host: text,
+  freeBytes: int,
+  stores: list(STORE_ADDRESS),
+});
+
+const TRAILER = struct<{ clock: NodeClock | undefined; alarms: readonly Alarm[] | undefined }>({
+  clock: optional(struct<NodeClock>({ wallMs: int, offsetMs: int, timeMs: int })),
+  alarms: optional(list(struct<Alarm>({ kind: text, regionId: int, detail: text, ageMs: int }))),
+});
+
+/** The decoder reads the trailer too, but the encoder leaves it to `writeStatusTrailer`, which knows the protocol version. */
+export const STATUS_RESULT: Codec<Omit<StatusResult, 'kind'>> = {
+  write: (writer, { status }) => writeStatus(writer, status),
+  read(reader) {
+    const status = { ...NODE.read(reader), regions: reader.list(readRegion) };
+    return { status: withTrailer(status, reader) };
+  },
+};
+
+/** Validates all fields as STATUS_RESULT does, but leaves the regions encoded. The decoded call keeps the buffer of the message. */
+export const REPORT_CALL: Codec<Omit<ReportCall, 'kind'>> = {
+  write(writer, { status, oldest }) {
+    writeStatus(writer, status);
+    writer.varint(oldest);
+  },
+  read(reader) {
+    const status = { ...NODE.read(reader), regions: new EncodedRegions(reader) };
+    const oldest = reader.read();
+    return { status: withTrailer(status, reader), oldest };
+  },
+};
+
+function writeStatus(writer: ByteWriter, status: ReportedStatus): void {
+  NODE.write(writer, status);
   const { regions } = status;
   writer.varint(regions.length);
   for (const region of regions.slice(0, regions.length)) writeRegion(writer, region);
@@ -41,47 +77,22 @@ export function writeStatus(writer: FrameWriter, status: ReportedStatus): void {
 
 /** Ends a message that carries a status. The fields that protocol 4 added follow all others, if the receiver can read them. */
 export function writeStatusTrailer(
-  writer: FrameWriter,
+  writer: ByteWriter,
   { clock, alarms }: ReportedStatus,
   protocol: number,
 ): void {
   if (protocol < VERSION_OF_STATUS_TRAILER || (clock === undefined && alarms === undefined)) return;
-  writer.bool(clock !== undefined);
-  if (clock !== undefined)
-    for (const ms of [clock.wallMs, clock.offsetMs, clock.timeMs]) writer.varint(ms);
-  writer.bool(alarms !== undefined);
-  if (alarms === undefined) return;
-  writer.varint(alarms.length);
-  for (const { kind, regionId, detail, ageMs } of alarms) {
-    writer.text(kind);
-    writer.varint(regionId);
-    writer.text(detail);
-    writer.varint(ageMs);
-  }
+  TRAILER.write(writer, { clock, alarms });
 }
 
 /** Returns the status with the fields of the trailer that ends the message, if there is one. */
-export function withStatusTrailer<T extends ReportedStatus>(status: T, reader: FieldReader): T {
+function withTrailer<T extends ReportedStatus>(status: T, reader: ByteReader): T {
   if (reader.isDone) return status;
-  return {
-    ...status,
-    ...(reader.bool() && {
-      clock: { wallMs: reader.read(), offsetMs: reader.read(), timeMs: reader.read() },
-    }),
-    ...(reader.bool() && { alarms: reader.list(readAlarm) }),
-  };
+  const { clock, alarms } = TRAILER.read(reader);
+  return { ...status, ...(clock && { clock }), ...(alarms && { alarms }) };
 }
 
-function readAlarm(reader: FieldReader): Alarm {
-  return {
-    kind: reader.text(),
-    regionId: reader.read(),
-    detail: reader.text(),
-    ageMs: reader.read(),
-  };
-}
-
-function writeRegion(writer: FrameWriter, region: RegionStatus): void {
+function writeRegion(writer: ByteWriter, region: RegionStatus): void {
   writer.varint(region.regionId);
   writer.optional(region.start);
   writer.optional(region.end);
@@ -120,22 +131,13 @@ function writeRegion(writer: FrameWriter, region: RegionStatus): void {
   writer.text(region.problem);
 }
 
-export function readStatus(reader: FieldReader): NodeStatus {
-  return { ...readNode(reader), regions: reader.list(readRegion) };
-}
-
-/** Validates all fields as `readStatus` does, but leaves the replicas encoded. The result keeps the buffer of the message. */
-export function readReportedStatus(reader: FieldReader): ReportedStatus {
-  return { ...readNode(reader), regions: new EncodedRegions(reader) };
-}
-
 class EncodedRegions implements Sliceable<RegionStatus> {
   readonly length: number;
   readonly #bytes: Uint8Array;
   /** The offset of each replica, followed by the end of the last one. */
   readonly #offsets: Uint32Array;
 
-  constructor(reader: FieldReader) {
+  constructor(reader: ByteReader) {
     this.length = reader.listLength();
     // Views of a plain array are cheaper to create than views of a Buffer.
     this.#bytes = new Uint8Array(reader.bytes.buffer, reader.bytes.byteOffset, reader.end);
@@ -150,24 +152,14 @@ class EncodedRegions implements Sliceable<RegionStatus> {
   slice(from: number, to: number): RegionStatus[] {
     const offsetOf = (index: number): number =>
       this.#offsets[Math.min(index, this.length)] as number;
-    const reader = new FieldReader(this.#bytes, offsetOf(from), offsetOf(to));
+    const reader = new ByteReader(this.#bytes, offsetOf(from), offsetOf(to));
     const regions: RegionStatus[] = [];
     while (reader.at < reader.end && reader.ok) regions.push(readRegion(reader));
     return regions;
   }
 }
 
-function readNode(reader: FieldReader): Omit<NodeStatus, 'regions'> {
-  return {
-    clusterId: reader.text(),
-    storeId: reader.read(),
-    host: reader.text(),
-    freeBytes: reader.read(),
-    stores: reader.list((from) => ({ storeId: from.read(), address: from.text() })),
-  };
-}
-
-function readRegion(reader: FieldReader): RegionStatus {
+function readRegion(reader: ByteReader): RegionStatus {
   return {
     regionId: reader.read(),
     start: reader.optional(),
@@ -200,34 +192,52 @@ function readRegion(reader: FieldReader): RegionStatus {
 }
 
 /** Reads the same fields as `readRegion` and checks them in the same way, but builds no objects. */
-function skipRegion(reader: FieldReader): void {
+function skipRegion(reader: ByteReader): void {
   reader.read();
   skipOptional(reader);
   skipOptional(reader);
-  reader.skipNumbers(2);
+  skipNumbers(reader, 2);
   for (let members = reader.listLength(); members > 0; members--) {
-    reader.skipNumbers(2);
+    skipNumbers(reader, 2);
     reader.oneOf(MEMBER_ROLES);
   }
   reader.read();
   reader.oneOf(REPLICA_ROLES);
-  reader.skipNumbers(6);
+  skipNumbers(reader, 6);
   for (let peers = reader.listLength(); peers > 0; peers--) {
-    reader.skipNumbers(2);
+    skipNumbers(reader, 2);
     reader.bool();
   }
   reader.bool();
-  reader.skipNumbers(9);
+  skipNumbers(reader, 9);
   reader.text();
 }
 
-function skipOptional(reader: FieldReader): void {
+/** Passes over `count` varints. It accepts the same ones as `read`, and is several times as fast. */
+function skipNumbers(reader: ByteReader, count: number): void {
+  const { bytes, end } = reader;
+  let { at } = reader;
+  for (let i = 0; i < count; i++) {
+    const start = at;
+    while (at < end && (bytes[at] as number) >= 128) at++;
+    // Seven bytes hold 49 bits, so only a longer varint can be too large.
+    if (at < end && at - start < 7) at++;
+    else {
+      reader.at = start;
+      reader.read();
+      at = reader.at;
+    }
+  }
+  reader.at = at;
+}
+
+function skipOptional(reader: ByteReader): void {
   const length = Math.max(0, reader.read() - 1);
   if (length > reader.end - reader.at) reader.ok = false;
   else reader.at += length;
 }
 
-function readTraffic(reader: FieldReader): Traffic {
+function readTraffic(reader: ByteReader): Traffic {
   return {
     reads: reader.read(),
     writes: reader.read(),
@@ -236,6 +246,6 @@ function readTraffic(reader: FieldReader): Traffic {
   };
 }
 
-function readMember(reader: FieldReader): Member {
+function readMember(reader: ByteReader): Member {
   return { peerId: reader.read(), storeId: reader.read(), role: reader.oneOf(MEMBER_ROLES) };
 }

@@ -1,4 +1,6 @@
 /** The wire format of transaction calls and results (docs/internals/formats/rpc.md). */
+import type { ByteReader } from '../../base/bytes/byte-reader.js';
+import type { ByteWriter } from '../../base/bytes/byte-writer.js';
 import type { FrameWriter } from '../net/frame-writer.js';
 import type { FieldReader } from './field-reader.js';
 import { readUnchanged, readWrite, writeUnchanged, writeWrite } from './kv-codec.js';
@@ -126,12 +128,12 @@ export function readTxnResult(reader: FieldReader, tag: number): TxnResult | und
   }
 }
 
-export function writeTransaction(writer: FrameWriter, { startTs, primary }: TransactionId): void {
+export function writeTransaction(writer: ByteWriter, { startTs, primary }: TransactionId): void {
   writer.varint(startTs);
   writer.u8(primary.family);
   writer.sized(primary.key);
 }
 
-export function readTransaction(reader: FieldReader): TransactionId {
+export function readTransaction(reader: ByteReader): TransactionId {
   return { startTs: reader.read(), primary: { family: reader.u8(), key: reader.sized() } };
 }

@@ -73,20 +73,6 @@ export class FrameWriter extends ByteWriter {
     this.#outsideBytes += length;
   }
 
-  bool(value: boolean): void {
-    this.u8(value ? 1 : 0);
-  }
-
-  text(value: string): void {
-    this.sized(Buffer.from(value, 'utf8'));
-  }
-
-  /** Writes a clock reading in milliseconds, rounded down to a microsecond. It may be negative. */
-  clock(ms: number): void {
-    const thousandths = Math.floor(ms * 1000);
-    this.varint(thousandths >= 0 ? 2 * thousandths : -2 * thousandths - 1);
-  }
-
   /** Ends the open frame, and returns everything since the previous call as buffers to send in order. */
   take(): Uint8Array[] {
     if (this.#frameAt >= 0) this.#endFrame();

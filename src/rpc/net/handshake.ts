@@ -5,14 +5,19 @@
 import type { Salting } from '../../auth/catalog.js';
 import { isSalting, randomBytes } from '../../auth/scram.js';
 import { equalBytes } from '../../base/bytes/bytes.js';
+import {
+  bool,
+  bytes,
+  checked,
+  clock,
+  type Codec,
+  int,
+  struct,
+  text,
+} from '../../base/bytes/schema.js';
 import type { Random, SharedSecret } from '../../base/env.js';
 import { NokvError, type NokvErrorCode } from '../../base/errors.js';
-import {
-  type ClusterRecord,
-  LEGACY_RECORD,
-  readRecord,
-  writeRecord,
-} from '../messages/cluster-record.js';
+import { CLUSTER_RECORD, type ClusterRecord, LEGACY_RECORD } from '../messages/cluster-record.js';
 import type { FieldReader } from '../messages/field-reader.js';
 import {
   FRAME_HEADER_BYTES,
@@ -72,6 +77,38 @@ export interface LoginRequest {
 
 export type Prover = 'caller' | 'node';
 
+/** The magic precedes these fields, and a nonce follows them. */
+const HELLO = struct<Hello>({
+  versionMin: int,
+  versionMax: int,
+  clusterId: text,
+  storeId: int,
+  wantedStoreId: int,
+  address: text,
+});
+/** A nonce follows these fields, and then the record if the version has one. */
+const WELCOME = struct<Omit<Welcome, 'record'>>({
+  version: int,
+  clusterId: text,
+  storeId: int,
+  clockMs: clock,
+  needsProof: bool,
+});
+const LOGIN = struct<LoginRequest>({ user: text, hasPassword: bool });
+const CHALLENGE = checked(struct<Salting>({ salt: bytes, iterations: int }), isSalting);
+const REFUSAL = struct<Record<'code' | 'message' | 'hint', string>>({
+  code: text,
+  message: text,
+  hint: text,
+});
+
+/** Reads all fields of a message. @throws NokvError NOKV_REFUSED */
+function readAll<T>(fields: FieldReader, codec: Codec<T>): T {
+  const value = codec.read(fields);
+  fields.finish();
+  return value;
+}
+
 /** Encodes a frame with a single message. */
 function frameOf(kind: number, write: (writer: FrameWriter) => void): Uint8Array {
   const writer = new FrameWriter(512);
@@ -87,8 +124,8 @@ export function messageOf(frame: Uint8Array): Uint8Array {
 }
 
 /** Returns a copy of a received message, in the form of `messageOf`. Call it before reading any field. */
-export function messageIn({ bytes, at, end }: FieldReader): Uint8Array {
-  return Uint8Array.from(bytes.subarray(at - MESSAGE_HEADER_BYTES, end));
+export function messageIn(fields: FieldReader): Uint8Array {
+  return Uint8Array.from(fields.bytes.subarray(fields.at - MESSAGE_HEADER_BYTES, fields.end));
 }
 
 const nonceOf = (random: Random): Uint8Array => randomBytes(random, NONCE_BYTES);
@@ -96,12 +133,7 @@ const nonceOf = (random: Random): Uint8Array => randomBytes(random, NONCE_BYTES)
 export function helloFrame(hello: Omit<Hello, 'versionMin' | 'versionMax'>, random: Random) {
   return frameOf(KIND_HELLO, (writer) => {
     writer.raw(MAGIC);
-    writer.varint(VERSION_MIN);
-    writer.varint(VERSION_MAX);
-    writer.text(hello.clusterId);
-    writer.varint(hello.storeId);
-    writer.varint(hello.wantedStoreId);
-    writer.text(hello.address);
+    HELLO.write(writer, { ...hello, versionMin: VERSION_MIN, versionMax: VERSION_MAX });
     writer.raw(nonceOf(random));
   });
 }
@@ -110,14 +142,7 @@ export function readHello(fields: FieldReader): Hello {
   const magic = fields.raw(MAGIC.length);
   if (!fields.ok || !equalBytes(magic, 0, MAGIC, 0, MAGIC.length))
     throw protocolViolation('no greeting');
-  const hello = {
-    versionMin: fields.read(),
-    versionMax: fields.read(),
-    clusterId: fields.text(),
-    storeId: fields.read(),
-    wantedStoreId: fields.read(),
-    address: fields.text(),
-  };
+  const hello = HELLO.read(fields);
   fields.raw(NONCE_BYTES);
   fields.finish();
   return hello;
@@ -125,26 +150,17 @@ export function readHello(fields: FieldReader): Hello {
 
 export function welcomeFrame(welcome: Welcome, random: Random): Uint8Array {
   return frameOf(KIND_WELCOME, (writer) => {
-    writer.varint(welcome.version);
-    writer.text(welcome.clusterId);
-    writer.varint(welcome.storeId);
-    writer.clock(welcome.clockMs);
-    writer.bool(welcome.needsProof);
+    WELCOME.write(writer, welcome);
     writer.raw(nonceOf(random));
-    if (welcome.version >= VERSION_OF_CLUSTER_RECORD) writeRecord(writer, welcome.record);
+    if (welcome.version >= VERSION_OF_CLUSTER_RECORD) CLUSTER_RECORD.write(writer, welcome.record);
   });
 }
 
 export function readWelcome(fields: FieldReader): Welcome {
-  const welcome = {
-    version: fields.read(),
-    clusterId: fields.text(),
-    storeId: fields.read(),
-    clockMs: fields.clock(),
-    needsProof: fields.bool(),
-  };
+  const welcome = WELCOME.read(fields);
   fields.raw(NONCE_BYTES);
-  const record = welcome.version >= VERSION_OF_CLUSTER_RECORD ? readRecord(fields) : LEGACY_RECORD;
+  const record =
+    welcome.version >= VERSION_OF_CLUSTER_RECORD ? CLUSTER_RECORD.read(fields) : LEGACY_RECORD;
   fields.finish();
   return { ...welcome, record };
 }
@@ -173,45 +189,28 @@ export function readProof(fields: FieldReader): Uint8Array {
   return proof;
 }
 
-export function loginFrame({ user, hasPassword }: LoginRequest): Uint8Array {
-  return frameOf(KIND_LOGIN, (writer) => {
-    writer.text(user);
-    writer.bool(hasPassword);
-  });
+export function loginFrame(login: LoginRequest): Uint8Array {
+  return frameOf(KIND_LOGIN, (writer) => LOGIN.write(writer, login));
 }
 
-export function readLogin(fields: FieldReader): LoginRequest {
-  const login = { user: fields.text(), hasPassword: fields.bool() };
-  fields.finish();
-  return login;
-}
+export const readLogin = (fields: FieldReader): LoginRequest => readAll(fields, LOGIN);
 
-export function challengeFrame({ salt, iterations }: Salting): Uint8Array {
-  return frameOf(KIND_CHALLENGE, (writer) => {
-    writer.sized(salt);
-    writer.varint(iterations);
-  });
+export function challengeFrame(salting: Salting): Uint8Array {
+  return frameOf(KIND_CHALLENGE, (writer) => CHALLENGE.write(writer, salting));
 }
 
 export function readChallenge(fields: FieldReader): Salting {
-  const salting = { salt: Uint8Array.from(fields.sized()), iterations: fields.read() };
-  if (!isSalting(salting)) fields.ok = false;
-  fields.finish();
-  return salting;
+  const { salt, iterations } = readAll(fields, CHALLENGE);
+  return { salt: Uint8Array.from(salt), iterations };
 }
 
 export const acceptedFrame = (): Uint8Array => frameOf(KIND_ACCEPTED, () => undefined);
 
-export function refusalFrame({ code, message, hint }: NokvError): Uint8Array {
-  return frameOf(KIND_REFUSAL, (writer) => {
-    writer.text(code);
-    writer.text(message);
-    writer.text(hint);
-  });
+export function refusalFrame(error: NokvError): Uint8Array {
+  return frameOf(KIND_REFUSAL, (writer) => REFUSAL.write(writer, error));
 }
 
 export function readRefusal(fields: FieldReader): NokvError {
-  const [code, message, hint] = [fields.text(), fields.text(), fields.text()];
-  fields.finish();
+  const { code, message, hint } = readAll(fields, REFUSAL);
   return new NokvError(code as NokvErrorCode, message, { hint, retryable: code === 'NOKV_BUSY' });
 }

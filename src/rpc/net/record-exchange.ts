@@ -7,11 +7,10 @@ import {
 } from '../../auth/catalog-codec.js';
 import {
   BLANK_RECORD,
+  CLUSTER_RECORD,
   type ClusterRecord,
-  readRecord,
   type RecordHolder,
   type Remote,
-  writeRecord,
 } from '../messages/cluster-record.js';
 import type { FieldReader } from '../messages/field-reader.js';
 import {
@@ -59,7 +58,7 @@ export class RecordExchange {
     if (this.#sent !== this.#holder.record) {
       this.#sent = this.#holder.record;
       writer.begin(KIND_RECORD);
-      writeRecord(writer, this.#sent);
+      CLUSTER_RECORD.write(writer, this.#sent);
       writer.end();
     }
     const catalog = this.#dueCatalog;
@@ -97,7 +96,7 @@ export class RecordExchange {
     if (this.remote.protocol < VERSION_OF_CLUSTER_RECORD) {
       throw protocolViolation('a message of an unknown kind');
     }
-    const record = readRecord(fields);
+    const record = CLUSTER_RECORD.read(fields);
     fields.finish();
     this.remote = { ...this.remote, record };
     this.check();
