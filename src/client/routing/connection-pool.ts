@@ -4,13 +4,12 @@
  */
 import type { Env } from '../../base/env.js';
 import { ClosedError } from '../../base/errors.js';
+import type { Backoff } from '../../base/time/backoff.js';
 import { addressOf } from '../../rpc/address.js';
 import type { CallerIdentity } from '../../rpc/net/caller.js';
 import { ClientConnection } from '../../rpc/net/client-connection.js';
+import { reconnectBackoff } from '../../rpc/net/reconnecting-link.js';
 import { TurnOutbox } from '../../rpc/net/turn-outbox.js';
-
-const BACKOFF_MS_MIN = 50;
-const BACKOFF_MS_MAX = 1_000;
 
 /** The node that must be at an address. The handshake fails with NOKV_REFUSED if another node listens there. */
 export interface ExpectedNode {
@@ -29,8 +28,7 @@ export class Endpoint {
   /** The connection attempt in progress, and its start on the monotonic clock. */
   dial: { readonly done: Promise<ClientConnection>; readonly startMs: number } | undefined =
     undefined;
-  /** The delay that follows the next failure. It doubles with each failure. */
-  backoffMs: number = BACKOFF_MS_MIN;
+  readonly backoff: Backoff = reconnectBackoff();
   /** `connectInBackground` does not dial before this time. */
   retryAtMs = 0;
 
@@ -122,7 +120,7 @@ export class ConnectionPool {
       throw error;
     }
     endpoint.storeId = connection.caller.node.storeId;
-    endpoint.backoffMs = BACKOFF_MS_MIN;
+    endpoint.backoff.reset();
     endpoint.connection = connection;
     this.#owner.onOpen?.(connection);
     return connection;
@@ -131,8 +129,7 @@ export class ConnectionPool {
   #onFailure(endpoint: Endpoint, reason: unknown): void {
     this.lastFailure = reason instanceof Error ? reason : new Error(String(reason));
     endpoint.connection = undefined;
-    endpoint.retryAtMs = this.#env.clock.monotonicMs() + endpoint.backoffMs;
-    endpoint.backoffMs = Math.min(2 * endpoint.backoffMs, BACKOFF_MS_MAX);
+    endpoint.retryAtMs = this.#env.clock.monotonicMs() + endpoint.backoff.nextMs();
   }
 
   /** Closes all connections, which fails the requests in flight. A dial in progress closes its connection when it ends. */

@@ -3,7 +3,7 @@
  * messages of one turn are sent together. Sending never blocks: a message that cannot be sent now is dropped, and Raft
  * retransmits it.
  */
-import type { Clock, Env, ListenAddress } from '../../base/env.js';
+import type { Env, ListenAddress } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
 import type { RecordHolder } from '../messages/cluster-record.js';
 import type { PeerMessage } from '../messages/peer.js';
@@ -15,6 +15,7 @@ import { protocolViolation } from '../format.js';
 import type { FrameWriter } from './frame-writer.js';
 import { LinkLog } from './link-log.js';
 import { addressOf, isWildcard } from '../address.js';
+import { ReconnectingLink } from './reconnecting-link.js';
 import { TurnOutbox } from './turn-outbox.js';
 
 export interface PeerTransportOptions extends Omit<
@@ -29,9 +30,6 @@ export interface PeerTransportOptions extends Omit<
 
 /** Messages to a store are dropped while its connection has this much unsent data. */
 const WAITING_BYTES_MAX = 16 * MIB;
-/** The pause between connection attempts starts here and doubles up to the maximum. */
-const BACKOFF_MS_MIN = 50;
-const BACKOFF_MS_MAX = 1_000;
 
 /** The counters of all connections to other stores, with the names that they have in the stats. */
 interface TransportCounters {
@@ -143,19 +141,11 @@ class PeerLink implements CallerHost {
   connections = 0;
   /** The protocol version of the most recent connection. */
   version: number | undefined = undefined;
-  readonly #env: Env;
-  readonly #clock: Clock;
-  readonly #outbox: TurnOutbox;
+  readonly #link: ReconnectingLink<Caller>;
   /** The address to try next, followed by at most one previous address of the store. */
   #addresses: readonly ListenAddress[];
-  readonly #identity: () => CallerIdentity;
-  readonly #records: Promise<RecordHolder> | undefined;
-  #caller: Caller | undefined = undefined;
   #notes: PeerMessage[] = [];
-  #backoffMs: number = BACKOFF_MS_MIN;
-  readonly #log: LinkLog;
   readonly #counters: TransportCounters;
-  #isClosed = false;
 
   constructor(
     env: Env,
@@ -166,22 +156,35 @@ class PeerLink implements CallerHost {
     counters: TransportCounters,
   ) {
     this.#counters = counters;
-    this.#env = env;
-    this.#clock = env.clock;
-    this.#outbox = outbox;
     this.#addresses = [address];
-    this.#identity = identity;
-    this.#records = records;
-    this.#log = new LinkLog(env, 'a store', { store: identity().wantedStoreId });
-    void this.#connect();
+    let dialed = address;
+    this.#link = new ReconnectingLink(env, {
+      log: new LinkLog(env, 'a store', { store: identity().wantedStoreId }),
+      records,
+      dial: (holder) => {
+        dialed = this.#addresses[0] as ListenAddress;
+        return openCaller(env, outbox, dialed, { ...identity(), records: holder }, this);
+      },
+      callerOf: (caller) => caller,
+      onOpen: (caller) => {
+        this.connections++;
+        counters.connections_opened++;
+        this.version = caller.node.version;
+      },
+      onFailure: (_, wasOpen) => {
+        counters.connection_failures++;
+        const [first, ...others] = this.#addresses;
+        if (!wasOpen && first === dialed) this.#addresses = [...others, dialed];
+      },
+    });
   }
 
   get isOpen(): boolean {
-    return this.#caller !== undefined;
+    return this.#link.connection !== undefined;
   }
 
   get unsentBytes(): number {
-    return this.#caller?.channel.connection.bufferedBytes ?? 0;
+    return this.#link.connection?.channel.connection.bufferedBytes ?? 0;
   }
 
   /** Uses a new address from the next connection on. An open connection stays, because the new address may be a mistake. */
@@ -189,16 +192,17 @@ class PeerLink implements CallerHost {
     const text = JSON.stringify(address);
     if (this.#addresses.some((known) => JSON.stringify(known) === text)) return;
     this.#addresses = [address, ...this.#addresses.slice(0, 1)];
-    this.#backoffMs = BACKOFF_MS_MIN;
+    this.#link.backoff.reset();
   }
 
   send(message: PeerMessage): void {
-    if (this.#caller === undefined) {
+    const caller = this.#link.connection;
+    if (caller === undefined) {
       this.#counters.messages_dropped++;
       return;
     }
     this.#notes.push(message);
-    this.#caller.scheduleFlush();
+    caller.scheduleFlush();
   }
 
   compose(writer: FrameWriter): void {
@@ -216,52 +220,13 @@ class PeerLink implements CallerHost {
     throw protocolViolation('an unexpected message on a one-way connection');
   }
 
-  async #connect(): Promise<void> {
-    const records = this.#records && (await this.#records);
-    if (this.#isClosed) return;
-    const [address, ...others] = this.#addresses as [ListenAddress, ...ListenAddress[]];
-    const identity = { ...this.#identity(), records };
-    try {
-      const caller = await openCaller(this.#env, this.#outbox, address, identity, this);
-      if (this.#isClosed || caller.channel.isClosed) {
-        caller.close();
-        return;
-      }
-      this.#caller = caller;
-      this.connections++;
-      this.#counters.connections_opened++;
-      this.version = caller.node.version;
-      this.#backoffMs = BACKOFF_MS_MIN;
-      this.#log.connected();
-    } catch (error) {
-      if (!this.#isClosed) this.#log.failed(error instanceof Error ? error.message : String(error));
-      if (this.#addresses[0] === address) this.#addresses = [...others, address];
-      this.#connectLater();
-    }
-  }
-
-  /** Schedules a reconnect. Half of the pause is random, so that the stores do not all reconnect at once. */
-  #connectLater(): void {
-    if (this.#isClosed) return;
-    this.#counters.connection_failures++;
-    const half = this.#backoffMs / 2;
-    const waitMs = half + (half * this.#env.random.u32()) / 2 ** 32;
-    this.#backoffMs = Math.min(2 * this.#backoffMs, BACKOFF_MS_MAX);
-    this.#clock.setTimer(waitMs, () => {
-      if (!this.#isClosed) void this.#connect();
-    });
-  }
-
   onClosed(reason: Error): void {
-    this.#caller = undefined;
     this.#counters.messages_dropped += this.#notes.length;
     this.#notes = [];
-    if (!this.#isClosed) this.#log.failed(reason.message);
-    this.#connectLater();
+    this.#link.onLost(reason);
   }
 
   close(): void {
-    this.#isClosed = true;
-    this.#caller?.close();
+    this.#link.close();
   }
 }
