@@ -6,6 +6,7 @@
  */
 import type { Env, SharedSecret } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
+import { Poller } from '../base/time/poll.js';
 import type { Actor, AuditLog } from './audit-log.js';
 import { type Catalog, isDisabled, type Salting, type User, type Verifier } from './catalog.js';
 import { LoginThrottle, sourceOf } from './login-throttle.js';
@@ -96,9 +97,8 @@ export class Authenticator {
 
   /** Waits at most `timeoutMs` for the catalog, which a new node normally learns within a second. Resolves to true if it is known. */
   async awaitCatalog(timeoutMs: number): Promise<boolean> {
-    const { clock } = this.#env;
-    const endMs = clock.monotonicMs() + timeoutMs;
-    while (this.isUnknown && clock.monotonicMs() < endMs) await clock.sleep(CATALOG_POLL_MS);
+    const poller = new Poller(this.#env.clock, { timeoutMs, delayMs: CATALOG_POLL_MS });
+    while (this.isUnknown && !poller.isOver) await poller.sleep();
     return !this.isUnknown;
   }
 
@@ -163,6 +163,7 @@ export class Authenticator {
     while (this.#hashing !== undefined || this.throttle.waitMs(source) > 0) {
       if (this.#waiting >= WAITING_MAX || clock.monotonicMs() > endMs) throw tooManyLogins();
       this.#waiting++;
+      // eslint-disable-next-line no-restricted-syntax -- this is a queue for the throttle, and nothing is attempted again
       await (this.#hashing ?? clock.sleep(this.throttle.waitMs(source)));
       this.#waiting--;
     }

@@ -6,6 +6,7 @@
  * could then lock out a user.
  */
 import type { Clock } from '../base/env.js';
+import { backoffMs } from '../base/time/backoff.js';
 
 const FREE_FAILURES = 5;
 const DELAY_MS_MIN = 50;
@@ -33,8 +34,7 @@ export class LoginThrottle {
   waitMs(source: string): number {
     const known = this.#sources.get(source);
     if (known === undefined || known.failures < FREE_FAILURES) return 0;
-    const doublings = Math.min(known.failures - FREE_FAILURES, 10);
-    const delayMs = Math.min(DELAY_MS_MAX, DELAY_MS_MIN * 2 ** doublings);
+    const delayMs = backoffMs(known.failures - FREE_FAILURES + 1, DELAY_MS_MIN, DELAY_MS_MAX);
     return Math.max(0, Math.ceil(known.lastMs + delayMs - this.#clock.monotonicMs()));
   }
 

@@ -1,6 +1,7 @@
 /** Backup functions for programs and for "nokv backup". Use `Db.backup` to back up an open database. */
 import type { Env } from '../base/env.js';
 import { hasCode } from '../base/errors.js';
+import { Poller } from '../base/time/poll.js';
 import { type BackupOptions, type BackupResult, createBackup } from './create-backup.js';
 import {
   type BackupEntry,
@@ -26,15 +27,12 @@ export async function backupWorkdir(
   options: BackupOptions = {},
 ): Promise<BackupResult> {
   const env = createNodeEnv();
-  for (let attempt = 1; ; attempt++) {
-    try {
-      return await backupOnce(env, workdir, directory, options);
-    } catch (error) {
-      // NOKV_CHANGED means that the writer replaced its files faster than they could be opened, despite many retries.
-      if (!hasCode(error, 'NOKV_CHANGED') || attempt === ATTEMPTS_MAX) throw error;
-    }
-    await env.clock.sleep(PAUSE_MS * attempt);
-  }
+  const delayMs = (attempts: number): number => attempts * PAUSE_MS;
+  return new Poller(env.clock, { attemptsMax: ATTEMPTS_MAX, delayMs }).retry(
+    () => backupOnce(env, workdir, directory, options),
+    // NOKV_CHANGED means that the writer replaced its files faster than they could be opened, despite many retries.
+    (error) => hasCode(error, 'NOKV_CHANGED'),
+  );
 }
 
 const ATTEMPTS_MAX = 10;

@@ -8,6 +8,7 @@ import { compareBytes } from '../base/bytes/bytes.js';
 import type { Env } from '../base/env.js';
 import { BusyError, TimeoutError } from '../base/errors.js';
 import { KIB, MIB } from '../base/limits.js';
+import { Poller } from '../base/time/poll.js';
 import type { RateLimiter } from '../base/time/rate-limiter.js';
 import { type ClusterCalls, resultOf } from '../client/routing/cluster-calls.js';
 import { WriteAttempts } from '../client/routing/pending-call.js';
@@ -218,19 +219,12 @@ class TableLoader {
   }
 
   /** Repeats a call while it times out or meets overload. */
-  async #persist<T>(attempt: () => Promise<T>): Promise<T> {
-    const { clock } = this.#env;
-    const endMs = clock.monotonicMs() + PATIENCE_MS;
-    for (;;) {
-      this.#options.signal?.throwIfAborted();
-      try {
-        return await attempt();
-      } catch (error) {
-        const isPassing = error instanceof TimeoutError || error instanceof BusyError;
-        if (!isPassing || clock.monotonicMs() >= endMs) throw error;
-      }
-      await clock.sleep(RETRY_MS);
-    }
+  #persist<T>(attempt: () => Promise<T>): Promise<T> {
+    const options = { timeoutMs: PATIENCE_MS, delayMs: RETRY_MS, signal: this.#options.signal };
+    return new Poller(this.#env.clock, options).retry(
+      attempt,
+      (error) => error instanceof TimeoutError || error instanceof BusyError,
+    );
   }
 }
 

@@ -10,6 +10,7 @@ import { compareArrays, detach } from '../base/bytes/bytes.js';
 import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import { MIB } from '../base/limits.js';
+import { Poller } from '../base/time/poll.js';
 import { type HistoryHold, isHistoryGone } from '../client/history-hold.js';
 import { type ClusterCalls, resultOf } from '../client/routing/cluster-calls.js';
 import type { TableContent } from '../engine/copy/table-in-memory.js';
@@ -49,22 +50,17 @@ const EMPTY_KEY_RANGE: RowRange = {
  * Runs an idempotent step, and repeats it through outages that last longer than the client's timeout.
  * @throws (rejects) the last error of the step; the reason of the signal
  */
-export async function patiently<T>(
+export function patiently<T>(
   { clock }: Pick<Env, 'clock'>,
   calls: ClusterCalls,
   { signal, patienceMs = PATIENCE_MS, onRetry }: PatienceOptions,
   step: () => Promise<T>,
 ): Promise<T> {
-  for (const endMs = clock.monotonicMs() + patienceMs; ; await clock.sleep(PAUSE_MS)) {
-    signal?.throwIfAborted();
-    try {
-      return await (signal === undefined ? step() : unlessAborted(step(), signal));
-    } catch (error) {
-      if (!isPassing(error) || calls.isClosed || signal?.aborted === true) throw error;
-      if (clock.monotonicMs() >= endMs) throw error;
-      onRetry?.(error);
-    }
-  }
+  return new Poller(clock, { timeoutMs: patienceMs, delayMs: PAUSE_MS, signal }).retry(
+    () => (signal === undefined ? step() : unlessAborted(step(), signal)),
+    (error) => isPassing(error) && !calls.isClosed && signal?.aborted !== true,
+    (error) => onRetry?.(error as NokvError),
+  );
 }
 
 /** True for the errors that a restart, an election or a repair can end. NOKV_CLOSED comes from a store that is shutting down. */

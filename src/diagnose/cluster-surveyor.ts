@@ -4,6 +4,7 @@
  */
 import type { Env } from '../base/env.js';
 import { hasCode, NokvError } from '../base/errors.js';
+import { Poller } from '../base/time/poll.js';
 import type { ClusterSurvey } from './survey.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { type ClusterFlags, credentialsOf, seedAddressesOf } from '../client/connect-to.js';
@@ -122,20 +123,16 @@ export class ClusterSurveyor {
   /** PD lists the stores from memory, but it needs a quorum and a working disk for a timestamp. Returns the error if it issues none. */
   async #probePd(admin: ClusterAdmin, answer: ControlPlaneAnswer): Promise<ControlPlaneAnswer> {
     if (answer === undefined || answer instanceof Error) return answer;
-    const { clock } = this.#env;
     const relays = this.#addresses.slice(0, RELAYS);
-    for (
-      const endMs = clock.monotonicMs() + TIMESTAMP_WAIT_MS;
-      ;
-      await clock.sleep(TIMESTAMP_PAUSE_MS)
-    ) {
+    const options = { timeoutMs: TIMESTAMP_WAIT_MS, delayMs: TIMESTAMP_PAUSE_MS };
+    for (const poller = new Poller(this.#env.clock, options); ; await poller.sleep()) {
       try {
         await Promise.any(relays.map((relay) => admin.call('numbers', relay, ONE_TIMESTAMP)));
         return answer;
       } catch (all) {
         const error: unknown = (all as AggregateError).errors[0];
         if (!(error instanceof NokvError)) throw error;
-        if (clock.monotonicMs() >= endMs) return error;
+        if (poller.isOver) return error;
       }
     }
   }

@@ -3,6 +3,7 @@
  * disturbed.
  */
 import type { Clock } from '../base/env.js';
+import { Poller } from '../base/time/poll.js';
 import type { ClusterAdmin } from '../client/admin/cluster-admin.js';
 import { observedRegions, type Statuses } from '../client/admin/cluster-status.js';
 import type { RegionStatus } from '../rpc/messages/status.js';
@@ -40,7 +41,7 @@ export async function probeCluster(host: ProbeHost, first: Statuses): Promise<Pr
   const { clock, admin } = host;
   const passed = new Set<string>();
   const notWritten = new Set<number>();
-  let endMs: number | undefined;
+  let poller: Poller | undefined;
   for (let statuses = first; ; statuses = await host.statuses()) {
     const regions = observedRegions(statuses);
     const targets = regions
@@ -54,9 +55,8 @@ export async function probeCluster(host: ProbeHost, first: Statuses): Promise<Pr
     }
     // The stores answer at different times, so a split between two answers looks like a gap.
     const isSettled = failures.size === 0 && gapsOf(regions).length === 0;
-    endMs ??= clock.monotonicMs() + RETRY_MS;
-    if (isSettled || clock.monotonicMs() >= endMs)
-      return { statuses, failures, notWritten: [...notWritten] };
-    await clock.sleep(PAUSE_MS);
+    poller ??= new Poller(clock, { timeoutMs: RETRY_MS, delayMs: PAUSE_MS });
+    if (isSettled || poller.isOver) return { statuses, failures, notWritten: [...notWritten] };
+    await poller.sleep();
   }
 }

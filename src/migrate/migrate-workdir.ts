@@ -1,6 +1,7 @@
 /** Supplies init.ts and rollback.ts with the steps that need a running store. That store runs alone, without a network. */
 import { NokvError } from '../base/errors.js';
 import type { Env } from '../base/env.js';
+import { Poller } from '../base/time/poll.js';
 import { PREPARING } from '../engine/files/mode-file.js';
 import type { OpenOptions } from '../engine/options.js';
 import { settledPath } from '../engine/files/settled-path.js';
@@ -84,8 +85,8 @@ function openAlone(
  * @throws NokvError NOKV_UNHEALTHY if the log cannot be applied
  */
 async function applyAll({ clock }: Env, { store }: { store: OpenedStore['store'] }): Promise<void> {
-  const endMs = clock.monotonicMs() + APPLY_TIMEOUT_MS;
-  for (;;) {
+  const poller = new Poller(clock, { timeoutMs: APPLY_TIMEOUT_MS, delayMs: POLL_MS });
+  for (; ; await poller.sleep()) {
     const peers = [...store.peers];
     // A region with other replicas has no quorum here. The caller refuses such a workdir.
     const isAlone = peers.every(({ region }) => region.stores.size <= 1);
@@ -93,11 +94,10 @@ async function applyAll({ clock }: Env, { store }: { store: OpenedStore['store']
     if (peers.every((peer) => peer.isLeader && peer.region.applied === peer.log.lastIndex()))
       return;
     const problem = store.failure || peers.find((peer) => peer.problem !== '')?.problem;
-    if (problem !== undefined || clock.monotonicMs() > endMs) {
+    if (problem !== undefined || poller.isOver) {
       throw new NokvError('NOKV_UNHEALTHY', `Cannot apply the Raft log: ${problem ?? ''}`, {
         hint: 'Nothing was changed. Run "nokv check" for details',
       });
     }
-    await clock.sleep(POLL_MS);
   }
 }

@@ -1,5 +1,6 @@
 /** The checks of `migrate run --pd-nodes`. They run before the workdir is changed. In both functions, `pd.cluster` names PD's members. */
 import { NokvError } from '../base/errors.js';
+import { Poller } from '../base/time/poll.js';
 import { ClusterAdmin } from '../client/admin/cluster-admin.js';
 import { type ClusterFlags, seedAddressesOf } from '../client/connect-to.js';
 import { createNodeEnv } from '../env/node-env.js';
@@ -57,13 +58,13 @@ export async function waitForReports(
   signal: AbortSignal,
 ): Promise<void> {
   const [admin, { clock }] = [ClusterAdmin.fromFlags(pd), createNodeEnv()];
-  for (const endMs = clock.monotonicMs() + REPORT_WAIT_MS; ; await clock.sleep(POLL_MS)) {
-    signal.throwIfAborted();
+  const findSilent = async (): Promise<Target | undefined> => {
     const reporting = (await admin.stores()).stores.filter(({ state }) => state === 'up');
-    const silent = targets.find(({ storeId }) => !reporting.some((one) => one.storeId === storeId));
-    if (silent === undefined) return;
-    if (clock.monotonicMs() < endMs) continue;
-    const message = `Store ${silent.storeId} at ${silent.address} does not report to PD`;
-    throw new NokvError('NOKV_INVALID', message, { hint: `Restart it with --pd ${pd.cluster}` });
-  }
+    return targets.find(({ storeId }) => !reporting.some((one) => one.storeId === storeId));
+  };
+  const poller = new Poller(clock, { timeoutMs: REPORT_WAIT_MS, delayMs: POLL_MS, signal });
+  const silent = await poller.until(findSilent, (target) => target === undefined);
+  if (silent === undefined) return;
+  const message = `Store ${silent.storeId} at ${silent.address} does not report to PD`;
+  throw new NokvError('NOKV_INVALID', message, { hint: `Restart it with --pd ${pd.cluster}` });
 }

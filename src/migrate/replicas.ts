@@ -3,6 +3,7 @@
  * by ClusterAdmin; this file adds the progress file.
  */
 import { hasCode, IoError, NokvError } from '../base/errors.js';
+import { Poller } from '../base/time/poll.js';
 import { settledPath } from '../engine/files/settled-path.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { type Progress, type Stage, writeProgress } from './progress-file.js';
@@ -111,20 +112,16 @@ async function add(
     });
   }
   if (found?.role === 'voter') return;
-  const { clock } = createNodeEnv();
-  const endMs = clock.monotonicMs() + Math.max(wait, ELECTION_TIMEOUT_MS);
-  for (;;) {
-    signal?.throwIfAborted();
-    try {
-      await ClusterAdmin.fromFlags(options).addPeer({ region, store: storeId, addr, wait, signal });
-      return;
-    } catch (error) {
-      // The caller did not want to wait for the completion.
-      if (wait === 0 && hasCode(error, 'NOKV_TIMEOUT')) return;
-      const isElecting = hasCode(error, 'NOKV_NOT_LEADER') && clock.monotonicMs() < endMs;
-      if (!isElecting) throw error;
-      await clock.sleep(PAUSE_MS);
-    }
+  const timeoutMs = Math.max(wait, ELECTION_TIMEOUT_MS);
+  const poller = new Poller(createNodeEnv().clock, { timeoutMs, delayMs: PAUSE_MS, signal });
+  try {
+    await poller.retry(
+      () => ClusterAdmin.fromFlags(options).addPeer({ region, store: storeId, addr, wait, signal }),
+      (error) => hasCode(error, 'NOKV_NOT_LEADER'),
+    );
+  } catch (error) {
+    // With a wait of 0, the caller did not want to wait for the completion.
+    if (wait !== 0 || !hasCode(error, 'NOKV_TIMEOUT')) throw error;
   }
 }
 

@@ -4,6 +4,7 @@
  */
 import type { DirectoryLock } from '../base/env.js';
 import { LockedError } from '../base/errors.js';
+import { Poller } from '../base/time/poll.js';
 import { createNodeEnv } from '../env/node-env.js';
 
 const { fs, clock } = createNodeEnv();
@@ -28,17 +29,13 @@ export async function withHomeLock<T>(home: string, work: () => Promise<T>): Pro
   }
 }
 
-async function takeLock(home: string): Promise<DirectoryLock> {
-  const endMs = clock.monotonicMs() + LOCK_TIMEOUT_MS;
+function takeLock(home: string): Promise<DirectoryLock> {
   const path = fs.join(home, HOME_LOCK_NAME);
-  for (;;) {
-    try {
-      // This is repeated, because the previous holder may have deleted the home folder.
-      fs.makeDirectory(path);
-      return fs.lockDirectory(path);
-    } catch (error) {
-      if (!(error instanceof LockedError) || clock.monotonicMs() >= endMs) throw error;
-    }
-    await clock.sleep(POLL_MS);
-  }
+  const take = (): DirectoryLock => {
+    // This is repeated, because the previous holder may have deleted the home folder.
+    fs.makeDirectory(path);
+    return fs.lockDirectory(path);
+  };
+  const poller = new Poller(clock, { timeoutMs: LOCK_TIMEOUT_MS, delayMs: POLL_MS });
+  return poller.retry(take, (error) => error instanceof LockedError);
 }

@@ -17,6 +17,7 @@
  */
 import { NokvError } from '../base/errors.js';
 import { shellWord } from '../base/text/shell-word.js';
+import { Poller } from '../base/time/poll.js';
 import { hasDatabase } from '../engine/files/mode-file.js';
 import { settledPath } from '../engine/files/settled-path.js';
 import { createNodeEnv } from '../env/node-env.js';
@@ -286,9 +287,9 @@ export class Playground {
     const foreign = await this.#forgetForeignPids(nodes);
     const running = nodes.filter(({ state, name }) => state === 'running' && !foreign.has(name));
     for (const { name } of running) this.#signal(name, 'SIGTERM');
-    const endMs = clock.monotonicMs() + graceMs;
+    const poller = new Poller(clock, { timeoutMs: graceMs, delayMs: 50 });
     const isLeft = (): boolean => running.some((node) => this.#isRunning(node.name));
-    while (isLeft() && clock.monotonicMs() < endMs) await clock.sleep(50);
+    while (isLeft() && !poller.isOver) await poller.sleep();
     for (const node of running) {
       this.#signal(node.name, 'SIGKILL');
       if (fs.stat(this.#file(node.name, 'pid')) !== undefined)
@@ -326,15 +327,14 @@ export class Playground {
    * returns early if a node that this instance started has exited.
    */
   async untilHealthy(waitMs: number, name?: string, signal?: AbortSignal): Promise<string> {
-    const endMs = clock.monotonicMs() + waitMs;
-    for (;;) {
+    const poller = new Poller(clock, { timeoutMs: waitMs, delayMs: 100 });
+    for (; ; await poller.sleep()) {
       const statuses = await this.statuses();
       this.#markBootstrapped(statuses);
       const ended = this.#exitProblem();
       const problem = ended === '' ? healthProblem(statuses, name) : ended;
-      const isOver = clock.monotonicMs() >= endMs || signal?.aborted === true;
+      const isOver = poller.isOver || signal?.aborted === true;
       if (problem === '' || ended !== '' || isOver) return problem;
-      await clock.sleep(100);
     }
   }
 

@@ -22,6 +22,7 @@ import type { Clock, Log } from '../base/env.js';
 import { ClosedError, type CorruptionError, type NokvError } from '../base/errors.js';
 import type { Failpoints } from '../base/failpoints.js';
 import { KEY_BYTES_MAX, KIB, MIB } from '../base/limits.js';
+import { Poller } from '../base/time/poll.js';
 import type { BatchOperation } from '../engine/batch.js';
 import type { ClusterDb } from '../engine/region/cluster-db.js';
 import { REGION_FAMILIES } from '../engine/key.js';
@@ -262,6 +263,7 @@ export class Applier {
     version: number,
   ): Promise<readonly BatchOperation[] | undefined> {
     if (ingest === undefined) return [];
+    const poller = new Poller(this.#host.clock, { delayMs: RETRY_MS });
     for (;;) {
       const proof = this.#proofs.get(peer);
       const mayLose = proof !== undefined && hasValueOf(proof, peer.region, ingest.first);
@@ -277,7 +279,7 @@ export class Applier {
         this.#host.onUnreadable(peer, error.cause);
       }
       if (this.#draining.has(peer)) return undefined;
-      await this.#host.clock.sleep(RETRY_MS);
+      await poller.sleep();
       if (this.#isStopped) throw new ClosedError('apply an entry');
     }
   }
@@ -345,6 +347,7 @@ export class Applier {
           log.write('warn', 'cannot apply committed entries, retrying', { message: error.message });
         }
         this.#errors.set(write, error);
+        // eslint-disable-next-line no-restricted-syntax -- every applied batch runs this loop, and most never need a Poller
         await clock.sleep(RETRY_MS);
       }
     }

@@ -6,13 +6,14 @@
 import type { Env } from '../../base/env.js';
 import { CorruptionError, NokvError } from '../../base/errors.js';
 import type { ObjectStore } from '../../base/object-store.js';
+import { Backoff, backoffMs } from '../../base/time/backoff.js';
 import { backupIds, locationOf } from '../target/target.js';
 import { backupsOf, firstBase, type FullBackup, readFullBackups } from './bases.js';
 import { Chain } from './chain.js';
 import { corruptLog } from './chunk.js';
 import { spansOf } from './coverage.js';
 import { baseName, chainName } from './layout.js';
-import { backoffMs, Pause } from './pause.js';
+import { Pause } from './pause.js';
 
 const CHECK_EVERY_MS = 3_600_000;
 /** Between two checks, one listing at this interval shows whether the record of the base still exists. */
@@ -43,7 +44,7 @@ export class BaseKeeper {
   /** The newest base of `basedChain`, and the monotonic time of the next check. */
   #baseId = 0;
   #checkMs = 0;
-  #failures = 0;
+  readonly #backoff = new Backoff(RETRY_FIRST_MS, RETRY_MAX_MS);
   /** The backups in a row that have not become the base of their chain. */
   #useless = 0;
 
@@ -66,13 +67,13 @@ export class BaseKeeper {
   async #tryStep(): Promise<number> {
     try {
       const pauseMs = await this.#step();
-      this.#failures = 0;
+      this.#backoff.reset();
       return pauseMs;
     } catch (error) {
       if (this.#host.signal.aborted) return 0;
       if (!(error instanceof NokvError)) throw error;
       this.#host.onError(error);
-      return backoffMs(++this.#failures, RETRY_FIRST_MS, RETRY_MAX_MS);
+      return this.#backoff.nextMs();
     }
   }
 

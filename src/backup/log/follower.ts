@@ -7,6 +7,7 @@ import { unlessAborted } from '../../base/time/aborted.js';
 import type { Env } from '../../base/env.js';
 import { ClosedError, CorruptionError, hasCode, IoError, NokvError } from '../../base/errors.js';
 import type { ObjectStore, TargetLock } from '../../base/object-store.js';
+import { backoffMs } from '../../base/time/backoff.js';
 import { RateLimiter } from '../../base/time/rate-limiter.js';
 import { ThrottledLog } from '../../base/throttled-log.js';
 import { ensureTarget } from '../target/target.js';
@@ -18,7 +19,7 @@ import { BATCH_BYTES, type ChangeSource } from './change-source.js';
 import { NO_RUN } from './chunk.js';
 import type { FollowerStats } from '../../engine/backup-log-stats.js';
 import { counterOf, LOG_FOLDER } from './layout.js';
-import { backoffMs, Pause } from './pause.js';
+import { Pause } from './pause.js';
 
 const CHUNK_EVERY_MS = 1000;
 /** While nothing changes, the head is replaced at this interval. */

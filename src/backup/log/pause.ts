@@ -31,8 +31,3 @@ export class Pause {
     this.#end?.();
   }
 }
-
-/** Returns the pause before attempt `attempts + 1`. It starts at `firstMs`, and doubles up to `maxMs`. */
-export function backoffMs(attempts: number, firstMs: number, maxMs: number): number {
-  return attempts <= 0 ? 0 : Math.min(maxMs, firstMs * 2 ** (attempts - 1));
-}

@@ -5,6 +5,7 @@
  */
 import type { Clock, DirectoryLock, Log } from '../env.js';
 import { LockedError } from '../errors.js';
+import { Poller } from '../time/poll.js';
 
 /** A wait that is worth a line in the log, milliseconds. */
 const LONG_WAIT_MS = 1000;
@@ -21,7 +22,8 @@ export async function lockPatiently(
   log: Log,
   timeoutMs = 0,
 ): Promise<DirectoryLock> {
-  const deadlineMs = clock.monotonicMs() + timeoutMs;
+  const delayMs = (_: number, leftMs: number): number => Math.min(Math.ceil(leftMs), POLL_MS);
+  const poller = new Poller(clock, { timeoutMs, delayMs });
   for (let hasLogged = false; ;) {
     try {
       return take();
@@ -35,15 +37,15 @@ export async function lockPatiently(
             ...error.details,
           });
         }
+        // eslint-disable-next-line no-restricted-syntax -- the lock names this delay, and the deadline does not apply to it
         await clock.sleep(retryMs);
         continue;
       }
-      const leftMs = Math.ceil(deadlineMs - clock.monotonicMs());
-      if (leftMs <= 0) throw error;
+      if (poller.isOver) throw error;
       if (!hasLogged)
         log.write('info', 'waiting for the workdir lock', { timeoutMs, ...error.details });
       hasLogged = true;
-      await clock.sleep(Math.min(leftMs, POLL_MS));
+      await poller.sleep();
     }
   }
 }

@@ -1,5 +1,6 @@
 /** Limits the average rate of a long operation, such as a backup. Concurrent callers share the rate. */
 import type { Clock } from '../env.js';
+import { sleepUntil } from './poll.js';
 
 /** An idle limiter saves up at most this much time. It is also the longest sleep, so that an abort takes effect soon. */
 const BURST_MS = 250;
@@ -24,9 +25,6 @@ export class RateLimiter {
     const clock = this.#clock;
     const startMs = Math.max(this.#paidMs, clock.monotonicMs() - BURST_MS);
     const endMs = (this.#paidMs = startMs + (1000 * bytes) / this.#bytesPerSecond);
-    while (clock.monotonicMs() < endMs) {
-      await clock.sleep(Math.min(Math.ceil(endMs - clock.monotonicMs()), BURST_MS));
-      signal?.throwIfAborted();
-    }
+    if (clock.monotonicMs() < endMs) await sleepUntil(clock, endMs, BURST_MS, signal);
   }
 }

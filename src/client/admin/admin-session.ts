@@ -1,10 +1,11 @@
 /**
- * The RPCs of one administrative operation. A session has its own connections, and reuses the classes ConnectionPool and
- * RetryPause of the key-value client. It differs from that client in two ways: it addresses individual nodes, and it never
+ * The RPCs of one administrative operation. A session has its own connections, and reuses the ConnectionPool class
+ * of the key-value client. It differs from that client in two ways: it addresses individual nodes, and it never
  * resends a request that changes something. Only the operation knows whether a request with an unknown outcome is safe to repeat.
  */
 import type { Env, SharedSecret } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
+import { Poller } from '../../base/time/poll.js';
 import { addressOf } from '../../rpc/address.js';
 import {
   VERSION_OF_CLOCKS,
@@ -22,7 +23,6 @@ import type { ClientConnection } from '../../rpc/net/client-connection.js';
 import { isPdStore, PD_REGION } from '../../rpc/pd-region.js';
 import { type Credentials, proofsOf } from '../credentials.js';
 import { ConnectionPool, type Endpoint, type ExpectedNode } from '../routing/connection-pool.js';
-import { RetryPause } from '../routing/retry-pause.js';
 import { ClusterStatus, type ObservedReplica } from './cluster-status.js';
 import { PublishedAddresses } from './published-addresses.js';
 
@@ -84,10 +84,9 @@ export class AdminSession {
     this.#published = credentials.published ?? new PublishedAddresses();
   }
 
-  /** Returns the pause of a loop that polls every `intervalMs` for at most `timeoutMs`. */
-  poll(timeoutMs: number, intervalMs: number): RetryPause {
-    const endMs = this.env.clock.monotonicMs() + timeoutMs;
-    return new RetryPause(this.env, 'administer the cluster', endMs, intervalMs);
+  /** Starts the time limit of an operation that polls every `delayMs`. */
+  poll(timeoutMs: number, delayMs: number, signal?: AbortSignal): Poller {
+    return new Poller(this.env.clock, { timeoutMs, delayMs, signal });
   }
 
   /**
@@ -277,22 +276,11 @@ export class AdminSession {
 }
 
 /**
- * Runs `attempt` again while it fails because a region's leader or epoch has changed since it fetched the statuses. Both errors are
- * refusals, so the failed attempt had no effect. @throws what `attempt` throws
+ * True if a request has failed because a region's leader or epoch has changed since the statuses were fetched. Both errors are refusals,
+ * so the request had no effect and may be repeated.
  */
-export async function retryOnStaleRoute<T>(
-  pause: RetryPause,
-  attempt: () => Promise<T>,
-): Promise<T> {
-  for (;;) {
-    try {
-      return await attempt();
-    } catch (error) {
-      const isStale = hasCode(error, 'NOKV_EPOCH') || hasCode(error, 'NOKV_NOT_LEADER');
-      if (!isStale || pause.isOver) throw error;
-      await pause.sleep();
-    }
-  }
+export function isStaleRoute(error: unknown): boolean {
+  return hasCode(error, 'NOKV_EPOCH') || hasCode(error, 'NOKV_NOT_LEADER');
 }
 
 /** @throws NokvError NOKV_REFUSED, with the node's version in `details.protocol` */

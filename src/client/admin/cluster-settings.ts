@@ -168,20 +168,20 @@ async function readWithIdentity(
   session: AdminSession,
   check: (settings: ClusterSettings) => void,
 ): Promise<ClusterSettings> {
-  const pause = session.poll(IDENTITY_TIMEOUT_MS, POLL_MS);
+  const poller = session.poll(IDENTITY_TIMEOUT_MS, POLL_MS);
   for (;;) {
     const settings = await readSettings(session);
     check(settings);
     const waiting = settings.nodes.filter(({ record }) => record?.identity === 0);
     if (waiting.length === 0) return settings;
-    if (pause.isOver) {
+    if (poller.isOver) {
       // A store that waits to be added to its first region gets the record when it is added.
       if (settings.record.identity !== 0) return settings;
       throw new NokvError('NOKV_TIMEOUT', 'Cannot change the cluster: it has no identity yet', {
         hint: 'All replicas of the region with the first key must run and reach each other',
       });
     }
-    await pause.sleep();
+    await poller.sleep();
   }
 }
 

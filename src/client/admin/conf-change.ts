@@ -76,14 +76,14 @@ export async function changePeers(
         failure = error instanceof Error ? error.message : '';
       }
     }
-    const pause = submitted === 'yes' ? completion : submission;
-    if (pause.isOver) {
+    const poller = submitted === 'yes' ? completion : submission;
+    if (poller.isOver) {
       const why = submitted === 'yes' ? replicaProblem(cluster, change) : failure;
       throw new NokvError('NOKV_TIMEOUT', `The configuration change has not completed: ${why}`, {
         hint: 'Check the region with nokv regions',
       });
     }
-    await pause.sleep();
+    await poller.sleep();
   }
 }
 

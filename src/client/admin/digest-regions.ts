@@ -8,13 +8,13 @@
 import { unlessAborted } from '../../base/time/aborted.js';
 import type { Clock } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
+import { Poller } from '../../base/time/poll.js';
 import { addFamilies, type FamilyTotals, EMPTY_TOTALS } from '../../engine/digest/family-totals.js';
 import { COLLECTION_FAMILIES, FAMILY_DEFAULT } from '../../engine/key.js';
 import { timestampOf } from '../../base/time/timestamp.js';
 import type { Call, RpcResponse } from '../../rpc/messages/calls.js';
 import type { ReadSnapshot } from '../../rpc/messages/kv.js';
 import type { NodeStatus, RegionStatus } from '../../rpc/messages/status.js';
-import { RetryPause } from '../routing/retry-pause.js';
 import type { AdminSession, RequestOptions } from './admin-session.js';
 import { ClusterStatus } from './cluster-status.js';
 import { type PageReader, compareReplicas, type ReplicaDigest } from './compare-replicas.js';
@@ -193,7 +193,7 @@ class RegionReader {
 
   /** @throws NokvError NOKV_TIMEOUT if the region has no leader */
   async snapshot(regionId: number): Promise<RegionSnapshot> {
-    for (const pause = this.#pause(); !pause.isOver; await pause.sleep()) {
+    for (const poller = this.#poller(); !poller.isOver; await poller.sleep()) {
       this.#cluster ??= await this.#clusterStatus();
       const leader = this.#cluster.leader(regionId);
       const snapshot = leader && (await this.#snapshotFrom(leader.node, regionId));
@@ -240,11 +240,15 @@ class RegionReader {
     const at = { version, timeMs, regionId: 0 };
     const call = { kind: 'digest', family, start, end, rowsMax, applied, at } as const;
     let response: RpcResponse | undefined;
-    for (const pause = this.#pause(); this.#nodes.reachable.includes(node); await pause.sleep()) {
+    for (
+      const poller = this.#poller();
+      this.#nodes.reachable.includes(node);
+      await poller.sleep()
+    ) {
       response = await this.#nodes.send(node, call, { regionId, rangeVersion });
       if (response?.result?.kind === 'digest') return response.result;
       if (response?.outcome === 'done' || response?.failure?.isRetryable === false) break;
-      if (pause.isOver) break;
+      if (poller.isOver) break;
     }
     const { code, message, hint } = response?.failure ?? NO_ANSWER;
     // A store of release 880dfc0 refuses the families that it does not know. It has no rows in them.
@@ -253,8 +257,7 @@ class RegionReader {
     throw new NokvError(code, message, { hint });
   }
 
-  #pause(): RetryPause {
-    const clock = this.#clock;
-    return new RetryPause({ clock }, 'compare', clock.monotonicMs() + WAIT_MS, POLL_MS);
+  #poller(): Poller {
+    return new Poller(this.#clock, { timeoutMs: WAIT_MS, delayMs: POLL_MS });
   }
 }

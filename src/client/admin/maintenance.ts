@@ -45,7 +45,7 @@ const offsetOf = ({ clock }: NodeStatus): number => clock?.offsetMs ?? 0;
  * reports the change. Returns false if the region kept no such versions. @throws NokvError NOKV_TIMEOUT
  */
 export async function dropHistory(session: AdminSession, regionId: number): Promise<boolean> {
-  const pause = session.poll(DROP_TIMEOUT_MS, DROP_POLL_MS);
+  const poller = session.poll(DROP_TIMEOUT_MS, DROP_POLL_MS);
   for (let isSent = false; ;) {
     const leader = (await session.clusterStatus()).leader(regionId);
     if (leader !== undefined) {
@@ -56,12 +56,12 @@ export async function dropHistory(session: AdminSession, regionId: number): Prom
         .catch(() => undefined);
       isSent = true;
     }
-    if (pause.isOver) {
+    if (poller.isOver) {
       const message = `Cannot drop history: region ${regionId} does not answer`;
       throw new NokvError('NOKV_TIMEOUT', message, {
         hint: 'Check the region with nokv regions, and run this command again',
       });
     }
-    await pause.sleep();
+    await poller.sleep();
   }
 }

@@ -4,7 +4,7 @@
  */
 import { NokvError } from '../../base/errors.js';
 import { containsRange } from '../../base/key-range.js';
-import { type AdminSession, retryOnStaleRoute } from './admin-session.js';
+import { type AdminSession, isStaleRoute } from './admin-session.js';
 import {
   type ClusterStatus,
   type ObservedRegion,
@@ -38,33 +38,28 @@ export async function mergeRegions(
   region: number,
   into: number,
 ): Promise<MergeResult> {
-  const pause = session.poll(TIMEOUT_MS, POLL_MS);
-  const pair = await retryOnStaleRoute(pause, async () => {
+  const poller = session.poll(TIMEOUT_MS, POLL_MS);
+  const pair = await poller.retry(async () => {
     const cluster = await session.clusterStatus();
     const chosen = choosePair(cluster, region, into);
     await submitMerge(session, cluster, chosen);
     return chosen;
-  });
+  }, isStaleRoute);
   const targetId = pair.target.status.regionId;
-  for (;;) {
-    const outcome = outcomeOf(await session.clusterStatus(), pair);
-    if (outcome === 'committed') return { region, into: targetId };
-    if (outcome === 'rolled-back') {
-      throw new NokvError(
-        'NOKV_BUSY',
-        `Cannot merge region ${region} now: the stores rolled the merge back`,
-        {
-          retryable: true,
-          hint: 'All stores of both regions must answer within seconds: check them with nokv regions',
-        },
-      );
-    }
-    if (pause.isOver) {
-      const message = `The merge of region ${region} into region ${targetId} has not completed yet`;
-      throw new NokvError('NOKV_TIMEOUT', message, { hint: 'Check the regions with nokv regions' });
-    }
-    await pause.sleep();
+  const outcome = await poller.until(
+    async () => outcomeOf(await session.clusterStatus(), pair),
+    (outcome) => outcome === 'committed' || outcome === 'rolled-back',
+  );
+  if (outcome === 'committed') return { region, into: targetId };
+  if (outcome === 'rolled-back') {
+    const message = `Cannot merge region ${region} now: the stores rolled the merge back`;
+    throw new NokvError('NOKV_BUSY', message, {
+      retryable: true,
+      hint: 'All stores of both regions must answer within seconds: check them with nokv regions',
+    });
   }
+  const message = `The merge of region ${region} into region ${targetId} has not completed yet`;
+  throw new NokvError('NOKV_TIMEOUT', message, { hint: 'Check the regions with nokv regions' });
 }
 
 function outcomeOf(

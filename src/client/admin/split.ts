@@ -4,7 +4,7 @@
  */
 import { hasCode, NokvError } from '../../base/errors.js';
 import { compareStarts } from '../../base/key-range.js';
-import { type AdminSession, retryOnStaleRoute } from './admin-session.js';
+import { type AdminSession, isStaleRoute } from './admin-session.js';
 import type { ClusterStatus } from './cluster-status.js';
 
 export interface SplitResult {
@@ -23,16 +23,13 @@ const REFUSALS = ['NOKV_EPOCH', 'NOKV_BUSY', 'NOKV_INVALID', 'NOKV_NOT_LEADER'] 
  * @throws NokvError NOKV_INVALID if a region starts at the key, NOKV_IO if a store of the region is down, NOKV_TIMEOUT
  */
 export async function splitRegion(session: AdminSession, key: Uint8Array): Promise<SplitResult> {
-  const pause = session.poll(TIMEOUT_MS, POLL_MS);
-  const split = await retryOnStaleRoute(pause, () => submitSplit(session, key));
-  while ((await session.clusterStatus()).leader(split.newRegion) === undefined) {
-    if (pause.isOver) {
-      const message = 'The split has not completed: the new region has no leader';
-      throw new NokvError('NOKV_TIMEOUT', message, { hint: 'Check the regions with nokv regions' });
-    }
-    await pause.sleep();
-  }
-  return split;
+  const poller = session.poll(TIMEOUT_MS, POLL_MS);
+  const split = await poller.retry(() => submitSplit(session, key), isStaleRoute);
+  const hasLeader = (cluster: ClusterStatus): boolean =>
+    cluster.leader(split.newRegion) !== undefined;
+  if (hasLeader(await poller.until(() => session.clusterStatus(), hasLeader))) return split;
+  const message = 'The split has not completed: the new region has no leader';
+  throw new NokvError('NOKV_TIMEOUT', message, { hint: 'Check the regions with nokv regions' });
 }
 
 /** Resolves when the leader has accepted the split. */

@@ -27,7 +27,7 @@ export async function callPd(
   call: StoresCall,
   waitMs = ELECTION_TIMEOUT_MS,
 ): Promise<StoresReport> {
-  const pause = session.poll(waitMs, ELECTION_POLL_MS);
+  const poller = session.poll(waitMs, ELECTION_POLL_MS);
   for (let candidates = addresses; ;) {
     let failure: unknown;
     for (const address of candidates) {
@@ -43,8 +43,8 @@ export async function callPd(
     if (hasCode(failure, 'NOKV_NOT_LEADER')) {
       candidates = [...(await session.clusterStatus(PD_REGION, addresses)).nodes.keys()];
     }
-    if (pause.isOver) throw failure;
-    await pause.sleep();
+    if (poller.isOver) throw failure;
+    await poller.sleep();
   }
 }
 
@@ -70,14 +70,14 @@ export async function waitUntilDrained(
   session: AdminSession,
   { storeId, waitMs, signal, onProgress }: DrainWait,
 ): Promise<ReportedStore> {
-  const pause = session.poll(waitMs, DRAIN_POLL_MS);
+  const poller = session.poll(waitMs, DRAIN_POLL_MS);
   for (;;) {
     signal.throwIfAborted();
     const { stores, operators } = await callPd(session, session.addresses, LIST_STORES);
     const store = stores.find((one) => one.storeId === storeId) ?? removedStore(storeId);
     if (store.replicas === 0) return store;
     onProgress(store.replicas);
-    if (pause.isOver) {
+    if (poller.isOver) {
       const refused = operators.find((one) => one.state === 'refused' && one.from === storeId);
       const why = refused === undefined ? '' : `: ${refused.reason}`;
       const left = store.replicas === 1 ? '1 replica' : `${store.replicas} replicas`;
@@ -85,7 +85,7 @@ export async function waitUntilDrained(
         hint: 'The drain continues in the background: see nokv pd operators',
       });
     }
-    await pause.sleep();
+    await poller.sleep();
   }
 }
 

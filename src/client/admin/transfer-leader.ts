@@ -16,21 +16,19 @@ export interface LeaderWait {
 }
 
 /** Returns the region as its leader reports it, or undefined if no leader is found in time. @throws the reason of `signal` */
-export async function waitForLeader(
+export function waitForLeader(
   session: AdminSession,
   regionId: number,
   { waitMs = 0, isUnconfirmed = false, signal }: LeaderWait,
 ): Promise<RegionStatus | undefined> {
-  const pause = session.poll(waitMs, ELECTION_POLL_MS);
-  for (;;) {
-    signal?.throwIfAborted();
+  const find = async (): Promise<RegionStatus | undefined> => {
     const cluster = await session.clusterStatus(regionId);
     const leader = isUnconfirmed
       ? cluster.leader(regionId)
       : await session.confirmLeader(cluster, regionId);
-    if (leader !== undefined || pause.isOver) return leader?.status;
-    await pause.sleep();
-  }
+    return leader?.status;
+  };
+  return session.poll(waitMs, ELECTION_POLL_MS, signal).until(find, (found) => found !== undefined);
 }
 
 /**
@@ -44,14 +42,14 @@ export async function transferLeader(
 ): Promise<number> {
   let cluster = await session.clusterStatus();
   // The time limit starts only now, because a store that hangs can delay the statuses by the whole limit.
-  const pause = session.poll(TRANSFER_TIMEOUT_MS, TRANSFER_POLL_MS);
+  const poller = session.poll(TRANSFER_TIMEOUT_MS, TRANSFER_POLL_MS);
   let firstLeader: number | undefined;
   for (;;) {
     cluster.checkRegionExists(regionId);
     const leader = cluster.leader(regionId);
     firstLeader ??= leader?.storeId;
     if (leader?.storeId === storeId) return firstLeader ?? storeId;
-    if (pause.isOver) {
+    if (poller.isOver) {
       throw new NokvError(
         'NOKV_TIMEOUT',
         `Cannot transfer the leadership: store ${storeId} has not become the leader`,
@@ -63,7 +61,7 @@ export async function transferLeader(
     if (leader !== undefined) {
       await session.command(leader.node, { kind: 'lead', storeId }, { regionId });
     }
-    await pause.sleep();
+    await poller.sleep();
     cluster = await session.clusterStatus();
   }
 }

@@ -74,7 +74,7 @@ async function commit(
     bytesMax: 1,
     at: undefined,
   } as const;
-  for (const pause = session.poll(TIMEOUT_MS, RETRY_MS); ; await pause.sleep()) {
+  for (const poller = session.poll(TIMEOUT_MS, RETRY_MS); ; await poller.sleep()) {
     const value = resultOf('get', await calls.run(WHAT, get, 0)).values[0]?.value;
     const row = value === undefined ? NO_CATALOG : peekCatalog(value);
     // The row is behind the nodes' copies only if a recovery has lost writes of its region.
@@ -90,7 +90,7 @@ async function commit(
     const write = { kind: 'write', conditions: [{ ...ROW, value }], operations: [put] } as const;
     const { unmet } = resultOf('write', await calls.run(WHAT, write, put.value.length));
     if (unmet < 0) return { before, after };
-    if (pause.isOver) {
+    if (poller.isOver) {
       throw new NokvError('NOKV_BUSY', `Cannot ${WHAT}: other administrators keep changing them`);
     }
   }

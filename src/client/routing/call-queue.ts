@@ -26,6 +26,7 @@ import {
   TimeoutError,
 } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
+import { backoffMs, withJitter } from '../../base/time/backoff.js';
 import type { Call, Failure, Result, RpcResponse } from '../../rpc/messages/calls.js';
 import { isBulkCall } from '../../rpc/messages/ingest.js';
 import { usesUpdates } from '../../rpc/messages/kv.js';
@@ -346,7 +347,7 @@ export class CallQueue implements CallOwner {
     this.#retryLater(pending);
   }
 
-  /** Schedules a retry with exponential backoff. Half of the delay is random, so that clients that failed together spread out. */
+  /** Schedules a retry with exponential backoff and jitter. */
   #retryLater(pending: PendingCall): void {
     if (this.#env.simulation?.buggify('deadline at retry') === true) {
       // The next poll expires the call. Doing so here could start a waiting call on a connection that is being closed.
@@ -355,9 +356,8 @@ export class CallQueue implements CallOwner {
       return;
     }
     pending.hops = 0;
-    const longest = Math.min(BACKOFF_MS_MAX, BACKOFF_MS_MIN * 2 ** Math.min(pending.failures, 10));
-    pending.failures++;
-    pending.retryMs = this.nowMs() + longest * (0.5 + this.#env.random.u32() / 2 ** 33);
+    const delayMs = backoffMs(++pending.failures, BACKOFF_MS_MIN, BACKOFF_MS_MAX);
+    pending.retryMs = this.nowMs() + withJitter(delayMs, this.#env.random);
     this.#idle.push(pending);
   }
 

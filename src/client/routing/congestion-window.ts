@@ -9,6 +9,7 @@
  */
 import type { Random } from '../../base/env.js';
 import { KIB } from '../../base/limits.js';
+import { backoffMs, withJitter } from '../../base/time/backoff.js';
 import { CLIENT_COST_MAX } from '../../rpc/request-cost.js';
 import { Backlog } from './backlog.js';
 import type { PendingCall } from './pending-call.js';
@@ -98,7 +99,7 @@ export class CongestionWindow {
     this.release(pending);
     if (this.#cost > 0) return;
     const firstMs = PAUSE_MS_MIN + pending.cost / COST_PER_PAUSE_MS;
-    const longestMs = Math.min(PAUSE_MS_MAX, firstMs * 2 ** this.#pauses++);
-    this.#pausedUntilMs = nowMs + longestMs * (0.5 + this.#random.u32() / 2 ** 33);
+    const pauseMs = backoffMs(++this.#pauses, firstMs, PAUSE_MS_MAX);
+    this.#pausedUntilMs = nowMs + withJitter(pauseMs, this.#random);
   }
 }

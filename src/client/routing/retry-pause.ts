@@ -1,41 +1,23 @@
 /** The pause between two attempts of a client call. Every retry loop goes through it, so that none can outlive its deadline. */
 import type { Env } from '../../base/env.js';
 import { TimeoutError } from '../../base/errors.js';
+import { backoffMs } from '../../base/time/backoff.js';
+import { Poller } from '../../base/time/poll.js';
 
-const WAIT_MS_MIN = 2;
-const WAIT_MS_MAX = 50;
+/** The pauses double from 2 ms to 50 ms. */
+const delayMs = (attempts: number): number => backoffMs(attempts, 2, 50);
 
 export type RetryEnv = Pick<Env, 'clock' | 'simulation'>;
 
-export class RetryPause {
+export class RetryPause extends Poller {
   readonly #env: RetryEnv;
   readonly #name: string;
-  readonly #endMs: number;
-  readonly #waitMsMax: number;
-  #waitMs: number;
 
-  /**
-   * `name` is the call as errors name it, and `endMs` its deadline on the monotonic clock. The pauses back off exponentially, unless
-   * `intervalMs` gives them a fixed length.
-   */
-  constructor(env: RetryEnv, name: string, endMs: number, intervalMs?: number) {
+  /** `name` is the call as errors name it, and `endMs` its deadline on the monotonic clock. */
+  constructor(env: RetryEnv, name: string, endMs: number) {
+    super(env.clock, { delayMs, endMs });
     this.#env = env;
     this.#name = name;
-    this.#endMs = endMs;
-    this.#waitMsMax = intervalMs ?? WAIT_MS_MAX;
-    this.#waitMs = intervalMs ?? WAIT_MS_MIN;
-  }
-
-  /** True once the deadline has passed. A loop that reports its own timeout error uses this and `sleep`. */
-  get isOver(): boolean {
-    return this.#env.clock.monotonicMs() >= this.#endMs;
-  }
-
-  /** Pauses without checking the deadline. */
-  sleep(): Promise<void> {
-    const waitMs = this.#waitMs;
-    this.#waitMs = Math.min(2 * waitMs, this.#waitMsMax);
-    return this.#env.clock.sleep(waitMs);
   }
 
   /**

@@ -4,6 +4,7 @@ import type { Clock } from '../../base/env.js';
 import { NokvError, TimeoutError } from '../../base/errors.js';
 import { isEmptyRange, type RowRange } from '../../base/key-range.js';
 import { KIB } from '../../base/limits.js';
+import { Poller } from '../../base/time/poll.js';
 import { RateLimiter } from '../../base/time/rate-limiter.js';
 import { isHistoryGone } from '../../client/history-hold.js';
 import { isSnapshotUnavailable, resultOf } from '../../client/routing/cluster-calls.js';
@@ -142,15 +143,16 @@ export class UndoCalls {
   async write(write: Omit<WriteCall, 'kind'>): Promise<number> {
     const bytes = bytesOfAll(write.operations);
     await this.#limiter.take(bytes, this.#signal);
-    for (let attempt = 1; ; attempt++) {
+    const delayMs = (attempts: number): number => attempts * RETRY_MS;
+    const poller = new Poller(this.#clock, { attemptsMax: ATTEMPTS, delayMs });
+    for (; ; await poller.sleep()) {
       try {
         return resultOf('write', await this.#run({ kind: 'write', ...write }, bytes)).unmet;
       } catch (error) {
         // A region that has lost PD for a moment refuses the startTs of a two-phase commit. The next attempt takes a new one.
         if (!isSnapshotUnavailable(error)) throw error;
-        if (attempt === ATTEMPTS) throw pdUnreachable(error);
+        if (poller.isOver) throw pdUnreachable(error);
       }
-      await this.#clock.sleep(attempt * RETRY_MS);
     }
   }
 

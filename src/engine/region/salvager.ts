@@ -14,6 +14,7 @@
 import type { Timer } from '../../base/env.js';
 import { CorruptionError, hasCode, NokvError } from '../../base/errors.js';
 import type { EncodedRange } from '../../base/key-range.js';
+import { Backoff } from '../../base/time/backoff.js';
 import type { CompactionPlan, CompactionRunner } from '../background/compaction-runner.js';
 import { ALL_KEYS } from '../compaction/job-spec.js';
 import type { CompactionInput } from '../compaction/picker.js';
@@ -42,7 +43,8 @@ export interface QuarantinedFile {
   readFailures: number;
   /** True once the file holds nothing that exists only on this store: the system rows have been written again. */
   isEvacuated: boolean;
-  retryMs: number;
+  /** The delays after salvages whose loss was refused. */
+  readonly backoff: Backoff;
 }
 
 /** The user keys that a salvage is about to drop from a quarantined file. */
@@ -125,7 +127,7 @@ export class Salvager {
       unreadable: [],
       readFailures: 0,
       isEvacuated: false,
-      retryMs: RETRY_MS,
+      backoff: new Backoff(RETRY_MS, RETRY_MS_MAX),
     };
     this.#files.set(fileNumber, file);
     this.#compaction.claims.quarantined.add(fileNumber);
@@ -207,8 +209,7 @@ export class Salvager {
     } catch (error) {
       if (hasCode(error, 'NOKV_CLOSED')) return;
       if (error instanceof LossRefusedError) {
-        this.#retryAfter(file.retryMs, file);
-        file.retryMs = Math.min(2 * file.retryMs, RETRY_MS_MAX);
+        this.#retryAfter(file.backoff.nextMs(), file);
         return;
       }
       if (isUnreadable(error)) file.readFailures++;

@@ -14,6 +14,7 @@ import {
   typeError,
 } from '../../base/errors.js';
 import type { Env } from '../../base/env.js';
+import { backoffMs, withJitter } from '../../base/time/backoff.js';
 import { rejectedWith } from '../requests.js';
 import { Ticket, type WaitLines } from './wait-lines.js';
 
@@ -112,7 +113,8 @@ export async function runAttempts<T, C, X extends Attempted<C>>(
         assert(error.outcome === 'none', 'attempts: a commit in doubt is not repeated');
       }
       ticket.leave();
-      if (attempt > 0) await env.clock.sleep(backoffMs(env, attempt));
+      // eslint-disable-next-line no-restricted-syntax -- every transaction runs this loop, and most never need a Poller
+      if (attempt > 0) await env.clock.sleep(delayMs(env, attempt));
       await ticket.waitForTurn();
       await source.beforeRetry(attempt + 1, ticket);
     }
@@ -124,8 +126,6 @@ export async function runAttempts<T, C, X extends Attempted<C>>(
   }
 }
 
-/** Returns a random delay between half of the attempt's maximum backoff and all of it. */
-function backoffMs(env: AttemptsEnv, attempt: number): number {
-  const longest = Math.min(BACKOFF_MS_MAX, BACKOFF_MS_MIN * 2 ** Math.min(attempt - 1, 10));
-  return Math.ceil(longest / 2 + (env.random.u32() / 2 ** 32) * (longest / 2));
+function delayMs({ random }: AttemptsEnv, attempt: number): number {
+  return Math.ceil(withJitter(backoffMs(attempt, BACKOFF_MS_MIN, BACKOFF_MS_MAX), random));
 }

@@ -4,6 +4,8 @@
  */
 import type { Env } from '../../base/env.js';
 import { ClosedError, NokvError } from '../../base/errors.js';
+import { backoffMs, withJitter } from '../../base/time/backoff.js';
+import { sleepUntil } from '../../base/time/poll.js';
 import { errorOf, failureOf } from './s3-failure.js';
 import type { S3Settings } from './s3-settings.js';
 import { S3Client } from './sdk.js';
@@ -100,16 +102,13 @@ export class S3Connection {
         const error = errorOf(failure, action, attempt, this.#settings);
         const isThrottled = failure.kind === 'throttled';
         if (!isThrottled && failure.kind !== 'transient') throw error;
-        const baseMs = pauseMs * (isThrottled ? THROTTLED_FACTOR : 1) * 2 ** (attempt - 1);
-        const jitter = 0.5 + random.u32() / 2 ** 33;
-        const untilMs = clock.monotonicMs() + Math.min(baseMs, PAUSE_MS_MAX) * jitter;
+        const firstMs = pauseMs * (isThrottled ? THROTTLED_FACTOR : 1);
+        const delayMs = withJitter(backoffMs(attempt, firstMs, PAUSE_MS_MAX), random);
+        const untilMs = clock.monotonicMs() + delayMs;
         deadlineMs = Math.min(deadlineMs, clock.monotonicMs() + retryMsMax);
         if (attempt === attemptsMax || untilMs > deadlineMs) throw error;
         log.write('debug', 'retrying an S3 request', { message: error.message });
-        while (clock.monotonicMs() < untilMs) {
-          await clock.sleep(Math.min(SLICE_MS, Math.ceil(untilMs - clock.monotonicMs())));
-          abortSignal.throwIfAborted();
-        }
+        await sleepUntil(clock, untilMs, SLICE_MS, abortSignal);
       }
     }
   }

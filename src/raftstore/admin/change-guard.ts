@@ -6,6 +6,7 @@
  * The guard never relies on PD for the health of a replica, and an operator can change the members while PD is down.
  */
 import type { Clock } from '../../base/env.js';
+import { Poller } from '../../base/time/poll.js';
 import type { AnyConfChange } from '../../raft/core/index.js';
 import type { StoresReport } from '../../rpc/messages/pd.js';
 import { NOT_LEADER, refused, type Reply } from '../responses.js';
@@ -60,18 +61,18 @@ export class ChangeGuard {
       const { clock, times } = this.#host;
       // The extra ticks let a follower of a region that was hibernating turn out to be silent.
       const waitMs = (SILENT_ELECTIONS * times.electionTicks + 2) * times.tickMs;
-      const endMs = clock.monotonicMs() + waitMs;
+      const poller = new Poller(clock, { timeoutMs: waitMs, delayMs: POLL_MS });
       const probe = peer.log.lastIndex() + 1;
       peer.requests.proposeSafePoint(0, 0);
       this.#host.wake(peer);
       const report = planned.leaves === 0 ? NO_REPORT : await this.#fetchPdReport();
       for (;;) {
-        await clock.sleep(POLL_MS);
+        await poller.sleep();
         if (!peer.isLeader || peer.term !== term) return 'not-leader';
         if (hasMovedOn(peer, region)) return undefined;
         const hazard = hazardOf(planned, this.#factsOf(peer, planned, probe, report));
         if (hazard === undefined) break;
-        if (clock.monotonicMs() >= endMs) return hazard;
+        if (poller.isOver) return hazard;
         peer.wake();
       }
     }

@@ -10,6 +10,7 @@
  * it to campaign at once. If the target has not won after an election timeout, the leader abandons the transfer and resumes its work.
  */
 import type { Clock } from '../../base/env.js';
+import { Poller } from '../../base/time/poll.js';
 import type { Fitness } from '../fitness/fitness.js';
 import { describeHandicap } from '../fitness/handicaps.js';
 import type { Peer, RaftTimes } from '../peer.js';
@@ -60,12 +61,12 @@ export async function drainLeaders({
   leading,
   wake,
 }: DrainLeadersHost): Promise<void> {
-  const endMs = clock.monotonicMs() + times.tickMs * times.electionTicks;
-  while (clock.monotonicMs() < endMs) {
+  const timeoutMs = times.tickMs * times.electionTicks;
+  const poller = new Poller(clock, { timeoutMs, delayMs: POLL_MS });
+  for (; !poller.isOver; await poller.sleep()) {
     const peers = leading();
     if (peers.length === 0) return;
     for (const peer of peers) peer.giveUpLeadership();
     wake(peers);
-    await clock.sleep(POLL_MS);
   }
 }

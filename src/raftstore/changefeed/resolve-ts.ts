@@ -7,6 +7,7 @@
  * docs/internals/backups.md has the whole argument.
  */
 import type { Clock } from '../../base/env.js';
+import { Poller } from '../../base/time/poll.js';
 import type { LostRanges } from '../../engine/region/lost-ranges.js';
 import type { BlockingLock, ResolvedRegion, ResolveTsCall } from '../../rpc/messages/follow.js';
 import type { AddressBook } from '../cluster/address-book.js';
@@ -30,12 +31,12 @@ const LOCKS_MAX = 256;
 
 export async function resolveTs(host: ResolveTsHost, { timestamp }: ResolveTsCall): Promise<Reply> {
   const { clock, regions, book } = host;
-  const endMs = clock.monotonicMs() + WAIT_MS;
+  const poller = new Poller(clock, { timeoutMs: WAIT_MS, delayMs: RECHECK_MS });
   const resolved: ResolvedRegion[] = [];
   let waiting = [...regions.peers.values()]
     .filter((peer) => peer.isLeader)
     .map((peer) => ({ peer, isPassed: peer.requests.writeBarrier() }));
-  for (;;) {
+  for (; ; await poller.sleep()) {
     const leaders = waiting.filter(({ peer }) => peer.isLeader && regions.isCurrent(peer));
     waiting = [];
     for (const leader of leaders) {
@@ -44,8 +45,7 @@ export async function resolveTs(host: ResolveTsHost, { timestamp }: ResolveTsCal
       if (isApplied && isResolved(host, peer, timestamp)) resolved.push(describe(peer));
       else waiting.push(leader);
     }
-    if (waiting.length === 0 || clock.monotonicMs() >= endMs) break;
-    await clock.sleep(RECHECK_MS);
+    if (waiting.length === 0 || poller.isOver) break;
   }
   const peers = [...regions.peers.values()];
   const { bannedStores, restore } = regions.cluster.record;

@@ -20,6 +20,7 @@
 import { drawPeerId } from '../../base/cluster-ids.js';
 import type { Env } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
+import { Poller } from '../../base/time/poll.js';
 import type { RaftLog } from '../../raft/log/raft-log.js';
 import type { PeerMessage, RemovalMessage } from '../../rpc/messages/peer.js';
 import { isTransient } from '../fitness/write-stall.js';
@@ -150,14 +151,13 @@ export class Destroyer {
   /** Writes the metadata, and retries after transient errors, because the replica owns its keys until then. Returns true on success. */
   async #save(region: RegionMeta, warning: string): Promise<boolean> {
     const { env, regions } = this.#host;
-    for (;;) {
+    for (const poller = new Poller(env.clock, { delayMs: RETRY_MS }); ; await poller.sleep()) {
       try {
         await regions.saveMetadata(region);
         return true;
       } catch (error) {
         env.log.write('warn', warning, { message: String(error) });
         if (!mayRetry(error)) return false;
-        await env.clock.sleep(RETRY_MS);
       }
     }
   }

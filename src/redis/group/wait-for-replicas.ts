@@ -3,6 +3,8 @@
  * replicas than that, the gateway notes the commit index of each leader, and polls the statuses of all nodes until enough followers have
  * reached it (backend/relay/replica-counts.ts).
  */
+import { backoffMs } from '../../base/time/backoff.js';
+import { Poller } from '../../base/time/poll.js';
 import type { Client } from '../session/client.js';
 import type { ReplicaCounts } from './cluster-link.js';
 
@@ -34,15 +36,16 @@ async function poll(
   timeoutMs: number,
 ): Promise<number> {
   const { backend, clock } = client.server;
-  const endMs = timeoutMs === 0 ? Infinity : clock.monotonicMs() + timeoutMs;
+  const poller = new Poller(clock, {
+    timeoutMs: timeoutMs === 0 ? Infinity : timeoutMs,
+    delayMs: (polls, leftMs) => Math.min(backoffMs(polls, PAUSE_MS_FIRST, PAUSE_MS_MAX), leftMs),
+  });
   // The closures of one client run in order, so this one ends after the writes that the client has pipelined.
   await backend.update([], () => undefined, client);
   const count = counts.track();
-  for (let pauseMs = PAUSE_MS_FIRST; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
+  for (; ; await poller.sleep()) {
     const { replicas, replicasMax } = await count();
-    const leftMs = endMs - clock.monotonicMs();
-    const isOver = leftMs <= 0 || client.isEnding || client.isFinishing;
+    const isOver = poller.isOver || client.isEnding || client.isFinishing;
     if (isOver || replicas >= Math.min(wanted, replicasMax)) return replicas;
-    await clock.sleep(Math.min(pauseMs, leftMs));
   }
 }

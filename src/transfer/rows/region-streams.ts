@@ -101,6 +101,7 @@ export async function withRetries(
       const isBusy = error instanceof BusyError && clock !== undefined;
       const mayRepeat = (isBusy || error instanceof TimeoutError) && error.outcome === 'none';
       if (!mayRepeat || attempt === ATTEMPTS) throw error;
+      // eslint-disable-next-line no-restricted-syntax -- only an overload needs a pause, and not every caller has a clock
       if (isBusy) await clock.sleep(attempt * BUSY_PAUSE_MS);
     }
   }

@@ -123,8 +123,8 @@ class Rounds {
 
   async run(): Promise<RecoveryReport> {
     const { signal, onProgress, waitMs = WAIT_MS } = this.#options;
-    let pause = this.#session.poll(waitMs, POLL_MS);
-    for (let last = ''; ; await pause.sleep()) {
+    let poller = this.#session.poll(waitMs, POLL_MS);
+    for (let last = ''; ; await poller.sleep()) {
       signal?.throwIfAborted();
       const rebuilt = this.#regions.length;
       const state = await this.#round().catch((error: unknown) => {
@@ -137,8 +137,8 @@ class Rounds {
       if (state === undefined) break;
       if (state !== last) onProgress?.(state);
       last = state;
-      if (this.#regions.length > rebuilt) pause = this.#session.poll(waitMs, POLL_MS);
-      if (!pause.isOver) continue;
+      if (this.#regions.length > rebuilt) poller = this.#session.poll(waitMs, POLL_MS);
+      if (!poller.isOver) continue;
       throw new NokvError('NOKV_TIMEOUT', `The recovery has not finished: it is ${state}`, {
         hint: 'Check the surviving stores with "nokv doctor", and run the command again',
       });

@@ -129,13 +129,13 @@ export async function surveyLoss(
 ): Promise<Survey> {
   const watch = new RangeWatch(session, stores);
   // A survivor needs a few seconds to close its connection to a machine that has lost its power.
-  for (const pause = session.poll(2 * NODE_SILENCE_MS_MAX, POLL_MS); ; await pause.sleep()) {
+  for (const poller = session.poll(2 * NODE_SILENCE_MS_MAX, POLL_MS); ; await poller.sleep()) {
     const survey = await watch.settledSurvey(signal);
     const alive = lostStores.filter(
       (id) => survey.connected.has(id) && !record.bannedStores.includes(id),
     );
     if (alive.length === 0) return survey;
-    if (!pause.isOver) continue;
+    if (!poller.isOver) continue;
     const message = `Cannot recover: a store that is named as lost is running: the survivors are connected to ${storesText(alive)}`;
     throw new NokvError('NOKV_REFUSED', message, {
       hint: 'Run the command on a machine that reaches all stores',

@@ -52,13 +52,10 @@ export class RangeWatch {
   }
 
   /** Surveys until no range is in doubt any more. In a busy cluster some range always is, so the wait is limited. @throws as `survey` */
-  async settledSurvey(signal: AbortSignal | undefined): Promise<Survey> {
-    const pause = this.#session.poll(2 * PATIENCE_MS, POLL_MS);
-    for (;;) {
-      signal?.throwIfAborted();
-      const survey = await this.survey();
-      if (survey.stuck.length === survey.unserved.length || pause.isOver) return survey;
-      await pause.sleep();
-    }
+  settledSurvey(signal: AbortSignal | undefined): Promise<Survey> {
+    return this.#session.poll(2 * PATIENCE_MS, POLL_MS, signal).until(
+      () => this.survey(),
+      ({ stuck, unserved }) => stuck.length === unserved.length,
+    );
   }
 }

@@ -14,6 +14,7 @@
  * WATCH and KEYS have no closure, and run as tasks beside the batches. See docs/internals/redis.md.
  */
 import type { Env } from '../../../base/env.js';
+import { Poller } from '../../../base/time/poll.js';
 import { isTooMuchToClear } from '../../../client/range-deletes.js';
 import { clearRange } from '../../../client/ranges.js';
 import type { ReachedCluster } from '../../../client/routing/reach-cluster.js';
@@ -204,21 +205,14 @@ export class ClusterBackend implements Backend {
     forget: () => void,
     caller?: object,
   ): Promise<void> {
-    const { clock } = this.#host;
-    const read = async (): Promise<void> => {
-      const endMs = clock.monotonicMs() + RETRY_MS_MAX;
-      for (;;) {
-        try {
-          await this.#visitAll(db, visit);
-          return;
-        } catch (error) {
-          // If a region cannot serve the snapshot, the visit starts again at a new one.
-          if (!needsNewSnapshot(error) || clock.monotonicMs() > endMs) throw error;
-          forget();
-          await clock.sleep(RETRY_MS);
-        }
-      }
-    };
+    const options = { timeoutMs: RETRY_MS_MAX, delayMs: RETRY_MS };
+    // If a region cannot serve the snapshot, the visit starts again at a new one.
+    const read = (): Promise<void> =>
+      new Poller(this.#host.clock, options).retry(
+        () => this.#visitAll(db, visit),
+        needsNewSnapshot,
+        forget,
+      );
     return this.#runAlone(new Task(SEVERAL_REGIONS, read), caller) as Promise<void>;
   }
 
