@@ -83,6 +83,20 @@ const STATE_BANNED = [
   },
 ];
 
+/**
+ * A loop that sleeps is a retry if it catches errors and gives up on some, and a poll if it compares the time with a deadline.
+ * A periodic background task does neither.
+ */
+const RETRY_LOOP_BANNED = {
+  selector:
+    ':matches(ForStatement, WhileStatement, DoWhileStatement)' +
+    ':has(CatchClause:has(ThrowStatement, ReturnStatement), ' +
+    'BinaryExpression[operator=/^[<>]=?$/][left.callee.property.name="monotonicMs"]) ' +
+    'CallExpression[callee.property.name="sleep"]:matches([callee.object.name="clock"], [callee.object.property.name="clock"])',
+  message:
+    'Retry and poll with a Poller (src/base/time/poll.ts), and take growing delays from src/base/time/backoff.ts.',
+};
+
 const HTML_BANNED = {
   selector: 'MemberExpression[property.name=/^(inner|outer|insertAdjacent|write)(HTML|ln)?$/]',
   message: 'Keys and names are text: use textContent, and element() of src/pd/ui/element.ts.',
@@ -148,7 +162,9 @@ export default tseslint.config(
   {
     files: ['src/**/*.ts'],
     ignores: ['src/commands/**'],
-    rules: { 'no-restricted-syntax': ['error', ...SYNTAX_BANNED, DEFAULT_EXPORT_BANNED] },
+    rules: {
+      'no-restricted-syntax': ['error', ...SYNTAX_BANNED, DEFAULT_EXPORT_BANNED, RETRY_LOOP_BANNED],
+    },
   },
   {
     files: ['src/**/*.ts'],
@@ -157,6 +173,20 @@ export default tseslint.config(
       'no-restricted-globals': ['error', ...GLOBALS_BANNED],
       'no-restricted-imports': ['error', { paths: MODULES_BANNED }],
       'no-restricted-properties': ['error', MATH_RANDOM],
+      'no-restricted-syntax': [
+        'error',
+        ...SYNTAX_BANNED,
+        ...STATE_BANNED,
+        DEFAULT_EXPORT_BANNED,
+        RETRY_LOOP_BANNED,
+      ],
+    },
+  },
+  {
+    // The simulator's workloads and checks pace themselves.
+    files: ['src/sim/**/*.ts'],
+    ignores: ['src/sim/env/**'],
+    rules: {
       'no-restricted-syntax': ['error', ...SYNTAX_BANNED, ...STATE_BANNED, DEFAULT_EXPORT_BANNED],
     },
   },
