@@ -43,9 +43,9 @@ export class Poller {
   sleep(): Promise<void> {
     const { delayMs } = this.#options;
     const attempts = this.#attempts++;
-    return this.#clock.sleep(
-      typeof delayMs === 'number' ? delayMs : delayMs(attempts, this.#leftMs),
-    );
+    if (typeof delayMs === 'number') return this.#clock.sleep(delayMs);
+    // The deadline may have passed since the caller checked it.
+    return this.#clock.sleep(delayMs(attempts, Math.max(0, this.#leftMs)));
   }
 
   /**
