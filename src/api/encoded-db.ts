@@ -5,15 +5,12 @@
 import type { Watch, WatchOptions } from '../base/rows/change.js';
 import type { EncodingOptions } from '../encoding/row-format.js';
 import type { Core } from '../engine/core.js';
-import type { DbIterator } from '../engine/read/db-iterator.js';
 import { Db as EngineDb } from '../engine/db.js';
 import type { FamilyName, Options } from '../engine/options.js';
 import type { Env } from '../base/env.js';
 import type {
-  AtomicOptions,
   BatchInput,
   DeleteOptions,
-  DeleteRangeOptions,
   GetOptions,
   Key,
   PutOptions,
@@ -25,7 +22,6 @@ import type {
 } from '../engine/requests.js';
 import type { RangeEstimate } from '../engine/read/range-estimate.js';
 import type { Scan } from '../engine/read/scan.js';
-import type { KeyVersion, VersionsOptions } from '../engine/txn/versions.js';
 import { watch } from '../engine/watch/watch.js';
 import type { Transaction } from '../engine/txn/transaction.js';
 import { LockElection } from '../locks/election.js';
@@ -37,6 +33,7 @@ import type { ClearOptions } from './clear.js';
 import type { CountOptions } from './count.js';
 import { type CollectionView, DbView } from './db-view.js';
 import { BYTE_ROWS, isEncoded, isEncodedBatch } from '../encoding/call-options.js';
+import { overrideEncodedMethods } from '../encoding/encoded-methods.js';
 import { lockHostOf } from './lock-host.js';
 import { ByteTransaction } from './transaction.js';
 
@@ -44,6 +41,11 @@ export class EncodedDb extends EngineDb {
   /** @internal */
   readonly lockEvents = new LocalEvents();
   readonly #view: DbView;
+
+  static {
+    // The hottest methods are written out below. A shared override would add about 20 ns to each call.
+    overrideEncodedMethods(this, (db) => db.#view);
+  }
 
   constructor(env: Env, workdir: string, options: Options, core: Core) {
     super(env, workdir, options, core);
@@ -61,24 +63,6 @@ export class EncodedDb extends EngineDb {
     return this.#view.getEntry(key, options) as RowEntry | undefined;
   }
 
-  override getMany(keys: readonly Key[], options?: ReadOptions): (Uint8Array | undefined)[] {
-    if (!isEncoded(options)) return super.getMany(keys, options);
-    return this.#view.getMany(keys, options) as (Uint8Array | undefined)[];
-  }
-
-  override getAsync(key: Key, options?: ReadOptions): Promise<Uint8Array | undefined> {
-    if (!isEncoded(options)) return super.getAsync(key, options);
-    return this.#view.getAsync(key, options) as Promise<Uint8Array | undefined>;
-  }
-
-  override getManyAsync(
-    keys: readonly Key[],
-    options?: ReadOptions,
-  ): Promise<(Uint8Array | undefined)[]> {
-    if (!isEncoded(options)) return super.getManyAsync(keys, options);
-    return this.#view.getManyAsync(keys, options) as Promise<(Uint8Array | undefined)[]>;
-  }
-
   override has(key: Key, options?: ReadOptions): boolean {
     return isEncoded(options) ? this.#view.has(key, options) : super.has(key, options);
   }
@@ -88,28 +72,8 @@ export class EncodedDb extends EngineDb {
     return this.#view.put(key, value, options);
   }
 
-  override add(key: Key, operand: number, options?: AtomicOptions): Promise<number> {
-    if (!isEncoded(options)) return super.add(key, operand, options);
-    return this.#view.add(key, operand, options) as Promise<number>;
-  }
-
-  override min(key: Key, operand: number, options?: AtomicOptions): Promise<number> {
-    if (!isEncoded(options)) return super.min(key, operand, options);
-    return this.#view.min(key, operand, options) as Promise<number>;
-  }
-
-  override max(key: Key, operand: number, options?: AtomicOptions): Promise<number> {
-    if (!isEncoded(options)) return super.max(key, operand, options);
-    return this.#view.max(key, operand, options) as Promise<number>;
-  }
-
   override del(key: Key, options?: DeleteOptions): Promise<void> {
     return isEncoded(options) ? this.#view.del(key, options) : super.del(key, options);
-  }
-
-  override deleteRange(start: Key, end: Key, options?: DeleteRangeOptions): Promise<void> {
-    if (!isEncoded(options)) return super.deleteRange(start, end, options);
-    return this.#view.deleteRange(start, end, options);
   }
 
   override batch(operations: readonly BatchInput[], options?: WriteOptions): Promise<void> {
@@ -120,16 +84,6 @@ export class EncodedDb extends EngineDb {
   override scan(options?: ScanOptions): Scan {
     if (options === undefined || !isEncoded(options)) return super.scan(options);
     return this.#view.scan(options) as unknown as Scan;
-  }
-
-  override iterator(options?: ScanOptions): DbIterator {
-    if (!isEncoded(options)) return super.iterator(options);
-    return this.#view.iterator(options) as unknown as DbIterator;
-  }
-
-  override versions(key: Key, options?: VersionsOptions): Generator<KeyVersion, void, void> {
-    if (!isEncoded(options)) return super.versions(key, options);
-    return this.#view.versions(key, options) as Generator<KeyVersion, void, void>;
   }
 
   clear(range?: object, options?: ClearOptions): Promise<void> {

@@ -5,10 +5,10 @@
 import { typeError } from '../base/errors.js';
 import { BYTE_ROWS, type CallOptions, isEncoded, storedRange } from '../encoding/call-options.js';
 import { noteFormat } from '../encoding/conflict-key.js';
+import { overrideEncodedMethods } from '../encoding/encoded-methods.js';
 import type { RowFormat } from '../encoding/row-format.js';
-import type { DbIterator } from '../engine/read/db-iterator.js';
 import { mustBeMeant } from '../engine/key-range.js';
-import type { Key, RowEntry, TxnAtomicOptions, Value } from '../engine/requests.js';
+import type { Key, RowEntry, Value } from '../engine/requests.js';
 import type { Scan } from '../engine/read/scan.js';
 import type { Snapshot } from '../engine/read/snapshot.js';
 import {
@@ -36,6 +36,11 @@ export interface Place {
 /** A call without encodings goes straight to the engine's transaction. */
 export class ByteTransaction extends EngineTransaction {
   readonly #parts: TransactionParts;
+
+  static {
+    // The hottest methods are written out below. A shared override would add about 20 ns to each call.
+    overrideEncodedMethods(this, (transaction) => transaction.#view);
+  }
 
   constructor(
     parts: TransactionParts,
@@ -69,24 +74,6 @@ export class ByteTransaction extends EngineTransaction {
     return this.#view.getEntry(key, options) as RowEntry | undefined;
   }
 
-  override getMany(keys: readonly Key[], options?: TxnReadOptions): (Uint8Array | undefined)[] {
-    if (!isEncoded(options)) return super.getMany(keys, options);
-    return this.#view.getMany(keys, options) as (Uint8Array | undefined)[];
-  }
-
-  override getAsync(key: Key, options?: TxnReadOptions): Promise<Uint8Array | undefined> {
-    if (!isEncoded(options)) return super.getAsync(key, options);
-    return this.#view.getAsync(key, options) as Promise<Uint8Array | undefined>;
-  }
-
-  override getManyAsync(
-    keys: readonly Key[],
-    options?: TxnReadOptions,
-  ): Promise<(Uint8Array | undefined)[]> {
-    if (!isEncoded(options)) return super.getManyAsync(keys, options);
-    return this.#view.getManyAsync(keys, options) as Promise<(Uint8Array | undefined)[]>;
-  }
-
   override has(key: Key, options?: TxnReadOptions): boolean {
     return isEncoded(options) ? this.#view.has(key, options) : super.has(key, options);
   }
@@ -96,29 +83,9 @@ export class ByteTransaction extends EngineTransaction {
     else super.put(key, value, options);
   }
 
-  override add(key: Key, operand: number, options?: TxnAtomicOptions): void {
-    if (isEncoded(options)) this.#view.add(key, operand, options);
-    else super.add(key, operand, options);
-  }
-
-  override min(key: Key, operand: number, options?: TxnAtomicOptions): void {
-    if (isEncoded(options)) this.#view.min(key, operand, options);
-    else super.min(key, operand, options);
-  }
-
-  override max(key: Key, operand: number, options?: TxnAtomicOptions): void {
-    if (isEncoded(options)) this.#view.max(key, operand, options);
-    else super.max(key, operand, options);
-  }
-
   override del(key: Key, options?: TxnDeleteOptions): void {
     if (isEncoded(options)) this.#view.del(key, options);
     else super.del(key, options);
-  }
-
-  override deleteRange(start: Key, end: Key, options?: TxnDeleteOptions): void {
-    if (isEncoded(options)) this.#view.deleteRange(start, end, options);
-    else super.deleteRange(start, end, options);
   }
 
   override clear(range: object = {}, options?: Pick<TxnDeleteOptions, 'version'>): void {
@@ -129,11 +96,6 @@ export class ByteTransaction extends EngineTransaction {
   override scan(options?: TxnScanOptions): Scan {
     if (!isEncoded(options)) return super.scan(options);
     return this.#view.scan(options) as unknown as Scan;
-  }
-
-  override iterator(options?: TxnScanOptions): DbIterator {
-    if (!isEncoded(options)) return super.iterator(options);
-    return this.#view.iterator(options) as unknown as DbIterator;
   }
 }
 

@@ -3,7 +3,8 @@
  * goes straight to the base class. The command line uses the base class alone, which saves it from loading the encodings.
  */
 import type { DatabaseOperation } from '../../api/database.js';
-import { BYTE_ROWS, isEncoded, isEncodedBatch } from '../../encoding/call-options.js';
+import { BYTE_ROWS, isEncodedBatch } from '../../encoding/call-options.js';
+import { overrideEncodedMethods } from '../../encoding/encoded-methods.js';
 import type { EncodingOptions } from '../../encoding/row-format.js';
 import type {
   As,
@@ -12,35 +13,17 @@ import type {
   CollectionEncodings,
   TypedEncodings,
 } from '../../encoding/types.js';
-import type {
-  AtomicOptions,
-  BatchInput,
-  Key,
-  RowEntry,
-  Value,
-  WriteOptions,
-} from '../../engine/requests.js';
+import type { BatchInput, Key, WriteOptions } from '../../engine/requests.js';
 import type { Election, Lock, LockOptions } from '../../locks/types.js';
-import type { RangeEstimate } from '../../rpc/messages/kv.js';
 import { ClusterClient } from '../cluster-client.js';
 import type { ClusterScan } from '../cluster-scan.js';
-import type {
-  ClusterCountOptions,
-  ClusterCountRange,
-  ClusterDeleteOptions,
-  ClusterDeleteRangeOptions,
-  ClusterGetOptions,
-  ClusterPutOptions,
-  ClusterRange,
-  ClusterReadOptions,
-  ClusterScanOptions,
-} from '../options.js';
+import type { ClusterReadOptions } from '../options.js';
 import type {
   ClusterBeginOptions,
   ClusterTransaction,
   TransactionHost,
 } from '../txn/transaction.js';
-import type { ClusterWatch, ClusterWatchOptions } from '../watch/cluster-watch.js';
+import type { ClusterWatch } from '../watch/cluster-watch.js';
 import type { EncodedRowCalls } from './encoded-calls.js';
 import { type ByteTransaction, EncodedTransaction } from './encoded-transaction.js';
 import { ClientView, type ClusterCollection } from './typed-client.js';
@@ -55,6 +38,10 @@ export type ByteClient = EncodedRowCalls<Uint8Array, Uint8Array, ClusterScan, Cl
 
 export class EncodedClient extends ClusterClient {
   readonly #view: ClientView<Uint8Array, Uint8Array> = new ClientView(this, BYTE_ROWS);
+
+  static {
+    overrideEncodedMethods(this, (client) => client.#view);
+  }
 
   /** True if keys and values have no encoding. The Level and keyv adapters accept only such a client or collection. @internal */
   get hasByteRows(): boolean {
@@ -103,21 +90,6 @@ export class EncodedClient extends ClusterClient {
     return super.election(name) as Election<ByteTransaction>;
   }
 
-  override get(key: Key, options?: ClusterGetOptions): Promise<Uint8Array | undefined> {
-    return isEncoded(options) ? this.#view.get(key, options) : super.get(key, options);
-  }
-
-  override getEntry(key: Key, options?: ClusterReadOptions): Promise<RowEntry | undefined> {
-    return isEncoded(options) ? this.#view.getEntry(key, options) : super.getEntry(key, options);
-  }
-
-  override getMany(
-    keys: readonly Key[],
-    options?: ClusterReadOptions,
-  ): Promise<(Uint8Array | undefined)[]> {
-    return isEncoded(options) ? this.#view.getMany(keys, options) : super.getMany(keys, options);
-  }
-
   /** The same as `get`. */
   getAsync(key: Key, options?: ClusterReadOptions): Promise<Uint8Array | undefined> {
     return this.get(key, options);
@@ -129,61 +101,6 @@ export class EncodedClient extends ClusterClient {
     options?: ClusterReadOptions,
   ): Promise<(Uint8Array | undefined)[]> {
     return this.getMany(keys, options);
-  }
-
-  override has(key: Key, options?: ClusterReadOptions): Promise<boolean> {
-    return isEncoded(options) ? this.#view.has(key, options) : super.has(key, options);
-  }
-
-  override scan(options?: ClusterScanOptions): ClusterScan {
-    if (!isEncoded(options)) return super.scan(options);
-    return this.#view.scan(options) as unknown as ClusterScan;
-  }
-
-  override count(range?: ClusterCountRange, options?: ClusterCountOptions): Promise<number> {
-    return isEncoded(range) ? this.#view.count(range, options) : super.count(range, options);
-  }
-
-  override estimate(range?: ClusterRange): Promise<RangeEstimate> {
-    return isEncoded(range) ? this.#view.estimate(range) : super.estimate(range);
-  }
-
-  override clear(range?: ClusterRange, options?: WriteOptions): Promise<void> {
-    return isEncoded(range) ? this.#view.clear(range, options) : super.clear(range, options);
-  }
-
-  override watch(options?: ClusterWatchOptions): ClusterWatch {
-    if (!isEncoded(options)) return super.watch(options);
-    return this.#view.watch(options) as unknown as ClusterWatch;
-  }
-
-  override put(key: Key, value: Value, options?: ClusterPutOptions): Promise<void> {
-    if (!isEncoded(options)) return super.put(key, value, options);
-    return this.#view.put(key, value, options);
-  }
-
-  override add(key: Key, operand: number, options?: AtomicOptions): Promise<number> {
-    if (!isEncoded(options)) return super.add(key, operand, options);
-    return this.#view.add(key, operand, options);
-  }
-
-  override min(key: Key, operand: number, options?: AtomicOptions): Promise<number> {
-    if (!isEncoded(options)) return super.min(key, operand, options);
-    return this.#view.min(key, operand, options);
-  }
-
-  override max(key: Key, operand: number, options?: AtomicOptions): Promise<number> {
-    if (!isEncoded(options)) return super.max(key, operand, options);
-    return this.#view.max(key, operand, options);
-  }
-
-  override del(key: Key, options?: ClusterDeleteOptions): Promise<void> {
-    return isEncoded(options) ? this.#view.del(key, options) : super.del(key, options);
-  }
-
-  override deleteRange(start: Key, end: Key, options?: ClusterDeleteRangeOptions): Promise<void> {
-    if (!isEncoded(options)) return super.deleteRange(start, end, options);
-    return this.#view.deleteRange(start, end, options);
   }
 
   override batch(

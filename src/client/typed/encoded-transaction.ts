@@ -1,14 +1,14 @@
 /** Adds collections and per-call encodings to the byte-level transaction. A call without encodings goes straight to the base class. */
-import { BYTE_ROWS, isEncoded } from '../../encoding/call-options.js';
+import { BYTE_ROWS } from '../../encoding/call-options.js';
+import { overrideEncodedMethods } from '../../encoding/encoded-methods.js';
 import type { Place } from '../../encoding/types.js';
-import type { Key, RowEntry, TxnAtomicOptions, Value } from '../../engine/requests.js';
+import type { Key } from '../../engine/requests.js';
 import type { ClusterClient } from '../cluster-client.js';
-import type { ClusterRange, ClusterReadOptions, ClusterScanOptions } from '../options.js';
+import type { ClusterReadOptions } from '../options.js';
 import {
   type ClusterBeginOptions,
   ClusterTransaction,
   type TransactionHost,
-  type TransactionPutOptions,
 } from '../txn/transaction.js';
 import type { TransactionScan } from '../txn/transaction-scan.js';
 import type { EncodedTransactionCalls } from './encoded-calls.js';
@@ -20,6 +20,10 @@ export type ByteTransaction = EncodedTransactionCalls<Uint8Array, Uint8Array, Tr
 
 export class EncodedTransaction extends ClusterTransaction {
   readonly #view: TransactionView<Uint8Array, Uint8Array>;
+
+  static {
+    overrideEncodedMethods(this, (transaction) => transaction.#view);
+  }
 
   constructor(
     client: ClusterClient,
@@ -35,21 +39,6 @@ export class EncodedTransaction extends ClusterTransaction {
     return this.#view.in(place);
   }
 
-  override get(key: Key, options?: ClusterReadOptions): Promise<Uint8Array | undefined> {
-    return isEncoded(options) ? this.#view.get(key, options) : super.get(key, options);
-  }
-
-  override getEntry(key: Key, options?: ClusterReadOptions): Promise<RowEntry | undefined> {
-    return isEncoded(options) ? this.#view.getEntry(key, options) : super.getEntry(key, options);
-  }
-
-  override getMany(
-    keys: readonly Key[],
-    options?: ClusterReadOptions,
-  ): Promise<(Uint8Array | undefined)[]> {
-    return isEncoded(options) ? this.#view.getMany(keys, options) : super.getMany(keys, options);
-  }
-
   /** The same as `get`. */
   getAsync(key: Key, options?: ClusterReadOptions): Promise<Uint8Array | undefined> {
     return this.get(key, options);
@@ -61,49 +50,5 @@ export class EncodedTransaction extends ClusterTransaction {
     options?: ClusterReadOptions,
   ): Promise<(Uint8Array | undefined)[]> {
     return this.getMany(keys, options);
-  }
-
-  override has(key: Key, options?: ClusterReadOptions): Promise<boolean> {
-    return isEncoded(options) ? this.#view.has(key, options) : super.has(key, options);
-  }
-
-  override scan(options?: ClusterScanOptions): TransactionScan {
-    if (!isEncoded(options)) return super.scan(options);
-    return this.#view.scan(options) as unknown as TransactionScan;
-  }
-
-  override put(key: Key, value: Value, options?: TransactionPutOptions): void {
-    if (isEncoded(options)) this.#view.put(key, value, options);
-    else super.put(key, value, options);
-  }
-
-  override add(key: Key, operand: number, options?: TxnAtomicOptions): void {
-    if (isEncoded(options)) this.#view.add(key, operand, options);
-    else super.add(key, operand, options);
-  }
-
-  override min(key: Key, operand: number, options?: TxnAtomicOptions): void {
-    if (isEncoded(options)) this.#view.min(key, operand, options);
-    else super.min(key, operand, options);
-  }
-
-  override max(key: Key, operand: number, options?: TxnAtomicOptions): void {
-    if (isEncoded(options)) this.#view.max(key, operand, options);
-    else super.max(key, operand, options);
-  }
-
-  override del(key: Key, options?: ClusterReadOptions): void {
-    if (isEncoded(options)) this.#view.del(key, options);
-    else super.del(key, options);
-  }
-
-  override deleteRange(start: Key, end: Key, options?: ClusterReadOptions): void {
-    if (isEncoded(options)) this.#view.deleteRange(start, end, options);
-    else super.deleteRange(start, end, options);
-  }
-
-  override clear(range?: ClusterRange, options?: object): void {
-    if (isEncoded(range)) this.#view.clear(range, options);
-    else super.clear(range, options);
   }
 }

@@ -34,7 +34,7 @@ function spyOn(prototype: object, key: string | symbol, name: string, unused: Se
   function spy(this: unknown, ...args: unknown[]): unknown {
     const frames = unused.has(name) ? new Error('where').stack?.split('\n').slice(2) : undefined;
     // The subclasses that add encodings pass each call on.
-    const caller = frames?.find((frame) => !/typed[/\\]encoded-/.test(frame));
+    const caller = frames?.find((frame) => !/(typed|encoding)[/\\]encoded-/.test(frame));
     if (caller !== undefined && /src[/\\]sim[/\\]/.test(caller)) unused.delete(name);
     return (original[slot] as Method).apply(this, args);
   }
