@@ -103,7 +103,7 @@ const isolationRules = [
     [
       ...['base/', 'auth/', 'env/', 'encoding/', 'locks/', 'rpc/', 'raft/core/', 'config/'],
       'engine/(requests|options|key|key-range|shown-key|txn/attempts|txn/wait-lines)\\.ts$',
-      'api/(database|atomic-calls)\\.ts$',
+      'api/(database|overloads)\\.ts$',
     ],
     'The client shares only the checks of input and the common interface with the embedded database.',
   ),

@@ -164,13 +164,14 @@ export type {
 } from './api/database.js';
 export type { ClearOptions } from './api/clear.js';
 export type { CountOptions } from './api/count.js';
-export type { CountRange, KeyRange } from './api/range-calls.js';
 export type { RangeEstimate } from './engine/read/range-estimate.js';
 export type { Collection, Transaction } from './api/row-calls.js';
 export type { BatchInput } from './api/operations.js';
 export type {
+  CountRange,
   DbIterator,
   DeleteOptions,
+  KeyRange,
   KeyVersion,
   PutOptions,
   Row,

@@ -2,8 +2,7 @@
  * The interface that the results of `open` and `connect` both satisfy. An application that is written against it runs on an embedded
  * database and on a cluster. docs/reference/open-and-connect.md lists the calls that it leaves out.
  *
- * This file has only types. A method with two overloads takes its types from the call's own encodings in the first one, and from the
- * database or collection in the second.
+ * This file has only types. overloads.ts explains the pairs of overloads, and declares most of them.
  */
 import type { Change, Watch, WatchOptions } from '../base/rows/change.js';
 import type { Encoding, Given } from '../encoding/encoding.js';
@@ -14,24 +13,22 @@ import type {
   CollectionEncodings,
   Place,
   Range,
+  SomeEncodings,
   TypedEncodings,
+  WithValue,
 } from '../encoding/types.js';
 import type { FamilyName } from '../engine/options.js';
 import type {
   AtomicInput,
-  AtomicOptions,
   DeleteOptions,
   PutOptions,
-  RowEntry,
   ScanOptions,
-  TxnAtomicOptions,
   WriteOptions,
 } from '../engine/requests.js';
 import type { LockCalls } from '../locks/types.js';
-import type { AtomicCalls } from './atomic-calls.js';
+import type { Awaitable, BufferedWrites, KeyReads, RowMethods } from './overloads.js';
 
-/** A result that the embedded database returns directly, and a cluster as a promise. Always `await` it. */
-export type Awaitable<T> = T | Promise<T>;
+export type { Awaitable };
 
 /** A consistent state of all keys. Close it, because an open snapshot keeps old versions on disk. */
 export interface DatabaseSnapshot {
@@ -51,26 +48,37 @@ interface AtSnapshot extends InFamily {
 }
 type ScanRange<K> = Range<K> & Pick<ScanOptions, 'reverse' | 'limit' | 'keysOnly'>;
 type WatchRange<K> = Range<K> & InFamily & Pick<WatchOptions, 'after' | 'signal'>;
-type WithValue<O, V> = Omit<O, 'version' | 'ifValue'> & { readonly ifValue?: Given<V> | undefined };
-type BufferedPutOptions = Pick<PutOptions, 'ttlMs' | 'expiresAt' | 'keepExpiry' | 'columnFamily'>;
+type RowPutOptions<V> = WithValue<Omit<PutOptions, 'version'>, V>;
+type RowDeleteOptions<V> = WithValue<Omit<DeleteOptions, 'version'>, V>;
+
+interface RowOptions<K, V> {
+  put: RowPutOptions<V>;
+  del: RowDeleteOptions<V>;
+  deleteRange: WriteOptions & InFamily;
+  range: Range<K> & InFamily;
+  clearOptions: WriteOptions;
+  countRange: Range<K> & AtSnapshot;
+  countOptions: { readonly signal?: AbortSignal };
+}
+interface BufferedOptions<K> {
+  put: Pick<PutOptions, 'ttlMs' | 'expiresAt' | 'keepExpiry' | 'columnFamily'>;
+  del: InFamily;
+  deleteRange: InFamily;
+  range: Range<K> & InFamily;
+}
 
 /** An operation of a batch that names no collection and no encoding. */
 type PlainOperation<K, V> =
   | ({ readonly type: 'put'; readonly key: Given<K>; readonly value: Given<V> } & Omit<
-      WithValue<PutOptions, V>,
+      RowPutOptions<V>,
       'durability'
     >)
-  | ({ readonly type: 'del'; readonly key: Given<K> } & Omit<
-      WithValue<DeleteOptions, V>,
-      'durability'
-    >)
+  | ({ readonly type: 'del'; readonly key: Given<K> } & Omit<RowDeleteOptions<V>, 'durability'>)
   | ({ readonly type: 'deleteRange'; readonly start: Given<K>; readonly end: Given<K> } & InFamily)
   | AtomicInput<Given<K>>;
 
 type OwnOperation<K, V> = PlainOperation<K, V> & CallEncodings & { readonly in?: undefined };
 type AnyOperation = PlainOperation<unknown, unknown>;
-type SomeEncodings<KE, VE> = CallEncodings<KE, VE> &
-  ({ readonly keyEncoding: unknown } | { readonly valueEncoding: unknown });
 type EncodedOperation = AnyOperation & { readonly in?: Place<unknown, unknown> } & (
     | { readonly keyEncoding: Encoding; readonly valueEncoding?: Encoding }
     | { readonly keyEncoding?: Encoding; readonly valueEncoding: Encoding }
@@ -115,49 +123,7 @@ export interface DatabaseScan<K = Uint8Array, V = Uint8Array> extends AsyncItera
 }
 
 /** The read methods. `R` is the type of the read options. */
-interface Reads<K, V, R> {
-  /** Returns the value of a key, or undefined if the key does not exist. */
-  get<KE extends Asked = undefined, VE extends Asked = undefined>(
-    key: Given<As<K, KE>>,
-    options: R & CallEncodings<KE, VE>,
-  ): Awaitable<As<V, VE> | undefined>;
-  get(key: Given<K>, options?: R): Awaitable<V | undefined>;
-
-  /** Like `get`, but also returns the version and the expiry time of the row. */
-  getEntry<KE extends Asked = undefined, VE extends Asked = undefined>(
-    key: Given<As<K, KE>>,
-    options: R & CallEncodings<KE, VE>,
-  ): Awaitable<RowEntry<As<V, VE>> | undefined>;
-  getEntry(key: Given<K>, options?: R): Awaitable<RowEntry<V> | undefined>;
-
-  /** Returns the values of several keys from one snapshot, in the order of `keys`. */
-  getMany<KE extends Asked = undefined, VE extends Asked = undefined>(
-    keys: readonly Given<As<K, KE>>[],
-    options: R & CallEncodings<KE, VE>,
-  ): Awaitable<(As<V, VE> | undefined)[]>;
-  getMany(keys: readonly Given<K>[], options?: R): Awaitable<(V | undefined)[]>;
-
-  /** Like `get`, but never blocks this thread. */
-  getAsync<KE extends Asked = undefined, VE extends Asked = undefined>(
-    key: Given<As<K, KE>>,
-    options: R & CallEncodings<KE, VE>,
-  ): Promise<As<V, VE> | undefined>;
-  getAsync(key: Given<K>, options?: R): Promise<V | undefined>;
-
-  /** Like `getMany`, but never blocks this thread. */
-  getManyAsync<KE extends Asked = undefined, VE extends Asked = undefined>(
-    keys: readonly Given<As<K, KE>>[],
-    options: R & CallEncodings<KE, VE>,
-  ): Promise<(As<V, VE> | undefined)[]>;
-  getManyAsync(keys: readonly Given<K>[], options?: R): Promise<(V | undefined)[]>;
-
-  /** Returns true if the key exists. */
-  has<KE extends Asked = undefined>(
-    key: Given<As<K, KE>>,
-    options: R & CallEncodings<KE, Asked>,
-  ): Awaitable<boolean>;
-  has(key: Given<K>, options?: R): Awaitable<boolean>;
-
+interface Reads<K, V, R> extends KeyReads<K, V, 'either', { get: R; read: R }> {
   /** Opens a scan over a range of keys. Close the scan if you do not read it to the end. */
   scan<KE extends Asked = undefined, VE extends Asked = undefined>(
     options: R & ScanRange<As<K, KE>> & CallEncodings<KE, VE>,
@@ -180,39 +146,10 @@ type Body<K, V, T> = (transaction: DatabaseTransaction<K, V>) => T | Promise<T>;
 
 /** A group of reads and writes that commits atomically. See docs/guides/transactions.md. */
 export interface DatabaseTransaction<K = Uint8Array, V = Uint8Array>
-  extends Reads<K, V, InFamily>, AtomicCalls<K, TxnAtomicOptions, void> {
+  extends Reads<K, V, InFamily>, BufferedWrites<K, V, BufferedOptions<K>> {
   readonly isOpen: boolean;
   /** Returns a view of this transaction on a collection. */
   in<CK, CV>(place: Place<CK, CV>): DatabaseTransaction<CK, CV>;
-
-  /** Buffers a write of a key until the commit. */
-  put<KE extends Asked = undefined, VE extends Asked = undefined>(
-    key: Given<As<K, KE>>,
-    value: Given<As<V, VE>>,
-    options: BufferedPutOptions & CallEncodings<KE, VE>,
-  ): void;
-  put(key: Given<K>, value: Given<V>, options?: BufferedPutOptions): void;
-
-  /** Buffers a delete of a key until the commit. */
-  del<KE extends Asked = undefined>(
-    key: Given<As<K, KE>>,
-    options: InFamily & CallEncodings<KE, Asked>,
-  ): void;
-  del(key: Given<K>, options?: InFamily): void;
-
-  /** Buffers a delete of [start, end) until the commit. The commit conflicts with every write into the range since the snapshot. */
-  deleteRange<KE extends Asked = undefined>(
-    start: Given<As<K, KE>>,
-    end: Given<As<K, KE>>,
-    options: InFamily & CallEncodings<KE, Asked>,
-  ): void;
-  deleteRange(start: Given<K>, end: Given<K>, options?: InFamily): void;
-
-  /** Like `deleteRange`, but takes the bounds of a scan. Without a range, deletes all keys. */
-  clear<KE extends Asked = undefined>(
-    range: Range<As<K, KE>> & InFamily & CallEncodings<KE, Asked>,
-  ): void;
-  clear(range?: Range<K> & InFamily): void;
 
   /** Returns an opaque savepoint, to which `rollbackTo` can reset the buffered writes. */
   savepoint(): object;
@@ -231,32 +168,14 @@ export interface DatabaseTransaction<K = Uint8Array, V = Uint8Array>
 export interface DatabaseRows<K = Uint8Array, V = Uint8Array>
   extends
     Reads<K, V, AtSnapshot>,
-    AtomicCalls<K, AtomicOptions, Promise<number>>,
+    RowMethods<
+      K,
+      V,
+      Awaitable<{ readonly rows: number; readonly bytes: number }>,
+      RowOptions<K, V>
+    >,
     LockCalls<DatabaseTransaction<K, V>>,
     Place<K, V> {
-  /** Sets the value of a key. @throws (rejects) ConflictError if a condition does not hold */
-  put<KE extends Asked = undefined, VE extends Asked = undefined>(
-    key: Given<As<K, KE>>,
-    value: Given<As<V, VE>>,
-    options: WithValue<PutOptions, As<V, VE>> & CallEncodings<KE, VE>,
-  ): Promise<void>;
-  put(key: Given<K>, value: Given<V>, options?: WithValue<PutOptions, V>): Promise<void>;
-
-  /** Deletes a key. Deleting a key that does not exist is not an error. */
-  del<KE extends Asked = undefined, VE extends Asked = undefined>(
-    key: Given<As<K, KE>>,
-    options: WithValue<DeleteOptions, As<V, VE>> & CallEncodings<KE, VE>,
-  ): Promise<void>;
-  del(key: Given<K>, options?: WithValue<DeleteOptions, V>): Promise<void>;
-
-  /** Deletes every key in [start, end) atomically. @throws (rejects) RangeError unless start < end */
-  deleteRange<KE extends Asked = undefined>(
-    start: Given<As<K, KE>>,
-    end: Given<As<K, KE>>,
-    options: WriteOptions & InFamily & CallEncodings<KE, Asked>,
-  ): Promise<void>;
-  deleteRange(start: Given<K>, end: Given<K>, options?: WriteOptions & InFamily): Promise<void>;
-
   /** Applies all operations atomically and in order. */
   batch<const P extends readonly unknown[]>(
     operations: readonly [...{ [I in keyof P]: OperationIn<P[I], K, V> }],
@@ -267,31 +186,6 @@ export interface DatabaseRows<K = Uint8Array, V = Uint8Array>
     options: WriteOptions & SomeEncodings<KE, VE>,
   ): Promise<void>;
   batch(operations: readonly DeclaredOperation<K, V>[], options?: WriteOptions): Promise<void>;
-
-  /** Deletes all keys of a range, or all keys if no range is given. A cluster deletes a large range in several steps. */
-  clear<KE extends Asked = undefined>(
-    range: Range<As<K, KE>> & InFamily & CallEncodings<KE, Asked>,
-    options?: WriteOptions,
-  ): Promise<void>;
-  clear(range?: Range<K> & InFamily, options?: WriteOptions): Promise<void>;
-
-  /** Counts the rows of a range exactly. */
-  count<KE extends Asked = undefined>(
-    range: Range<As<K, KE>> & AtSnapshot & CallEncodings<KE, Asked>,
-    options?: { readonly signal?: AbortSignal },
-  ): Promise<number>;
-  count(
-    range?: Range<K> & AtSnapshot,
-    options?: { readonly signal?: AbortSignal },
-  ): Promise<number>;
-
-  /** Estimates the number of rows in a range and the bytes of their keys and values, without reading rows. */
-  estimate<KE extends Asked = undefined>(
-    range: Range<As<K, KE>> & InFamily & CallEncodings<KE, Asked>,
-  ): Awaitable<{ readonly rows: number; readonly bytes: number }>;
-  estimate(
-    range?: Range<K> & InFamily,
-  ): Awaitable<{ readonly rows: number; readonly bytes: number }>;
 
   /** Streams the changes to a range, starting now or after the token `after`. See docs/guides/watch.md. */
   watch<KE extends Asked = undefined, VE extends Asked = undefined>(

@@ -8,11 +8,11 @@ import type { WithAnyCompression } from '../engine/external/table-writer.js';
 import { type OpenOptions, resolveOptions } from '../engine/options.js';
 import type { Db as ByteDb } from './db.js';
 import { openBytes } from './open-bytes.js';
-import type { KeyRange } from './range-calls.js';
 import type { RowCalls } from './row-calls.js';
 import { BYTE_ROWS, isEncoded, plainOptions } from '../encoding/call-options.js';
 import { joinShared, openHandle } from './shared-db.js';
 import { TypedDb } from './typed-db.js';
+import type { KeyRange } from './types.js';
 import type { As, Asked, CallEncodings, TypedEncodings } from '../encoding/types.js';
 
 /** An open database with keys of type `K` and values of type `V`. Both default to bytes. */

@@ -1,8 +1,9 @@
 /**
- * The public row methods of databases, collections and transactions. Most have two overloads. The first is for a call that passes
- * its own encodings, and takes its types from them. The second uses the types of the database or collection.
+ * The public row methods of the embedded database, its collections and its transactions. overloads.ts explains the pairs of overloads,
+ * and declares those that the cluster client has too.
  */
-import type { Encoding, Given } from '../encoding/encoding.js';
+import type { Change, Watch, WatchOptions } from '../base/rows/change.js';
+import type { Given } from '../encoding/encoding.js';
 import type {
   As,
   Asked,
@@ -10,13 +11,8 @@ import type {
   CollectionEncodings,
   TypedEncodings,
 } from '../encoding/types.js';
-import type {
-  AtomicOptions,
-  GetOptions,
-  ReadOptions,
-  TxnAtomicOptions,
-  WriteOptions,
-} from '../engine/requests.js';
+import type { GetOptions, ReadOptions, WriteOptions } from '../engine/requests.js';
+import type { RangeEstimate } from '../engine/read/range-estimate.js';
 import type { Snapshot } from '../engine/read/snapshot.js';
 import type { BeginOptions } from '../engine/txn/oracle.js';
 import type { TransactionOptions, UpdateOptions } from '../engine/txn/run.js';
@@ -27,14 +23,17 @@ import type {
 } from '../engine/txn/transaction.js';
 import type { VersionsOptions } from '../engine/txn/versions.js';
 import type { LockCalls } from '../locks/types.js';
-import type { AtomicCalls, EntryReads } from './atomic-calls.js';
+import type { ClearOptions } from './clear.js';
+import type { CountOptions } from './count.js';
 import type { DeclaredOperation, OperationIn, OwnOperation } from './operations.js';
-import type { KeyRange, RangeCalls } from './range-calls.js';
+import type { BufferedWrites, KeyReads, RowMethods } from './overloads.js';
 import type {
+  CountRange,
   DbIterator,
   DeleteOptions,
   DeleteRangeOptions,
   IteratorOptions,
+  KeyRange,
   KeyVersion,
   Place,
   PutOptions,
@@ -43,49 +42,30 @@ import type {
   TxnPutOptions,
 } from './types.js';
 
+interface RowOptions<K, V> {
+  put: PutOptions<V>;
+  del: DeleteOptions<V>;
+  deleteRange: DeleteRangeOptions;
+  range: KeyRange<K>;
+  clearOptions: ClearOptions;
+  countRange: CountRange<K>;
+  countOptions: CountOptions;
+}
+interface BufferedOptions<K> {
+  put: TxnPutOptions;
+  del: TxnDeleteOptions;
+  deleteRange: TxnDeleteOptions;
+  range: KeyRange<K>;
+}
+type WatchRange<K> = KeyRange<K> & Pick<WatchOptions, 'after' | 'signal'>;
+
 /** The read methods. `R` is the type of the read options, and `Past` names the options that a transaction does not accept. */
-interface Reads<K, V, R, Past extends string = never> extends EntryReads<K, V, R> {
-  /**
-   * Returns the newest value of a key, or undefined if the key does not exist.
-   * @throws CorruptionError, ClosedError, NokvError NOKV_ENCODING, TypeError, RangeError
-   */
-  get<KE extends Asked = undefined, VE extends Asked = undefined>(
-    key: Given<As<K, KE>>,
-    options: R & Omit<GetOptions, Past> & CallEncodings<KE, VE>,
-  ): As<V, VE> | undefined;
-  get(key: Given<K>, options?: R & Omit<GetOptions, Past>): V | undefined;
-
-  /** Returns the values of several keys, in the order of `keys`, all read from the same snapshot. */
-  getMany<KE extends Asked = undefined, VE extends Asked = undefined>(
-    keys: readonly Given<As<K, KE>>[],
-    options: R & CallEncodings<KE, VE>,
-  ): (As<V, VE> | undefined)[];
-  getMany(keys: readonly Given<K>[], options?: R): (V | undefined)[];
-
-  /**
-   * Like `get`, but waits for the disk in the thread pool instead of blocking this thread. It reads the data as of the call.
-   * @throws (rejects) the errors of `get`
-   */
-  getAsync<KE extends Asked = undefined, VE extends Asked = undefined>(
-    key: Given<As<K, KE>>,
-    options: R & CallEncodings<KE, VE>,
-  ): Promise<As<V, VE> | undefined>;
-  getAsync(key: Given<K>, options?: R): Promise<V | undefined>;
-
-  /** Like `getMany`, but does not block this thread. It waits for several keys at once, and reads all of them as of the call. */
-  getManyAsync<KE extends Asked = undefined, VE extends Asked = undefined>(
-    keys: readonly Given<As<K, KE>>[],
-    options: R & CallEncodings<KE, VE>,
-  ): Promise<(As<V, VE> | undefined)[]>;
-  getManyAsync(keys: readonly Given<K>[], options?: R): Promise<(V | undefined)[]>;
-
-  /** Returns true if the key exists. Does not read the value log. */
-  has<KE extends Asked = undefined>(
-    key: Given<As<K, KE>>,
-    options: R & CallEncodings<KE, Asked>,
-  ): boolean;
-  has(key: Given<K>, options?: R): boolean;
-
+interface Reads<K, V, R, Past extends string = never> extends KeyReads<
+  K,
+  V,
+  'sync',
+  { get: R & Omit<GetOptions, Past>; read: R }
+> {
   /** Returns the rows of a range from a consistent snapshot; see ScanOptions. Close the scan if you do not read it to the end. */
   scan<KE extends Asked = undefined, VE extends Asked = undefined>(
     options: Omit<ScanOptions<As<K, KE>>, Past> & CallEncodings<KE, VE>,
@@ -103,38 +83,9 @@ interface Reads<K, V, R, Past extends string = never> extends EntryReads<K, V, R
 export interface RowCalls<K, V>
   extends
     Reads<K, V, ReadOptions>,
-    RangeCalls<K, V>,
-    AtomicCalls<K, AtomicOptions, Promise<number>>,
+    RowMethods<K, V, RangeEstimate, RowOptions<K, V>>,
     LockCalls<Transaction<K, V>>,
     Place<K, V> {
-  /**
-   * Sets the value of a key. The key and value are copied before the call returns. The promise resolves once the write is visible
-   * and has the requested durability.
-   * @throws (rejects) IoError, ReadOnlyError, BusyError; ConflictError if `ifAbsent` or `ifValue` does not hold, in which case
-   * nothing was written
-   */
-  put<KE extends Asked = undefined, VE extends Asked = undefined>(
-    key: Given<As<K, KE>>,
-    value: Given<As<V, VE>>,
-    options: PutOptions<As<V, VE>> & CallEncodings<KE, VE>,
-  ): Promise<void>;
-  put(key: Given<K>, value: Given<V>, options?: PutOptions<V>): Promise<void>;
-
-  /** Deletes a key. Deleting a key that does not exist is not an error. */
-  del<KE extends Asked = undefined, VE extends Asked = undefined>(
-    key: Given<As<K, KE>>,
-    options: DeleteOptions<As<V, VE>> & CallEncodings<KE, VE>,
-  ): Promise<void>;
-  del(key: Given<K>, options?: DeleteOptions<V>): Promise<void>;
-
-  /** Deletes every key in [start, end). @throws RangeError (rejects) unless start < end */
-  deleteRange<KE extends Asked = undefined>(
-    start: Given<As<K, KE>>,
-    end: Given<As<K, KE>>,
-    options: DeleteRangeOptions & CallEncodings<KE, Asked>,
-  ): Promise<void>;
-  deleteRange(start: Given<K>, end: Given<K>, options?: DeleteRangeOptions): Promise<void>;
-
   /**
    * Applies all operations atomically. If several write the same key, the last one wins. An operation with `in` applies to that
    * collection. The keys and values are copied before the call returns.
@@ -148,6 +99,15 @@ export interface RowCalls<K, V>
     options: WriteOptions & CallEncodings<KE, VE>,
   ): Promise<void>;
   batch(operations: readonly DeclaredOperation<K, V>[], options?: WriteOptions): Promise<void>;
+
+  /**
+   * Streams the changes to a range, starting now or after the token `after`. See docs/guides/watch.md.
+   * @throws ClosedError, ReadOnlyError, TypeError, RangeError
+   */
+  watch<KE extends Asked = undefined, VE extends Asked = undefined>(
+    options: WatchRange<As<K, KE>> & CallEncodings<KE, VE>,
+  ): Watch<Change<As<K, KE>, As<V, VE>>>;
+  watch(options?: WatchRange<K>): Watch<Change<K, V>>;
 
   /**
    * Yields the stored versions of a key as of this call, newest first, including deletes. Compaction may have dropped old
@@ -218,51 +178,17 @@ export interface Collection<K = Uint8Array, V = Uint8Array> extends RowCalls<K, 
 type EngineCalls = Omit<
   EngineTransaction,
   | keyof Reads<unknown, unknown, unknown>
-  | keyof AtomicCalls<unknown, unknown, unknown>
-  | 'put'
-  | 'del'
-  | 'deleteRange'
-  | 'clear'
+  | keyof BufferedWrites<unknown, unknown, BufferedOptions<unknown>>
 >;
 
 /** A group of reads and writes that commits atomically. See docs/guides/transactions.md. */
 export interface Transaction<K = Uint8Array, V = Uint8Array>
   extends
     EngineCalls,
-    AtomicCalls<K, TxnAtomicOptions, void>,
+    BufferedWrites<K, V, BufferedOptions<K>>,
     Reads<K, V, TxnReadOptions, 'snapshot' | 'version' | 'reuse'> {
   /** Returns a view of this transaction on a collection, or on a database that was opened with encodings. */
   in<CK, CV>(place: Place<CK, CV>): Transaction<CK, CV>;
-
-  /**
-   * Buffers a write of a key until the commit. The key and value are copied.
-   * @throws TransactionDoneError, ReadOnlyError, TransactionTooLargeError, TypeError, RangeError. The transaction is unchanged
-   * then.
-   */
-  put<KE extends Encoding | undefined = undefined, VE extends Asked = undefined>(
-    key: Given<As<K, KE>>,
-    value: Given<As<V, VE>>,
-    options: TxnPutOptions & CallEncodings<KE, VE>,
-  ): void;
-  put(key: Given<K>, value: Given<V>, options?: TxnPutOptions): void;
-
-  /** Buffers a delete of a key until the commit. The key need not exist. @throws the errors of `put` */
-  del<KE extends Asked = undefined>(
-    key: Given<As<K, KE>>,
-    options: TxnDeleteOptions & CallEncodings<KE, Asked>,
-  ): void;
-  del(key: Given<K>, options?: TxnDeleteOptions): void;
-
-  /**
-   * Buffers a delete of [start, end) until the commit. It counts as a write of every key in the range, existing or not.
-   * @throws the errors of `put`
-   */
-  deleteRange<KE extends Asked = undefined>(
-    start: Given<As<K, KE>>,
-    end: Given<As<K, KE>>,
-    options: TxnDeleteOptions & CallEncodings<KE, Asked>,
-  ): void;
-  deleteRange(start: Given<K>, end: Given<K>, options?: TxnDeleteOptions): void;
 
   /** Like `deleteRange`, but takes the bounds of a scan. Without a range, deletes all keys. @throws the errors of `put` */
   clear<KE extends Asked = undefined>(

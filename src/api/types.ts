@@ -20,6 +20,10 @@ export interface Row<K = Uint8Array, V = Uint8Array> {
 
 type Plain<O> = Omit<O, keyof Range | 'ifValue'>;
 export type ScanOptions<K = Uint8Array> = Plain<ByteScanOptions> & Range<K>;
+/** A key range in a column family. All given bounds apply together. Without bounds, the range covers all keys. */
+export type KeyRange<K = Uint8Array> = Range<K> & Pick<ScanOptions, 'columnFamily'>;
+/** A key range with an optional snapshot or version to read at. */
+export type CountRange<K = Uint8Array> = KeyRange<K> & Pick<ScanOptions, 'snapshot' | 'version'>;
 export type IteratorOptions<K> = Omit<ScanOptions<K>, 'limit' | 'reverse' | 'keysOnly' | 'reuse'>;
 export type PutOptions<V = Uint8Array> = Plain<BytePutOptions> & {
   readonly ifValue?: Given<V> | undefined;

@@ -11,10 +11,9 @@
 import type { Env } from '../base/env.js';
 import { BYTE_ROWS, callFormat, isEncoded, plainOptions } from '../encoding/call-options.js';
 import type { EncodingOptions } from '../encoding/row-format.js';
-import type { As, Asked, TypedEncodings } from '../encoding/types.js';
+import type { As, Asked, SomeEncodings, TypedEncodings } from '../encoding/types.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { type ConnectOptions, reachCluster } from './routing/reach-cluster.js';
-import type { SomeEncodings } from './typed/encoded-calls.js';
 import { type ByteClient as ClusterClient, EncodedClient } from './typed/encoded-client.js';
 import { type TypedClient, TypedClientView } from './typed/typed-client.js';
 

@@ -7,6 +7,11 @@ export interface CallEncodings<KE = undefined, VE = undefined> {
   readonly valueEncoding?: VE;
 }
 
+/** Options that name at least one encoding. */
+export type NamesEncoding = { readonly keyEncoding: unknown } | { readonly valueEncoding: unknown };
+/** Options that set `keyEncoding`, `valueEncoding` or both. */
+export type SomeEncodings<KE, VE> = CallEncodings<KE, VE> & NamesEncoding;
+
 export type Asked = Encoding | undefined;
 
 /** The type of keys, or values, of a call that asks for encoding `E`. */
@@ -23,6 +28,13 @@ export interface Range<K = Uint8Array> {
   readonly lt?: Given<K>;
   readonly prefix?: Given<K> | PrefixOf<K>;
 }
+
+/** The options `O` with bounds of type `K`. The condition keeps the members of a union apart, which `Omit` would merge. */
+export type WithKeys<O, K> = O extends unknown ? Omit<O, keyof Range> & Range<K> : never;
+/** The options `O` with an `ifValue` of type `V`. The condition has the same purpose as in `WithKeys`. */
+export type WithValue<O, V> = O extends unknown
+  ? Omit<O, 'ifValue'> & { readonly ifValue?: Given<V> | undefined }
+  : never;
 
 /** Encodings for types that the caller names. */
 export interface TypedEncodings<K, V> {

@@ -25,6 +25,8 @@ import type {
   CallEncodings,
   CollectionEncodings,
   TypedEncodings,
+  WithKeys,
+  WithValue,
 } from '../../encoding/types.js';
 import { mustBeMeant } from '../../engine/key-range.js';
 import {
@@ -52,7 +54,7 @@ import type {
   ClusterRange,
 } from '../options.js';
 import type { ClusterBeginOptions, ClusterTransaction } from '../txn/transaction.js';
-import type { EncodedRowCalls, RowChange, WithKeys, WithValue } from './encoded-calls.js';
+import type { EncodedRowCalls, RowChange } from './encoded-calls.js';
 import { TypedReads } from './typed-reads.js';
 import type { TypedScan } from './typed-scan.js';
 import { TransactionView, type TypedTransaction } from './typed-transaction.js';

@@ -3,14 +3,14 @@ import { atomicOptions, plainOptions, storedRange } from '../../encoding/call-op
 import { noteFormat } from '../../encoding/conflict-key.js';
 import type { Given } from '../../encoding/encoding.js';
 import type { RowFormat } from '../../encoding/row-format.js';
-import type { Place } from '../../encoding/types.js';
+import type { Place, WithKeys } from '../../encoding/types.js';
 import { mustBeMeant } from '../../engine/key-range.js';
 import type { TxnAtomicOptions, WriteOptions } from '../../engine/requests.js';
 import type { ClusterClient } from '../cluster-client.js';
 import type { ClusterRange, ClusterReadOptions } from '../options.js';
 import type { ClusterSavepoint } from '../txn/write-buffer.js';
 import type { ClusterTransaction, TransactionPutOptions } from '../txn/transaction.js';
-import type { EncodedTransactionCalls, WithKeys } from './encoded-calls.js';
+import type { EncodedTransactionCalls } from './encoded-calls.js';
 import { TypedReads } from './typed-reads.js';
 import type { TypedScan } from './typed-scan.js';
 
