@@ -12,6 +12,7 @@ import type { Env } from '../base/env.js';
 import { BYTE_ROWS, callFormat, isEncoded, plainOptions } from '../encoding/call-options.js';
 import type { EncodingOptions } from '../encoding/row-format.js';
 import type { As, Asked, SomeEncodings, TypedEncodings } from '../encoding/types.js';
+import { NodeNet } from '../env/net/node-net.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { type ConnectOptions, reachCluster } from './routing/reach-cluster.js';
 import { type ByteClient as ClusterClient, EncodedClient } from './typed/encoded-client.js';
@@ -38,7 +39,9 @@ export function connect<K, V>(
 ): Promise<TypedClient<K, V>>;
 export function connect(addresses: Addresses, options?: ConnectOptions): Promise<ClusterClient>;
 export function connect(addresses: Addresses, options: ConnectOptions = {}): Promise<unknown> {
-  return connectWithEnv(createNodeEnv(), addresses, options);
+  const env = createNodeEnv();
+  // This module imports the network code, because a process that has run out of file descriptors could not load it on first use.
+  return connectWithEnv({ ...env, net: new NodeNet(env.log) }, addresses, options);
 }
 
 /** Like `connect`, but uses the clock, network and randomness of the given environment, such as a simulated one. */

@@ -9,7 +9,7 @@ import { NODE_HASHES } from './node-hashes.js';
 import { createNodeHost } from './node-host.js';
 import { NodeLog } from './node-log.js';
 import { NodeMemory } from './node-memory.js';
-import { NodeNet } from './net/node-net.js';
+import { LazyNet } from './net/lazy-net.js';
 import { NodeRandom } from './node-random.js';
 import { openS3 } from './s3/open-s3.js';
 import { NodeThreads } from './workers/node-threads.js';
@@ -49,7 +49,7 @@ export function createNodeEnv(options: NodeEnvOptions = {}): Env {
     log,
     host,
     memory: new NodeMemory(),
-    net: new NodeNet(log),
+    net: new LazyNet(log),
     hashes: NODE_HASHES,
     openS3: (url, s3) => openS3({ clock, random, log, host }, url, s3),
     threads: new NodeThreads(),

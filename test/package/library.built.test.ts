@@ -34,6 +34,37 @@ const contains = (files: readonly string[], pattern: RegExp): boolean =>
 
 const hasToml = (files: readonly string[]): boolean => contains(files, /Invalid TOML document/);
 
+/** Returns the source files that were bundled into these files. The bundler names each one in a comment. */
+const sourcesOf = (files: readonly string[]): string[] =>
+  files
+    .filter((name) => name.endsWith('.js'))
+    .flatMap(
+      (name) => readFileSync(join(ROOT, name), 'utf8').match(/(?<=^\/\/ src\/)\S+$/gm) ?? [],
+    );
+
+/** The folders below `src` that the embedded database consists of. */
+const EMBEDDED = /^(index\.ts$|(api|backup|base|encoding|engine|env|locks|log)\/)/;
+/** The files in those folders that concern a cluster or the Redis gateway. */
+const OF_CLUSTER = /^(engine\/region|env\/(net|x509))\/|cluster|raft|redis|lua|script-tools/;
+/** Those of them that an embedded database needs too. */
+const SHARED_WITH_CLUSTER = [
+  // `listBackups` and `restoreBackup` read the backups of a cluster.
+  'backup/cluster-backup.ts',
+  // A read-only `open` of a store's workdir, and its synchronous `refresh`, decide the stored locks and refuse lost ranges.
+  'engine/region/changes-since.ts',
+  'engine/region/lock-overlay.ts',
+  'engine/region/lost-ranges-row.ts',
+  'engine/region/stored-locks.ts',
+  'engine/region/transaction-rows.ts',
+  // `Db.ingester` can replace a range.
+  'engine/region/range-cut.ts',
+  // `Env.net` reports a shortage of descriptors synchronously, and loads the rest of the network code on first use.
+  'env/net/descriptor-budget.ts',
+  'env/net/lazy-net.ts',
+  // The engine recognizes the Raft log in a workdir.
+  'log/raft-log-files.ts',
+];
+
 describe.each(['dist/index.js', 'dist/bundle/commands/backup/list.js'])('%s', (file) => {
   it('loads the AWS SDK only on demand, and without any code for instance metadata', () => {
     const [atOnce, ever] = [modulesFrom(file, false), modulesFrom(file, true)];
@@ -51,6 +82,12 @@ describe('the library', () => {
       (name) => !/^(dist\/|node:)/.test(name),
     );
     expect(foreign).toEqual([]);
+  });
+
+  it('loads no code that only a cluster or the Redis gateway needs', () => {
+    const sources = new Set(sourcesOf(modulesFrom('dist/index.js', false)));
+    const found = [...sources].filter((name) => !EMBEDDED.test(name) || OF_CLUSTER.test(name));
+    expect(found.sort()).toEqual(SHARED_WITH_CLUSTER.toSorted());
   });
 
   it('loads servers and TOML only on demand', () => {
