@@ -1,4 +1,5 @@
 /** Writes and parses the JSON objects of small files. Each format checks its own fields, by hand or with json-fields.ts. */
+import { TextDecoder } from 'node:util';
 import type { Fs } from '../env.js';
 
 export type JsonObject = Readonly<Record<string, unknown>>;

@@ -1,4 +1,5 @@
 /** Writes small files so that a crash leaves either the old or the new content: a draft is synced, and then renamed over the file. */
+import { TextEncoder } from 'node:util';
 import type { Fs } from '../env.js';
 import { writeWhole } from './write-whole.js';
 
