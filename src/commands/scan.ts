@@ -1,8 +1,8 @@
 import { boolean } from '@oclif/core/flags';
+import { formatTime } from '../base/text/time-text.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { formatFor, viewFlags } from '../cli/flags/app-flags.js';
 import { targetFlags, valueFormatFlag } from '../cli/flags/common-flags.js';
-import { formatTime } from '../base/text/units.js';
 import { checkJsonBytes } from '../cli/format/json-limit.js';
 import { formatKey, type TextFormat } from '../cli/format/key-format.js';
 import { keyRangeOf, rangeFlags } from '../cli/flags/range-flags.js';

@@ -1,4 +1,5 @@
 import { boolean, integer, string } from '@oclif/core/flags';
+import { formatTime } from '../base/text/time-text.js';
 import type { LeftKey, UndoCounts, UndoOptions, UndoResult } from '../cluster-backup/undo/undo.js';
 import { hasCode, NokvError } from '../base/errors.js';
 import { InspectingCommand } from '../cli/command/inspecting-command.js';
@@ -8,7 +9,7 @@ import { clusterFlags, columnFamilyFlag, keyFormatFlag } from '../cli/flags/comm
 import { rateLimitFlag } from '../cli/flags/rate-flag.js';
 import { timeFlag } from '../cli/flags/time-flag.js';
 import { formatKey, parseText } from '../cli/format/key-format.js';
-import { formatCount, formatCountOf, formatTime } from '../base/text/units.js';
+import { formatCount, formatCountOf } from '../base/text/units.js';
 import { confirm } from '../cli/io/confirm.js';
 import { type Progress, startProgress } from '../cli/io/progress.js';
 import type { RowCodec, ShownRange } from '../transfer/app-data/app-view.js';

@@ -2,6 +2,7 @@ import { string } from '@oclif/core/args';
 import { integer, string as text } from '@oclif/core/flags';
 import { EMPTY_BYTES } from '../base/bytes/bytes.js';
 import type { Change } from '../base/rows/change.js';
+import { formatTime } from '../base/text/time-text.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { encodingFlags, formatFor } from '../cli/flags/app-flags.js';
 import {
@@ -10,7 +11,6 @@ import {
   keyFormatFlag,
   valueFormatFlag,
 } from '../cli/flags/common-flags.js';
-import { formatTime } from '../base/text/units.js';
 import { formatKey, formatPieces, parseText, type TextFormat } from '../cli/format/key-format.js';
 import { connectTo, seedAddressesOf } from '../client/connect-to.js';
 import type { RowCodec, ShownRow } from '../transfer/app-data/app-view.js';

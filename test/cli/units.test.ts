@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { parseBytes } from '../../src/base/text/byte-size.js';
 import { NokvError } from '../../src/base/errors.js';
+import { formatTime } from '../../src/base/text/time-text.js';
 import {
   formatBytes,
   formatCount,
   formatDuration,
   formatPercent,
-  formatTime,
   parseDuration,
 } from '../../src/base/text/units.js';
 

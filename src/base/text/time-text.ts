@@ -6,3 +6,8 @@ export const TEXT_TIME_MS_MAX = 8.64e15;
 /** Returns the time in ISO 8601, such as 2026-12-24T18:00:00.000Z. */
 // eslint-disable-next-line no-restricted-globals -- this formats a given time, and reads no clock
 export const timeText = (ms: number): string => new Date(ms).toISOString();
+
+/** Formats milliseconds since 1970 as "2026-11-29T07:34:28.000Z", or as a plain number if a Date cannot hold them. */
+export function formatTime(ms: number): string {
+  return Math.abs(ms) <= TEXT_TIME_MS_MAX ? timeText(ms) : String(ms);
+}

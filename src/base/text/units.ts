@@ -16,9 +16,6 @@ const MS_OF_UNIT: Readonly<Record<string, number>> = {
   d: 86_400_000,
 };
 
-/** The largest time that a Date can hold, in the year 275760. */
-const TIME_MS_MAX = 8.64e15;
-
 /** Formats a size as "512 B", "72.0 MiB" or "240 MiB", with one decimal below 100. */
 export function formatBytes(bytes: number): string {
   let value = bytes;
@@ -56,11 +53,6 @@ export function formatDuration(ms: number): string {
   if (minutes < 1440) return `${Math.floor(minutes / 60)} h ${minutes % 60} m`;
   const hours = Math.round(minutes / 60);
   return `${Math.floor(hours / 24)} d ${hours % 24} h`;
-}
-
-/** Formats milliseconds since 1970 as "2026-11-29T07:34:28.000Z", or as a plain number if a Date cannot hold them. */
-export function formatTime(ms: number): string {
-  return Math.abs(ms) <= TIME_MS_MAX ? new Date(ms).toISOString() : String(ms);
 }
 
 /** Formats `part` of `whole` as "31%", or as "-" if `whole` is 0. */

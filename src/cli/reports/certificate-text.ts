@@ -1,6 +1,6 @@
 /** The text output of the `cert` commands. */
 import { shellWord } from '../../base/text/shell-word.js';
-import { formatTime } from '../../base/text/units.js';
+import { formatTime } from '../../base/text/time-text.js';
 
 interface ShownCertificate {
   readonly cert: string;

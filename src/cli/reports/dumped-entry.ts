@@ -1,5 +1,5 @@
 /** One stored entry as a line: "put default key @seq = value". */
-import { formatTime } from '../../base/text/units.js';
+import { formatTime } from '../../base/text/time-text.js';
 import { formatKey, formatPieces, type KeyFormat, OPEN_END } from '../format/key-format.js';
 
 /** See engine/inspect/stored-entry.ts. */

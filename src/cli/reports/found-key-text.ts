@@ -1,5 +1,6 @@
 /** Formats the result of `nokv find` as text. */
-import { formatBytes, formatTime } from '../../base/text/units.js';
+import { formatTime } from '../../base/text/time-text.js';
+import { formatBytes } from '../../base/text/units.js';
 import { formatKey, formatRange, type KeyFormat, type ShownRange } from '../format/key-format.js';
 import type { Column, Row } from '../format/table.js';
 

@@ -1,7 +1,8 @@
 /** Describes what the export of one store's workdir lacks. */
 import { describeRange, type UserRange } from '../../base/key-range.js';
+import { formatTime } from '../../base/text/time-text.js';
 import { formatKey, type KeyFormat } from '../format/key-format.js';
-import { formatCount, formatTime } from '../../base/text/units.js';
+import { formatCount } from '../../base/text/units.js';
 
 /** What `StoreSnapshot.gapsIn` returns. */
 interface StoreGaps {

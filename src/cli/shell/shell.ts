@@ -5,7 +5,8 @@
 import { closestName } from '../../base/text/closest-name.js';
 import { unescapeText } from '../../base/text/escaped-text.js';
 import { NokvError } from '../../base/errors.js';
-import { formatCountOf, formatDuration, formatTime, parseDuration } from '../../base/text/units.js';
+import { formatTime } from '../../base/text/time-text.js';
+import { formatCountOf, formatDuration, parseDuration } from '../../base/text/units.js';
 import { checkJsonBytes } from '../format/json-limit.js';
 import {
   formatKey,

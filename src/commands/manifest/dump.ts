@@ -1,5 +1,6 @@
 import { integer } from '@oclif/core/flags';
-import { formatBytes, formatTime } from '../../base/text/units.js';
+import { formatTime } from '../../base/text/time-text.js';
+import { formatBytes } from '../../base/text/units.js';
 import { keyFormatFlag, workdirFlag } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { formatRange } from '../../cli/format/key-format.js';

@@ -1,9 +1,10 @@
 import { parse, resolve } from 'node:path';
 import { boolean, custom, string } from '@oclif/core/flags';
+import { formatTime } from '../../base/text/time-text.js';
 import type { PlannedRange, RecoveryPlan } from '../../client/admin/recover/plan.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { clusterFlags } from '../../cli/flags/common-flags.js';
-import { formatCountOf, formatTime } from '../../base/text/units.js';
+import { formatCountOf } from '../../base/text/units.js';
 
 const storeIdsFlag = custom<readonly number[]>({
   helpValue: 'IDS',

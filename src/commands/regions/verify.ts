@@ -1,7 +1,8 @@
 import type { Command } from '@oclif/core/command';
 import { NokvError } from '../../base/errors.js';
 import type { RowRange } from '../../base/key-range.js';
-import { formatBytes, formatCount, formatTime } from '../../base/text/units.js';
+import { formatTime } from '../../base/text/time-text.js';
+import { formatBytes, formatCount } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { formatKey } from '../../cli/format/key-format.js';
 import { type Progress, startProgress } from '../../cli/io/progress.js';

@@ -1,6 +1,7 @@
 import { string } from '@oclif/core/args';
+import { formatTime } from '../../base/text/time-text.js';
 import { keyFormatFlag, optionalWorkdirFlag } from '../../cli/flags/common-flags.js';
-import { formatBytes, formatCount, formatTime } from '../../base/text/units.js';
+import { formatBytes, formatCount } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { formatRange } from '../../cli/format/key-format.js';
 import { requireWorkdir } from '../../cli/flags/one-of.js';

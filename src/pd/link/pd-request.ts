@@ -89,10 +89,6 @@ export class TimestampRequest extends PdRequest {
    */
   isSent = false;
 
-  constructor(owner: PdRequestOwner) {
-    super(owner);
-  }
-
   add(waiter: Waiter): void {
     this.waiters.push(waiter);
     this.count += waiter.count;
