@@ -133,25 +133,47 @@ export async function digestRegions(
   for (const first of snapshots) {
     const stores = replicasOf(first);
     let [snapshot, timeMs, regionBytes] = [first, clusterMs, 0];
+    const hasWritten = (): boolean => snapshot.at.version > first.at.version;
     const readers = stores.map(
       ({ node }): PageReader =>
         (...page) =>
-          reader.page(node, snapshot, timeMs, ...page),
+          reader.page(
+            node,
+            snapshot,
+            { version: versionOf(snapshot.at, hasWritten()), timeMs },
+            ...page,
+          ),
     );
-    const digests = await compareReplicas(readers, async (bytes) => {
+    const onPage = async (bytes: number): Promise<void> => {
       regionBytes = bytes;
       options.onProgress?.(earlierBytes + bytes);
       if (clock.monotonicMs() - snapshot.takenMs < SNAPSHOT_AGE_MS_MAX) return;
       snapshot = await reader.snapshot(first.region.regionId);
       timeMs = Math.max(clusterMs, snapshot.at.timeMs);
       isOneMoment = false;
-    });
+    };
+    let digests = await compareReplicas(readers, onPage);
+    if (digests.some(({ difference }) => difference !== undefined)) {
+      // If the region has written meanwhile, the difference may be an effect of `versionOf`. A second pass is exact.
+      // It keeps `timeMs`, and therefore the age of the snapshot.
+      snapshot = { ...(await reader.snapshot(first.region.regionId)), takenMs: snapshot.takenMs };
+      if (hasWritten()) digests = await compareReplicas(readers, onPage);
+    }
     earlierBytes += regionBytes;
     for (const [i, store] of stores.entries()) {
       replicas.push({ ...(digests[i] as ReplicaDigest), ...store });
     }
   }
   return { asOf, isOneMoment, families: totalsOf(replicas), replicas };
+}
+
+/**
+ * Returns the version at which the replicas are read. Migrated rows keep the versions of the embedded database, and some of those exceed
+ * the version of a snapshot until the region has written. Unless that is known to have happened, the read therefore uses the highest
+ * version below the snapshot's time. A write in flight can get a lower version than that, and the replicas apply it at different times.
+ */
+function versionOf({ version, timeMs }: ReadSnapshot, hasWritten: boolean): number {
+  return hasWritten ? version : Math.max(version, timestampOf(timeMs) - 1);
 }
 
 function totalsOf(replicas: readonly NodeDigest[]): FamilyTotals | undefined {
@@ -230,13 +252,10 @@ class RegionReader {
   /** Reads one page from a replica, and waits if the replica lags or restarts. `timeMs` is the cluster time for expiry. */
   async page(
     node: string,
-    { region: { regionId, rangeVersion, applied }, at: snapshot }: RegionSnapshot,
-    timeMs: number,
+    { region: { regionId, rangeVersion, applied } }: RegionSnapshot,
+    { version, timeMs }: Pick<ReadSnapshot, 'version' | 'timeMs'>,
     ...[family, { start, end }, rowsMax]: Parameters<PageReader>
   ): ReturnType<PageReader> {
-    // Migrated rows keep the versions of the embedded database, and some of those exceed the snapshot's version. Every write of the
-    // cluster from now on has a timestamp above all of them, so the read may use the highest version below the current time.
-    const version = Math.max(snapshot.version, timestampOf(snapshot.timeMs) - 1);
     const at = { version, timeMs, regionId: 0 };
     const call = { kind: 'digest', family, start, end, rowsMax, applied, at } as const;
     let response: RpcResponse | undefined;

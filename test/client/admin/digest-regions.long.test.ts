@@ -86,6 +86,32 @@ describe('digests of a cluster', () => {
     await group.closeAll();
   });
 
+  it('report no difference for a write that is newer than the snapshot, but older than its time', async () => {
+    const group = await started(4);
+    const nodes = nodesOf(group, () => Promise.resolve());
+    let digests = 0;
+    const send: DigestNodes['send'] = async (node, call) => {
+      if (call.kind === 'digest' && ++digests === 2) {
+        await group.put('a', 'later');
+        // The followers learn of the commit with the next tick.
+        await group.pass(1000);
+      }
+      const response = await nodes.send(node, call);
+      if (response?.result?.kind !== 'get') return response;
+      // The time of a snapshot is ahead of the next version if PD's clock lags, or a write in flight already has its timestamp.
+      const { at } = response.result;
+      return {
+        ...response,
+        result: { ...response.result, at: { ...at, timeMs: at.timeMs + 5000 } },
+      };
+    };
+    const { replicas, isOneMoment } = await digestRegions(group.clock, { ...nodes, send }, [1], {});
+    expect(isOneMoment).toBe(true);
+    expect(replicas.map(({ difference }) => difference)).toEqual(IDS.map(() => undefined));
+    expect(replicas.map(({ families }) => families.default.rows)).toEqual([81, 81, 81]);
+    await group.closeAll();
+  });
+
   it('are refused for a time that is too long ago', async () => {
     const group = await started(3);
     const asOf = group.clock.nowMs();
