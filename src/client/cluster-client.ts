@@ -65,7 +65,7 @@ import {
   ClusterTransaction,
   type TransactionHost,
 } from './txn/transaction.js';
-import { Contention, WAIT_TIMEOUTS_MAX } from './txn/contention.js';
+import { Contention } from './txn/contention.js';
 import { ManagedAttempt } from './txn/managed-attempt.js';
 import { READ_NAMES, RowReader } from './row-reader.js';
 import { RowWriter } from './row-writer.js';
@@ -344,8 +344,7 @@ export class ClusterClient {
       },
       beforeRetry: async (_retry: number, ticket: Ticket) => {
         if (!contention.shouldReserve) return;
-        const endMs = calls.nowMs() + WAIT_TIMEOUTS_MAX * calls.timeoutMs;
-        if (!(await contention.reserve(endMs))) ticket.dissolveLines();
+        if (!(await contention.reservePatiently())) ticket.dissolveLines();
       },
     };
     return runAttempts(this.#env, source, fn, plan);

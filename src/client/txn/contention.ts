@@ -103,6 +103,12 @@ export class Contention {
     return this.#hasLost && this.#host.calls.mayExecute;
   }
 
+  /** Waits for the turn of a managed transaction or a batch of Redis commands, which may stand in a long line. See `reserve`. */
+  reservePatiently(): Promise<boolean> {
+    const { clock, calls } = this.#host;
+    return this.reserve(clock.monotonicMs() + WAIT_TIMEOUTS_MAX * calls.timeoutMs);
+  }
+
   /** Waits for the call's turn, at most until the monotonic time `endMs`. Resolves to false after a timeout, and never rejects. */
   async reserve(endMs: number): Promise<boolean> {
     // A call that kept some rows while it waits for others could close a cycle of waits.

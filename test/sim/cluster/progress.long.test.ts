@@ -14,6 +14,7 @@ it.each<Parameters<typeof seedOfPair>>([
   ['ingest', 'one region', 'update', 1],
   ['queue consumer', 'one region', 'get', 1],
   ['clear', 'separate rows', 'put', 50],
+  ['script with SCAN', 'one region', 'getMany', 50],
 ])('a load of %s (%s) does not starve %s', async (...pair) => {
   const { failure, counts } = await runSeeds({ ...SETTINGS, seed: seedOfPair(...pair) });
   expect(failure).toBeUndefined();

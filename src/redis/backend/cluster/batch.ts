@@ -34,6 +34,8 @@ import { Wants } from './snapshot-reads.js';
 const ROUNDS_MAX = 32;
 /** A batch has no limit on its retries. It fails after conflicting for this long, because other clients may keep writing the same keys. */
 const CONFLICTS_MS_MAX = 10_000;
+/** The wait in a line does not count toward that time, for this many turns. A batch that loses even more turns is not making progress. */
+const TURNS_MAX = 10;
 const PLAN = { retries: Infinity, commit: undefined };
 /** One attempt of a large command may outlast that time, so such a command gets this many attempts in any case. */
 const LARGE_ATTEMPTS_MIN = 5;
@@ -52,6 +54,8 @@ export class Batch {
   #endMs = 0;
   #hasConflicted = false;
   #lostAttempts = 0;
+  /** The monotonic time at which the last attempt failed. */
+  #lostAtMs = 0;
   /** True once the batch needs a snapshot that is valid in all regions. */
   #isCrossRegion: boolean;
   #isFetching = false;
@@ -138,13 +142,15 @@ export class Batch {
     }
     if (++this.#lostAttempts < LARGE_ATTEMPTS_MIN && this.#contention.isLarge)
       this.#restartDeadline();
-    throw this.#host.clock.monotonicMs() > this.#endMs ? tooManyConflicts() : RUN_AGAIN;
+    this.#lostAtMs = this.#host.clock.monotonicMs();
+    throw this.#lostAtMs > this.#endMs ? tooManyConflicts() : RUN_AGAIN;
   }
 
   async #waitForTurn(ticket: Ticket): Promise<void> {
-    const contention = this.#contention;
-    if (contention.shouldReserve && !(await contention.reserve(this.#endMs)))
-      ticket.dissolveLines();
+    if (!this.#contention.shouldReserve) return;
+    if (!(await this.#contention.reservePatiently())) ticket.dissolveLines();
+    else if (this.#lostAttempts <= TURNS_MAX)
+      this.#endMs += this.#host.clock.monotonicMs() - this.#lostAtMs;
   }
 
   #restartDeadline(): void {
