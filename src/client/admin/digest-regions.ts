@@ -133,35 +133,34 @@ export async function digestRegions(
   for (const first of snapshots) {
     const stores = replicasOf(first);
     let [snapshot, timeMs, regionBytes] = [first, clusterMs, 0];
-    const hasWritten = (): boolean => snapshot.at.version > first.at.version;
+    let version = versionOf(first.at);
     const readers = stores.map(
       ({ node }): PageReader =>
         (...page) =>
-          reader.page(
-            node,
-            snapshot,
-            { version: versionOf(snapshot.at, hasWritten()), timeMs },
-            ...page,
-          ),
+          reader.page(node, snapshot, { version, timeMs }, ...page),
     );
     const onPage = async (bytes: number): Promise<void> => {
       regionBytes = bytes;
       options.onProgress?.(earlierBytes + bytes);
       if (clock.monotonicMs() - snapshot.takenMs < SNAPSHOT_AGE_MS_MAX) return;
       snapshot = await reader.snapshot(first.region.regionId);
+      version = versionOf(snapshot.at);
       timeMs = Math.max(clusterMs, snapshot.at.timeMs);
       isOneMoment = false;
     };
-    let digests = await compareReplicas(readers, onPage);
-    if (digests.some(({ difference }) => difference !== undefined)) {
-      // If the region has written meanwhile, the difference may be an effect of `versionOf`. A second pass is exact.
-      // It keeps `timeMs`, and therefore the age of the snapshot.
-      snapshot = { ...(await reader.snapshot(first.region.regionId)), takenMs: snapshot.takenMs };
-      if (hasWritten()) digests = await compareReplicas(readers, onPage);
-    }
+    const digests = await compareReplicas(readers, onPage);
+    const compareAgain = async (): Promise<readonly ReplicaDigest[]> => {
+      const later = await reader.snapshot(first.region.regionId);
+      if (later.at.version <= snapshot.at.version) return digests;
+      // The replicas must first apply the writes in flight. The version does not rise, so that no later write can hide a difference.
+      version = Math.min(version, later.at.version);
+      snapshot = { ...later, takenMs: snapshot.takenMs };
+      return compareReplicas(readers, onPage);
+    };
+    const results = await confirmed(digests, compareAgain);
     earlierBytes += regionBytes;
     for (const [i, store] of stores.entries()) {
-      replicas.push({ ...(digests[i] as ReplicaDigest), ...store });
+      replicas.push({ ...(results[i] as ReplicaDigest), ...store });
     }
   }
   return { asOf, isOneMoment, families: totalsOf(replicas), replicas };
@@ -169,11 +168,29 @@ export async function digestRegions(
 
 /**
  * Returns the version at which the replicas are read. Migrated rows keep the versions of the embedded database, and some of those exceed
- * the version of a snapshot until the region has written. Unless that is known to have happened, the read therefore uses the highest
- * version below the snapshot's time. A write in flight can get a lower version than that, and the replicas apply it at different times.
+ * the version of a snapshot until the region has written. The read therefore uses the highest version below the snapshot's time. A write in
+ * flight can get a lower version than that, and the replicas apply it at different times, so a difference has to be confirmed.
  */
-function versionOf({ version, timeMs }: ReadSnapshot, hasWritten: boolean): number {
-  return hasWritten ? version : Math.max(version, timestampOf(timeMs) - 1);
+function versionOf({ version, timeMs }: ReadSnapshot): number {
+  return Math.max(version, timestampOf(timeMs) - 1);
+}
+
+/** Repeats a comparison that has found a difference. Only a second one that reads the same replicas to the end can refute it. */
+async function confirmed(
+  digests: readonly ReplicaDigest[],
+  compareAgain: () => Promise<readonly ReplicaDigest[]>,
+): Promise<readonly ReplicaDigest[]> {
+  if (digests.every(({ difference }) => difference === undefined)) return digests;
+  try {
+    const again = await compareAgain();
+    const isComplete = again.every(
+      ({ problem }, i) => problem === '' || digests[i]?.problem !== '',
+    );
+    return isComplete ? again : digests;
+  } catch (error) {
+    if (error instanceof NokvError && error.code !== 'NOKV_EPOCH') return digests;
+    throw error;
+  }
 }
 
 function totalsOf(replicas: readonly NodeDigest[]): FamilyTotals | undefined {

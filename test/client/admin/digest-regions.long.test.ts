@@ -112,6 +112,35 @@ describe('digests of a cluster', () => {
     await group.closeAll();
   });
 
+  it.each(['overwritten', 'unreadable', 'leaderless'])(
+    'still report a row that is %s when its difference is to be confirmed',
+    async (event) => {
+      const group = await started(5);
+      const follower = IDS.find((id) => id !== group.leader()?.store.options.storeId) as number;
+      const { db } = group.stores.get(follower) as { db: { db: Db } };
+      await group.until(() => [...db.db.versions('k79')].length > 0);
+      await db.db.put('k79', 'changed', { version: [...db.db.versions('k79')][0]?.version ?? 0 });
+      const nodes = nodesOf(group, () => Promise.resolve());
+      let snapshots = 0;
+      const send: DigestNodes['send'] = async (node, call) => {
+        if (call.kind === 'get' && ++snapshots === 2) await group.put('k79', 'later');
+        const isSilent =
+          event === 'leaderless' || (event === 'unreadable' && node === addressOf(follower));
+        return snapshots > 1 && isSilent ? undefined : nodes.send(node, call);
+      };
+      // Nothing else advances the time while the comparison waits for a silent node.
+      const clock = Object.assign(Object.create(null) as typeof group.clock, {
+        nowMs: () => group.clock.nowMs(),
+        monotonicMs: () => group.clock.monotonicMs(),
+        sleep: (ms: number) => group.pass(10 * ms),
+      });
+      const { replicas } = await digestRegions(clock, { ...nodes, send }, [1], {});
+      const differing = replicas.filter(({ difference }) => difference !== undefined);
+      expect(differing.map(({ storeId }) => storeId)).toEqual([follower]);
+      await group.closeAll();
+    },
+  );
+
   it('are refused for a time that is too long ago', async () => {
     const group = await started(3);
     const asOf = group.clock.nowMs();
