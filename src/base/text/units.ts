@@ -1,5 +1,5 @@
 /**
- * Formats sizes (in IEC units), durations, times and counts for people, and parses durations. The size parser is in
+ * Formats sizes (in IEC units), durations and counts for people, and parses durations. The size parser is in
  * base/text/byte-size.ts.
  */
 import { splitNumber } from './byte-size.js';

@@ -175,7 +175,7 @@ function versionOf({ version, timeMs }: ReadSnapshot): number {
   return Math.max(version, timestampOf(timeMs) - 1);
 }
 
-/** Repeats a comparison that has found a difference. Only a second one that reads the same replicas to the end can refute it. */
+/** Repeats a comparison that has found a difference. Only a second pass that reads the same replicas to the end refutes it. */
 async function confirmed(
   digests: readonly ReplicaDigest[],
   compareAgain: () => Promise<readonly ReplicaDigest[]>,

@@ -34,7 +34,7 @@ import { Wants } from './snapshot-reads.js';
 const ROUNDS_MAX = 32;
 /** A batch has no limit on its retries. It fails after conflicting for this long, because other clients may keep writing the same keys. */
 const CONFLICTS_MS_MAX = 10_000;
-/** The wait in a line does not count toward that time, for this many turns. A batch that loses even more turns is not making progress. */
+/** The first waits for a reservation do not count toward CONFLICTS_MS_MAX. A batch that needs more turns than this makes no progress. */
 const TURNS_MAX = 10;
 const PLAN = { retries: Infinity, commit: undefined };
 /** One attempt of a large command may outlast that time, so such a command gets this many attempts in any case. */
