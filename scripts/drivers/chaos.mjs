@@ -1,6 +1,6 @@
 /**
  * Runs counter pairs, a bank, paged scans, TTL leases, watchers and Redis MULTI on real processes, under lost replies, splits, merges,
- * short timeouts and restarts. Every result is checked exactly.
+ * short timeouts, restarts and power losses. Every result is checked exactly.
  *
  *   npm run test:chaos -- --seconds 600 --seed 7
  *
@@ -11,8 +11,10 @@
  *   --reads LIST    the reads of the scan workload, default scan,count,view
  *   --pause-ms N    the mean pause of a worker between two operations, default 400
  *   --port N        the first port that a node may take, default any free one
+ *   --no-log-syncs  plants a bug: the nodes stop syncing their logs, so the run must fail after a power loss
  *   --verbose       prints each fault when it begins
  *
+ * The power loss needs Linux, root and mkfs.ext4, because it keeps each workdir in a loop-mounted image. Elsewhere it is left out.
  * The exit status is 1 after a wrong result or a void run. The logs and workdirs are then kept.
  */
 import { fileURLToPath } from 'node:url';
@@ -28,6 +30,7 @@ const flags = flagsOf(import.meta.url, {
   build: { type: 'string', default: fileURLToPath(new URL('../..', import.meta.url)) },
   only: { type: 'string', default: '' },
   reads: { type: 'string', default: READS.join(',') },
+  'no-log-syncs': { type: 'boolean', default: false },
 });
 const settings = orUsage(import.meta.url, () => {
   const reads = flags.reads.split(',');
@@ -41,6 +44,7 @@ const settings = orUsage(import.meta.url, () => {
     build: builtCheckout(flags.build),
     only: flags.only,
     reads,
+    skipsLogSyncs: flags['no-log-syncs'],
   };
 });
 

@@ -35,6 +35,8 @@ export interface ClusterOptions {
   readonly regionBytes?: number;
   /** The nodes that advertise the address of a proxy, which can inject network faults. */
   readonly proxied?: 'stores' | 'pds' | 'all';
+  /** Called with the path of each workdir before its node starts for the first time. */
+  readonly prepareWorkdir?: ((workdir: string) => void) | undefined;
 }
 
 export interface Node {

@@ -57,6 +57,7 @@ export class Cluster {
     mkdirSync(home, { recursive: true });
     const cluster = new Cluster(home, await planCluster(home, options));
     process.once('exit', cluster.#onExit);
+    for (const node of cluster.nodes) options.prepareWorkdir?.(cluster.workdirOf(node));
     for (const node of cluster.nodes) cluster.run(node, ['--init']);
     await cluster.untilReady();
     for (const gateway of cluster.gateways) cluster.run(gateway);

@@ -1,7 +1,29 @@
+import { rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { DiskImages } from '../../scripts/drivers/chaos/disk-images.js';
+import { hasOptional } from '../requires.js';
 import { DRIVER_TIMEOUT, runDriver } from './run-driver.js';
+
+const obstacle = DiskImages.obstacle(join(tmpdir(), `nokv-disk-trial-${process.pid}`));
 
 // With --seconds 0, each kind of fault strikes once.
 it('all results of a real cluster are exact under each fault', DRIVER_TIMEOUT, async () => {
-  expect(await runDriver('chaos --seconds 0')).toContain('chaos: passed');
+  const output = await runDriver('chaos --seconds 0');
+  expect(output).toContain('chaos: passed');
+  expect(/^power loss +1 +1$/m.test(output)).toBe(obstacle === undefined);
 });
+
+it.runIf(hasOptional('a loop-mounted ext4 image', obstacle === undefined))(
+  'a power loss fails the run if the nodes do not sync their logs',
+  DRIVER_TIMEOUT,
+  async () => {
+    const output = await runDriver('chaos --seconds 0 --only power --no-log-syncs').catch(
+      (error) => error.message,
+    );
+    const kept = /^The logs and workdirs are in (.+)$/m.exec(output)?.[1];
+    if (kept !== undefined) rmSync(kept, { recursive: true });
+    expect(output).toMatch(/^power loss +1 .*\n\nchaos: FAILED .*\n(?!void)/m);
+  },
+);

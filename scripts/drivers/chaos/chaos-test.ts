@@ -1,4 +1,7 @@
 /** The chaos test: all workloads run while one fault follows another. */
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { DiskImages } from './disk-images.js';
 import { Faults, TIMEOUTS_MS } from './faults.js';
 import type { Settings, Table, Test } from './harness.js';
 import { type Client, connectWith, Load } from './load.js';
@@ -18,6 +21,8 @@ export interface ChaosSettings extends Settings {
   readonly only: string;
   /** The kinds of read that the scan workload uses. */
   readonly reads: readonly ScanRead[];
+  /** Plants the bug of skip-log-syncs.cjs. */
+  readonly skipsLogSyncs: boolean;
 }
 
 export class ChaosTest implements Test {
@@ -31,7 +36,12 @@ export class ChaosTest implements Test {
 
   async run(run: Run, home: string): Promise<void> {
     const { port, build, pauseMs } = this.#settings;
-    const bed = await Testbed.start(run, home, port, CUTS, build);
+    const obstacle = DiskImages.obstacle(join(home, 'trial'));
+    if (obstacle !== undefined) console.log(`The fault "power loss" is left out: ${obstacle}\n`);
+    const disks = obstacle === undefined ? new DiskImages() : undefined;
+    const armBug = this.#settings.skipsLogSyncs ? plantSkippedSyncs(home) : undefined;
+    const bed = await Testbed.start(run, home, port, CUTS, build, 1, disks?.add.bind(disks));
+    armBug?.();
     const clients: Client[] = [];
     for (const [length, timeoutMs] of Object.entries(TIMEOUTS_MS)) {
       const db = await connectWith(run, build, bed.cluster.addresses, timeoutMs);
@@ -44,16 +54,16 @@ export class ChaosTest implements Test {
       bed.gateway.port,
       this.#settings.reads,
     );
-    await this.#injectFaults(bed, load);
+    await this.#injectFaults(bed, load, new Faults(bed, load, disks));
     run.note('checking the final state');
     await finish();
     await bed.cluster.stop();
+    disks?.unmountAll();
     check(bed.cluster.problem === undefined, () => bed.cluster.problem!);
   }
 
   /** Injects the faults in shuffled rounds. When the time is over, it continues with those that have not struck yet. */
-  async #injectFaults(bed: Testbed, load: Load): Promise<void> {
-    const { kinds } = new Faults(bed, load);
+  async #injectFaults(bed: Testbed, load: Load, { kinds }: Faults): Promise<void> {
     const { only } = this.#settings;
     const names = Object.keys(kinds).filter((name) => name.includes(only));
     check(
@@ -90,4 +100,14 @@ export class ChaosTest implements Test {
     ]);
     return [operationsTable(this.#load), [['fault', 'attempts', 'struck'], ...faults]];
   }
+}
+
+/** Preloads the bug into all processes that start from now on. Returns a function that activates it. */
+function plantSkippedSyncs(home: string): () => void {
+  const file = join(home, 'skip-log-syncs');
+  const bug = join(import.meta.dirname, 'skip-log-syncs.cjs');
+  process.env['NODE_OPTIONS'] =
+    `${process.env['NODE_OPTIONS'] ?? ''} --require ${JSON.stringify(bug)}`;
+  process.env['SKIP_LOG_SYNCS_FILE'] = file;
+  return () => writeFileSync(file, '');
 }

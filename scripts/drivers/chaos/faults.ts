@@ -1,7 +1,9 @@
 /** The faults of the chaos test. Each one ends by itself, and returns true if it really struck. */
+import { readdirSync, readFileSync } from 'node:fs';
 import type { Node } from '../../lib/cluster.js';
 import { ACCOUNTS } from './bank.js';
 import { COUNTER_CUT } from './counters.js';
+import type { DiskImages } from './disk-images.js';
 import type { Load } from './load.js';
 import type { NodeProxy } from '../../lib/proxy.js';
 import { padded, type Random } from './run.js';
@@ -15,7 +17,7 @@ const REPLY_DELAY_MS = 200;
 const REGIONS_MAX = 12;
 
 export class Faults {
-  readonly kinds: Readonly<Record<string, () => Promise<boolean>>> = {
+  readonly kinds: Record<string, () => Promise<boolean>> = {
     'lost replies': () => this.#loseReplies(),
     'lost replies during a split': () => this.#loseRepliesDuringSplit(),
     'short timeouts': () => this.#outlastShortTimeouts(),
@@ -33,7 +35,9 @@ export class Faults {
   readonly #random: Random;
   #splits = 0;
 
-  constructor(bed: Testbed, load: Load) {
+  /** `disks` holds the workdirs. Without it, there is no power loss. */
+  constructor(bed: Testbed, load: Load, disks?: DiskImages) {
+    if (disks !== undefined) this.kinds['power loss'] = () => this.#losePower(disks);
     this.#bed = bed;
     this.#load = load;
     this.#random = bed.run.random.fork();
@@ -141,17 +145,35 @@ export class Faults {
   }
 
   async #killAll(): Promise<boolean> {
-    const { cluster, gateway } = this.#bed;
+    const { cluster } = this.#bed;
     for (const node of this.#random.shuffled(cluster.all)) {
       await cluster.end(node, 'SIGKILL');
       await this.#pause(0, 200);
     }
+    await this.#startAll();
+    return true;
+  }
+
+  /** All machines lose what they have not synced. No disk is copied until all processes have stopped and can acknowledge nothing more. */
+  async #losePower(disks: DiskImages): Promise<boolean> {
+    const { cluster, run } = this.#bed;
+    await this.#pause(0, 1000);
+    for (const node of cluster.all) node.process!.kill('SIGSTOP');
+    await run.until('all processes have stopped', () => cluster.all.every(isStopped));
+    await disks.copy(run);
+    await Promise.all(cluster.all.map((node) => cluster.end(node, 'SIGKILL')));
+    disks.restore();
+    await this.#startAll();
+    return true;
+  }
+
+  async #startAll(): Promise<void> {
+    const { cluster, gateway } = this.#bed;
     const starts = cluster.all.map(async (node) => {
       await this.#pause(0, node === gateway ? 1000 : 2500);
       await this.#bed.start(node);
     });
     await Promise.all(starts);
-    return true;
   }
 
   /** The gateway and the clients survive with commits in doubt, and retry them at stores that have not reached PD yet. */
@@ -170,4 +192,12 @@ export class Faults {
     for (const pd of this.#random.shuffled(cluster.pds)) await this.#bed.start(pd);
     return hasLost;
   }
+}
+
+/** True if SIGSTOP has stopped every thread of the node. A thread finishes its disk call first. */
+function isStopped(node: Node): boolean {
+  const tasks = `/proc/${node.process!.pid}/task`;
+  return readdirSync(tasks).every((task) =>
+    readFileSync(`${tasks}/${task}/stat`, 'utf8').includes(') T '),
+  );
 }

@@ -56,6 +56,7 @@ export class Testbed {
     cuts: readonly string[],
     build: string,
     gateways = 1,
+    prepareWorkdir?: (workdir: string) => void,
   ): Promise<Testbed> {
     const cluster = await Cluster.start(home, {
       build,
@@ -65,6 +66,7 @@ export class Testbed {
       regionBytes: REGION_BYTES_MIN,
       gateways,
       proxied: 'stores',
+      prepareWorkdir,
     });
     const proxies = cluster.stores.map((store) => store.proxy!);
     return new Testbed(run, cluster, proxies);
