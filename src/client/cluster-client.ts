@@ -243,7 +243,7 @@ export class ClusterClient {
     checkOptions(options, PUT_NAMES);
     durabilityOf(options, 'disk');
     const { durability: _, ...rest } = options;
-    await this.#writer.write('put', [{ ...rest, type: 'put', key, value }]);
+    await this.#writer.write('put', [{ type: 'put', key, value, ...rest }]);
   }
 
   /**
@@ -274,7 +274,7 @@ export class ClusterClient {
     checkOptions(options, DELETE_NAMES);
     durabilityOf(options, 'disk');
     const { durability: _, ...rest } = options;
-    await this.#writer.write('del', [{ ...rest, type: 'del', key }]);
+    await this.#writer.write('del', [{ type: 'del', key, ...rest }]);
   }
 
   /**

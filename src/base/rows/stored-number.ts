@@ -18,6 +18,9 @@ export const NUMBER_FORMAT = Symbol('number format');
 export const NUMBER_BYTES_MAX = 32;
 /** A longer value is not parsed. Other programs may write more digits than JavaScript does. */
 const TEXT_BYTES_MAX = 64;
+/** A number represents every integer of this many digits. */
+const EXACT_DIGITS_MAX = 15;
+const DIGIT_ZERO = 0x30;
 const JSON_NUMBER = /^[ \t\n\r]*-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?[ \t\n\r]*$/;
 
 /** MessagePack's type bytes. The types for 16 and 32 bits follow those for 8 bits. */
@@ -35,8 +38,22 @@ export function encodeNumber(value: number, format: NumberFormat): Uint8Array {
 export function decodeNumber(bytes: Uint8Array, format: NumberFormat): number | undefined {
   if (format === 'msgpack') return unpack(bytes);
   if (bytes.length > TEXT_BYTES_MAX) return undefined;
+  const counter = positiveInteger(bytes);
+  if (counter > 0) return counter;
   const text = asBuffer(bytes).toString('latin1');
   return JSON_NUMBER.test(text) ? Number(text) : undefined;
+}
+
+/** Parses the usual counter without making a string of it. Returns 0 for any other text. */
+function positiveInteger(bytes: Uint8Array): number {
+  if (bytes.length > EXACT_DIGITS_MAX || bytes[0] === DIGIT_ZERO) return 0;
+  let value = 0;
+  for (let i = 0; i < bytes.length; i++) {
+    const digit = (bytes[i] as number) - DIGIT_ZERO;
+    if (digit < 0 || digit > 9) return 0;
+    value = 10 * value + digit;
+  }
+  return value;
 }
 
 function pack(value: number): Uint8Array {

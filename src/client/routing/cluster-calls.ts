@@ -33,6 +33,15 @@ import { WriteOrder } from './write-order.js';
 
 export { isSnapshotUnavailable, resultOf } from './results.js';
 
+/** Counts unsettled calls. A Set of their promises would keep many results alive (see `PendingCall.succeed`). */
+class RunningCalls {
+  count = 0;
+  onSettled: (() => void) | undefined = undefined;
+  readonly end = (): void => {
+    if (--this.count === 0) this.onSettled?.();
+  };
+}
+
 export class ClusterCalls {
   readonly timestamps: Timestamps;
   readonly scopes: SnapshotScopes;
@@ -42,8 +51,10 @@ export class ClusterCalls {
   readonly #regions: RegionCalls;
   readonly #reads: ClusterReads;
   readonly #writes: ClusterWrites;
-  /** The running calls, which `close` waits for. Each may consist of several requests. */
-  readonly #running = new Set<Promise<unknown>>();
+  /** The calls that have begun since the last `untilSettled`. Each may consist of several requests. */
+  #running = new RunningCalls();
+  /** Resolves when all calls before those have settled. */
+  #earlier: Promise<unknown> = Promise.resolve();
   #isClosed = false;
 
   constructor(env: Env, queue: CallQueue, nodes: Nodes) {
@@ -169,8 +180,8 @@ export class ClusterCalls {
 
   /** Makes `close` and `untilSettled` wait for a call, and returns its promise. */
   #watch(running: Promise<Result>): Promise<Result> {
-    this.#running.add(running);
-    const end = (): boolean => this.#running.delete(running);
+    this.#running.count++;
+    const { end } = this.#running;
     running.then(end, (error: unknown) => {
       // The store may have rejected a time in the future, because a realignment has set the cluster's wall time back. The client
       // forgets its estimate and learns the time again from the next read.
@@ -182,8 +193,8 @@ export class ClusterCalls {
 
   /** Makes `close` and `untilSettled` wait for an operation that consists of several calls. Returns its result. */
   track<T>(running: Promise<T>): Promise<T> {
-    this.#running.add(running);
-    return running.finally(() => this.#running.delete(running));
+    this.#running.count++;
+    return running.finally(this.#running.end);
   }
 
   /** Sends a read to the region that contains the start of its range. */
@@ -261,7 +272,13 @@ export class ClusterCalls {
 
   /** Resolves when the calls that are running now have settled. */
   async untilSettled(): Promise<void> {
-    await Promise.allSettled([...this.#running]);
+    const running = this.#running;
+    if (running.count > 0) {
+      this.#running = new RunningCalls();
+      const settled = new Promise<void>((resolve) => (running.onSettled = resolve));
+      this.#earlier = this.#earlier.then(() => settled);
+    }
+    await this.#earlier;
   }
 
   /** Rejects new calls, and resolves when the running ones have settled. It may be called repeatedly. */

@@ -31,8 +31,8 @@ export class CongestionWindow {
   readonly #random: Random;
   readonly #delayMsMax: number;
   #shortestMs = Number.POSITIVE_INFINITY;
-  /** The requests in flight, with the monotonic times at which they were sent. */
-  readonly #inFlight = new Map<PendingCall, number>();
+  /** The number and the cost of the requests in flight. */
+  #count = 0;
   #cost = 0;
   #costMax = FIRST_COST;
   /** When the window was last halved. A request that was sent before then says nothing new. */
@@ -53,22 +53,26 @@ export class CongestionWindow {
   }
 
   isIdle(nowMs: number): boolean {
-    return this.#inFlight.size === 0 && this.backlog.isEmpty && nowMs - this.#lastSentMs > IDLE_MS;
+    return this.#count === 0 && this.backlog.isEmpty && nowMs - this.#lastSentMs > IDLE_MS;
   }
 
   onSent(pending: PendingCall, nowMs: number): void {
-    this.#inFlight.set(pending, nowMs);
+    pending.enteredWindowMs = nowMs;
+    this.#count++;
     this.#lastSentMs = nowMs;
     this.#cost += pending.cost;
   }
 
   /** Takes a request out of the window, if it is there. */
   release(pending: PendingCall): void {
-    if (this.#inFlight.delete(pending)) this.#cost -= pending.cost;
+    if (pending.enteredWindowMs === undefined) return;
+    pending.enteredWindowMs = undefined;
+    this.#count--;
+    this.#cost -= pending.cost;
   }
 
   onSuccess(pending: PendingCall, nowMs: number): void {
-    const tookMs = nowMs - (this.#inFlight.get(pending) as number);
+    const tookMs = nowMs - (pending.enteredWindowMs as number);
     this.#shortestMs = Math.min(this.#shortestMs, tookMs);
     this.#pauses = 0;
     // The window is adjusted only while it holds calls back.
@@ -89,7 +93,7 @@ export class CongestionWindow {
   }
 
   #halve(pending: PendingCall, nowMs: number): void {
-    if ((this.#inFlight.get(pending) as number) < this.#halvedMs) return;
+    if ((pending.enteredWindowMs as number) < this.#halvedMs) return;
     this.#costMax = Math.min(this.#costMax, this.#cost) / 2;
     this.#halvedMs = nowMs;
   }

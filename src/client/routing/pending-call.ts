@@ -98,6 +98,8 @@ export class PendingCall implements PendingRequest {
   attemptId = 0;
   /** True once the request of the current attempt has been sent. */
   isSent = false;
+  /** When the current attempt entered the congestion window of its connection, or undefined if it takes no room there. */
+  enteredWindowMs: number | undefined = undefined;
   /** The number of failed attempts, which determines the backoff. */
   failures = 0;
   /** The number of redirects to another leader since the last backoff. */

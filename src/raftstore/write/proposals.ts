@@ -58,8 +58,8 @@ export class Proposals {
   #lockEntries = 0;
   /** The number of proposals that ingest rows. */
   #ingests = 0;
-  /** The waiters of all proposals and of the current draft, by client id. */
-  readonly #waitersByClient = new Map<number, Waiter[]>();
+  /** The waiters of all proposals and of the current draft, by client id. None of a client's waiters has a number above `highest`. */
+  readonly #waitersByClient = new Map<number, { readonly waiters: Waiter[]; highest: number }>();
 
   /** True if an entry in flight changes locks or commit records. */
   get hasLocks(): boolean {
@@ -167,19 +167,24 @@ export class Proposals {
 
   /** Returns the waiter of a request id whose write has been evaluated but not applied. */
   find(client: number, number: number): Waiter | undefined {
-    return this.#waitersByClient.get(client)?.findLast((waiter) => waiter.number === number);
+    const own = this.#waitersByClient.get(client);
+    // Most requests are the newest of their client. A search for each would cost the square of the requests in flight.
+    if (own === undefined || number > own.highest) return undefined;
+    return own.waiters.findLast((waiter) => waiter.number === number);
   }
 
   /** Registers a waiter for `find` until its entry is applied or dropped. A write without a request id is not registered. */
   remember(waiter: Waiter): void {
     if (waiter.client === 0) return;
-    const waiters = this.#waitersByClient.get(waiter.client);
-    if (waiters === undefined) this.#waitersByClient.set(waiter.client, [waiter]);
-    else waiters.push(waiter);
+    let own = this.#waitersByClient.get(waiter.client);
+    if (own === undefined)
+      this.#waitersByClient.set(waiter.client, (own = { waiters: [], highest: 0 }));
+    own.waiters.push(waiter);
+    own.highest = Math.max(own.highest, waiter.number);
   }
 
   forget(waiter: Waiter): void {
-    const waiters = this.#waitersByClient.get(waiter.client);
+    const waiters = this.#waitersByClient.get(waiter.client)?.waiters;
     if (waiters === undefined) return;
     waiters.splice(waiters.indexOf(waiter), 1);
     if (waiters.length === 0) this.#waitersByClient.delete(waiter.client);

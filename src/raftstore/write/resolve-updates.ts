@@ -15,9 +15,9 @@ export function resolveUpdates(
   nowMs: number,
   find: (family: number, key: Uint8Array) => FoundValue | undefined,
 ): RowOperation[] {
-  const earlier = new Map<string, RowOperation>();
-  const rowBefore = ({ family, key }: PutOperation, name: string) => {
-    const own = earlier.get(name);
+  const earlier = operations.length > 1 ? new Map<string, RowOperation>() : undefined;
+  const rowBefore = ({ family, key }: PutOperation) => {
+    const own = earlier?.get(rowName(family, key));
     if (own === undefined) {
       const found = find(family, key);
       return found && { ttlMs: 0, ...found };
@@ -25,18 +25,16 @@ export function resolveUpdates(
     if (own.type === 'del') return undefined;
     return own.ttlMs > 0 || own.expiresAt === 0 || own.expiresAt > nowMs ? own : undefined;
   };
-  const resolve = (put: PutOperation, name: string): PutOperation => {
+  const resolve = (put: PutOperation): PutOperation => {
     const { family, key } = put;
-    const row = rowBefore(put, name);
+    const row = rowBefore(put);
     const value = row === undefined ? put.value : updatedValue(put, row.value, key);
     const { ttlMs, expiresAt } = row ?? put;
     return { type: 'put', family, key, value, ttlMs, expiresAt };
   };
   return operations.map((given) => {
-    const name = rowName(given.family, given.key);
-    const operation =
-      given.type === 'put' && given.update !== undefined ? resolve(given, name) : given;
-    earlier.set(name, operation);
+    const operation = given.type === 'put' && given.update !== undefined ? resolve(given) : given;
+    earlier?.set(rowName(given.family, given.key), operation);
     return operation;
   });
 }
