@@ -2,6 +2,7 @@
 import type { Env } from '../src/base/env.js';
 import { startJob } from '../src/engine/jobs.js';
 import type { InitialRegion } from '../src/raftstore/region/initial-regions.js';
+import type { Link } from '../src/sim/net/link.js';
 import { Machine, type MachineOptions } from '../src/sim/world/machine.js';
 import { SimNet } from '../src/sim/net/sim-net.js';
 import { World } from '../src/sim/world/world.js';
@@ -18,28 +19,51 @@ export const ENGINE = {
 export class SimulatedWorld {
   readonly world: World;
   readonly net: SimNet;
-  readonly #machines = new Map<string, Machine>();
-  #clients = 0;
+  readonly #machines: Map<string, Machine>;
+  readonly #clients: Env[];
 
-  constructor(seed: number, link = LINK) {
-    this.world = new World(seed);
-    this.net = new SimNet(this.world, link);
+  /** Creates a world from a seed, or shares the time, the network and the machines of another. */
+  constructor(seed: number | SimulatedWorld, link = LINK) {
+    const other = typeof seed === 'number' ? undefined : seed;
+    this.world = typeof seed === 'number' ? new World(seed) : seed.world;
+    this.net = other?.net ?? new SimNet(this.world, link);
+    [this.#machines, this.#clients] = other
+      ? [other.#machines, other.#clients]
+      : [new Map<string, Machine>(), []];
   }
 
   /** Returns the machine with this address, and creates it on the first call. */
-  machineAt(host: string, options: MachineOptions = { startJob }): Machine {
+  machineAt(host: string, options: MachineOptions = { startJob }, name = host): Machine {
     const known = this.#machines.get(host);
     if (known !== undefined) return known;
-    const machine = new Machine(this.world, this.net, host, host, options);
+    const machine = new Machine(this.world, this.net, name, host, options);
     this.#machines.set(host, machine);
     return machine;
   }
 
   /** Returns the environment of a client on a new machine. */
   clientEnv(): Env {
-    return this.machineAt(`10.0.2.${++this.#clients}`).start().env;
+    const { env } = this.machineAt(`10.0.2.${this.#clients.length + 1}`).start();
+    this.#clients.push(env);
+    return env;
   }
 
+  /** Cuts the links between a machine and some others in both directions, and returns them. */
+  cut(one: Machine, others: readonly Machine[]): Link[] {
+    const links = others.flatMap(({ address }) => [
+      this.net.link(address, one.address),
+      this.net.link(one.address, address),
+    ]);
+    for (const link of links) link.cut();
+    return links;
+  }
+
+  /** Advances time by `ms`. */
+  pass(ms: number): Promise<void> {
+    return this.world.run(ms);
+  }
+
+  /** Resolves after `ms`, but does not advance time itself. */
   nap(ms: number): Promise<void> {
     return new Promise((resolve) => {
       this.world.at(this.world.nowUs + ms * 1000, undefined, 0, resolve);
@@ -50,7 +74,7 @@ export class SimulatedWorld {
   async until(holds: () => boolean, ms = 300_000): Promise<number> {
     const beganUs = this.world.nowUs;
     await this.world.run(ms, holds);
-    if (!holds()) throw new Error(`not so after ${ms} ms`);
+    if (!holds()) throw new Error(`the condition does not hold after ${ms} ms`);
     return (this.world.nowUs - beganUs) / 1000;
   }
 

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { ConflictError } from '../../src/base/errors.js';
 import type { TypedClient } from '../../src/client/index.js';
-import { SplitWorld } from '../client/split-world.js';
+import { startCluster } from '../simulated-cluster.js';
 import { openBytes, openTexts } from './fixture.js';
 
 type Client = TypedClient<string, number>;
@@ -69,7 +69,7 @@ it('names the key and its collection in an embedded database', async () => {
 });
 
 it('names the key and its collection on a cluster', async () => {
-  const world = await new SplitWorld(1, ['n']).start();
+  const world = await startCluster({ cuts: ['n'] });
   const texts: object = { keyEncoding: 'utf8', valueEncoding: 'json' };
   await world.settled(program((await world.connect(texts)) as unknown as Client));
 });

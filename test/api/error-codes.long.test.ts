@@ -6,8 +6,8 @@ import { expect, it } from 'vitest';
 import { errorFromPlain, errorToPlain, hasCode, rangeError } from '../../src/base/errors.js';
 import { connectWithEnv } from '../../src/client/index.js';
 import * as nokv from '../../src/index.js';
-import { SplitWorld } from '../client/split-world.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
+import { startCluster } from '../simulated-cluster.js';
 import { newEnv } from './fixture.js';
 
 /** No string is among them, because the functions that take a path would create it. */
@@ -146,7 +146,7 @@ it('gives a code to every error of an embedded database', async () => {
 });
 
 it('gives a code to every error of a cluster client', async () => {
-  const world = await new SplitWorld(1, []).start();
+  const world = await startCluster();
   const [bytes, typed] = [await world.connect(), await world.connect(TEXTS as object)];
   const connect = (addresses: string, given: object): Promise<unknown> =>
     connectWithEnv(world.clientEnv(), addresses, given);

@@ -70,10 +70,10 @@ describe('the handshake', () => {
     const [idle, busy, kept] = [await logIn(), await logIn(), await logIn('new')];
     source.catalog = dropOldPasswords(source.catalog, 'app');
     await expect(rpc.settled(ask(busy, requestOf('a')))).rejects.toThrow();
-    await rpc.world.run(1500);
+    await rpc.pass(1500);
     expect([idle.isOpen, kept.isOpen]).toEqual([false, true]);
     source.catalog = removeUser(source.catalog, 'app');
-    await rpc.world.run(1500);
+    await rpc.pass(1500);
     expect(kept.isOpen).toBe(false);
   });
 
@@ -83,10 +83,10 @@ describe('the handshake', () => {
     const old = await connect('old secret');
     expect(secret.replace(['new secret', 'old secret'])).toBe(true);
     const [later, kept] = [await connect('old secret'), await connect('new secret')];
-    await rpc.world.run(1500);
+    await rpc.pass(1500);
     expect(old.isOpen).toBe(true);
     secret.replace(['new secret']);
-    await rpc.world.run(1500);
+    await rpc.pass(1500);
     expect([old.isOpen, later.isOpen, kept.isOpen]).toEqual([false, false, true]);
   });
 
@@ -109,7 +109,7 @@ describe('the handshake', () => {
         () => undefined,
       );
     const guesses = Promise.allSettled(Array.from({ length: 100 }, open));
-    await rpc.world.run(2000);
+    await rpc.pass(2000);
     const beforeUs = rpc.world.nowUs;
     await logIn(undefined, 'app', rpc.env('10.0.0.8'));
     expect(rpc.world.nowUs - beforeUs).toBeLessThan(50_000);
@@ -150,7 +150,7 @@ it('the audit log limits failures by caller, counts the omitted ones, and keeps 
     authenticator.audit.administered(noisy, 'split');
   }
   authenticator.audit.denied(other, 'get', 'more');
-  await rpc.world.run(61_000);
+  await rpc.pass(61_000);
   expect(log.of('audit: denied')).toHaveLength(21);
   expect(log.of('audit: admin request')).toHaveLength(50);
   expect(log.of('audit: lines omitted')).toMatchObject([{ of: 'audit: denied', lines: 30 }]);

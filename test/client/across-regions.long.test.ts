@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { ClusterClient } from '../../src/client/index.js';
 import { reachCluster } from '../../src/client/routing/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
-import { SplitWorld } from './split-world.js';
+import { FOUR_REGIONS, startCluster } from '../simulated-cluster.js';
 
 const text = (bytes: Uint8Array | undefined): string =>
   bytes === undefined ? '-' : Buffer.from(bytes).toString();
@@ -17,7 +17,7 @@ async function keysOf(db: ClusterClient, options: Parameters<ClusterClient['scan
 
 describe('a client of a cluster with several regions', () => {
   it('reads, writes and scans across region boundaries', async () => {
-    const world = await new SplitWorld(1).start();
+    const world = await startCluster({ cuts: FOUR_REGIONS });
     const db = await world.connect();
     await world.settled(db.batch(LETTERS.map((key) => ({ type: 'put', key, value: `${key}1` }))));
     await world.settled(db.put('h', 'h2'));
@@ -36,7 +36,7 @@ describe('a client of a cluster with several regions', () => {
   });
 
   it('finishes a write that waits for an earlier one before it closes', async () => {
-    const world = await new SplitWorld(1).start();
+    const world = await startCluster({ cuts: FOUR_REGIONS });
     const [db, other] = [await world.connect(), await world.connect()];
     const batch = db.batch(['a', 'z'].map((key) => ({ type: 'put', key, value: 'first' })));
     await world.settled(Promise.all([batch, db.put('z', 'second'), db.close()]));
@@ -45,17 +45,17 @@ describe('a client of a cluster with several regions', () => {
   });
 
   it('also discovers the cluster from the address of PD', async () => {
-    const world = await new SplitWorld(2).start();
+    const world = await startCluster({ seed: 2, cuts: FOUR_REGIONS });
     const first = await world.connect();
     await world.settled(first.put('x', '1'));
-    await world.world.run(3_000);
-    const db = await world.connectToPd();
+    await world.pass(3_000);
+    const db = await world.connect({}, [world.address('pd')]);
     expect(text(await world.settled(db.get('x')))).toBe('1');
     await world.settled(Promise.all([db.close(), first.close()]));
   });
 
   it('commits transactions over several regions atomically', async () => {
-    const world = await new SplitWorld(3).start();
+    const world = await startCluster({ seed: 3, cuts: FOUR_REGIONS });
     const [one, two] = [await world.connect(), await world.connect()];
     await world.settled(one.batch(['a', 'z'].map((key) => ({ type: 'put', key, value: '100' }))));
     const move = (db: ClusterClient, amount: number): Promise<void> =>
@@ -78,7 +78,7 @@ describe('a client of a cluster with several regions', () => {
   });
 
   it('prevents write skew under serializable isolation', async () => {
-    const world = await new SplitWorld(4).start();
+    const world = await startCluster({ seed: 4, cuts: FOUR_REGIONS });
     const db = await world.connect();
     await world.settled(db.batch(['a', 'z'].map((key) => ({ type: 'put', key, value: 'on' }))));
     // Each of the two keys may be switched off only while the other is on.
@@ -97,7 +97,7 @@ describe('a client of a cluster with several regions', () => {
   });
 
   it('keeps serving single rows while PD is down', async () => {
-    const world = await new SplitWorld(5).start();
+    const world = await startCluster({ seed: 5, cuts: FOUR_REGIONS });
     const db = await world.connect({ timeoutMs: 3_000 });
     await world.settled(db.put('a', '1'));
     world.kill('pd');
@@ -105,38 +105,38 @@ describe('a client of a cluster with several regions', () => {
     expect(text(await world.settled(db.get('a')))).toBe('2');
     const both = db.batch(['a', 'z'].map((key) => ({ type: 'put', key, value: '3' })));
     await expect(world.settled(both)).rejects.toThrow(/control plane/);
-    await world.settled(world.startPd());
+    await world.restart('pd');
     await world.settled(db.batch(['a', 'z'].map((key) => ({ type: 'put', key, value: '4' }))));
     expect((await world.settled(db.getMany(['a', 'z']))).map(text)).toEqual(['4', '4']);
     await world.settled(db.close());
   });
 
   it('reads from any node if stale reads are allowed', async () => {
-    const world = await new SplitWorld(6).start();
+    const world = await startCluster({ seed: 6, cuts: FOUR_REGIONS });
     const db = await world.connect();
     await world.settled(db.batch(LETTERS.map((key) => ({ type: 'put', key, value: '1' }))));
     await world.settled(db.get('a'));
-    await world.world.run(5_000);
+    await world.pass(5_000);
     const read = (): Promise<string> =>
       keysOf(db, { staleMs: 4_000 }).then(
         async (keys) => keys + text(await db.get('z', { staleMs: 4_000 })),
       );
     // The first read is redirected to the leader, which from then on sends its followers the time up to which they may serve reads.
     await world.settled(read());
-    await world.world.run(6_000);
+    await world.pass(6_000);
     const before = world.requests();
     await world.settled(db.put('z', '2'));
     for (let i = 0; i < 5; i++) expect(await world.settled(read())).toBe(`${LETTERS.join('')}1`);
     // Each of the five reads sent at most one request to each of the five regions.
     expect(world.requests() - before).toBeLessThanOrEqual(5 * 5 + 1);
-    await world.world.run(4_500);
+    await world.pass(4_500);
     expect(text(await world.settled(db.get('z', { staleMs: 4_000 })))).toBe('2');
     await expect(world.settled(db.get('z', { staleMs: 5 }))).rejects.toThrow(RangeError);
     await world.settled(db.close());
   });
 
   it('resolves the locks of a dead client, although no request touches their rows', async () => {
-    const world = await new SplitWorld(7).start();
+    const world = await startCluster({ seed: 7, cuts: FOUR_REGIONS });
     const db = await world.connect();
     await world.settled(db.put('a', 'old'));
     const { calls, nodes } = await world.settled(reachCluster(world.clientEnv(), world.addresses));
@@ -151,14 +151,14 @@ describe('a client of a cluster with several regions', () => {
     await world.settled(Promise.all([lock('a'), lock('z')]));
     nodes.close();
     expect(world.oldestLock()).toBe(start);
-    await world.world.run(40_000);
+    await world.pass(40_000);
     expect(world.oldestLock()).toBe(0);
     expect(text(await world.settled(db.get('a')))).toBe('old');
     await world.settled(db.close());
   });
 
   it('writes as many keys after a read as without one', async () => {
-    const world = await new SplitWorld(8, []).start();
+    const world = await startCluster({ seed: 8 });
     const db = await world.connect();
     const txn = db.begin();
     await world.settled(txn.get('none'));

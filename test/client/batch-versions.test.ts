@@ -2,19 +2,19 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { StoreTimestamps } from '../../src/raftstore/time/store-timestamps.js';
 import { patch } from '../patch.js';
+import { startCluster } from '../simulated-cluster.js';
 import { intercept, text } from './intercept.js';
-import { SplitWorld } from './split-world.js';
 
 const PREFIXES = ['a', 'b', 'c'];
 /** A write with this many conditions does not share its entry with another such write. */
 const ROWS = 400;
 
 it('shows all writes of a batch to a later transaction', async () => {
-  const world = await new SplitWorld(1, ['n'], {}, [1]).start();
+  const world = await startCluster({ cuts: ['n'], stores: [1] });
   const [db, reader] = [await world.connect(), await world.connect()];
   const writers = [db, await world.connect(), await world.connect()];
   await world.settled(db.put('a', 'v'));
-  await world.world.run(1_000);
+  await world.pass(1_000);
   // The writes reach the leader in one turn, so that they share one request to PD.
   const arrived: (() => void)[] = [];
   intercept(async (call, handle) => {

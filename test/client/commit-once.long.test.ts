@@ -5,15 +5,15 @@ import type { ClusterClient, ClusterTransaction } from '../../src/client/index.j
 import { reachCluster } from '../../src/client/routing/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import type { Peer } from '../../src/raftstore/peer.js';
+import { FOUR_REGIONS, type SimulatedCluster, startCluster } from '../simulated-cluster.js';
 import { inDoubt, intercept, isCommitOf, refusal, text } from './intercept.js';
-import { SplitWorld } from './split-world.js';
 
 async function countUp(txn: ClusterTransaction, keys: readonly string[]): Promise<void> {
   const values = await txn.getMany(keys);
   keys.forEach((key, i) => txn.put(key, String(Number(text(values[i]) ?? 0) + 1)));
 }
 
-const read = async (world: SplitWorld, db: ClusterClient, keys: readonly string[]) =>
+const read = async (world: SimulatedCluster, db: ClusterClient, keys: readonly string[]) =>
   (await world.settled(db.getMany(keys))).map(text);
 
 const failureOf = (promise: Promise<unknown>): Promise<NokvError | undefined> =>
@@ -29,7 +29,7 @@ describe('a commit whose reply is lost', () => {
     { keys: ['a', 'b'], next: 'NOKV_EPOCH' },
     { keys: ['a', 'b'], next: 'NOKV_CONFLICT' },
   ] as const)('stays in doubt when $next follows, keys $keys', async ({ keys, next }) => {
-    const world = await new SplitWorld(1).start();
+    const world = await startCluster({ cuts: FOUR_REGIONS });
     const db = await world.connect({ timeoutMs: 3_000 });
     await read(world, db, keys);
     let commits = 0;
@@ -45,7 +45,7 @@ describe('a commit whose reply is lost', () => {
     let runs = 0;
     const counting = db.transaction((txn) => (runs++, countUp(txn, keys)));
     const error = await world.settled(failureOf(counting));
-    await world.world.run(200);
+    await world.pass(200);
     heal();
     expect([error?.code, error?.outcome, runs]).toEqual(['NOKV_TIMEOUT', 'unknown', 1]);
     expect(hasCode(error, 'NOKV_CONFLICT')).toBe(false);
@@ -54,7 +54,7 @@ describe('a commit whose reply is lost', () => {
 });
 
 it('rolls back no secondary before the primary has recorded the rollback', async () => {
-  const world = await new SplitWorld(2).start();
+  const world = await startCluster({ seed: 2, cuts: FOUR_REGIONS });
   const db = await world.connect();
   await world.settled(db.put('b', 'there'));
   const rolledBack: (string | undefined)[] = [];
@@ -68,16 +68,16 @@ it('rolls back no secondary before the primary has recorded the rollback', async
     { type: 'put', key: 'z', value: 'new' },
   ] as const;
   expect((await world.settled(failureOf(db.batch(rows))))?.code).toBe('NOKV_CONFLICT');
-  await world.world.run(500);
+  await world.pass(500);
   expect(rolledBack).toEqual(['b']);
 });
 
 it('counts once when the stores restart before PD, and keeps its watchers', async () => {
-  const world = await new SplitWorld(3).start();
+  const world = await startCluster({ seed: 3, cuts: FOUR_REGIONS });
   const db = await world.connect({ timeoutMs: 60_000 });
   const watcher = db.watch()[Symbol.asyncIterator]();
   const changes = (async () => [await watcher.next(), await watcher.next()])();
-  await world.world.run(1_000);
+  await world.pass(1_000);
   let isDown = false;
   intercept(async (call, handle) => {
     const answer = await handle();
@@ -88,10 +88,10 @@ it('counts once when the stores restart before PD, and keeps its watchers', asyn
   const counting = db.transaction((txn) => countUp(txn, ['a', 'z']));
   await world.until(() => isDown);
   for (const node of ['pd', 1, 2, 3] as const) world.kill(node);
-  await world.settled(Promise.all([1, 2, 3].map((id) => world.startStore(id))));
+  await world.restart(1, 2, 3);
   await world.settled(counting);
   expect(text(await world.settled(db.get('z')))).toBe('1');
-  await world.settled(world.startPd());
+  await world.restart('pd');
   expect(await read(world, db, ['a', 'z'])).toEqual(['1', '1']);
   const keys = (await world.settled(changes)).map(
     ({ value }) => value && 'key' in value && text(value.key),
@@ -100,7 +100,7 @@ it('counts once when the stores restart before PD, and keeps its watchers', asyn
 });
 
 it('releases its locks while PD is away, and commits when PD is back', async () => {
-  const world = await new SplitWorld(4).start();
+  const world = await startCluster({ seed: 4, cuts: FOUR_REGIONS });
   const [db, other] = [
     await world.connect({ timeoutMs: 30_000 }),
     await world.connect({ timeoutMs: 3_000 }),
@@ -116,13 +116,13 @@ it('releases its locks while PD is away, and commits when PD is back', async () 
   await world.until(() => world.oldestLock() > 0);
   expect(await world.settled(other.get('a'))).toBeUndefined();
   expect(await world.settled(other.get('z'))).toBeUndefined();
-  await world.settled(world.startPd());
+  await world.restart('pd');
   await world.settled(writing);
   expect(await read(world, db, ['a', 'z'])).toEqual(['new', 'new']);
 });
 
 it('clears the ranges of several regions together or not at all', async () => {
-  const world = await new SplitWorld(5).start();
+  const world = await startCluster({ seed: 5, cuts: FOUR_REGIONS });
   const db = await world.connect();
   await world.settled(db.batch(['b', 'h'].map((key) => ({ type: 'put', key, value: 'there' }))));
   await read(world, db, ['b', 'h']);
@@ -141,20 +141,20 @@ it('clears the ranges of several regions together or not at all', async () => {
 });
 
 it('names the read that another open transaction has locked', async () => {
-  const world = await new SplitWorld(6).start();
+  const world = await startCluster({ seed: 6, cuts: FOUR_REGIONS });
   const [db, other] = [await world.connect(), await world.connect()];
   const txn = db.begin({ isolation: 'serializable' });
   await world.settled(txn.getMany(['h', 'i']));
   intercept((call, handle) => (isCommitOf(call, 'i') ? new Promise(() => undefined) : handle()));
   void failureOf(other.batch(['i', 'u'].map((key) => ({ type: 'put', key, value: 'new' }))));
-  await world.world.run(500);
+  await world.pass(500);
   txn.put('a', 'new');
   const error = await world.settled(failureOf(txn.commit()));
   expect(error?.details).toMatchObject({ reason: 'read', key: 'i' });
 });
 
 it('does not commit a secondary again when a copy of its prewrite arrives late', async () => {
-  const world = await new SplitWorld(7).start();
+  const world = await startCluster({ seed: 7, cuts: FOUR_REGIONS });
   const db = await world.connect();
   await read(world, db, ['a', 'z']);
   let late: (() => Promise<unknown>) | undefined;
@@ -167,14 +167,14 @@ it('does not commit a secondary again when a copy of its prewrite arrives late',
   await world.settled(
     db.batch(['a', 'z'].map((key) => ({ type: 'put', key, value: 'v', ttlMs: 1_000 }))),
   );
-  await world.world.run(2_000);
+  await world.pass(2_000);
   await world.settled(late!());
   expect(world.oldestLock()).toBeGreaterThan(0);
   expect(await read(world, db, ['a', 'z'])).toEqual([undefined, undefined]);
 });
 
 it('ends a read at its own deadline while a later read resolves the same lock', async () => {
-  const world = await new SplitWorld(8).start();
+  const world = await startCluster({ seed: 8, cuts: FOUR_REGIONS });
   const [writer, db] = [await world.connect(), await world.connect({ timeoutMs: 2_000 })];
   await read(world, writer, ['a', 'z']);
   let isDown = false;
@@ -185,18 +185,18 @@ it('ends a read at its own deadline while a later read resolves the same lock', 
       : handle();
   });
   void failureOf(writer.batch(['a', 'z'].map((key) => ({ type: 'put', key, value: 'v' }))));
-  await world.world.run(100);
+  await world.pass(100);
   let error: NokvError | undefined;
   void failureOf(db.get('z')).then((failure) => (error = failure));
-  await world.world.run(1_800);
+  await world.pass(1_800);
   isDown = true;
   void failureOf(db.get('z'));
-  await world.world.run(400);
+  await world.pass(400);
   expect(error?.code).toBe('NOKV_TIMEOUT');
 });
 
 it('commits although every timestamp takes longer than the first attempt waits', async () => {
-  const world = await new SplitWorld(9).start();
+  const world = await startCluster({ seed: 9, cuts: FOUR_REGIONS });
   const db = await world.connect();
   await read(world, db, ['a', 'z']);
   intercept(async (call, handle) => {
@@ -214,7 +214,7 @@ describe('a write that clears several regions', () => {
     [`b${i}`, `h${i}`].map((key) => ({ type: 'put', key, value: 'x' }) as const);
 
   async function start(seed: number, timeoutMs = 10_000) {
-    const world = await new SplitWorld(seed).start();
+    const world = await startCluster({ seed, cuts: FOUR_REGIONS });
     const db = await world.connect();
     await world.settled(db.batch(pair(0)));
     const reaching = reachCluster(world.clientEnv(), world.addresses, { timeoutMs });
@@ -267,7 +267,7 @@ describe('a write that clears several regions', () => {
       if (call.kind === 'settle' && call.step === 'roll-back') rollbacks++;
       return handle();
     });
-    await world.world.run(20);
+    await world.pass(20);
     await world.settled(calls.run('clear', clear, 0));
     isOver = true;
     await world.settled(Promise.all(inserting));

@@ -1,7 +1,7 @@
 /** A client that connects before the regions have started does not know yet that there are several. */
 import { expect, it } from 'vitest';
 import type { ClusterTransaction } from '../../src/client/index.js';
-import { SplitWorld } from './split-world.js';
+import { FOUR_REGIONS, startCluster } from '../simulated-cluster.js';
 
 it.each<[string, (txn: ClusterTransaction) => Promise<unknown>]>([
   ['get', (txn) => txn.get('z')],
@@ -9,7 +9,7 @@ it.each<[string, (txn: ClusterTransaction) => Promise<unknown>]>([
 ])(
   'takes a snapshot of all regions, so that a %s in another region causes no retry',
   async (_, read) => {
-    const world = await new SplitWorld(1).start();
+    const world = await startCluster({ cuts: FOUR_REGIONS });
     const db = await world.connect();
     let attempts = 0;
     const written = db.transaction(async (txn) => {

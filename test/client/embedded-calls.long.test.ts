@@ -4,9 +4,9 @@ import { Prng } from '../../src/base/prng.js';
 import type { ClusterClient } from '../../src/client/index.js';
 import { SeedHooks } from '../../src/sim/hooks.js';
 import { SecuredWorld, SECRET } from '../node/access/secured-world.js';
+import { SimulatedCluster, timesOf } from '../simulated-cluster.js';
 import { FakeCluster } from './fake-cluster.js';
 import { intercept, text } from './intercept.js';
-import { SplitWorld } from './split-world.js';
 
 const fill = (db: ClusterClient, keys: Iterable<string>): Promise<void> =>
   db.batch(Array.from(keys, (key) => ({ type: 'put', key, value: 'v' })));
@@ -40,7 +40,7 @@ it('refuses range deletes before cluster version 2, and still clears', async () 
 });
 
 it.each([[[]], [['n']]])('refuses too large a range delete as a whole, cut at %j', async (cuts) => {
-  const world = new SplitWorld(1, cuts);
+  const world = new SimulatedCluster({ cuts });
   world.world.simulation = new SeedHooks({ clearRowsMax: 3 }, new Prng(1));
   const db = await (await world.start()).connect();
   const program = async (): Promise<void> => {
@@ -70,8 +70,8 @@ it.each([[[]], [['n']]])('refuses too large a range delete as a whole, cut at %j
 });
 
 describe('on a cluster with many regions', () => {
-  const times = { tickMs: 250, electionTicks: 6, heartbeatTicks: 2 };
-  const world = new SplitWorld(1, ['e', 'i', 'm', 'q'], { times }, [1]);
+  const times = timesOf(250);
+  const world = new SimulatedCluster({ cuts: ['e', 'i', 'm', 'q'], stores: [1], times });
   let db: ClusterClient;
   beforeAll(async () => {
     world.world.simulation = new SeedHooks({ clearRowsMax: 40 }, new Prng(1));
@@ -168,7 +168,7 @@ describe('on a cluster with many regions', () => {
 });
 
 it('lets a user delete only ranges within its grants', async () => {
-  const world = await new SecuredWorld(1, ['app/m']).start();
+  const world = await new SecuredWorld({ cuts: ['app/m'] }).start();
   await world.addAccounts({ app: { write: ['app/'], read: ['shared/'] } });
   const [root, db] = [await world.connect({ secret: SECRET }), await world.connectAs('app')];
   const program = async (): Promise<void> => {
@@ -186,14 +186,14 @@ it('lets a user delete only ranges within its grants', async () => {
 });
 
 it('keeps a snapshot beyond the history window, until it is closed', async () => {
-  const times = { tickMs: 250, electionTicks: 6, heartbeatTicks: 2, hibernateTicks: 10 };
-  const world = new SplitWorld(1, ['n'], { times });
+  const times = timesOf(250, 10);
+  const world = new SimulatedCluster({ cuts: ['n'], times });
   world.world.simulation = new SeedHooks({ historyMs: 30_000 }, new Prng(1));
   const db = await (await world.start()).connect();
   const overwrite = async (): Promise<void> => {
     for (let i = 0; i < 3; i++) {
       await world.settled(db.put('z', 'later'));
-      await world.world.run(30_000);
+      await world.pass(30_000);
     }
   };
   await world.settled(db.put('z', 'first'));

@@ -4,9 +4,8 @@ import { type ClusterClient, connectWithEnv } from '../../src/client/index.js';
 import { reachCluster } from '../../src/client/routing/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import type { ReadSnapshot } from '../../src/rpc/messages/kv.js';
-import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
+import { FOUR_REGIONS, type SimulatedCluster, startCluster } from '../simulated-cluster.js';
 import { intercept, keepSecondaryLock, refusal, text } from './intercept.js';
-import { SplitWorld } from './split-world.js';
 
 /** More than the first page of a scan. */
 const ROWS = Array.from({ length: 150 }, (_, i) => `u${String(i).padStart(3, '0')}`);
@@ -15,7 +14,7 @@ const putAll = (db: ClusterClient, keys: readonly string[], ttlMs?: number): Pro
   db.batch(keys.map((key) => ({ type: 'put', key, value: 'v', ...(ttlMs ? { ttlMs } : {}) })));
 
 /** Reads one key after the other at the snapshot of the first answer, as the Redis gateway does. */
-async function stepReader(world: SplitWorld) {
+async function stepReader(world: SimulatedCluster) {
   const { calls } = await world.settled(reachCluster(world.clientEnv(), world.addresses));
   let at: ReadSnapshot | undefined;
   return async (key: string): Promise<string | undefined> => {
@@ -30,7 +29,7 @@ async function stepReader(world: SplitWorld) {
 
 describe('after an acknowledged commit whose secondary is still locked', () => {
   async function committed(seed: number, key: string) {
-    const world = await new SplitWorld(seed).start();
+    const world = await startCluster({ seed, cuts: FOUR_REGIONS });
     const db = await world.connect();
     await world.settled(putAll(db, ROWS));
     keepSecondaryLock(key);
@@ -69,40 +68,38 @@ describe('after an acknowledged commit whose secondary is still locked', () => {
 
 describe('after a change of ranges', () => {
   it('a client that was idle across the first split reads the new region', async () => {
-    const world = await new SplitWorld(3, []).start();
+    const world = await startCluster({ seed: 3 });
     const [idle, other] = [await world.connect(), await world.connect()];
     await world.settled(putAll(idle, ['a', 'z']));
     await world.settled(idle.view((txn) => txn.get('a')));
-    await world.settled(
-      new ClusterAdmin(world.addresses, { env: world.clientEnv() }).split(Buffer.from('m')),
-    );
+    await world.settled(world.admin().split(Buffer.from('m')));
     await world.settled(other.put('z', 'new'));
     const reading = idle.view(async (txn) => [await txn.get('a'), await txn.get('z')]);
     expect((await world.settled(reading)).map(text)).toEqual(['v', 'new']);
   });
 
   it('the snapshot of a region does not serve the rows that it has merged in since', async () => {
-    const world = await new SplitWorld(4, ['m']).start();
+    const world = await startCluster({ seed: 4, cuts: ['m'] });
     const db = await world.connect();
     await world.settled(db.put('a', 'v'));
     await world.settled(db.put('z', 'v'));
     const read = await stepReader(world);
     expect(await read('a')).toBe('v');
-    await world.settled(new ClusterAdmin(world.addresses, { env: world.clientEnv() }).merge(2, 1));
+    await world.settled(world.admin().merge(2, 1));
     await expect(read('z')).rejects.toMatchObject({ code: 'NOKV_CHANGED' });
   });
 });
 
 describe.each([{ cuts: [] }, { cuts: ['m'] }])('with regions cut at $cuts', ({ cuts }) => {
   it('no later request reads a row that expired while the region was idle', async () => {
-    const world = await new SplitWorld(5, cuts).start();
+    const world = await startCluster({ seed: 5, cuts });
     const db = await world.connect();
     await world.settled(putAll(db, ROWS));
     await world.settled(putAll(db, ['u998'], 500));
-    await world.world.run(3_000);
+    await world.pass(3_000);
     expect(await world.settled(db.count({ prefix: 'u' }))).toBe(ROWS.length);
     await world.settled(putAll(db, ['u999'], 500));
-    await world.world.run(3_000);
+    await world.pass(3_000);
     const reading = db.view(async (txn) => [await txn.has('u000'), await txn.has('u999')]);
     expect(await world.settled(reading)).toEqual([true, false]);
   });
@@ -110,7 +107,7 @@ describe.each([{ cuts: [] }, { cuts: ['m'] }])('with regions cut at $cuts', ({ c
 
 describe('a scan', () => {
   it.each(['expires', 'rolls back', 'commits'])('fails when its transaction %s', async (end) => {
-    const world = await new SplitWorld(6, []).start();
+    const world = await startCluster({ seed: 6 });
     const db = await world.connect();
     await world.settled(putAll(db, ROWS));
     const txn = db.begin({ timeoutMs: 1_000 });
@@ -118,7 +115,7 @@ describe('a scan', () => {
     await world.settled(Promise.all([scan.next(), finished.take(2)]));
     if (end === 'rolls back') txn.rollback();
     if (end === 'commits') await txn.commit();
-    await world.world.run(2_000);
+    await world.pass(2_000);
     const code = end === 'expires' ? 'NOKV_TXN_EXPIRED' : 'NOKV_TXN_DONE';
     await expect(scan.next()).rejects.toMatchObject({ code });
     expect(await finished.next()).toBeUndefined();
@@ -127,7 +124,7 @@ describe('a scan', () => {
   it.each(['scan', 'get', 'put', 'commit'] as const)(
     'lets its transaction run again when a prefetched page is refused and %s follows',
     async (next) => {
-      const world = await new SplitWorld(10, []).start();
+      const world = await startCluster({ seed: 10 });
       const db = await world.connect();
       // The first two pages end with u10099. The third is the first that the client prefetches.
       const keys = Array.from({ length: 10_150 }, (_, i) => `u${String(i).padStart(5, '0')}`);
@@ -153,7 +150,7 @@ describe('a scan', () => {
   );
 
   it('lets its transaction run again when a prefetched page is refused while a get is in flight', async () => {
-    const world = await new SplitWorld(10, []).start();
+    const world = await startCluster({ seed: 10 });
     const db = await world.connect();
     await world.settled(putAll(db, ROWS));
     let runs = 0;
@@ -172,7 +169,7 @@ describe('a scan', () => {
   });
 
   it('gives each row once to reads that overlap', async () => {
-    const world = await new SplitWorld(7, []).start();
+    const world = await startCluster({ seed: 7 });
     const db = await world.connect();
     await world.settled(putAll(db, ROWS));
     for (const scan of [db.scan(), db.begin().scan()]) {
@@ -185,7 +182,7 @@ describe('a scan', () => {
 describe.each(['client', 'transaction'])('a scan of a %s whose page fails', (owner) => {
   /** Opens a scan whose pages after the key `lastServed` time out, until `heal` is called. */
   async function failingScan(rows: readonly string[], lastServed: string) {
-    const world = await new SplitWorld(12, []).start();
+    const world = await startCluster({ seed: 12 });
     const db = await world.connect({ timeoutMs: 1000 });
     // Two large values fill a page.
     const valueOf = (key: string) => new Uint8Array(key.startsWith('large') ? 600_000 : 1);
@@ -219,7 +216,7 @@ describe.each(['client', 'transaction'])('a scan of a %s whose page fails', (own
 
 it('a getMany with 4 MiB of keys reads many regions', async () => {
   const cuts = Array.from({ length: 70 }, (_, i) => `k${100 + i}`);
-  const world = await new SplitWorld(13, cuts, {}, [1]).start();
+  const world = await startCluster({ seed: 13, cuts, stores: [1] });
   const db = await world.connect();
   const keys = cuts.map((cut) => cut.padEnd(59_000, 'x'));
   await world.settled(db.put(keys[69]!, 'last'));
@@ -228,7 +225,7 @@ it('a getMany with 4 MiB of keys reads many regions', async () => {
 });
 
 it('a read with staleMs returns the newest rows if a region considers its time to be in the future', async () => {
-  const world = await new SplitWorld(9).start();
+  const world = await startCluster({ seed: 9, cuts: FOUR_REGIONS });
   const db = await world.connect();
   await world.settled(putAll(db, ROWS));
   await world.settled(db.get('a'));
@@ -243,7 +240,7 @@ it('a read with staleMs returns the newest rows if a region considers its time t
 });
 
 it('a later page of a scan with staleMs waits for a region whose time is behind', async () => {
-  const world = await new SplitWorld(9).start();
+  const world = await startCluster({ seed: 9, cuts: FOUR_REGIONS });
   const db = await world.connect();
   await world.settled(putAll(db, ROWS));
   await world.settled(world.nap(4_000));
@@ -266,8 +263,8 @@ describe('a read at a time when one region ordered its writes without PD', () =>
   const fullPage = (prefix: string): string[] =>
     Array.from({ length: 4096 }, (_, i) => `${prefix}${i}`.padEnd(1024 - 8, '.'));
 
-  async function afterOutage(started?: SplitWorld) {
-    const world = started ?? (await new SplitWorld(10, ['n']).start());
+  async function afterOutage(started?: SimulatedCluster) {
+    const world = started ?? (await startCluster({ seed: 10, cuts: ['n'] }));
     const db = await world.connect();
     await world.settled(putAll(db, ['a0', 'z']));
     world.kill('pd');
@@ -276,7 +273,7 @@ describe('a read at a time when one region ordered its writes without PD', () =>
     const asOf = world.clientEnv().clock.nowMs();
     await world.settled(world.nap(1_000));
     await world.settled(db.put('z', '2'));
-    await world.settled(world.startPd());
+    await world.restart('pd');
     await world.settled(world.nap(3_000));
     await world.settled(putAll(db, ['a0', 'z']));
     return { world, db, asOf };
@@ -299,13 +296,13 @@ describe('a read at a time when one region ordered its writes without PD', () =>
   });
 
   it('is refused if a paged getMany learns only between its pages that it spans regions', async () => {
-    const world = await new SplitWorld(10, ['n']).start();
+    const world = await startCluster({ seed: 10, cuts: ['n'] });
     // This client is connected to every store before the split, so it gets no new routes from a handshake.
     await world.settled(world.nap(1_000));
     const idle = await world.settled(connectWithEnv(world.clientEnv(), world.addresses));
     await world.settled(idle.put('z', '0'));
     await world.settled(world.nap(1_000));
-    const admin = new ClusterAdmin(world.addresses, { env: world.clientEnv() });
+    const admin = world.admin();
     await world.settled(admin.split(Buffer.from('t')));
     const { asOf } = await afterOutage(world);
     const reading = idle.getMany([...fullPage('o'), 'z'], { asOf });

@@ -1,18 +1,18 @@
 /** A cluster starts with one region and splits it as it grows, without disturbing clients. */
 import { expect, it } from 'vitest';
 import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
+import { startCluster } from '../simulated-cluster.js';
 import { whileMoneyMoves } from './money.js';
-import { SplitWorld } from './split-world.js';
 
 const text = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? []).toString();
 
 it.each([103, 105, 106])('is split while clients scan and move money, seed %i', async (seed) => {
-  const world = await new SplitWorld(seed, []).start();
+  const world = await startCluster({ seed });
   const db = await world.connect();
   const env = world.clientEnv();
   await whileMoneyMoves(world, db, async () => {
     for (const cut of ['k100', 'k050', 'k150', 'k020']) {
-      await world.world.run(500);
+      await world.pass(500);
       await world.settled(new ClusterAdmin(world.addresses, { env }).split(Buffer.from(cut)));
     }
   });
@@ -21,7 +21,7 @@ it.each([103, 105, 106])('is split while clients scan and move money, seed %i', 
 });
 
 it('splits a large region automatically', async () => {
-  const world = await new SplitWorld(22, [], { regionBytes: 200_000 }).start();
+  const world = await startCluster({ seed: 22, regionBytes: 200_000 });
   const db = await world.connect();
   const value = 'x'.repeat(1000);
   for (let i = 0; i < 1000; i += 50) {
@@ -31,14 +31,14 @@ it('splits a large region automatically', async () => {
     );
     await world.settled(db.batch(rows.map((key) => ({ type: 'put', key, value }))));
   }
-  await world.world.run(120_000);
+  await world.pass(120_000);
   expect(world.regions()).toBeGreaterThan(4);
   expect(await world.settled(db.scan({ keysOnly: true }).take(2000))).toHaveLength(1000);
   await world.settled(db.close());
 });
 
 it('splits a busy region automatically where its traffic is, but not for a single hot row', async () => {
-  const world = await new SplitWorld(23, [], { regionRows: 100 }).start();
+  const world = await startCluster({ seed: 23, regionRows: 100 });
   const db = await world.connect();
   const keys = Array.from({ length: 100 }, (_, i) => `k${i}`);
   await world.settled(
@@ -49,7 +49,7 @@ it('splits a busy region automatically where its traffic is, but not for a singl
     const reading = (async () => {
       for (let i = 0; !isOver; i = (i + 1) % names.length) await db.get(names[i] ?? '');
     })();
-    await world.world.run(40_000);
+    await world.pass(40_000);
     isOver = true;
     await world.settled(reading);
   };
@@ -57,9 +57,7 @@ it('splits a busy region automatically where its traffic is, but not for a singl
   expect(world.regions()).toBe(1);
   await read(keys);
   expect(world.regions()).toBeGreaterThan(1);
-  const statuses = await world.settled(
-    new ClusterAdmin(world.addresses, { env: world.clientEnv() }).statuses(),
-  );
+  const statuses = await world.settled(world.admin().statuses());
   const starts = [...statuses.values()]
     .flatMap((one) => one?.regions ?? [])
     .map(({ start }) => start);
@@ -68,7 +66,7 @@ it('splits a busy region automatically where its traffic is, but not for a singl
 });
 
 it('leaves nothing behind after a failed split', async () => {
-  const world = await new SplitWorld(31, [], { regionBytes: 200_000 }).start();
+  const world = await startCluster({ seed: 31, regionBytes: 200_000 });
   const db = await world.connect();
   const env = world.clientEnv();
   const split = (key: string) => new ClusterAdmin(world.addresses, { env }).split(Buffer.from(key));
@@ -91,19 +89,19 @@ it('leaves nothing behind after a failed split', async () => {
     const keys = Array.from({ length: 50 }, (_, j) => `k${i * 50 + j}`);
     await world.settled(db.batch(keys.map((key) => ({ type: 'put', key, value }))));
   }
-  await world.world.run(60_000);
+  await world.pass(60_000);
   expect((await known()).size).toBe(count);
   await world.settled(db.close());
 });
 
 it('waits with a split until the region has a leader again', async () => {
-  const world = await new SplitWorld(41, []).start();
+  const world = await startCluster({ seed: 41 });
   const db = await world.connect();
   await world.settled(db.put('a', '1'));
   const env = world.clientEnv();
   const leader = [...world.nodes].find(([, { store }]) => [...store.peers][0]?.isLeader)?.[0] ?? 0;
   world.kill(leader);
-  await world.settled(world.startStore(leader));
+  await world.restart(leader);
   expect([...world.nodes.values()].some(({ store }) => [...store.peers][0]?.isLeader)).toBe(false);
   await world.settled(new ClusterAdmin(world.addresses, { env }).split(Buffer.from('m')));
   expect(world.regions()).toBe(2);

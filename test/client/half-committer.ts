@@ -3,13 +3,13 @@ import { expect } from 'vitest';
 import { reachCluster } from '../../src/client/routing/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import type { Call } from '../../src/rpc/messages/calls.js';
-import type { SplitWorld } from './split-world.js';
+import type { SimulatedCluster } from '../simulated-cluster.js';
 
 /**
  * Returns a function that prewrites keys, of which the first is the primary, commits in the regions of `committed`, and returns the
  * startTs. Key "i" is deleted, and every other key gets the value "new".
  */
-export async function halfCommitter(world: SplitWorld, storeOf: (key: string) => number) {
+export async function halfCommitter(world: SimulatedCluster, storeOf: (key: string) => number) {
   const { calls } = await world.settled(reachCluster(world.clientEnv(), world.addresses));
   const row = (key: string) => ({ family: FAMILY_DEFAULT, key: Buffer.from(key) });
   const timestamp = () => world.settled(calls.timestamps.next(0, calls.nowMs() + 1000));

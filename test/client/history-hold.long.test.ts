@@ -7,18 +7,18 @@ import { reachCluster } from '../../src/client/routing/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import type { ReadSnapshot } from '../../src/rpc/messages/kv.js';
 import { SeedHooks } from '../../src/sim/hooks.js';
+import { SimulatedCluster, timesOf } from '../simulated-cluster.js';
 import { text } from './intercept.js';
-import { SplitWorld } from './split-world.js';
 
 /** PD keeps a hold for a tenth of this time, which must exceed the gap between the reports of two stores. */
 const HISTORY_MS = 30_000;
-const times = { tickMs: 250, electionTicks: 6, heartbeatTicks: 2, hibernateTicks: 10 };
+const times = timesOf(250, 10);
 
 it.each([
   ['a region that sets its own safe point', []],
   ['regions that follow the safe point of PD', ['n']],
 ])('holds the history of %s through leader changes', async (_, cuts) => {
-  const world = new SplitWorld(1, cuts, { times });
+  const world = new SimulatedCluster({ cuts, times });
   world.world.simulation = new SeedHooks({ historyMs: HISTORY_MS }, new Prng(1));
   await world.start();
   const [db, env] = [await world.connect(), world.clientEnv()];
@@ -32,14 +32,14 @@ it.each([
   const overwriteFor = async (ms: number): Promise<void> => {
     for (let left = ms; left > 0; left -= HISTORY_MS) {
       await world.settled(db.put('z', 'later'));
-      await world.world.run(HISTORY_MS);
+      await world.pass(HISTORY_MS);
     }
   };
   await world.settled(db.put('z', 'first'));
   const hold = await world.settled(holdHistory(env, calls));
   const first = hold.at;
   await world.settled(db.put('z', 'second'));
-  await world.world.run(100);
+  await world.pass(100);
   const second = await world.settled(holdHistory(env, calls, { asOf: env.clock.nowMs() - 50 }));
   second.release();
   expect(Math.abs(hold.wallMs - env.clock.nowMs())).toBeLessThan(1_000);
@@ -47,8 +47,8 @@ it.each([
   for (const storeId of [1, 2, 3]) {
     world.kill(storeId);
     await world.settled(db.put('z', 'later'));
-    await world.settled(world.startStore(storeId));
-    await world.world.run(2_000);
+    await world.restart(storeId);
+    await world.pass(2_000);
   }
   await overwriteFor(2 * HISTORY_MS);
   expect([await read(first), await read(second.at)]).toEqual(['first', 'second']);

@@ -3,8 +3,8 @@ import { expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
 import type { ClusterClient } from '../../src/client/index.js';
 import { SeedHooks } from '../../src/sim/hooks.js';
+import { SimulatedCluster, startCluster } from '../simulated-cluster.js';
 import { inDoubt, intercept, text } from './intercept.js';
-import { SplitWorld } from './split-world.js';
 
 const times = <T>(count: number, run: (i: number) => Promise<T>): Promise<T[]> =>
   Promise.all(Array.from({ length: count }, (_, i) => run(i)));
@@ -22,7 +22,7 @@ it.each([
   { cuts: [], count: 1000, clients: 2 },
   { cuts: ['n'], count: 100, clients: 4 },
 ])('refuses none of many transactions on one key: %o', async ({ cuts, count, clients }) => {
-  const world = await new SplitWorld(1, cuts).start();
+  const world = await startCluster({ cuts });
   const dbs: ClusterClient[] = [];
   while (dbs.length < clients) dbs.push(await world.connect());
   const ids = await world.settled(times(count, (i) => order(dbs[i % clients] as ClusterClient)));
@@ -45,7 +45,7 @@ const WRITES_OF_A_CROWD: Record<string, (db: ClusterClient, i: number) => Promis
 
 it('refuses no write of separate clients on one key, although the line outlasts their timeout', async () => {
   const [clients, timeoutMs] = [24, 150];
-  const world = await new SplitWorld(1, ['n']).start();
+  const world = await startCluster({ cuts: ['n'] });
   const db = await world.connect();
   await world.settled(order(db));
   const dbs: ClusterClient[] = [];
@@ -58,7 +58,7 @@ it('refuses no write of separate clients on one key, although the line outlasts 
 });
 
 it('commits a transaction on a key to which another client adds without a pause', async () => {
-  const world = await new SplitWorld(1, []).start();
+  const world = await startCluster();
   const [db, rival] = [await world.connect(), await world.connect()];
   await world.settled(rival.add('last', 1));
   let [isDone, added] = [false, 1];
@@ -71,7 +71,7 @@ it('commits a transaction on a key to which another client adds without a pause'
 });
 
 it('times out all transactions in line together when the cluster fails', async () => {
-  const world = await new SplitWorld(1, []).start();
+  const world = await startCluster();
   const db = await world.connect({ timeoutMs: 1000 });
   await world.settled(db.put('last', '0'));
   const runs = Array.from({ length: 50 }, () => order(db));
@@ -87,7 +87,7 @@ it.each([
   [{}, { value: 5 }],
   [{ outputBytesMax: 0 }, { reason: { code: 'NOKV_TIMEOUT', outcome: 'unknown' } }],
 ])('applies an add once if its response is lost, with the knobs %o', async (knobs, end) => {
-  const world = new SplitWorld(1, []);
+  const world = new SimulatedCluster();
   world.world.simulation = new SeedHooks(knobs, new Prng(1));
   const db = await (await world.start()).connect();
   await world.settled(db.put('n', '0'));
@@ -102,7 +102,7 @@ it.each([
 });
 
 it('refuses updates before cluster version 2, where transactions still wait in line', async () => {
-  const world = new SplitWorld(1, []);
+  const world = new SimulatedCluster();
   world.world.simulation = new SeedHooks({ firstClusterVersion: 1 }, new Prng(1));
   const db = await (await world.start()).connect();
   const refusal = { code: 'NOKV_REFUSED', outcome: 'none' };

@@ -7,12 +7,12 @@ import { reachCluster } from '../../src/client/routing/reach-cluster.js';
 import type { ClusterTransaction } from '../../src/client/txn/transaction.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { isKeepAlive } from '../../src/rpc/request-cost.js';
+import { startCluster } from '../simulated-cluster.js';
 import { intercept, text } from './intercept.js';
-import { SplitWorld } from './split-world.js';
 
 /** Starts a cluster whose store leaves the reads and writes of the keys `stuck...` unanswered until `resume` is called. */
 async function start() {
-  const world = await new SplitWorld(1, [], {}, [1]).start();
+  const world = await startCluster({ stores: [1] });
   const env = world.clientEnv();
   const reaching = reachCluster(env, world.addresses, { timeoutMs: 100_000 });
   const { calls, nodes } = await world.settled(reaching);

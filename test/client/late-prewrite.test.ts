@@ -3,11 +3,11 @@ import { expect, it } from 'vitest';
 import { reachCluster } from '../../src/client/routing/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { LOCK_TTL_MS } from '../../src/raftstore/txn/prewrite.js';
+import { startCluster } from '../simulated-cluster.js';
 import { inDoubt, intercept, isCommitOf, text } from './intercept.js';
-import { SplitWorld } from './split-world.js';
 
 it('does not delete a row that was inserted into a cleared range after commitTs', async () => {
-  const world = await new SplitWorld(1, ['n'], {}, [1]).start();
+  const world = await startCluster({ cuts: ['n'], stores: [1] });
   const db = await world.connect();
   await world.settled(Promise.all([db.put('a', 'old'), db.put('z', 'old')]));
   const env = world.clientEnv();

@@ -1,7 +1,7 @@
 /** Clients that move money between two hundred accounts, and count it, while something happens to the regions. */
 import { expect } from 'vitest';
 import type { ClusterClient } from '../../src/client/index.js';
-import type { SplitWorld } from './split-world.js';
+import type { SimulatedCluster } from '../simulated-cluster.js';
 
 const ACCOUNTS = Array.from({ length: 200 }, (_, i) => `k${String(i).padStart(3, '0')}`);
 const EACH = 100;
@@ -16,7 +16,7 @@ export async function expectAllMoney(db: ClusterClient): Promise<void> {
 }
 
 export async function whileMoneyMoves(
-  world: SplitWorld,
+  world: SimulatedCluster,
   db: ClusterClient,
   work: () => Promise<void>,
 ): Promise<void> {
@@ -40,7 +40,7 @@ export async function whileMoneyMoves(
   };
   const running = Promise.allSettled([trade(0), trade(50), trade(150), count()]);
   await work();
-  await world.world.run(1_000);
+  await world.pass(1_000);
   isOver = true;
   const ends = await world.settled(running);
   expect(ends.filter(({ status }) => status === 'rejected')).toEqual([]);

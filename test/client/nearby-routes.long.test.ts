@@ -1,14 +1,13 @@
 /** A client fetches only the routes that it needs. */
 import { expect, it } from 'vitest';
-import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
+import { startCluster } from '../simulated-cluster.js';
 import { intercept, text } from './intercept.js';
-import { SplitWorld } from './split-world.js';
 
 const CUTS = Array.from({ length: 59 }, (_, i) => `k${110 + i}`);
 
 it('fetches the regions near its keys, at the start, after a miss and after a split', async () => {
-  const world = await new SplitWorld(1, CUTS).start();
-  await world.world.run(1_000);
+  const world = await startCluster({ cuts: CUTS });
+  await world.pass(1_000);
   let sizes: number[] = [];
   intercept(async (call, handle) => {
     const response = await handle();
@@ -21,7 +20,7 @@ it('fetches the regions near its keys, at the start, after a miss and after a sp
   await world.settled(db.put('k140z', 'middle'));
   expect(Math.max(...sizes)).toBe(16);
 
-  const admin = new ClusterAdmin(world.addresses, { env: world.clientEnv() });
+  const admin = world.admin();
   await world.settled(admin.split(Buffer.from('k140m')));
   sizes = [];
   expect(text(await world.settled(db.get('k140z')))).toBe('middle');
@@ -31,7 +30,7 @@ it('fetches the regions near its keys, at the start, after a miss and after a sp
   const keys = ['a', 'k125', 'k155', 'z'];
   await world.settled(db.batch(keys.map((key) => ({ type: 'put', key, value: key }))));
   for (const reverse of [false, true]) {
-    const fresh = await (reverse ? world.connectToPd() : world.connect());
+    const fresh = await (reverse ? world.connect({}, [world.address('pd')]) : world.connect());
     const found: (string | undefined)[] = [];
     const scan = async (): Promise<void> => {
       for await (const { key } of fresh.scan({ reverse })) found.push(text(key));

@@ -6,11 +6,11 @@ import type { ClusterClient } from '../../src/client/cluster-client.js';
 import { RUNNING_MAX } from '../../src/client/routing/call-queue.js';
 import type { WriteCall } from '../../src/rpc/messages/kv.js';
 import { BUSY } from '../../src/rpc/request-cost.js';
+import { startCluster } from '../simulated-cluster.js';
 import { inDoubt, intercept, refusal, text } from './intercept.js';
-import { SplitWorld } from './split-world.js';
 
 async function start(cuts: readonly string[] = []) {
-  const world = await new SplitWorld(1, cuts, {}, [1]).start();
+  const world = await startCluster({ cuts, stores: [1] });
   const db = await world.connect();
   await world.settled(db.put('ready', ''));
   const requests: WriteCall[] = [];

@@ -5,7 +5,7 @@ import type { ClusterClient, TypedClient } from '../../src/client/index.js';
 import { clearedRange, clearRange } from '../../src/client/ranges.js';
 import type { Call, Result } from '../../src/rpc/messages/calls.js';
 import { openTexts } from '../api/fixture.js';
-import { SplitWorld } from './split-world.js';
+import { FOUR_REGIONS, startCluster } from '../simulated-cluster.js';
 
 type Client = TypedClient<string, number>;
 const TEXTS: object = { keyEncoding: 'utf8', valueEncoding: 'json' };
@@ -43,12 +43,12 @@ async function program(db: Client): Promise<void> {
 
 it.each([[[]], [['g', 'n', 't']]])('acts as the embedded database, cut at %j', async (cuts) => {
   await program((await openTexts()) as unknown as Client);
-  const world = await new SplitWorld(1, cuts).start();
+  const world = await startCluster({ cuts });
   await world.settled(program((await world.connect(TEXTS)) as unknown as Client));
 });
 
 it('clears a small range atomically, across all regions', async () => {
-  const world = await new SplitWorld(2).start();
+  const world = await startCluster({ seed: 2, cuts: FOUR_REGIONS });
   const [db, other] = [await world.connect(), await world.connect()];
   await world.settled(fill(db, KEYS));
   const seen = new Set<number>();
@@ -60,11 +60,11 @@ it('clears a small range atomically, across all regions', async () => {
 });
 
 it('takes a large range in steps, after splits that it has not seen and the loss of a store', async () => {
-  const world = await new SplitWorld(3, [], { regionBytes: 1 << 20 }).start();
+  const world = await startCluster({ seed: 3, regionBytes: 1 << 20 });
   const [db, writer] = [await world.connect(), await world.connect()];
   const keys = Array.from({ length: 600 }, (_, i) => `k${i}`.padEnd(4000, '.'));
   await world.settled(fill(writer, ['a', ...keys, 'z']));
-  for (let i = 0; i < 60 && world.regions() === 1; i++) await world.world.run(1000);
+  for (let i = 0; i < 60 && world.regions() === 1; i++) await world.pass(1000);
   expect(world.regions()).toBeGreaterThan(1);
   world.kill(2);
   const { rows } = await world.settled(db.estimate({ prefix: 'k' }));

@@ -6,7 +6,7 @@ import { FAMILY_DEFAULT, FAMILY_LOCK } from '../../src/engine/key.js';
 import { containsKey } from '../../src/base/key-range.js';
 import { checkWrite } from '../../src/raftstore/write/write-evaluator.js';
 import { type Unchanged, UNCHANGED_MAX } from '../../src/rpc/messages/kv.js';
-import { SplitWorld } from './split-world.js';
+import { startCluster } from '../simulated-cluster.js';
 
 const covering = (reads: readonly Unchanged[], family: number, key: string): Unchanged[] =>
   reads.filter(({ family: other, rows }) => {
@@ -57,7 +57,7 @@ it('merges long keys until their bytes fit, also with the keys that are written'
 });
 
 it('lets a serializable transaction commit across regions after more reads than a request holds', async () => {
-  const world = await new SplitWorld(1, ['m']).start();
+  const world = await startCluster({ cuts: ['m'] });
   const [db, other] = [await world.connect(), await world.connect()];
   const keys = Array.from({ length: UNCHANGED_MAX + 1 }, (_, i) => `${i % 2 ? 'a' : 'z'}${i}`);
   const [first, second] = [0, 1].map(() => db.begin({ isolation: 'serializable' }));
@@ -71,7 +71,7 @@ it('lets a serializable transaction commit across regions after more reads than 
 });
 
 async function serializableTransaction() {
-  const world = await new SplitWorld(1, ['n']).start();
+  const world = await startCluster({ cuts: ['n'] });
   const db = await world.connect();
   return { world, db, txn: db.begin({ isolation: 'serializable' }) };
 }

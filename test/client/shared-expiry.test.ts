@@ -1,12 +1,12 @@
 /** The rows of one write expire together, however many regions the write spans. */
 import { expect, it } from 'vitest';
+import { startCluster } from '../simulated-cluster.js';
 import { intercept, text } from './intercept.js';
-import { SplitWorld } from './split-world.js';
 
 const KEYS = ['a', 'z'];
 
 async function start() {
-  const world = await new SplitWorld(1, ['n']).start();
+  const world = await startCluster({ cuts: ['n'] });
   const db = await world.connect();
   const { clock } = world.clientEnv();
   const readAfter = async (ms: number) => {

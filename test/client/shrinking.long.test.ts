@@ -1,11 +1,11 @@
 /** Regions become one while others are split, under clients that notice nothing. */
 import { expect, it } from 'vitest';
 import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
+import { startCluster } from '../simulated-cluster.js';
 import { expectAllMoney, whileMoneyMoves } from './money.js';
-import { SplitWorld } from './split-world.js';
 
 it.each([203, 205])('merge while clients scan and move money, seed %i', async (seed) => {
-  const world = await new SplitWorld(seed, ['k050', 'k100', 'k150']).start();
+  const world = await startCluster({ seed, cuts: ['k050', 'k100', 'k150'] });
   const db = await world.connect();
   const env = world.clientEnv();
   const merge = (region: number, into?: number) =>
@@ -13,15 +13,15 @@ it.each([203, 205])('merge while clients scan and move money, seed %i', async (s
   const split = (key: string) =>
     world.settled(new ClusterAdmin(world.addresses, { env }).split(Buffer.from(key)));
   await whileMoneyMoves(world, db, async () => {
-    await world.world.run(500);
+    await world.pass(500);
     expect(await merge(2, 1)).toEqual({ region: 2, into: 1 });
-    await world.world.run(300);
+    await world.pass(300);
     const { newRegion } = await split('k020');
-    await world.world.run(300);
+    await world.pass(300);
     // The lower one goes into the upper one.
     expect(await merge(newRegion, 3)).toEqual({ region: newRegion, into: 3 });
     expect(await merge(3)).toEqual({ region: 3, into: 1 });
-    await world.world.run(300);
+    await world.pass(300);
     // One region has all keys again.
     await merge(4);
   });

@@ -1,11 +1,11 @@
 /** A region that makes no progress must not hold up a client's calls to the other regions of the same store. */
 import { expect, it } from 'vitest';
 import { RUNNING_MAX } from '../../src/client/routing/call-queue.js';
+import { startCluster } from '../simulated-cluster.js';
 import { intercept, text } from './intercept.js';
-import { SplitWorld } from './split-world.js';
 
 it('serves one region while large writes to another are stuck', async () => {
-  const world = await new SplitWorld(1, ['n'], {}, [1]).start();
+  const world = await startCluster({ cuts: ['n'], stores: [1] });
   const db = await world.connect();
   await world.settled(db.put('z', 'before'));
   await world.settled(db.getMany(['a', 'z']));
@@ -26,7 +26,7 @@ it('serves one region while large writes to another are stuck', async () => {
 });
 
 it('serves one region while the calls to another exceed the limit on running calls', async () => {
-  const world = await new SplitWorld(1, ['n'], {}, [1]).start();
+  const world = await startCluster({ cuts: ['n'], stores: [1] });
   const db = await world.connect();
   await world.settled(db.put('z', 'before'));
   await world.settled(db.getMany(['a', 'z']));
@@ -44,7 +44,7 @@ it('serves one region while the calls to another exceed the limit on running cal
 });
 
 it('serves one region while the stuck calls to another begin with an estimate', async () => {
-  const world = await new SplitWorld(1, ['n'], {}, [1]).start();
+  const world = await startCluster({ cuts: ['n'], stores: [1] });
   const db = await world.connect();
   await world.settled(db.put('z', 'before'));
   await world.settled(db.getMany(['a', 'z']));

@@ -5,8 +5,8 @@ import { RUNNING_MAX } from '../../src/client/routing/call-queue.js';
 import { TurnSlots } from '../../src/client/txn/turn-slots.js';
 import { CLIENT_COST_MAX } from '../../src/rpc/request-cost.js';
 import { LEASE_MS_MAX } from '../../src/rpc/messages/txn.js';
+import { FOUR_REGIONS, SimulatedCluster, startCluster } from '../simulated-cluster.js';
 import { intercept, refusal, text } from './intercept.js';
-import { SplitWorld } from './split-world.js';
 
 it.each([
   { batches: RUNNING_MAX + 100, valueBytes: 1, turnsMax: RUNNING_MAX },
@@ -14,7 +14,7 @@ it.each([
 ])(
   'gives $turnsMax turns at a time to $batches batches that have lost',
   async ({ batches, valueBytes, turnsMax }) => {
-    const world = await new SplitWorld(1, ['m'], {}, [1]).start();
+    const world = await startCluster({ cuts: ['m'], stores: [1] });
     const db = await world.connect({ timeoutMs: 100_000 });
     await world.settled(db.getMany(['a', 'z']));
     let resume = (): void => undefined;
@@ -47,7 +47,7 @@ it.each([
 );
 
 it('gives a turn to a batch while the calls that wait for another region take all slots', async () => {
-  const world = await new SplitWorld(1, ['g', 'p'], {}, [1]).start();
+  const world = await startCluster({ cuts: ['g', 'p'], stores: [1] });
   const db = await world.connect();
   await world.settled(db.getMany(['a', 'h', 'z']));
   let resume = (): void => undefined;
@@ -77,7 +77,7 @@ it('gives a turn to a batch while the calls that wait for another region take al
 });
 
 async function fullSlots() {
-  const world = new SplitWorld(1);
+  const world = new SimulatedCluster({ cuts: FOUR_REGIONS });
   const { clock } = world.clientEnv();
   const slots = new TurnSlots(clock);
   const taking = Array.from({ length: 4 }, () => slots.take(1, 100 * MIB, Infinity));

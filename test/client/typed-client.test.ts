@@ -2,13 +2,13 @@
 import { expect, it } from 'vitest';
 import type { TypedClient } from '../../src/client/index.js';
 import { openTexts } from '../api/fixture.js';
-import { SplitWorld } from './split-world.js';
+import { FOUR_REGIONS, type SimulatedCluster, startCluster } from '../simulated-cluster.js';
 
 type Client = TypedClient<string, number>;
 const TEXTS: object = { keyEncoding: 'utf8', valueEncoding: 'json' };
 const TUPLES = { keyEncoding: 'ordered', valueEncoding: 'msgpack' } as const;
 
-const connectTo = async (world: SplitWorld): Promise<Client> =>
+const connectTo = async (world: SimulatedCluster): Promise<Client> =>
   (await world.connect(TEXTS)) as unknown as Client;
 
 /** This program runs on both an embedded database and a cluster. */
@@ -49,7 +49,7 @@ async function program(db: Client): Promise<void> {
 it('runs a typed program of the embedded database, and stores the same bytes', async () => {
   const embedded = await openTexts();
   await program(embedded as unknown as Client);
-  const world = await new SplitWorld(1).start();
+  const world = await startCluster({ cuts: FOUR_REGIONS });
   const [typed, bytes] = [await connectTo(world), await world.connect()];
   await world.settled(program(typed));
   const stored = [...embedded.scan({ keyEncoding: 'bytes', valueEncoding: 'bytes' })];
@@ -59,7 +59,7 @@ it('runs a typed program of the embedded database, and stores the same bytes', a
 });
 
 it('refuses a collection of another client', async () => {
-  const world = await new SplitWorld(1, []).start();
+  const world = await startCluster();
   const [db, other] = [await connectTo(world), await connectTo(world)];
   await expect(db.batch([{ type: 'del', in: other.collection('a'), key: 'k' }])).rejects.toThrow(
     'another client',

@@ -1,10 +1,10 @@
 /** The function of a transaction need not await its own commit. An unhandled rejection fails the test. */
 import { expect, it } from 'vitest';
+import { startCluster } from '../simulated-cluster.js';
 import { intercept, refusal } from './intercept.js';
-import { SplitWorld } from './split-world.js';
 
 it('retries a conflict of a commit that the function did not await, without an unhandled rejection', async () => {
-  const world = await new SplitWorld(1, ['n']).start();
+  const world = await startCluster({ cuts: ['n'] });
   const db = await world.connect();
   let runs = 0;
   const running = db.transaction(async (txn) => {
@@ -18,7 +18,7 @@ it('retries a conflict of a commit that the function did not await, without an u
 });
 
 it('reports once that the transaction expired before a commit that the function did not await', async () => {
-  const world = await new SplitWorld(2, []).start();
+  const world = await startCluster({ seed: 2 });
   const db = await world.connect();
   const running = db.transaction(
     async (txn) => {
@@ -32,7 +32,7 @@ it('reports once that the transaction expired before a commit that the function 
 });
 
 it('retries if a read met a conflict before a commit that the function did not await', async () => {
-  const world = await new SplitWorld(3, []).start();
+  const world = await startCluster({ seed: 3 });
   const db = await world.connect();
   const undo = intercept((call, handle) =>
     call.kind === 'get' ? refusal('NOKV_CHANGED') : handle(),

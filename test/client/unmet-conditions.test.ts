@@ -1,11 +1,10 @@
 /** A write whose condition fails takes an entry but no version. A stream of such writes must not hold up reads and watches. */
 import { expect, it } from 'vitest';
-import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
+import { type SimulatedCluster, startCluster } from '../simulated-cluster.js';
 import { text } from './intercept.js';
-import { SplitWorld } from './split-world.js';
 
 /** Runs `call` while another client tries every millisecond to insert the existing key `a`, so that an entry is always in flight. */
-async function amidUnmetConditions<T>(world: SplitWorld, call: () => Promise<T>): Promise<T> {
+async function amidUnmetConditions<T>(world: SimulatedCluster, call: () => Promise<T>): Promise<T> {
   // Replication takes longer than the interval between two writes.
   const hosts = ['10.0.0.1', '10.0.0.2', '10.0.0.3'];
   for (const link of hosts.flatMap((from) => hosts.map((to) => world.net.link(from, to)))) {
@@ -18,23 +17,23 @@ async function amidUnmetConditions<T>(world: SplitWorld, call: () => Promise<T>)
     timer = clock.setTimer(1, contend);
   };
   let timer = clock.setTimer(1, contend);
-  await world.world.run(50);
+  await world.pass(50);
   return world.settled(call(), 3_000).finally(() => timer.cancel());
 }
 
 it('reads from a region whose last write is old', async () => {
-  const world = await new SplitWorld(1, ['n']).start();
+  const world = await startCluster({ cuts: ['n'] });
   const db = await world.connect({ timeoutMs: 2_000 });
   await world.settled(db.put('a', 'held'));
-  await world.world.run(32_000);
+  await world.pass(32_000);
   expect(text(await amidUnmetConditions(world, () => db.get('a')))).toBe('held');
 });
 
 it('resumes a watch at a leader whose last write was overwritten in an earlier term', async () => {
-  const world = await new SplitWorld(1, ['n']).start();
-  const admin = new ClusterAdmin(world.addresses, { env: world.clientEnv() });
+  const world = await startCluster({ cuts: ['n'] });
+  const admin = world.admin();
   const db = await world.connect();
-  await world.world.run(2_000);
+  await world.pass(2_000);
   await world.settled(admin.transferLeader(1, 1));
   await world.settled(admin.transferLeader(2, 2));
   const hasty = await world.connect({ timeoutMs: 100 });
@@ -43,14 +42,11 @@ it('resumes a watch at a leader whose last write was overwritten in an earlier t
   const after = (await world.settled(first.next())).value?.token as string;
   await first.return();
   await world.settled(db.put('z', 'wanted'));
-  for (const other of ['10.0.0.2', '10.0.0.3']) {
-    world.net.link('10.0.0.1', other).cut();
-    world.net.link(other, '10.0.0.1').cut();
-  }
+  world.partition(1, [2, 3]);
   await expect(world.settled(hasty.put('a', 'lost'))).rejects.toMatchObject({ outcome: 'unknown' });
-  await world.world.run(2_000);
+  await world.pass(2_000);
   world.net.healAll();
-  await world.world.run(2_000);
+  await world.pass(2_000);
   await world.settled(admin.transferLeader(1, 1));
 
   const { value: change } = await amidUnmetConditions(world, () => db.watch({ after }).next());

@@ -4,8 +4,8 @@ import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import type { ClusterClient, ConnectOptions } from '../../src/client/index.js';
 import { RUNNING_MAX } from '../../src/client/routing/call-queue.js';
 import { credentialsOf, SecuredWorld } from '../node/access/secured-world.js';
+import { SimulatedCluster } from '../simulated-cluster.js';
 import { inDoubt, intercept, isCommitOf, text } from './intercept.js';
-import { SplitWorld } from './split-world.js';
 
 const NODES = ['10.0.0.1', '10.0.0.2', '10.0.0.3', '10.0.1.1'];
 const clientHost = (n: number): string => `10.0.2.${n}`;
@@ -15,7 +15,7 @@ const putAll = (db: ClusterClient, ...keys: string[]) =>
   db.batch(keys.map((key) => ({ type: 'put', key, value: '0' })));
 
 /** Starts a cluster, and waits until its version allows reservations. */
-async function started<World extends SplitWorld>(world: World): Promise<World> {
+async function started<World extends SimulatedCluster>(world: World): Promise<World> {
   await world.start();
   await world.until(() =>
     [...world.nodes.values()].every(({ store }) => store.regions.cluster.allows(2)),
@@ -25,7 +25,7 @@ async function started<World extends SplitWorld>(world: World): Promise<World> {
 
 /** Connects clients with this round trip. `first` is the number of the first one among all clients of the world. */
 async function distantClients(
-  world: SplitWorld,
+  world: SimulatedCluster,
   count: number,
   roundTripMs: number,
   options: ConnectOptions,
@@ -49,7 +49,7 @@ async function distantClients(
 }
 
 /** Starts a batch of the keys `a` and `z` whose commit takes `ms`. Resolves when its locks exist. */
-async function lockFor(world: SplitWorld, ms: number): Promise<void> {
+async function lockFor(world: SimulatedCluster, ms: number): Promise<void> {
   const db = await world.connect({ timeoutMs: 60_000 });
   let isLocked = false;
   intercept(async (call, handle) => {
@@ -64,7 +64,7 @@ async function lockFor(world: SplitWorld, ms: number): Promise<void> {
 }
 
 it('passes the puts of many distant clients together when a lock ends', async () => {
-  const world = await started(new SplitWorld(1, ['n']));
+  const world = await started(new SimulatedCluster({ cuts: ['n'] }));
   const dbs = await distantClients(world, 30, 50, { timeoutMs: 1000 });
   await lockFor(world, 200);
   await world.settled(Promise.all(dbs.map((db) => db.put('a', '1'))));
@@ -72,7 +72,7 @@ it('passes the puts of many distant clients together when a lock ends', async ()
 });
 
 it('keeps the writes that have met a lock under flow control', async () => {
-  const world = await started(new SplitWorld(1, ['n'], {}, [1]));
+  const world = await started(new SimulatedCluster({ cuts: ['n'], stores: [1] }));
   const [db, other] = [await world.connect(), await world.connect()];
   let [isLocked, repeated, repeatedMax] = [false, 0, 0];
   intercept(async (call, handle) => {
@@ -98,7 +98,7 @@ it('keeps the writes that have met a lock under flow control', async () => {
 });
 
 it('does not wait for dead writers one after another', async () => {
-  const world = await started(new SplitWorld(1, ['n']));
+  const world = await started(new SimulatedCluster({ cuts: ['n'] }));
   const dying = await distantClients(world, 30, 1, {});
   const db = await world.connect({ timeoutMs: 1500 });
   await lockFor(world, 200);
@@ -113,7 +113,7 @@ it('does not wait for dead writers one after another', async () => {
 it.each(['b', 'y'])(
   'writes the key %s while a batch of it waits for the lock of another key',
   async (key) => {
-    const world = await started(new SplitWorld(1, ['n']));
+    const world = await started(new SimulatedCluster({ cuts: ['n'] }));
     const [db, waiter] = [await world.connect({ timeoutMs: 1000 }), await world.connect()];
     await lockFor(world, 15_000);
     putAll(waiter, 'a', 'b', key).catch(() => undefined);
@@ -124,7 +124,7 @@ it.each(['b', 'y'])(
 );
 
 it('keeps a line that outlasts the timeout of its calls through a split', async () => {
-  const world = await started(new SplitWorld(1, ['n']));
+  const world = await started(new SimulatedCluster({ cuts: ['n'] }));
   const dbs = await distantClients(world, 24, 20, { timeoutMs: 1000 });
   const admin = new ClusterAdmin(world.addresses, { env: world.clientEnv() });
   const splitting = world.nap(1300).then(() => admin.split(Buffer.from('g')));
@@ -139,7 +139,7 @@ it('keeps a line that outlasts the timeout of its calls through a split', async 
 });
 
 it('gives a turn to a user who may not write a row that the transaction reads', async () => {
-  const world = await started(new SecuredWorld(1, ['n', 't']));
+  const world = await started(new SecuredWorld({ cuts: ['n', 't'] }));
   await world.addAccounts({ shop: { read: ['vat'], write: ['last', 'order:'] } });
   const dbs = await distantClients(world, 20, 20, { ...credentialsOf('shop'), timeoutMs: 1000 }, 2);
   const orders = dbs.map((db, i) =>
@@ -156,7 +156,7 @@ it('gives a turn to a user who may not write a row that the transaction reads', 
 });
 
 it('commits the transactions of one client that only add, however long their line is', async () => {
-  const world = await started(new SplitWorld(1, ['n']));
+  const world = await started(new SimulatedCluster({ cuts: ['n'] }));
   const [db] = (await distantClients(world, 1, 50, { timeoutMs: 1000 })) as [ClusterClient];
   const orders = many(60, (i) =>
     db.transaction((txn) => {
@@ -169,7 +169,7 @@ it('commits the transactions of one client that only add, however long their lin
 });
 
 it('applies each waiting write once although replies are lost', async () => {
-  const world = await started(new SplitWorld(1, ['n']));
+  const world = await started(new SimulatedCluster({ cuts: ['n'] }));
   const dbs = await distantClients(world, 10, 1, {});
   await lockFor(world, 200);
   let replies = 0;
@@ -189,7 +189,7 @@ it.each([6, 1])(
   'lets the queue consumers of %d clients record each job under a new key in an earlier region',
   async (clients) => {
     const prefix = 'done/';
-    const world = await started(new SplitWorld(1, ['m', 't']));
+    const world = await started(new SimulatedCluster({ cuts: ['m', 't'] }));
     const dbs = await distantClients(world, clients, 2, {});
     const jobs = many(60, (i) => String(970 + i).padStart(4, '0'));
     await world.settled(putAll(dbs[0]!, ...jobs.map((job) => `q/${job}`)));
@@ -214,7 +214,7 @@ it.each([6, 1])(
 );
 
 it('reserves the range of a moving key for a user who may write nothing around it', async () => {
-  const world = await started(new SecuredWorld(1, ['m', 't']));
+  const world = await started(new SecuredWorld({ cuts: ['m', 't'] }));
   await world.addAccounts({ shop: { read: ['cost'], write: ['last', 'done/', 'q/'] } });
   const dbs = await distantClients(world, 6, 2, credentialsOf('shop'), 2);
   const jobs = many(60, (i) => String.fromCharCode(0x30 + i));
@@ -239,7 +239,7 @@ it('reserves the range of a moving key for a user who may write nothing around i
 });
 
 it('reserves no range for a transaction that loses once on a key which it has not touched before', async () => {
-  const world = await started(new SplitWorld(1, ['t']));
+  const world = await started(new SimulatedCluster({ cuts: ['t'] }));
   const [db, rival] = [await world.connect({}), await world.connect({})];
   const keys = ['account', 'limits'];
   let attempts = 0;

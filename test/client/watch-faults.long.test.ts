@@ -2,11 +2,11 @@
 import { expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
 import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
-import { SplitWorld } from './split-world.js';
+import { type SimulatedCluster, startCluster } from '../simulated-cluster.js';
 import { END, Follower, rowsOf, writePairs, writeRows } from './watch-follower.js';
 
 /** Something happens to the cluster. */
-async function strike(world: SplitWorld, random: Prng): Promise<void> {
+async function strike(world: SimulatedCluster, random: Prng): Promise<void> {
   const env = world.clientEnv();
   const ids = [...world.nodes.values()].flatMap(({ store }) =>
     [...store.peers].map(({ regionId }) => regionId),
@@ -32,19 +32,19 @@ async function strike(world: SplitWorld, random: Prng): Promise<void> {
       return;
     case 3:
       world.kill('pd');
-      await world.world.run(random.below(3_000));
-      await world.settled(world.startPd());
+      await world.pass(random.below(3_000));
+      await world.restart('pd');
       return;
     default:
       world.kill(storeId, random.chance(1, 2) ? random.u32() : undefined);
-      await world.world.run(random.below(3_000));
-      await world.settled(world.startStore(storeId));
+      await world.pass(random.below(3_000));
+      await world.restart(storeId);
   }
 }
 
 it.each([1, 2])('every write once and in order, seed %i', async (seed) => {
   const random = new Prng(seed);
-  const world = await new SplitWorld(seed, random.chance(1, 3) ? [] : ['g', 'n', 't']).start();
+  const world = await startCluster({ seed, cuts: random.chance(1, 3) ? [] : ['g', 'n', 't'] });
   const [db, other] = [await world.connect(), await world.connect()];
   const follower = new Follower(true);
   const following = follower.follow(db.watch());
@@ -57,7 +57,7 @@ it.each([1, 2])('every write once and in order, seed %i', async (seed) => {
     writePairs(other, isDone, nap),
   ]);
   for (let i = 0; i < 8; i++) {
-    await world.world.run(random.below(1_000));
+    await world.pass(random.below(1_000));
     await strike(world, random);
   }
   isOver = true;

@@ -2,14 +2,14 @@
 import { expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
 import { SeedHooks } from '../../src/sim/hooks.js';
+import { SimulatedCluster, timesOf } from '../simulated-cluster.js';
 import { text } from './intercept.js';
-import { SplitWorld } from './split-world.js';
 
 const HISTORY_MS = 4_000;
 
-function startWorld(): Promise<SplitWorld> {
-  const times = { tickMs: 100, electionTicks: 6, heartbeatTicks: 2 };
-  const world = new SplitWorld(1, ['n'], { times }, [1]);
+function startWorld(): Promise<SimulatedCluster> {
+  const times = timesOf(100);
+  const world = new SimulatedCluster({ cuts: ['n'], stores: [1], times });
   world.world.simulation = new SeedHooks({ historyMs: HISTORY_MS }, new Prng(1));
   return world.start();
 }
@@ -22,10 +22,10 @@ async function firstChangeAfter(outageMs: number, prefix: string): Promise<strin
   const watch = watcher.watch({ prefix });
   for (let i = 0; i < outageMs / 1_000; i++) {
     await world.settled(writer.put('z', `write ${i}`));
-    await world.world.run(1_000);
+    await world.pass(1_000);
   }
   world.kill(1);
-  await world.settled(world.startStore(1));
+  await world.restart(1);
   world.net.healAll();
   try {
     const { value: change } = await world.settled(watch.next());
@@ -50,17 +50,17 @@ it.each(['z', ''])(
   async (prefix) => {
     const world = await startWorld();
     const [watcher, writer] = [await world.connect(), await world.connect()];
-    await world.world.run(HISTORY_MS + 1_000);
+    await world.pass(HISTORY_MS + 1_000);
     // This value fills the part of the Raft log that a changefeed reads, so older changes have to come from the engine.
     await world.settled(writer.put('z', new Uint8Array(3 << 20)));
     await world.settled(writer.del('z'));
     world.kill(1);
     const watch = watcher.watch({ prefix });
-    await world.world.run(100);
-    await world.settled(world.startStore(1));
+    await world.pass(100);
+    await world.restart(1);
     await world.settled(writer.put('z', 'after the call'));
     // A consumer that copies the range scans it now.
-    await world.world.run(HISTORY_MS / 2);
+    await world.pass(HISTORY_MS / 2);
     let last: string | undefined;
     while (last !== 'after the call') {
       const { done, value: change } = await world.settled(watch.next());

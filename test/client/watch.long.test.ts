@@ -3,9 +3,8 @@ import { describe, expect, it } from 'vitest';
 import type { Change } from '../../src/base/rows/change.js';
 import { KEY_BYTES_MAX } from '../../src/base/limits.js';
 import type { ClusterWatch } from '../../src/client/index.js';
-import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
+import { type SimulatedCluster, startCluster } from '../simulated-cluster.js';
 import { intercept, refusal } from './intercept.js';
-import { SplitWorld } from './split-world.js';
 
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
 
@@ -17,7 +16,11 @@ function shown(change: Change | undefined): string {
 }
 
 /** Returns the next changes as strings. */
-async function take(world: SplitWorld, watch: ClusterWatch, count: number): Promise<string[]> {
+async function take(
+  world: SimulatedCluster,
+  watch: ClusterWatch,
+  count: number,
+): Promise<string[]> {
   const found: string[] = [];
   while (found.length < count) {
     const { value } = await world.settled(watch.next());
@@ -31,7 +34,7 @@ describe.each([
   ['several regions', ['g', 'n', 't']],
 ])('watch of %s', (_, cuts) => {
   it('handles the empty key in a transaction, in a token, and at the end of a page', async () => {
-    const world = await new SplitWorld(1, cuts).start();
+    const world = await startCluster({ cuts });
     const db = await world.connect();
     const watch = db.watch();
     const written = db.transaction(
@@ -56,7 +59,7 @@ describe.each([
   });
 
   it('delivers the writes after the call, and none from before', async () => {
-    const world = await new SplitWorld(1, cuts).start();
+    const world = await startCluster({ cuts });
     const db = await world.connect();
     await world.settled(db.put('a', 'old'));
     const watch = db.watch();
@@ -77,11 +80,11 @@ describe('a watcher', () => {
   it.each([[[]], [['g']]])(
     'promptly receives a write after an idle period, split at %j',
     async (cuts) => {
-      const world = await new SplitWorld(4, cuts).start();
+      const world = await startCluster({ seed: 4, cuts });
       const db = await world.connect();
       const watch = db.watch();
       const next = watch.next();
-      await world.world.run(25_000);
+      await world.pass(25_000);
       await world.settled(db.put('a', '1'));
       const beganUs = world.world.nowUs;
       await world.settled(next);
@@ -91,7 +94,7 @@ describe('a watcher', () => {
   );
 
   it('receives writes that arrive while it requests a timestamp from an unavailable PD', async () => {
-    const world = await new SplitWorld(11, ['g']).start();
+    const world = await startCluster({ seed: 11, cuts: ['g'] });
     const db = await world.connect();
     const watch = db.watch();
     await world.settled(db.put('a', '0'));
@@ -113,24 +116,24 @@ describe('a watcher', () => {
   it.each(['down', 'behind'])(
     'gets whole transactions from a leader that was %s at the call',
     async (state) => {
-      const world = await new SplitWorld(12, ['g']).start();
+      const world = await startCluster({ seed: 12, cuts: ['g'] });
       const db = await world.connect();
       const putPair = (value: string): Promise<void> =>
         world.settled(db.batch(['a', 'z'].map((key) => ({ type: 'put', key, value }))));
-      await world.world.run(1_000);
+      await world.pass(1_000);
       world.kill(2);
       await putPair('old');
-      await world.world.run(1_000);
+      await world.pass(1_000);
       const heal = intercept((call, handle) =>
         call.kind === 'changes' ? refusal('NOKV_BUSY', { isRetryable: true }) : handle(),
       );
-      if (state === 'behind') await world.settled(world.startStore(2));
-      await world.world.run(5);
+      if (state === 'behind') await world.restart(2);
+      await world.pass(5);
       const watch = db.watch();
-      await world.world.run(100);
-      if (state === 'down') await world.settled(world.startStore(2));
-      await world.world.run(1_000);
-      const admin = new ClusterAdmin(world.addresses, { env: world.clientEnv() });
+      await world.pass(100);
+      if (state === 'down') await world.restart(2);
+      await world.pass(1_000);
+      const admin = world.admin();
       await world.settled(admin.transferLeader(1, 2));
       await world.settled(admin.transferLeader(2, 3));
       heal();
@@ -141,17 +144,17 @@ describe('a watcher', () => {
   );
 
   it('receives no part of an earlier transaction from a region that is merged after the call', async () => {
-    const world = await new SplitWorld(13, ['g', 'n']).start();
+    const world = await startCluster({ seed: 13, cuts: ['g', 'n'] });
     const db = await world.connect();
     const putPair = (value: string): Promise<void> =>
       world.settled(db.batch(['h', 'z'].map((key) => ({ type: 'put', key, value }))));
     await putPair('old');
-    await world.world.run(1_000);
+    await world.pass(1_000);
     const heal = intercept((call, handle) =>
       call.kind === 'changes' ? refusal('NOKV_BUSY', { isRetryable: true }) : handle(),
     );
     const watch = db.watch();
-    await world.settled(new ClusterAdmin(world.addresses, { env: world.clientEnv() }).merge(2, 1));
+    await world.settled(world.admin().merge(2, 1));
     heal();
     await putPair('new');
     expect(await take(world, watch, 2)).toEqual(['h=new +', 'z=new']);
@@ -159,7 +162,7 @@ describe('a watcher', () => {
   });
 
   it('ends when its loop exits, its signal aborts, or its client closes', async () => {
-    const world = await new SplitWorld(5, ['g']).start();
+    const world = await startCluster({ seed: 5, cuts: ['g'] });
     const db = await world.connect();
     const left = db.watch();
     const waiting = left.next();
@@ -180,7 +183,7 @@ describe('a watcher', () => {
   });
 
   it('sends no more requests after it was left between two retries', async () => {
-    const world = await new SplitWorld(5, []).start();
+    const world = await startCluster({ seed: 5 });
     const db = await world.connect();
     await world.settled(db.put('a', '1'));
     let requests = 0;
@@ -190,14 +193,14 @@ describe('a watcher', () => {
       return refusal('NOKV_EPOCH');
     });
     const watch = db.watch();
-    await world.world.run(25);
+    await world.pass(25);
     await world.settled(watch.return());
-    await world.world.run(1000);
+    await world.pass(1000);
     expect(requests).toBe(1);
   });
 
   it('refuses invalid tokens and unknown options', async () => {
-    const world = await new SplitWorld(6, []).start();
+    const world = await startCluster({ seed: 6 });
     const db = await world.connect();
     for (const after of ['', 'c', 'x12', 'c12.', 'c12.1%', 'C12']) {
       expect(() => db.watch({ after }), after).toThrow('not a cluster token');
@@ -210,14 +213,14 @@ describe('a watcher', () => {
   });
 
   it('resumes after its token in a range that has long been unchanged', async () => {
-    const world = await new SplitWorld(7, ['g', 'n']).start();
+    const world = await startCluster({ seed: 7, cuts: ['g', 'n'] });
     const db = await world.connect();
     const watch = db.watch({ gte: 'a', lt: 'p' });
     const first = watch.next();
     // These writes are outside the watched range.
     for (let i = 0; i < 14; i++) {
       await world.settled(db.put('z', `${i}`));
-      await world.world.run(60_000);
+      await world.pass(60_000);
     }
     const { token } = watch;
     await world.settled(watch.return());
@@ -230,13 +233,13 @@ describe('a watcher', () => {
   });
 
   it('costs an idle node little, even with a thousand others', async () => {
-    const world = await new SplitWorld(8, []).start();
+    const world = await startCluster({ seed: 8 });
     const db = await world.connect();
     const watches = Array.from({ length: 1000 }, (_, i) => db.watch({ prefix: `w${i}.` }));
     const told = watches.map((watch) => watch.next());
-    await world.world.run(2_000);
+    await world.pass(2_000);
     const before = world.requests();
-    await world.world.run(20_000);
+    await world.pass(20_000);
     expect(world.requests() - before).toBeLessThan(3_000);
     const operations = watches.map(
       (_, i) => ({ type: 'put', key: `w${i}.x`, value: 'v' }) as const,
@@ -250,7 +253,7 @@ describe('a watcher', () => {
   });
 
   it('that is slow buffers one page, and delays no other watcher', async () => {
-    const world = await new SplitWorld(9, ['g']).start();
+    const world = await startCluster({ seed: 9, cuts: ['g'] });
     const db = await world.connect();
     const [slow, quick] = [db.watch(), db.watch()];
     const count = 40;

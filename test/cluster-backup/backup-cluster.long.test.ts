@@ -19,13 +19,13 @@ import { REPLICATED_SYSTEM_FAMILY } from '../../src/engine/requests.js';
 import type { ClusterNode } from '../../src/node/store/node.js';
 import { SeedHooks } from '../../src/sim/hooks.js';
 import { intercept, keepSecondaryLock, refusal, text } from '../client/intercept.js';
-import { SplitWorld } from '../client/split-world.js';
 import { patch } from '../patch.js';
+import { FOUR_REGIONS, SimulatedCluster, timesOf } from '../simulated-cluster.js';
 
-const times = { tickMs: 200, electionTicks: 6, heartbeatTicks: 2, hibernateTicks: 10 };
+const times = timesOf(200, 10);
 const ACCOUNTS = Array.from('abcdefghijklmnopqrstuvwxyz', (letter) => `${letter}-account`);
 
-async function setUp(world: SplitWorld) {
+async function setUp(world: SimulatedCluster) {
   await world.start();
   const [db, env] = [await world.connect(), world.clientEnv()];
   const cluster = await world.settled(reachCluster(env, world.addresses));
@@ -83,26 +83,19 @@ async function transfer(db: ClusterClient, random: Prng): Promise<void> {
   });
 }
 
-/** Returns the store that leads the first region. */
-function leaderOf(world: SplitWorld): number {
-  const leads = ({ store }: ClusterNode): boolean =>
-    [...store.peers].some(({ regionId, isLeader }) => regionId === 1 && isLeader);
-  return [...world.nodes].find(([, node]) => leads(node))?.[0] ?? 1;
-}
-
 describe('backupCluster', () => {
   it.each([
     ['reads from another replica', [1, 2, 3]],
     ['fails without one', [1]],
   ])('reads a corrupt block, and %s', async (_, storeIds) => {
-    const world = new SplitWorld(7, [], { times }, storeIds);
+    const world = new SimulatedCluster({ seed: 7, stores: storeIds, times });
     const { db, backup, objects } = await setUp(world);
     await world.settled(
       db.batch(ACCOUNTS.map((key) => ({ type: 'put', key, value: key.repeat(9) }))),
     );
-    const storeId = leaderOf(world);
+    const storeId = world.leader() || 1;
     await world.settled((world.nodes.get(storeId) as ClusterNode).db.db.flush());
-    const fs = world.machineAt(`10.0.0.${storeId}`).disk;
+    const fs = world.machine(storeId).disk;
     for (const name of fs.list('/store').filter((one) => one.endsWith('.sst'))) {
       const file = fs.open(`/store/${name}`, 'update');
       file.write(Buffer.from('corrupt'), 0, 7, 100);
@@ -117,7 +110,7 @@ describe('backupCluster', () => {
   });
 
   it('reads one snapshot through splits, restarts, transfers and the end of the history window', async () => {
-    const world = new SplitWorld(5, [], { times, regionBytes: 100_000 });
+    const world = new SimulatedCluster({ seed: 5, times, regionBytes: 100_000 });
     world.world.simulation = new SeedHooks({ historyMs: 20_000 }, new Prng(1));
     const { db, backup, rowsOf } = await setUp(world);
     const expected = new Map<string, [string, number]>();
@@ -135,7 +128,7 @@ describe('backupCluster', () => {
         await transfer(db, random).catch(() => undefined);
         const key = `${ACCOUNTS[round % 26]}-later-${round}`;
         await db.put(key, new Uint8Array(8_000)).catch(() => undefined);
-        if (round === 5 || round === 35) world.kill((storeId = leaderOf(world)));
+        if (round === 5 || round === 35) world.kill((storeId = world.leader() || 1));
         if (round === 10 || round === 40) await world.startStore(storeId);
         // A memtable of this size has too few samples for a split key.
         if (round === 20) for (const node of world.nodes.values()) await node.db.db.flush();
@@ -158,7 +151,7 @@ describe('backupCluster', () => {
   });
 
   it('holds all families, resolves locks, and survives the failures of PD, regions and the target', async () => {
-    const world = new SplitWorld(6, ['g', 'n', 't'], { times }, [1]);
+    const world = new SimulatedCluster({ seed: 6, cuts: FOUR_REGIONS, stores: [1], times });
     const { db, env, cluster, store, backup, objects, rowsOf } = await setUp(world);
     expect(await backup()).toMatchObject({ id: 1, rows: 0, tables: [], ranges: { length: 4 } });
 

@@ -3,9 +3,10 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { MIB } from '../../src/base/limits.js';
 import { DATA_FAMILIES } from '../../src/engine/key.js';
 import { ClusterDb } from '../../src/engine/region/cluster-db.js';
+import { timesOf } from '../simulated-cluster.js';
 import { FollowedWorld, type Rows, rowsOf } from './followed-world.js';
 
-const times = { tickMs: 200, electionTicks: 6, heartbeatTicks: 2, hibernateTicks: 10 };
+const times = timesOf(200, 10);
 
 /** Counts the steps of the stores' catch-up scans, and the scans themselves. */
 function countScans(): { scans: number; steps: number } {
@@ -24,7 +25,7 @@ function countScans(): { scans: number; steps: number } {
 }
 
 async function withStoppedFollower() {
-  const world = await new FollowedWorld(1, ['n'], { times }, [1]).start();
+  const world = await new FollowedWorld({ cuts: ['n'], stores: [1], times }).start();
   const db = await world.connect();
   await world.settled((await world.follow()).checkpoint());
   world.killFollower();
@@ -37,10 +38,10 @@ it('scans a backlog at most three times, whatever its memory, and restores each 
   for (let i = 0; i < 40; i++) {
     const keys = [`a${(7 * i) % 13}`, `z${(5 * i) % 11}`];
     await world.settled(db.batch(keys.map((key) => ({ type: 'put', key, value: `${i}` }))));
-    await world.world.run(1000);
+    await world.pass(1000);
     const nowMs = Math.floor(world.clientEnv().clock.nowMs());
     if (i % 13 === 1) states.push([nowMs, await world.settled(rowsOf(db))]);
-    await world.world.run(1000);
+    await world.pass(1000);
   }
   // This removes the backlog from the part of the Raft logs that the leaders cache.
   for (const key of ['b', 'b', 'y', 'y'])

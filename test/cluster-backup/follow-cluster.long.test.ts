@@ -7,19 +7,16 @@ import { resultOf } from '../../src/client/routing/cluster-calls.js';
 import { reachCluster } from '../../src/client/routing/reach-cluster.js';
 import { REDIS_EMPTY_KEY } from '../../src/engine/digest/empty-key.js';
 import { FAMILY_REPLICATED_SYSTEM } from '../../src/engine/key.js';
-import type { Peer } from '../../src/raftstore/peer.js';
 import { timestampOf } from '../../src/base/time/timestamp.js';
 import type { Call, Result } from '../../src/rpc/messages/calls.js';
 import type { ClusterRecord } from '../../src/rpc/messages/cluster-record.js';
 import { SeedHooks } from '../../src/sim/hooks.js';
 import { intercept, keepSecondaryLock } from '../client/intercept.js';
+import { timesOf } from '../simulated-cluster.js';
 import { FollowedWorld, rowsAfter, rowsOf } from './followed-world.js';
 import { tableOf } from './plain-tables.js';
 
-const times = { tickMs: 200, electionTicks: 6, heartbeatTicks: 2, hibernateTicks: 10 };
-
-const peersOf = (world: FollowedWorld): Peer[] =>
-  [...world.nodes.values()].flatMap(({ store }) => [...store.peers]);
+const times = timesOf(200, 10);
 
 async function run(world: FollowedWorld, call: Call): Promise<Result> {
   const { calls } = await world.settled(reachCluster(world.clientEnv(), world.addresses));
@@ -34,18 +31,18 @@ async function changeRecord(world: FollowedWorld, change: Partial<ClusterRecord>
 }
 
 it('leaves idle regions asleep, and logs every family and a dead client’s commit', async () => {
-  const world = await new FollowedWorld(1, ['e', 'k', 'q', 's', 'w'], { times }).start();
+  const world = await new FollowedWorld({ cuts: ['e', 'k', 'q', 's', 'w'], times }).start();
   const db = await world.connect();
   const follower = await world.follow();
   await world.settled(follower.checkpoint());
-  await world.until(() => peersOf(world).every(({ hibernateUntilMs }) => hibernateUntilMs > 0));
-  const lastIndexes = (): number[] => peersOf(world).map(({ log }) => log.lastIndex());
+  await world.until(() => world.peers.every(({ hibernateUntilMs }) => hibernateUntilMs > 0));
+  const lastIndexes = (): number[] => world.peers.map(({ log }) => log.lastIndex());
   const [before, requests] = [lastIndexes(), world.requests()];
   let lagMs = 0;
   for (let second = 0; second < 10; second++) {
-    await world.world.run(1_000);
+    await world.pass(1_000);
     lagMs = Math.max(lagMs, follower.stats().lagMs);
-    expect(peersOf(world).filter(({ hibernateUntilMs }) => hibernateUntilMs === 0)).toEqual([]);
+    expect(world.peers.filter(({ hibernateUntilMs }) => hibernateUntilMs === 0)).toEqual([]);
   }
   expect(lastIndexes()).toEqual(before);
   // A second takes one timestamp and one request to each store.
@@ -80,7 +77,7 @@ it('leaves idle regions asleep, and logs every family and a dead client’s comm
 });
 
 it('advances while a region is never idle, but only rejects conditional writes', async () => {
-  const world = await new FollowedWorld(1, ['n'], {}, [1]).start();
+  const world = await new FollowedWorld({ cuts: ['n'], stores: [1] }).start();
   const db = await world.connect();
   const follower = await world.follow();
   await world.settled(db.put('a', 'taken'));
@@ -91,13 +88,13 @@ it('advances while a region is never idle, but only rejects conditional writes',
     while (!isOver) await db.put('a', 'mine', { ifAbsent: true }).catch(() => undefined);
   };
   const spinning = Promise.all(Array.from({ length: 12 }, (_, i) => spin(i * 0.3)));
-  await world.world.run(20);
+  await world.pass(20);
   await world.settled(follower.checkpoint(), 200).finally(() => (isOver = true));
   await world.settled(spinning);
 });
 
 it('logs ingested rows and a value above the write limit, also if the region splits during the read', async () => {
-  const world = await new FollowedWorld(1, ['n'], { times }, [1]).start();
+  const world = await new FollowedWorld({ cuts: ['n'], stores: [1], times }).start();
   const [db, env] = [await world.connect(), world.clientEnv()];
   const { calls } = await world.settled(reachCluster(env, world.addresses));
   await world.settled((await world.follow()).checkpoint());
@@ -125,7 +122,7 @@ it.each([
   ['keeps running', false],
   ['is restarted', true],
 ])('logs a write below its checkpoint if the follower %s', async (_, isRestarted) => {
-  const world = await new FollowedWorld(1, ['n'], {}, [1]).start();
+  const world = await new FollowedWorld({ cuts: ['n'], stores: [1] }).start();
   const db = await world.connect();
   let follower = await world.follow();
   await world.settled(follower.checkpoint());
@@ -138,15 +135,15 @@ it.each([
   world.kill('pd');
   world.kill(1);
   if (isRestarted) world.killFollower();
-  await world.settled(world.startStore(1));
+  await world.restart(1);
   await world.settled(db.put('z', 'late'));
-  const region = peersOf(world).find(({ regionId }) => regionId === 2)?.region;
+  const region = world.peers.find(({ regionId }) => regionId === 2)?.region;
   expect(region?.maxVersion).toBeLessThan(first);
 
-  await world.settled(world.startPd());
+  await world.restart('pd');
   if (isRestarted) follower = await world.follow();
   await world.settled(follower.checkpoint());
-  await world.world.run(2_000);
+  await world.pass(2_000);
   expect(rowsAfter(await world.logged()).get('z')).toBe('late');
   // The times of the outage are not covered.
   expect(await world.windows()).toHaveLength(2);
@@ -155,7 +152,7 @@ it.each([
 
 it('holds the history while a region is unavailable, but only up to its limit', async () => {
   const historyMs = 10_000;
-  const world = new FollowedWorld(1, ['n'], { times: { ...times, tickMs: 500 } }, [1]);
+  const world = new FollowedWorld({ cuts: ['n'], stores: [1], times: { ...times, tickMs: 500 } });
   world.world.simulation = new SeedHooks({ historyMs }, new Prng(1));
   await world.start();
   const db = await world.connect();
@@ -171,12 +168,12 @@ it('holds the history while a region is unavailable, but only up to its limit', 
     });
     for (let i = 0; i < windows; i++) {
       await world.settled(db.put('a', String(++count)));
-      await world.world.run(historyMs);
+      await world.pass(historyMs);
     }
     expect(follower.stats().lastError).toMatch(/region at key 0x6e|behind/);
     undo();
   };
-  const safePoint = (): number => peersOf(world)[0]?.safePoint ?? 0;
+  const safePoint = (): number => world.peers[0]?.safePoint ?? 0;
 
   await writeWhileStalled(5);
   await world.settled(follower.checkpoint());
@@ -192,7 +189,7 @@ it('holds the history while a region is unavailable, but only up to its limit', 
 });
 
 it('starts a new chain after lost history, a recovery and a restore', async () => {
-  const world = new FollowedWorld(1, [], { times }, [1]);
+  const world = new FollowedWorld({ stores: [1], times });
   world.world.simulation = new SeedHooks({ historyMs: 10_000 }, new Prng(1));
   await world.start();
   const db = await world.connect();
@@ -200,7 +197,7 @@ it('starts a new chain after lost history, a recovery and a restore', async () =
   world.killFollower();
   for (let i = 0; i < 9; i++) {
     await world.settled(db.put('a', String(i)));
-    await world.world.run(10_000);
+    await world.pass(10_000);
   }
   const follower = await world.follow();
   await world.settled(follower.checkpoint());

@@ -4,6 +4,7 @@ import { Prng } from '../../src/base/prng.js';
 import { isHistoryGone } from '../../src/client/history-hold.js';
 import type { ClusterClient } from '../../src/client/index.js';
 import type { LogFollower } from '../../src/backup/log/follower.js';
+import { timesOf } from '../simulated-cluster.js';
 import { apply, FollowedWorld, type Rows, rowsAfter, rowsOf } from './followed-world.js';
 
 const ACCOUNTS = ['b', 'd', 'h', 'j', 'l', 'o', 'r', 'v', 'x'];
@@ -12,7 +13,7 @@ const EACH = 100;
 const [FIRST, SECOND] = ['a-count', 'z-count'];
 /** So little memory makes the follower divide its rounds whenever it is behind. */
 const OPTIONS = { sortBytes: 8_192 };
-const times = { tickMs: 100, electionTicks: 6, heartbeatTicks: 2 };
+const times = timesOf(100);
 const ignore = (): undefined => undefined;
 
 function expectValid(rows: Rows): void {
@@ -42,7 +43,7 @@ async function strike(
 ): Promise<LogFollower | undefined> {
   const ids = [...world.nodes.values()].flatMap(({ store }) => [...store.peers]);
   const [{ regionId = 1 } = {}, storeId] = [ids[random.below(ids.length)], 1 + random.below(3)];
-  const downtime = (): Promise<unknown> => world.world.run(700 + random.below(1_500));
+  const downtime = (): Promise<unknown> => world.pass(700 + random.below(1_500));
   if (kind === 0) {
     const key = Buffer.from('cikqu'.charAt(random.below(5)));
     await world.settled(world.admin().split(key).catch(ignore));
@@ -52,11 +53,11 @@ async function strike(
   } else if (kind === 3) {
     world.kill('pd');
     await downtime();
-    await world.settled(world.startPd());
+    await world.restart('pd');
   } else if (kind === 4) {
     world.kill(storeId, random.chance(1, 2) ? random.u32() : undefined);
     await downtime();
-    await world.settled(world.startStore(storeId));
+    await world.restart(storeId);
   } else if (kind === 6) {
     const change = { region: regionId, store: storeId, wait: 3_000 };
     await world.settled(world.admin().removePeer(change).catch(ignore));
@@ -74,7 +75,7 @@ it.each([
   [2, []],
 ])('logs only valid states, and loses nothing, seed %i', async (seed, cuts) => {
   const random = new Prng(seed);
-  const world = await new FollowedWorld(seed, cuts, { times }).start();
+  const world = await new FollowedWorld({ seed, cuts, times }).start();
   const db = await world.connect({ timeoutMs: 60_000 });
   let follower = await world.follow(OPTIONS);
   await world.settled(follower.checkpoint());
@@ -90,10 +91,10 @@ it.each([
     repeat((count) => db.put(FIRST, `${count}`).then(() => db.put(SECOND, `${count}`))),
   ]);
   for (const kind of [4, 5, 0, 3, 0, 1, 2, 5, 3, 4, 1, 6]) {
-    await world.world.run(random.below(1_200));
+    await world.pass(random.below(1_200));
     follower = (await strike(world, random, kind)) ?? follower;
   }
-  await world.world.run(2_000);
+  await world.pass(2_000);
   isOver = true;
   await world.settled(writing);
   await world.settled(follower.checkpoint());

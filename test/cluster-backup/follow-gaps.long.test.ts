@@ -10,12 +10,10 @@ import { openTarget } from '../../src/backup/target/target.js';
 import type { Peer } from '../../src/raftstore/peer.js';
 import { SeedHooks } from '../../src/sim/hooks.js';
 import { intercept } from '../client/intercept.js';
+import { timesOf } from '../simulated-cluster.js';
 import { FollowedWorld, rowsAfter, rowsOf } from './followed-world.js';
 
-const times = { tickMs: 200, electionTicks: 6, heartbeatTicks: 2, hibernateTicks: 10 };
-
-const peersOf = (world: FollowedWorld): Peer[] =>
-  [...world.nodes.values()].flatMap(({ store }) => [...store.peers]);
+const times = timesOf(200, 10);
 
 const endsOf = async (world: FollowedWorld): Promise<(string | undefined)[]> =>
   (await world.chains()).map(({ endReason }) => endReason);
@@ -34,24 +32,24 @@ describe('a write without PD, when the safe point advances before the follower r
     ['is a gap if only the tables could have it', 15_000, true, [/no longer keeps/, undefined]],
     ['is logged from the tables if the clock was right', 0, true, [undefined]],
   ])('%s', async (_, behindMs, isSplit, ends) => {
-    const world = new FollowedWorld(1, ['n'], { times }, [1]);
+    const world = new FollowedWorld({ cuts: ['n'], stores: [1], times });
     world.world.simulation = new SeedHooks({ historyMs: 30_000 }, new Prng(1));
     await world.start();
     const db = await world.connect();
     await world.settled(db.put('z', 'early'));
     const follower = await world.follow();
-    await world.world.run(20_000);
+    await world.pass(20_000);
     await world.settled(follower.checkpoint());
     const resume = stall();
     world.kill('pd');
     world.kill(1);
-    world.machineAt('10.0.0.1').jumpClock(-behindMs);
-    await world.settled(world.startStore(1));
+    world.machine(1).jumpClock(-behindMs);
+    await world.restart(1);
     await world.settled(db.put('z', 'late'));
-    const leader = peersOf(world).find(({ regionId }) => regionId === 2) as Peer;
+    const leader = world.peers.find(({ regionId }) => regionId === 2) as Peer;
     const { maxVersion } = leader.region;
-    world.machineAt('10.0.0.1').jumpClock(behindMs);
-    await world.settled(world.startPd());
+    world.machine(1).jumpClock(behindMs);
+    await world.restart('pd');
     const passed = behindMs > 0 ? maxVersion : leader.requests.refused.from;
     await world.until(() => leader.safePoint > passed, 60_000);
     // The cache of recent changes does not reach back beyond a split.
@@ -67,7 +65,7 @@ describe('a write without PD, when the safe point advances before the follower r
 });
 
 it('does not log the changes since an earlier outage of PD again', async () => {
-  const world = await new FollowedWorld(1, ['n'], { times }, [1]).start();
+  const world = await new FollowedWorld({ cuts: ['n'], stores: [1], times }).start();
   const db = await world.connect();
   const follower = await world.follow();
   for (const key of ['x', 'y']) {
@@ -76,7 +74,7 @@ it('does not log the changes since an earlier outage of PD again', async () => {
     await world.settled(db.put(key, 'without PD'));
     const { errors } = follower.stats();
     await world.until(() => follower.stats().errors > errors);
-    await world.settled(world.startPd());
+    await world.restart('pd');
   }
   await world.settled(follower.checkpoint());
   const logged = await world.logged();
@@ -84,15 +82,12 @@ it('does not log the changes since an earlier outage of PD again', async () => {
 });
 
 it('passes over a hibernating leader that only the follower can reach', async () => {
-  const world = await new FollowedWorld(1, ['n'], { times }).start();
+  const world = await new FollowedWorld({ cuts: ['n'], times }).start();
   const follower = await world.follow();
   await world.settled(follower.checkpoint());
   for (const regionId of [1, 2]) await world.settled(world.admin().transferLeader(regionId, 3));
-  await world.until(() => peersOf(world).every(({ hibernateUntilMs }) => hibernateUntilMs > 0));
-  for (const host of ['10.0.0.1', '10.0.0.2']) {
-    world.net.link(host, '10.0.0.3').cut();
-    world.net.link('10.0.0.3', host).cut();
-  }
+  await world.until(() => world.peers.every(({ hibernateUntilMs }) => hibernateUntilMs > 0));
+  world.partition(3, [1, 2]);
   const db = await world.connect({ timeoutMs: 60_000 });
   await world.settled(db.put('z', 'new leader'));
   await world.settled(follower.checkpoint());
@@ -100,19 +95,19 @@ it('passes over a hibernating leader that only the follower can reach', async ()
 });
 
 it.each([[['n']], [[]]])('begins a chain after a recovery, with the cuts %j', async (cuts) => {
-  const world = await new FollowedWorld(1, cuts, { times }).start();
+  const world = await new FollowedWorld({ cuts, times }).start();
   const db = await world.connect({ timeoutMs: 60_000 });
   const follower = await world.follow();
   await world.settled(follower.checkpoint());
   await world.settled(db.put('z', 'kept'));
-  await world.world.run(1_000);
+  await world.pass(1_000);
   world.kill(1);
   await world.settled(db.put('z', 'lost'));
   await world.settled(follower.checkpoint());
   expect(rowsAfter(await world.logged()).get('z')).toBe('lost');
   world.kill(2);
   world.kill(3);
-  await world.settled(world.startStore(1));
+  await world.restart(1);
 
   const [env, options] = [world.clientEnv(), { addresses: world.addresses.slice(0, 1) }];
   const plan = await world.settled(planRecovery(env, [2, 3], options));
@@ -124,7 +119,7 @@ it.each([[['n']], [[]]])('begins a chain after a recovery, with the cuts %j', as
 });
 
 it('begins a chain for another cluster, and again after a restore into it', async () => {
-  const world = await new FollowedWorld(1, ['n'], { times }, [1]).start();
+  const world = await new FollowedWorld({ cuts: ['n'], stores: [1], times }).start();
   await world.settled((await world.connect()).put('z', 'first cluster'));
   const env = world.clientEnv();
   const full = await world.settled(openTarget(env, '/full'));
@@ -154,7 +149,7 @@ it('begins a chain for another cluster, and again after a restore into it', asyn
 });
 
 it('takes its full backup over a network that needs 15 seconds for a table', async () => {
-  const world = await new FollowedWorld(1, [], { times }, [1]).start();
+  const world = await new FollowedWorld({ stores: [1], times }).start();
   await world.settled((await world.connect()).put('a', 'large'));
   intercept(async (_, handle) => {
     const response = await handle();

@@ -5,9 +5,10 @@ import { openTarget } from '../../src/backup/target/target.js';
 import { FAMILY_REPLICATED_SYSTEM } from '../../src/engine/key.js';
 import { verifyStore } from '../../src/backup/verify-backups.js';
 import { intercept, refusal } from '../client/intercept.js';
+import { timesOf } from '../simulated-cluster.js';
 import { FollowedWorld, rowsOf } from './followed-world.js';
 
-const times = { tickMs: 200, electionTicks: 6, heartbeatTicks: 2, hibernateTicks: 10 };
+const times = timesOf(200, 10);
 const [STORE, PD, FOLLOWER] = ['10.0.0.1', '10.0.1.1', '10.0.3.1'];
 
 const endsOf = async (world: FollowedWorld): Promise<(string | undefined)[]> =>
@@ -22,7 +23,7 @@ async function whileStopped<T>(world: FollowedWorld, change: () => T, isPdNew = 
   world.kill(1);
   world.kill('pd');
   const result = change();
-  await world.settled(Promise.all([world.startPd(isPdNew), world.startStore(1)]));
+  await world.settled(Promise.all([world.startPd({ isFirstStart: isPdNew }), world.startStore(1)]));
   return result;
 }
 
@@ -36,8 +37,8 @@ async function copyOf(world: FollowedWorld): Promise<() => Promise<void>> {
 async function restartInTurn(world: FollowedWorld): Promise<void> {
   for (const storeId of [1, 2, 3]) {
     world.kill(storeId);
-    await world.settled(world.startStore(storeId));
-    await world.world.run(4_000);
+    await world.restart(storeId);
+    await world.pass(4_000);
   }
 }
 
@@ -49,7 +50,7 @@ async function keysAt(world: FollowedWorld, checkpoint: Promise<number>): Promis
 
 describe.each([[['n']], [[]]])('a cluster with the cuts %j', (cuts) => {
   it.each([false, true])('is put back to an older copy (same follower: %s)', async (isSame) => {
-    const world = await new FollowedWorld(1, cuts, { times }, [1]).start();
+    const world = await new FollowedWorld({ cuts, stores: [1], times }).start();
     const first = await world.follow();
     await put(world, 'kept');
     const putBack = await copyOf(world);
@@ -69,7 +70,7 @@ describe.each([[['n']], [[]]])('a cluster with the cuts %j', (cuts) => {
 it.each([false, true])(
   'takes a backup from its pause as a base unless the cluster was put back (%s)',
   async (isPutBack) => {
-    const world = await new FollowedWorld(1, ['n'], { times }, [1]).start();
+    const world = await new FollowedWorld({ cuts: ['n'], stores: [1], times }).start();
     await world.settled((await world.follow()).stop());
     const putBack = await copyOf(world);
     await put(world, 'backed up');
@@ -87,7 +88,7 @@ it.each([false, true])(
 );
 
 it('takes no proof from a follower that has continued an older copy of the target', async () => {
-  const world = await new FollowedWorld(1, [], { times }, [1]).start();
+  const world = await new FollowedWorld({ stores: [1], times }).start();
   const target = world.machineAt(FOLLOWER);
   const logUntil = async (keys: readonly string[]) => {
     const follower = await world.follow();
@@ -117,7 +118,7 @@ describe('a follower whose marker the stores begin to refuse', () => {
     );
 
   it.each([false, true])('notices a rollback (same follower: %s)', async (isSame) => {
-    const world = await new FollowedWorld(1, [], { times }, [1]).start();
+    const world = await new FollowedWorld({ stores: [1], times }).start();
     const first = await world.follow();
     await world.settled(first.checkpoint());
     const putBack = await copyOf(world);
@@ -133,7 +134,7 @@ describe('a follower whose marker the stores begin to refuse', () => {
   });
 
   it('keeps its chain through a rolling upgrade, and through its own restart afterwards', async () => {
-    const world = await new FollowedWorld(1, [], { times }).start();
+    const world = await new FollowedWorld({ times }).start();
     const allowMarkers = denyMarkers();
     const first = await world.follow();
     await put(world, 'a');
@@ -170,34 +171,34 @@ describe('a full backup', () => {
   }
 
   it('starts again when the cluster is put back', async () => {
-    const world = await new FollowedWorld(1, ['n'], { times }, [1]).start();
+    const world = await new FollowedWorld({ cuts: ['n'], stores: [1], times }).start();
     const putBack = await copyOf(world);
     expect(await backUpThrough(world, putBack)).toEqual({ rows: 0, snapshots: 2 });
   });
 
   it('takes no proof from a PD member that has kept running', async () => {
-    const world = await new FollowedWorld(1, ['n'], { times }, [1]).start();
+    const world = await new FollowedWorld({ cuts: ['n'], stores: [1], times }).start();
     const machine = world.machineAt(STORE);
     const disk = await whileStopped(world, () => machine.disk.clone());
     const putBack = async (): Promise<void> => {
       world.kill(1);
       machine.replaceDisk(disk);
-      await world.settled(world.startStore(1));
+      await world.restart(1);
     };
     expect(await backUpThrough(world, putBack, [`${PD}:20170`])).toEqual({ rows: 0, snapshots: 2 });
   });
 
   it('keeps its snapshot through a rolling restart', async () => {
-    const world = await new FollowedWorld(1, [], { times }).start();
+    const world = await new FollowedWorld({ times }).start();
     const result = await backUpThrough(world, () => restartInTurn(world));
     expect(result).toEqual({ rows: 26, snapshots: 1 });
   });
 });
 
 it('notices the writes that a rebuilt PD has put below the end of the log', async () => {
-  const world = await new FollowedWorld(1, ['n'], { times }, [1]).start();
+  const world = await new FollowedWorld({ cuts: ['n'], stores: [1], times }).start();
   const first = await world.follow();
-  await world.world.run(30_000);
+  await world.pass(30_000);
   await world.settled(first.stop());
   await whileStopped(
     world,
@@ -207,18 +208,18 @@ it('notices the writes that a rebuilt PD has put below the end of the log', asyn
     },
     true,
   );
-  await world.world.run(5_000);
+  await world.pass(5_000);
   await put(world, 'z');
-  await world.world.run(30_000);
+  await world.pass(30_000);
   expect(await keysAt(world, (await world.follow()).checkpoint())).toEqual(['z']);
   expect(await endsOf(world)).toEqual([expect.stringContaining('rebuild of PD'), undefined]);
 });
 
 it('continues after a pause beyond its lag limit while the cluster has the history', async () => {
-  const world = await new FollowedWorld(1, ['n'], { times }, [1]).start();
+  const world = await new FollowedWorld({ cuts: ['n'], stores: [1], times }).start();
   await world.settled((await world.follow({ maxLagMs: 5_000 })).stop());
   await put(world, 'z');
-  await world.world.run(8_000);
+  await world.pass(8_000);
   const follower = await world.follow({ maxLagMs: 5_000 });
   expect(await keysAt(world, follower.checkpoint())).toEqual(['z']);
   expect(await endsOf(world)).toEqual([undefined]);

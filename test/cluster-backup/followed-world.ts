@@ -5,7 +5,6 @@ import {
 } from '../../src/cluster-backup/follow/follow-cluster.js';
 import type { Env } from '../../src/base/env.js';
 import type { ObjectStore } from '../../src/base/object-store.js';
-import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import type { ClusterClient } from '../../src/client/index.js';
 import { type Chain, openChains } from '../../src/backup/log/chain.js';
 import type { LoggedChange, LoggedTransaction } from '../../src/backup/log/change-source.js';
@@ -17,7 +16,7 @@ import { openTarget } from '../../src/backup/target/target.js';
 import { openDb } from '../../src/engine/db.js';
 import { familyName } from '../../src/engine/key.js';
 import { CLUSTER_VERSION_MAX } from '../../src/rpc/messages/cluster-record.js';
-import { SplitWorld } from '../client/split-world.js';
+import { SimulatedCluster } from '../simulated-cluster.js';
 import { ENGINE } from '../simulated-world.js';
 
 const HOST = '10.0.3.1';
@@ -26,7 +25,7 @@ const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
 /** Values by key. A key outside the default family has its family as a prefix. */
 export type Rows = Map<string, string>;
 
-export class FollowedWorld extends SplitWorld {
+export class FollowedWorld extends SimulatedCluster {
   #process: { readonly env: Env; readonly store: ObjectStore } | undefined;
 
   override async start(): Promise<this> {
@@ -57,10 +56,6 @@ export class FollowedWorld extends SplitWorld {
   killFollower(): void {
     if (this.#process !== undefined) this.machineAt(HOST).die({ kind: 'kill' });
     this.#process = undefined;
-  }
-
-  admin(): ClusterAdmin {
-    return new ClusterAdmin(this.addresses, { env: this.clientEnv() });
   }
 
   async chains(): Promise<readonly Chain[]> {

@@ -19,11 +19,11 @@ import { NodeClocks } from '../../src/raftstore/time/node-clocks.js';
 import type { BulkCall } from '../../src/rpc/messages/ingest.js';
 import { SeedHooks } from '../../src/sim/hooks.js';
 import { inDoubt, intercept, keepSecondaryLock, text } from '../client/intercept.js';
-import { SplitWorld } from '../client/split-world.js';
 import { patch } from '../patch.js';
+import { FOUR_REGIONS, SimulatedCluster } from '../simulated-cluster.js';
 import { type Row, tableOf } from './plain-tables.js';
 
-class IngestWorld extends SplitWorld {
+class IngestWorld extends SimulatedCluster {
   readonly env = this.clientEnv();
   db!: ClusterClient;
   calls!: ClusterCalls;
@@ -100,7 +100,7 @@ describe.each([
   ['several regions', ['g', 'n', 't']],
 ])('a cluster of %s', (_, cuts) => {
   it('ingests puts, deletes and expiry times as one more write, which a watch reports', async () => {
-    const world = await new IngestWorld(1, cuts).start();
+    const world = await new IngestWorld({ cuts }).start();
     const { db, env } = world;
     await world.settled(
       db.batch(['b', 'h', 'u'].map((key) => ({ type: 'put', key, value: 'old' }))),
@@ -116,7 +116,7 @@ describe.each([
         if (seen.length === 7) return;
       }
     })();
-    await world.world.run(500);
+    await world.pass(500);
     await world.settled(db.put('c', 'before'));
     const expiresAt = Math.floor(env.clock.nowMs()) + 5_000;
     const table = tableOf([
@@ -150,13 +150,13 @@ describe.each([
     await world.settled(watching);
     expect(seen.sort()).toEqual(['del h', 'put ', 'put b', 'put c', 'put o', 'put z', 'put z']);
     await world.untilStored('b', 'new');
-    await world.world.run(5_000);
+    await world.pass(5_000);
     expect(await world.settled(db.get('o'))).toBeUndefined();
   });
 });
 
 it('orders reads and conditions after an ingest in flight, and keeps other regions going', async () => {
-  const world = await new IngestWorld(2).start();
+  const world = await new IngestWorld({ seed: 2, cuts: FOUR_REGIONS }).start();
   const { db } = world;
   await world.settled(db.put('b', 'old'));
   const stale = db.begin();
@@ -177,7 +177,7 @@ it('orders reads and conditions after an ingest in flight, and keeps other regio
     ['b', 'new'],
     ['c', 'new'],
   ]);
-  await world.world.run(200);
+  await world.pass(200);
   const codeOf = (error: unknown): string => (error as NokvError).code;
   const outcomes = Promise.all([
     db.view(async (view) => text(await view.get('b'))),
@@ -186,7 +186,7 @@ it('orders reads and conditions after an ingest in flight, and keeps other regio
     stale.commit().catch(codeOf),
   ]);
   await world.settled(db.put('x', 'elsewhere'));
-  await world.world.run(200);
+  await world.pass(200);
   isHeld = false;
   await world.settled(ingesting);
   expect(await world.settled(outcomes)).toEqual(['new', 1, 'NOKV_CONFLICT', 'NOKV_CONFLICT']);
@@ -194,7 +194,7 @@ it('orders reads and conditions after an ingest in flight, and keeps other regio
 });
 
 it('resolves a lock first, cuts a table again after a split, and applies a resent table once', async () => {
-  const world = await new IngestWorld(3).start();
+  const world = await new IngestWorld({ seed: 3, cuts: FOUR_REGIONS }).start();
   const { db } = world;
   keepSecondaryLock('u');
   await world.settled(db.batch(['b', 'u'].map((key) => ({ type: 'put', key, value: 'locked' }))));
@@ -225,7 +225,7 @@ it('resolves a lock first, cuts a table again after a split, and applies a resen
 });
 
 it('applies a table from the log after a power loss, a failed attempt and an absence', async () => {
-  const world = await new IngestWorld(4, []).start();
+  const world = await new IngestWorld({ seed: 4 }).start();
   world.kill(3);
   const victim = world.nodes.get(2)?.db;
   let failures = 0;
@@ -238,19 +238,19 @@ it('applies a table from the log after a power loss, a failed attempt and an abs
   const ingesting = world.ingest([['b', 'new']]);
   await world.untilStored('b', 'new');
   world.kill(2, 1);
-  await world.world.run(500);
+  await world.pass(500);
   undo();
-  await world.settled(world.startStore(2));
+  await world.restart(2);
   await world.settled(ingesting);
   await world.settled(world.db.put('b', 'newer'));
   await world.settled(world.ingest([['c', 'last']]));
-  await world.settled(world.startStore(3));
+  await world.restart(3);
   await world.untilStored('c', 'last');
   await world.untilStored('b', 'newer');
 });
 
 it('gives the keys of a removed replica to no other region until its ingest has ended', async () => {
-  const world = await new IngestWorld(11, []).start();
+  const world = await new IngestWorld({ seed: 11 }).start();
   const admin = new ClusterAdmin(world.addresses, { env: world.env });
   await world.settled(admin.transferLeader(1, 1));
   const { db: slow, store } = world.nodes.get(3)!;
@@ -273,7 +273,7 @@ it('gives the keys of a removed replica to no other region until its ingest has 
   await world.settled(admin.removePeer({ region: 1, store: 3, wait: 10_000 }));
   await world.until(() => !store.regions.peers.has(1));
   // Neither a Raft snapshot of the new region nor the deletion of orphaned data may touch the keys.
-  await world.world.run(3000);
+  await world.pass(3000);
   expect([...store.peers].filter(({ region }) => region.state === 'live').length).toBe(0);
   expect(text(slow.reader.get(FAMILY_DEFAULT, Buffer.from('y'), 1))).toBe('old');
   isHeld = false;
@@ -284,7 +284,7 @@ it('gives the keys of a removed replica to no other region until its ingest has 
 });
 
 it('adds the time offset of the cluster to expiry times', async () => {
-  const world = await new IngestWorld(5, []).start();
+  const world = await new IngestWorld({ seed: 5 }).start();
   const expiresAt = Math.floor(world.env.clock.nowMs()) + 60_000;
   const offset = Object.getOwnPropertyDescriptor(
     NodeClocks.prototype,
@@ -300,7 +300,7 @@ it('adds the time offset of the cluster to expiry times', async () => {
 });
 
 it('refuses tables that a cluster cannot hold, and corrupt ones', async () => {
-  const world = await new IngestWorld(6, []).start();
+  const world = await new IngestWorld({ seed: 6 }).start();
   const refusalOf = async (name: string, fill: (writer: TableWriter) => void): Promise<unknown> => {
     const writer = new TableWriter(world.env, '/tables', { name });
     fill(writer);
@@ -332,7 +332,7 @@ it('refuses tables that a cluster cannot hold, and corrupt ones', async () => {
 
 describe('a large value', () => {
   it('arrives in pieces, between the rows around it', async () => {
-    const world = await new IngestWorld(7, []).start();
+    const world = await new IngestWorld({ seed: 7 }).start();
     const large = Buffer.alloc(4 * MIB + 1, 'abcdefg');
     await world.settled(
       world.ingest([
@@ -346,7 +346,7 @@ describe('a large value', () => {
   });
 
   it('keeps its pieces through splits and leader changes, but not beyond the safe point', async () => {
-    const world = new IngestWorld(8, ['n']);
+    const world = new IngestWorld({ seed: 8, cuts: ['n'] });
     world.world.simulation = new SeedHooks({ historyMs: 10_000 }, new Prng(1));
     await world.start();
     const pieces = [await world.sendPiece('k', 'one ')];
@@ -355,18 +355,18 @@ describe('a large value', () => {
     for (const storeId of [1, 2]) {
       world.kill(storeId);
       pieces.push(await world.sendPiece('k', `${storeId} `));
-      await world.settled(world.startStore(storeId));
+      await world.restart(storeId);
     }
     expect(await world.rows()).toEqual([]);
     await expect(world.assemble('k', [abandoned + 1])).rejects.toThrow('a piece is missing');
     await world.assemble('k', pieces);
     await world.untilStored('k', 'one 1 2 ');
-    await world.world.run(25_000);
+    await world.pass(25_000);
     await expect(world.assemble('k', [abandoned])).rejects.toThrow('a piece is missing or too old');
   });
 
   it('is refused if the stores would run out of memory when they apply it', async () => {
-    const world = await new IngestWorld(10, []).start();
+    const world = await new IngestWorld({ seed: 10 }).start();
     const pieces = [await world.sendPiece('k', 'a'.repeat(1000)), await world.sendPiece('k', 'b')];
     const memory = { heapBytes: 4000, totalBytes: 4000 };
     for (const { host } of world.storeEnvs.values()) Object.assign(host, { memory });
@@ -376,7 +376,7 @@ describe('a large value', () => {
   });
 
   it('is fetched in a Raft snapshot by a replica that lacks a piece', async () => {
-    const world = await new IngestWorld(9, []).start();
+    const world = await new IngestWorld({ seed: 9 }).start();
     const follower = [...world.nodes.values()].find(({ store }) => ![...store.peers][0]?.isLeader);
     const undo = patch(
       ClusterDb.prototype,

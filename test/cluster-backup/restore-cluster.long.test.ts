@@ -9,7 +9,6 @@ import {
 import type { Env } from '../../src/base/env.js';
 import { MIB } from '../../src/base/limits.js';
 import type { ObjectStore } from '../../src/base/object-store.js';
-import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import { reachCluster } from '../../src/client/routing/reach-cluster.js';
 import { createBackup } from '../../src/backup/create-backup.js';
 import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
@@ -19,12 +18,11 @@ import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM } from '../../src/engine/key.j
 import { REPLICATED_SYSTEM_FAMILY, SYSTEM_FAMILY } from '../../src/engine/requests.js';
 import { diagnoseCluster } from '../../src/diagnose/checks/cluster-checks.js';
 import { pruneStore, pruneWith } from '../../src/backup/prune-backups.js';
-import { startNode } from '../../src/node/store/node.js';
 import { ClusterState } from '../../src/raftstore/cluster/cluster-state.js';
 import { StoreTimestamps } from '../../src/raftstore/time/store-timestamps.js';
 import { ClusterSurveyor } from '../../src/diagnose/cluster-surveyor.js';
-import { SplitWorld } from '../client/split-world.js';
 import { all, patch } from '../patch.js';
+import { startCluster, timesOf } from '../simulated-cluster.js';
 import { ENGINE, regionsCutAt, type SimulatedWorld } from '../simulated-world.js';
 import {
   lineOf,
@@ -36,7 +34,7 @@ import {
   writeLog,
 } from './restore-fixture.js';
 
-const times = { tickMs: 100, electionTicks: 6, heartbeatTicks: 2, hibernateTicks: 10 };
+const times = timesOf(100, 10);
 const RESTORING = {
   code: 'NOKV_REFUSED',
   message: 'Cannot use the cluster: backup 1 is being restored',
@@ -99,7 +97,7 @@ class Operator {
 }
 
 async function setUp(cuts: readonly string[] = [], seed = 1) {
-  const world = await new SplitWorld(seed, cuts, { times }).start();
+  const world = await startCluster({ seed, cuts, times });
   const operator = new Operator(world, world.addresses);
   return { world, operator, store: await operator.store(), db: await world.connect() };
 }
@@ -114,7 +112,7 @@ describe('a restore into a cluster', () => {
     );
     const watch = db.watch();
     const watching = watch.next().catch((error: unknown) => error);
-    await world.world.run(500);
+    await world.pass(500);
     const token = watch.token ?? '';
 
     await operator.killAt(0.5, { regionBytes: 10_000 });
@@ -214,12 +212,12 @@ describe('a restore into a cluster', () => {
     world.kill(3, 1);
     await operator.killAt(0.3);
     const earlyMs = operator.env.clock.nowMs();
-    await world.world.run(100);
+    await world.pass(100);
     await operator.killAt(0.8);
     // The leader may take some seconds to connect again to a store that was down for long.
     const startAndProbe = async (): Promise<void> => {
-      await world.settled(world.startStore(3));
-      for (let step = 0; step < 1200; step++, await world.world.run(5))
+      await world.restart(3);
+      for (let step = 0; step < 1200; step++, await world.pass(5))
         expect(await askStore3(earlyMs)).toBeUndefined();
     };
     await startAndProbe();
@@ -390,10 +388,9 @@ describe('a restore into a cluster', () => {
       ]),
     );
     const at = times.at(-2) ?? 0;
-    const admin = new ClusterAdmin(world.addresses, { env: world.clientEnv() });
+    const admin = world.admin();
     void operator.start({ at, bytesPerSecond: 2500 }).catch(() => undefined);
-    while ((await world.settled(admin.settings())).record.restore.step <= 2)
-      await world.world.run(1000);
+    while ((await world.settled(admin.settings())).record.restore.step <= 2) await world.pass(1000);
     operator.kill();
     expect(await operator.restore({ at })).toMatchObject({ atMs: at });
     const [empty, k0, , , k3, other] = rows;
@@ -411,19 +408,8 @@ describe('a restore into a cluster', () => {
   });
 
   it("takes a workdir's backup into a cluster without PD, and removes the staged files of a killed run", async () => {
-    const world = new SplitWorld(1);
-    const address = '10.0.0.1:20170';
-    const listen = { host: '10.0.0.1', port: 20_170 };
-    const own = {
-      workdir: '/store',
-      clusterId: 'c',
-      storeId: 1,
-      listen,
-      stores: [{ storeId: 1, address }],
-    };
-    const options = { ...own, isFirstStart: true, allowEverybody: true, times, engine: ENGINE };
-    await world.settled(startNode(world.machineAt(listen.host).start().env, options));
-    const operator = new Operator(world, [address]);
+    const world = await startCluster({ stores: [1], pdSize: 0, clusterId: 'c', times });
+    const operator = new Operator(world, world.addresses);
     const fill = async (): Promise<string[]> => {
       const db = await openDb(operator.env, '/db', ENGINE);
       for (const { key, value } of sampleRows(50, 0).slice(0, -2)) await db.put(key, value);
@@ -450,11 +436,11 @@ describe('a restore into a cluster', () => {
 
   it('scatters the new regions over all stores, and yields a cluster whose own backup has the same digest', async () => {
     const regions = regionsCutAt([], [1, 2, 3]);
-    const world = await new SplitWorld(1, [], { times, regions }, [1, 2, 3, 4, 5]).start();
+    const world = await startCluster({ stores: [1, 2, 3, 4, 5], times, regions });
     const operator = new Operator(world, world.addresses);
     const rows = sampleRows(100, 0);
     await world.settled(writeBackup(operator.env, await operator.store(), rows));
-    await world.world.run(2000);
+    await world.pass(2000);
     const { compared } = await operator.restore({ regionBytes: 4000 });
     const replicas = [...world.nodes.values()].map(({ store }) => [...store.peers].length);
     expect(Math.min(...replicas)).toBeGreaterThanOrEqual(2);

@@ -10,14 +10,15 @@ import { ClusterBackend } from '../../src/redis/backend/cluster/cluster-backend.
 import { Reaper } from '../../src/redis/keyspace/reaper.js';
 import { SeedHooks } from '../../src/sim/hooks.js';
 import { run } from '../redis/keyspace/keyspace-fixture.js';
+import { timesOf } from '../simulated-cluster.js';
 import { FollowedWorld } from './followed-world.js';
 import { put, writeBackup } from './restore-fixture.js';
 
-const TIMES = { tickMs: 250, electionTicks: 6, heartbeatTicks: 2 };
+const TIMES = timesOf(250);
 const FIELDS = Array.from({ length: 30 }, (_, i) => [`${i}`, `${i}`.padEnd(40, 'v')]).flat();
 
 async function stage(cuts: readonly string[]) {
-  const world = new FollowedWorld(1, cuts, { times: TIMES }, [1]);
+  const world = new FollowedWorld({ cuts, stores: [1], times: TIMES });
   world.world.simulation = new SeedHooks({ historyMs: 4000 }, new Prng(1));
   await world.start();
   const env = world.clientEnv();
@@ -34,9 +35,9 @@ async function stage(cuts: readonly string[]) {
       world.settled(undoRange(env, cluster, { prefix: Buffer.from('u:'), ...options })),
     /** Lets the reaper run, and the history window pass. The hold of a backup outlasts its last renewal by a minute. */
     forget: async () => {
-      await world.world.run(2000);
+      await world.pass(2000);
       await world.settled(new Reaper(backend, env.clock, env.log).work());
-      await world.world.run(70_000);
+      await world.pass(70_000);
     },
   };
 }
@@ -48,7 +49,7 @@ it('returns a prefix to a full backup, and leaves no staged files', async () => 
   for (const key of ['u:deleted', 'u:changed', 'u:same']) await redis(`HSET ${key}`, ...FIELDS);
   await redis('MSET u:name Ada v old');
   const { createdMs } = await world.settled(backupCluster(env, cluster, store));
-  await world.world.run(100);
+  await world.pass(100);
   await redis('DEL u:deleted u:name');
   await redis('HSET u:changed 7', 'w'.repeat(40));
   await redis('MSET u:created 1 v new');
@@ -74,7 +75,7 @@ it('returns a prefix to a full backup, and leaves no staged files', async () => 
 it('takes both times from the change log, and leaves later writes alone', async () => {
   const { world, env, store, redis, undo, forget } = await stage(['u:c']);
   const mark = async (): Promise<number> => {
-    await world.world.run(3000);
+    await world.pass(3000);
     return env.clock.nowMs() - 1500;
   };
   await world.settled(followCluster(env, world.addresses, store, {}));

@@ -5,7 +5,6 @@ import { tableOfRows } from '../../src/cluster-backup/restore/table-of-rows.js';
 import { STAGING_MS } from '../../src/cluster-backup/undo/collections.js';
 import { type LeftKey, type UndoOptions, undoRange } from '../../src/cluster-backup/undo/undo.js';
 import { Prng } from '../../src/base/prng.js';
-import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import { reachCluster } from '../../src/client/routing/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { refusedFor } from '../../src/raftstore/responses.js';
@@ -23,15 +22,15 @@ import {
 import { WRITE_BYTES_MAX } from '../../src/rpc/messages/kv.js';
 import { SeedHooks } from '../../src/sim/hooks.js';
 import { intercept, text } from '../client/intercept.js';
-import { SplitWorld } from '../client/split-world.js';
 import { countRows, run } from '../redis/keyspace/keyspace-fixture.js';
+import { SimulatedCluster, timesOf } from '../simulated-cluster.js';
 
-const TIMES = { tickMs: 250, electionTicks: 6, heartbeatTicks: 2 };
+const TIMES = timesOf(250);
 const fields = (count: number, length = 40): string[] =>
   Array.from({ length: count }, (_, i) => [`${i}`, `${i}`.padEnd(length, 'v')]).flat();
 
 async function stage(cuts: readonly string[], historyMs?: number) {
-  const world = new SplitWorld(1, cuts, { times: TIMES }, [1]);
+  const world = new SimulatedCluster({ cuts, stores: [1], times: TIMES });
   if (historyMs !== undefined) world.world.simulation = new SeedHooks({ historyMs }, new Prng(1));
   await world.start();
   const db = await world.connect();
@@ -74,9 +73,9 @@ async function stage(cuts: readonly string[], historyMs?: number) {
     reap: () => world.settled(new Reaper(backend, env.clock, env.log).work()),
     /** Returns a time that lies after all earlier writes and before all later ones. */
     mark: async () => {
-      await world.world.run(200);
+      await world.pass(200);
       const nowMs = env.clock.nowMs();
-      await world.world.run(200);
+      await world.pass(200);
       return nowMs;
     },
   };
@@ -257,7 +256,7 @@ it('hides a large collection from clients and the reaper until it is whole, and 
     await count(STAGING_ROWS),
     await redis(0, 'HSTRLEN', 'u', '0'),
   ]).toEqual([whole, 0, '100000']);
-  await world.world.run(70_000);
+  await world.pass(70_000);
   await expect(undo('u', { asOf })).rejects.toThrow('no longer has the state of that time');
 });
 
@@ -266,11 +265,11 @@ it('reaches a time between two outages of PD, and outlasts a third one', async (
   const writeWithoutPd = async (value: string, keys = ['a', 'm', 'z']) => {
     world.kill('pd');
     for (const key of keys) await world.settled(db.put(key, value));
-    await world.settled(world.startPd());
+    await world.restart('pd');
     await world.settled(db.batch(['b', 'l', 'y'].map((key) => ({ type: 'put', key, value }))));
   };
   await writeWithoutPd('1');
-  await world.world.run(5000);
+  await world.pass(5000);
   const asOf = await mark();
   await writeWithoutPd('2');
   const until = await mark();
@@ -292,7 +291,7 @@ it('reaches a time between two outages of PD, and outlasts a third one', async (
   expect((await rows()).join(' ')).toBe('a=1 aa=3 b=3 l=3 m=1 mm=3 y=3 z=1 zz=3');
 
   // A merged region refuses such a time, which must not hold up the undo of other regions.
-  await world.settled(new ClusterAdmin(world.addresses, { env: world.clientEnv() }).merge(2, 1));
+  await world.settled(world.admin().merge(2, 1));
   await expect(undo('a', { asOf })).rejects.toThrow('had an outage');
   expect(await undo('y', { asOf, until })).toMatchObject({ writtenLater: 1 });
 });

@@ -4,7 +4,7 @@ import { openDb } from '../../src/api/open.js';
 import { connectWithEnv } from '../../src/client/index.js';
 import { collectionPrefix } from '../../src/encoding/collection-prefix.js';
 import { newEnv } from '../api/fixture.js';
-import { SplitWorld } from '../client/split-world.js';
+import { startCluster, timesOf } from '../simulated-cluster.js';
 
 /** The tests of a shape share its databases, which are emptied before each test. The two may or may not have the same rows. */
 export interface Shape {
@@ -44,8 +44,8 @@ async function cluster(cuts: readonly Uint8Array[]): Promise<Shape> {
   const regions = bounds
     .slice(1)
     .map((end, i) => ({ regionId: i + 1, start: bounds[i], end, members: [1, 2, 3] }));
-  const times = { tickMs: 500, electionTicks: 6, heartbeatTicks: 2 };
-  const world = await new SplitWorld(1, [], { regions, times }).start();
+  const times = timesOf(500);
+  const world = await startCluster({ regions, times });
   const typed = connectWithEnv<string, number>(world.clientEnv(), world.addresses, ENCODINGS);
   return {
     db: await world.settled(typed),

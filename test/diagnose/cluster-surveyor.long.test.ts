@@ -5,11 +5,11 @@ import type { ClusterFlags } from '../../src/client/connect-to.js';
 import { SpreadingWorld } from '../pd/spreading-world.js';
 
 it('the doctor names each PD member that is down or hangs', async () => {
-  const world = await new SpreadingWorld(1, [], 3).start([1, 2, 3]);
+  const world = await new SpreadingWorld({ pdSize: 3 }).start();
   const place = { cluster: '10.0.0.1:20170' } as ClusterFlags;
   const surveyor = new ClusterSurveyor(place, world.clientEnv());
   const findings = async (): Promise<string[]> => {
-    await world.world.run(6000);
+    await world.pass(6000);
     const diagnosis = diagnoseCluster(await world.settled(surveyor.examine()), {});
     return diagnosis.findings.map(({ id, evidence }) => `${id}: ${evidence.join()}`);
   };
@@ -17,7 +17,7 @@ it('the doctor names each PD member that is down or hangs', async () => {
   for (const member of [1, 2, 3]) {
     world.killPd(member);
     expect(await findings()).toEqual(down(member));
-    await world.settled(world.startPd(member));
+    await world.settled(world.startPd({ member }));
     expect(await findings()).toEqual([]);
   }
   world.freezePd(2, 60_000);

@@ -12,22 +12,22 @@ import type { ClusterNode } from '../../src/node/store/node.js';
 import type { ClusterView } from '../../src/pd/dashboard/view-types.js';
 import { OVERLOADED } from '../../src/raftstore/responses.js';
 import { ClusterSurveyor } from '../../src/diagnose/cluster-surveyor.js';
-import { SplitWorld } from '../client/split-world.js';
+import { type SimulatedCluster, startCluster } from '../simulated-cluster.js';
 
-async function started(): Promise<SplitWorld> {
-  const world = await new SplitWorld(1, ['m']).start();
-  await world.world.run(2_500);
+async function started(): Promise<SimulatedCluster> {
+  const world = await startCluster({ cuts: ['m'] });
+  await world.pass(2_500);
   return world;
 }
 
-async function examine(world: SplitWorld): Promise<readonly Finding[]> {
+async function examine(world: SimulatedCluster): Promise<readonly Finding[]> {
   const place = { cluster: world.addresses.join(',') } as ClusterFlags;
   const survey = await world.settled(new ClusterSurveyor(place, world.clientEnv()).examine());
   return diagnoseCluster(survey, { cluster: 'a:1' }).findings;
 }
 
 const idsOf = (findings: readonly Pick<Finding, 'id'>[]): string[] => findings.map(({ id }) => id);
-const leaderOf = (world: SplitWorld, regionId: number): ClusterNode =>
+const leaderOf = (world: SimulatedCluster, regionId: number): ClusterNode =>
   [...world.nodes.values()].find(
     ({ regions }) => regions.peers.get(regionId)?.isLeader,
   ) as ClusterNode;
@@ -98,7 +98,7 @@ describe('an alarm', () => {
     const node = world.nodes.get(2) as ClusterNode;
     node.regions.alarms.raise('replica-mismatch', 'rows differ', 2);
     world.pd?.regions.alarms.raise('duplicate-store', 'at 10.9.9.9');
-    await world.world.run(1_500);
+    await world.pass(1_500);
     expect(await examine(world)).toMatchObject([
       {
         id: 'replica-mismatch',

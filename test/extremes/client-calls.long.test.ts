@@ -140,9 +140,9 @@ function isRefusal(error: unknown): boolean {
 
 describe.each(LAYOUTS)('a client of $name', ({ cuts }) => {
   async function connected(): Promise<{ world: ExtremeWorld; db: ClusterClient }> {
-    const world = await new ExtremeWorld(1, cuts).start();
+    const world = await new ExtremeWorld({ cuts }).start();
     await world.expectServing();
-    await world.world.run(200);
+    await world.pass(200);
     return { world, db: await world.connect() };
   }
 

@@ -19,7 +19,7 @@ const commitRecord = (family: number, key: Uint8Array, version: number): Partial
 
 /** Writes a row, logs the entry past all checks, and restarts every store. */
 async function poisonedWith(poison: (version: number) => Partial<RegionEntry>) {
-  const world = await new ExtremeWorld(1, []).start();
+  const world = await new ExtremeWorld().start();
   const db = await world.connect({ timeoutMs: 5000 });
   await world.settled(db.put('d', 'v'));
   const peers = [...world.nodes.values()].flatMap(({ store }) => [...store.peers]);
@@ -35,7 +35,7 @@ async function poisonedWith(poison: (version: number) => Partial<RegionEntry>) {
   node.propose(encodeRegionEntry({ ...head, commands: [], operations: [], ...poison(version) }));
   await world.until(() => peers.every((peer) => peer.region.applied > row.applied), 5000);
   for (const id of [1, 2, 3]) world.kill(id);
-  await world.settled(Promise.all([1, 2, 3].map((id) => world.startStore(id))));
+  await world.restart(1, 2, 3);
   const failures = (): string[] => [...world.nodes.values()].map(({ store }) => store.failure);
   return { world, db, failures };
 }

@@ -31,11 +31,11 @@ const COMMANDS = [
 describe.each(LAYOUTS)('a gateway on $name', ({ cuts }) => {
   it('takes or refuses extreme times of expiry as an embedded gateway does', async () => {
     const { client: expected } = await embedded();
-    const world = await new ExtremeWorld(1, cuts).start();
+    const world = await new ExtremeWorld({ cuts }).start();
     await world.expectServing();
     const cluster = await world.settled(reachCluster(world.env, world.addresses));
     const backend = new ClusterBackend(world.env, cluster);
-    const client = new Peers(world.env, backend, () => world.world.run(1)).connect();
+    const client = new Peers(world.env, backend, () => world.pass(1)).connect();
     for (const command of COMMANDS.flatMap((one) =>
       TIMES.map((time) => one.replace('?', String(time))),
     )) {

@@ -169,7 +169,7 @@ async function sendVariants(
     }
   }
   // The stores report to PD, and PD schedules, on what the requests have left behind.
-  await world.world.run(2000);
+  await world.pass(2000);
   await world.expectServing();
 }
 
@@ -177,7 +177,7 @@ describe.each(LAYOUTS)('a store of $name', ({ cuts }) => {
   it.each(KINDS.filter((kind) => kind !== 'report'))(
     'survives extreme values in every field of %s',
     async (kind) => {
-      const world = await new RequestWorld(1, cuts).start();
+      const world = await new RequestWorld({ cuts }).start();
       await world.expectServing();
       await sendVariants(world, kind, false);
     },
@@ -185,7 +185,7 @@ describe.each(LAYOUTS)('a store of $name', ({ cuts }) => {
 });
 
 it('a leader refuses locks that would not fit a frame to its followers', async () => {
-  const world = await new RequestWorld(1, ['n']).start();
+  const world = await new RequestWorld({ cuts: ['n'] }).start();
   await world.expectServing();
   const primary = { family: FAMILY_DEFAULT, key: Buffer.alloc(KEY_BYTES_MAX, 'd') };
   const operations = Array.from({ length: 1000 }, (_, i) => {
@@ -200,7 +200,7 @@ it('a leader refuses locks that would not fit a frame to its followers', async (
 
 describe('PD', () => {
   it.each(PD_KINDS)('survives extreme values in every field of %s', async (kind) => {
-    const world = await new RequestWorld(1, ['n']).start();
+    const world = await new RequestWorld({ cuts: ['n'] }).start();
     await world.expectServing();
     await sendVariants(world, kind, true);
   });

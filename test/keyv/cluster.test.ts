@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { KeyvNokv } from '../../src/keyv/index.js';
 import { ClusterLevel } from '../../src/level/index.js';
-import { SplitWorld } from '../client/split-world.js';
+import { startCluster } from '../simulated-cluster.js';
 import { loadPackage } from './packages.js';
 
 type Cache = Omit<KeyvNokv, 'opts'>;
@@ -11,7 +11,7 @@ const { Keyv } = await loadPackage<{ Keyv: new (store: KeyvNokv, options: object
 );
 
 it('stores the namespaces of keyv in several regions, and keeps the order of its writes', async () => {
-  const world = await new SplitWorld(1, ['pages:m'], {}, [1]).start();
+  const world = await startCluster({ cuts: ['pages:m'], stores: [1] });
   const client = await world.connect();
   const pages = new Keyv(new KeyvNokv(client), { namespace: 'pages' });
   const users = new Keyv(new KeyvNokv(client), { namespace: 'users' });

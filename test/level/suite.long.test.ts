@@ -3,7 +3,7 @@ import suite from 'abstract-level/test/index.js';
 import tape from 'tape';
 import { describe, expect, it } from 'vitest';
 import { ClusterLevel, type LevelOptions } from '../../src/level/index.js';
-import { SplitWorld } from '../client/split-world.js';
+import { startCluster, timesOf } from '../simulated-cluster.js';
 import { SimLevel } from './sim-level.js';
 
 /** Runs one test with its subtests in a tape harness of its own, and returns the TAP report. */
@@ -36,8 +36,8 @@ describe('abstract-level', () => {
 });
 
 describe('abstract-level on a cluster', async () => {
-  const times = { tickMs: 500, electionTicks: 6, heartbeatTicks: 2 };
-  const world = await new SplitWorld(1, ['n'], { times }, [1]).start();
+  const times = timesOf(500);
+  const world = await startCluster({ cuts: ['n'], stores: [1], times });
   const client = await world.connect();
   const names: string[] = [];
   suite({
@@ -48,7 +48,7 @@ describe('abstract-level on a cluster', async () => {
         let report: string | undefined;
         void runWithTape(name, body).then((text) => (report = text));
         // tape needs turns of the real event loop, which it gets only between two runs of the world.
-        while (report === undefined) await world.world.run(20);
+        while (report === undefined) await world.pass(20);
         expectPassed(report);
       });
     },

@@ -6,7 +6,7 @@ import { NokvError, TimeoutError } from '../../src/base/errors.js';
 import { Nodes } from '../../src/client/routing/nodes.js';
 import { LockRows } from '../../src/locks/lock-rows.js';
 import type { Leader, Lock } from '../../src/locks/types.js';
-import { SplitWorld } from '../client/split-world.js';
+import { startCluster } from '../simulated-cluster.js';
 import { ENGINE, SimulatedWorld } from '../simulated-world.js';
 
 const TEXTS = { keyEncoding: 'utf8', valueEncoding: 'json' } as const;
@@ -31,7 +31,7 @@ async function embedded(): Promise<Site> {
 }
 
 async function cluster(): Promise<Site> {
-  const world = await new SplitWorld(1, ['n']).start();
+  const world = await startCluster({ cuts: ['n'] });
   const typed = (await world.connect(TEXTS as object)) as unknown as Site['db'];
   return { world, db: typed, bytes: (await world.connect()) as unknown as Db };
 }
@@ -208,7 +208,7 @@ describe.each([
 });
 
 it('aborts the signal of a holder that is cut off before the next holder starts', async () => {
-  const world = await new SplitWorld(2, ['n']).start();
+  const world = await startCluster({ seed: 2, cuts: ['n'] });
   const [cutOff, other] = [await world.connect(), await world.connect()];
   const old = await world.settled(cutOff.lock('job', { ttlMs: 600 }));
   for (const store of [1, 2, 3]) world.net.link('10.0.2.1', `10.0.0.${store}`).cut();
@@ -219,7 +219,7 @@ it('aborts the signal of a holder that is cut off before the next holder starts'
 });
 
 it('serves clients in turn, keeps the place of a call that aborts, and frees that of a client that closes', async () => {
-  const world = await new SplitWorld(2, []).start();
+  const world = await startCluster({ seed: 2 });
   const [a, b, c] = [await world.connect(), await world.connect(), await world.connect()];
   const first = await world.settled(a.lock('job'));
   const controller = new AbortController();
@@ -265,7 +265,7 @@ describe('close during an acquisition', () => {
   }
 
   it.each(['an embedded database', 'a cluster'])('leaves no lock on %s', async (kind) => {
-    const split = kind === 'a cluster' ? await new SplitWorld(1, [], {}, [1]).start() : undefined;
+    const split = kind === 'a cluster' ? await startCluster({ stores: [1] }) : undefined;
     const world = split ?? new SimulatedWorld(1);
     const machine = world.machineAt('10.0.3.1');
     machine.start();
@@ -288,7 +288,7 @@ describe('close during an acquisition', () => {
 });
 
 it('stops waiting when the cluster refuses the login', async () => {
-  const world = await new SplitWorld(2, []).start();
+  const world = await startCluster({ seed: 2 });
   const client = await world.connect({ timeoutMs: 100 });
   const denied = new NokvError('NOKV_DENIED', 'wrong password');
   vi.spyOn(Nodes.prototype, 'refusal', 'get').mockReturnValue(denied);
@@ -360,7 +360,7 @@ it('fences a transaction that has only atomic operations', async () => {
 });
 
 it('needs no PD', async () => {
-  const world = await new SplitWorld(3, ['n']).start();
+  const world = await startCluster({ seed: 3, cuts: ['n'] });
   const client = await world.connect();
   await world.settled((await world.settled(client.lock('job'))).unlock());
   world.kill('pd');

@@ -6,7 +6,7 @@ import { decideLocks } from '../../src/engine/region/stored-locks.js';
 import { rollBackWorkdir } from '../../src/migrate/migrate-workdir.js';
 import { halfCommitter } from '../client/half-committer.js';
 import { text } from '../client/intercept.js';
-import { SplitWorld } from '../client/split-world.js';
+import { type SimulatedCluster, startCluster } from '../simulated-cluster.js';
 
 const HOST = '10.0.0.1';
 const WHOLE = 'a=new b=old h=new j=old z=new';
@@ -16,12 +16,12 @@ const rowsOf = (db: Db): string =>
 
 /** One store has all regions. `leaveLocks` leaves an acknowledged transaction and an uncommitted one. */
 async function stage() {
-  const world = await new SplitWorld(1, ['g', 't'], {}, [1]).start();
+  const world = await startCluster({ cuts: ['g', 't'], stores: [1] });
   const db = await world.connect();
   await world.settled(
     db.batch(['a', 'b', 'h', 'i', 'j'].map((key) => ({ type: 'put', key, value: 'old' }))),
   );
-  await world.world.run(1000);
+  await world.pass(1000);
   const begin = await halfCommitter(world, () => 1);
   const leaveLocks = async (): Promise<void> => {
     await begin(['a', 'h', 'i', 'z'], ['a']);
@@ -31,7 +31,7 @@ async function stage() {
 }
 
 /** Kills the store, and returns the Env of the next process on its machine. Several databases can close its executor. */
-function afterKill(world: SplitWorld): Env {
+function afterKill(world: SimulatedCluster): Env {
   world.kill(1);
   const { env } = world.machineAt(HOST).start();
   return {

@@ -1,7 +1,7 @@
 /** The identity, the version and the default isolation of whole clusters on simulated machines. */
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { PACKAGE_VERSION } from '../../src/base/version.js';
-import { type ClusterClient, connectWithEnv } from '../../src/client/index.js';
+import type { ClusterClient } from '../../src/client/index.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM } from '../../src/engine/key.js';
 import { CHUNKED_PREFIX, encodeHead } from '../../src/redis/keyspace/head.js';
 import { ELEMENT_ROWS } from '../../src/redis/keyspace/row-keys.js';
@@ -9,10 +9,10 @@ import type { InitialRegion } from '../../src/raftstore/region/initial-regions.j
 import { STORE_KEY } from '../../src/raftstore/region/store-rows.js';
 import type * as Records from '../../src/rpc/messages/cluster-record.js';
 import type * as Greeting from '../../src/rpc/net/handshake.js';
-import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
-import { type ClusterNode, type NodeOptions, startNode } from '../../src/node/store/node.js';
-import { type PdMember, startPdMember } from '../../src/node/pd/member.js';
-import { ENGINE, SimulatedWorld } from '../simulated-world.js';
+import type { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
+import type { ClusterNode, NodeOptions } from '../../src/node/store/node.js';
+import { PORT, SimulatedCluster, timesOf } from '../simulated-cluster.js';
+import { SimulatedWorld } from '../simulated-world.js';
 import { newCollectionId } from '../../src/redis/keyspace/element-keys.js';
 
 /** The head of a local collection beside a key, or without one of a far collection. */
@@ -52,98 +52,56 @@ beforeEach(() => {
   past.oldStores.clear();
 });
 
-const PORT = 20_170;
-const COMMON = {
-  clusterId: 'nokv',
-  allowEverybody: true,
-  engine: ENGINE,
-  times: { tickMs: 50, electionTicks: 6, heartbeatTicks: 2 },
-};
+const COMMON = { clusterId: 'nokv', times: timesOf(50) };
 const range = (count: number): number[] => Array.from({ length: count }, (_, i) => i + 1);
 
 /** One of several clusters in a world. All have the same name and the same store ids. */
-class Cluster {
-  readonly stores = new Map<number, ClusterNode>();
-  readonly members = new Map<number, PdMember>();
-  regions: readonly InitialRegion[] | undefined;
-  readonly #world: SimulatedWorld;
-  readonly #net: number;
-  readonly #storeIds: number[];
-  readonly #memberIds: number[];
-
-  constructor(world: SimulatedWorld, net: number, storeCount: number, pdCount: number) {
-    this.#world = world;
-    this.#net = net;
-    this.#storeIds = range(storeCount);
-    this.#memberIds = range(pdCount);
+class Cluster extends SimulatedCluster {
+  constructor(
+    world: SimulatedWorld,
+    subnet: number,
+    storeCount: number,
+    pdSize: number,
+    regions?: readonly InitialRegion[],
+  ) {
+    super({
+      ...COMMON,
+      seed: world,
+      subnet,
+      stores: range(storeCount),
+      pdSize,
+      pd: COMMON,
+      regions,
+    });
   }
 
-  host = (storeId: number): string => `10.${this.#net}.0.${storeId}`;
-  address = (storeId: number): string => `${this.host(storeId)}:${PORT}`;
-  #pdHost = (member: number): string => `10.${this.#net}.1.${member}`;
-
-  get pd(): string[] {
-    return this.#memberIds.map((member) => `${this.#pdHost(member)}:${PORT}`);
+  get pdList(): string[] {
+    return [...this.pdAddresses().values()];
   }
 
   get records(): Records.ClusterRecord[] {
-    return [...this.stores.values(), ...this.members.values()].map(({ cluster }) => cluster.record);
+    return [...this.nodes.values(), ...this.members.values()].map(({ cluster }) => cluster.record);
   }
 
   /** Starts all nodes in an order that depends on the seed, and waits for their first starts. */
-  async start(seed = 0): Promise<this> {
-    const starts = [
-      ...this.#storeIds.map((id) => () => this.startStore(id, { isFirstStart: true })),
-      ...this.#memberIds.map((member) => () => this.startPd(member)),
+  override async start(seed = 0): Promise<this> {
+    const starts: (() => Promise<unknown>)[] = [
+      ...this.storeIds.map((id) => () => this.startStore(id, { isFirstStart: true })),
+      ...this.pdIds.map((member) => () => this.startPd({ member, isFirstStart: true })),
     ];
-    const later = (i: number) => this.#world.nap((seed * 137 * (i + 1) ** 2) % 900);
-    await this.#world.settled(Promise.all(starts.map((start, i) => later(i).then(start))));
-    await this.#world.until(() => [...this.stores.values()].every((s) => s.regions.peers.size > 0));
+    const later = (i: number) => this.nap((seed * 137 * (i + 1) ** 2) % 900);
+    await this.settled(Promise.all(starts.map((start, i) => later(i).then(start))));
+    await this.until(() => [...this.nodes.values()].every((s) => s.regions.peers.size > 0));
     return this;
   }
 
-  async startStore(storeId: number, options: Partial<NodeOptions> = {}): Promise<void> {
-    const node = await startNode(this.#world.machineAt(this.host(storeId)).start().env, {
-      ...COMMON,
-      workdir: '/store',
-      storeId,
-      listen: { host: this.host(storeId), port: PORT },
-      stores: this.#storeIds.map((id) => ({ storeId: id, address: this.address(id) })),
-      regions: this.regions,
-      pd: this.pd,
-      isFirstStart: false,
-      ...options,
-    });
-    this.stores.set(storeId, node);
+  cutPower(storeId: number): void {
+    this.kill(storeId, 1);
   }
 
-  async startPd(member: number, workdir = '/pd'): Promise<void> {
-    const started = await startPdMember(this.#world.machineAt(this.#pdHost(member)).start().env, {
-      ...COMMON,
-      workdir,
-      member,
-      listen: { host: this.#pdHost(member), port: PORT },
-      addresses: new Map(this.pd.map((address, i) => [i + 1, address])),
-      isFirstStart: true,
-    });
-    this.members.set(member, started);
-  }
-
-  kill(storeId: number): void {
-    this.stores.delete(storeId);
-    this.#world.machineAt(this.host(storeId)).die({ kind: 'power', policy: { seed: 1 } });
-  }
-
-  killPd(): void {
-    for (const member of this.#memberIds) {
-      this.#world.machineAt(this.#pdHost(member)).die({ kind: 'kill' });
-    }
-    this.members.clear();
-  }
-
-  restart(storeId: number, options: Partial<NodeOptions> = {}): Promise<void> {
-    this.kill(storeId);
-    return this.#world.settled(this.startStore(storeId, options));
+  reboot(storeId: number, options: Partial<NodeOptions> = {}): Promise<void> {
+    this.cutPower(storeId);
+    return this.settled(this.startStore(storeId, options));
   }
 
   /** Waits until all running nodes have the same record with an identity, and returns it. */
@@ -151,21 +109,17 @@ class Cluster {
     const isAgreed = (): boolean =>
       this.records.every(({ identity }) => identity !== 0) &&
       new Set(this.records.map((record) => JSON.stringify(record))).size === 1;
-    await this.#world.until(isAgreed, 15_000);
+    await this.until(isAgreed, 15_000);
     return this.records[0]!;
   }
 
-  connect(address = this.address(1)): Promise<ClusterClient> {
-    return this.#world.settled(
-      connectWithEnv(this.#world.clientEnv(), address, { clusterId: 'nokv', timeoutMs: 3000 }),
-    );
+  client(storeId = 1): Promise<ClusterClient> {
+    return this.connect({ clusterId: 'nokv', timeoutMs: 3000 }, [this.address(storeId)]);
   }
 
   /** Runs the function of a command against store 1. */
   command<T>(run: (admin: ClusterAdmin) => Promise<T>): Promise<T> {
-    return this.#world.settled(
-      run(new ClusterAdmin([this.address(1)], { env: this.#world.clientEnv() })),
-    );
+    return this.settled(run(this.admin({}, [this.address(1)])));
   }
 
   /** The stores as the PD leader knows them. */
@@ -200,12 +154,11 @@ describe.each([
   it('gets one identity in every order of starts, also on stores that share no region', async () => {
     const identities = new Set<number>();
     for (const seed of range(3)) {
-      const cluster = new Cluster(new SimulatedWorld(seed), 1, 4, seed === 1 ? 3 : 1);
       const cut = Buffer.from('m');
-      cluster.regions = [
+      const cluster = new Cluster(new SimulatedWorld(seed), 1, 4, seed === 1 ? 3 : 1, [
         { regionId: 5, start: undefined, end: cut, members: [2, 3, 4] },
         { regionId: 1, start: cut, end: undefined, members: [1] },
-      ];
+      ]);
       const record = await (await cluster.start(seed)).agreed();
       expect(record).toMatchObject(settings);
       identities.add(record.identity);
@@ -220,11 +173,11 @@ describe.each([
     await world.until(() => ours.registered.length === 1);
     // The stray store of an existing cluster has no identity yet, and cannot get one: its second member is down.
     const other = await new Cluster(world, 2, 2, 0).start();
-    other.kill(2);
-    await other.restart(1, { pd: ours.pd });
+    other.cutPower(2);
+    await other.reboot(1, { pd: ours.pdList });
     // This one waits for its first start.
     const fresh = new Cluster(world, 3, 2, 0);
-    await world.settled(fresh.startStore(1, { pd: ours.pd, isFirstStart: true }));
+    await world.settled(fresh.startStore(1, { pd: ours.pdList, isFirstStart: true }));
     const seen = new Set<string>();
     await world.world.run(4000, () => ours.registered.map((one) => seen.add(one)).length === 0);
     expect([...seen]).toEqual([ours.address(1)]);
@@ -239,16 +192,16 @@ describe.each([
     const ours = await new Cluster(world, 1, 2, 0).start();
     const { identity } = await ours.agreed();
     const other = await new Cluster(world, 2, 2, 0).start();
-    other.kill(2);
+    other.cutPower(2);
     const stores = [other.address(1), ours.address(2)].map((address, i) => ({
       storeId: i + 1,
       address,
     }));
-    await other.restart(1, { stores });
-    await world.world.run(3000);
+    await other.reboot(1, { stores });
+    await world.pass(3000);
     expect(other.records[0]?.identity).not.toBe(identity);
-    expect(ours.stores.get(2)?.store.addressBook.addressOf(1)).toBe(ours.address(1));
-    await world.settled((await ours.connect(ours.address(2))).put('a', '1'));
+    expect(ours.nodes.get(2)?.store.addressBook.addressOf(1)).toBe(ours.address(1));
+    await world.settled((await ours.client(2)).put('a', '1'));
   });
 });
 
@@ -256,9 +209,9 @@ it('a store that is upgraded and moved at once learns the identity from its peer
   past.createsLegacy = true;
   const world = new SimulatedWorld(12);
   const cluster = await new Cluster(world, 1, 2, 0).start();
-  cluster.kill(2);
+  cluster.cutPower(2);
   // The others have agreed on an identity while store 2 was away.
-  const first = cluster.stores.get(1)!;
+  const first = cluster.nodes.get(1)!;
   await world.settled(first.cluster.merge({ ...first.cluster.record, identity: 77 }));
   const listen = { host: cluster.host(2), port: PORT + 1 };
   const moved = `${listen.host}:${listen.port}`;
@@ -274,8 +227,9 @@ it('a PD that is rebuilt from empty disks learns the record from the stores', as
   await cluster.agreed();
   await cluster.command((admin) => admin.setIsolation('snapshot'));
   const record = await cluster.agreed();
-  cluster.killPd();
-  await world.settled(Promise.all(range(3).map((member) => cluster.startPd(member, '/new'))));
+  for (const member of range(3)) cluster.killPd(member);
+  const empty = { workdir: '/new', isFirstStart: true };
+  await world.settled(Promise.all(range(3).map((member) => cluster.startPd({ member, ...empty }))));
   expect(await cluster.agreed()).toEqual({ ...record, version: 3, isolation: 'snapshot' });
 });
 
@@ -286,10 +240,10 @@ it('the members of an empty PD choose the same one of two clusters that call it'
     new Cluster(world, 2, 1, 0),
     new Cluster(world, 3, 1, 0),
   ];
-  const options = { pd: pd.pd, isFirstStart: true };
+  const options = { pd: pd.pdList, isFirstStart: true };
   await world.settled(Promise.all([a.startStore(1, options), b.startStore(1, options)]));
   const { identity } = await (await pd.start()).agreed();
-  await world.world.run(3000);
+  await world.pass(3000);
   const chosen = [a, b].filter(({ records }) => records[0]?.identity === identity);
   expect(chosen).toHaveLength(1);
   expect(pd.registered).toEqual([chosen[0]?.address(1)]);
@@ -312,19 +266,19 @@ describe('a client', () => {
   it('does not move to another cluster that takes over the address', async () => {
     const world = new SimulatedWorld(6);
     const cluster = await new Cluster(world, 1, 1, 0).start();
-    const db = await cluster.connect();
+    const db = await cluster.client();
     await world.settled(db.put('zone', 'production'));
-    await cluster.restart(1, { workdir: '/staging', isFirstStart: true });
-    await world.settled((await cluster.connect()).put('zone', 'staging'));
+    await cluster.reboot(1, { workdir: '/staging', isFirstStart: true });
+    await world.settled((await cluster.client()).put('zone', 'staging'));
     await expect(world.settled(db.get('zone'))).rejects.toThrow('belongs to another cluster');
-    await cluster.restart(1);
+    await cluster.reboot(1);
     expect(Buffer.from((await world.settled(db.get('zone')))!).toString()).toBe('production');
   });
 
   it('refuses the watch token of another cluster, and accepts one without an identity', async () => {
     const world = new SimulatedWorld(7);
-    const db = await (await new Cluster(world, 1, 1, 0).start()).connect();
-    const other = await (await new Cluster(world, 2, 1, 0).start()).connect();
+    const db = await (await new Cluster(world, 1, 1, 0).start()).client();
+    const other = await (await new Cluster(world, 2, 1, 0).start()).client();
     await world.settled(db.put('before', '0'));
     const first = db.watch().next();
     await world.settled(world.nap(200).then(() => db.put('a', '1').then(() => db.put('b', '2'))));
@@ -339,15 +293,15 @@ describe('a client', () => {
   it('follows the default isolation of the cluster, unless a transaction names its own', async () => {
     const world = new SimulatedWorld(8);
     const cluster = await new Cluster(world, 1, 3, 0).start();
-    const db = await cluster.connect();
+    const db = await cluster.client();
     expect(await world.settled(writeSkew(db))).toBe(1);
     expect(await world.settled(writeSkew(db, { isolation: 'snapshot' }))).toBe(2);
-    cluster.kill(3);
+    cluster.cutPower(3);
     await cluster.command((admin) => admin.setIsolation('snapshot'));
-    await world.world.run(2000);
+    await world.pass(2000);
     expect(await world.settled(writeSkew(db))).toBe(2);
     expect(await world.settled(writeSkew(db, { isolation: 'serializable' }))).toBe(1);
-    cluster.kill(2);
+    cluster.cutPower(2);
     await expect(cluster.command((admin) => admin.setIsolation('serializable'))).rejects.toThrow(
       /store 2 .* cannot be asked.*store 3 .* cannot be asked/,
     );
@@ -369,14 +323,14 @@ describe('the cluster version', () => {
     const raise = () => cluster.command((admin) => admin.raiseVersion());
     await expect(raise()).rejects.toThrow(/store 3 at \S+ runs an older version$/);
     past.oldStores.clear();
-    cluster.kill(3);
+    cluster.cutPower(3);
     await expect(raise()).rejects.toThrow(/store 3 at \S+ cannot be asked/);
     await world.settled(cluster.startStore(3));
-    cluster.killPd();
+    cluster.kill('pd');
     await expect(raise()).rejects.toThrow('the control plane cannot be asked');
-    await world.settled(cluster.startPd(1));
+    await world.settled(cluster.startPd({ isFirstStart: true }));
     expect(await cluster.agreed()).toMatchObject({ version: 1, isolation: 'snapshot' });
-    const nodes = () => [...cluster.stores.values(), ...cluster.members.values()];
+    const nodes = () => [...cluster.nodes.values(), ...cluster.members.values()];
     expect(nodes().map(storeRowFormat)).toEqual([1, 1, 1, 1]);
     expect(nodes().map(workdirFormat)).toEqual([4, 4, 4, 4]);
     expect(nodes().some((node) => node.cluster.allows(2))).toBe(false);
@@ -392,9 +346,9 @@ describe('the cluster version', () => {
     expect(settings.record.isolation).toBe('snapshot');
     expect(settings.nodes.map((node) => node.nokvVersion)).toEqual(Array(4).fill(PACKAGE_VERSION));
     past.oldStores.add(3);
-    await cluster.restart(3);
-    await world.world.run(3000);
-    const first = cluster.stores.get(1)!;
+    await cluster.reboot(3);
+    await world.pass(3000);
+    const first = cluster.nodes.get(1)!;
     expect([2, 3].map((id) => first.store.addressBook.isConnected(id))).toEqual([true, false]);
     expect(first.server.connections.stores).toBe(1);
   });
@@ -402,7 +356,7 @@ describe('the cluster version', () => {
   it('gives the nodes of a new cluster the newest workdir format', async () => {
     const cluster = await new Cluster(new SimulatedWorld(9), 1, 1, 1).start();
     await cluster.agreed();
-    expect([...cluster.stores.values(), ...cluster.members.values()].map(workdirFormat)).toEqual([
+    expect([...cluster.nodes.values(), ...cluster.members.values()].map(workdirFormat)).toEqual([
       5, 5,
     ]);
   });
@@ -439,9 +393,9 @@ describe('the cluster version', () => {
     past.createsLegacy = true;
     const world = new SimulatedWorld(11);
     const cluster = await new Cluster(world, 1, 1, 0).start();
-    const current = await cluster.connect();
+    const current = await cluster.client();
     past.oldStores.add(0);
-    const old = await cluster.connect();
+    const old = await cluster.client();
     past.oldStores.clear();
     const head = encodeHead('hash', undefined, new Uint8Array(0), 0);
     await world.settled(old.put('h', head));
@@ -467,9 +421,9 @@ describe('the cluster version', () => {
   ])('keeps an older gateway or export from reading %s', async (_, head) => {
     const world = new SimulatedWorld(12);
     const cluster = await new Cluster(world, 1, 1, 0).start();
-    const current = await cluster.connect();
+    const current = await cluster.client();
     past.oldStores.add(0);
-    const old = await cluster.connect();
+    const old = await cluster.client();
     past.oldStores.clear();
     await world.settled(current.put('far', headWithRows('hash')));
     await world.settled(current.put('new', head));

@@ -11,14 +11,14 @@ import { BLANK_RECORD } from '../../src/rpc/messages/cluster-record.js';
 import { SeedHooks } from '../../src/sim/hooks.js';
 import { readKeptHistory } from '../../src/diagnose/inspect/kept-history.js';
 import { text } from '../client/intercept.js';
-import { SplitWorld } from '../client/split-world.js';
+import { SimulatedCluster, timesOf } from '../simulated-cluster.js';
 
-const TIMES = { tickMs: 250, electionTicks: 6, heartbeatTicks: 2 };
+const TIMES = timesOf(250);
 
 it.each([[[]], [['n']]])(
   'is followed after a change and a restart, with regions cut at %j',
   async (cuts) => {
-    const world = new SplitWorld(1, cuts, { times: TIMES }, [1]);
+    const world = new SimulatedCluster({ cuts, stores: [1], times: TIMES });
     world.world.simulation = new SeedHooks({ historyMs: 10_000 }, new Prng(1));
     await world.start();
     const env = world.clientEnv();
@@ -32,11 +32,11 @@ it.each([[[]], [['n']]])(
     }
     await world.settled(admin.setHistory(60_000));
     const asOf = env.clock.nowMs();
-    await world.world.run(100);
+    await world.pass(100);
     await world.settled(db.put('a', 'new'));
     world.kill(1);
     world.kill('pd');
-    await world.settled(Promise.all([world.startStore(1), world.startPd()]));
+    await world.restart(1, 'pd');
     const historyBytes = async (): Promise<number | undefined> => {
       await world.settled(world.nodes.get(1)!.db.db.flush());
       // A database closes the executor of its Env, so the reader needs one of its own.
@@ -49,10 +49,10 @@ it.each([[[]], [['n']]])(
       return report.history_bytes;
     };
 
-    await world.world.run(45_000);
+    await world.pass(45_000);
     expect(text(await world.settled(db.get('a', { asOf })))).toMatch(/^old/);
     expect(await historyBytes()).toBeGreaterThan(2000);
-    await world.world.run(30_000);
+    await world.pass(30_000);
     await expect(world.settled(db.get('a', { asOf }))).rejects.toMatchObject({
       code: 'NOKV_CHANGED',
     });

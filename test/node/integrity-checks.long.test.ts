@@ -3,32 +3,32 @@ import { describe, expect, it } from 'vitest';
 import { KIND_DELETE, KIND_PUT } from '../../src/engine/entry.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import type { ClusterNode } from '../../src/node/store/node.js';
-import { SplitWorld } from '../client/split-world.js';
+import { type SimulatedCluster, startCluster, timesOf } from '../simulated-cluster.js';
 
 const OFTEN = { intervalMs: 1_000, bytesPerSecond: 2 ** 26 };
 const KEY = Buffer.from('n1');
 
-async function started(): Promise<SplitWorld> {
-  const times = { tickMs: 50, electionTicks: 6, heartbeatTicks: 2, hibernateTicks: 10 };
-  const world = await new SplitWorld(1, ['m'], { scrub: OFTEN, compare: OFTEN, times }).start();
+async function started(): Promise<SimulatedCluster> {
+  const times = timesOf(50, 10);
+  const world = await startCluster({ cuts: ['m'], scrub: OFTEN, compare: OFTEN, times });
   const client = await world.connect();
   for (const key of ['a', 'n1', 'n2']) await world.settled(client.put(key, 'right'));
-  await world.world.run(200);
+  await world.pass(200);
   return world;
 }
 
-const nodesOf = (world: SplitWorld): ClusterNode[] => [...world.nodes.values()];
+const nodesOf = (world: SimulatedCluster): ClusterNode[] => [...world.nodes.values()];
 const valueOn = ({ db }: ClusterNode): string =>
   Buffer.from(db.reader.get(FAMILY_DEFAULT, KEY, 1) ?? []).toString();
-const alarmsOf = (world: SplitWorld): string[] =>
+const alarmsOf = (world: SimulatedCluster): string[] =>
   nodesOf(world).flatMap(({ store, regions }) =>
     regions.alarms.list.map(({ kind, regionId }) => `${store.options.storeId} ${kind} ${regionId}`),
   );
-const countOf = (world: SplitWorld, name: string): number[] =>
+const countOf = (world: SimulatedCluster, name: string): number[] =>
   nodesOf(world).map(({ comparer }) => (comparer.metrics as Record<string, number>)[name] ?? 0);
 
 /** Changes a row of one replica behind Raft's back, with valid checksums. */
-function diverge(world: SplitWorld, { db }: ClusterNode, value: string): Promise<unknown> {
+function diverge(world: SimulatedCluster, { db }: ClusterNode, value: string): Promise<unknown> {
   const version = db.reader.newestVersion(FAMILY_DEFAULT, KEY);
   const row = {
     family: FAMILY_DEFAULT,
@@ -67,7 +67,7 @@ describe('the comparison of replicas', () => {
     const world = await started();
     world.kill(3);
     await diverge(world, world.nodes.get(1) as ClusterNode, 'wrong');
-    await world.world.run(4_000);
+    await world.pass(4_000);
     expect(
       alarmsOf(world)
         .filter((alarm) => alarm.includes('replica'))
@@ -77,7 +77,7 @@ describe('the comparison of replicas', () => {
       'wrong',
       'right',
     ]);
-    await world.settled(world.startStore(3));
+    await world.restart(3);
     await world.until(() => alarmsOf(world).length === 0, 20_000);
     expect(nodesOf(world).map(valueOn)).toEqual(['right', 'right', 'right']);
   });
@@ -100,12 +100,12 @@ describe('the comparison of replicas', () => {
 });
 
 it('the scrub has a corrupt table repaired that no request reads', async () => {
-  const world = await new SplitWorld(1, ['m'], { scrub: OFTEN }).start();
+  const world = await startCluster({ cuts: ['m'], scrub: OFTEN });
   await world.settled((await world.connect()).put('n1', 'right'));
-  await world.world.run(200);
+  await world.pass(200);
   const node = world.nodes.get(2) as ClusterNode;
   await world.settled(node.db.db.flush());
-  const { disk } = world.machineAt('10.0.0.2');
+  const { disk } = world.machine(2);
   const table = `/store/${disk.list('/store').find((name) => name.endsWith('.sst'))}`;
   disk.rot(table, 10, 4);
   await world.until(() => alarmsOf(world).includes('2 corrupt-replica 2'), 5_000);

@@ -8,7 +8,7 @@ import { ClusterBackend } from '../../src/redis/backend/cluster/cluster-backend.
 import { callOnce } from '../../src/rpc/net/call-once.js';
 import { clusterSurvey } from '../../src/diagnose/cluster-survey.js';
 import { patch } from '../patch.js';
-import { addressOf, TimeWorld } from './time-world.js';
+import { TimeWorld } from './time-world.js';
 
 type Db = TypedClient<string, string>;
 
@@ -32,7 +32,7 @@ async function expectWallTime(world: TimeWorld, db: Db, skewMs = 0): Promise<voi
 
 /** The ids of the doctor's findings about clocks. */
 async function clockFindings(world: TimeWorld): Promise<string[]> {
-  const statuses = await world.settled(world.admin.statuses());
+  const statuses = await world.settled(world.admin().statuses());
   const { findings } = diagnoseCluster(clusterSurvey(statuses, undefined, world.nowMs), {});
   return findings.map(({ id }) => id).filter((id) => /time|clock/.test(id));
 }
@@ -44,7 +44,7 @@ describe.each([
   it('ignores the leap of any one clock', async () => {
     const world = new TimeWorld(1, homes);
     const db = await world.begin();
-    for (const node of world.nodes) {
+    for (const node of world.all) {
       world.jumpClocks([node], 2 * DAY_MS);
       await world.pass(1_500);
       await world.settled(db.put('a', 'written meanwhile'));
@@ -58,12 +58,12 @@ describe.each([
   it('ignores a clock that is ahead when its node starts before all others', async () => {
     const world = new TimeWorld(2, homes);
     const db = await world.begin();
-    for (const node of world.nodes) {
-      world.kill(world.nodes);
+    for (const node of world.all) {
+      world.killAll();
       world.jumpClocks([node], 2 * DAY_MS);
-      await world.start([node]);
+      await world.restart(node);
       await world.pass(15_000);
-      await world.start(world.nodes.filter((other) => other !== node));
+      await world.restart(...world.all.filter((other) => other !== node));
       await expectWallTime(world, db);
       world.jumpClocks([node], -2 * DAY_MS);
     }
@@ -72,12 +72,12 @@ describe.each([
   it('follows a correction of all clocks, and a long shutdown', async () => {
     const world = new TimeWorld(3, homes);
     const db = await world.begin();
-    world.jumpClocks(world.nodes, DAY_MS);
+    world.jumpClocks(world.all, DAY_MS);
     await world.pass(2_500);
     await expectWallTime(world, db, DAY_MS);
-    world.kill(world.nodes);
-    world.jumpClocks(world.nodes, 30 * DAY_MS);
-    await world.start(world.nodes);
+    world.killAll();
+    world.jumpClocks(world.all, 30 * DAY_MS);
+    await world.restart(...world.all);
     await expectWallTime(world, db, 31 * DAY_MS);
   });
 
@@ -85,29 +85,29 @@ describe.each([
     const world = new TimeWorld(4, homes);
     const db = await world.begin();
     await world.settled(db.put('expired', '1', { ttlMs: DAY_MS }));
-    world.jumpClocks(world.nodes, 2 * DAY_MS);
+    world.jumpClocks(world.all, 2 * DAY_MS);
     await world.pass(2_500);
     await world.settled(db.put('a', 'written meanwhile'));
-    world.jumpClocks(world.nodes, -2 * DAY_MS);
+    world.jumpClocks(world.all, -2 * DAY_MS);
     await world.pass(2_500);
     await world.settled(db.put('lease', '1', { ttlMs: 60_000 }));
     expect(await clockFindings(world)).toEqual(['time-ahead']);
 
     // A store that is down gets the offset from the others.
-    world.kill([3]);
-    const { addedMs } = await world.settled(world.admin.realignTime());
+    world.kill(3);
+    const { addedMs } = await world.settled(world.admin().realignTime());
     expect(Math.abs(addedMs - 2 * DAY_MS)).toBeLessThan(1_000);
-    await world.start([3]);
+    await world.restart(3);
     await expectWallTime(world, db);
     expect(await clockFindings(world)).toEqual([]);
     expect(await world.settled(db.getMany(['expired', 'lease']))).toEqual([undefined, '1']);
 
-    world.kill(world.nodes);
+    world.killAll();
     await world.pass(60_000);
-    await world.start(world.nodes);
+    await world.restart(...world.all);
     expect(await world.settled(db.getMany(['expired', 'lease']))).toEqual([undefined, undefined]);
     await expectWallTime(world, db);
-    const again = await world.settled(world.admin.realignTime());
+    const again = await world.settled(world.admin().realignTime());
     expect(again).toEqual({ offsetMs: addedMs, addedMs: 0 });
 
     const expiresAt = world.nowMs + 3_000;
@@ -129,16 +129,16 @@ describe.each([
   it('is wall time for digests after a realignment', async () => {
     const world = new TimeWorld(7, homes);
     const db = await world.begin();
-    world.jumpClocks(world.nodes, 2 * DAY_MS);
+    world.jumpClocks(world.all, 2 * DAY_MS);
     await world.pass(2_500);
     await world.settled(db.put('a', 'written meanwhile'));
-    world.jumpClocks(world.nodes, -2 * DAY_MS);
+    world.jumpClocks(world.all, -2 * DAY_MS);
     await world.pass(2_500);
-    await world.settled(world.admin.realignTime());
+    await world.settled(world.admin().realignTime());
     const expiresAt = world.nowMs + 60_000;
     await world.settled(db.put('ticket', '1', { expiresAt }));
     const digest = async (given?: number) => {
-      const { asOf, families } = await world.settled(world.admin.digest({ asOf: given }));
+      const { asOf, families } = await world.settled(world.admin().digest({ asOf: given }));
       return { asOf, rows: families?.default.rows };
     };
     expect(await digest(expiresAt - 1)).toEqual({ asOf: expiresAt - 1, rows: 2 });
@@ -157,14 +157,14 @@ describe.each([
     const redisLeadMs = async (): Promise<number> =>
       (await world.settled(Promise.resolve(redis.update(ALL_KEYS, (view) => view.nowMs)))) -
       world.nowMs;
-    world.jumpClocks(world.nodes, DAY_MS);
+    world.jumpClocks(world.all, DAY_MS);
     await world.pass(2_500);
     await world.settled(db.put('a', '1'));
     await world.settled(db.get('a'));
-    world.jumpClocks(world.nodes, -DAY_MS);
+    world.jumpClocks(world.all, -DAY_MS);
     await world.pass(2_500);
     expect(await redisLeadMs()).toBeGreaterThan(DAY_MS - 1_000);
-    await world.settled(world.admin.realignTime());
+    await world.settled(world.admin().realignTime());
     await world.pass(10_000);
     expect(Math.abs(await redisLeadMs())).toBeLessThan(1_000);
     const stale = () => world.settled(db.get('a', { staleMs: 5_000 }));
@@ -176,12 +176,12 @@ it('stores that start before PD count the time that they were down', async () =>
   const world = new TimeWorld(5, [ALL, ALL]);
   const db = await world.begin();
   await world.settled(db.put('a/ticket', 'valid', { ttlMs: 10_000 }));
-  world.kill(world.nodes);
+  world.killAll();
   await world.pass(20_000);
-  await world.start(world.stores);
+  await world.restart(...world.storeIds);
   expect(await world.settled(db.get('a/ticket'))).toBeUndefined();
   await world.settled(db.put('a/lease', 'first', { ttlMs: 15_000 }));
-  await world.start(['pd']);
+  await world.restart('pd');
   await world.pass(14_000);
   expect(await world.settled(db.get('a/lease'))).toBe('first');
   await world.pass(1_500);
@@ -192,31 +192,31 @@ it('a region with one replica takes the time from PD when its store restarts wit
   const world = new TimeWorld(7, [[1], [2]]);
   const db = await world.begin();
   await world.settled(db.put('z', 'valid', { ttlMs: DAY_MS }));
-  world.kill([2]);
+  world.kill(2);
   world.jumpClocks([2], 2 * DAY_MS);
-  await world.start([2]);
+  await world.restart(2);
   await world.pass(5_000);
   expect(await world.settled(db.get('z'))).toBe('valid');
   await expectWallTime(world, db);
 
   // Without PD the region still serves, by its own clock.
-  world.kill(['pd', 1]);
-  await world.start([1]);
+  world.killAll(['pd', 1]);
+  await world.restart(1);
   await world.settled(db.put('a', 'alone'));
 });
 
 it('transactions commit beside plain writes in a leaped cluster whose PD was down', async () => {
   const world = new TimeWorld(8, [ALL, ALL]);
   const db = await world.begin();
-  world.jumpClocks(world.nodes, 2 * DAY_MS);
+  world.jumpClocks(world.all, 2 * DAY_MS);
   await world.pass(2_500);
   await world.settled(db.put('a', 'written meanwhile'));
-  world.jumpClocks(world.nodes, -2 * DAY_MS);
+  world.jumpClocks(world.all, -2 * DAY_MS);
   await world.pass(2_500);
-  world.kill(['pd']);
+  world.kill('pd');
   await world.pass(90_000);
   await world.settled(db.put('a', 'written without PD'));
-  await world.start(['pd']);
+  await world.restart('pd');
   await world.pass(3_000);
   for (let round = 0; round < 3; round++) {
     await world.settled(db.put('p', 'plain'));
@@ -237,10 +237,10 @@ it('ignores the clock of a single PD member that has stored no routes yet', asyn
   const world = new TimeWorld(5, [ALL, ALL]);
   const db = await world.begin();
   await world.settled(db.put('a', 'written before'));
-  world.kill(world.nodes);
+  world.killAll();
   undo();
   world.jumpClocks(['pd'], 2 * DAY_MS);
-  await world.start(['pd']);
+  await world.restart('pd');
   await world.pass(5_000);
   // A store's request for a timestamp can arrive before its first report.
   const call = { kind: 'timestamp', count: 1, above: 0, oldest: 0 } as const;
@@ -248,9 +248,9 @@ it('ignores the clock of a single PD member that has stored no routes yet', asyn
   const request = { ...route, leftMs: 1000, requestId: undefined, call };
   const caller = { clusterId: '', storeId: 0, wantedStoreId: 0, tls: undefined, secret: undefined };
   const response = await world.settled(
-    callOnce(world.clientEnv(), addressOf('pd'), caller, request),
+    callOnce(world.clientEnv(), world.address('pd'), caller, request),
   );
   expect(response.failure?.message).toMatch(/confirmed the time/);
-  await world.start(ALL);
+  await world.restart(...ALL);
   await expectWallTime(world, db);
 });

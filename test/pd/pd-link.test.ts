@@ -36,7 +36,7 @@ describe('PdLink', () => {
     const addresses = HOSTS.map((host) => `${host}:${PORT}`);
     const identity = () => ({ clusterId: 'c-1', storeId: 9, tls: undefined, secret: undefined });
     link = new PdLink(world.env('10.0.2.1'), { addresses, identity });
-    await world.world.run(100);
+    await world.pass(100);
   });
 
   const callsTo = (service: FakeService): Request['call'][] =>
@@ -47,7 +47,7 @@ describe('PdLink', () => {
     const [service] = services;
     await world.world.run(100, () => service.requests.length > 0);
     const late = link.timestamps(1, 0);
-    await world.world.run(10);
+    await world.pass(10);
     expect(callsTo(service)).toMatchObject([
       { kind: 'timestamp', count: 6, above: 70 },
       { kind: 'timestamp', count: 1, above: 0 },
@@ -70,7 +70,7 @@ describe('PdLink', () => {
     for (const service of services) service.reply = () => notLeader(0);
     const clock = { wallMs: 50_000, offsetMs: 0, timeMs: 0 };
     const reported = link.report({ ...statusOf(9, []), clock }, 0);
-    await world.world.run(700);
+    await world.pass(700);
     const safePoints = { safePoint: 0, released: 0 };
     let wallMs = 0;
     for (const service of services) {
@@ -102,7 +102,7 @@ describe('PdLink', () => {
     const addresses = [`${HOSTS[0]}:${PORT}`];
     const identity = () => ({ clusterId: 'c-1', storeId: 8, tls: undefined, secret: undefined });
     const late = new PdLink({ ...env, clock }, { addresses, identity, timestampMs });
-    await world.world.run(100);
+    await world.pass(100);
     const given = late.timestamps(1, 0);
     const [service] = services;
     await world.world.run(100, () => service.requests.length > 0);
@@ -124,7 +124,7 @@ describe('PdLink', () => {
     const given = link.timestamps(1, 0);
     const [service] = services;
     await world.world.run(100, () => service.requests.length > 0);
-    await world.world.run(300);
+    await world.pass(300);
     for (const { requests } of services) for (const request of requests) request.answer(numbers(7));
     expect(await world.settled(given)).toBe(7);
   });
@@ -154,7 +154,7 @@ describe('PdLink', () => {
 
   it('rejects pending requests when it is closed', async () => {
     const waiting = link.timestamps(1, 0);
-    await world.world.run(10);
+    await world.pass(10);
     link.close();
     await expect(world.settled(waiting)).rejects.toMatchObject({ code: 'NOKV_CLOSED' });
     await expect(link.timestamps(1, 0)).rejects.toMatchObject({ code: 'NOKV_CLOSED' });

@@ -31,12 +31,12 @@ async function statusAt(pd: PdWorld, member: number, regionId = 0): Promise<Node
 
 async function started(seed: number, size = 3): Promise<PdWorld> {
   const pd = new PdWorld(seed, size);
-  await pd.startAll();
-  await pd.until(() => pd.leader() !== undefined);
+  await pd.start();
+  await pd.until(() => pd.pdLeader() !== undefined);
   return pd;
 }
 
-const leaderOf = (pd: PdWorld): number => pd.leader() ?? 0;
+const leaderOf = (pd: PdWorld): number => pd.pdLeader() ?? 0;
 
 describe('PdService', () => {
   it('keeps a summary of the report of each store', () => {
@@ -84,9 +84,9 @@ describe('PdService', () => {
     const link = pd.client();
     await pd.settled(link.report(statusOf(1, [LEFT]), 0));
     await pd.settled(link.report(statusOf(2, [RIGHT]), 0));
-    await pd.world.run(1000);
+    await pd.pass(1000);
     await pd.settled(link.report(statusOf(2, [RIGHT]), 0));
-    await pd.world.run(1000);
+    await pd.pass(1000);
     const known = {
       clusterId: 'c-1',
       stores: [
@@ -102,7 +102,7 @@ describe('PdService', () => {
       expect(await statusAt(pd, member)).toMatchObject({ ...known, storeId: pdStoreId(member) });
     }
     pd.crash(leaderOf(pd), 60_000);
-    await pd.until(() => pd.leader() !== undefined);
+    await pd.until(() => pd.pdLeader() !== undefined);
     expect(await statusAt(pd, leaderOf(pd))).toMatchObject(known);
   });
 
@@ -114,7 +114,7 @@ describe('PdService', () => {
     expect(second).toBe(first + 10);
     await pd.settled(link.report(statusOf(second + 500, []), 0));
     pd.crash(leaderOf(pd), 60_000);
-    await pd.until(() => pd.leader() !== undefined);
+    await pd.until(() => pd.pdLeader() !== undefined);
     expect(await pd.settled(link.ids(1))).toBeGreaterThan(second + 500);
   });
 
@@ -149,7 +149,7 @@ describe('PdService', () => {
     for (const next of [(first % 3) + 1, first]) {
       const call = { kind: 'lead', storeId: pdStoreId(next) } as const;
       await ask(pd, leaderOf(pd), call, PD_REGION);
-      await pd.until(() => pd.leader() === next);
+      await pd.until(() => pd.pdLeader() === next);
       await pd.settled(pd.ask(client));
     }
     const call = { kind: 'timestamp', count: 1, above: 0, oldest: 0 } as const;
@@ -164,13 +164,13 @@ describe('PdService', () => {
     const link = pd.client();
     const report = async (safePoint: number, oldestLock: number) => {
       const region = { ...regionOf(1, '', ''), safePoint, oldestLock };
-      await pd.world.run(1000);
+      await pd.pass(1000);
       await pd.settled(link.report(statusOf(1, [region]), 0));
-      await pd.world.run(1000);
+      await pd.pass(1000);
       return pd.settled(link.report(statusOf(1, [region]), 0));
     };
     expect(await report(0, 0)).toMatchObject({ safePoint: 0, released: 0 });
-    await pd.world.run(62_000);
+    await pd.pass(62_000);
     const { safePoint, released } = await report(0, 0);
     const old = timestampOf(pd.nowMs - 600_000);
     expect(Math.abs(safePoint - old)).toBeLessThan(4096 * 3000);
@@ -181,7 +181,7 @@ describe('PdService', () => {
     });
     expect(await report(safePoint, 0)).toMatchObject({ safePoint, released: safePoint });
     pd.crash(1, 100);
-    await pd.until(() => pd.leader() !== undefined);
+    await pd.until(() => pd.pdLeader() !== undefined);
     expect(await report(0, 0)).toMatchObject({ safePoint, released: safePoint });
   });
 });

@@ -2,30 +2,25 @@
 import { startJob } from '../../src/engine/jobs.js';
 import { PdLink } from '../../src/pd/link/pd-link.js';
 import { joinPd } from '../../src/node/pd/join-pd.js';
-import { type PdMember, startPdMember } from '../../src/node/pd/member.js';
 import { Machine, type MachineOptions } from '../../src/sim/world/machine.js';
 import { WORLD_START_MS } from '../../src/sim/world/world.js';
-import { ENGINE, SimulatedWorld } from '../simulated-world.js';
+import { SimulatedCluster } from '../simulated-cluster.js';
 import { TimestampJudge } from './timestamp-judge.js';
 
-const PORT = 2379;
-const TIMES = { tickMs: 30, electionTicks: 6, heartbeatTicks: 2 };
-
-export class PdWorld extends SimulatedWorld {
-  readonly machines = new Map<number, Machine>();
-  /** The running members. */
-  readonly members = new Map<number, PdMember>();
+export class PdWorld extends SimulatedCluster {
   /** Checks every timestamp that a client has received. */
   readonly judge = new TimestampJudge();
   #clients = 0;
 
-  constructor(seed: number, size = 3, machineOf: (member: number) => MachineOptions = () => ({})) {
-    super(seed);
-    for (let member = 1; member <= size; member++) {
-      const options = { startJob, ...machineOf(member) };
-      const machine = new Machine(this.world, this.net, `pd-${member}`, hostOf(member), options);
-      this.machines.set(member, machine);
-    }
+  constructor(
+    seed: number,
+    pdSize = 3,
+    machineOf: (member: number) => MachineOptions = () => ({}),
+  ) {
+    // This world has no stores whose reports PD could wait for.
+    super({ seed, stores: [], pdSize, pd: { servesWithoutReports: true } });
+    for (const member of this.pdIds)
+      this.machineAt(this.pdHost(member), { startJob, ...machineOf(member) }, `pd-${member}`);
   }
 
   /** The simulated wall-clock time. */
@@ -33,77 +28,39 @@ export class PdWorld extends SimulatedWorld {
     return WORLD_START_MS + this.world.nowUs / 1000;
   }
 
-  get addresses(): string[] {
-    return [...this.machines.keys()].map(addressOf);
+  override get addresses(): string[] {
+    return [...this.pdAddresses().values()];
   }
 
-  machine(member: number): Machine {
-    const machine = this.machines.get(member);
-    if (machine === undefined) throw new Error(`no member ${member}`);
-    return machine;
-  }
-
-  async startAll(): Promise<void> {
-    const starts = [...this.machines.keys()].map((member) => this.start(member, true));
-    await this.settled(Promise.all(starts));
-  }
-
-  /** Starts a member. `members` lists the members that it knows, by default all. */
-  async start(
-    member: number,
-    isFirstStart = false,
-    members: readonly number[] = [...this.machines.keys()],
-    isJoining = false,
-  ): Promise<void> {
-    const { env } = this.machine(member).start();
-    const addresses = new Map(members.map((id) => [id, addressOf(id)]));
-    const started = await startPdMember(env, {
-      workdir: '/pd',
-      clusterId: 'c-1',
-      member,
-      listen: { host: hostOf(member), port: PORT },
-      addresses,
-      isFirstStart,
-      isJoining,
-      // There are no stores in this world.
-      servesWithoutReports: true,
-      allowEverybody: true,
-      times: TIMES,
-      engine: ENGINE,
-    });
-    this.members.set(member, started);
-    if (isJoining) await joinPd(started, member, addresses, { env });
+  /** Starts a member on an empty disk, and adds it to the running PD. */
+  async joinMember(member: number): Promise<void> {
+    const env = await this.startPd({ member, isJoining: true });
+    await joinPd(this.members.get(member)!, member, this.pdAddresses(), { env });
   }
 
   /** Cuts the machine's power or kills only the process, and restarts the member `afterMs` later. */
   crash(member: number, afterMs: number, powerSeed?: number): void {
-    const machine = this.machine(member);
-    if (!machine.isRunning) return;
-    this.members.delete(member);
-    machine.die(
-      powerSeed === undefined ? { kind: 'kill' } : { kind: 'power', policy: { seed: powerSeed } },
+    if (!this.pdMachine(member).isRunning) return;
+    this.killPd(member, powerSeed);
+    this.world.at(
+      this.world.nowUs + afterMs * 1000,
+      undefined,
+      0,
+      () => void this.startPd({ member }),
     );
-    this.world.at(this.world.nowUs + afterMs * 1000, undefined, 0, () => void this.start(member));
   }
 
   /** Partitions a member from the other members. Clients can still reach it. */
   cutOff(member: number, forMs: number): void {
-    const { address } = this.machine(member);
-    const others = [...this.machines.values()]
-      .map((machine) => machine.address)
-      .filter((host) => host !== address);
-    const ways = others.flatMap((host) => [
-      this.net.link(host, address),
-      this.net.link(address, host),
-    ]);
-    for (const way of ways) way.cut();
+    const others = this.pdIds.filter((id) => id !== member).map((id) => this.pdMachine(id));
+    const links = this.cut(this.pdMachine(member), others);
     this.world.at(this.world.nowUs + forMs * 1000, undefined, 0, () => {
-      for (const way of ways) way.heal();
+      for (const link of links) link.heal();
     });
   }
 
   /** Returns the number of the member that leads. */
-  leader(): number | undefined {
+  pdLeader(): number | undefined {
     for (const [member, { store }] of this.members) {
       for (const peer of store.peers) {
         if (peer.isLeader && peer.region.appliedTerm === peer.term) return member;
@@ -139,6 +96,3 @@ export class PdWorld extends SimulatedWorld {
     }
   }
 }
-
-const hostOf = (member: number): string => `10.0.1.${member}`;
-const addressOf = (member: number): string => `${hostOf(member)}:${PORT}`;

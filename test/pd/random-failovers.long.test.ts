@@ -20,8 +20,8 @@ async function askOn(pd: PdWorld, client: PdLink, random: Prng, isOver: () => bo
 
 /** Injects a fault into a member, usually the leader. */
 function disturb(pd: PdWorld, random: Prng): void {
-  const member = (random.below(3) > 0 ? pd.leader() : undefined) ?? 1 + random.below(3);
-  const machine = pd.machine(member);
+  const member = (random.below(3) > 0 ? pd.pdLeader() : undefined) ?? 1 + random.below(3);
+  const machine = pd.pdMachine(member);
   const forMs = 50 + random.below(1500);
   switch (random.below(5)) {
     case 0:
@@ -45,10 +45,10 @@ function disturb(pd: PdWorld, random: Prng): void {
 
 /** Cuts the power of the only member and restarts it with its clock a day behind. Returns how far timestamps advanced. */
 async function setBack(pd: PdWorld): Promise<number> {
-  await pd.startAll();
+  await pd.start();
   const client = pd.client(undefined, 3000);
   const first = await pd.settled(pd.ask(client, 10));
-  pd.machine(1).jumpClock(-86_400_000);
+  pd.pdMachine(1).jumpClock(-86_400_000);
   pd.crash(1, 100, 7);
   const second = await pd.settled(pd.ask(client, 10));
   return wallMsOf(second ?? 0) - wallMsOf(first ?? 0);
@@ -92,18 +92,18 @@ describe('PD timestamps', () => {
       wallOffsetMs: random.below(2000) - 1000,
       driftPpm: random.below(200) - 100,
     }));
-    await pd.startAll();
+    await pd.start();
     let isOver = false;
     // These clients know one member and have a long timeout, so they would accept a response from a deposed leader.
     const loyal = pd.addresses.map((address) => pd.client([address], 1500));
     const clients = [pd.client(), pd.client(), ...loyal];
     const asking = clients.map((client) => askOn(pd, client, random, () => isOver));
     for (let i = 0; i < 25; i++) {
-      await pd.world.run(200 + random.below(2000));
+      await pd.pass(200 + random.below(2000));
       disturb(pd, random);
     }
     // Once the faults have ended, PD serves the clients again.
-    await pd.world.run(5000);
+    await pd.pass(5000);
     isOver = true;
     await pd.settled(Promise.all(asking));
     expect(pd.judge.problem).toBe('');

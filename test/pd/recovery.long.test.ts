@@ -11,7 +11,7 @@ const TIMESTAMP = { kind: 'timestamp', count: 1, above: 0, oldest: 0 } as const;
 const ID = { kind: 'ids', count: 1 } as const;
 
 async function ask(world: TimeWorld, call: Call): Promise<number> {
-  const asked = world.admin.call('numbers', world.addresses[0] ?? '', call);
+  const asked = world.admin().call('numbers', world.addresses[0] ?? '', call);
   return (await world.settled(asked)).first;
 }
 
@@ -19,9 +19,9 @@ describe('a PD that starts with empty disks', () => {
   it('gives out nothing until all keys are reported, and then only new ids', async () => {
     const world = new TimeWorld(1, [LOW, HIGH]);
     const db = await world.begin();
-    await world.settled(world.admin.split(Buffer.from('t')));
+    await world.settled(world.admin().split(Buffer.from('t')));
     const unused = await ask(world, ID);
-    world.kill(['pd', ...HIGH]);
+    world.killAll(['pd', ...HIGH]);
     await world.rebuildPd();
     await world.pass(3_000);
     for (const call of [ID, TIMESTAMP]) {
@@ -29,11 +29,11 @@ describe('a PD that starts with empty disks', () => {
     }
     await world.settled(db.put('a', 'single regions go on'));
     // The wait is not forgotten in a restart.
-    world.kill(['pd']);
-    await world.start(['pd']);
+    world.kill('pd');
+    await world.restart('pd');
     await world.pass(3_000);
     await expect(ask(world, ID)).rejects.toThrow(/empty disks/);
-    await world.start(HIGH);
+    await world.restart(...HIGH);
     await world.pass(3_000);
     expect(await ask(world, ID)).toBeGreaterThan(unused);
   });
@@ -43,9 +43,9 @@ describe('a PD that starts with empty disks', () => {
     await world.begin();
     for (let rebuilds = 0; rebuilds < 2; rebuilds++) {
       const regionId = (await ask(world, ID)) + 1;
-      await world.settled(world.admin.split(Buffer.from('t')));
-      await world.settled(world.admin.merge(regionId, 2));
-      world.kill(['pd']);
+      await world.settled(world.admin().split(Buffer.from('t')));
+      await world.settled(world.admin().merge(regionId, 2));
+      world.kill('pd');
       await world.rebuildPd();
       await world.pass(3_000);
       expect(await ask(world, ID)).toBeGreaterThan(regionId);
@@ -55,11 +55,11 @@ describe('a PD that starts with empty disks', () => {
   it('continues above a timestamp that was only read at, though all clocks are behind it', async () => {
     const world = new TimeWorld(2, [LOW, LOW]);
     await world.begin();
-    world.jumpClocks(world.nodes, 3 * DAY_MS);
+    world.jumpClocks(world.all, 3 * DAY_MS);
     await world.pass(3_000);
     const before = await ask(world, TIMESTAMP);
-    world.kill(['pd']);
-    world.jumpClocks(world.nodes, -3 * DAY_MS);
+    world.kill('pd');
+    world.jumpClocks(world.all, -3 * DAY_MS);
     await world.rebuildPd();
     await world.pass(2_000);
     expect(await ask(world, TIMESTAMP)).toBeGreaterThan(before);
@@ -69,7 +69,7 @@ describe('a PD that starts with empty disks', () => {
     const world = new TimeWorld(3, [LOW, HIGH]);
     await world.begin();
     const before = await ask(world, TIMESTAMP);
-    world.kill(['pd', ...HIGH]);
+    world.killAll(['pd', ...HIGH]);
     await world.rebuildPd(true);
     await world.pass(2_000);
     expect(await ask(world, TIMESTAMP)).toBeGreaterThan(before);

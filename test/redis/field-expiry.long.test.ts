@@ -10,8 +10,8 @@ import { GatewayConfig } from '../../src/redis/config.js';
 import { Gateway } from '../../src/redis/gateway.js';
 import { fieldDueKey, idOfRow } from '../../src/redis/keyspace/ownership.js';
 import { FIELD_DUE_ROWS } from '../../src/redis/keyspace/row-keys.js';
+import { SimulatedCluster } from '../simulated-cluster.js';
 import { MemNet } from './mem-net.js';
-import { SplitWorld } from '../client/split-world.js';
 import { serve } from './backend/embedded/backend-fixture.js';
 import { FACTS } from './gateway-fixture.js';
 import { countRows, run } from './keyspace/keyspace-fixture.js';
@@ -37,7 +37,7 @@ async function workdir(): Promise<Stage> {
 }
 
 async function cluster(): Promise<Stage> {
-  const world = new SplitWorld(1, ['m'], {}, [1]);
+  const world = new SimulatedCluster({ cuts: ['m'], stores: [1] });
   await world.start();
   const env = world.clientEnv();
   const reached = await world.settled(reachCluster(env, world.addresses));
@@ -45,7 +45,7 @@ async function cluster(): Promise<Stage> {
     env,
     backend: new ClusterBackend(env, reached),
     settled: (work) => world.settled(work),
-    pass: (ms) => world.world.run(ms),
+    pass: (ms) => world.pass(ms),
     useOldFormat: () => Object.defineProperty(reached.calls, 'clusterVersion', { value: 1 }),
   };
 }

@@ -127,7 +127,7 @@ describe('a node with little memory', () => {
     connection.caller.channel.connection.pause();
     for (let i = 0; i < 60; i++) {
       ask(connection, getOf([KEY])).catch(() => undefined);
-      await rpc.world.run(5);
+      await rpc.pass(5);
     }
     // The connection may leave 4 MiB unsent, and the sockets hold up to 1 MiB more.
     expect(served).toBeGreaterThanOrEqual(4);
@@ -145,7 +145,7 @@ describe('a node with little memory', () => {
     const [header] = writer.take();
     for (let i = 0; i < 330; i++)
       (await rpc.connect(client, NODE)).caller.channel.connection.write(header!);
-    await rpc.world.run(50);
+    await rpc.pass(50);
     expect(server.connections.clients).toBe((80 * MIB) / (256 * KIB));
   });
 });

@@ -27,7 +27,7 @@ describe('serveRpc', () => {
     const connection = await rpc.connect(client, ONE);
     expect(connection.caller.node).toMatchObject({ clusterId: 'c-1', storeId: 1 });
     const answers = ['a', 'b', 'c'].map((key, i) => ask(connection, requestOf(key, i * 20_000)));
-    await rpc.world.run(1000);
+    await rpc.pass(1000);
     expect(service.requests.map(({ request }) => request)).toEqual(
       ['a', 'b', 'c'].map((key, i) => requestOf(key, i * 20_000)),
     );
@@ -51,7 +51,7 @@ describe('serveRpc', () => {
       await expect(refused).rejects.toMatchObject({ code: 'NOKV_REFUSED' });
       await expect(refused).rejects.toThrow(message);
     }
-    await rpc.world.run(100);
+    await rpc.pass(100);
     expect(server.connections).toEqual({ clients: 0, stores: 0 });
   });
 
@@ -60,10 +60,10 @@ describe('serveRpc', () => {
     const log = { write: (...line: unknown[]) => void lines.push(line) };
     await rpc.serve({ ...node, log }, ONE, service);
     const call = (): Promise<unknown> =>
-      rpc.connect(client, ONE, { clusterId: 'c-2' }).catch(() => rpc.world.run(1000));
+      rpc.connect(client, ONE, { clusterId: 'c-2' }).catch(() => rpc.pass(1000));
     for (let i = 0; i < 10; i++) await call();
     expect(lines).toHaveLength(1);
-    await rpc.world.run(60_000);
+    await rpc.pass(60_000);
     await call();
     expect(lines).toHaveLength(2);
   });
@@ -100,7 +100,7 @@ describe('serveRpc', () => {
           };
         }),
       );
-      await rpc.world.run(10_000);
+      await rpc.pass(10_000);
       expect(events).toEqual(['closed']);
     }
     expect(server.connections.clients).toBe(1);
@@ -122,7 +122,7 @@ describe('serveRpc', () => {
     await rpc.settled(Promise.all(answers));
     expect(await rpc.settled(ask(connection, requestOf('x', 10_001)))).toMatchObject(busy);
     const again = ask(connection, requestOf('x', 9_000));
-    await rpc.world.run(100);
+    await rpc.pass(100);
     service.requests.at(-1)?.answer(answerOf(0));
     expect(await rpc.settled(again)).toEqual(answerOf(0));
     await rpc.connect(client, ONE);
@@ -139,16 +139,16 @@ describe('serveRpc', () => {
     };
     const id = connection.send(asker);
     const other = ask(connection, requestOf('b')).catch((error: unknown) => String(error));
-    await rpc.world.run(100);
+    await rpc.pass(100);
     const gone = (): (boolean | undefined)[] => service.requests.map(({ isGone }) => isGone());
     expect(gone()).toEqual([false, false]);
     connection.cancel(id);
-    await rpc.world.run(100);
+    await rpc.pass(100);
     expect(gone()).toEqual([true, false]);
     service.requests[0]?.answer(answerOf(0));
-    await rpc.world.run(100);
+    await rpc.pass(100);
     connection.caller.close();
-    await rpc.world.run(100);
+    await rpc.pass(100);
     expect(gone()).toEqual([true, true]);
     expect(await other).toMatch(/ECONNRESET/);
   });
@@ -184,7 +184,7 @@ describe('ClientConnection', () => {
       reasons.push(reason.message);
     });
     const answer = ask(connection, requestOf('a'));
-    await rpc.world.run(20_000);
+    await rpc.pass(20_000);
     expect(reasons).toEqual([]);
     rpc.net.link(CLIENT, ONE).cut();
     const startUs = rpc.world.nowUs;
@@ -197,7 +197,7 @@ describe('ClientConnection', () => {
     await rpc.serve(node, ONE, service);
     const connection = await rpc.connect(client, ONE);
     for (let i = 0; i < 10; i++) {
-      await rpc.world.run(5_000);
+      await rpc.pass(5_000);
       const [now, truth] = [client.clock.monotonicMs(), node.clock.monotonicMs()];
       const heard = connection.caller.nodeClockAt(now);
       expect(heard).toBeLessThanOrEqual(truth);
@@ -232,17 +232,17 @@ describe('PeerTransport', () => {
     await rpc.serve(rpc.env(THREE), THREE, three, { storeId: 3, secret: SECRET });
     const transport = new PeerTransport(node, { ...identity, stores });
     transport.send(2, heartbeat(1));
-    await rpc.world.run(500);
+    await rpc.pass(500);
     expect([1, 2, 3].map((id) => transport.isConnected(id))).toEqual([false, true, true]);
     for (let term = 2; term < 50; term++) transport.send(2, heartbeat(term));
     transport.send(3, heartbeat(99));
-    await rpc.world.run(500);
+    await rpc.pass(500);
     expect(two.notes.length).toBeLessThanOrEqual(2);
     expect(two.notes[0]?.from).toBe(1);
     expect(terms(two)).toEqual(Array.from({ length: 48 }, (_, i) => i + 2));
     expect(terms(three)).toEqual([99]);
     transport.close();
-    await rpc.world.run(5000);
+    await rpc.pass(5000);
     expect(transport.isConnected(2)).toBe(false);
   });
 
@@ -252,21 +252,21 @@ describe('PeerTransport', () => {
     await rpc.serve(machine, TWO, two, { storeId: 2, secret: SECRET });
     await rpc.serve(rpc.env(THREE), THREE, three, { storeId: 3, secret: SECRET });
     const transport = new PeerTransport(node, { ...identity, stores });
-    await rpc.world.run(500);
+    await rpc.pass(500);
     const link = rpc.net.link(ONE, TWO);
     for (let round = 1; round <= 5; round++) {
       link.cut();
       for (let i = 0; i < 200; i++) {
         transport.send(2, heartbeat(round));
         transport.send(3, heartbeat(round * 1000 + i));
-        await rpc.world.run(100);
+        await rpc.pass(100);
         expect(terms(three).at(-1)).toBe(round * 1000 + i);
       }
       link.heal();
-      await rpc.world.run(3000);
+      await rpc.pass(3000);
       expect(transport.isConnected(2)).toBe(true);
       transport.send(2, heartbeat(round * 100));
-      await rpc.world.run(500);
+      await rpc.pass(500);
       expect(terms(two).at(-1)).toBe(round * 100);
     }
   });
@@ -275,27 +275,27 @@ describe('PeerTransport', () => {
     const two = new FakeService();
     const server = await rpc.serve(rpc.env(TWO), TWO, two, { storeId: 2, secret: SECRET });
     const transport = new PeerTransport(node, { ...identity, stores });
-    await rpc.world.run(500);
+    await rpc.pass(500);
     expect(two.callers).toEqual([[1, `${ONE}:${PORT}`]]);
     transport.setAddress(2, `${THREE}:${PORT}`);
-    await rpc.world.run(5000);
+    await rpc.pass(5000);
     expect(transport.isConnected(2)).toBe(true);
     await rpc.settled(server.close());
     await rpc.serve(rpc.env(THREE), THREE, two, { storeId: 2, secret: SECRET });
-    await rpc.world.run(5000);
+    await rpc.pass(5000);
     expect(transport.isConnected(2)).toBe(true);
     transport.close();
     const everywhere = [{ storeId: 1, address: `0.0.0.0:${PORT}` }];
     const other = new PeerTransport(node, { ...identity, stores: everywhere });
     other.setAddress(2, `${THREE}:${PORT}`);
-    await rpc.world.run(500);
+    await rpc.pass(500);
     expect(two.callers.at(-1)).toEqual([1, '']);
   });
 
   it('sends nothing to a store with an unexpected id', async () => {
     await rpc.serve(rpc.env(TWO), TWO, service, { storeId: 3, secret: SECRET });
     const transport = new PeerTransport(node, { ...identity, stores: stores.slice(0, 2) });
-    await rpc.world.run(5000);
+    await rpc.pass(5000);
     expect(transport.isConnected(2)).toBe(false);
   });
 });

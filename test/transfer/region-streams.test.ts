@@ -2,7 +2,6 @@
 import { describe, expect, it } from 'vitest';
 import type { RowWrite } from '../../src/transfer/rows/row-store.js';
 import { BusyError, TimeoutError } from '../../src/base/errors.js';
-import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import { ClusterClient } from '../../src/client/cluster-client.js';
 import { reachCluster } from '../../src/client/routing/reach-cluster.js';
 import { SERIAL_BYTES } from '../../src/redis/keyspace/element-keys.js';
@@ -11,7 +10,7 @@ import { ClusterRows } from '../../src/transfer/rows/cluster-rows.js';
 import { importLines } from '../../src/transfer/import.js';
 import { RegionStreams } from '../../src/transfer/rows/region-streams.js';
 import { intercept, refusal, text } from '../client/intercept.js';
-import { SplitWorld } from '../client/split-world.js';
+import { FOUR_REGIONS, type SimulatedCluster, startCluster } from '../simulated-cluster.js';
 
 const puts = (keys: string): RowWrite[] =>
   Array.from(keys, (key) => ({ type: 'put', key, value: '' }));
@@ -83,7 +82,7 @@ describe('an import into a cluster', () => {
   const LAST = Object.fromEntries(ROWS.map(({ key, value }) => [key, value]));
 
   async function importInto(
-    world: SplitWorld,
+    world: SimulatedCluster,
     rows: readonly object[],
     pause?: () => Promise<unknown>,
   ) {
@@ -112,7 +111,7 @@ describe('an import into a cluster', () => {
   }
 
   it('needs no two-phase commit, and records no position before its rows', async () => {
-    const world = await new SplitWorld(1).start();
+    const world = await startCluster({ cuts: FOUR_REGIONS });
     let prewrites = 0;
     let failing = '135';
     intercept((call, handle) => {
@@ -133,8 +132,8 @@ describe('an import into a cluster', () => {
   });
 
   it('lets the last line of a key win while regions split', async () => {
-    const world = await new SplitWorld(2, ['n']).start();
-    const admin = new ClusterAdmin(world.addresses, { env: world.clientEnv() });
+    const world = await startCluster({ seed: 2, cuts: ['n'] });
+    const admin = world.admin();
     const split = async (): Promise<void> => {
       for (const key of ['c', 'u']) await admin.split(Buffer.from(key));
     };

@@ -11,10 +11,10 @@ import { DbRows } from '../../src/transfer/rows/db-rows.js';
 import { StoreSnapshot } from '../../src/transfer/store-snapshot.js';
 import { halfCommitter } from '../client/half-committer.js';
 import { text } from '../client/intercept.js';
-import { SplitWorld } from '../client/split-world.js';
+import { SimulatedCluster, startCluster, timesOf } from '../simulated-cluster.js';
 import { regionsCutAt } from '../simulated-world.js';
 
-const TIMES = { tickMs: 250, electionTicks: 6, heartbeatTicks: 2 };
+const TIMES = timesOf(250);
 
 async function rowsOf(pages: RowPages): Promise<string> {
   const rows = [];
@@ -26,7 +26,7 @@ async function rowsOf(pages: RowPages): Promise<string> {
 it.each([[[]], [['n']]])(
   'keeps its snapshot beyond the history window, with regions cut at %j',
   async (cuts) => {
-    const world = new SplitWorld(1, cuts, { times: TIMES }, [1]);
+    const world = new SimulatedCluster({ cuts, stores: [1], times: TIMES });
     world.world.simulation = new SeedHooks({ historyMs: 4000 }, new Prng(1));
     const db = await (await world.start()).connect();
     const env = world.clientEnv();
@@ -40,7 +40,7 @@ it.each([[[]], [['n']]])(
       world.settled(db.batch(['a', 'z'].map((key) => ({ type: 'put', key, value }))));
     await write('1');
     const asOf = env.clock.nowMs();
-    await world.world.run(100);
+    await world.pass(100);
     await write('2');
     for (const [time, expected] of [
       [asOf, 'a=1 z=1'],
@@ -48,7 +48,7 @@ it.each([[[]], [['n']]])(
     ] as const) {
       const snapshot = await world.settled(open(time));
       await write(time === undefined ? '4' : '3');
-      await world.world.run(time === undefined ? 0 : 15_000);
+      await world.pass(time === undefined ? 0 : 15_000);
       expect(await world.settled(rowsOf(snapshot.scan({})))).toBe(expected);
       await world.settled(snapshot.close());
     }
@@ -62,16 +62,16 @@ it.each([[[]], [['n']]])(
 );
 
 it('continues region by region if outages of PD enclose its snapshot', async () => {
-  const world = await new SplitWorld(1, ['g', 'n'], { times: TIMES }, [1]).start();
+  const world = await startCluster({ cuts: ['g', 'n'], stores: [1], times: TIMES });
   const [db, env] = [await world.connect(), world.clientEnv()];
   const open = async (asOf?: number) =>
     ClusterSnapshot.open(env, await reachCluster(env, world.addresses), asOf);
   const writeWithoutPd = async (value: string) => {
     world.kill('pd');
     await world.settled(db.put('z', value));
-    await world.settled(world.startPd());
+    await world.restart('pd');
     await world.settled(db.batch(['a', 'y'].map((key) => ({ type: 'put', key, value }))));
-    await world.world.run(5000);
+    await world.pass(5000);
   };
   await writeWithoutPd('1');
   const [asOf, present] = [env.clock.nowMs(), await world.settled(open())];
@@ -79,7 +79,7 @@ it('continues region by region if outages of PD enclose its snapshot', async () 
     'a=1 y=1 z=1',
     false,
   ]);
-  await world.world.run(100);
+  await world.pass(100);
   await writeWithoutPd('2');
   for (const snapshot of [present, await world.settled(open(asOf))]) {
     expect(await world.settled(rowsOf(snapshot.scan({})))).toBe('a=1 y=1 z=1');
@@ -93,7 +93,7 @@ it('resolves the locks in the workdir of a store, and names what the store lacks
   const regions = regionsCutAt(['g', 't'], [1]).map((region, i) =>
     i === 2 ? { ...region, members: [2] } : region,
   );
-  const world = await new SplitWorld(1, [], { times: TIMES, regions }, [1, 2]).start();
+  const world = await startCluster({ stores: [1, 2], times: TIMES, regions });
   const db = await world.connect();
   await world.settled(
     db.batch(['a', 'h', 'i', 'j', 'z'].map((key) => ({ type: 'put', key, value: 'old' }))),
@@ -101,7 +101,7 @@ it('resolves the locks in the workdir of a store, and names what the store lacks
   await world.settled(
     db.put('set', encodeHead('set', new Uint8Array(12).fill(200), new Uint8Array(0), 0)),
   );
-  await world.world.run(1000);
+  await world.pass(1000);
   const begin = await halfCommitter(world, (key) => (key < 't' ? 1 : 2));
   await begin(['a', 'h', 'i', 'p'], ['a']);
   await begin(['y', 'b', 'k'], ['y', 'b']);

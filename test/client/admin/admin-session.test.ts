@@ -1,12 +1,12 @@
 import { describe, expect, it, vi } from 'vitest';
 import { AdminSession } from '../../../src/client/admin/admin-session.js';
-import { SplitWorld } from '../split-world.js';
+import { startCluster } from '../../simulated-cluster.js';
 
 const TRANSFER = { kind: 'lead', storeId: 2 } as const;
 
 /** Starts a cluster, and a session that is connected to store 1. */
 async function connected() {
-  const world = await new SplitWorld(1, []).start();
+  const world = await startCluster();
   const env = world.clientEnv();
   const dial = vi.spyOn(env.net as Required<NonNullable<typeof env.net>>, 'dial');
   const session = new AdminSession(env, world.addresses, {});
@@ -28,7 +28,7 @@ describe('AdminSession', () => {
   it('reaches a node that lost power and restarted since the last request', async () => {
     const { world, session, address } = await connected();
     world.kill(1, 1);
-    await world.settled(world.startStore(1));
+    await world.restart(1);
     expect((await world.settled(session.nodeStatus(address))).storeId).toBe(1);
   });
 

@@ -1,14 +1,13 @@
 /** Adding a replica on a store that has none yet, so that only PD knows its address. */
 import { expect, it } from 'vitest';
-import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
 import { SpreadingWorld } from '../../pd/spreading-world.js';
 
 it('gets the address of a store without replicas from PD', async () => {
-  const world = await new SpreadingWorld(1, []).start([1, 2, 3]);
+  const world = await new SpreadingWorld().start();
   await world.join(4);
-  await world.world.run(3000);
+  await world.pass(3000);
   expect(world.voters().get(1)).toEqual([1, 2, 3]);
-  const admin = new ClusterAdmin(['10.0.0.1:20170'], { env: world.clientEnv() });
+  const admin = world.admin({}, [world.address(1)]);
   const change = { region: 1, replaces: 2, wait: 30_000 };
   await expect(world.settled(admin.addPeer({ ...change, store: 4 }))).resolves.toMatchObject({
     voters: [1, 3, 4],

@@ -5,7 +5,7 @@ import { ClusterSurveyor } from '../../../src/diagnose/cluster-surveyor.js';
 import { credentialsOf, SecuredWorld } from './secured-world.js';
 
 it('denies a survey, instead of reporting that PD is down', async () => {
-  const world = await new SecuredWorld(1, [], {}, [1]).start();
+  const world = await new SecuredWorld({ stores: [1] }).start();
   await world.addAccounts({ app: { write: ['a/'] }, watcher: { roles: ['monitor'] } });
   const surveyorOf = (user: string): ClusterSurveyor =>
     ClusterSurveyor.asNode(world.addresses.join(), {

@@ -60,7 +60,7 @@ const ALLOWED: Record<Call['kind'], readonly Identity[]> = {
 };
 
 const secret = sharedSecretOf(SECRET);
-const world = new SecuredWorld(1, [], {}, [1]);
+const world = new SecuredWorld({ stores: [1] });
 const connections = new Map<Identity, ClientConnection>();
 const service = new FakeService();
 let served = 0;

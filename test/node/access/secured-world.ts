@@ -1,27 +1,37 @@
 /** A simulated cluster whose nodes have a secret. Each node has its own copy of it, and all write to one audit log. */
 import type { Catalog } from '../../../src/auth/catalog.js';
 import { Login } from '../../../src/auth/login.js';
-import { type AdminOptions, ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
+import type { AdminOptions, ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
 import type { CatalogChange, CatalogEdit } from '../../../src/client/admin/users.js';
 import type { ClusterClient } from '../../../src/client/index.js';
 import { type ReachedCluster, reachCluster } from '../../../src/client/routing/reach-cluster.js';
 import { RotatingSecret } from '../../../src/env/shared-secret.js';
+import type { PdMemberOptions } from '../../../src/node/pd/member.js';
+import type { NodeOptions } from '../../../src/node/store/node.js';
 import { type Access, KeptLog, passwordOf, withAccount } from '../../auth/catalogs.js';
-import { SplitWorld } from '../../client/split-world.js';
+import { type NodeName, SimulatedCluster } from '../../simulated-cluster.js';
 
 export const SECRET = 'the secret of the cluster';
 
 export const credentialsOf = (user: string) => ({ user, password: passwordOf(user) });
 export const loginOf = (user: string): Login => new Login(user, () => passwordOf(user));
 
-export class SecuredWorld extends SplitWorld {
+export class SecuredWorld extends SimulatedCluster {
   readonly audit = new KeptLog();
-  readonly secrets = new Map<'pd' | number, RotatingSecret>();
+  readonly secrets = new Map<NodeName, RotatingSecret>();
 
-  protected override accessOf(node: 'pd' | number) {
+  #accessOf(node: NodeName) {
     const secret = this.secrets.get(node) ?? new RotatingSecret([SECRET]);
     this.secrets.set(node, secret);
     return { secret, auditLog: this.audit };
+  }
+
+  override startStore(storeId: number, own: Partial<NodeOptions> = {}): Promise<void> {
+    return super.startStore(storeId, { ...this.#accessOf(storeId), ...own });
+  }
+
+  override startPd(own: Partial<PdMemberOptions> = {}) {
+    return super.startPd({ ...this.#accessOf('pd'), ...own });
   }
 
   /** The catalog of each running store, and that of PD. */
@@ -29,8 +39,8 @@ export class SecuredWorld extends SplitWorld {
     return [...this.nodes.values(), this.pd!].map(({ cluster }) => cluster.access.catalog);
   }
 
-  admin(credentials: AdminOptions = { secret: SECRET }): ClusterAdmin {
-    return new ClusterAdmin(this.addresses, { ...credentials, env: this.clientEnv() });
+  override admin(credentials: AdminOptions = { secret: SECRET }): ClusterAdmin {
+    return super.admin(credentials);
   }
 
   change(edit: CatalogEdit): Promise<CatalogChange> {

@@ -32,7 +32,7 @@ const ACCOUNTS = {
 };
 
 const started = async (seed = 1): Promise<SecuredWorld> =>
-  (await new SecuredWorld(seed, ['m']).start()).addAccounts(ACCOUNTS);
+  (await new SecuredWorld({ seed, cuts: ['m'] }).start()).addAccounts(ACCOUNTS);
 
 const rowOf = (key: string) => ({ family: FAMILY_DEFAULT, key: Buffer.from(key) });
 const putOf = (key: string, value: string) =>
@@ -227,7 +227,7 @@ describe('a user with prefixes', () => {
     await owner.lock(real, 'b/1', 'one half');
     await app.lock(forged, 'a/1', 'v');
     expect(await app.settle(forged, 'a/1', await app.timestamp())).toBe('committed');
-    await world.world.run(200);
+    await world.pass(200);
     const [{ db }, { clock }] = [world.nodes.get(1)!, world.storeEnvs.get(1)!];
     const all = [{ start: undefined, end: undefined }];
     const evidence = await world.settled(findEvidence({ db, clock }, all, [real, forged]));
@@ -277,7 +277,7 @@ describe('a user with prefixes', () => {
         startTs,
       } as const;
       app.cluster.calls.run('test', write, 0).catch(() => undefined);
-      await world.world.run(300);
+      await world.pass(300);
     }
     const passedMs = (world.world.nowUs - beganUs) / 1000;
     expect(wallMsOf(await app.timestamp()) - beganMs - passedMs).toBeLessThan(5_500);
@@ -310,7 +310,7 @@ describe('a revocation', () => {
       other.watch({ prefix: 'b/' }).next(),
     ];
     for (const waiting of [revoked, removed]) waiting.catch(() => undefined);
-    await world.world.run(500);
+    await world.pass(500);
     await world.change((catalog) => edits.revokeRole(catalog, 'reader', 'reader'));
     await world.settled(other.put('y/1', 'after the revocation'));
     await expect(world.settled(revoked)).rejects.toMatchObject(DENIED);
@@ -349,7 +349,7 @@ it('does not take a denial for a confirmation from a node that has missed earlie
 it('stops sending to a node that has only a retired secret', async () => {
   const world = await started();
   for (const [node, secret] of world.secrets) if (node !== 3) secret.replace(['new']);
-  await world.world.run(2_000);
+  await world.pass(2_000);
   expect(world.nodes.get(3)!.server.connections.stores).toBe(0);
 });
 
@@ -357,11 +357,11 @@ it('does not start a node that has users without a secret', async () => {
   const world = await started();
   world.kill(1);
   const open = { secret: undefined, allowEverybody: false, listen: { host: '127.0.0.1', port: 1 } };
-  await expect(world.settled(world.startStore(1, false, open))).rejects.toThrow('has users');
+  await expect(world.settled(world.startStore(1, open))).rejects.toThrow('has users');
   world.kill(1);
-  await world.settled(world.startStore(1, false, { secret: undefined, allowEverybody: true }));
+  await world.settled(world.startStore(1, { secret: undefined, allowEverybody: true }));
   world.kill('pd');
-  await expect(world.settled(world.startPd(false, open))).rejects.toThrow('has users');
+  await expect(world.settled(world.startPd(open))).rejects.toThrow('has users');
 });
 
 describe('the catalog', () => {
@@ -378,7 +378,7 @@ describe('the catalog', () => {
       conditions: [],
       operations,
     });
-    await world.settled(world.startStore(3));
+    await world.restart(3);
     await world.until(
       () => world.catalogs.every(({ revision }) => revision === after.revision),
       4_000,
@@ -388,7 +388,7 @@ describe('the catalog', () => {
   it('lets users log in at a node that has restarted alone after a power loss', async () => {
     const world = await started();
     for (const node of [1, 2, 3, 'pd'] as const) world.kill(node, 1);
-    await world.settled(world.startStore(1));
+    await world.restart(1);
     await world.connectAs('app');
     const { users } = await world.settled(world.admin(credentialsOf('root')).catalog());
     expect(users.map(({ name }) => name)).toEqual(Object.keys(ACCOUNTS));
@@ -427,13 +427,13 @@ describe('the catalog', () => {
       };
       const running = Promise.all(['p', 'q', 'r'].map(administer));
       for (let fault = 0; fault < 3; fault++) {
-        await world.world.run(10 + random.below(300));
+        await world.pass(10 + random.below(300));
         const storeId = 1 + random.below(3);
         world.kill(storeId, seed);
-        await world.settled(world.startStore(storeId));
+        await world.restart(storeId);
       }
       await world.settled(running);
-      await world.world.run(3_000);
+      await world.pass(3_000);
       expect(acknowledged.length).toBeGreaterThan(5);
       for (const catalog of world.catalogs) {
         expect(catalog).toEqual(world.catalogs[0]);
@@ -449,7 +449,7 @@ it('turns users on, and rotates a password and the secret, without a failed call
   const [passwordFile, secretFile] = [join(directory, 'password'), join(directory, 'secret')];
   writeFileSync(passwordFile, passwordOf('app'));
   writeFileSync(secretFile, SECRET);
-  const world = await new SecuredWorld(4, ['m']).start();
+  const world = await new SecuredWorld({ seed: 4, cuts: ['m'] }).start();
   const stopOfSecret = startLoad(world, await world.connect({ secretFile }), ['c/n', 'z/n']);
   const forgotten = await world.connect({ secret: SECRET, timeoutMs: 2000 });
   await world.addAccounts(ACCOUNTS);
@@ -462,10 +462,10 @@ it('turns users on, and rotates a password and the secret, without a failed call
     writeFileSync(secretFile, texts.join('\n--- also accept ---\n'));
     for (const secret of world.secrets.values()) {
       secret.replace(texts);
-      await world.world.run(400);
+      await world.pass(400);
     }
   }
-  await world.world.run(1_500);
+  await world.pass(1_500);
   await stopOfUser();
   await stopOfSecret();
   await expect(world.settled(forgotten.get('a/n'))).rejects.toThrow('another secret');

@@ -11,19 +11,18 @@ const votersOf = (pd: PdWorld): number[] =>
 
 it('a member that lost its disk rejoins once it is told to', async () => {
   const pd = new PdWorld(1);
-  await pd.startAll();
+  await pd.start();
   const client = pd.client(undefined, 3000);
   await pd.settled(pd.ask(client));
-  const lost = pd.leader() ?? 1;
-  pd.machine(lost).die({ kind: 'kill' });
-  pd.members.delete(lost);
-  pd.machine(lost).replaceDisk();
-  await expect(pd.settled(pd.start(lost))).rejects.toMatchObject({
+  const lost = pd.pdLeader() ?? 1;
+  pd.killPd(lost);
+  pd.pdMachine(lost).replaceDisk();
+  await expect(pd.settled(pd.startPd({ member: lost }))).rejects.toMatchObject({
     message: expect.stringContaining('workdir is empty') as string,
     hint: expect.stringMatching(/member lost its disk, start it with --join/) as string,
   });
-  pd.machine(lost).die({ kind: 'kill' });
-  await pd.settled(pd.start(lost, false, undefined, true));
+  pd.killPd(lost);
+  await pd.settled(pd.joinMember(lost));
   await pd.until(() => votersOf(pd).join() === '3,3,3');
   // The group now tolerates the loss of another member.
   pd.crash((lost % 3) + 1, 60_000);
@@ -33,11 +32,11 @@ it('a member that lost its disk rejoins once it is told to', async () => {
 
 it('one member becomes three', async () => {
   const pd = new PdWorld(2);
-  await pd.settled(pd.start(1, true, [1]));
+  await pd.settled(pd.startPd({ isFirstStart: true, addresses: pd.pdAddresses([1]) }));
   const client = pd.client(undefined, 3000);
   await pd.settled(pd.ask(client));
-  await pd.settled(pd.start(2, false, [1, 2, 3], true));
-  await pd.settled(pd.start(3, false, [1, 2, 3], true));
+  await pd.settled(pd.joinMember(2));
+  await pd.settled(pd.joinMember(3));
   await pd.until(() => votersOf(pd).join() === '3,3,3');
   pd.crash(1, 100);
   await pd.settled(pd.ask(client));

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
 import { type Rejoined, rejoinStore } from '../../../src/node/store/rejoin.js';
-import { addressOf, RepairWorld, WORKDIR } from '../../raftstore/repair-world.js';
+import { RepairWorld, WORKDIR } from '../../raftstore/repair-world.js';
 import { regionsCutAt } from '../../simulated-world.js';
 
 const ALL = [1, 2, 3];
@@ -12,7 +12,7 @@ const REPAIR_MS = 10_000;
 async function rejoin(world: RepairWorld, calls = 0): Promise<Rejoined | undefined> {
   const machine = world.machine(3);
   const { env } = machine.start();
-  const running = rejoinStore(WORKDIR, new ClusterAdmin([addressOf(1)], { env }), env);
+  const running = rejoinStore(WORKDIR, new ClusterAdmin([world.address(1)], { env }), env);
   const death = new Promise<undefined>((resolve) => {
     machine.dieAtCall(calls, { kind: 'kill' }, () => resolve(undefined));
   });
@@ -37,13 +37,13 @@ describe('rejoinStore', () => {
     const hint = expect.stringMatching(
       /nokv stores rejoin --workdir \/store --cluster 10\.0\.0\.1:\d+,10\.0\.0\.2:\d+$/,
     ) as string;
-    await expect(world.startStore(3)).rejects.toMatchObject({ code: 'NOKV_CORRUPTION', hint });
+    await expect(world.restart(3)).rejects.toMatchObject({ code: 'NOKV_CORRUPTION', hint });
     world.kill(3);
     expect(await rejoin(world)).toEqual({ storeId: 3, oldFiles: '/store/set-aside-1' });
     expect(world.machine(3).disk.list(folder.replace(WORKDIR, '/store/set-aside-1'))).toContain(
       name,
     );
-    await world.startStore(3);
+    await world.restart(3);
     await world.until(() => world.isWhole(ALL), REPAIR_MS);
     expect(await world.getFrom(3, 'k')).toBe('v');
   });
@@ -58,7 +58,7 @@ describe('rejoinStore', () => {
       world.machine(3).replaceDisk(image.clone());
       if ((await rejoin(world, calls)) !== undefined) break;
       if (world.machine(3).disk.list(WORKDIR).includes('set-aside-partial')) {
-        await expect(world.startStore(3)).rejects.toThrow('"nokv stores rejoin" did not finish');
+        await expect(world.restart(3)).rejects.toThrow('"nokv stores rejoin" did not finish');
         world.kill(3);
         refusedStarts++;
       }
@@ -76,7 +76,7 @@ describe('rejoinStore', () => {
       ...one,
       members: places[i] ?? [],
     }));
-    const world = await new RepairWorld({ hasPd: true, regions }).start();
+    const world = await new RepairWorld({ pdSize: 1, regions }).start();
     for (const id of [3, ...stopped]) world.kill(id);
     const before = world.machine(3).disk.list(WORKDIR);
     const refused = rejoin(world);
@@ -97,12 +97,12 @@ describe('a second process under one store id', () => {
   it('refuses to start while the first one runs, and starts at its new address afterwards', async () => {
     const world = await new RepairWorld().start();
     world.machine(CLONE).replaceDisk(world.image(3));
-    const message = `Cannot start: store 3 already runs at ${addressOf(3)}`;
-    await expect(world.startStore(3, {}, CLONE)).rejects.toThrow(message);
+    const message = `Cannot start: store 3 already runs at ${world.address(3)}`;
+    await expect(world.startElsewhere(3, CLONE)).rejects.toThrow(message);
     world.machine(CLONE).die({ kind: 'kill' });
-    expect(world.nodes.get(1)?.store.addressBook.addressOf(3)).toBe(addressOf(3));
+    expect(world.nodes.get(1)?.store.addressBook.addressOf(3)).toBe(world.address(3));
     world.kill(3);
-    await world.startStore(3, {}, CLONE);
+    await world.startElsewhere(3, CLONE);
     await world.put('k', 'v');
     await world.until(() => world.isWhole(ALL), REPAIR_MS);
     expect(world.nodes.get(1)?.regions.alarms.has('duplicate-store')).toBe(false);
@@ -113,13 +113,13 @@ describe('a second process under one store id', () => {
     const clone = world.machine(CLONE);
     clone.replaceDisk(world.image(3));
     for (const id of ALL) world.net.link(clone.address, world.machine(id).address).cut();
-    await world.startStore(3, {}, CLONE);
+    await world.startElsewhere(3, CLONE);
     world.net.healAll();
     const hasAlarm = (): boolean =>
       world.nodes.get(1)?.regions.alarms.has('duplicate-store') === true;
     await world.until(hasAlarm, REPAIR_MS);
     clone.die({ kind: 'kill' });
     await world.until(() => !hasAlarm(), REPAIR_MS);
-    expect(world.nodes.get(1)?.store.addressBook.addressOf(3)).toBe(addressOf(3));
+    expect(world.nodes.get(1)?.store.addressBook.addressOf(3)).toBe(world.address(3));
   });
 });

@@ -4,16 +4,16 @@ import { AutoSplitter, type AutoSplitterHost } from '../../../src/raftstore/admi
 import type { Peer } from '../../../src/raftstore/peer.js';
 import { found, OVERLOADED } from '../../../src/raftstore/responses.js';
 import type { NodeStatus } from '../../../src/rpc/messages/status.js';
-import { SplitWorld } from '../../client/split-world.js';
+import { FOUR_REGIONS, SimulatedCluster, startCluster } from '../../simulated-cluster.js';
 import { SimulatedWorld } from '../../simulated-world.js';
 
 it('a node that is slow to stop does not ask its closed database for sizes', async () => {
-  const world = await new SplitWorld(1).start();
+  const world = await startCluster({ cuts: FOUR_REGIONS });
   const node = world.nodes.get(1)!;
   const sizes = vi.spyOn(node.db, 'sizes');
   vi.spyOn(node.server, 'close').mockReturnValue(new Promise(() => undefined));
   void node.close();
-  await world.world.run(15_000);
+  await world.pass(15_000);
   expect(sizes).not.toHaveBeenCalled();
 });
 
@@ -55,7 +55,7 @@ async function checkOnce(
     regionRows: Infinity,
     ...host,
   });
-  await world.world.run(15_000);
+  await world.pass(15_000);
   splitter.close();
   return { requests, events };
 }
@@ -83,13 +83,18 @@ it.each([
 });
 
 /** Region 1 lives on stores 1 to 3 and exceeds the size limit. Store 4 holds only region 2. */
-async function clusterWithLargeRegion(): Promise<SplitWorld> {
+async function clusterWithLargeRegion(): Promise<SimulatedCluster> {
   const cut = Buffer.from('x');
   const regions = [
     { regionId: 1, start: undefined, end: cut, members: [1, 2, 3] },
     { regionId: 2, start: cut, end: undefined, members: [4] },
   ];
-  const world = new SplitWorld(5, [], { regionBytes: 200_000, regions }, [1, 2, 3, 4]);
+  const world = new SimulatedCluster({
+    seed: 5,
+    stores: [1, 2, 3, 4],
+    regionBytes: 200_000,
+    regions,
+  });
   const db = await (await world.start()).connect();
   const value = 'x'.repeat(1000);
   for (let i = 0; i < 6; i++) {
@@ -106,13 +111,13 @@ it('an automatic split contacts no store outside its region', async () => {
   const { counters } = world.nodes.get(4)!.store;
   const before = counters.requests;
   await world.until(() => world.regions() === 3, 30_000);
-  await world.world.run(1000);
+  await world.pass(1000);
   expect(counters.requests).toBe(before);
 });
 
 it('an automatic split finishes while an unrelated store hangs', async () => {
   const world = await clusterWithLargeRegion();
-  world.machineAt('10.0.0.4').process!.stall(600_000_000);
+  world.machine(4).process!.stall(600_000_000);
   // The stores check their regions 10 s after their start.
   await world.until(() => world.regions() === 3, 11_000 - world.world.nowUs / 1000);
   const db = await world.connect();
@@ -121,7 +126,7 @@ it('an automatic split finishes while an unrelated store hangs', async () => {
 });
 
 it('an automatic split cuts between key groups, and leaves a large one whole', async () => {
-  const world = await new SplitWorld(6, [], { regionBytes: 300_000 }).start();
+  const world = await startCluster({ seed: 6, regionBytes: 300_000 });
   const db = await world.connect();
   const value = 'x'.repeat(1000);
   for (const [i, queue] of 'aaaaaaabb'.split('').entries()) {
@@ -129,7 +134,7 @@ it('an automatic split cuts between key groups, and leaves a large one whole', a
     await world.settled(db.batch(keys.map((key) => ({ type: 'put', key, value }))));
   }
   await world.settled(db.close());
-  await world.world.run(35_000);
+  await world.pass(35_000);
   const starts = [...world.nodes.get(1)!.store.peers].map(({ region }) => region.start ?? []);
   expect(starts.map((start) => Buffer.from(start).toString()).sort()).toEqual(['', 'b']);
 });

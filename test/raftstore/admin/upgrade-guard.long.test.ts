@@ -2,7 +2,7 @@
 import { expect, it, vi } from 'vitest';
 import type * as Records from '../../../src/rpc/messages/cluster-record.js';
 import type * as Greeting from '../../../src/rpc/net/handshake.js';
-import { SplitWorld } from '../../client/split-world.js';
+import { startCluster } from '../../simulated-cluster.js';
 
 /** These stores say that they speak version 2 of the protocol. */
 const oldStores = vi.hoisted(() => new Set<number>());
@@ -25,7 +25,7 @@ vi.mock('../../../src/rpc/messages/cluster-record.js', async (original) => {
 
 it('the empty key is refused until the last member is upgraded', async () => {
   for (const id of [2, 3]) oldStores.add(id);
-  const cluster = await new SplitWorld(1, ['n']).start();
+  const cluster = await startCluster({ cuts: ['n'] });
   const db = await cluster.connect();
   const putBoth = (key: string): Promise<unknown> =>
     db.batch([key, 'z'].map((one) => ({ type: 'put', key: one, value: `with ${key}` })));
@@ -52,7 +52,7 @@ it('the empty key is refused until the last member is upgraded', async () => {
   for (const id of oldStores) {
     oldStores.delete(id);
     cluster.kill(id);
-    await cluster.settled(cluster.startStore(id));
+    await cluster.restart(id);
     await cluster.world.run(5000);
   }
   await cluster.settled(putBoth(''));

@@ -14,7 +14,7 @@ const random = new Prng(1);
 const VALUE = Uint8Array.from({ length: 20 * KIB }, () => random.below(256));
 
 function leaveRoom(world: FaultWorld, id: number, bytes: number): void {
-  const { disk } = world.store(id);
+  const { disk } = world.machine(id);
   disk.setCapacity(disk.usedBytes + bytes);
 }
 
@@ -32,14 +32,14 @@ async function fill(world: FaultWorld, client: ClusterClient): Promise<[number, 
 describe('one full disk', () => {
   it('ends the leadership of its store, also for a client that is connected to it', async () => {
     const world = new FaultWorld(1, 0);
-    const client = await world.start();
+    const client = await world.begin();
     const old = world.leader();
     leaveRoom(world, old, 0);
     expect(await world.longestOutage(3000, () => client.put('a', VALUE))).toBeLessThan(2000);
     expect(world.leaders()).toHaveLength(1);
     expect(world.leader()).not.toBe(old);
     expect(world.alarms(old)).toEqual(['disk-full']);
-    world.store(old).disk.setCapacity(undefined);
+    world.machine(old).disk.setCapacity(undefined);
     await world.until(
       () => world.peer(old).region.applied === world.peer(world.leader()).region.applied,
     );
@@ -48,7 +48,7 @@ describe('one full disk', () => {
 
   it('ends the leadership of a store that has room only for smaller writes', async () => {
     const world = new FaultWorld(7, 0, SMALL_LOG);
-    const client = await world.start();
+    const client = await world.begin();
     const old = world.leader();
     leaveRoom(world, old, 560 * KIB);
     await world.pass(500);
@@ -60,14 +60,14 @@ describe('one full disk', () => {
   it('keeps the reserve of a follower while the other stores take writes', async () => {
     const world = new FaultWorld(2, 0, SMALL_LOG);
     const [, follower] = await withFullFollower(world);
-    expect(world.store(follower).disk.freeBytes('/store')).toBeGreaterThan(128 * KIB);
+    expect(world.machine(follower).disk.freeBytes('/store')).toBeGreaterThan(128 * KIB);
   });
 });
 
 /** Starts a cluster in which one follower has used up its space, and the other stores have written as much again since. */
 async function withFullFollower(world: FaultWorld): Promise<[ClusterClient, number]> {
   world.world.simulation = new SeedHooks({ historyMs: 5000 }, random);
-  const client = await world.start();
+  const client = await world.begin();
   const follower = IDS.find((id) => id !== world.leader()) as number;
   leaveRoom(world, follower, MIB);
   for (let i = 0; i < 80; i++) {
@@ -95,7 +95,7 @@ describe('a follower with a full disk', () => {
   it('is sent no snapshot until it has room for one', async () => {
     const world = new FaultWorld(9, 0, { ...SMALL_LOG, limits: SHORT_LOG });
     const [, follower] = await withFullFollower(world);
-    const { disk } = world.store(follower);
+    const { disk } = world.machine(follower);
     expect(world.peer(world.leader()).log.offset).toBeGreaterThan(
       world.peer(follower).log.lastIndex(),
     );
@@ -122,20 +122,20 @@ describe('full disks on all stores', () => {
   it('refuse puts by name, allow reads, deletes and restarts, and get their space back', async () => {
     const world = new FaultWorld(3, 0, SMALL_LOG);
     world.world.simulation = new SeedHooks({ historyMs: 5000 }, random);
-    const client = await world.start();
+    const client = await world.begin();
     for (const id of IDS) leaveRoom(world, id, 2 * MIB);
     const [rows, error] = await fill(world, client);
     expect(rows).toBeGreaterThan(40);
     expect(error).toMatchObject({ code: 'NOKV_NO_SPACE', outcome: 'none' });
     expect(String(error)).toMatch(/no space left on the disks? of stores? \d/);
-    for (const id of IDS) world.store(id).die({ kind: 'kill' });
-    const capacities = IDS.map((id) => world.store(id).disk.freeBytes('/store'));
+    for (const id of IDS) world.machine(id).die({ kind: 'kill' });
+    const capacities = IDS.map((id) => world.machine(id).disk.freeBytes('/store'));
     expect(capacities.every((free) => free !== undefined && free < MIB)).toBe(true);
-    await world.settled(Promise.all(IDS.map((id) => world.startStore(id))));
+    await world.restart(...IDS);
     expect(await world.settled(client.get('row/0'))).toHaveLength(20 * KIB);
     for (let i = 0; i < rows; i++) await world.settled(client.del(`row/${i}`));
     await world.until(
-      () => IDS.every((id) => (world.store(id).disk.freeBytes('/store') ?? 0) > 1.5 * MIB),
+      () => IDS.every((id) => (world.machine(id).disk.freeBytes('/store') ?? 0) > 1.5 * MIB),
       60_000,
     );
     await world.settled(client.put('again', VALUE));
@@ -144,7 +144,7 @@ describe('full disks on all stores', () => {
 
   it('take the records of a deleted Redis collection whose key lies in another region', async () => {
     const world = new FaultWorld(3, 0, SMALL_LOG);
-    const client = await world.start();
+    const client = await world.begin();
     for (const id of IDS) leaveRoom(world, id, 400 * KIB);
     await world.pass(1000);
     await expect(world.settled(client.put('empty', ''))).rejects.toThrow('no space');
@@ -154,13 +154,13 @@ describe('full disks on all stores', () => {
 
   it('allow restarts and deletes when the reserve has outgrown the free space', async () => {
     const world = new FaultWorld(11, 0, { ...SMALL_LOG, engine: { memtableBytes: 8 * MIB } });
-    const client = await world.start();
+    const client = await world.begin();
     const keys = Array.from({ length: 8 }, (_, i) => `row/${i}`);
     const value = new Uint8Array(512 * KIB).map(() => random.below(256));
     for (const key of keys) await world.settled(client.put(key, value));
-    for (const id of IDS) world.store(id).die({ kind: 'kill' });
+    for (const id of IDS) world.machine(id).die({ kind: 'kill' });
     for (const id of IDS) leaveRoom(world, id, 256 * KIB);
-    await world.settled(Promise.all(IDS.map((id) => world.startStore(id))));
+    await world.restart(...IDS);
     // The stores truncate their logs, and another program takes that space too.
     await world.pass(3000);
     for (const id of IDS) {
@@ -175,13 +175,13 @@ describe('full disks on all stores', () => {
 
   it('still serve reads when another program has taken the last byte', async () => {
     const world = new FaultWorld(4, 0);
-    const client = await world.start(3000);
+    const client = await world.begin(3000);
     for (const id of IDS) leaveRoom(world, id, 0);
     await world.pass(2000);
     await expect(world.settled(client.put('b', VALUE))).rejects.toThrow(/no space left/);
     await world.pass(5000);
     expect(await world.settled(client.get('a'))).toHaveLength(1);
-    for (const id of IDS) world.store(id).disk.setCapacity(undefined);
+    for (const id of IDS) world.machine(id).disk.setCapacity(undefined);
     await world.pass(500);
     await world.settled(client.put('b', VALUE));
   });
@@ -190,10 +190,10 @@ describe('full disks on all stores', () => {
 describe('a store whose applies fail', () => {
   it('answers a confirmed read at its deadline', async () => {
     const world = new FaultWorld(5, 0);
-    await world.start();
+    await world.begin();
     for (const id of IDS)
       world
-        .store(id)
+        .machine(id)
         .disk.injectFault({ op: 'write', path: '.wal', errno: 'ENOSPC', times: Infinity });
     const { store } = world.node(world.leader());
     const request = { leftMs: 1000, regionId: 1, rangeVersion: 0, term: 0, requestId: undefined };
@@ -211,10 +211,10 @@ describe('a store whose applies fail', () => {
 describe('a lack of file descriptors', () => {
   it('ends the leadership of a store that can write but not read, until it passes', async () => {
     const world = new FaultWorld(6, 0);
-    const client = await world.start(2000);
+    const client = await world.begin(2000);
     const old = world.leader();
     await world.settled(client.put('a', VALUE));
-    const { disk } = world.store(old);
+    const { disk } = world.machine(old);
     const fault = disk.injectFault({ op: 'open', errno: 'EMFILE', times: Infinity });
     expect(await world.settled(client.get('a'))).toHaveLength(VALUE.length);
     expect(world.leader()).not.toBe(old);
@@ -226,11 +226,11 @@ describe('a lack of file descriptors', () => {
 
   it('is survived if it passes, and stops the store if it lasts', async () => {
     const world = new FaultWorld(6, 0, SMALL_LOG);
-    const client = await world.start(2000);
+    const client = await world.begin(2000);
     const starve = () =>
       IDS.map((id) =>
         world
-          .store(id)
+          .machine(id)
           .disk.injectFault({ op: ['open', 'create'], errno: 'EMFILE', times: Infinity }),
       );
     const faults = starve();

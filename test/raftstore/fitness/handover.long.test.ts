@@ -4,9 +4,9 @@ import { FaultWorld, IDS, writeBoth } from './fault-world.js';
 describe('the alarm pd-unreachable', () => {
   it('is not raised while a new cluster elects its leaders', async () => {
     const world = new FaultWorld(1, 3);
-    await world.settled(Promise.all(IDS.map((id) => world.startStore(id, true))));
+    await world.settled(Promise.all(world.firstStartsOfStores()));
     await world.pass(2000);
-    await world.settled(Promise.all(IDS.map((id) => world.startPd(id))));
+    await world.settled(Promise.all(world.firstStartsOfPd()));
     const hasTimestamp = (id: number): boolean => world.node(id).regions.timestamps?.latest !== 0;
     const alarms = (): string[] => IDS.flatMap((id) => world.alarms(id));
     await world.until(() => IDS.every(hasTimestamp) || alarms().length > 0, 10_000);
@@ -15,7 +15,7 @@ describe('the alarm pd-unreachable', () => {
 
   it('is raised if PD never answers', async () => {
     const world = new FaultWorld(1, 1);
-    await world.settled(Promise.all(IDS.map((id) => world.startStore(id, true))));
+    await world.settled(Promise.all(world.firstStartsOfStores()));
     await world.pass(11_000);
     expect(IDS.map((id) => world.alarms(id))).toEqual(IDS.map(() => ['pd-unreachable']));
   });
@@ -24,9 +24,9 @@ describe('the alarm pd-unreachable', () => {
 describe('a merge', () => {
   it('is refused while the disk of a follower hangs, because it would block the source in vain', async () => {
     const world = new FaultWorld(1, 1);
-    const client = await world.start(2000);
+    const client = await world.begin(2000);
     const hung = IDS.find((id) => ![world.leader(1), world.leader(2)].includes(id)) as number;
-    world.store(hung).delaySyncs(3_600_000);
+    world.machine(hung).delaySyncs(3_600_000);
     await world.settled(writeBoth(client));
     await world.pass(4000);
     const call = { kind: 'merge', into: 1 } as const;
@@ -41,9 +41,9 @@ describe('a merge', () => {
 describe('a leader that is unfit', () => {
   it('hands over and acknowledges no entries while its Raft log is missing from the workdir', async () => {
     const world = new FaultWorld(1, 0);
-    const client = await world.start();
+    const client = await world.begin();
     const old = world.leader();
-    const { disk } = world.store(old);
+    const { disk } = world.machine(old);
     disk.rename('/store/raft', '/moved');
     await world.until(() => world.leaders().some((id) => id !== old), 5000);
     expect(world.alarms(old)).toEqual(['disk-error']);
@@ -58,9 +58,9 @@ describe('a leader that is unfit', () => {
 
   it('hands over when it cannot reach PD, and is not made leader again', async () => {
     const world = new FaultWorld(1, 1);
-    const client = await world.start(2000);
+    const client = await world.begin(2000);
     const old = world.leader();
-    world.cut(world.store(old), [world.pd(1)]);
+    world.partition(old, ['pd']);
     expect(await world.longestOutage(9000, () => writeBoth(client))).toBeLessThan(8000);
     expect([...world.leaders(1), ...world.leaders(2)]).not.toContain(old);
     expect(world.alarms(old)).toEqual(['pd-unreachable']);
@@ -72,13 +72,10 @@ describe('a leader that is unfit', () => {
 
   it('stays when PD is down for all stores, and when PD returns', async () => {
     const world = new FaultWorld(2, 1);
-    await world.start();
+    await world.begin();
     const terms = (): number[] => [1, 2].map((region) => world.peer(1, region).term);
     const before = terms();
-    world.cut(
-      world.pd(1),
-      IDS.map((id) => world.store(id)),
-    );
+    world.partition('pd', IDS);
     await world.pass(10_000);
     expect(IDS.map((id) => world.alarms(id))).toEqual(IDS.map(() => ['pd-unreachable']));
     world.net.healAll();
@@ -89,12 +86,12 @@ describe('a leader that is unfit', () => {
 
   it('hands over when its disk is much slower than the others, but not when all are slow', async () => {
     const world = new FaultWorld(3, 0);
-    const client = await world.start();
+    const client = await world.begin();
     const old = world.leader();
-    for (const id of IDS) world.store(id).delaySyncs(600);
+    for (const id of IDS) world.machine(id).delaySyncs(600);
     await world.longestOutage(10_000, () => client.put('a', 'x'));
     expect([world.leaders(), world.alarms(old)]).toEqual([[old], []]);
-    for (const id of IDS) if (id !== old) world.store(id).delaySyncs(0);
+    for (const id of IDS) if (id !== old) world.machine(id).delaySyncs(0);
     await world.longestOutage(15_000, () => client.put('a', 'x'));
     expect(world.leader()).not.toBe(old);
     expect(world.alarms(old)).toEqual(['disk-slow']);
@@ -102,8 +99,8 @@ describe('a leader that is unfit', () => {
 
   it.each(IDS)('gets no more requests for timestamps when store %i is slow', async (slow) => {
     const world = new FaultWorld(9, 1);
-    const client = await world.start();
-    world.store(slow).delaySyncs(500);
+    const client = await world.begin();
+    world.machine(slow).delaySyncs(500);
     await world.longestOutage(10_000, () => writeBoth(client));
     expect([...world.leaders(1), ...world.leaders(2)]).not.toContain(slow);
     // The engine syncs a new WAL segment on the store's own thread, so any request to this store may wait for its disk.
@@ -114,9 +111,9 @@ describe('a leader that is unfit', () => {
 
   it('hands over the leadership of PD when its disk is slow', async () => {
     const world = new FaultWorld(4, 3);
-    const client = await world.start(2000);
+    const client = await world.begin(2000);
     const old = world.pdLeaders()[0] as number;
-    world.pd(old).delaySyncs(1400);
+    world.pdMachine(old).delaySyncs(1400);
     expect(await world.longestOutage(12_000, () => writeBoth(client))).toBeLessThan(10_000);
     expect(world.pdLeaders()).toHaveLength(1);
     expect(world.pdLeaders()).not.toContain(old);
@@ -124,22 +121,22 @@ describe('a leader that is unfit', () => {
 
   it('hands over the leadership of PD when the stores reach only the other members', async () => {
     const world = new FaultWorld(8, 3);
-    const client = await world.start(2000);
-    const stores = IDS.map((id) => world.store(id));
+    const client = await world.begin(2000);
+    const stores = IDS.map((id) => world.machine(id));
     const old = world.pdLeaders()[0] as number;
-    world.cut(world.pd(old), stores);
+    world.cut(world.pdMachine(old), stores);
     expect(await world.longestOutage(9000, () => writeBoth(client))).toBeLessThan(8000);
     expect(world.pdLeaders()).not.toContain(old);
     // If the stores reach no member, the leadership stays where it is.
     const leaders = world.pdLeaders();
-    for (const id of IDS) world.cut(world.pd(id), stores);
+    for (const id of IDS) world.cut(world.pdMachine(id), stores);
     await world.world.run(10_000, () => String(world.pdLeaders()) !== String(leaders));
     expect(world.pdLeaders()).toEqual(leaders);
   });
 
   it('hands over a single replica, even from hibernation, and lets a fit peer campaign first', async () => {
     const world = new FaultWorld(5, 0);
-    await world.start();
+    await world.begin();
     const old = world.leader();
     await world.until(() => world.peer(old).hibernateUntilMs > 0, 30_000);
     world.node(old).regions.fitness.setReplicaUnfit(1, true);
@@ -148,8 +145,8 @@ describe('a leader that is unfit', () => {
       const leader = world.leader();
       expect([0, old]).not.toContain(leader);
       const term = world.peer(leader).term;
-      world.store(leader).die({ kind: 'kill' });
-      await world.settled(world.startStore(leader));
+      world.machine(leader).die({ kind: 'kill' });
+      await world.restart(leader);
       await world.pass(4000);
       expect(world.peer(world.leader()).term).toBe(term + 1);
     }
@@ -159,11 +156,11 @@ describe('a leader that is unfit', () => {
 describe('a leader that is cut off from its followers', () => {
   it('answers its pending write as in doubt, and the client gets it done once at the new leader', async () => {
     const world = new FaultWorld(6, 0);
-    const client = await world.start(60_000);
+    const client = await world.begin(60_000);
     const old = world.leader();
-    const others = IDS.filter((id) => id !== old).map((id) => world.store(id));
+    const others = IDS.filter((id) => id !== old).map((id) => world.machine(id));
     // The entry reaches the followers, but their acknowledgements are lost.
-    for (const other of others) world.net.link(other.address, world.store(old).address).cut();
+    for (const other of others) world.net.link(other.address, world.machine(old).address).cut();
     const beganUs = world.world.nowUs;
     await world.settled(client.put('new', 'x', { ifAbsent: true }));
     expect(world.world.nowUs - beganUs).toBeLessThan(6_000_000);
@@ -172,12 +169,9 @@ describe('a leader that is cut off from its followers', () => {
 
   it('leaves the outcome unknown if no new leader answers', async () => {
     const world = new FaultWorld(7, 0);
-    const client = await world.start(5000);
-    for (const id of IDS)
-      world.cut(
-        world.store(id),
-        IDS.filter((other) => other > id).map((other) => world.store(other)),
-      );
+    const client = await world.begin(5000);
+    world.partition(1, [2, 3]);
+    world.partition(2, [3]);
     await expect(world.settled(client.put('new', 'x'))).rejects.toMatchObject({
       code: 'NOKV_TIMEOUT',
       outcome: 'unknown',

@@ -1,17 +1,16 @@
 /** A store finishes the destruction of a replica, so that the keys of that replica can return to the store. */
 import { expect, it, onTestFinished } from 'vitest';
 import { NokvError } from '../../../src/base/errors.js';
-import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { Applier } from '../../../src/raftstore/applier.js';
 import { Regions } from '../../../src/raftstore/regions.js';
 import { text } from '../../client/intercept.js';
-import { SplitWorld } from '../../client/split-world.js';
 import { all, patch } from '../../patch.js';
+import { startCluster } from '../../simulated-cluster.js';
 
 it('frees the keys of a merged region although the first write of its metadata fails', async () => {
-  const world = await new SplitWorld(1, ['n']).start();
-  const admin = new ClusterAdmin(world.addresses, { env: world.clientEnv() });
+  const world = await startCluster({ cuts: ['n'] });
+  const admin = world.admin();
   const client = await world.connect();
   for (const region of [1, 2]) await world.settled(admin.transferLeader(region, 1));
   const { db, store } = world.nodes.get(3)!;

@@ -18,7 +18,7 @@ import { Peer } from '../push/peers.js';
 import { call, logIn } from './acl-fixture.js';
 
 async function startWorld(): Promise<SecuredWorld> {
-  const world = new SecuredWorld(1, ['m']);
+  const world = new SecuredWorld({ cuts: ['m'] });
   await world.start();
   return world.addAccounts({
     app: { write: ['a:'] },
@@ -53,7 +53,7 @@ async function startGateway(
   gateway.start();
   return () =>
     new Peer(new MemClient('127.0.0.1:1', 'server', (one) => gateway.accept(one)), () =>
-      world.world.run(2),
+      world.pass(2),
     );
 }
 
@@ -79,10 +79,10 @@ it('only an administrator changes the users, and a change reaches the other gate
   const app = await logIn(two(), 'app');
   app.send('BLPOP a:list 0');
   expect(await boss.ask('ACL SETUSER app -blpop')).toBe('OK');
-  await world.world.run(3000);
+  await world.pass(3000);
   expect(app.take()).toMatch(/^NOPERM/);
   await world.change((catalog) => removeUser(catalog, 'app'));
-  await world.world.run(3000);
+  await world.pass(3000);
   expect(app.socket.isClosed).toBe(true);
   // The gateway has not polled since this revocation.
   await world.change((catalog) => revokeRole(catalog, 'boss', 'admin'));
@@ -123,13 +123,13 @@ it('a gateway that may not read the users does not start, and one that loses tha
   const demoted = await startGateway(world, 2, credentialsOf('gateway'));
   const app = await logIn(demoted(), 'app');
   await world.change((catalog) => revokeRole(catalog, 'gateway', 'admin'));
-  await world.world.run(5000);
+  await world.pass(5000);
   expect([app.socket.isClosed, await demoted().ask('SET b 2')]).toEqual([
     true,
     expect.stringMatching(/^NOAUTH/),
   ]);
   await world.change((catalog) => grantRole(catalog, 'gateway', 'admin'));
-  await world.world.run(2000);
+  await world.pass(2000);
   expect(await demoted().ask('SET b 2')).toBe('OK');
 });
 
@@ -146,15 +146,13 @@ it('a gateway starts with the newest users, although most nodes have missed them
 /** Starts or restarts store 4 without a cluster id and without PD. `peers` are the stores that it knows. */
 async function startSpare(world: SecuredWorld, peers: readonly number[]) {
   if (world.nodes.has(4)) world.kill(4);
-  const stores = [...peers, 4].map((storeId) => ({ storeId, address: `10.0.0.${storeId}:20170` }));
-  await world.settled(
-    world.startStore(4, false, { isJoining: true, clusterId: '', pd: [], stores }),
-  );
+  const stores = world.storeAddresses([...peers, 4]);
+  await world.settled(world.startStore(4, { isJoining: true, clusterId: '', pd: [], stores }));
   return world.nodes.get(4)!.cluster.access;
 }
 
 it('the gateway of a spare store serves only while that store knows the users', async () => {
-  const world = await new SecuredWorld(1, ['m']).start();
+  const world = await new SecuredWorld({ cuts: ['m'] }).start();
   let gateways = 0;
   const gatewayOf = (local: LocalCatalog) =>
     startGateway(world, ++gateways, { secret: SECRET }, { local });
@@ -164,7 +162,7 @@ it('the gateway of a spare store serves only while that store knows the users', 
   expect(await (await gatewayOf(await startSpare(world, [])))().ask('GET b')).toBe('1');
   const connect = await gatewayOf(await startSpare(world, [1]));
   await world.addAccounts({ default: {} });
-  await world.world.run(2000);
+  await world.pass(2000);
   expect(await connect().ask('GET b')).toMatch(/^NOAUTH/);
   // The store has not joined the cluster, so it must neither pass these users on nor remember that there were none.
   expect(world.nodes.get(4)!.cluster.access.offered).toBe(NO_CATALOG);
@@ -187,7 +185,7 @@ it('a node of an earlier release, which sends no catalog, proves that there are 
   const receive = vi.spyOn(RecordExchange.prototype, 'receiveCatalog');
   receive.mockReturnValue(undefined);
   onTestFinished(() => receive.mockRestore());
-  const world = await new SecuredWorld(1, ['m']).start();
+  const world = await new SecuredWorld({ cuts: ['m'] }).start();
   await world.settled((await world.connect({ secret: SECRET })).put('a', '1'));
   const copy = await startSpare(world, [1]);
   expect(copy.isUnknown).toBe(true);
@@ -195,7 +193,7 @@ it('a node of an earlier release, which sends no catalog, proves that there are 
 });
 
 it('the client of a store that reaches no node at its start serves once a node answers', async () => {
-  const world = new SecuredWorld(1, ['m']);
+  const world = new SecuredWorld({ cuts: ['m'] });
   const errors: unknown[] = [];
   const { env } = world.machineAt('10.0.3.1').start();
   const reaching = reachCluster(env, world.addresses, { secret: SECRET }, undefined, (error) =>
@@ -204,7 +202,7 @@ it('the client of a store that reaches no node at its start serves once a node a
   const { nodes } = await world.settled(reaching);
   await world.start();
   // A status request skips a node whose last dial has failed, until the backoff has passed.
-  await world.world.run(2000);
+  await world.pass(2000);
   expect([errors.length, (await world.settled(nodes.statuses(1000))).length]).toEqual([1, 3]);
 });
 

@@ -15,7 +15,7 @@ const PUSHES = ['RPUSH list 1', 'ZADD zset 1 a', 'XADD stream 1-1 f v'];
 
 /** Gateway 1 serves the workers, and gateway 2 the producer. */
 async function twoGateways() {
-  const world = new GroupWorld(1, []);
+  const world = new GroupWorld();
   const [near, producer] = (await world.startAll(2)) as [Peer, Peer];
   await near.ask('XGROUP CREATE stream g $ MKSTREAM', 'BLPOP other 0.001');
   const links = world.addresses.map((store) =>
@@ -38,14 +38,14 @@ describe.each([
     async (when) => {
       const { world, producer, links, pop } = await twoGateways();
       const workers = when === 'wake-up' ? POPS.map(pop) : [];
-      await world.world.run(100);
+      await world.pass(100);
       for (const link of links) link.cut();
       if (when === 'wake-up') world.gateways.get(1)!.blocked.serveAll();
       else workers.push(...POPS.map(pop));
-      await world.world.run(20);
+      await world.pass(20);
       for (const worker of workers) worker.socket.sendEnd();
       if (isReset) world.net.breakConnections((from) => from === gatewayHost(1));
-      await world.world.run(pauseMs);
+      await world.pass(pauseMs);
       await producer.ask(...PUSHES);
       world.net.healAll();
       for (const worker of workers) expect(await worker.read()).toBe('closed');
@@ -60,7 +60,7 @@ it('serves the client that stays, although its pop shares a call with a withdraw
   const { world, producer, links, pop } = await twoGateways();
   for (const link of links) link.cut();
   const [leaving, staying] = [pop('BLPOP list 0'), pop('BLPOP list 0')];
-  await world.world.run(20);
+  await world.pass(20);
   leaving.socket.sendEnd();
   world.net.breakConnections((from) => from === gatewayHost(1));
   await producer.ask('RPUSH list 1 2');

@@ -9,15 +9,11 @@ const at = (n: number): string => `[${gatewayHost(n)} 6379]`;
 
 /** Three gateways, of which the first is the primary and all know each other. */
 async function threeGateways(seed = 1) {
-  const world = new GroupWorld(seed, []);
+  const world = new GroupWorld({ seed });
   const [a, b, c] = (await world.startAll(3)) as [Peer, Peer, Peer];
   for (const client of [a, b, c]) expect(await client.ask(WHO)).toBe(at(1));
-  await world.world.run(2500);
+  await world.pass(2500);
   return { world, a, b, c };
-}
-
-function leaderOf(world: GroupWorld): number {
-  return [...world.nodes].find(([, { store }]) => [...store.peers][0]!.isLeader)![0];
 }
 
 function placesIn(reply: string): string[] {
@@ -28,9 +24,9 @@ function placesIn(reply: string): string[] {
 
 describe('Sentinel on a cluster', () => {
   it('writes no rows before the first query, whose lists are already complete', async () => {
-    const world = new GroupWorld(1, []);
+    const world = new GroupWorld();
     const [, b] = await world.startAll(3);
-    await world.world.run(2000);
+    await world.pass(2000);
     const rows = await world.settled(world.links.get(1)!.rows.list(''));
     expect(rows.map(({ name }) => name)).toEqual(['settings']);
     expect(placesIn(await b!.ask('SENTINEL SENTINELS mymaster'))).toEqual([
@@ -48,9 +44,9 @@ describe('Sentinel on a cluster', () => {
       const listener = world.client(3);
       await listener.ask('SUBSCRIBE +switch-master');
       world.killGateway(1);
-      world.kill(leaderOf(world));
+      world.kill(world.leader());
       const diedUs = world.world.nowUs;
-      await world.world.run(1400);
+      await world.pass(1400);
       const named = await b.ask(WHO);
       expect(world.world.nowUs - diedUs).toBeLessThan(4_000_000);
       expect([at(2), at(3)]).toContain(named);
@@ -62,7 +58,7 @@ describe('Sentinel on a cluster', () => {
         '1 s_down,slave,disconnected',
       );
       expect(await (await world.startGateway(1)).ask(WHO)).toBe(named);
-      await world.world.run(3000);
+      await world.pass(3000);
       expect(placesIn(await c.ask('SENTINEL SLAVES mymaster'))[0]).toBe('1 slave');
       expect(listener.take()).toBeUndefined();
     },
@@ -72,8 +68,8 @@ describe('Sentinel on a cluster', () => {
     const { world, b } = await threeGateways();
     await b.ask('PSUBSCRIBE [-+]*');
     world.killGateway(3);
-    world.kill(leaderOf(world));
-    await world.world.run(8000);
+    world.kill(world.leader());
+    await world.pass(8000);
     expect(await b.read(2)).toMatch(
       /^\[pmessage \S+ \+sdown sentinel .*\], \[pmessage \S+ \+sdown slave 10.0.3.3:6379 10.0.3.3 6379 @ mymaster 10.0.3.1 6379\]$/,
     );
@@ -84,12 +80,12 @@ describe('Sentinel on a cluster', () => {
   it('hands over on FAILOVER, and at the next poll after a stop', async () => {
     const { world, a, b, c } = await threeGateways();
     expect(await c.ask('SENTINEL FAILOVER mymaster', WHO)).toBe(`OK, ${at(3)}`);
-    await world.world.run(3000);
+    await world.pass(3000);
     expect(await c.ask('SENTINEL FAILOVER mymaster', WHO)).toBe(`OK, ${at(1)}`);
-    await world.world.run(600);
+    await world.pass(600);
     expect(await a.ask(WHO)).toBe(at(1));
     await world.settled(world.gateways.get(1)!.close(0));
-    await world.world.run(600);
+    await world.pass(600);
     expect(world.gateways.get(2)!.group!.sentinel!.election.primary).not.toContain(gatewayHost(1));
     expect(await b.ask(WHO)).toBe(await c.ask(WHO));
   });
@@ -100,12 +96,12 @@ describe('Sentinel on a cluster', () => {
       urgentRows.replace = () => Promise.reject(new NokvError('NOKV_NO_SPACE', 'Cannot write'));
     }
     world.killGateway(1);
-    await world.world.run(1000);
+    await world.pass(1000);
     expect(await b.ask(WHO)).toBe(at(2));
   });
 
   it('names only gateways that admit the same clients', async () => {
-    const world = new GroupWorld(1, []);
+    const world = new GroupWorld();
     await world.start();
     const guarded = await world.startGateway(1, { isProtected: true });
     const other = await world.startGateway(2, { password: 'other' });
@@ -116,7 +112,7 @@ describe('Sentinel on a cluster', () => {
     expect(named).toEqual(['[127.0.0.1 6379]', at(2), at(3), at(3)]);
     expect(placesIn(await a.ask('SENTINEL SENTINELS mymaster'))).toEqual(['4 sentinel']);
     await a.ask('CONFIG SET requirepass other');
-    await world.world.run(3000);
+    await world.pass(3000);
     expect([await a.ask(WHO), await b.ask(WHO)]).toEqual([at(2), at(4)]);
   });
 
@@ -129,7 +125,7 @@ describe('Sentinel on a cluster', () => {
   });
 
   it('accepts the handshake of StackExchange.Redis for a data connection or for a Sentinel connection', async () => {
-    const world = new GroupWorld(1, []);
+    const world = new GroupWorld();
     await world.startAll(2);
     const shown = async (n: number, ...commands: string[]) => {
       const client = world.client(n);
@@ -143,7 +139,7 @@ describe('Sentinel on a cluster', () => {
       'sentinel',
       'master',
     ]);
-    await world.world.run(600);
+    await world.pass(600);
     expect(await shown(2, 'PING')).toEqual(['standalone', 'slave']);
     expect(await shown(2, ...probe)).toEqual(['standalone', 'master']);
     expect(await shown(2, 'CLIENT SETNAME app', 'SENTINEL MASTERS')).toEqual([
@@ -153,13 +149,13 @@ describe('Sentinel on a cluster', () => {
   });
 
   it('shares the name, announces the given address, and keeps a gateway on loopback to itself', async () => {
-    const world = new GroupWorld(1, []);
+    const world = new GroupWorld();
     await world.start();
     const hidden = await world.startGateway(1, {}, '127.0.0.1:6379');
     const mapped = await world.startGateway(2, { announcedAddress: '[fd00::2]:7000' });
     expect(await hidden.ask(WHO)).toBe('[127.0.0.1 6379]');
     await hidden.ask('CONFIG SET nokv-sentinel-name jobs');
-    await world.world.run(600);
+    await world.pass(600);
     expect(await mapped.ask(WHO, WHO.replace('mymaster', 'jobs'), 'SENTINEL SENTINELS jobs')).toBe(
       'nil, [fd00::2 7000], []',
     );
@@ -174,7 +170,7 @@ describe('a gateway without a majority', () => {
     expect(await a.read()).toBe('closed');
     const probe = world.client(1);
     expect(await probe.ask('PING', WHO)).toMatch(/^CLUSTERDOWN .*, CLUSTERDOWN /);
-    await world.settled(world.startStore(1));
+    await world.restart(1);
     await world.until(() => !world.gateways.get(1)!.group!.isDown, 10_000);
     expect(await probe.ask('PING', WHO)).toMatch(/^PONG, \[10/);
   });
@@ -185,48 +181,48 @@ describe('a gateway without a majority', () => {
       { regionId: 1, start: undefined, end: cut, members: [1] },
       { regionId: 2, start: cut, end: undefined, members: [2] },
     ];
-    const world = new GroupWorld(1, [], { regions });
+    const world = new GroupWorld({ regions });
     const [a, b] = (await world.startAll(2)) as [Peer, Peer];
     await a.ask(WHO);
     expect(await b.ask('SET a 1', WHO)).toBe(`OK, ${at(1)}`);
     world.killGateway(1);
     world.kill(2);
-    await world.world.run(8000);
+    await world.pass(8000);
     expect(await b.ask('PING', 'GET a', WHO)).toBe(`PONG, 1, ${at(2)}`);
   });
 });
 
 describe('WAIT on a cluster', () => {
   it('counts the replicas that have the writes, and waits for more', async () => {
-    const world = new GroupWorld(1, []);
+    const world = new GroupWorld();
     const [client] = (await world.startAll(1)) as [Peer];
     expect(await client.ask('SET k 1', 'WAIT 1 0', 'WAIT 2 0', 'WAIT 9 0')).toBe('OK, 1, 2, 2');
-    const follower = (leaderOf(world) % 3) + 1;
+    const follower = (world.leader() % 3) + 1;
     world.kill(follower);
     expect(await client.ask('SET k 2', 'WAIT 2 300', 'WAIT 1 0')).toBe('OK, 1, 1');
     expect(await client.ask('MULTI', 'WAIT 2 0', 'EXEC')).toBe('OK, QUEUED, [1]');
     client.send('WAIT 2 0');
-    await world.world.run(2000);
+    await world.pass(2000);
     expect(client.take()).toBeUndefined();
-    await world.settled(world.startStore(follower));
+    await world.restart(follower);
     expect(await client.read()).toBe('2');
   });
 
   it('ends when the client has closed its connection', async () => {
-    const world = new GroupWorld(1, []);
+    const world = new GroupWorld();
     const [client] = (await world.startAll(1)) as [Peer];
-    world.kill((leaderOf(world) % 3) + 1);
+    world.kill((world.leader() % 3) + 1);
     client.send('SET k 1', 'WAIT 2 0');
     expect(await client.read()).toBe('OK');
     // A real socket reports its end only while it is being read.
     expect(client.socket.isReading).toBe(true);
     client.socket.sendEnd();
-    await world.world.run(2000);
+    await world.pass(2000);
     expect(world.gateways.get(1)!.clients.size).toBe(0);
   });
 
   it('counts no replica of a region that has only a leader', async () => {
-    const world = new GroupWorld(1, [], {}, [1]);
+    const world = new GroupWorld({ stores: [1] });
     const [client] = (await world.startAll(1)) as [Peer];
     expect(await client.ask('SET k 1', 'WAIT 1 0')).toBe('OK, 0');
   });

@@ -6,14 +6,14 @@ import { GatewayLink } from '../../../src/redis/backend/relay/gateway-link.js';
 import { DATA_COMMANDS } from '../../../src/redis/commands/data-commands.js';
 import { GatewayConfig, type GatewayConfigInput } from '../../../src/redis/config.js';
 import { Gateway } from '../../../src/redis/gateway.js';
+import { SimulatedCluster } from '../../simulated-cluster.js';
 import { MemClient } from '../mem-net.js';
-import { SplitWorld } from '../../client/split-world.js';
 import { FACTS } from '../gateway-fixture.js';
 import { Peer } from '../push/peers.js';
 
 export const gatewayHost = (n: number): string => `10.0.3.${n}`;
 
-export class GroupWorld extends SplitWorld {
+export class GroupWorld extends SimulatedCluster {
   readonly gateways = new Map<number, Gateway>();
   readonly links = new Map<number, GatewayLink>();
   /** The events that the gateways have logged as warnings. */

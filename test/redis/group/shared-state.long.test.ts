@@ -9,7 +9,7 @@ import { GroupWorld } from './group-world.js';
 const TIMEOUT = 'CONFIG GET timeout';
 
 async function twoGateways(cuts: string[] = []) {
-  const world = new GroupWorld(1, cuts);
+  const world = new GroupWorld({ cuts });
   const [a, b] = await world.startAll(2);
   await world.until(() => world.gateways.get(2)!.group!.settings.isCurrent, 1000);
   return { world, a: a!, b: b! };
@@ -72,7 +72,7 @@ describe('CONFIG SET on a cluster', () => {
       '[timeout 400]',
     ]);
     acceptWrites();
-    await world.world.run(1000);
+    await world.pass(1000);
     expect(await b.ask('CONFIG GET timeout slowlog-max-len')).toBe(
       '[timeout 500 slowlog-max-len 9]',
     );
@@ -83,7 +83,7 @@ describe('CONFIG SET on a cluster', () => {
     world.kill(1);
     world.kill(2);
     expect(await a.ask('CONFIG SET timeout 500', TIMEOUT)).toBe('OK, [timeout 500]');
-    await world.settled(world.startStore(1));
+    await world.restart(1);
     await world.until(() => world.gateways.get(2)!.config.timeoutSeconds === 500, 20_000);
     expect(await b.ask(TIMEOUT)).toBe('[timeout 500]');
   });
@@ -93,11 +93,11 @@ describe('CONFIG SET on a cluster', () => {
     const restart = async (n: number) =>
       (await world.startGateway(n, { timeoutSeconds: 70 })).ask(TIMEOUT);
     await a.ask('CONFIG SET timeout 500');
-    await world.world.run(100);
+    await world.pass(100);
     await world.stopGateway(1);
     world.killGateway(2);
     expect([await restart(1), await restart(2)]).toEqual(['[timeout 500]', '[timeout 500]']);
-    await world.world.run(100);
+    await world.pass(100);
     for (const n of [1, 2]) await world.stopGateway(n);
     expect(world.warnings).not.toContain('redis_settings_reset');
     expect(await Promise.all([restart(1), restart(2)])).toEqual(['[timeout 70]', '[timeout 70]']);
@@ -105,7 +105,7 @@ describe('CONFIG SET on a cluster', () => {
   });
 
   it('survives the crash of the only gateway, which then warns', async () => {
-    const world = new GroupWorld(1, []);
+    const world = new GroupWorld();
     await (await world.startAll(1))[0]!.ask('CONFIG SET timeout 500');
     world.killGateway(1);
     expect(await (await world.startGateway(1)).ask(TIMEOUT)).toBe('[timeout 500]');
@@ -120,7 +120,7 @@ describe('CONFIG SET on a cluster', () => {
     await a.ask('CONFIG SET timeout 500');
     const { state } = world.gateways.get(1)!.group!;
     await world.settled(state.update('settings', (row) => encodeJson(rewrite(decodeRow(row)))));
-    await world.world.run(600);
+    await world.pass(600);
     expect(decodeRow(state.get('settings')).isInDoubt).toBeUndefined();
     for (const n of [1, 2]) await world.stopGateway(n);
     expect(await (await world.startGateway(1)).ask(TIMEOUT)).toBe('[timeout 500]');
@@ -131,7 +131,7 @@ describe('CONFIG SET on a cluster', () => {
     await a.ask('CONFIG SET timeout 500');
     const { state } = world.gateways.get(2)!.group!;
     await world.settled(state.update('settings', () => encodeJson({ revision: 9, pairs: [] })));
-    await world.world.run(1000);
+    await world.pass(1000);
     expect(await (await world.startGateway(3)).ask(TIMEOUT)).toBe('[timeout 500]');
   });
 
@@ -154,7 +154,7 @@ describe('while only the region of the shared rows is down', () => {
       { regionId: 1, start: undefined, end: cut, members: [1] },
       { regionId: 2, start: cut, end: undefined, members: [2] },
     ];
-    const world = new GroupWorld(1, [], { regions });
+    const world = new GroupWorld({ regions });
     const [client] = await world.startAll(1);
     const secondsOf = async (...commands: string[]): Promise<number> => {
       const startUs = world.world.nowUs;
@@ -212,13 +212,13 @@ describe('scripts on a cluster', () => {
         what === 'write'
           ? refuseWrites(world, 1)
           : patch(world.links.get(1)!.urgentRows, 'get', () => refuse);
-      await world.world.run(1000);
+      await world.pass(1000);
       const flushed = await a.ask('SCRIPT LOAD return(4)');
       await a.ask('SCRIPT FLUSH');
       const kept = await a.ask('SCRIPT LOAD return(5)');
       expect(await b.ask(`SCRIPT EXISTS ${kept}`)).toBe('[0]');
       recover();
-      await world.world.run(2000);
+      await world.pass(2000);
       expect(await b.ask(`SCRIPT EXISTS ${flushed} ${kept}`)).toBe('[0 1]');
     },
   );

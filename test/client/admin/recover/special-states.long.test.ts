@@ -17,7 +17,6 @@ import { writeWhole } from '../../../../src/base/files/write-whole.js';
 import type * as Identity from '../../../../src/raftstore/region/cluster-identity.js';
 import { Store } from '../../../../src/raftstore/store.js';
 import type * as Records from '../../../../src/rpc/messages/cluster-record.js';
-import { SplitWorld } from '../../split-world.js';
 import { patch } from '../../../patch.js';
 import { tableOf } from '../../../cluster-backup/plain-tables.js';
 import {
@@ -25,6 +24,7 @@ import {
   sampleRows,
   writeBackup,
 } from '../../../cluster-backup/restore-fixture.js';
+import { SimulatedCluster, timesOf } from '../../../simulated-cluster.js';
 
 /** While this is set, a cluster starts as one of an earlier release: at version 1, and with no identity. */
 const past = vi.hoisted(() => ({ isLegacy: false }));
@@ -47,10 +47,10 @@ afterEach(() => {
   past.isLegacy = false;
 });
 
-const times = { tickMs: 100, electionTicks: 6, heartbeatTicks: 2 };
+const times = timesOf(100);
 const text = (value: Uint8Array | undefined) => value && Buffer.from(value).toString();
 
-class LosingWorld extends SplitWorld {
+class LosingWorld extends SimulatedCluster {
   lost: number[] = [];
 
   loseAllBut(...kept: number[]): void {
@@ -66,16 +66,16 @@ class LosingWorld extends SplitWorld {
   }
 
   connectToSurvivor() {
-    return this.connect({}, `10.0.0.${[...this.nodes.keys()][0]}`);
+    return this.connect({}, this.runningAddresses.slice(0, 1));
   }
 }
 
 it('gives a cluster of version 1 an identity and version 2 together with the ban', async () => {
   past.isLegacy = true;
-  const world = await new LosingWorld(1, ['m'], { times }, [1, 2, 3, 4, 5]).start();
+  const world = await new LosingWorld({ cuts: ['m'], stores: [1, 2, 3, 4, 5], times }).start();
   const rows = ['a', 'z'].map((key) => ({ type: 'put', key, value: 'old' }) as const);
   await world.settled((await world.connect()).batch(rows));
-  await world.world.run(500);
+  await world.pass(500);
   world.loseAllBut(1, 2);
   past.isLegacy = false;
   const plan = await world.recover();
@@ -83,7 +83,7 @@ it('gives a cluster of version 1 an identity and version 2 together with the ban
   const db = await world.connect();
   expect((await world.settled(db.getMany(['a', 'z']))).map(text)).toEqual(['old', 'old']);
   await world.settled(db.batch(rows));
-  await world.world.run(2000);
+  await world.pass(2000);
   const identity = Number.parseInt(plan.identity, 16);
   for (const node of [...world.nodes.values(), world.pd])
     expect(node?.cluster.record).toMatchObject({
@@ -98,7 +98,7 @@ const LARGE = 'v'.repeat(4 * MIB + 1);
 
 /** Writes the key "a", and loses all stores but the leader just before it gets the call of this kind. */
 async function loseDuring(kind: string, value: string): Promise<LosingWorld> {
-  const world = await new LosingWorld(2, [], { times }).start();
+  const world = await new LosingWorld({ seed: 2, times }).start();
   await world.settled((await world.connect()).put('a', 'old'));
   const machine = world.machineAt('10.0.3.1');
   const { env } = machine.start();
@@ -123,7 +123,7 @@ async function loseDuring(kind: string, value: string): Promise<LosingWorld> {
       : ingestIntoCluster(env, calls, '/table.sst');
   sent.catch(() => undefined);
   await world.until(() => world.lost.length > 0, 10_000).finally(undo);
-  await world.world.run(200);
+  await world.pass(200);
   machine.die({ kind: 'kill' });
   return world;
 }
@@ -137,7 +137,7 @@ it.each([
   await world.recover();
   const [survivor = 0] = world.nodes.keys();
   world.kill(survivor, 1);
-  await world.settled(world.startStore(survivor));
+  await world.restart(survivor);
   expect(text(await world.settled((await world.connectToSurvivor()).get('a'))) === value).toBe(
     true,
   );
@@ -146,7 +146,7 @@ it.each([
 it('fails while a piece of a large value is unreadable, and keeps the value when it is run again', async () => {
   const world = await loseDuring('assemble', LARGE);
   const [survivor = 0] = world.nodes.keys();
-  const { disk } = world.machineAt(`10.0.0.${survivor}`);
+  const { disk } = world.machine(survivor);
   const fault = disk.injectFault({ op: 'read', path: '.vlog', errno: 'EIO', times: Infinity });
   const [env, options] = [world.clientEnv(), { addresses: world.addresses, waitMs: 3000 }];
   const plan = await world.settled(planRecovery(env, world.lost, options));
@@ -158,10 +158,10 @@ it('fails while a piece of a large value is unreadable, and keeps the value when
 });
 
 it('serves the readable keys of a corrupt sole survivor, and keeps refusing the others', async () => {
-  const world = await new LosingWorld(3, [], { times }).start();
+  const world = await new LosingWorld({ seed: 3, times }).start();
   const rows = ['a', 'm'].map((key) => ({ type: 'put', key, value: 'old' }) as const);
   await world.settled((await world.connect()).batch(rows));
-  await world.world.run(500);
+  await world.pass(500);
   world.loseAllBut(1);
   const { lost } = world.nodes.get(1)!.db;
   const error = new CorruptionError('a block is corrupt', { file: '/store', offset: 0 });
@@ -169,14 +169,14 @@ it('serves the readable keys of a corrupt sole survivor, and keeps refusing the 
   await world.settled(lost.save());
   expect((await world.recover()).ranges).toMatchObject([{ source: { isCorrupt: true } }]);
   world.kill(1, 1);
-  await world.settled(world.startStore(1));
+  await world.restart(1);
   const db = await world.connect();
   expect(text(await world.settled(db.get('a')))).toBe('old');
   await expect(world.settled(db.get('m'))).rejects.toMatchObject({ code: 'NOKV_CORRUPTION' });
 });
 
 it('ends a restore, which would otherwise finish without the rows that the survivor has missed', async () => {
-  const world = await new LosingWorld(4, [], { times }).start();
+  const world = await new LosingWorld({ seed: 4, times }).start();
   const env = world.clientEnv();
   const store = await openTarget(env, '/backups');
   const rows = sampleRows(200, 0);

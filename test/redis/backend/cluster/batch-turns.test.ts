@@ -9,11 +9,11 @@ import type { KeyspaceView } from '../../../../src/redis/backend.js';
 import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
 import { SeedHooks } from '../../../../src/sim/hooks.js';
 import { intercept, text } from '../../../client/intercept.js';
-import { SplitWorld } from '../../../client/split-world.js';
+import { startCluster } from '../../../simulated-cluster.js';
 
 /** Starts a cluster that is cut at `n`, a gateway's backend, and a client that acts as its rival. */
 async function start(largeWriteRows = 1000) {
-  const world = await new SplitWorld(1, ['n'], {}, [1]).start();
+  const world = await startCluster({ cuts: ['n'], stores: [1] });
   const rival = await world.connect();
   await world.settled(rival.batch(['a', 'z'].map((key) => ({ type: 'put', key, value: '0' }))));
   const env = { ...world.clientEnv(), simulation: new SeedHooks({ largeWriteRows }, new Prng(1)) };

@@ -47,21 +47,20 @@ import { importLines } from '../../../../src/transfer/import.js';
 import { encodeRow } from '../../../../src/transfer/lines/row-line.js';
 import { StoreSnapshot } from '../../../../src/transfer/store-snapshot.js';
 import { FollowedWorld } from '../../../cluster-backup/followed-world.js';
-import { SplitWorld } from '../../../client/split-world.js';
 import { patch } from '../../../patch.js';
+import { SimulatedCluster, startCluster, timesOf } from '../../../simulated-cluster.js';
 import { ENGINE } from '../../../simulated-world.js';
 import { countRows, run } from '../../keyspace/keyspace-fixture.js';
 import { serve } from '../embedded/backend-fixture.js';
 import { openBorrowing } from '../../../../src/backup/restore/database-sink.js';
 import { followBackup } from '../../../../src/backup/log/follow-database.js';
-import { startNode } from '../../../../src/node/store/node.js';
 
-const times = { tickMs: 250, electionTicks: 6, heartbeatTicks: 2 };
+const times = timesOf(250);
 const MEMBERS = Array.from({ length: 30 }, (_, i) => `${i}`.padEnd(40, 'm'));
 /** The empty key, a key that is a prefix of others, one with the bytes that end a place, and one of the greatest length. */
 const KEYS = ['', 'a', 'a\0', 'a\0\0\xf8nx', 'a:1', 'z'.repeat(65_535)];
 
-async function gatewayOn(world: SplitWorld, addresses = world.addresses) {
+async function gatewayOn(world: SimulatedCluster, addresses = world.addresses) {
   const env = world.clientEnv();
   const cluster = await world.settled(reachCluster(env, addresses));
   const backend = new ClusterBackend(env, cluster);
@@ -120,10 +119,10 @@ function importInto(store: RowStore, lines: readonly string[]) {
 }
 
 async function filledCluster(storeIds = [1]) {
-  const world = await new FollowedWorld(1, ['g', 't'], { times }, storeIds).start();
+  const world = await new FollowedWorld({ cuts: ['g', 't'], stores: storeIds, times }).start();
   const gateway = await gatewayOn(world);
   await world.settled(fill(gateway.backend));
-  await world.world.run(500);
+  await world.pass(500);
   return { world, ...gateway };
 }
 
@@ -131,20 +130,20 @@ let exportedLines: Promise<string[]> | undefined;
 const clusterExport = () => (exportedLines ??= filledCluster().then(({ exported }) => exported()));
 
 it('are created only at cluster version 2, are hidden from scans, and leave older collections readable', async () => {
-  const world = new SplitWorld(1, ['m'], { times }, [1]);
+  const world = new SimulatedCluster({ cuts: ['m'], stores: [1], times });
   world.world.simulation = new SeedHooks({ firstClusterVersion: 1 }, new Prng(1));
   const { redis, count, admin, reap } = await gatewayOn(await world.start());
   const owners = async () => [await count(OWNER_ROWS), await count(LOCAL_OWNER_ROWS)];
   await redis('SADD', 'far', ...MEMBERS);
   await world.settled(admin.raiseVersion());
-  await world.world.run(3000);
+  await world.pass(3000);
   await redis('SADD', 'far', 'more');
   expect(await owners()).toEqual([1, 0]);
   await redis('COPY', 'far', 'far~');
   await redis('RENAME', 'far~', 'far');
   await reap();
   expect([await owners(), await redis('SCARD', 'far')]).toEqual([[0, 1], '31']);
-  await world.world.run(2000);
+  await world.pass(2000);
   await reap();
   const db = await world.connect();
   expect((await world.settled(db.scan().take(10))).map(({ key }) => key.length)).toEqual([3]);
@@ -174,17 +173,17 @@ it('follow their keys through splits, merges and Raft snapshots', async () => {
 });
 
 it('are cleaned up although their hints were lost', async () => {
-  const world = await new SplitWorld(1, 'b c d e f g h i j k'.split(' '), { times }, [1]).start();
+  const world = await startCluster({ cuts: 'b c d e f g h i j k'.split(' '), stores: [1], times });
   const { env, backend, redis } = await gatewayOn(world);
   for (const key of ['a', 'y', 'z']) await redis('HSET', key, ...MEMBERS);
   await redis('EXPIRE', 'a', '5');
-  await world.world.run(500);
+  await world.pass(500);
   const restore = patch(HintWriter.prototype, 'add', () => () => undefined);
   await redis('PERSIST', 'a');
   await redis('DEL', 'y');
   await redis('HEXPIRE', 'z', '1', 'FIELDS', '1', MEMBERS[0]!);
   restore();
-  await world.world.run(15_000);
+  await world.pass(15_000);
   const counts = () =>
     Promise.all(
       [LOCAL_OWNER_ROWS, DUE_ROWS, FIELD_DUE_ROWS].map((span) => countRows(backend, span)),
@@ -193,13 +192,13 @@ it('are cleaned up although their hints were lost', async () => {
   const reaper = new Reaper(backend, env.clock, env.log);
   // The round takes two steps over these regions.
   for (let step = 0; step < 2; step++) await world.settled(reaper.work());
-  await world.world.run(500);
+  await world.pass(500);
   expect(await world.settled(counts())).toEqual([2, 0, 1]);
   expect(await redis('HLEN', 'a')).toBe('15');
 });
 
 it('keep their elements if a stale due row arrives before their owner row, as in an ingest', async () => {
-  const world = await new SplitWorld(1, [], { times }, [1]).start();
+  const world = await startCluster({ stores: [1], times });
   const { backend, redis, count, reap } = await gatewayOn(world);
   await redis('HSET', 'a', ...MEMBERS);
   const elements = await count(LOCAL_ELEMENT_ROWS);
@@ -210,12 +209,12 @@ it('keep their elements if a stale due row arrives before their owner row, as in
   };
   await world.settled(Promise.resolve(backend.update([owner], withoutOwner)));
   await reap();
-  await world.world.run(500);
+  await world.pass(500);
   expect([await count(LOCAL_ELEMENT_ROWS), await count(DUE_ROWS)]).toEqual([elements, 0]);
 });
 
 it('get the place of their real key when an import builds them under a temporary one', async () => {
-  const world = await new SplitWorld(1, ['m'], { times }, [1]).start();
+  const world = await startCluster({ cuts: ['m'], stores: [1], times });
   const { backend, redis } = await gatewayOn(world);
   const writer = new KeyWriter(backend, false);
   writer.begin({ type: 'key', db: 0, key: Buffer.from('big'), expiresAt: undefined });
@@ -231,11 +230,11 @@ it('get the place of their real key when an import builds them under a temporary
 it('pass through a backup and its log into a workdir, and from there into another cluster', async () => {
   const { world, admin, redis, exported } = await filledCluster();
   const follower = await world.follow();
-  await world.world.run(3000);
+  await world.pass(3000);
   await redis('SADD', 'logged', ...MEMBERS);
-  await world.world.run(100);
+  await world.pass(100);
   const at = world.clientEnv().clock.nowMs();
-  await world.world.run(3000);
+  await world.pass(3000);
   await world.settled(follower.stop());
   const [lines, { families }] = [await exported(), await world.settled(admin.digest())];
   expect(families?.default.rows).toBe(lines.length);
@@ -250,18 +249,19 @@ it('pass through a backup and its log into a workdir, and from there into anothe
   const embedded = await world.settled(openEmbeddedBackend(env, db));
   expect(await world.settled(contentOf(embedded))).toEqual(await expectedContent());
   const second = await world.settled(followBackup(db.parts, '/second'));
-  await world.world.run(1500);
+  await world.pass(1500);
   await world.settled(run(embedded, 0, 'SADD', 'logged', 'on a workdir'));
-  await world.world.run(100);
+  await world.pass(100);
   const later = env.clock.nowMs();
-  await world.world.run(3000);
+  await world.pass(3000);
   await world.settled(second.stop());
-  const listen = { host: '10.0.0.9', port: 1 };
-  const addresses = ['10.0.0.9:1'];
-  const stores = [{ storeId: 1, address: addresses[0]! }];
-  const node = { workdir: '/store', clusterId: 'c-2', storeId: 1, listen, stores, times };
-  const options = { ...node, isFirstStart: true, allowEverybody: true, engine: ENGINE };
-  await world.settled(startNode(world.machineAt(listen.host).start().env, options));
+  const { addresses } = await startCluster({
+    seed: world,
+    stores: [9],
+    pdSize: 0,
+    clusterId: 'c-2',
+    times,
+  });
   const store = await world.settled(openTarget(env, '/second'));
   const choice = { stagingDirectory: '/staging', at: later };
   await world.settled(restoreIntoCluster(env, { addresses }, store, choice));
@@ -276,7 +276,7 @@ it('pass through exports of a cluster, of a key range and of a store, and throug
   const store = await world.settled(StoreSnapshot.open(world.storeEnvs.get(1)!, '/store'));
   expect(await exportOf(store!)).toEqual(lines);
 
-  const other = await new SplitWorld(2, ['m'], { times }, [1]).start();
+  const other = await startCluster({ seed: 2, cuts: ['m'], stores: [1], times });
   const [gateway, client] = [await gatewayOn(other), await other.connect()];
   const rows = new ClusterRows(client, 1, {}, () => 2);
   await expect(other.settled(importInto(new ClusterRows(client, 1), lines))).rejects.toThrow(
