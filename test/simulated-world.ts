@@ -90,7 +90,10 @@ export class SimulatedWorld {
 }
 
 /** Returns regions that are split at `cuts`, in ascending order. `members` lists store ids. */
-export function regionsCutAt(cuts: readonly string[], members: readonly number[]): InitialRegion[] {
+export function regionsCutAt(
+  cuts: readonly (string | Uint8Array)[],
+  members: readonly number[],
+): InitialRegion[] {
   const bounds = [undefined, ...cuts.map((cut) => Buffer.from(cut)), undefined];
   return bounds.slice(1).map((end, i) => ({ regionId: i + 1, start: bounds[i], end, members }));
 }

@@ -1,14 +1,13 @@
 /** The errors of a command that writes to a workdir without creating a database. */
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { openWorkdir } from '../../src/api/open-workdir.js';
 import { tableName } from '../../src/engine/files/file-names.js';
+import { temporaryDirectory } from '../env/temp-directory.js';
 
 it('distinguishes a workdir that has lost CURRENT from one without a database', async () => {
-  const workdir = mkdtempSync(join(tmpdir(), 'nokv-open-'));
-  onTestFinished(() => rmSync(workdir, { recursive: true, force: true }));
+  const workdir = temporaryDirectory();
   const open = (path: string) => openWorkdir(path, undefined, { createIfMissing: false });
   for (const path of [workdir, join(workdir, 'absent')])
     await expect(open(path)).rejects.toMatchObject({ code: 'NOKV_NOT_FOUND' });

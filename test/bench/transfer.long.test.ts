@@ -1,7 +1,5 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import type { UserRange } from '../../src/base/key-range.js';
 import { Accounts, type MoneyDb } from '../../src/bench/accounts.js';
 import { SILENT_PROGRESS } from '../../src/bench/machine.js';
@@ -11,13 +9,11 @@ import { type GivenTransfers, transferSettings } from '../../src/bench/transfer-
 import { compareArrays } from '../../src/base/bytes/bytes.js';
 import { connect } from '../../src/client/index.js';
 import { open } from '../../src/index.js';
+import { suiteDirectory } from '../env/temp-directory.js';
 import { OneNodeCluster } from '../redis/backend/cluster/cluster-fixture.js';
 import { FakeMachine } from './fixtures.js';
 
-const directory = mkdtempSync(join(tmpdir(), 'nokv-transfer-'));
-afterAll(() => {
-  rmSync(directory, { recursive: true, force: true });
-});
+const directory = suiteDirectory();
 
 const bytes = (text: string): Uint8Array => Buffer.from(text, 'latin1');
 const region = (start?: string, end?: string): UserRange => {

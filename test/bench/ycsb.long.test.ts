@@ -1,15 +1,6 @@
-import {
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import type { NokvError } from '../../src/base/errors.js';
 import { ClassicLevelEngine } from '../../src/bench/engines/classic-level.js';
 import { LmdbEngine } from '../../src/bench/engines/lmdb.js';
@@ -24,17 +15,14 @@ import { parseWorkloads } from '../../src/bench/workloads.js';
 import { type YcsbRun, besideWorkdir, runHere, runYcsb } from '../../src/bench/ycsb.js';
 import { ProcessMeter } from '../../src/env/process-meter.js';
 import { open } from '../../src/index.js';
+import { temporaryDirectory } from '../env/temp-directory.js';
 import { row, settings } from './fixtures.js';
 
 const never = new AbortController().signal;
 let directory: string;
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), 'nokv-bench-'));
-});
-
-afterEach(() => {
-  rmSync(directory, { recursive: true, force: true });
+  directory = temporaryDirectory();
 });
 
 describe('runYcsb', () => {

@@ -1,11 +1,9 @@
 /** The former name of a flag behaves like the current one, and the help shows only the current one. */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { beforeAll, expect, it } from 'vitest';
+import { suiteDirectory } from '../env/temp-directory.js';
 import { nokv, type Run } from './spawn.js';
 
-const base = mkdtempSync(join(tmpdir(), 'nokv-aliases-'));
+const base = suiteDirectory();
 
 function run(line: string, env: Record<string, string> = {}): Run {
   return nokv(
@@ -18,10 +16,6 @@ beforeAll(() => {
   expect(run('put a 1 -w ./db --create').status).toBe(0);
   expect(run('backup create -w ./db --to ./backups').status).toBe(0);
   expect(run('config init --config ./topology.json').status).toBe(0);
-});
-
-afterAll(() => {
-  rmSync(base, { recursive: true, force: true });
 });
 
 it.each([

@@ -1,14 +1,12 @@
 /** `nokv backup create --cluster` against real processes, whose workers read the stores' memtables and value logs. */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
 import { connect } from '../../src/client/index.js';
+import { suiteDirectory } from '../env/temp-directory.js';
 import { startSmallCluster } from './small-cluster.js';
 import { nokv } from './spawn.js';
 
-const base = mkdtempSync(join(tmpdir(), 'nokv-backup-cluster-'));
-afterAll(() => rmSync(base, { recursive: true, force: true }));
+const base = suiteDirectory();
 const { address } = await startSmallCluster();
 
 it('backs up a cluster, and gives a value above the size of a table its own table', async () => {

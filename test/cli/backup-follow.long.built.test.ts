@@ -1,26 +1,25 @@
 /** `nokv backup follow` as a process: its output, its metrics, its lock, and its end by a signal. */
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
 import { connect } from '../../src/client/index.js';
 import { planRestoreAt } from '../../src/backup/log/restore-plan.js';
 import { openTarget } from '../../src/backup/target/target.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
 import { apply, type Rows } from '../cluster-backup/followed-world.js';
-import { ServerProcess } from './server-process.js';
+import { suiteDirectory } from '../env/temp-directory.js';
+import { NokvProcess } from './nokv-process.js';
 import { startSmallCluster } from './small-cluster.js';
 import { nokv, type Run } from './spawn.js';
 
 const { address } = await startSmallCluster();
-const base = mkdtempSync(join(tmpdir(), 'nokv-follow-'));
+const base = suiteDirectory();
 const target = join(base, 'backups');
 const FOLLOW = ['backup', 'follow', '--cluster', address, '--to', target];
-afterAll(() => rmSync(base, { recursive: true, force: true }));
 
 it('continues after kill -9, and stores the last writes when it is stopped', async () => {
   const db = await connect(address);
-  const first = new ServerProcess([...FOLLOW, '--json', '--metrics-addr', '127.0.0.1:0']);
+  const first = new NokvProcess([...FOLLOW, '--json', '--metrics-addr', '127.0.0.1:0']);
   await first.printed('"covered"');
   const { metrics } = JSON.parse(first.stdout.split('\n')[0] as string) as { metrics: string };
   const page = await (await fetch(`${metrics}/metrics`)).text();
@@ -33,7 +32,7 @@ it('continues after kill -9, and stores the last writes when it is stopped', asy
   await first.end('SIGKILL');
 
   await db.put('a', 'while no follower ran');
-  const second = await new ServerProcess(FOLLOW).printed('the target can restore');
+  const second = await new NokvProcess(FOLLOW).printed('the target can restore');
   await db.put('b', 'just before the end');
   await db.close();
   expect(await second.end('SIGTERM')).toBe(0);

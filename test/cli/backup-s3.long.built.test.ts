@@ -1,10 +1,6 @@
 /** The backup commands and the built library against a real S3 server. */
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import {
   BUCKET,
@@ -13,8 +9,9 @@ import {
   type S3Server,
   startS3Server,
 } from '../env/s3/s3-server.js';
+import { suiteDirectory } from '../env/temp-directory.js';
 import { hasS3Server } from '../requires.js';
-import { cleanEnv, ROOT, type Run, RUN_JS } from './spawn.js';
+import { ROOT, type Run, RUN_JS, runAsync } from './spawn.js';
 
 const TARGET = `s3://${BUCKET}/shop`;
 
@@ -33,15 +30,15 @@ open(process.argv[1]).then(async (db) => {
 });`;
 
 describe.runIf(hasS3Server())('a target in S3', () => {
-  const base = mkdtempSync(join(tmpdir(), 'nokv-backup-s3-'));
+  const base = suiteDirectory();
   let server: S3Server;
   /** Stands in for every service from which the AWS SDK could fetch credentials or a region. */
   let decoy: FaultyProxy;
 
-  async function node(args: readonly string[], extra: Record<string, string> = {}): Promise<Run> {
-    const own = Object.entries(cleanEnv()).filter(([name]) => !name.startsWith('AWS_'));
+  function node(args: readonly string[], extra: Record<string, string> = {}): Promise<Run> {
+    const inherited = Object.keys(process.env).filter((name) => name.startsWith('AWS_'));
     const env = {
-      ...Object.fromEntries(own),
+      ...Object.fromEntries(inherited.map((name) => [name, undefined])),
       AWS_ENDPOINT_URL: server.endpoint,
       AWS_ACCESS_KEY_ID: CREDENTIALS.accessKeyId,
       AWS_SECRET_ACCESS_KEY: CREDENTIALS.secretAccessKey,
@@ -51,11 +48,7 @@ describe.runIf(hasS3Server())('a target in S3', () => {
       AWS_CONFIG_FILE: join(base, 'aws-config'),
       ...extra,
     };
-    const child = spawn(process.execPath, args, { env, cwd: base });
-    const outputs = Promise.all([text(child.stdout), text(child.stderr)]);
-    const [status] = (await once(child, 'close')) as [number | null];
-    const [stdout, stderr] = await outputs;
-    return { status, stdout, stderr };
+    return runAsync(process.execPath, args, env, base);
   }
 
   const backup = (line: string, extra?: Record<string, string>): Promise<Run> =>
@@ -70,7 +63,6 @@ describe.runIf(hasS3Server())('a target in S3', () => {
   afterAll(async () => {
     decoy.stop();
     await server.stop();
-    rmSync(base, { recursive: true, force: true });
   });
 
   it('takes backups from the library and the command, and gives the rows back', async () => {

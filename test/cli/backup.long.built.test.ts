@@ -1,36 +1,22 @@
 /** "nokv backup" beside a process that writes as fast as it can, with flushes, compactions and collections all the time. */
-import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { cpSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { cpSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { beforeEach, expect, it } from 'vitest';
 import { open } from '../../src/index.js';
-import { cleanEnv, nokv, ROOT } from './spawn.js';
-
-const KEYS = Array.from({ length: 40 }, (_, i) => `key${i}`);
+import { temporaryDirectory } from '../env/temp-directory.js';
+import { KEYS, startWriter } from './live-writer.js';
+import type { NokvProcess } from './nokv-process.js';
+import { nokv } from './spawn.js';
 
 let base: string;
 let workdir: string;
 let backups: string;
-let writer: ChildProcessWithoutNullStreams;
+let writer: NokvProcess;
 
 beforeEach(async () => {
-  base = mkdtempSync(join(tmpdir(), 'nokv-backup-'));
+  base = temporaryDirectory();
   [workdir, backups] = [join(base, 'data'), join(base, 'backups')];
-  const program = join(ROOT, 'test/cli/fixtures/live-writer.mjs');
-  writer = spawn(process.execPath, [program, workdir], { env: cleanEnv() });
-  writer.stderr.pipe(process.stderr);
-  await once(writer.stdout, 'data');
-});
-
-afterEach(async () => {
-  if (writer.exitCode === null && writer.signalCode === null) {
-    const exited = once(writer, 'exit');
-    writer.stdin.end();
-    await exited;
-  }
-  rmSync(base, { recursive: true, force: true });
+  writer = await startWriter(workdir);
 });
 
 function answer(...args: string[]): {
@@ -45,17 +31,8 @@ function answer(...args: string[]): {
 /** Restores a backup, and returns the round to which all of its rows belong. */
 async function roundOf(id: number): Promise<number> {
   const target = join(base, `restored-${id}`);
-  const { status } = answer(
-    'backup',
-    'restore',
-    '--from',
-    backups,
-    '--to',
-    target,
-    '--id',
-    String(id),
-  );
-  expect(status).toBe(0);
+  const places = ['--from', backups, '--to', target];
+  expect(answer('backup', 'restore', ...places, '--id', String(id)).status).toBe(0);
   const db = await open(target, { createIfMissing: false });
   const values = db.getMany(KEYS).map((value) => Buffer.from(value ?? []).toString());
   await db.close();
@@ -108,9 +85,7 @@ it('reports each mistake with its exit status', () => {
 
 it('a copy of the directory in use, which does not open, says what to do instead', async () => {
   // A running writer could delete a file between the listing and its copy. The killed one leaves the directory as it was in use.
-  const exited = once(writer, 'exit');
-  writer.kill('SIGKILL');
-  await exited;
+  await writer.end('SIGKILL');
   const copy = join(base, 'copy');
   cpSync(workdir, copy, { recursive: true, filter: (path) => !/\.sst$|LOCK\.socket/.test(path) });
   const opened = open(copy);

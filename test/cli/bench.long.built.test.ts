@@ -1,15 +1,12 @@
 /** Runs `bench ycsb` as a user does, and checks how it handles results, output files and baselines. */
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
+import { suiteDirectory } from '../env/temp-directory.js';
 import { hasFile } from '../requires.js';
 import { nokv, type Run } from './spawn.js';
 
-const base = mkdtempSync(join(tmpdir(), 'nokv-bench-cli-'));
-afterAll(() => {
-  rmSync(base, { recursive: true, force: true });
-});
+const base = suiteDirectory();
 
 const path = (name: string): string => join(base, name);
 const bench = (args: readonly string[]): Run => {

@@ -16,7 +16,7 @@ import {
 } from '../../src/config/certificates.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 import { freePorts } from '../ports.js';
-import { ServerProcess } from './server-process.js';
+import { NokvProcess } from './nokv-process.js';
 import { nokv } from './spawn.js';
 
 const SECRET = 'only-the-cluster-knows';
@@ -70,7 +70,7 @@ async function certificates(home: string) {
   return { old, next, install, variables };
 }
 
-async function hangUp(server: ServerProcess, event = '"reloaded"'): Promise<void> {
+async function hangUp(server: NokvProcess, event = '"reloaded"'): Promise<void> {
   const count = (): number => server.stderr.split(event).length;
   const before = count();
   server.child.kill('SIGHUP');
@@ -84,10 +84,10 @@ it('all certificates and the CA are replaced under load, and the cluster reports
   const [pdPort = 0, pagePort = 0, metricsPort = 0, redisPort = 0, plainPort = 0, ...ports] =
     await freePorts(7);
   const at = (port: number): string => `127.0.0.1:${port}`;
-  const start = (line: string, role = 'node'): ServerProcess =>
-    new ServerProcess(line.split(' '), variables(role));
+  const start = (line: string, role = 'node'): NokvProcess =>
+    new NokvProcess(line.split(' '), variables(role));
   // Every write needs both stores, so the connections between them must work.
-  const store = (id: 1 | 2, flags: string): ServerProcess =>
+  const store = (id: 1 | 2, flags: string): NokvProcess =>
     start(
       `serve -w ${home}/s${id} --store ${id} --addr ${at(ports[id - 1] as number)} --pd ${at(pdPort)} ` +
         `--peer ${3 - id}=${at(ports[2 - id] as number)} ${flags}`,

@@ -1,32 +1,14 @@
-import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { beforeAll, describe, expect, it } from 'vitest';
+import { suiteDirectory } from '../env/temp-directory.js';
 import { nokv } from './spawn.js';
-import { writeClusterFile } from './cluster-at-own-ports.js';
+import { nodesOf, playgroundAt, type PlaygroundNode, writeClusterFile } from './playground.js';
 
-const base = mkdtempSync(join(tmpdir(), 'nokv-cluster-'));
-const home = join(base, 'home');
-
-interface Node {
-  readonly name: string;
-  readonly address: string;
-  readonly state: string;
-  readonly workdir: string;
-}
-
-function nodes(): Node[] {
-  const { stdout } = nokv(['cluster', 'ps', '--home', home, '--json']);
-  return (JSON.parse(stdout) as { data: { nodes: Node[] } }).data.nodes;
-}
+const base = suiteDirectory();
+const home = playgroundAt(join(base, 'home'));
 
 beforeAll(() => writeClusterFile(home, 3));
-
-afterAll(() => {
-  nokv(['cluster', 'down', '--yes', '--home', home]);
-  rmSync(base, { recursive: true, force: true });
-});
 
 describe('nokv cluster', () => {
   it('prints lines that work as they are', () => {
@@ -47,7 +29,7 @@ describe('nokv cluster', () => {
   });
 
   it('starts a single node, and says when one cannot start', async () => {
-    const [first, second] = nodes() as [Node, Node];
+    const [first, second] = nodesOf(home) as [PlaygroundNode, PlaygroundNode];
     expect(nokv(['cluster', 'start', first.name, '--home', home]).status).toBe(0);
     const port = Number(second.address.split(':')[1]);
     const other = createServer();

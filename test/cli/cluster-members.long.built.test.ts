@@ -1,73 +1,46 @@
-import { type ChildProcess, execFile, spawn } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { cleanEnv, type Run, RUN_JS } from './spawn.js';
+import { beforeAll, describe, expect, it } from 'vitest';
+import { suiteDirectory } from '../env/temp-directory.js';
+import { NokvProcess, untilFileEnds } from './nokv-process.js';
+import { nokvAsync, type Run } from './spawn.js';
 import { freePort } from '../ports.js';
-import { writeClusterFile } from './cluster-at-own-ports.js';
+import { nodesOf, playgroundAt, writeClusterFile } from './playground.js';
 
-const base = mkdtempSync(join(tmpdir(), 'nokv-members-'));
-const home = join(base, 'home');
-const env = cleanEnv();
-const nodes: ChildProcess[] = [];
+const base = suiteDirectory();
+const home = playgroundAt(join(base, 'home'));
+const shared = untilFileEnds();
+let fourth: NokvProcess;
 let cluster = '';
 let moved = '';
 
-function nokv(...args: string[]): Promise<Run> {
-  return new Promise((resolve) => {
-    const child = execFile(process.execPath, [RUN_JS, ...args], { env }, (_, stdout, stderr) =>
-      resolve({ status: child.exitCode, stdout, stderr }),
-    );
-    child.stdin?.end();
-  });
-}
+const nokv = (...args: string[]): Promise<Run> => nokvAsync(args);
 
 /** Starts store 4, and resolves once it is reachable. */
-async function serve(address: string, ...flags: string[]): Promise<ChildProcess> {
+async function serve(address: string, ...flags: string[]): Promise<void> {
   const args = ['serve', '--workdir', join(base, 'four'), '--store-id=4', `--addr=${address}`];
-  const child = spawn(process.execPath, [RUN_JS, ...args, ...flags], {
-    env,
-    stdio: ['ignore', 'pipe', 'inherit'],
-  });
-  nodes.push(child);
-  for await (const line of createInterface({ input: child.stdout })) {
-    if (line.includes('serves at')) return child;
-  }
-  throw new Error('it has ended');
-}
-
-async function kill(child: ChildProcess): Promise<void> {
-  const ended = new Promise((resolve) => child.once('exit', resolve));
-  child.kill('SIGKILL');
-  await ended;
+  fourth = new NokvProcess([...args, ...flags], {}, shared);
+  await fourth.line('serves at');
 }
 
 beforeAll(async () => {
   await writeClusterFile(home, 3);
   const up = await nokv('cluster', 'up', '--detach', '--home', home, '--json');
   expect(up).toMatchObject({ status: 0 });
-  const ps = await nokv('cluster', 'ps', '--home', home, '--json');
-  const { data } = JSON.parse(ps.stdout) as { data: { nodes: { address: string }[] } };
-  cluster = data.nodes.map(({ address }) => address).join(',');
-});
-
-afterAll(async () => {
-  for (const child of nodes) child.kill('SIGKILL');
-  await nokv('cluster', 'down', '--yes', '--home', home);
-  rmSync(base, { recursive: true, force: true });
+  cluster = nodesOf(home)
+    .map(({ address }) => address)
+    .join(',');
 });
 
 describe('a node that is unknown to the cluster', () => {
   it('joins a running cluster, and is found again when it moves', async () => {
     expect((await nokv('put', 'a', '1', '--cluster', cluster)).status).toBe(0);
     const address = `127.0.0.1:${await freePort()}`;
-    const first = await serve(address, '--join');
+    await serve(address, '--join');
     const waiting = await nokv('regions', '--cluster', address);
     expect(waiting.stdout).toMatch(/Waits to be added/);
-    await kill(first);
-    const second = await serve(address);
+    await fourth.end('SIGKILL');
+    await serve(address);
     const place = ['--cluster', cluster, '--store', '4'];
     const unknown = await nokv('regions', 'add-peer', ...place);
     expect(unknown).toMatchObject({ status: 2 });
@@ -76,7 +49,7 @@ describe('a node that is unknown to the cluster', () => {
     expect(added).toMatchObject({ status: 0, stderr: '' });
     expect(added.stdout).toContain('stores 1, 2, 3, 4');
     expect((await nokv('get', 'a', '--cluster', address)).stdout).toBe('1');
-    await kill(second);
+    await fourth.end('SIGKILL');
     moved = `127.0.0.1:${await freePort()}`;
     await serve(moved);
     // The store can lead only once the others reach it.
@@ -101,7 +74,7 @@ describe('a node that is unknown to the cluster', () => {
     const workdir = join(base, 'four');
     const rejoin = ['stores', 'rejoin', '--workdir', workdir, '--cluster', cluster];
     expect((await nokv(...rejoin)).stderr).toContain('NOKV_LOCKED');
-    await kill(nodes.at(-1) as ChildProcess);
+    await fourth.end('SIGKILL');
     writeFileSync(join(workdir, 'CURRENT'), 'garbage');
     const refused = await nokv('serve', '--workdir', workdir, '--store-id=4', `--addr=${moved}`);
     expect(refused.status).toBe(6);

@@ -1,46 +1,24 @@
 /** Redis clients on a cluster, in their default settings, while its leaders are killed. */
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Redis as IoRedis } from 'ioredis';
 import { createClient } from 'redis';
-import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { beforeAll, expect, it, onTestFinished } from 'vitest';
 import type { Topology } from '../../src/config/topology.js';
+import { suiteDirectory } from '../env/temp-directory.js';
 import { freePorts } from '../ports.js';
 import { RedisProcess } from './redis-process.js';
-import { nokv } from './spawn.js';
-import { writeClusterFile } from './cluster-at-own-ports.js';
+import { nokv, nokvData } from './spawn.js';
+import { nodesOf, playgroundAt, writeClusterFile } from './playground.js';
 
-interface Node {
-  readonly name: string;
-  readonly kind: string;
-  readonly pid: number;
-  readonly address: string;
-  readonly redis: string;
-}
+const base = suiteDirectory();
+const home = ['--home', playgroundAt(join(base, 'home'))];
 
-const base = mkdtempSync(join(tmpdir(), 'nokv-cluster-redis-'));
-const home = ['--home', join(base, 'home')];
-
-function dataOf(...args: string[]): unknown {
-  const { status, stdout, stderr } = nokv([...args, '--json']);
-  if (status !== 0) throw new Error(stderr);
-  return (JSON.parse(stdout) as { data: unknown }).data;
-}
-
-function nodes(): readonly Node[] {
-  const found = dataOf('cluster', 'ps', ...home) as { nodes: readonly Node[] };
-  return found.nodes.filter(({ kind }) => kind === 'store');
-}
+const nodes = () => nodesOf(home[1]!).filter(({ kind }) => kind === 'store');
 
 beforeAll(async () => {
   await writeClusterFile(home[1]!, 3);
-  dataOf('cluster', 'up', '--detach', ...home);
-});
-
-afterAll(() => {
-  nokv(['cluster', 'down', '--yes', ...home]);
-  rmSync(base, { recursive: true, force: true });
+  nokvData('cluster', 'up', '--detach', ...home);
 });
 
 function ioredis(port: number): IoRedis {
@@ -61,18 +39,18 @@ function killLeader(): void {
   const cluster = nodes()
     .map(({ address }) => address)
     .join(',');
-  const { replicas } = dataOf('regions', '--cluster', cluster) as {
+  const { replicas } = nokvData('regions', '--cluster', cluster) as {
     replicas: { node: string; role: string }[];
   };
   const leader = replicas.find(({ role }) => role === 'leader')?.node;
   const victim = nodes().find(({ address }) => address === leader);
   if (victim === undefined) throw new Error('no leader');
-  process.kill(victim.pid, 'SIGKILL');
-  dataOf('cluster', 'start', victim.name, ...home);
+  process.kill(victim.pid!, 'SIGKILL');
+  nokvData('cluster', 'start', victim.name, ...home);
 }
 
 it('every node serves the same keys, and says where', async () => {
-  const [first, second] = nodes().map(({ redis }) => ioredis(Number(redis.split(':')[1])));
+  const [first, second] = nodes().map(({ redis }) => ioredis(Number(redis!.split(':')[1])));
   expect(await first?.set('hello', 'world')).toBe('OK');
   expect(await second?.get('hello')).toBe('world');
   expect(nokv(['get', 'hello', '--cluster', nodes()[0]?.address ?? '']).stdout).toBe('world');

@@ -1,51 +1,31 @@
 /** Tests a local cluster that starts with several regions and PD. */
-import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
-import { nokv } from './spawn.js';
+import { suiteDirectory } from '../env/temp-directory.js';
+import { nodesOf, playgroundAt } from './playground.js';
+import { nokv, nokvData } from './spawn.js';
 import { freePort, reserveDefaultPorts } from '../ports.js';
 
-const base = mkdtempSync(join(tmpdir(), 'nokv-regions-'));
-const homes = ['four', 'old'].map((name) => join(base, name));
-const [home = '', old = ''] = homes;
-
-interface Node {
-  readonly name: string;
-  readonly kind: string;
-  readonly address: string;
-  readonly state: string;
-}
-
-function dataOf(...args: string[]): unknown {
-  const { status, stdout, stderr } = nokv([...args, '--json']);
-  if (status !== 0) throw new Error(`${args.join(' ')}: ${stderr}`);
-  return (JSON.parse(stdout) as { data: unknown }).data;
-}
-
-const nodes = (path = home): readonly Node[] =>
-  (dataOf('cluster', 'ps', '--home', path) as { nodes: readonly Node[] }).nodes;
+const base = suiteDirectory();
+const home = playgroundAt(join(base, 'four'));
+const old = playgroundAt(join(base, 'old'));
 
 const addresses = (kind: string): string =>
-  nodes()
+  nodesOf(home)
     .filter((node) => node.kind === kind)
     .map(({ address }) => address)
     .join(',');
 
 reserveDefaultPorts();
 
-afterAll(() => {
-  for (const path of homes) nokv(['cluster', 'down', '--yes', '--home', path]);
-  rmSync(base, { recursive: true, force: true });
-});
-
 describe('a cluster with several regions', () => {
   it('starts with three PD members', () => {
     const up = ['cluster', 'up', '--detach', '--home', home, '--pd', '3'];
     const started = nokv([...up, '--split', 'm', '--split', 'f', '--split', 't']);
     expect(started).toMatchObject({ status: 0, stderr: '' });
-    expect(nodes().map(({ name, kind, state }) => [name, kind, state])).toEqual([
+    expect(nodesOf(home).map(({ name, kind, state }) => [name, kind, state])).toEqual([
       ...['node-1', 'node-2', 'node-3'].map((name) => [name, 'store', 'running']),
       ...['pd-1', 'pd-2', 'pd-3'].map((name) => [name, 'pd', 'running']),
     ]);
@@ -76,7 +56,7 @@ describe('a cluster with several regions', () => {
     expect(
       nokv(['regions', 'transfer-leader', '--region', '3', '--to', '2', ...cluster]).status,
     ).toBe(0);
-    const { regions } = dataOf('regions', ...cluster) as { regions: readonly object[] };
+    const { regions } = nokvData('regions', ...cluster) as { regions: readonly object[] };
     const key = (text: string): string => Buffer.from(text).toString('base64');
     expect(regions).toMatchObject([
       { id: 1, start_key: '', end_key: key('f'), leader_store_id: expect.any(Number) },
@@ -129,7 +109,7 @@ describe('a cluster with several regions', () => {
     }
     expect(nokv(['cluster', 'start', 'node-3', '--home', home]).status).toBe(0);
     expect(nokv(['cluster', 'health', '--wait', '20s', '--home', home]).status).toBe(0);
-    expect(dataOf('regions', 'merge', '4', ...cluster)).toEqual({ region: 4, into: 3 });
+    expect(nokvData('regions', 'merge', '4', ...cluster)).toEqual({ region: 4, into: 3 });
     expect(nokv(['scan', ...cluster]).stdout).toBe(before);
   });
 });
@@ -139,10 +119,10 @@ describe('a cluster without PD', () => {
     const port = await freePort();
     mkdirSync(old);
     const config = join(old, 'raft_config.json');
-    dataOf('config', 'init', '--config', config, '--nodes', '1', '--port', String(port));
+    nokvData('config', 'init', '--config', config, '--nodes', '1', '--port', String(port));
     expect(readFileSync(config, 'utf8')).not.toContain('"pd"');
     expect(nokv(['cluster', 'up', '--detach', '--home', old]).status).toBe(0);
-    expect(nodes(old).map(({ name }) => name)).toEqual(['node-1']);
+    expect(nodesOf(old).map(({ name }) => name)).toEqual(['node-1']);
     const more = nokv(['cluster', 'up', '--detach', '--home', old, '--pd', '1']);
     expect(more).toMatchObject({ status: 2, stderr: expect.stringContaining('no control plane') });
     expect(nokv(['put', 'a', '1', '--cluster', `127.0.0.1:${port}`]).status).toBe(0);

@@ -1,49 +1,28 @@
-import { execFile } from 'node:child_process';
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { SILENT_LOG } from '../../src/base/env.js';
-import { createNodeEnv } from '../../src/env/node-env.js';
 import { sharedSecretOf } from '../../src/env/shared-secret.js';
-import { type ClusterNode, startNode } from '../../src/node/store/node.js';
-import { cleanEnv, type Run, RUN_JS } from './spawn.js';
-import { freePort, freePorts } from '../ports.js';
+import { suiteDirectory } from '../env/temp-directory.js';
+import { LoopbackStores } from '../node/loopback-stores.js';
+import { nokvAsync, type Run } from './spawn.js';
+import { freePort } from '../ports.js';
 
-const base = mkdtempSync(join(tmpdir(), 'nokv-cluster-rows-'));
+const base = suiteDirectory();
 const secretFile = join(base, 'secret');
-const nodes: ClusterNode[] = [];
+const stores = new LoopbackStores(base);
 let address = '';
 
 beforeAll(async () => {
   writeFileSync(secretFile, 'between us\n');
-  const secret = sharedSecretOf('between us');
-  const ports = await freePorts(3);
-  const stores = ports.map((port, i) => ({ storeId: i + 1, address: `127.0.0.1:${port}` }));
-  address = stores.map((store) => store.address).join(',');
-  for (const [i, port] of ports.entries()) {
-    const env = createNodeEnv({ log: SILENT_LOG });
-    const listen = { host: '127.0.0.1', port };
-    const workdir = join(base, `store-${i + 1}`);
-    const id = { clusterId: 'c', storeId: i + 1, secret };
-    nodes.push(await startNode(env, { workdir, ...id, listen, stores, isFirstStart: true }));
-  }
+  await stores.start({ secret: sharedSecretOf('between us') });
+  address = stores.addresses.join(',');
 });
 
-afterAll(async () => {
-  await Promise.all(nodes.map((node) => node.close()));
-  rmSync(base, { recursive: true, force: true });
-});
+afterAll(() => stores.close());
 
 /** Runs `nokv ARGS` asynchronously, so that the nodes in this process keep running. */
 function nokv(args: readonly string[], extra: Record<string, string> = {}): Promise<Run> {
-  const env = cleanEnv({ NOKV_SECRET_FILE: secretFile, ...extra });
-  return new Promise((resolve) => {
-    const child = execFile(process.execPath, [RUN_JS, ...args], { env }, (_, stdout, stderr) =>
-      resolve({ status: child.exitCode, stdout, stderr }),
-    );
-    child.stdin?.end();
-  });
+  return nokvAsync(args, { NOKV_SECRET_FILE: secretFile, ...extra });
 }
 
 describe('regions', () => {

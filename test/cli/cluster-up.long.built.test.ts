@@ -1,30 +1,16 @@
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { Redis } from 'ioredis';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
+import { suiteDirectory } from '../env/temp-directory.js';
 import { freePort, reserveDefaultPorts } from '../ports.js';
+import { NokvProcess } from './nokv-process.js';
+import { nodesOf } from './playground.js';
+import { nokvAsync, type Run } from './spawn.js';
 
-const PROGRAM = fileURLToPath(new URL('../../bin/run.js', import.meta.url));
-const base = mkdtempSync(join(tmpdir(), 'nokv-up-'));
+const base = suiteDirectory();
 const homes = new Set<string>();
-
-interface Ended {
-  readonly status: number | null;
-  readonly stdout: string;
-  readonly stderr: string;
-}
-
-interface Node {
-  readonly name: string;
-  readonly pid: number | null;
-  readonly address: string;
-  readonly redis: string | null;
-  readonly state: string;
-}
 
 function home(name: string): string {
   const path = join(base, name);
@@ -32,23 +18,9 @@ function home(name: string): string {
   return path;
 }
 
-function start(...args: string[]): { child: ChildProcess; ended: Promise<Ended> } {
-  const child = spawn(process.execPath, [PROGRAM, ...args], { cwd: base });
-  let [stdout, stderr] = ['', ''];
-  child.stdout.on('data', (text: Buffer) => (stdout += text.toString()));
-  child.stderr.on('data', (text: Buffer) => (stderr += text.toString()));
-  const ended = new Promise<Ended>((resolve) =>
-    child.on('close', (status) => resolve({ status, stdout, stderr })),
-  );
-  return { child, ended };
-}
-
-const nokv = (...args: string[]): Promise<Ended> => start(...args).ended;
-
-async function nodesOf(path: string): Promise<readonly Node[]> {
-  const { stdout } = await nokv('cluster', 'ps', '--home', path, '--json');
-  return (JSON.parse(stdout) as { data: { nodes: Node[] } }).data.nodes;
-}
+const nokv = (...args: string[]): Promise<Run> => nokvAsync(args, {}, base);
+const startUp = (path: string): NokvProcess =>
+  new NokvProcess(['cluster', 'up', '--nodes', '1', '--home', path], {}, { cwd: base });
 
 function listen(port: number): Promise<Server> {
   return new Promise((resolve) => {
@@ -59,35 +31,27 @@ function listen(port: number): Promise<Server> {
 
 reserveDefaultPorts();
 
-afterAll(() => {
-  for (const path of homes) {
-    spawnSync(process.execPath, [PROGRAM, 'cluster', 'down', '--yes', '--home', path]);
-  }
-  rmSync(base, { recursive: true, force: true });
+afterAll(async () => {
+  for (const path of homes) await nokv('cluster', 'down', '--yes', '--home', path);
 });
 
 describe('nokv cluster up', () => {
   it('runs until a signal comes, and stops its nodes then', async () => {
     const path = home('foreground');
-    const { child, ended } = start('cluster', 'up', '--nodes', '1', '--home', path);
-    await new Promise<void>((ready) => {
-      child.stdout?.on('data', (text: Buffer) => {
-        if (text.toString().includes('Ctrl-C')) ready();
-      });
-    });
-    // Longer than a process stays that waits for nothing.
-    expect((await nodesOf(path))[0]?.state).toBe('running');
-    child.kill('SIGINT');
-    expect(await ended).toMatchObject({ status: 0, stderr: expect.stringContaining('stopping') });
-    expect((await nodesOf(path))[0]?.state).toBe('stopped');
+    const up = await startUp(path).printed('Ctrl-C');
+    // Listing the nodes takes longer than a command would keep running if it did not wait for a signal.
+    expect(nodesOf(path)[0]?.state).toBe('running');
+    expect(await up.end('SIGINT')).toBe(0);
+    expect(up.stderr).toContain('stopping');
+    expect(nodesOf(path)[0]?.state).toBe('stopped');
   });
 
   it('ends when another command has stopped its nodes', async () => {
     const path = home('stopped');
-    const { child, ended } = start('cluster', 'up', '--nodes', '1', '--home', path);
-    await new Promise((ready) => child.stdout?.once('data', ready));
+    const up = startUp(path);
+    await up.line();
     await nokv('cluster', 'stop', '--home', path);
-    expect((await ended).status).toBe(0);
+    expect(await up.ended).toBe(0);
   });
 
   it('starts several clusters concurrently, on separate ports', async () => {
@@ -96,7 +60,7 @@ describe('nokv cluster up', () => {
       paths.map((path) => nokv('cluster', 'up', '--detach', '--nodes', '2', '--home', path)),
     );
     expect(ups.map(({ status, stderr }) => [status, stderr])).toEqual(paths.map(() => [0, '']));
-    const nodes = (await Promise.all(paths.map(nodesOf))).flat();
+    const nodes = paths.flatMap(nodesOf);
     expect(nodes.map(({ state }) => state)).toEqual(nodes.map(() => 'running'));
     expect(new Set(nodes.map(({ address }) => address)).size).toBe(9);
   });
@@ -106,7 +70,7 @@ describe('nokv cluster up', () => {
     const up = ['cluster', 'up', '--detach', '--nodes', '2', '--home', path];
     const ups = await Promise.all([nokv(...up), nokv(...up), nokv(...up)]);
     expect(ups.map(({ status, stderr }) => [status, stderr])).toEqual(ups.map(() => [0, '']));
-    const pids = (await nodesOf(path)).map(({ pid }) => pid);
+    const pids = nodesOf(path).map(({ pid }) => pid);
     expect(pids).not.toContain(null);
   });
 
@@ -115,14 +79,14 @@ describe('nokv cluster up', () => {
     const up = ['cluster', 'up', '--detach', '--nodes', '1', '--home', path, '--maxmemory'];
     await nokv(...up, '5mb');
     expect((await nokv(...up, '6mb')).stderr).toContain('Cannot change --maxmemory');
-    const [node] = await nodesOf(path);
+    const [node] = nodesOf(path);
     await nokv('cluster', 'stop', '--home', path);
     const server = await listen(Number(node?.address.split(':')[1]));
     const { status, stderr } = await nokv('cluster', 'start', '--home', path);
     server.close();
     expect([status, stderr]).toEqual([4, expect.stringContaining('Another program uses the port')]);
     expect((await nokv('cluster', 'start', '--home', path)).status).toBe(0);
-    expect((await nodesOf(path))[0]?.address).toBe(node?.address);
+    expect(nodesOf(path)[0]?.address).toBe(node?.address);
     const redis = new Redis(`redis://${node?.redis}`);
     onTestFinished(() => redis.disconnect());
     expect(await redis.info('memory')).toContain('maxmemory:5242880');
@@ -134,7 +98,7 @@ describe('nokv cluster up', () => {
     await nokv('cluster', 'stop', 'node-2', '--home', path);
     const port = await freePort();
     const file = join(path, 'raft_config.json');
-    const address = (await nodesOf(path))[1]?.address ?? '';
+    const address = nodesOf(path)[1]?.address ?? '';
     writeFileSync(file, readFileSync(file, 'utf8').replace(address, `127.0.0.1:${port}`));
     // The node announces its address to the others, which have not reread their files.
     expect((await nokv('cluster', 'start', 'node-2', '--home', path)).status).toBe(0);

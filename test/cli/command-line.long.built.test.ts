@@ -1,18 +1,16 @@
 import {
   cpSync,
   mkdirSync,
-  mkdtempSync,
   readdirSync,
   readFileSync,
-  rmSync,
   statSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
+import { temporaryDirectory } from '../env/temp-directory.js';
 import { nokv, ROOT, runNode } from './spawn.js';
 
 interface Manifest {
@@ -200,17 +198,13 @@ describe('nokv', () => {
   it.each(['--help', '--version', 'stats --help'])(
     'loads no command for %s, and little else',
     (line) => {
-      const coverage = mkdtempSync(join(tmpdir(), 'nokv-coverage-'));
-      try {
-        expect(nokv(line.split(' '), { NODE_V8_COVERAGE: coverage }).status).toBe(0);
-        const loaded = readdirSync(coverage).flatMap((name) => filesIn(join(coverage, name)));
-        expect(loaded).toContain(join(ROOT, 'bin/run.js'));
-        expect(loaded.filter((file) => /\/commands\/|node_modules/.test(file))).toEqual([]);
-        const bytes = loaded.reduce((sum, file) => sum + statSync(file).size, 0);
-        expect(bytes).toBeLessThan(450_000);
-      } finally {
-        rmSync(coverage, { recursive: true, force: true });
-      }
+      const coverage = temporaryDirectory();
+      expect(nokv(line.split(' '), { NODE_V8_COVERAGE: coverage }).status).toBe(0);
+      const loaded = readdirSync(coverage).flatMap((name) => filesIn(join(coverage, name)));
+      expect(loaded).toContain(join(ROOT, 'bin/run.js'));
+      expect(loaded.filter((file) => /\/commands\/|node_modules/.test(file))).toEqual([]);
+      const bytes = loaded.reduce((sum, file) => sum + statSync(file).size, 0);
+      expect(bytes).toBeLessThan(450_000);
     },
   );
 });
@@ -241,30 +235,26 @@ describe('oclif.manifest.json', () => {
 
 describe('bin/dev.js', () => {
   it('runs src, not what an earlier build left', () => {
-    const project = mkdtempSync(join(tmpdir(), 'nokv-dev-'));
-    try {
-      for (const name of ['bin', 'scripts', 'src', 'package.json', 'tsconfig.json']) {
-        cpSync(join(ROOT, name), join(project, name), { recursive: true });
-      }
-      mkdirSync(join(project, 'src/commands'), { recursive: true });
-      symlinkSync(join(ROOT, 'node_modules'), join(project, 'node_modules'));
-      const say = (text: string): void => {
-        const source = `import { Command } from '@oclif/core/command';
+    const project = temporaryDirectory();
+    for (const name of ['bin', 'scripts', 'src', 'package.json', 'tsconfig.json']) {
+      cpSync(join(ROOT, name), join(project, name), { recursive: true });
+    }
+    mkdirSync(join(project, 'src/commands'), { recursive: true });
+    symlinkSync(join(ROOT, 'node_modules'), join(project, 'node_modules'));
+    const say = (text: string): void => {
+      const source = `import { Command } from '@oclif/core/command';
           export default class Hello extends Command {
             override async run() { await this.parse(Hello); this.log('${text}'); }
           }`;
-        writeFileSync(join(project, 'src/commands/hello.ts'), source);
-      };
-      for (const text of ['first', 'second']) {
-        say(text);
-        expect(runNode([join(project, 'bin/dev.js'), 'hello'])).toEqual({
-          status: 0,
-          stdout: `${text}\n`,
-          stderr: '',
-        });
-      }
-    } finally {
-      rmSync(project, { recursive: true, force: true });
+      writeFileSync(join(project, 'src/commands/hello.ts'), source);
+    };
+    for (const text of ['first', 'second']) {
+      say(text);
+      expect(runNode([join(project, 'bin/dev.js'), 'hello'])).toEqual({
+        status: 0,
+        stdout: `${text}\n`,
+        stderr: '',
+      });
     }
   });
 });

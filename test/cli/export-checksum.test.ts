@@ -1,18 +1,17 @@
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text as textOf } from 'node:stream/consumers';
-import { afterAll, expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { checkExport, commitExport } from '../../src/cli/io/export-checksum.js';
 import { canonicalLines } from '../../src/transfer/lines/canonical-lines.js';
 import { OutputFile } from '../../src/cli/io/output-file.js';
 import { openSource } from '../../src/cli/io/source.js';
+import { suiteDirectory } from '../env/temp-directory.js';
 import { hasLinux } from '../requires.js';
 
-const directory = mkdtempSync(join(tmpdir(), 'nokv-checksum-'));
-afterAll(() => rmSync(directory, { recursive: true }));
+const directory = suiteDirectory();
 const LINES = [
   '{"key":"a","value":"é"}',
   '{"key":"b","value_base64":"//4=","expires_at":1766031554000}',

@@ -5,7 +5,7 @@ import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import { connect } from '../../src/client/index.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 import { freePorts } from '../ports.js';
-import { ServerProcess } from './server-process.js';
+import { NokvProcess } from './nokv-process.js';
 import { nokv, ROOT, runNode } from './spawn.js';
 
 const WAIT = { timeout: 120_000, interval: 20 };
@@ -40,15 +40,15 @@ it('a migration and its rollback continue after a kill at each stage', () => {
   expect(nokv(['get', 'k', ...workdir]).stdout).toContain('v');
 });
 
-function start(command: string, workdir: string, env = {}): Promise<ServerProcess> {
+function start(command: string, workdir: string, env = {}): Promise<NokvProcess> {
   const args = [...command.split(' '), '--workdir', workdir, '--tick-ms', '20'];
-  return new ServerProcess(args, env).printed('serves at');
+  return new NokvProcess(args, env).printed('serves at');
 }
 
 /** Repeats a command, which a cluster that has just started may refuse, until the server dies at its failpoint. */
-async function diesDuring(server: ServerProcess, command: string): Promise<void> {
+async function diesDuring(server: NokvProcess, command: string): Promise<void> {
   while (!server.stderr.includes('"event":"failpoint"') && server.child.exitCode === null) {
-    const operator = new ServerProcess(command.split(' '));
+    const operator = new NokvProcess(command.split(' '));
     await Promise.race([server.ended, operator.ended]);
     await operator.end('SIGKILL');
   }

@@ -1,18 +1,18 @@
 /** Tests `nokv find` on the workdir of the only node of a cluster. */
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { beforeAll, describe, expect, it } from 'vitest';
 import { openClusterDb } from '../../src/engine/region/cluster-db.js';
 import { KIND_PUT } from '../../src/engine/entry.js';
 import { FAMILY_DEFAULT, locksOf, commitRecordsOf } from '../../src/engine/key.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
 import { timestampOf } from '../../src/base/time/timestamp.js';
 import { encodeLock, encodeCommitRecord } from '../../src/engine/region/transaction-rows.js';
-import { writeClusterFile } from './cluster-at-own-ports.js';
+import { suiteDirectory } from '../env/temp-directory.js';
+import { playgroundAt, writeClusterFile } from './playground.js';
 import { nokv } from './spawn.js';
 
-const home = mkdtempSync(join(tmpdir(), 'nokv-find-cluster-'));
+const home = playgroundAt(suiteDirectory());
 const workdir = join(home, 'node-1', 'data');
 
 function clusterOf(key: string): object {
@@ -27,11 +27,6 @@ beforeAll(async () => {
   const { stores } = JSON.parse(config) as { stores: readonly { addr: string }[] };
   const put = ['put', 'apple', 'red', '--cluster', stores[0]?.addr ?? ''];
   expect(nokv(put).status).toBe(0);
-});
-
-afterAll(() => {
-  nokv(['cluster', 'down', '--yes', '--home', home]);
-  rmSync(home, { recursive: true, force: true });
 });
 
 describe('nokv find on a node', () => {

@@ -1,15 +1,14 @@
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { cpSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { beforeAll, describe, expect, it } from 'vitest';
 import { open } from '../../src/index.js';
+import { suiteDirectory } from '../env/temp-directory.js';
 import { nokv, ROOT } from './spawn.js';
 
-const base = mkdtempSync(join(tmpdir(), 'nokv-find-'));
+const base = suiteDirectory();
 const SOUND = join(base, 'sound');
 
 beforeAll(() => cpSync(join(ROOT, 'test/cli/testdata/workdir'), SOUND, { recursive: true }));
-afterAll(() => rmSync(base, { recursive: true, force: true }));
 
 const find = (key: string, ...args: string[]): ReturnType<typeof nokv> =>
   nokv(['find', key, '--workdir', SOUND, ...args]);

@@ -1,50 +1,29 @@
 /** A child process writes as fast as it can, while this process keeps inspecting its workdir. */
-import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { hasCode } from '../../src/base/errors.js';
 import type { Db } from '../../src/index.js';
 import { checkWorkdir, readManifestState, readStats } from '../../src/diagnose/inspect/workdir.js';
 import { open } from '../../src/index.js';
-import { cleanEnv, ROOT } from './spawn.js';
+import { temporaryDirectory } from '../env/temp-directory.js';
+import { KEYS, startWriter } from './live-writer.js';
+import type { NokvProcess } from './nokv-process.js';
 
-const KEYS = Array.from({ length: 40 }, (_, i) => `key${i}`);
 const LOOK_MS = 2500;
 
-let base: string;
 let workdir: string;
-let writer: ChildProcessWithoutNullStreams;
+let writer: NokvProcess;
 
 beforeEach(async () => {
-  base = mkdtempSync(join(tmpdir(), 'nokv-live-'));
-  workdir = join(base, 'data');
-  writer = spawn(process.execPath, [join(ROOT, 'test/cli/fixtures/live-writer.mjs'), workdir], {
-    env: cleanEnv(),
-  });
-  writer.stderr.pipe(process.stderr);
-  await once(writer.stdout, 'data');
-});
-
-afterEach(async () => {
-  if (writer.exitCode === null) {
-    const exited = once(writer, 'exit');
-    writer.stdin.end();
-    await exited;
-  }
-  rmSync(base, { recursive: true, force: true });
+  workdir = join(temporaryDirectory(), 'data');
+  writer = await startWriter(workdir);
 });
 
 /** Stops the writer cleanly, and returns its last round. */
 async function stopWriter(): Promise<number> {
-  const exited = once(writer, 'exit');
-  const said = once(writer.stdout, 'data');
-  writer.stdin.end();
-  const [text] = (await said) as [Buffer];
-  await exited;
-  return Number(text.toString());
+  writer.child.stdin?.end();
+  await writer.ended;
+  return Number(writer.lines.at(-1));
 }
 
 /** Returns the round to which all keys belong. */

@@ -1,7 +1,6 @@
 import {
   cpSync,
   existsSync,
-  mkdtempSync,
   readdirSync,
   readFileSync,
   rmSync,
@@ -9,17 +8,17 @@ import {
   unlinkSync,
   writeFileSync,
 } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { beforeAll, describe, expect, it } from 'vitest';
 import { crc32 } from '../../src/base/bytes/crc32.js';
 import { LOG_HEADER_BYTES } from '../../src/log/record-log.js';
 import { open } from '../../src/index.js';
 import { type DataCase, runDataDriven } from '../datadriven.js';
+import { suiteDirectory } from '../env/temp-directory.js';
 import { makeWorkdir } from './forensics-workdir.js';
 import { nokv, ROOT } from './spawn.js';
 
-const base = mkdtempSync(join(tmpdir(), 'nokv-forensics-'));
+const base = suiteDirectory();
 const SOUND = join(base, 'sound');
 const DAMAGED = join(base, 'damaged');
 
@@ -40,8 +39,6 @@ beforeAll(async () => {
   writeFileSync(join(DAMAGED, '00090.sst'), 'left over');
   writeFileSync(join(DAMAGED, 'notes.txt'), 'mine');
 });
-
-afterAll(() => rmSync(base, { recursive: true, force: true }));
 
 /** Runs `nokv` with the words of the input, and blanks the output that differs between runs. */
 function run({ command, args, input }: DataCase): string {

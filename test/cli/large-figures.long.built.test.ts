@@ -1,16 +1,13 @@
 /** Tests valid values and times that are larger than text output usually expects. */
-import { closeSync, mkdtempSync, openSync, readdirSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { closeSync, openSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { MIB } from '../../src/base/limits.js';
 import { open } from '../../src/index.js';
+import { suiteDirectory } from '../env/temp-directory.js';
 import { nokv, RUN_JS, runNode } from './spawn.js';
 
-const base = mkdtempSync(join(tmpdir(), 'nokv-large-'));
-afterAll(() => {
-  rmSync(base, { recursive: true, force: true });
-});
+const base = suiteDirectory();
 
 describe('a time of expiry that no date can hold', () => {
   it('is printed as the number that it is', async () => {

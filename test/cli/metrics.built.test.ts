@@ -1,7 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { exchange, RedisProcess, temporaryDirectory } from './redis-process.js';
+import { temporaryDirectory } from '../env/temp-directory.js';
+import { exchange, RedisProcess } from './redis-process.js';
 import { startSmallCluster } from './small-cluster.js';
 import { nokv, ROOT } from './spawn.js';
 

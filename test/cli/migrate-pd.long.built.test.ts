@@ -1,15 +1,14 @@
 /** `migrate run --nodes --pd-nodes` ends in a cluster with PD, which the nodes can then run from a topology file. */
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
+import { temporaryDirectory } from '../env/temp-directory.js';
 import { freePorts } from '../ports.js';
-import { ServerProcess } from './server-process.js';
+import { NokvProcess } from './nokv-process.js';
 import { nokv } from './spawn.js';
 
 it('a migration onto running nodes adds PD', async () => {
-  const base = mkdtempSync(join(tmpdir(), 'nokv-migrate-pd-'));
-  onTestFinished(() => rmSync(base, { recursive: true, force: true }));
+  const base = temporaryDirectory();
   const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
   const [first, second, pd] = addresses as [string, string, string];
   const [workdir, other, config] = [
@@ -41,18 +40,18 @@ it('a migration onto running nodes adds PD', async () => {
   expect(nokv(migrate(workdir, pd)).stderr).toContain(`No PD member runs at ${pd}`);
 
   expect(nokv(['config', 'catalog', '--config', config, '--pd-member', '1']).status).toBe(0);
-  await new ServerProcess(['pd', '--config', config]).printed('serves at');
+  await new NokvProcess(['pd', '--config', config]).printed('serves at');
   const joining = ['--workdir', join(base, 'store-2'), '--store=2', '--addr', second, '--join'];
-  await new ServerProcess(['serve', ...joining, '--pd', pd]).printed('serves at');
+  await new NokvProcess(['serve', ...joining, '--pd', pd]).printed('serves at');
   expect(nokv(migrate(workdir, second)).stderr).toContain('is a store, not a PD member');
 
-  const running = await new ServerProcess(migrate(workdir, pd)).printed('Ctrl-C');
+  const running = await new NokvProcess(migrate(workdir, pd)).printed('Ctrl-C');
   expect(running.stdout).toContain(`--addr ${first} --pd ${pd}`);
   expect(nokv(['regions', 'split', 'm', '--cluster', second])).toMatchObject({ status: 0 });
   expect(nokv(migrate(other, pd)).stderr).toContain('already serves a cluster with data');
   expect(nokv(['get', 'z', '-w', other]).stdout).toBe('old');
 
   expect(await running.end('SIGINT')).toBe(0);
-  await new ServerProcess(['serve', '--config', config, '--store=1']).printed('serves at');
+  await new NokvProcess(['serve', '--config', config, '--store=1']).printed('serves at');
   expect(nokv(['get', 'z', '--cluster', second]).stdout).toBe('old');
 });

@@ -1,40 +1,11 @@
-import { execFile } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterAll, expect, it } from 'vitest';
-import { SILENT_LOG } from '../../src/base/env.js';
-import { createNodeEnv } from '../../src/env/node-env.js';
-import { type ClusterNode, startNode } from '../../src/node/store/node.js';
-import { cleanEnv, RUN_JS } from './spawn.js';
-import { freePorts } from '../ports.js';
+import { expect, it } from 'vitest';
+import type { ClusterNode } from '../../src/node/store/node.js';
+import { startThreeStores } from '../node/loopback-stores.js';
+import { regionsCutAt } from '../simulated-world.js';
+import { nokvAsync, type Run } from './spawn.js';
 
-const base = mkdtempSync(join(tmpdir(), 'nokv-verify-'));
-const nodes: ClusterNode[] = [];
-
-afterAll(async () => {
-  await Promise.all(nodes.map((node) => node.close()));
-  rmSync(base, { recursive: true, force: true });
-});
-
-interface Run {
-  readonly status: number;
-  readonly stdout: string;
-}
-
-/** Beside the nodes, which run in this process. */
-function nokv(...args: string[]): Promise<Run> {
-  return new Promise((resolve) => {
-    const child = execFile(
-      process.execPath,
-      [RUN_JS, ...args],
-      { env: cleanEnv() },
-      (_, stdout) => {
-        resolve({ status: child.exitCode ?? -1, stdout });
-      },
-    );
-  });
-}
+/** The command runs asynchronously, because the stores run in this process. */
+const nokv = (...args: string[]): Promise<Run> => nokvAsync(args);
 
 function replicaOf({ stdout }: Run, storeId: number): unknown {
   const { data } = JSON.parse(stdout) as { data: { replicas: { store_id: number }[] } };
@@ -42,15 +13,8 @@ function replicaOf({ stdout }: Run, storeId: number): unknown {
 }
 
 it('regions verify names a replica that differs, and one that does not answer', async () => {
-  const ports = await freePorts(3);
-  const stores = ports.map((port, i) => ({ storeId: i + 1, address: `127.0.0.1:${port}` }));
-  for (const { storeId } of stores) {
-    const listen = { host: '127.0.0.1', port: ports[storeId - 1] as number };
-    const workdir = join(base, `store-${storeId}`);
-    const options = { workdir, clusterId: 'c', storeId, listen, stores, isFirstStart: true };
-    nodes.push(await startNode(createNodeEnv({ log: SILENT_LOG }), options));
-  }
-  const at = ['--cluster', stores.map(({ address }) => address).join(',')];
+  const { nodes, addresses } = await startThreeStores();
+  const at = ['--cluster', addresses.join(',')];
   for (const key of ['a', 'b', 'c']) expect((await nokv('put', key, '1', ...at)).status).toBe(0);
   const verify = (): Promise<Run> => nokv('regions', 'verify', '--json', ...at);
 
@@ -92,30 +56,12 @@ it('regions verify names a replica that differs, and one that does not answer', 
 });
 
 it('names a stopped store once, however many regions it has, and says what to do', async () => {
-  const ports = await freePorts(3);
-  const stores = ports.map((port, i) => ({ storeId: i + 1, address: `127.0.0.1:${port}` }));
-  const middle = new TextEncoder().encode('m');
-  const regions = [
-    { regionId: 1, start: undefined, end: middle, members: [1, 2, 3] },
-    { regionId: 2, start: middle, end: undefined, members: [1, 2, 3] },
-  ];
-  for (const [i, port] of ports.entries()) {
-    const place = { workdir: join(base, `two-${i}`), listen: { host: '127.0.0.1', port } };
-    const options = {
-      ...place,
-      clusterId: 'c',
-      storeId: i + 1,
-      stores,
-      regions,
-      isFirstStart: true,
-    };
-    nodes.push(await startNode(createNodeEnv({ log: SILENT_LOG }), options));
-  }
-  const at = ['--cluster', `127.0.0.1:${ports[0]}`, '--json'];
+  const { nodes, addresses } = await startThreeStores({ regions: regionsCutAt(['m'], [1, 2, 3]) });
+  const at = ['--cluster', addresses[0]!, '--json'];
   for (const key of ['a', 'z']) expect((await nokv('put', key, '1', ...at)).status).toBe(0);
   await nodes.at(-1)?.close();
   expect(JSON.parse((await nokv('regions', 'verify', ...at)).stdout)).toMatchObject({
-    error: { message: `Cannot compare all replicas: 127.0.0.1:${ports[2]}` },
+    error: { message: `Cannot compare all replicas: ${addresses[2]}` },
   });
   expect(JSON.parse((await nokv('regions', ...at)).stdout)).toMatchObject({
     error: {

@@ -1,18 +1,14 @@
 import { createHash } from 'node:crypto';
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { SYSTEM_FAMILY } from '../../src/engine/requests.js';
 import { open } from '../../src/index.js';
+import { suiteDirectory } from '../env/temp-directory.js';
 import { nokv } from './spawn.js';
 
-const base = mkdtempSync(join(tmpdir(), 'nokv-verify-'));
+const base = suiteDirectory();
 const WORKDIR = join(base, 'data');
-
-afterAll(() => {
-  rmSync(base, { recursive: true, force: true });
-});
 
 interface Verified {
   readonly data: { readonly digest: string; readonly as_of: number; readonly rows: number };

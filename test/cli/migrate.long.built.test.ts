@@ -1,21 +1,17 @@
 /** Follows an operator who migrates an application's workdir to a cluster, and back to a standalone database. */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, describe, expect, it } from 'vitest';
-import { nokv, type Run } from './spawn.js';
+import { describe, expect, it } from 'vitest';
+import { suiteDirectory } from '../env/temp-directory.js';
+import { playgroundAt } from './playground.js';
+import { nokv, outputOf, type Run } from './spawn.js';
 import { reserveDefaultPorts } from '../ports.js';
 
-const base = mkdtempSync(join(tmpdir(), 'nokv-migrate-'));
+const base = suiteDirectory();
 const workdir = join(base, 'it is data');
-const home = join(base, 'cluster');
+const home = playgroundAt(join(base, 'cluster'));
 
 /** Runs a command and returns its output. @throws if the command fails */
-function done(...args: string[]): string {
-  const run = nokv(args);
-  if (run.status !== 0) throw new Error(`${args.join(' ')}: ${run.stdout}${run.stderr}`);
-  return run.stdout;
-}
+const done = (...args: string[]): string => outputOf(nokv(args));
 
 interface Data {
   readonly digest: string;
@@ -27,11 +23,6 @@ interface Data {
 const dataOf = (run: Run): Data => (JSON.parse(run.stdout) as { data: Data }).data;
 
 reserveDefaultPorts();
-
-afterAll(() => {
-  nokv(['cluster', 'down', '--yes', '--home', home]);
-  rmSync(base, { recursive: true, force: true });
-});
 
 describe('nokv migrate', () => {
   it('migrates a workdir to a cluster of three and back', () => {

@@ -1,17 +1,14 @@
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline';
-import { afterAll, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
 import { PACKAGE_VERSION } from '../../src/base/version.js';
-import { cleanEnv, RUN_JS } from './spawn.js';
+import { suiteDirectory } from '../env/temp-directory.js';
+import { NokvProcess } from './nokv-process.js';
+import { nokv } from './spawn.js';
 import { freePorts } from '../ports.js';
 
-const base = mkdtempSync(join(tmpdir(), 'nokv-pd-'));
+const base = suiteDirectory();
 const config = join(base, 'raft_config.json');
-const env = cleanEnv();
-const running: ChildProcess[] = [];
 
 interface Given {
   readonly timestamp: number;
@@ -19,30 +16,16 @@ interface Given {
 }
 
 interface Started {
-  readonly child: ChildProcess;
+  readonly server: NokvProcess;
   readonly url: string;
 }
 
-/** Resolves when it says that it serves. */
+/** Starts a server, and resolves when it is ready. */
 async function start(...args: string[]): Promise<Started> {
-  const child = spawn(process.execPath, [RUN_JS, ...args, '--config', config, '--json'], {
-    env,
-    stdio: ['ignore', 'pipe', 'ignore'],
-  });
-  running.push(child);
-  for await (const line of createInterface({ input: child.stdout })) {
-    const { event, http = '' } = JSON.parse(line) as { event: string; http?: string };
-    if (event !== 'ready') continue;
-    expect(JSON.parse(line)).toMatchObject({ nokv_version: PACKAGE_VERSION });
-    return { child, url: http };
-  }
-  throw new Error('it has ended');
-}
-
-async function end(child: ChildProcess, signal: NodeJS.Signals): Promise<number | null> {
-  const ended = new Promise<number | null>((resolve) => child.once('exit', resolve));
-  child.kill(signal);
-  return ended;
+  const server = new NokvProcess([...args, '--config', config, '--json']);
+  const ready = JSON.parse(await server.line('"ready"')) as { http?: string };
+  expect(ready).toMatchObject({ event: 'ready', nokv_version: PACKAGE_VERSION });
+  return { server, url: ready.http ?? '' };
 }
 
 /** Requests timestamps over HTTP. @throws if the request fails */
@@ -54,11 +37,6 @@ async function timestamps(url: string, batch = 1): Promise<Given> {
 
 /** The store starts last. */
 const NO_STORES = '--serve-without-reports';
-
-afterAll(() => {
-  for (const child of running) child.kill('SIGKILL');
-  rmSync(base, { recursive: true, force: true });
-});
 
 it('three members give timestamps and find a store at any address, while one is stopped or killed', async () => {
   const addresses = (await freePorts(7)).map((port) => `127.0.0.1:${port}`);
@@ -79,10 +57,10 @@ it('three members give timestamps and find a store at any address, while one is 
     last = timestamp + count - 1;
   };
   for (const member of [one, two, three]) await ask(member);
-  expect(await end(one.child, 'SIGTERM')).toBe(0);
+  expect(await one.server.end('SIGTERM')).toBe(0);
   for (const member of [two, three]) await ask(member);
   const again = await start('pd', '--id=1', NO_STORES);
-  await end(two.child, 'SIGKILL');
+  await two.server.end('SIGKILL');
   for (const member of [again, three]) await ask(member);
   expect((await fetch(`${three.url}/tso?batch=x`)).status).toBe(400);
   // One of them leads, and the other one queries the leader.
@@ -94,15 +72,15 @@ it('three members give timestamps and find a store at any address, while one is 
 
   await start('serve', '--store-id=1', '--init');
   const put = ['put', 'a', 'b', '--cluster', addresses[3] ?? ''];
-  const { status, stderr } = spawnSync(process.execPath, [RUN_JS, ...put], { env });
-  expect([status, stderr.toString()]).toEqual([0, '']);
+  const { status, stderr } = nokv(put);
+  expect([status, stderr]).toEqual([0, '']);
 });
 
 it('refuses what it cannot be', () => {
   const refusal = (...args: string[]): string => {
-    const { status, stderr } = spawnSync(process.execPath, [RUN_JS, 'pd', ...args], { env });
+    const { status, stderr } = nokv(['pd', ...args]);
     expect(status).toBe(2);
-    return stderr.toString();
+    return stderr;
   };
   expect(refusal('--config', config, '--id', '7')).toContain('no member 7');
   const workdir = join(base, 'two');

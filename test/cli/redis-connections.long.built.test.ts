@@ -2,7 +2,8 @@
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { RedisProcess, temporaryDirectory, TLS_CERT, TLS_KEY } from './redis-process.js';
+import { temporaryDirectory } from '../env/temp-directory.js';
+import { RedisProcess, TLS_CERT, TLS_KEY } from './redis-process.js';
 
 /** A connected socket that reads nothing before it is resumed. */
 async function quietSocket(port: number): Promise<Socket> {

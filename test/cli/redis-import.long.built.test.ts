@@ -4,9 +4,10 @@ import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { createNodeEnv } from '../../src/env/node-env.js';
 import { openDatabaseStore } from '../../src/node/redis/redis-store.js';
+import { temporaryDirectory } from '../env/temp-directory.js';
 import { hasRedis, RedisProcess as RealRedis } from '../redis/commands/redis-process.js';
 import { askBackend, askRedis, bytesOf, contentsOf, fillSample } from '../redis/rdb/sample-data.js';
-import { exchange, RedisProcess, temporaryDirectory, TLS_CERT, TLS_KEY } from './redis-process.js';
+import { exchange, RedisProcess, TLS_CERT, TLS_KEY } from './redis-process.js';
 import { nokv } from './spawn.js';
 import { freePort } from '../ports.js';
 

@@ -1,15 +1,9 @@
-/** `nokv redis` as a process of its own, on free ports, in a directory that goes with the test. */
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
+/** `nokv redis` as a process on a free port, which ends with the test. */
 import { connect, type Socket } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createInterface, type Interface } from 'node:readline';
-import { onTestFinished } from 'vitest';
-import { cleanEnv, ROOT } from './spawn.js';
+import { NokvProcess } from './nokv-process.js';
+import { ROOT } from './spawn.js';
 
-const BIN = join(ROOT, 'bin/run.js');
 export const TLS_CERT = join(ROOT, 'test/cli/fixtures/tls/cert.pem');
 export const TLS_KEY = join(ROOT, 'test/cli/fixtures/tls/key.pem');
 
@@ -28,13 +22,6 @@ export interface Stopped {
   readonly end: unknown;
 }
 
-/** A directory that is removed with the test. */
-export function temporaryDirectory(): string {
-  const directory = mkdtempSync(join(tmpdir(), 'nokv-redis-'));
-  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
-  return directory;
-}
-
 /** Sends bytes, and gives what comes back until the server closes. */
 export function exchange(port: number, bytes: string): Promise<string> {
   return new Promise((resolve, reject) => {
@@ -48,62 +35,26 @@ export function exchange(port: number, bytes: string): Promise<string> {
 
 export class RedisProcess {
   readonly ready: Ready;
-  readonly #child: ChildProcess;
-  readonly #lines: AsyncIterator<string>;
-  readonly #exited: Promise<unknown>;
+  readonly #process: NokvProcess;
 
-  private constructor(
-    child: ChildProcess,
-    lines: AsyncIterator<string>,
-    exited: Promise<unknown>,
-    ready: Ready,
-  ) {
-    this.#child = child;
-    this.#lines = lines;
-    this.#exited = exited;
+  private constructor(running: NokvProcess, ready: Ready) {
+    this.#process = running;
     this.ready = ready;
   }
 
-  /** On a workdir, or on a cluster. Returns when it is ready. Killed with the test, if it still runs. `descriptors`: as many as it may have open. */
+  /** Starts a gateway on a workdir or a cluster, and resolves when it is ready. `descriptors` limits its open files. */
   static async start(
     place: string | { readonly cluster: string } | { readonly 'raft-config': string },
     args: readonly string[] = [],
     env: Record<string, string> = {},
     descriptors?: number,
   ): Promise<RedisProcess> {
-    const all = [
-      'redis',
-      '--json',
-      '--quiet',
-      ...(typeof place === 'string'
-        ? ['--workdir', place]
-        : Object.entries(place).flatMap(([flag, value]) => [`--${flag}`, value])),
-      '--addr',
-      '127.0.0.1:0',
-      ...args,
-    ];
-    const limited = [
-      '-c',
-      `ulimit -n ${descriptors}; exec "$0" "$@"`,
-      process.execPath,
-      BIN,
-      ...all,
-    ];
-    const [program, programArgs] =
-      descriptors === undefined ? [process.execPath, [BIN, ...all]] : ['/bin/sh', limited];
-    const child = spawn(program, programArgs, {
-      env: cleanEnv(env),
-      stdio: ['ignore', 'pipe', 'inherit'],
-    });
-    onTestFinished(() => {
-      child.kill('SIGKILL');
-    });
-    const reader: Interface = createInterface(child.stdout);
-    const lines = reader[Symbol.asyncIterator]();
-    const exited = once(child, 'exit');
-    const first = await lines.next();
-    if (first.done === true) throw new Error('nokv redis ended before it was ready');
-    return new RedisProcess(child, lines, exited, JSON.parse(first.value) as Ready);
+    const flags = Object.entries(typeof place === 'string' ? { workdir: place } : place).flatMap(
+      ([flag, value]) => [`--${flag}`, value],
+    );
+    const all = ['redis', '--json', '--quiet', ...flags, '--addr', '127.0.0.1:0', ...args];
+    const running = new NokvProcess(all, env, { descriptors });
+    return new RedisProcess(running, JSON.parse(await running.line()) as Ready);
   }
 
   get port(): number {
@@ -111,14 +62,16 @@ export class RedisProcess {
   }
 
   signal(name: 'SIGTERM' | 'SIGINT' | 'SIGKILL' | 'SIGHUP'): void {
-    this.#child.kill(name);
+    this.#process.child.kill(name);
   }
 
-  /** Waits for its end. */
+  /** Waits until the process has ended. */
   async ended(): Promise<Stopped> {
-    const last = await this.#lines.next();
-    await this.#exited;
-    const end: unknown = last.done === true ? undefined : JSON.parse(last.value);
-    return { status: this.#child.exitCode, end };
+    await this.#process.ended;
+    const [, last] = this.#process.lines;
+    return {
+      status: this.#process.child.exitCode,
+      end: last === undefined ? undefined : JSON.parse(last),
+    };
   }
 }

@@ -2,9 +2,10 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { temporaryDirectory } from '../env/temp-directory.js';
 import { freePorts } from '../ports.js';
-import { exchange, RedisProcess, temporaryDirectory } from './redis-process.js';
-import { ServerProcess } from './server-process.js';
+import { exchange, RedisProcess } from './redis-process.js';
+import { NokvProcess } from './nokv-process.js';
 import { nokv } from './spawn.js';
 
 const PASSWORD = 'the-password';
@@ -50,7 +51,7 @@ it('a workdir keeps its users, also through a repair and a migration', async () 
   const [nodePort, redisPort] = (await freePorts(2)) as [number, number];
   const [cluster, secret] = [`127.0.0.1:${nodePort}`, { NOKV_SECRET: 'the secret of the cluster' }];
   const flags = ['--store', '1', '--addr', cluster, '--redis-addr', `127.0.0.1:${redisPort}`];
-  await new ServerProcess(['serve', '-w', repaired, ...flags], secret).printed('serves at');
+  await new NokvProcess(['serve', '-w', repaired, ...flags], secret).printed('serves at');
   expect(await ask(redisPort, 'GET b', LOGIN, 'SET a:1 1')).toMatch(/^-NOAUTH.*\s+\+OK\s+\+OK/);
   expect(nokv(['user', 'remove', 'app', '--cluster', cluster], secret).status).toBe(0);
   expect(await ask(redisPort, LOGIN)).toMatch(/^-WRONGPASS/);
@@ -61,7 +62,7 @@ it('the gateway of a store and a separate one enforce the users of the cluster, 
   const [nodePort, redisPort] = (await freePorts(2)) as [number, number];
   const [cluster, secret] = [`127.0.0.1:${nodePort}`, { NOKV_SECRET: 'the secret of the cluster' }];
   const flags = ['--store', '1', '--addr', cluster, '--redis-addr', `127.0.0.1:${redisPort}`];
-  await new ServerProcess(['serve', '--init', '-w', join(home, 'data'), ...flags], secret).printed(
+  await new NokvProcess(['serve', '--init', '-w', join(home, 'data'), ...flags], secret).printed(
     'serves at',
   );
   const run = addUsers(home, { ...secret, NOKV_CLUSTER: cluster });

@@ -8,8 +8,9 @@ import { Redis as IoRedis } from 'ioredis';
 import { createClient } from 'redis';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { PACKAGE_VERSION } from '../../src/base/version.js';
+import { temporaryDirectory } from '../env/temp-directory.js';
 import { hasProgram } from '../requires.js';
-import { exchange, RedisProcess, temporaryDirectory, TLS_CERT, TLS_KEY } from './redis-process.js';
+import { exchange, RedisProcess, TLS_CERT, TLS_KEY } from './redis-process.js';
 import { nokv, ROOT } from './spawn.js';
 
 interface IoOptions {

@@ -1,26 +1,15 @@
-import { spawn, spawnSync } from 'node:child_process';
-import {
-  closeSync,
-  existsSync,
-  mkdtempSync,
-  openSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
-import { tmpdir } from 'node:os';
+import { spawnSync } from 'node:child_process';
+import { closeSync, existsSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { open } from '../../src/index.js';
-import { cleanEnv, nokv, ROOT, RUN_JS, runNode } from './spawn.js';
+import { suiteDirectory } from '../env/temp-directory.js';
+import { NokvProcess } from './nokv-process.js';
+import { cleanEnv, nokv, RUN_JS, runNode } from './spawn.js';
 
-const base = mkdtempSync(join(tmpdir(), 'nokv-rows-'));
+const base = suiteDirectory();
 const WORKDIR = join(base, 'data');
 const env = { NOKV_WORKDIR: WORKDIR };
-
-afterAll(() => {
-  rmSync(base, { recursive: true, force: true });
-});
 
 const json = (text: string): unknown => JSON.parse(text);
 const jsonLines = (text: string): unknown[] => text.trimEnd().split('\n').map(json);
@@ -67,12 +56,12 @@ describe('put, get and del', () => {
     const refused = runNode([...get, '--value-format=raw', '--json'], env);
     expect(refused.status).toBe(2);
     expect(refused.stdout).toContain('Cannot print raw bytes with --json');
-    const piped = runNode([RUN_JS, 'put', 'piped', '--value-file=-', '--json'], env, {
+    const piped = nokv(['put', 'piped', '--value-file=-', '--json'], env, {
       input: 'two\nlines\n',
     });
     expect(json(piped.stdout)).toMatchObject({ ok: true, data: { bytes: 10 } });
     expect(read('piped').toString()).toBe('two\nlines\n');
-    const empty = runNode([RUN_JS, 'put', 'empty', '--value-file', '-'], env, { input: '' });
+    const empty = nokv(['put', 'empty', '--value-file', '-'], env, { input: '' });
     expect(empty.status).toBe(0);
     expect(nokv(['get', 'empty'], env)).toMatchObject({ status: 0, stdout: '' });
   });
@@ -161,7 +150,7 @@ describe('put, get and del', () => {
     const line = nokv(['export', '--limit=1'], env).stdout;
     expect(line).toBe('{"key":"","value":"of nothing"}\n');
     expect(nokv(['del', ''], env).status).toBe(0);
-    expect(runNode([RUN_JS, 'import', '-'], env, { input: line }).status).toBe(0);
+    expect(nokv(['import', '-'], env, { input: line }).status).toBe(0);
     expect(nokv(['get', '', '--json'], env).stdout).toContain('"key": ""');
     expect(nokv(['del', ''], env).status).toBe(0);
     expect(nokv(['get', ''], env).status).toBe(3);
@@ -269,7 +258,7 @@ describe('standard streams', () => {
       onTestFinished(() => {
         closeSync(full);
       });
-      const { status, stderr } = runNode([RUN_JS, ...args], env, { stdout: full });
+      const { status, stderr } = nokv(args, env, { stdout: full });
       expect(stderr).toBe(
         'Error: Cannot write standard output: no space left [NOKV_NO_SPACE]\n' +
           '  hint: Check the file or device that the output goes to, and run the command again\n',
@@ -286,10 +275,10 @@ describe('standard streams', () => {
     const rows = join(base, 'few.jsonl');
     writeFileSync(rows, '{"key":"few","value":"rows"}\n');
     const workdir = join(base, 'few');
-    const imported = runNode([RUN_JS, 'import', rows, '-w', workdir], env, { stderr: full });
+    const imported = nokv(['import', rows, '-w', workdir], env, { stderr: full });
     expect(imported.status).toBe(0);
     expect(nokv(['get', 'few', '-w', workdir]).stdout).toBe('rows');
-    expect(runNode([RUN_JS, 'get', 'none'], env, { stderr: full }).status).toBe(3);
+    expect(nokv(['get', 'none'], env, { stderr: full }).status).toBe(3);
   });
 
   it('show no terminal control codes, whatever a message quotes', () => {
@@ -317,13 +306,13 @@ describe('standard streams', () => {
   });
 
   it('do not supply omitted arguments', () => {
-    const inspected = runNode([RUN_JS, 'sst', 'inspect'], env, { input: 'no-such-file\n' });
+    const inspected = nokv(['sst', 'inspect'], env, { input: 'no-such-file\n' });
     expect(inspected).toMatchObject({ status: 0, stderr: '' });
-    expect(runNode([RUN_JS, 'get'], env, { input: 'a\n' }).status).toBe(2);
+    expect(nokv(['get'], env, { input: 'a\n' }).status).toBe(2);
     const rows = '{"key":"piped","value":"row"}\n';
     const workdir = join(base, 'piped');
     const args = ['import', '-', '--quiet', '-w', workdir];
-    expect(runNode([RUN_JS, ...args], {}, { input: rows }).status).toBe(0);
+    expect(nokv(args, {}, { input: rows }).status).toBe(0);
     expect(nokv(['export', '--out', '-', '-w', workdir]).stdout).toBe(rows);
   });
 });
@@ -419,14 +408,8 @@ describe('scan', () => {
   });
 
   it('stops with status 0 if the reader of the pipe exits', async () => {
-    const child = spawn(process.execPath, [join(ROOT, 'bin/run.js'), 'scan'], {
-      env: cleanEnv(scanned),
-      stdio: ['ignore', 'pipe', 'pipe'],
-    });
-    let stderr = '';
-    child.stderr.on('data', (text) => (stderr += String(text)));
-    child.stdout.once('data', () => child.stdout.destroy());
-    const status = await new Promise((resolve) => child.on('exit', resolve));
-    expect({ status, stderr }).toEqual({ status: 0, stderr: '' });
+    const scan = new NokvProcess(['scan'], scanned);
+    scan.child.stdout?.once('data', () => scan.child.stdout?.destroy());
+    expect([await scan.ended, scan.stderr]).toEqual([0, '']);
   });
 });

@@ -1,13 +1,12 @@
 /** Starts each kind of process with marker secrets, and searches its output, its routes and its files for them. */
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { beforeAll, describe, expect, it } from 'vitest';
 import { freePorts, reserveDefaultPorts } from '../ports.js';
 import { shellHome } from './in-shell.js';
-import { cleanEnv, ROOT, RUN_JS, runNode } from './spawn.js';
+import { NokvProcess, untilFileEnds } from './nokv-process.js';
+import { ROOT, runNode } from './spawn.js';
 
 const MARKER = 'Zq7marker';
 const SECRET = `${MARKER}-secret`;
@@ -17,26 +16,14 @@ const PROFILE = '/debug/pprof/profile?seconds=0.01';
 const { home, run } = shellHome();
 reserveDefaultPorts();
 
-const children: ChildProcess[] = [];
-let printed = '';
+const shared = { ...untilFileEnds(), cwd: home };
+const servers: NokvProcess[] = [];
 
 /** Starts a server, and resolves when it has printed its first line. */
 async function start(line: string, env: Record<string, string> = {}): Promise<void> {
-  const child = spawn(process.execPath, [RUN_JS, ...line.split(' ')], {
-    cwd: home,
-    env: cleanEnv({ DEBUG: '*', ...env }),
-  });
-  children.push(child);
-  for (const stream of [child.stdout, child.stderr])
-    stream.on('data', (data) => (printed += String(data)));
-  await Promise.race([once(child.stdout, 'data'), once(child, 'close')]);
-  expect(child.exitCode, printed.slice(-500)).toBeNull();
-}
-
-async function stopAll(): Promise<void> {
-  for (const child of children.splice(0).reverse()) {
-    if (child.exitCode === null && child.kill()) await once(child, 'close');
-  }
+  const server = new NokvProcess(line.split(' '), { DEBUG: '*', ...env }, shared);
+  servers.push(server);
+  await server.line();
 }
 
 async function statusOf(port: number, path: string, password?: string): Promise<number> {
@@ -61,7 +48,6 @@ function filesWithMarker(directory: string): string[] {
 }
 
 beforeAll(() => writeFileSync(join(home, 'secret'), `\uFEFF${SECRET}\r\n`));
-afterAll(stopAll);
 
 describe('servers', () => {
   const http = { pd: 0, store: 0, gateway: 0, embedded: 0 };
@@ -164,7 +150,8 @@ describe('servers', () => {
     // The LOCK files hold the command lines while the processes run.
     expect(readFileSync(join(home, 'data/store/LOCK'), 'utf8')).toContain('serve');
     expect(filesWithMarker('data')).toEqual([]);
-    await stopAll();
+    for (const server of servers.toReversed()) await server.end('SIGTERM');
+    const printed = servers.map(({ stdout, stderr }) => stdout + stderr).join('');
     expect(printed).toContain('(hidden)');
     expect(printed).not.toContain(MARKER);
   });

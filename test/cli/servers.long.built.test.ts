@@ -1,14 +1,12 @@
 /** What all server commands have in common: the first start on a new volume, SIGHUP and the log. */
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { temporaryDirectory } from '../env/temp-directory.js';
 import { freePort } from '../ports.js';
 import { hasFile } from '../requires.js';
-import { ServerProcess } from './server-process.js';
-import { cleanEnv, nokv, RUN_JS } from './spawn.js';
+import { NokvProcess } from './nokv-process.js';
+import { nokv } from './spawn.js';
 
 /** A directory like the root of a new ext4 volume, whose lost+found only root can read. */
 function newVolume(): string {
@@ -17,10 +15,10 @@ function newVolume(): string {
   return volume;
 }
 
-async function start(command: string, ...flags: string[]): Promise<ServerProcess> {
+async function start(command: string, ...flags: string[]): Promise<NokvProcess> {
   const address = `127.0.0.1:${await freePort()}`;
   const args = [...command.split(' '), '--workdir', newVolume(), '--addr', address, ...flags];
-  return new ServerProcess(args).printed(address);
+  return new NokvProcess(args).printed(address);
 }
 
 it.each(['serve --store 1 --init', 'pd --init', 'redis'])(
@@ -63,16 +61,10 @@ it.runIf(hasFile('/dev/full'))('a store serves although its log is on a full dis
   const address = `127.0.0.1:${await freePort()}`;
   const full = openSync('/dev/full', 'w');
   const args = ['serve', '--store', '1', '--init', '--workdir', newVolume(), '--addr', address];
-  const child = spawn(process.execPath, [RUN_JS, ...args], {
-    env: cleanEnv(),
-    stdio: ['ignore', full, full],
-  });
+  const server = new NokvProcess(args, {}, { stdio: ['ignore', full, full] });
   closeSync(full);
-  onTestFinished(() => void child.kill('SIGKILL'));
-  const ended = once(child, 'exit');
   const put = (): number | null =>
-    child.exitCode ?? nokv(['put', 'a', '1', '--cluster', address]).status;
+    server.child.exitCode ?? nokv(['put', 'a', '1', '--cluster', address]).status;
   await expect.poll(put, { timeout: 30_000 }).toBe(0);
-  child.kill('SIGTERM');
-  expect(await ended).toEqual([0, null]);
+  expect(await server.end('SIGTERM')).toBe(0);
 });

@@ -1,25 +1,16 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it } from 'vitest';
+import { temporaryDirectory } from '../env/temp-directory.js';
 import { RedisProcess } from './redis-process.js';
 import { startSmallCluster } from './small-cluster.js';
-import { nokv, type Run, RUN_JS, runNode } from './spawn.js';
+import { nokv, type Run } from './spawn.js';
 
 const cluster = await startSmallCluster();
 
-function directory(): string {
-  const path = mkdtempSync(join(tmpdir(), 'nokv-shell-'));
-  onTestFinished(() => rmSync(path, { recursive: true, force: true }));
-  return path;
-}
-
-const script = (input: string, ...args: string[]): Run =>
-  runNode([RUN_JS, 'shell', ...args], {}, { input });
+const script = (input: string, ...args: string[]): Run => nokv(['shell', ...args], {}, { input });
 
 describe('nokv shell', () => {
   it('runs a script, and stops at the first error with its line and status', () => {
-    const place = ['--workdir', directory(), '--create'];
+    const place = ['--workdir', temporaryDirectory(), '--create'];
     const good = script('put a 1\n\n# twice\nput b 2\r\nscan\ncount', ...place);
     expect(good).toEqual({ status: 0, stdout: 'a\t1\nb\t2\n2\n', stderr: '' });
     const bad = script('get a\nget x\nput c 3\n', ...place);
@@ -31,7 +22,7 @@ describe('nokv shell', () => {
   });
 
   it('runs --exec, as JSON, too', () => {
-    const place = ['--workdir', directory(), '--create'];
+    const place = ['--workdir', temporaryDirectory(), '--create'];
     const run = nokv(['shell', ...place, '-e', 'put a 1', '-e', 'get a']);
     expect(run).toEqual({ status: 0, stdout: '1\n', stderr: '' });
     const lines = nokv(['shell', ...place, '--json', '--exec', 'scan'])
@@ -47,7 +38,7 @@ describe('nokv shell', () => {
   });
 
   it('reads beside a running process, and says so', async () => {
-    const workdir = directory();
+    const workdir = temporaryDirectory();
     await RedisProcess.start(workdir);
     const run = nokv(['shell', '--workdir', workdir, '-e', 'count', '-e', 'put a 1']);
     expect(run).toMatchObject({ status: 1, stdout: '0\n' });

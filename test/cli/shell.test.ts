@@ -1,6 +1,5 @@
 /** Tests the output, completion and history of the shell, on a real directory and without a terminal. */
-import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { describe, expect, it, onTestFinished } from 'vitest';
@@ -10,6 +9,7 @@ import { CommandStopped, promptForCommands, type PromptHost } from '../../src/cl
 import { Shell, type ShellSettings } from '../../src/cli/shell/shell.js';
 import { wordsOf } from '../../src/cli/shell/words.js';
 import { openShellStore } from '../../src/transfer/rows/shell-store.js';
+import { temporaryDirectory } from '../env/temp-directory.js';
 
 const PLACE = {
   cluster: undefined,
@@ -33,14 +33,8 @@ const SETTINGS: ShellSettings = {
   isTimed: false,
 };
 
-function directory(): string {
-  const path = mkdtempSync(join(tmpdir(), 'nokv-shell-'));
-  onTestFinished(() => rmSync(path, { recursive: true, force: true }));
-  return path;
-}
-
 async function opened(settings: Partial<ShellSettings> = {}) {
-  const workdir = directory();
+  const workdir = temporaryDirectory();
   const store = await openShellStore({ ...PLACE, workdir });
   onTestFinished(() => store.close());
   const printed: string[] = [];
@@ -178,7 +172,7 @@ describe('completion in the shell', () => {
 
 describe('the history of the shell', () => {
   it('is private to its owner, and omits values and lines that begin with a space', () => {
-    const path = join(directory(), 'history');
+    const path = join(temporaryDirectory(), 'history');
     const history = new ShellHistory(path);
     for (const line of ['get a', `put token 's3 cret' --ttl 5m`, ' get hidden', ''])
       history.add(line);

@@ -1,11 +1,8 @@
 /** A cluster of real processes, with one store and one PD member on free ports. It stops when the test file ends. */
-import { type ChildProcess, spawn } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline';
-import { afterAll } from 'vitest';
-import { cleanEnv, RUN_JS } from './spawn.js';
+import { suiteDirectory } from '../env/temp-directory.js';
+import { NokvProcess, untilFileEnds } from './nokv-process.js';
 import { freePorts } from '../ports.js';
 
 export interface SmallCluster {
@@ -16,19 +13,14 @@ export interface SmallCluster {
 }
 
 interface Ready {
-  readonly event?: string;
   readonly metrics?: string;
   readonly http?: string;
 }
 
 /** Call it from a test file, outside of tests. Resolves when the region has a leader. */
 export async function startSmallCluster(): Promise<SmallCluster> {
-  const base = mkdtempSync(join(tmpdir(), 'nokv-small-'));
-  const running: ChildProcess[] = [];
-  afterAll(() => {
-    for (const child of running) child.kill('SIGKILL');
-    rmSync(base, { recursive: true, force: true });
-  });
+  const base = suiteDirectory();
+  const options = untilFileEnds();
   const config = join(base, 'raft_config.json');
   const [addr, metrics, pdAddr, pdHttp] = (await freePorts(4)).map((port) => `127.0.0.1:${port}`);
   const member = { id: 1, addr: pdAddr, http_addr: pdHttp, work_dir: join(base, 'pd') };
@@ -38,16 +30,8 @@ export async function startSmallCluster(): Promise<SmallCluster> {
     JSON.stringify({ cluster_id: 'small', pd: { members: [member] }, stores: [store] }),
   );
   const start = async (...args: string[]): Promise<Ready> => {
-    const child = spawn(process.execPath, [RUN_JS, ...args, '--config', config, '--json'], {
-      env: cleanEnv(),
-      stdio: ['ignore', 'pipe', 'ignore'],
-    });
-    running.push(child);
-    for await (const line of createInterface({ input: child.stdout })) {
-      const ready = JSON.parse(line) as Ready;
-      if (ready.event === 'ready') return ready;
-    }
-    throw new Error(`nokv ${args.join(' ')} has ended`);
+    const server = new NokvProcess([...args, '--config', config, '--json'], {}, options);
+    return JSON.parse(await server.line('"ready"')) as Ready;
   };
   const [pd, node] = await Promise.all([
     start('pd', '--id=1', '--init'),

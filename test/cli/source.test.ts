@@ -1,15 +1,12 @@
 import { spawnSync } from 'node:child_process';
-import { closeSync, mkdtempSync, openSync, rmSync, writeSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { closeSync, openSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { openSource, readWhole } from '../../src/cli/io/source.js';
+import { suiteDirectory } from '../env/temp-directory.js';
 import { hasLinux } from '../requires.js';
 
-const base = mkdtempSync(join(tmpdir(), 'nokv-source-'));
-afterAll(() => {
-  rmSync(base, { recursive: true, force: true });
-});
+const base = suiteDirectory();
 
 function pipe(name: string): string {
   const path = join(base, name);

@@ -1,14 +1,15 @@
 /** Tests `nokv stores` and `nokv pd operators` on a cluster of three stores with PD. */
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { beforeAll, expect, it } from 'vitest';
 import type { Topology } from '../../src/config/topology.js';
+import { suiteDirectory } from '../env/temp-directory.js';
+import { playgroundAt } from './playground.js';
 import { nokv, type Run } from './spawn.js';
 import { freePorts } from '../ports.js';
 
-const base = mkdtempSync(join(tmpdir(), 'nokv-stores-'));
-const home = join(base, 'home');
+const base = suiteDirectory();
+const home = playgroundAt(join(base, 'home'));
 let place: readonly string[] = [];
 
 const run = (...args: string[]): Run => nokv([...args, ...place]);
@@ -31,11 +32,6 @@ beforeAll(async () => {
   const up = nokv(['cluster', 'up', '--detach', '--home', home, '--wait', '60s']);
   expect(up).toMatchObject({ status: 0 });
   place = ['--cluster', at(1)];
-});
-
-afterAll(() => {
-  nokv(['cluster', 'down', '--yes', '--home', home]);
-  rmSync(base, { recursive: true, force: true });
 });
 
 interface Data {

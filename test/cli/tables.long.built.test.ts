@@ -1,20 +1,17 @@
 /** sst build, ingest and export as a user runs them. */
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import type { Fs } from '../../src/base/env.js';
 import { openTableWriter } from '../../src/index.js';
 import { WORKDIR } from '../engine/db-fixture.js';
 import { diskOf } from '../engine/golden/golden-disk.js';
+import { suiteDirectory } from '../env/temp-directory.js';
 import { serve } from '../redis/backend/embedded/backend-fixture.js';
 import { run } from '../redis/keyspace/keyspace-fixture.js';
 import { nokv, type Run } from './spawn.js';
 
-const base = mkdtempSync(join(tmpdir(), 'nokv-tables-'));
-afterAll(() => {
-  rmSync(base, { recursive: true, force: true });
-});
+const base = suiteDirectory();
 
 const path = (name: string): string => join(base, name);
 const ROWS = Array.from({ length: 3000 }, (_, i) => `row:${String(i).padStart(6, '0')}`);

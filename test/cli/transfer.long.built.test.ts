@@ -1,10 +1,9 @@
 /** Runs import, export and compact as a user does, including a kill -9 midway. */
-import { spawn, spawnSync, type ChildProcess } from 'node:child_process';
+import { spawnSync, type ChildProcess } from 'node:child_process';
 import {
   closeSync,
   existsSync,
   mkdirSync,
-  mkdtempSync,
   openSync,
   read,
   readdirSync,
@@ -14,18 +13,16 @@ import {
   statSync,
   writeFileSync,
 } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { open } from '../../src/index.js';
+import { suiteDirectory } from '../env/temp-directory.js';
 import { hasLinux } from '../requires.js';
-import { cleanEnv, nokv, ROOT, type Run } from './spawn.js';
+import { NokvProcess } from './nokv-process.js';
+import { nokv, type Run } from './spawn.js';
 
-const base = mkdtempSync(join(tmpdir(), 'nokv-transfer-'));
-afterAll(() => {
-  rmSync(base, { recursive: true, force: true });
-});
+const base = suiteDirectory();
 
 const path = (name: string): string => join(base, name);
 const jsonOf = (run: Run): { data: Record<string, unknown> } =>
@@ -41,11 +38,6 @@ function writeLines(name: string, count: number): { file: string; text: string }
   return { file: path(name), text };
 }
 
-const COMMAND = [join(ROOT, 'bin/run.js')];
-
-const exitOf = (child: ChildProcess): Promise<string | number | null> =>
-  new Promise((resolve) => child.on('exit', (status, signal) => resolve(signal ?? status)));
-
 /** True if the process has the file open. Works only on Linux. */
 function hasOpen(child: ChildProcess, file: string): boolean {
   const directory = `/proc/${child.pid}/fd`;
@@ -56,16 +48,6 @@ function hasOpen(child: ChildProcess, file: string): boolean {
       return false;
     }
   });
-}
-
-function nokvWithInput(args: readonly string[], input: string): Run {
-  const { status, stdout, stderr } = spawnSync(process.execPath, [...COMMAND, ...args], {
-    encoding: 'utf8',
-    env: cleanEnv(),
-    input,
-    maxBuffer: 64 * 1024 * 1024,
-  });
-  return { status, stdout, stderr };
 }
 
 describe('import and export', () => {
@@ -96,19 +78,19 @@ describe('import and export', () => {
     expect(text).toMatch(
       /^\{"key":"session","value":"token","expires_at":\d{13}\}\n\{"key":"user","value":"Ada"\}\n$/,
     );
-    expect(nokvWithInput(['import', '-', '-w', path('moved')], text).status).toBe(0);
+    expect(nokv(['import', '-', '-w', path('moved')], {}, { input: text }).status).toBe(0);
     expect(nokv(['export', '-w', path('moved')]).stdout).toBe(text);
     const old = '{"key":"old","value":"x","expires_at":1700000000000}\n';
     const late = ['import', '-', '-w', path('late')];
-    expect(nokvWithInput(late, old + text).stdout).toContain('2 rows, ');
-    expect(nokvWithInput(late, old + text).stdout).toMatch(/, 1 expired row left out$/m);
-    expect(jsonOf(nokvWithInput([...late, '--json'], old)).data).toMatchObject({
+    expect(nokv(late, {}, { input: old + text }).stdout).toContain('2 rows, ');
+    expect(nokv(late, {}, { input: old + text }).stdout).toMatch(/, 1 expired row left out$/m);
+    expect(jsonOf(nokv([...late, '--json'], {}, { input: old })).data).toMatchObject({
       rows: 0,
       expired_rows: 1,
     });
     expect(nokv(['export', '-w', path('late')]).stdout).toBe(text);
     const build = ['sst', 'build', '-', '--out', path('tables')];
-    expect(nokvWithInput(build, old + text).stderr).toContain('1 expired row left out');
+    expect(nokv(build, {}, { input: old + text }).stderr).toContain('1 expired row left out');
     const ingest = ['sst', 'ingest', path('tables/table-000001.sst'), '-w', path('ingested')];
     expect(nokv(ingest).status).toBe(0);
     expect(nokv(['export', '-w', path('ingested')]).stdout).toBe(text);
@@ -119,9 +101,9 @@ describe('import and export', () => {
       '{"key_base64":"AP8=","value_base64":"/w=="}\n' +
       '{"key":"YQ==","value":"text that looks like base64 or not"}\n' +
       '{"key":"a","value":"1"}\n';
-    expect(nokvWithInput(['import', '-', '-w', path('scanned')], text).status).toBe(0);
+    expect(nokv(['import', '-', '-w', path('scanned')], {}, { input: text }).status).toBe(0);
     const lines = nokv(['scan', '--json', '-w', path('scanned')]).stdout;
-    expect(nokvWithInput(['import', '-', '-w', path('rescanned')], lines).status).toBe(0);
+    expect(nokv(['import', '-', '-w', path('rescanned')], {}, { input: lines }).status).toBe(0);
     expect(nokv(['export', '-w', path('rescanned')]).stdout).toBe(text);
   });
 
@@ -130,17 +112,12 @@ describe('import and export', () => {
     const workdir = path('killed');
     // The import is killed while it waits for input, after it has consumed all but a pipe's capacity.
     for (const share of [0.4, 0.8]) {
-      const child = spawn(process.execPath, [...COMMAND, 'import', '-', '--workdir', workdir], {
-        env: cleanEnv(),
-        stdio: ['pipe', 'ignore', 'ignore'],
-      });
-      const exit = exitOf(child);
+      const running = new NokvProcess(['import', '-', '--workdir', workdir], {}, { stdio: 'pipe' });
       const part = text.slice(0, Math.floor(share * text.length));
-      await new Promise((resolve) => child.stdin.write(part, resolve));
-      child.kill('SIGKILL');
-      expect(await exit).toBe('SIGKILL');
+      await new Promise((resolve) => running.child.stdin?.write(part, resolve));
+      expect(await running.end('SIGKILL')).toBe('SIGKILL');
     }
-    const last = nokvWithInput(['import', '-', '--workdir', workdir, '--json'], text);
+    const last = nokv(['import', '-', '--workdir', workdir, '--json'], {}, { input: text });
     expect(last.status).toBe(0);
     const { data } = jsonOf(last);
     expect(data['continued_from']).toMatchObject({ line: expect.any(Number) as unknown });
@@ -148,44 +125,36 @@ describe('import and export', () => {
     expect(data['total']).toMatchObject({ rows: 6000, lines: 6000, bytes: text.length });
     expect(nokv(['export', '--workdir', workdir]).stdout).toBe(text);
     // After a completed import, the next one begins at the first line.
-    const again = jsonOf(nokvWithInput(['import', '-', '--workdir', workdir, '--json'], text));
+    const again = jsonOf(
+      nokv(['import', '-', '--workdir', workdir, '--json'], {}, { input: text }),
+    );
     expect(again.data).toMatchObject({ rows: 6000, continued_from: null });
   });
 
   it('shut down cleanly at SIGINT, also if the pipe is silent', async () => {
     const text = lineOf(1) + lineOf(2);
     const args = ['import', '-', '--workdir', path('interrupted')];
-    const child = spawn(process.execPath, [...COMMAND, ...args], {
-      env: cleanEnv(),
-      stdio: ['pipe', 'pipe', 'pipe'],
-    });
-    const exit = exitOf(child);
-    let stderr = '';
-    child.stderr.on('data', (chunk) => (stderr += String(chunk)));
-    await new Promise((resolve) => child.stdin.write(text, resolve));
+    const running = new NokvProcess(args, {}, { stdio: 'pipe' });
+    await new Promise((resolve) => running.child.stdin?.write(text, resolve));
     while (!existsSync(path('interrupted/CURRENT'))) await new Promise(setImmediate);
-    child.kill('SIGINT');
-    expect(await exit).toBe(130);
-    expect(stderr).toContain('[NOKV_INTERRUPTED]');
+    expect(await running.end('SIGINT')).toBe(130);
+    expect(running.stderr).toContain('[NOKV_INTERRUPTED]');
     // The database was closed cleanly, so it is not locked and opens again.
-    expect(nokvWithInput([...args, '--quiet'], text).status).toBe(0);
+    expect(nokv([...args, '--quiet'], {}, { input: text }).status).toBe(0);
     expect(nokv(['export', '--workdir', path('interrupted')]).stdout).toBe(text);
   });
 
   it('end at a signal if the reader is stalled', async () => {
     writeLines('stalled.jsonl', 6000);
     expect(nokv(['import', path('stalled.jsonl'), '-w', path('stalled')]).status).toBe(0);
-    const child = spawn(process.execPath, [...COMMAND, 'export', '-w', path('stalled')], {
-      env: cleanEnv(),
-      stdio: ['ignore', 'pipe', 'pipe'],
-    });
-    const exit = exitOf(child);
-    let stderr = '';
-    child.stderr.on('data', (chunk) => (stderr += String(chunk)));
-    await new Promise((resolve) => child.stdout.once('readable', resolve));
-    child.kill('SIGTERM');
-    expect(await exit).toBe(143);
-    expect(stderr).toContain('[NOKV_INTERRUPTED]');
+    const running = new NokvProcess(
+      ['export', '-w', path('stalled')],
+      {},
+      { isReaderStalled: true },
+    );
+    await new Promise((resolve) => running.child.stdout?.once('readable', resolve));
+    expect(await running.end('SIGTERM')).toBe(143);
+    expect(running.stderr).toContain('[NOKV_INTERRUPTED]');
   });
 
   it.runIf(hasLinux())(
@@ -193,11 +162,9 @@ describe('import and export', () => {
     async () => {
       spawnSync('mkfifo', [path('none.fifo')]);
       const args = ['import', path('none.fifo'), '-w', path('of a pipe')];
-      const child = spawn(process.execPath, [...COMMAND, ...args], { env: cleanEnv() });
-      const exit = exitOf(child);
-      while (!hasOpen(child, path('none.fifo'))) await new Promise(setImmediate);
-      child.kill('SIGINT');
-      expect(await exit).toBe(130);
+      const running = new NokvProcess(args);
+      while (!hasOpen(running.child, path('none.fifo'))) await new Promise(setImmediate);
+      expect(await running.end('SIGINT')).toBe(130);
     },
   );
 
@@ -208,14 +175,13 @@ describe('import and export', () => {
     const reader = openSync(path('full.fifo'), 'r+');
     onTestFinished(() => closeSync(reader));
     const args = ['export', '-w', path('waits'), '--out', path('full.fifo')];
-    const child = spawn(process.execPath, [...COMMAND, ...args], { env: cleanEnv() });
-    const exit = exitOf(child);
+    const running = new NokvProcess(args);
     // The first write exceeds the pipe's capacity, so once one byte has arrived, the writer is blocked.
     await new Promise((resolve) => read(reader, Buffer.alloc(1), 0, 1, null, resolve));
     let ended: string | number | null | undefined;
-    void exit.then((status) => (ended = status));
+    void running.ended.then((status) => (ended = status));
     while (ended === undefined) {
-      child.kill('SIGINT');
+      running.child.kill('SIGINT');
       await new Promise(setImmediate);
     }
     expect(ended).toBe('SIGINT');
@@ -337,15 +303,9 @@ describe('export', () => {
   it('writes at the pace of the reader, and stops with status 0 if the reader exits', async () => {
     const { file } = writeLines('piped.jsonl', 20_000);
     expect(nokv(['import', file, '--workdir', path('piped')]).status).toBe(0);
-    const child = spawn(process.execPath, [...COMMAND, 'export', '--workdir', path('piped')], {
-      env: cleanEnv(),
-      stdio: ['ignore', 'pipe', 'pipe'],
-    });
-    let stderr = '';
-    child.stderr.on('data', (text) => (stderr += String(text)));
-    child.stdout.once('data', () => child.stdout.destroy());
-    const status = await exitOf(child);
-    expect({ status, stderr }).toEqual({ status: 0, stderr: '' });
+    const running = new NokvProcess(['export', '--workdir', path('piped')]);
+    running.child.stdout?.once('data', () => running.child.stdout?.destroy());
+    expect([await running.ended, running.stderr]).toEqual([0, '']);
   });
 });
 

@@ -1,13 +1,12 @@
 /** `nokv upgrade` on a golden workdir of format 3. */
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { afterAll, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
 import { WORKDIR } from '../engine/db-fixture.js';
+import { suiteDirectory } from '../env/temp-directory.js';
 import { nokv, ROOT } from './spawn.js';
 
-const base = mkdtempSync(join(tmpdir(), 'nokv-upgrade-'));
-afterAll(() => rmSync(base, { recursive: true }));
+const base = suiteDirectory();
 
 it('raises the format that other commands keep', () => {
   const golden = readFileSync(join(ROOT, 'test/engine/golden/version-3.json'), 'utf8');

@@ -1,14 +1,14 @@
 /** Users, certificates, the audit log and the reload of the secret, on a real node with TLS. */
-import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { get } from 'node:https';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import { connect } from '../../src/client/index.js';
+import { temporaryDirectory } from '../env/temp-directory.js';
 import { freePorts } from '../ports.js';
 import { hasPosix } from '../requires.js';
-import { ServerProcess } from './server-process.js';
+import { NokvProcess } from './nokv-process.js';
 import { nokv, ROOT } from './spawn.js';
 
 const [CERT, KEY] = ['cert', 'key'].map((name) =>
@@ -27,8 +27,7 @@ function statusOf(url: string): Promise<number | undefined> {
 }
 
 it.runIf(hasPosix())('an operator adds users, and rotates the secret with SIGHUP', async () => {
-  const home = mkdtempSync(join(tmpdir(), 'nokv-users-'));
-  onTestFinished(() => rmSync(home, { recursive: true, force: true }));
+  const home = temporaryDirectory();
   const [secretFile, auditFile] = [join(home, 'secret'), join(home, 'audit.log')];
   const [address, http] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`) as [
     string,
@@ -53,7 +52,7 @@ it.runIf(hasPosix())('an operator adds users, and rotates the secret with SIGHUP
     '--audit-log',
     auditFile,
   ];
-  const node = await new ServerProcess(
+  const node = await new NokvProcess(
     ['serve', '--init', '-w', join(home, 'data'), ...flags],
     env,
   ).printed('serves at');

@@ -1,13 +1,12 @@
 /** The file of `nokv user export` keeps its bytes, and survives what editors and shells do to text. */
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
 import { EMPTY_CATALOG } from '../../src/auth/catalog.js';
 import { readUsersFile, writeUsersFile } from '../../src/config/users-file.js';
+import { suiteDirectory } from '../env/temp-directory.js';
 
-const directory = mkdtempSync(join(tmpdir(), 'nokv-users-'));
-afterAll(() => rmSync(directory, { recursive: true }));
+const directory = suiteDirectory();
 const PATH = join(directory, 'users.json');
 const TEXT =
   '{"nokv_users":"AQcAAAAA","sha256":"43908108061484de5248e6ca7914c882af016f3f894a65326b45a6b9ffedc710"}\n';

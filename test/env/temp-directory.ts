@@ -1,12 +1,17 @@
-/** A directory of the real disk for one test. */
+/** Temporary directories on the real disk. Hooks run in reverse order, so a directory outlives whatever is set up after it. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { onTestFinished } from 'vitest';
+import { afterAll, onTestFinished } from 'vitest';
 
-/** Removed when the running test has finished. */
-export function temporaryDirectory(): string {
+/** Returns a directory that is removed when the running test has finished. */
+export const temporaryDirectory = (): string => directoryUntil(onTestFinished);
+
+/** Returns a directory that is removed after the last test of the file or suite. Call it outside of tests. */
+export const suiteDirectory = (): string => directoryUntil(afterAll);
+
+function directoryUntil(onEnd: (remove: () => void) => void): string {
   const path = mkdtempSync(join(tmpdir(), 'nokv-test-'));
-  onTestFinished(() => rmSync(path, { recursive: true, force: true }));
+  onEnd(() => rmSync(path, { recursive: true, force: true }));
   return path;
 }

@@ -1,27 +1,17 @@
 /** Runs the Fastify and BullMQ examples as their READMEs describe. In the checkout, `import 'nokv'` resolves to the build. */
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline';
-import type { Readable } from 'node:stream';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
+import { NokvProcess } from '../cli/nokv-process.js';
 import { RedisProcess } from '../cli/redis-process.js';
-import { cleanEnv, ROOT, runNode } from '../cli/spawn.js';
+import { ROOT, runNode } from '../cli/spawn.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 
-/** Resolves to the empty string if the stream ends first. */
-async function firstLine(stream: Readable): Promise<string> {
-  for await (const line of createInterface(stream)) return line;
-  return '';
+function startServer(workdir: string) {
+  const program = [join(ROOT, 'examples/fastify/server.mjs')];
+  return new NokvProcess([], { DATA_DIR: workdir, PORT: '0' }, { program });
 }
 
-function startServer(workdir: string) {
-  const env = cleanEnv({ DATA_DIR: workdir, PORT: '0' });
-  const child = spawn(process.execPath, [join(ROOT, 'examples/fastify/server.mjs')], { env });
-  onTestFinished(() => void child.kill('SIGKILL'));
-  const url = firstLine(child.stdout).then((line) => line.replace('Listening on ', ''));
-  return { child, url, exited: once(child, 'exit') };
-}
+const urlOf = async (server: NokvProcess) => (await server.line()).replace('Listening on ', '');
 
 async function answerOf(url: string, body?: object): Promise<unknown[]> {
   const post = {
@@ -37,19 +27,18 @@ it('runs the Fastify example through a restart that overlaps', async () => {
   const workdir = temporaryDirectory();
   const ada = { name: 'ada', email: 'ada@example.com' };
   const first = startServer(workdir);
-  const users = `${await first.url}/users`;
+  const users = `${await urlOf(first)}/users`;
   const second = startServer(workdir);
-  expect(await firstLine(second.child.stderr)).toContain('waiting for the workdir lock');
+  await second.printed('waiting for the workdir lock');
   expect(await answerOf(users, ada)).toEqual([201, ada]);
   expect(await answerOf(users, { ...ada, name: 'grace' })).toEqual([
     409,
     { field: 'email', message: 'ada@example.com is taken' },
   ]);
   expect(await answerOf(users, ada)).toMatchObject([409, { field: 'name' }]);
-  first.child.kill('SIGTERM');
-  expect(await first.exited).toEqual([0, null]);
-  expect(await answerOf(`${await second.url}/users/ada`)).toEqual([200, ada]);
-  expect(await answerOf(`${await second.url}/users/grace`)).toMatchObject([404, {}]);
+  expect(await first.end('SIGTERM')).toBe(0);
+  expect(await answerOf(`${await urlOf(second)}/users/ada`)).toEqual([200, ada]);
+  expect(await answerOf(`${await urlOf(second)}/users/grace`)).toMatchObject([404, {}]);
 });
 
 it('runs the BullMQ example through a crash of the gateway', async () => {

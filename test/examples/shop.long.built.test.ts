@@ -1,35 +1,21 @@
 /** Follows examples/shop/README.md: the shop runs embedded, is migrated, and runs again with one changed line. */
-import { spawnSync } from 'node:child_process';
-import {
-  cpSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
-import { tmpdir } from 'node:os';
+import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, expect, it } from 'vitest';
-import { cleanEnv, nokv, ROOT } from '../cli/spawn.js';
+import { expect, it } from 'vitest';
+import { playgroundAt } from '../cli/playground.js';
+import { nokv, ROOT, runNode } from '../cli/spawn.js';
+import { suiteDirectory } from '../env/temp-directory.js';
 import { reserveDefaultPorts } from '../ports.js';
 
-const project = mkdtempSync(join(tmpdir(), 'nokv-shop-'));
-const home = join(project, 'demo', 'shop-cluster');
+const project = suiteDirectory();
+const home = playgroundAt(join(project, 'demo', 'shop-cluster'));
 const page = readFileSync(join(ROOT, 'examples/shop/README.md'), 'utf8').replaceAll(/^ {3}/gm, '');
 
 reserveDefaultPorts();
 
-afterAll(() => {
-  nokv(['cluster', 'down', '--yes', '--home', home]);
-  rmSync(project, { recursive: true, force: true });
-});
-
 function run(file: string, code: string): string {
   writeFileSync(join(project, file), code);
-  const options = { cwd: project, encoding: 'utf8', env: cleanEnv(), timeout: 120_000 } as const;
-  const { status, stdout, stderr } = spawnSync(process.execPath, [file], options);
+  const { status, stdout, stderr } = runNode([file], {}, { cwd: project, timeout: 120_000 });
   expect({ status, stderr }).toEqual({ status: 0, stderr: '' });
   return stdout;
 }

@@ -1,9 +1,7 @@
 /** The test suite of keyv 5, all of it, on our adapter; and what of it is about stores under keyv 4. */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import * as vitest from 'vitest';
 import { KeyvNokv } from '../../src/keyv/index.js';
+import { suiteDirectory } from '../env/temp-directory.js';
 import { loadPackage } from './packages.js';
 
 type Part = (test: typeof vitest, keyv: unknown, store: () => KeyvNokv) => void;
@@ -16,7 +14,7 @@ interface Suite {
 }
 
 const suite = await loadPackage<Suite>('@keyv/test-suite');
-const directory = mkdtempSync(join(tmpdir(), 'nokv-keyv-'));
+const directory = suiteDirectory();
 const stores: KeyvNokv[] = [];
 
 function store(): KeyvNokv {
@@ -27,7 +25,6 @@ function store(): KeyvNokv {
 
 vitest.afterAll(async () => {
   for (const made of stores) await made.disconnect();
-  rmSync(directory, { recursive: true });
 });
 
 vitest.describe('keyv 5', async () => {

@@ -1,16 +1,10 @@
 /** Tests behaviour that programs written for classic-level rely on, beyond the suite of abstract-level. */
-import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { Level } from '../../src/level/index.js';
+import { temporaryDirectory } from '../env/temp-directory.js';
 import { SimLevel } from './sim-level.js';
-
-function newDirectory(): string {
-  const path = mkdtempSync(join(tmpdir(), 'nokv-level-'));
-  onTestFinished(() => rmSync(path, { recursive: true }));
-  return path;
-}
 
 it.each([
   [{}, []],
@@ -45,7 +39,7 @@ it('a chained batch copies a buffer that the caller uses again', async () => {
 it.each([true, false])(
   'destroy removes the history of watchers; other file: %s',
   async (hasOther) => {
-    const location = join(newDirectory(), 'db');
+    const location = join(temporaryDirectory(), 'db');
     const db = new Level(location);
     await db.open();
     db.nokv.watch();
@@ -60,7 +54,7 @@ it.each([true, false])(
 );
 
 it('destroy removes the files that an open has set aside', async () => {
-  const location = join(newDirectory(), 'db');
+  const location = join(temporaryDirectory(), 'db');
   const db = new Level(location);
   for (let i = 0; i < 3; i++) {
     await db.open();
@@ -73,7 +67,7 @@ it('destroy removes the files that an open has set aside', async () => {
 });
 
 it('repair accepts a path that ends with a slash, and runs twice', async () => {
-  const parent = newDirectory();
+  const parent = temporaryDirectory();
   const db = new Level(`${parent}/db/`);
   await db.put('a', 'x');
   await db.close();

@@ -1,23 +1,18 @@
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
 import { SILENT_LOG } from '../../src/base/env.js';
 import type { Call, RpcResponse } from '../../src/rpc/messages/calls.js';
-import { type ClusterNode, startNode } from '../../src/node/store/node.js';
-import { freePort, freePorts } from '../ports.js';
+import { startNode } from '../../src/node/store/node.js';
+import { suiteDirectory } from '../env/temp-directory.js';
+import { freePort } from '../ports.js';
+import { startThreeStores } from './loopback-stores.js';
 
 const envOf = () => createNodeEnv({ log: SILENT_LOG });
 const env = envOf();
-const base = mkdtempSync(join(tmpdir(), 'nokv-node-'));
-const nodes: ClusterNode[] = [];
-
-afterEach(async () => {
-  await Promise.all(nodes.splice(0).map((node) => node.close()));
-  rmSync(base, { recursive: true, force: true });
-});
+const base = suiteDirectory();
 
 const bytes = (text: string) => new TextEncoder().encode(text);
 
@@ -41,25 +36,19 @@ describe('startNode', () => {
       code: 'NOKV_REFUSED',
       message: 'Cannot start: the cluster was bootstrapped with store 1, not with stores 1, 2, 3',
     });
-    nodes.push(await startNode(envOf(), alone));
+    await (await startNode(envOf(), alone)).close();
   });
 
   it('leaves a workdir alone when it must not listen', async () => {
     const listen = { host: '0.0.0.0', port: 1 };
-    const started = startNode(envOf(), { ...options, listen, stores });
+    const workdir = join(base, 'refused');
+    const started = startNode(envOf(), { ...options, workdir, listen, stores });
     await expect(started).rejects.toMatchObject({ code: 'NOKV_INVALID' });
-    expect(existsSync(options.workdir)).toBe(false);
+    expect(existsSync(workdir)).toBe(false);
   });
 
   it('serves a region with two others over loopback', async () => {
-    const ports = await freePorts(3);
-    const stores = ports.map((port, i) => ({ storeId: i + 1, address: `127.0.0.1:${port}` }));
-    for (const { storeId } of stores) {
-      const listen = { host: '127.0.0.1', port: ports[storeId - 1] as number };
-      const workdir = join(base, `store-${storeId}`);
-      const options = { workdir, clusterId: 'c', storeId, listen, stores, isFirstStart: true };
-      nodes.push(await startNode(envOf(), options));
-    }
+    const { nodes } = await startThreeStores();
     const ask = async (call: Call, number: number): Promise<RpcResponse> => {
       const command = { client: 1, number, sentMs: 1e15, isRepeated: false };
       const request = {

@@ -3,11 +3,10 @@
  * NODE_PATH and the folders above lead to none, either.
  */
 import { spawnSync } from 'node:child_process';
-import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { cpSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll } from 'vitest';
-import { cleanEnv, ROOT, type Run } from '../cli/spawn.js';
+import { cleanEnv, ROOT, type Run, runNode } from '../cli/spawn.js';
+import { suiteDirectory } from '../env/temp-directory.js';
 
 interface Packed {
   readonly files: readonly { readonly path: string }[];
@@ -19,8 +18,7 @@ export class Project {
   readonly installed: string;
 
   constructor() {
-    this.path = mkdtempSync(join(tmpdir(), 'nokv-project-'));
-    afterAll(() => rmSync(this.path, { recursive: true, force: true }));
+    this.path = suiteDirectory();
     this.installed = join(this.path, 'node_modules', 'nokv');
     for (const file of packedFiles()) {
       cpSync(join(ROOT, file), join(this.installed, file), { recursive: true });
@@ -36,13 +34,7 @@ export class Project {
 
   /** Runs Node in the project. */
   node(...args: readonly string[]): Run {
-    const { status, stdout, stderr } = spawnSync(process.execPath, args, {
-      cwd: this.path,
-      encoding: 'utf8',
-      env: cleanEnv(),
-      timeout: 60_000,
-    });
-    return { status, stdout, stderr };
+    return runNode(args, {}, { cwd: this.path, timeout: 60_000 });
   }
 }
 

@@ -1,15 +1,14 @@
 /** A migration continues in the home folder of an interrupted run, but not in that of a cluster which its workdir has left. */
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { newTopology, TOPOLOGY_NAME, writeTopology } from '../../src/config/topology-file.js';
 import { Playground } from '../../src/playground/playground.js';
+import { temporaryDirectory } from '../env/temp-directory.js';
 
 /** Creates the home folder of two stores that do not run. The first has a database. `stores` is the folder of their workdirs. */
 function adoptedOnce(stores = '.') {
-  const base = mkdtempSync(join(tmpdir(), 'nokv-adopt-'));
-  onTestFinished(() => rmSync(base, { recursive: true, force: true }));
+  const base = temporaryDirectory();
   const home = join(base, 'home');
   const workdirOf = (store: number | string): string => join(base, stores, `store-${store}`);
   const workdirTemplate = workdirOf('{id}');

@@ -1,15 +1,14 @@
 /** `nokv cluster down` deletes what the playground has created, and nothing else in its home folder. */
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { newTopology, TOPOLOGY_NAME, writeTopology } from '../../src/config/topology-file.js';
 import { Playground } from '../../src/playground/playground.js';
+import { temporaryDirectory } from '../env/temp-directory.js';
 
 /** Creates a folder with a topology of two stores that do not run, and with the given files. */
 function homeWith(workdirTemplate: string, files: readonly string[]): string {
-  const home = mkdtempSync(join(tmpdir(), 'nokv-down-'));
-  onTestFinished(() => rmSync(home, { recursive: true, force: true }));
+  const home = temporaryDirectory();
   const topology = newTopology({ nodes: 2, host: '127.0.0.1', ports: [1, 2], workdirTemplate });
   writeTopology(join(home, TOPOLOGY_NAME), topology);
   for (const file of files) {

@@ -1,39 +1,19 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterEach, describe, expect, it } from 'vitest';
-import { SILENT_LOG } from '../../src/base/env.js';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { TimeoutError } from '../../src/base/errors.js';
 import type { ClusterClient } from '../../src/client/cluster-client.js';
 import { connect } from '../../src/client/index.js';
-import { createNodeEnv } from '../../src/env/node-env.js';
 import { ClusterRows } from '../../src/transfer/rows/cluster-rows.js';
-import { type ClusterNode, startNode } from '../../src/node/store/node.js';
 import { WRITE_BYTES_MAX } from '../../src/rpc/messages/kv.js';
 import { importLines } from '../../src/transfer/import.js';
+import { temporaryDirectory } from '../env/temp-directory.js';
+import { LoopbackStores } from '../node/loopback-stores.js';
 import { rowStoreCases } from './row-store-cases.js';
 
-const running: { node: ClusterNode; workdir: string }[] = [];
-
-afterEach(async () => {
-  for (const { node, workdir } of running.splice(0)) {
-    await node.close();
-    rmSync(workdir, { recursive: true, force: true });
-  }
-});
-
 async function startCluster(): Promise<string> {
-  const workdir = mkdtempSync(join(tmpdir(), 'nokv-cluster-rows-'));
-  const node = await startNode(createNodeEnv({ log: SILENT_LOG }), {
-    workdir,
-    clusterId: 'c',
-    storeId: 1,
-    listen: { host: '127.0.0.1', port: 0 },
-    stores: [{ storeId: 1, address: '127.0.0.1:1' }],
-    isFirstStart: true,
-  });
-  running.push({ node, workdir });
-  return `127.0.0.1:${node.server.port}`;
+  const stores = new LoopbackStores(temporaryDirectory());
+  onTestFinished(() => stores.close());
+  await stores.add(1, 0, { stores: [{ storeId: 1, address: '127.0.0.1:1' }] });
+  return `127.0.0.1:${stores.nodes[0]?.server.port}`;
 }
 
 describe('ClusterRows', () => {

@@ -1,8 +1,7 @@
 /** A repair must not upgrade a workdir, because its owner may still want to go back to the previous release. */
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { repairWorkdir } from '../../src/transfer/salvage.js';
 import { ManifestLog } from '../../src/engine/manifest/manifest-log.js';
 import { readManifest } from '../../src/engine/manifest/manifest-reader.js';
@@ -11,6 +10,7 @@ import { createNodeEnv } from '../../src/env/node-env.js';
 import { open } from '../../src/index.js';
 import { hasNewLayout } from '../../src/redis/backend/embedded/new-layouts.js';
 import { emptyChunkedHead } from '../../src/redis/keyspace/chunked-string.js';
+import { temporaryDirectory } from '../env/temp-directory.js';
 
 const OPTIONS = {
   keepDoubtful: false,
@@ -24,8 +24,7 @@ it.each([
   [4, 4],
   [5, 5],
 ])('repairs a workdir of format %d into one of format %d', async (formatVersion, expected) => {
-  const home = mkdtempSync(join(tmpdir(), 'nokv-repair-'));
-  onTestFinished(() => rmSync(home, { recursive: true }));
+  const home = temporaryDirectory();
   const [env, workdir, out] = [createNodeEnv(), join(home, 'old'), join(home, 'new')];
   env.fs.makeDirectory(workdir);
   ManifestLog.create(env.fs, workdir, { ...manifestInit(env, 1), formatVersion }, 1).close();
@@ -37,8 +36,7 @@ it.each([
   ['a plain string', Buffer.from('value'), 4],
   ['a chunked Redis string', emptyChunkedHead(), 5],
 ])('without a manifest, chooses the format that %s needs', async (_, value, expected) => {
-  const home = mkdtempSync(join(tmpdir(), 'nokv-repair-'));
-  onTestFinished(() => rmSync(home, { recursive: true }));
+  const home = temporaryDirectory();
   const [workdir, out] = [join(home, 'old'), join(home, 'new')];
   const db = await open(workdir);
   await db.put('key', value);

@@ -1,48 +1,22 @@
 /** Operators and a cluster with several regions: three nodes of this process, over loopback. */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { SILENT_LOG } from '../../../src/base/env.js';
-import { createNodeEnv } from '../../../src/env/node-env.js';
 import type { RegionStatus } from '../../../src/rpc/messages/status.js';
-import { type ClusterNode, startNode } from '../../../src/node/store/node.js';
 import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
-import { freePort, freePorts } from '../../ports.js';
+import { suiteDirectory } from '../../env/temp-directory.js';
+import { LoopbackStores } from '../../node/loopback-stores.js';
+import { freePort } from '../../ports.js';
 
-const base = mkdtempSync(join(tmpdir(), 'nokv-several-'));
 const middle = new TextEncoder().encode('m');
 const regions = [
   { regionId: 1, start: undefined, end: middle, members: [1, 2, 3] },
   { regionId: 7, start: middle, end: undefined, members: [1, 2] },
 ];
-const nodes: ClusterNode[] = [];
-let addresses: string[] = [];
+const stores = new LoopbackStores(suiteDirectory());
 
-beforeAll(async () => {
-  const ports = await freePorts(3);
-  addresses = ports.map((port) => `127.0.0.1:${port}`);
-  const stores = addresses.map((address, i) => ({ storeId: i + 1, address }));
-  for (const [i, port] of ports.entries()) {
-    const options = {
-      workdir: join(base, String(i)),
-      clusterId: 'c',
-      storeId: i + 1,
-      listen: { host: '127.0.0.1', port },
-      stores,
-      regions,
-      isFirstStart: true,
-    };
-    nodes.push(await startNode(createNodeEnv({ log: SILENT_LOG }), options));
-  }
-});
+beforeAll(async () => void (await stores.start({ regions })));
+afterAll(() => stores.close());
 
-afterAll(async () => {
-  await Promise.all(nodes.map((node) => node.close()));
-  rmSync(base, { recursive: true, force: true });
-});
-
-const admin = (): ClusterAdmin => new ClusterAdmin(addresses);
+const admin = (): ClusterAdmin => new ClusterAdmin(stores.addresses);
 
 /** Waits for the region's leader, and returns its view of the region. */
 async function leaderOf(regionId: number): Promise<RegionStatus> {
@@ -87,20 +61,11 @@ describe('a cluster with several regions', () => {
   it('finds stores that only some of the others know', async () => {
     const port = await freePort();
     const address = `127.0.0.1:${port}`;
-    const options = {
-      workdir: join(base, 'fourth'),
-      clusterId: '',
-      storeId: 4,
-      listen: { host: '127.0.0.1', port },
-      stores: [{ storeId: 4, address }],
-      isFirstStart: false,
-      isJoining: true,
-    };
-    nodes.push(await startNode(createNodeEnv({ log: SILENT_LOG }), options));
+    await stores.add(4, port, { clusterId: '', isFirstStart: false, isJoining: true });
     const change = { region: 7, store: 4, addr: address, wait: 30_000 };
     await admin().addPeer(change);
     // The third one has no replica of that region.
-    const statuses = await new ClusterAdmin(addresses.slice(2)).statuses();
+    const statuses = await new ClusterAdmin(stores.addresses.slice(2)).statuses();
     expect(statuses.get(address)?.storeId).toBe(4);
     expect([...statuses.values()].map((status) => status?.storeId)).toEqual([1, 2, 3, 4]);
   });
@@ -108,7 +73,7 @@ describe('a cluster with several regions', () => {
   it('compares its replicas, whatever a store waits for', async () => {
     // Drawn for a split that was never taken.
     const call = { kind: 'join', clusterId: 'c' } as const;
-    await admin().call('status', addresses[0] ?? '', call, { regionId: 99 });
+    await admin().call('status', stores.addresses[0] ?? '', call, { regionId: 99 });
     const { replicas } = await admin().digest();
     expect(new Set(replicas.map(({ region }) => region))).toEqual(new Set([1, 7]));
     expect(replicas.map(({ problem }) => problem).join('')).toBe('');

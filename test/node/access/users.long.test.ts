@@ -1,8 +1,7 @@
 /** Users on whole simulated clusters: what they can do, what they cannot reach indirectly, and how changes spread. */
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { CATALOG_KEY, encodeCatalog } from '../../../src/auth/catalog-codec.js';
 import * as edits from '../../../src/auth/catalog-edits.js';
 import { followCluster } from '../../../src/cluster-backup/follow/follow-cluster.js';
@@ -20,6 +19,7 @@ import type { Call } from '../../../src/rpc/messages/calls.js';
 import type { TransactionId } from '../../../src/rpc/messages/txn.js';
 import { passwordOf } from '../../auth/catalogs.js';
 import { text } from '../../client/intercept.js';
+import { temporaryDirectory } from '../../env/temp-directory.js';
 import { credentialsOf, SECRET, SecuredWorld } from './secured-world.js';
 
 const DENIED = { code: 'NOKV_DENIED', outcome: 'none' };
@@ -444,8 +444,7 @@ describe('the catalog', () => {
 });
 
 it('turns users on, and rotates a password and the secret, without a failed call', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'nokv-users-'));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = temporaryDirectory();
   const [passwordFile, secretFile] = [join(directory, 'password'), join(directory, 'secret')];
   writeFileSync(passwordFile, passwordOf('app'));
   writeFileSync(secretFile, SECRET);

@@ -1,13 +1,13 @@
 /** Append-only files, replayed into a scratch database and imported from there. */
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { createNodeEnv } from '../../../src/env/node-env.js';
 import { findAofFiles } from '../../../src/transfer/redis-import/aof-files.js';
 import { AofReader } from '../../../src/transfer/redis-import/aof-reader.js';
 import { surveyRdb, writeRdb } from '../../../src/transfer/redis-import/import-rdb.js';
 import { replayAof } from '../../../src/transfer/redis-import/replay-aof.js';
+import { temporaryDirectory } from '../../env/temp-directory.js';
 import { serve } from '../../redis/backend/embedded/backend-fixture.js';
 import { request } from '../../redis/gateway-fixture.js';
 import { askBackend, bytesOf, contentsOf } from '../../redis/rdb/sample-data.js';
@@ -104,8 +104,7 @@ it.each(['\0\0', 'SET a 1\r\n', '*0\r\n', '*1\r\n$1\r\nab\r\n', '*1\r\n$-1\r\n',
 );
 
 it('finds the files of a manifest in order, and refuses a missing or foreign one', () => {
-  const directory = mkdtempSync(join(tmpdir(), 'nokv-aof-test-'));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = temporaryDirectory();
   const { fs } = createNodeEnv();
   const pathsOf = (manifest: string) => {
     writeFileSync(join(directory, 'a.manifest'), manifest);

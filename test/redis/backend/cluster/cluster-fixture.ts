@@ -1,6 +1,4 @@
 /** A cluster of one node in this process, on the real disk, and gateways' backends on it. All goes with the test file. */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll } from 'vitest';
 import { type Env, SILENT_LOG } from '../../../../src/base/env.js';
@@ -9,22 +7,16 @@ import { createNodeEnv } from '../../../../src/env/node-env.js';
 import { ALL_KEYS } from '../../../../src/redis/backend.js';
 import { DATABASES } from '../../../../src/redis/keyspace/row-keys.js';
 import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
-import type { InitialRegion } from '../../../../src/raftstore/region/initial-regions.js';
 import { type ClusterNode, evaluatorsOf, startNode } from '../../../../src/node/store/node.js';
 import { type PdMember, startPdMember } from '../../../../src/node/pd/member.js';
 import { Prng } from '../../../../src/base/prng.js';
 import { SeedHooks } from '../../../../src/sim/hooks.js';
+import { suiteDirectory } from '../../../env/temp-directory.js';
 import { freePort } from '../../../ports.js';
-
-function regionsOf(cuts: readonly (string | Uint8Array)[]): InitialRegion[] {
-  const bounds = [undefined, ...cuts.map((cut) => Buffer.from(cut)), undefined];
-  return bounds.slice(1).map((end, i) => {
-    return { regionId: i + 1, start: bounds[i], end, members: [1] };
-  });
-}
+import { regionsCutAt } from '../../../simulated-world.js';
 
 export class OneNodeCluster {
-  readonly #directory = mkdtempSync(join(tmpdir(), 'nokv-redis-cluster-'));
+  readonly #directory = suiteDirectory();
   readonly #reached: ReachedCluster[] = [];
   #node: ClusterNode | undefined;
   #pd: PdMember | undefined;
@@ -77,7 +69,9 @@ export class OneNodeCluster {
       stores: [{ storeId: 1, address: this.address }],
       isFirstStart: prepare === undefined,
       evaluators: evaluatorEnv && evaluatorsOf(evaluatorEnv),
-      ...(cuts.length === 0 ? {} : { regions: regionsOf(cuts), pd: [await this.#choosePd()] }),
+      ...(cuts.length === 0
+        ? {}
+        : { regions: regionsCutAt(cuts, [1]), pd: [await this.#choosePd()] }),
     });
   }
 
@@ -132,6 +126,5 @@ export class OneNodeCluster {
     }
     await this.#node?.close();
     await this.#pd?.close();
-    rmSync(this.#directory, { recursive: true, force: true });
   }
 }

@@ -1,9 +1,7 @@
 /** Collections that lie beside their keys, on simulated clusters and through the tools that move data. */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { digestDatabase } from '../../../../src/migrate/digest-database.js';
 import { checkRedisRows } from '../../../../src/transfer/check-redis-rows.js';
 import { exportedPages } from '../../../../src/transfer/redis-empty-key.js';
@@ -47,6 +45,7 @@ import { importLines } from '../../../../src/transfer/import.js';
 import { encodeRow } from '../../../../src/transfer/lines/row-line.js';
 import { StoreSnapshot } from '../../../../src/transfer/store-snapshot.js';
 import { FollowedWorld } from '../../../cluster-backup/followed-world.js';
+import { temporaryDirectory } from '../../../env/temp-directory.js';
 import { patch } from '../../../patch.js';
 import { SimulatedCluster, startCluster, timesOf } from '../../../simulated-cluster.js';
 import { ENGINE } from '../../../simulated-world.js';
@@ -326,8 +325,7 @@ it('are marked in the export of a corrupt workdir if they may lack elements', as
 });
 
 it('survive the migration of a workdir, its rollback, and a repair', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'nokv-local-collections-'));
-  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
+  const directory = temporaryDirectory();
   const newEnv = () => createNodeEnv({ log: SILENT_LOG });
   const [lines, workdir, out] = [await clusterExport(), join(directory, 'a'), join(directory, 'b')];
   const rows = new DbRows(await openDb(newEnv(), workdir, {}));
