@@ -11,6 +11,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
+import { bindImports } from './test/bind-imports.js';
 import { V8_FLAGS } from './test/v8-flags.js';
 
 const LONG = 'test/**/*.long.*';
@@ -76,7 +77,10 @@ function projectsOf(tier: 'quick' | 'long'): TestProjectInlineConfiguration[] {
   ];
   // A simulation of the long tier computes for half a minute on a slow core, even when it has that core to itself.
   const timeouts = tier === 'long' ? { testTimeout: 300_000 } : {};
-  return kinds.map((kind) => ({ test: { ...shared, ...kind, ...timeouts } }));
+  return kinds.map((kind) => ({
+    plugins: [bindImports],
+    test: { ...shared, ...kind, ...timeouts },
+  }));
 }
 
 export default defineConfig({

@@ -5,7 +5,10 @@ import type { Connection } from '../../../src/base/env.js';
 import { NodeNet } from '../../../src/env/net/node-net.js';
 
 // This limit leaves room for 2 clients, and for 16 more connections.
-vi.mock('../../../src/env/node-host.js', () => ({ readOpenFilesMax: () => 66 }));
+vi.mock('../../../src/env/node-host.js', async (importOriginal) => ({
+  ...(await importOriginal<object>()),
+  readOpenFilesMax: () => 66,
+}));
 
 it('closes the connections that would take the reserve of descriptors, across all listeners', async () => {
   const net = new NodeNet();
