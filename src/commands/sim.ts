@@ -6,7 +6,7 @@ import { formatCount } from '../base/text/units.js';
 import { startProgress } from '../cli/io/progress.js';
 import { FAULT_KINDS, type FaultKind } from '../sim/plan.js';
 import { perMinuteOf, plainCounts, plainReport } from '../sim/report-json.js';
-import { runSeedsBeside } from '../sim/run-beside.js';
+import { runSeedsInParallel } from '../sim/run-parallel.js';
 import { runSeeds, type SimReport } from '../sim/run-seeds.js';
 import { DEFAULT_SCENARIO, SCENARIOS } from '../sim/scenarios/scenarios.js';
 
@@ -43,7 +43,7 @@ export default class Sim extends BaseCommand<typeof Sim> {
     scenario: string({
       description: 'what each seed simulates',
       env: 'NOKV_SCENARIO',
-      options: [DEFAULT_SCENARIO, ...SCENARIOS.keys()],
+      options: [...SCENARIOS.keys()],
       default: DEFAULT_SCENARIO,
     }),
     seed: integer({
@@ -109,7 +109,9 @@ export default class Sim extends BaseCommand<typeof Sim> {
         signal,
       };
       const isSingleProcess = jobs === 1 || seeds === 1 || steps;
-      report = isSingleProcess ? await runSeeds(settings) : await runSeedsBeside(settings, jobs);
+      report = isSingleProcess
+        ? await runSeeds(settings)
+        : await runSeedsInParallel(settings, jobs);
     } finally {
       progress.stop();
     }

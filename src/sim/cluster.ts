@@ -3,20 +3,24 @@
  * that an operator would follow.
  */
 import { AssertionError } from '../base/assert.js';
+import type { Env, LogFields, SharedSecret } from '../base/env.js';
 import { CorruptionError, NokvError } from '../base/errors.js';
-import type { Prng } from '../base/prng.js';
+import { startJob } from '../engine/jobs.js';
+import type { InitialRegion } from '../raftstore/region/initial-regions.js';
+import { addressOf } from '../rpc/address.js';
 import type { Counts } from './counts.js';
+import { later } from './faults/actions.js';
 import type { Flips } from './faults/flips.js';
-import { EVENT_KINDS } from './world/event-kind.js';
 import { type Death, Machine } from './world/machine.js';
 import { SimNet } from './net/sim-net.js';
 import { type Plan, SPREAD_REPLICAS } from './plan.js';
 import type { MemFs } from './env/mem-fs.js';
-import { mustBeKept } from './workloads/migration.js';
-import type { ClusterProgram, KeptRow, SimRegion, WrittenRow } from './program.js';
 import type { SimProcess } from './world/process.js';
-import { ReplicaComparison } from './check/replica-comparison.js';
-import { Violation } from './violation.js';
+import { MembershipWatch } from './check/membership-watch.js';
+import { mustBeKept, ReplicaComparison } from './check/replica-comparison.js';
+import { type PdStart, runPd, runStore, type StoreStart, tapLog } from './nodes/start.js';
+import { type KeptRow, readReplicas, type WrittenRow } from './nodes/workdir.js';
+import { stackOf, Violation } from './violation.js';
 import type { World } from './world/world.js';
 
 /** The errors with which a store may exit while its disk is full or has failed a sync. */
@@ -24,7 +28,26 @@ const DISK_ERRORS: ReadonlySet<string> = new Set(['NOKV_IO', 'NOKV_NO_SPACE', 'N
 
 const LOG_MISMATCH = 'raft log does not have the applied entry';
 
-export const STORE_PORT = 20_170;
+const STORE_PORT = 20_170;
+
+/** The scheduling timeouts of PD are short, because simulated outages last only seconds. */
+const SCHEDULE = { deadMs: 4_000, mergeMs: 6_000, regionsMin: 2 };
+
+/** What distinguishes a cluster from the usual one of its plan. */
+export interface ClusterOptions {
+  /** Renames the machines. A second cluster of a seed needs its own names, because the names select the random numbers. */
+  readonly nameOf?: (name: string) => string;
+  /** The first half of the machines' addresses. Default: 10.0. */
+  readonly subnet?: string;
+  /** The host label of each store. Default: its address. */
+  readonly hosts?: readonly string[];
+  /** The store ids of each initial region. */
+  readonly placements?: readonly (readonly number[])[];
+  readonly schedule?: PdStart['schedule'];
+  readonly secretOf?: (node: Store) => SharedSecret;
+  /** True if a MembershipWatch checks every membership change. */
+  readonly isWatched?: boolean | undefined;
+}
 
 export interface Store {
   readonly id: number;
@@ -61,17 +84,13 @@ export class Cluster {
   readonly clients: Machine[] = [];
   /** The clients that run workloads, without the operators. */
   readonly users: Machine[] = [];
+  readonly watch: MembershipWatch | undefined;
   readonly #world: World;
-  readonly #program: ClusterProgram;
+  readonly #plan: Plan;
   readonly #counts: Counts;
-  readonly #random: Prng;
-  readonly #addresses: ReadonlyMap<number, string>;
-  /** The addresses of the stores that bootstrapped the cluster. */
-  readonly #firstAddresses: ReadonlyMap<number, string>;
-  readonly #pdAddresses: ReadonlyMap<number, string>;
-  readonly #isSpread: boolean;
+  readonly #options: ClusterOptions;
   /** The initial regions, or undefined if one region covers all keys. */
-  readonly #regions: readonly SimRegion[] | undefined;
+  readonly #regions: readonly InitialRegion[] | undefined;
   /** Disk copies to read and compare when the run is over. */
   readonly #leftDisks: LeftDisk[] = [];
   /** True if enough intact replicas exist for the cluster to survive the loss of a disk. */
@@ -86,8 +105,9 @@ export class Cluster {
   /** The row versions that recorded transactions wrote. `compareReplicas` reads them from the disks. */
   written: WrittenRow[] = [];
   violation: Violation | undefined = undefined;
-  /** The store that most recently won an election. */
+  /** The store and the PD member that most recently won an election. */
   leader: Store | undefined = undefined;
+  pdLeader: Store | undefined = undefined;
   /** Called when a store wins an election. */
   onElection: ((leader: Store) => void) | undefined = undefined;
   /** Called when a membership change takes effect on a store. */
@@ -95,39 +115,34 @@ export class Cluster {
   /** The leader of each region and term. */
   readonly #leaders = new Map<string, Store>();
 
-  /** `prefix` begins the names of the machines. A second cluster of a run needs one, because the names select the random numbers. */
-  constructor(world: World, plan: Plan, program: ClusterProgram, counts: Counts, prefix = '') {
+  constructor(world: World, plan: Plan, counts: Counts, options: ClusterOptions = {}) {
     this.#world = world;
-    this.#program = program;
+    this.#plan = plan;
     this.#counts = counts;
-    this.#random = world.random('cluster');
+    this.#options = options;
     this.net = new SimNet(world, plan.link);
+    this.watch = options.isWatched ? new MembershipWatch((found) => this.fail(found)) : undefined;
+    const { nameOf = String, subnet = '10.0' } = options;
+    const random = world.random('cluster');
+    const between = (max: number): number => random.below(2 * max + 1) - max;
+    const newNode = (id: number, isPd: boolean): Store => {
+      const [name, address] = isPd ? [`pd-${id}`, `3.${id}`] : [`store-${id}`, `0.${id}`];
+      const machine = new Machine(world, this.net, nameOf(name), `${subnet}.${address}`, {
+        wallOffsetMs: between(plan.wallOffsetMsMax),
+        driftPpm: between(plan.driftPpmMax),
+        syncUs: plan.syncUs,
+        syncSpreadUs: plan.syncUs * 3,
+        startJob,
+      });
+      const isLost = !isPd && id > (plan.isMigrated ? 1 : plan.stores);
+      const hasJoined = plan.isMigrated || isLost;
+      return { id, isPd, machine, isLost, hasJoined, isAwaited: false, excuses: 0 };
+    };
     // A run with an operator has one spare store for the operator to add.
-    const count = plan.stores + (plan.hasOperator ? 1 : 0);
-    const first = plan.isMigrated ? 1 : plan.stores;
-    this.stores = Array.from({ length: count }, (_, i) => ({
-      id: i + 1,
-      isPd: false,
-      isLost: i >= first,
-      isAwaited: false,
-      hasJoined: plan.isMigrated || i >= first,
-      excuses: 0,
-      machine: this.#newMachine(plan, `${prefix}store-${i + 1}`, `10.0.0.${i + 1}`),
-    }));
-    this.pdMembers = Array.from({ length: plan.pdMembers }, (_, i) => ({
-      id: i + 1,
-      isPd: true,
-      isLost: false,
-      isAwaited: false,
-      hasJoined: false,
-      excuses: 0,
-      machine: this.#newMachine(plan, `${prefix}pd-${i + 1}`, `10.0.3.${i + 1}`),
-    }));
-    this.#addresses = addressesOf(this.stores);
-    this.#pdAddresses = addressesOf(this.pdMembers);
-    this.#firstAddresses = new Map([...this.#addresses].slice(0, plan.stores));
-    this.#isSpread = plan.isSpread;
-    this.#regions = regionsOf(plan, [...this.#firstAddresses.keys()]);
+    const length = plan.stores + (plan.hasOperator ? 1 : 0);
+    this.stores = Array.from({ length }, (_, i) => newNode(i + 1, false));
+    this.pdMembers = Array.from({ length: plan.pdMembers }, (_, i) => newNode(i + 1, true));
+    this.#regions = regionsOf(plan, options.placements);
     this.mayLoseDisk =
       !plan.hasOperator &&
       plan.splitEveryMs === 0 &&
@@ -141,24 +156,12 @@ export class Cluster {
     };
   }
 
-  #newMachine(plan: Plan, name: string, address: string): Machine {
-    const { startJob } = this.#program;
-    const between = (max: number): number => this.#random.below(2 * max + 1) - max;
-    return new Machine(this.#world, this.net, name, address, {
-      wallOffsetMs: between(plan.wallOffsetMsMax),
-      driftPpm: between(plan.driftPpmMax),
-      syncUs: plan.syncUs,
-      syncSpreadUs: plan.syncUs * 3,
-      ...(startJob === undefined ? {} : { startJob }),
-    });
-  }
-
   get #all(): readonly Store[] {
     return [...this.stores, ...this.pdMembers];
   }
 
   get addresses(): readonly string[] {
-    return [...this.#addresses.values()];
+    return this.stores.map((store) => this.addressOf(store));
   }
 
   /** The ids of the initial regions. */
@@ -170,14 +173,18 @@ export class Cluster {
     for (const store of this.#all) this.#startAgain(store);
   }
 
+  stopAll(): void {
+    for (const { machine } of this.#all) machine.die({ kind: 'kill' });
+  }
+
   /** Ends the bootstrap phase. From now on an empty disk counts as lost. */
-  settle(): void {
+  endBootstrap(): void {
     this.#isNew = false;
   }
 
   /** Kills the store now and restarts it after `afterMs`. */
   kill(store: Store, death: Death, afterMs: number): void {
-    if (store.machine.isRunning) store.machine.die(death);
+    store.machine.die(death);
     this.revive(store, afterMs);
   }
 
@@ -194,8 +201,8 @@ export class Cluster {
     }
   }
 
-  /** Starts a store whose disk was lost. It has no replicas, so it may either exit with an error or stay idle. */
-  startLost(store: Store): void {
+  /** Starts a node unless it runs. A store whose disk was lost has no replicas, so it may either exit with an error or stay idle. */
+  start(store: Store): void {
     if (!store.machine.isRunning) this.#start(store);
   }
 
@@ -203,7 +210,7 @@ export class Cluster {
   startToJoin(store: Store): void {
     if (store.isLost) store.hasJoined = true;
     store.isAwaited = true;
-    if (!store.machine.isRunning) this.#start(store);
+    this.start(store);
   }
 
   /** Starts each store that a lost disk has taken out of the cluster with `--join`. */
@@ -236,7 +243,7 @@ export class Cluster {
   /** Stops all nodes, and returns a cold copy of their disks. `startAll` starts them again. */
   copyAll(): readonly MemFs[] {
     this.#world.note('all nodes are stopped, and their disks are copied');
-    for (const { machine } of this.#all) machine.die({ kind: 'kill' });
+    this.stopAll();
     return this.#all.map(({ machine }) => machine.disk.clone());
   }
 
@@ -266,8 +273,8 @@ export class Cluster {
     this.#startLater(store, afterMs);
   }
 
-  addressOf({ id }: Store): string {
-    return this.#addresses.get(id) ?? '';
+  addressOf({ machine }: Store): string {
+    return `${machine.address}:${STORE_PORT}`;
   }
 
   /** Keeps a copy of the dead process's disk for the final check, and restarts the store after `afterMs`. */
@@ -277,71 +284,77 @@ export class Cluster {
   }
 
   #startLater(store: Store, afterMs: number): void {
-    const atUs = this.#world.nowUs + afterMs * 1000;
-    this.#world.at(atUs, undefined, EVENT_KINDS.fault, () => {
-      this.#startAgain(store);
-    });
+    later(this.#world, afterMs, () => this.#startAgain(store));
   }
 
   #startAgain(store: Store): void {
     const isOut = (store.isLost && !store.isAwaited) || this.#held.has(store);
-    if (!store.machine.isRunning && !isOut) this.#start(store);
+    if (!isOut) this.start(store);
   }
 
-  #start(store: Store): void {
-    const { env, process } = store.machine.start();
+  #start(node: Store): void {
+    const { env, process } = node.machine.start();
     // A store that hit a disk error may stay stuck on that error until the disk recovers.
-    const hadExcuse = store.excuses > 0;
-    const { name } = process;
-    this.#world.note(`${name} starts`);
+    const hadExcuse = node.excuses > 0;
+    this.#world.note(`${process.name} starts`);
+    const observed = tapLog(env, this.#observer(node, process));
+    const running = node.isPd ? this.#runPd(node, observed) : this.runStore(node, observed);
+    running.catch((error: unknown) => this.#onEnd(node, process, error, hadExcuse));
+  }
+
+  #runPd(node: Store, env: Env): Promise<never> {
+    return runPd(env, {
+      member: node.id,
+      listen: addressOf(this.addressOf(node)),
+      addresses: new Map(this.pdMembers.map((one) => [one.id, this.addressOf(one)])),
+      // A member's disk is empty only at the first start and after `rebuildPd`.
+      isFirstStart: true,
+      secret: this.#options.secretOf?.(node),
+      schedule: this.#plan.isSpread ? { ...SCHEDULE, ...this.#options.schedule } : undefined,
+    });
+  }
+
+  /** Runs a store in a process of its machine. Rejects if the store cannot start, or stops by itself. */
+  runStore(store: Store, env: Env, isFirstStart = this.#isNew): Promise<never> {
+    const known = store.hasJoined ? [store] : this.stores.slice(0, this.#plan.stores);
+    const start: StoreStart = {
+      storeId: store.id,
+      listen: addressOf(this.addressOf(store)),
+      host: this.#options.hosts?.[store.id - 1],
+      stores: known.map((one) => ({ storeId: one.id, address: this.addressOf(one) })),
+      pd: this.pdMembers.map((one) => this.addressOf(one)),
+      regions: this.#regions,
+      isFirstStart,
+      isJoining: (store.hasJoined && store.isLost) || store.isWiped === true,
+      secret: this.#options.secretOf?.(store),
+    };
+    // After a crash, recovery drops the batches behind a corrupt value at the end of the WAL, which also sets the disk back.
+    const isRestored = store.isRestored === true || store.flips !== undefined;
+    return runStore(this.watch?.watchStore(env, start, isRestored) ?? env, start);
+  }
+
+  /** Returns the function that follows the log of one process. */
+  #observer(node: Store, process: SimProcess): (event: string, fields: LogFields) => void {
+    // The store is about to destroy its replicas of these regions, because they have lost data.
+    const lostRegions = new Set<number>();
     // The store may crash before it has recorded that it gave up a replica. That replica is still a member, and may catch up and lead.
     const givenUp = new Set<number>();
-    const onLeader = (term: number, peerId: number, regionId: number): void => {
-      if (process.isDead) return;
-      const region = this.#regions === undefined ? '' : ` of region ${regionId}`;
-      this.#world.note(`${name} leads in term ${term}${region}`);
-      this.#onLeader(store, regionId, term);
-      if (this.#removed.has(peerId) || givenUp.has(peerId)) {
-        this.fail(new Violation('removed-for-good', `${name} leads as peer ${peerId}`));
-      }
+    return (event, { region, peer, term, isHere }) => {
+      const [regionId, peerId] = [Number(region), Number(peer)];
+      if (event === 'region has a leader' && isHere === true && !process.isDead) {
+        const where = this.#regions === undefined ? '' : ` of region ${regionId}`;
+        this.#world.note(`${process.name} leads in term ${term}${where}`);
+        this.#onLeader(node, regionId, Number(term));
+        if (this.#removed.has(peerId) || givenUp.has(peerId))
+          this.fail(new Violation('removed-for-good', `${process.name} leads as peer ${peerId}`));
+      } else if (node.isPd) {
+        if (event === 'operator done') this.#counts.operators++;
+      } else if (event === 'snapshot installed') this.#counts.copies++;
+      else if (event === 'region membership changed') this.onChange?.();
+      else if (event === 'replica has lost data') lostRegions.add(regionId);
+      else if (event === 'replica removed')
+        (lostRegions.delete(regionId) ? givenUp : this.#removed).add(peerId);
     };
-    const onEnd = (error: unknown): void => this.#onEnd(store, process, error, hadExcuse);
-    if (store.isPd) {
-      const start = {
-        env,
-        member: store.id,
-        members: this.#pdAddresses,
-        // A member's disk is empty only at the first start and after `rebuildPd`.
-        isNew: true,
-        isSpreading: this.#isSpread,
-        onMove: () => {
-          this.#counts.operators++;
-        },
-      };
-      this.#program.runPd?.(start, onLeader).catch(onEnd);
-      return;
-    }
-    const start = {
-      env,
-      storeId: store.id,
-      pd: [...this.#pdAddresses.values()],
-      ...(this.#regions === undefined ? {} : { regions: this.#regions }),
-      stores: store.hasJoined ? new Map([[store.id, this.addressOf(store)]]) : this.#firstAddresses,
-      isNew: this.#isNew,
-      isJoining: (store.hasJoined && store.isLost) || store.isWiped === true,
-      // After a crash, recovery drops the batches behind a corrupt value at the end of the WAL, which also sets the disk back.
-      isRestored: store.isRestored === true || store.flips !== undefined,
-      onCopy: () => {
-        this.#counts.copies++;
-      },
-      onMembers: () => {
-        this.onChange?.();
-      },
-      onRemoved: (peerId: number, isMember = false) => {
-        (isMember ? givenUp : this.#removed).add(peerId);
-      },
-    };
-    this.#program.runStore(start, onLeader).catch(onEnd);
   }
 
   #onLeader(store: Store, regionId: number, term: number): void {
@@ -352,15 +365,14 @@ export class Cluster {
       const text = `${other.machine.name} and ${store.machine.name} both lead region ${regionId} in term ${term}`;
       this.fail(new Violation('one-leader', text));
     }
-    if (store.isPd) return;
-    this.leader = store;
-    this.onElection?.(store);
+    this[store.isPd ? 'pdLeader' : 'leader'] = store;
+    if (!store.isPd) this.onElection?.(store);
   }
 
   /** Handles a process that exited without being killed. */
   #onEnd(store: Store, process: SimProcess, error: unknown, hadExcuse = false): void {
     if (process.isDead) return;
-    const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
+    const text = stackOf(error);
     this.#world.note(`${process.name} ends: ${text.split('\n')[0]}`);
     store.machine.die({ kind: 'kill' });
     // No fault excuses a failed assertion.
@@ -395,14 +407,14 @@ export class Cluster {
    */
   async compareReplicas(hasIngests = false): Promise<void> {
     for (const store of this.#all) {
-      if (store.machine.isRunning) store.machine.die({ kind: 'kill' });
+      store.machine.die({ kind: 'kill' });
       if (!store.isLost) this.#keepDisk(store);
     }
     const comparison = new ReplicaComparison();
     for (const { store, disk } of this.#leftDisks.splice(0)) {
       // The event loop of the world has stopped, so syncs must complete by themselves.
       disk.syncMode = 'microtask';
-      for (const replica of await this.#program.readReplicas(disk, hasIngests)) {
+      for (const replica of await readReplicas(disk, hasIngests)) {
         this.#counts.replicas++;
         const { nowMs, collectedMs, written } = replica;
         for (const row of written) this.written.push(row);
@@ -415,21 +427,18 @@ export class Cluster {
   }
 }
 
-function addressesOf(stores: readonly Store[]): ReadonlyMap<number, string> {
-  return new Map(stores.map(({ id, machine }) => [id, `${machine.address}:${STORE_PORT}`]));
-}
-
 /** Returns the initial regions, or undefined if one region covers all keys. */
 function regionsOf(
-  { cuts, isSpread }: Plan,
-  stores: readonly number[],
-): readonly SimRegion[] | undefined {
+  { cuts, isSpread, stores }: Plan,
+  placements: ClusterOptions['placements'],
+): readonly InitialRegion[] | undefined {
   if (cuts.length === 0 && !isSpread) return undefined;
-  const bounds = [undefined, ...cuts, undefined];
+  const ids = Array.from({ length: stores }, (_, i) => i + 1);
+  const bounds = [undefined, ...cuts.map((key) => Buffer.from(key)), undefined];
   return bounds.slice(1).map((end, i) => {
-    const first = i % stores.length;
-    const spread = [...stores.slice(first), ...stores.slice(0, first)].slice(0, SPREAD_REPLICAS);
-    const members = isSpread ? spread : stores;
+    const first = i % stores;
+    const spread = [...ids.slice(first), ...ids.slice(0, first)].slice(0, SPREAD_REPLICAS);
+    const members = placements?.[i] ?? (isSpread ? spread : ids);
     return { regionId: i + 1, start: bounds[i], end, members };
   });
 }

@@ -1,4 +1,8 @@
 /** Counters of what happened in a run. */
+
+/** The outcome of a call: it succeeded, it failed without effect, or it may have taken effect. */
+export type Outcome = 'done' | 'none' | 'unknown';
+
 export class Counts {
   /** Client calls that succeeded. */
   operations = 0;
@@ -96,6 +100,14 @@ export class Counts {
   /** Events of the world. */
   events = 0;
   simulatedSeconds = 0;
+
+  /** Counts the outcome of a call, and returns it. */
+  tally(outcome: Outcome): Outcome {
+    if (outcome === 'done') this.operations++;
+    else if (outcome === 'none') this.failed++;
+    else this.unknown++;
+    return outcome;
+  }
 
   add(other: Counts): void {
     for (const [name, value] of Object.entries(other) as [keyof this, number][]) {

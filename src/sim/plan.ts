@@ -41,7 +41,7 @@ export type CommitFault = (typeof COMMIT_FAULTS)[number];
 const TIME_FAULTS = ['leap', 'rebuild'] as const;
 export type TimeFault = (typeof TIME_FAULTS)[number];
 /** These kinds change how the clients fare, and are drawn on top of a plan for the cluster. */
-export const CLIENT_KINDS: readonly FaultKind[] = [
+const CLIENT_KINDS = [
   ...COMMIT_FAULTS,
   ...TIME_FAULTS,
   'knobs',
@@ -49,20 +49,9 @@ export const CLIENT_KINDS: readonly FaultKind[] = [
   'lasting',
   'image',
   'corrupt',
-];
+] as const;
 /** The faults that strike at random times. The other kinds are aimed, or choose what a seed runs. */
-export type StrikeKind = Exclude<
-  FaultKind,
-  | 'members'
-  | 'migrate'
-  | CommitFault
-  | TimeFault
-  | 'knobs'
-  | 'api'
-  | 'lasting'
-  | 'image'
-  | 'corrupt'
->;
+export type StrikeKind = Exclude<FaultKind, 'members' | 'migrate' | (typeof CLIENT_KINDS)[number]>;
 
 /** Every API seed reads and writes rows. It draws some of these workloads in addition. */
 export const API_WORKLOADS = ['counters', 'idle', 'watch', 'redis', 'extremes', 'outage'] as const;
@@ -151,7 +140,7 @@ export const mayRebuildPd = ({ timeFaults, pdMembers, api }: Plan): boolean =>
 
 /** Draws a plan that uses only the fault kinds in `allowed`. */
 export function drawPlan(random: Prng, allowed: readonly FaultKind[], stormMs: number): Plan {
-  const ofCluster = allowed.filter((kind) => !CLIENT_KINDS.includes(kind));
+  const ofCluster = allowed.filter((kind) => !CLIENT_KINDS.some((one) => one === kind));
   const cluster = drawCluster(random, ofCluster, stormMs);
   const has = (kind: FaultKind, percent: number): boolean =>
     allowed.includes(kind) && (allowed.length <= FEW_KINDS || random.chance(percent, 100));
@@ -252,3 +241,28 @@ function drawCluster(random: Prng, allowed: readonly FaultKind[], stormMs: numbe
     faults: hasPdFaults ? [...faults, 'pd'] : faults,
   };
 }
+
+/** Three stores with a good network and true clocks, and no random faults. */
+export function drawQuietPlan(random: Prng): Plan {
+  return {
+    ...drawPlan(random, [], 0),
+    stores: 3,
+    link: { delayUs: 100, jitterUs: 200, bytesPerUs: 100, lossPerMille: 0 },
+    wallOffsetMsMax: 0,
+    driftPpmMax: 0,
+    syncUs: 500,
+  };
+}
+
+/** The random faults that change no clock and lose no disk. */
+export const CLOCKLESS_FAULTS: readonly FaultKind[] = [
+  'kill',
+  'power',
+  'freeze',
+  'cut',
+  'reset',
+  'slow',
+  'sync',
+  'full',
+  'pd',
+];

@@ -3,25 +3,18 @@ import { RARE_BRANCHES } from '../base/simulation.js';
 import { ProcessMeter } from '../env/process-meter.js';
 import { Counts } from './counts.js';
 import { addBranches, type BranchCounts, noBranches } from './hooks.js';
-import { NOKV_PROGRAM } from './nokv/program.js';
 import { FAULT_KINDS, type FaultKind, type Plan } from './plan.js';
-import type { ClusterProgram } from './program.js';
-import { runSeed } from './run-seed.js';
-import { runScenario } from './scenarios/scenario.js';
+import { runSeed, type SeedOptions } from './run.js';
+import { CLUSTER } from './scenarios/cluster.js';
 import { DEFAULT_SCENARIO, SCENARIOS } from './scenarios/scenarios.js';
-import type { Promised } from './violation.js';
+import type { Guarantee } from './violation.js';
 
-export interface SimSettings {
+export interface SimSettings extends SeedOptions {
   /** The name of a scenario. Default: DEFAULT_SCENARIO. */
   readonly scenario?: string;
   /** The first seed. The others are the consecutive numbers. */
   readonly seed: number;
   readonly seeds: number;
-  readonly faults: readonly FaultKind[];
-  /** The duration of the faults in each seed, in simulated time. */
-  readonly stormMs: number;
-  /** Called with every line of the trace. */
-  readonly onLine?: ((line: string) => void) | undefined;
   /** Called after each seed with the number of finished seeds. */
   readonly onSeed?: ((done: number) => void) | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -29,7 +22,7 @@ export interface SimSettings {
 
 export interface SimFailure {
   readonly seed: number;
-  readonly promise: Promised;
+  readonly promise: Guarantee;
   readonly message: string;
   readonly plan: Plan;
   /** The last lines of the trace. */
@@ -53,13 +46,9 @@ export interface SimReport {
 const LINES_SHOWN = 30;
 
 /** Runs the seeds. @throws the abort reason of `signal`, which is checked between seeds */
-export async function runSeeds(
-  settings: SimSettings,
-  program: ClusterProgram = NOKV_PROGRAM,
-): Promise<SimReport> {
-  const { seed: first, seeds, faults, stormMs, onLine, onSeed, signal } = settings;
-  const scenario = SCENARIOS.get(settings.scenario ?? DEFAULT_SCENARIO);
-  const options = { faults, stormMs, onLine };
+export async function runSeeds(settings: SimSettings): Promise<SimReport> {
+  const { seed: first, seeds, onSeed, signal } = settings;
+  const scenario = SCENARIOS.get(settings.scenario ?? DEFAULT_SCENARIO) ?? CLUSTER;
   const meter = new ProcessMeter();
   const startMs = meter.cpuMs();
   const counts = new Counts();
@@ -70,9 +59,7 @@ export async function runSeeds(
   while (done < seeds && failure === undefined) {
     signal?.throwIfAborted();
     const seed = first + done;
-    const result = await (scenario === undefined
-      ? runSeed(seed, program, options)
-      : runScenario(scenario, seed, program, options));
+    const result = await runSeed(scenario, seed, settings);
     counts.add(result.counts);
     addBranches(branches, result.branches);
     hash = result.hash;
@@ -81,17 +68,11 @@ export async function runSeeds(
     if (result.violation === undefined) continue;
     const { promise, message } = result.violation;
     const lines = result.lines.slice(-LINES_SHOWN);
-    failure = {
-      seed,
-      promise,
-      message,
-      plan: result.plan,
-      lines,
-      replay: replayOf(seed, settings),
-    };
+    const replay = replayOf(seed, settings);
+    failure = { seed, promise, message, plan: result.plan, lines, replay };
   }
   const cpuSeconds = Math.round((meter.cpuMs() - startMs) / 100) / 10;
-  const quiet = failure === undefined ? quietnessOf(counts, branches, done, settings) : [];
+  const quiet = failure === undefined ? coverageGapsOf(counts, branches, done, settings) : [];
   return { seeds: done, counts, branches, cpuSeconds, hash, failure, quiet };
 }
 
@@ -137,7 +118,7 @@ const COUNT_OF_KIND: Readonly<Record<FaultKind, keyof Counts>> = {
 };
 
 /** Returns the coverage gaps of a run. */
-export function quietnessOf(
+export function coverageGapsOf(
   counts: Counts,
   branches: Readonly<BranchCounts>,
   seeds: number,

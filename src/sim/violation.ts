@@ -1,5 +1,5 @@
 /** The guarantees that a simulated run checks. */
-export type Promised =
+export type Guarantee =
   /** Operations on single keys are linearizable. */
   | 'linearizable'
   /** Transactions happen whole or not at all, and see others whole or not at all. */
@@ -47,17 +47,19 @@ export type Promised =
 
 export class Violation extends Error {
   override readonly name = 'Violation';
-  readonly promise: Promised;
+  readonly promise: Guarantee;
 
-  constructor(promise: Promised, message: string) {
+  constructor(promise: Guarantee, message: string) {
     super(message);
     this.promise = promise;
   }
 }
 
 /** Returns `error` if it is a Violation. Otherwise returns a violation of `promise` that says what `actor` ended with. */
-export function violationOf(error: unknown, promise: Promised, actor: string): Violation {
+export function violationOf(error: unknown, promise: Guarantee, actor: string): Violation {
   if (error instanceof Violation) return error;
-  const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
-  return new Violation(promise, `${actor} ended with ${text}`);
+  return new Violation(promise, `${actor} ended with ${stackOf(error)}`);
 }
+
+export const stackOf = (error: unknown): string =>
+  error instanceof Error ? (error.stack ?? error.message) : String(error);

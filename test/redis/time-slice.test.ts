@@ -7,7 +7,7 @@ import { READ, type Selector } from '../../src/redis/acl/rules.js';
 import { ClusterBackend } from '../../src/redis/backend/cluster/cluster-backend.js';
 import { Batch } from '../../src/redis/backend/cluster/batch.js';
 import type { Workers } from '../../src/redis/backend/worker/worker-call.js';
-import { inlineWorkers } from '../../src/sim/nokv/gateway.js';
+import { inlineWorkers } from '../../src/sim/nodes/gateway.js';
 import { patch } from '../patch.js';
 import { OneNodeCluster } from './backend/cluster/cluster-fixture.js';
 import { embedded, Peers } from './push/peers.js';

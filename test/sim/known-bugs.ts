@@ -1,5 +1,5 @@
 /** Bugs that releases have had, each as the edits that put it back. `npm run test:sim-bugs` requires that the simulator finds them. */
-import type { Promised } from '../../src/sim/violation.js';
+import type { Guarantee } from '../../src/sim/violation.js';
 import { LEADER_RULES } from './leader-rules.js';
 import { STARVATION_BUGS } from './starvation-bugs.js';
 
@@ -16,7 +16,7 @@ export interface KnownBug {
   /** The scenario that must find the bug. Default: the usual run. */
   readonly scenario?: string;
   /** The simulator must report one of these promises as broken. */
-  readonly breaks: readonly Promised[];
+  readonly breaks: readonly Guarantee[];
   readonly edits: readonly Edit[];
   /** The duration of the faults in each seed, if it need not be the default. */
   readonly stormMs?: number;

@@ -2,7 +2,7 @@
  * The rules of docs/internals/leader-execution.md, each as the edits that remove it. `npm run test:sim-bugs -- --only rule` requires that
  * the scenario `redis` fails without any one of them.
  */
-import type { Promised } from '../../src/sim/violation.js';
+import type { Guarantee } from '../../src/sim/violation.js';
 import type { Edit, KnownBug } from './known-bugs.js';
 
 const REQUEST_EVALUATOR = 'raftstore/write/request-evaluator.ts';
@@ -11,11 +11,11 @@ const WRITE_ROWS = 'raftstore/execute/write-rows.ts';
 const READ_ROWS = 'raftstore/execute/read-rows.ts';
 const EVALUATOR = 'redis/backend/leader/redis-evaluator.ts';
 /** A write that is lost, repeated or misplaced shows in one of these ways. */
-const WRONG_WRITES: readonly Promised[] = ['outcomes', 'fresh-reads', 'client-order'];
+const WRONG_WRITES: readonly Guarantee[] = ['outcomes', 'fresh-reads', 'client-order'];
 
 function without(
   name: string,
-  breaks: readonly Promised[],
+  breaks: readonly Guarantee[],
   ...edits: readonly (readonly [file: string, search: string, replace: string])[]
 ): KnownBug {
   const own = edits.map(([file, search, replace]): Edit => ({

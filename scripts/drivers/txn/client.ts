@@ -6,11 +6,8 @@
 import { NokvError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
 import { connect, type ClusterClient } from '../../../src/client/index.js';
-import { useBank } from '../../../src/sim/workloads/bank.js';
 import { Counts } from '../../../src/sim/counts.js';
-import { nokvBank } from '../../../src/sim/nokv/bank.js';
-import { nokvTransactions } from '../../../src/sim/nokv/transactions.js';
-import type { SimBank } from '../../../src/sim/program.js';
+import { Bank } from '../../../src/sim/workloads/bank.js';
 import { Transactor } from '../../../src/sim/workloads/transactor.js';
 import { Records } from './records.js';
 import { ACCOUNTS, ROWS } from './rows.js';
@@ -76,15 +73,6 @@ function onCommit(): void {
   else setTimeout(die, ms);
 }
 
-function countingLooks(bank: SimBank): SimBank {
-  const amounts: SimBank['amounts'] = async (accounts, look) => {
-    const found = await bank.amounts(accounts, look);
-    looks++;
-    return found;
-  };
-  return { ...bank, amounts };
-}
-
 async function reach(): Promise<ClusterClient | undefined> {
   while (!isOver) {
     try {
@@ -116,13 +104,12 @@ async function run(client: ClusterClient): Promise<void> {
         records.save(txn, true, error);
       },
     };
-    return new Transactor(nokvTransactions(client), host).run();
+    return new Transactor(client, host).run();
   });
-  const bank = countingLooks(nokvBank(client, true));
+  const bank = new Bank(client, true, ACCOUNTS);
   const bankers = Array.from({ length: Math.ceil(task.clients / TO_A_BANKER) }, () => {
     const own = new Prng(random.u32());
-    const host = { ...common, random: own, isSplit: true, accounts: ACCOUNTS, onCommit };
-    return useBank(bank, host);
+    return bank.run({ ...common, random: own, onCommit, onAudit: () => looks++ });
   });
   await Promise.all([...transactors, ...bankers]);
   await client.close();

@@ -7,15 +7,12 @@ import { join } from 'node:path';
 import { Prng } from '../../../src/base/prng.js';
 import { type ClusterClient, connect } from '../../../src/client/index.js';
 import { createNodeEnv } from '../../../src/env/node-env.js';
-import { AMOUNT, checkBank, openBank } from '../../../src/sim/workloads/bank.js';
+import { AMOUNT, Bank } from '../../../src/sim/workloads/bank.js';
 import type { Value } from '../../../src/sim/check/register.js';
 import { TransactionHistory } from '../../../src/sim/check/transaction-history.js';
 import { Counts } from '../../../src/sim/counts.js';
-import { nokvBank } from '../../../src/sim/nokv/bank.js';
-import { findLocks } from '../../../src/sim/nokv/operator.js';
-import { readWorkdir } from '../../../src/sim/nokv/rows.js';
-import { nokvTransactions } from '../../../src/sim/nokv/transactions.js';
-import type { WrittenRow } from '../../../src/sim/program.js';
+import { findLocks } from '../../../src/sim/admin.js';
+import { readWorkdir, type WrittenRow } from '../../../src/sim/nodes/workdir.js';
 import { Transactor } from '../../../src/sim/workloads/transactor.js';
 import { Violation } from '../../../src/sim/violation.js';
 import { Clients } from './clients.js';
@@ -98,7 +95,7 @@ export async function runEpoch(host: EpochHost): Promise<Happened> {
   try {
     mustBeWell();
     await withClient(addresses, 'the bank opens', async (client, isOver) => {
-      return openBank(nokvBank(client, true), { sleep: pause, isOver, accounts: ACCOUNTS });
+      return new Bank(client, true, ACCOUNTS).open({ sleep: pause, isOver });
     });
     clients.start();
     let nextKill = killLeaderEvery > 0 ? killLeaderEvery * random.fraction() : Infinity;
@@ -149,7 +146,7 @@ async function withClient(
 async function readEverything(addresses: readonly string[], file: string, life: number) {
   const records = new Records(file, life);
   await withClient(addresses, 'everything is read', async (client, isOver) => {
-    const transactor = new Transactor(nokvTransactions(client), {
+    const transactor = new Transactor(client, {
       client: 'the last one',
       pauseMs: 0,
       isSerializable: false,
@@ -165,7 +162,7 @@ async function readEverything(addresses: readonly string[], file: string, life: 
       },
     });
     while (!(await transactor.check())) if (isOver()) return false;
-    while (!(await checkBank(nokvBank(client, true), ACCOUNTS))) if (isOver()) return false;
+    while (!(await new Bank(client, true, ACCOUNTS).check())) if (isOver()) return false;
     return true;
   });
   records.close();

@@ -1,5 +1,5 @@
 /** Checks that the sum of all accounts is the same at every version that the disks have of any account. */
-import type { WrittenRow } from '../../../src/sim/program.js';
+import type { WrittenRow } from '../../../src/sim/nodes/workdir.js';
 import { Violation } from '../../../src/sim/violation.js';
 
 /**

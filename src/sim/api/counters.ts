@@ -5,40 +5,41 @@
 import { NokvError } from '../../base/errors.js';
 import type { ClusterClient, ClusterTransaction } from '../../client/index.js';
 import { Counter } from '../check/counter.js';
+import type { Actor } from '../run.js';
 import { COUNTER_PRIMARIES, secondaryOf } from '../workloads/keys.js';
 import { pick } from '../pick.js';
 import { commitMsOf } from '../plan.js';
 import { Violation } from '../violation.js';
-import { type Actor, PATIENT_MS, type Stage } from './stage.js';
+import { PATIENT_MS, type ApiRun } from './api-run.js';
 
 const PAUSE_MS = 2000;
 
 /** Half of the workers have the timeout of the seed, and give up during faults. The others retry until the fault is over. */
-export function startCounters(stage: Stage): void {
-  for (const [i, timeoutMs] of [stage.plan.timeoutMs, PATIENT_MS].entries()) {
+export function startCounters(api: ApiRun): void {
+  for (const [i, timeoutMs] of [api.run.plan.timeoutMs, PATIENT_MS].entries()) {
     const primaries = COUNTER_PRIMARIES.filter((_, worker) => worker % 2 === i);
-    stage.spawn(`counters-${i + 1}`, async (actor) => {
-      const db = await stage.connect(actor, timeoutMs);
+    api.run.startUser(`counters-${i + 1}`, async (actor) => {
+      const db = await api.connect(actor, timeoutMs);
       const counters = primaries.map((key) => new Counter([key, secondaryOf(key)]));
-      await Promise.all(counters.map((counter) => work(stage, actor, db, counter)));
-      const patient = await stage.connect(actor, PATIENT_MS);
+      await Promise.all(counters.map((counter) => work(api, actor, db, counter)));
+      const patient = await api.connect(actor, PATIENT_MS);
       for (const counter of counters) {
-        await stage.insist(actor, async () => counter.check(await valuesOf(patient, counter)));
+        await api.insist(actor, async () => counter.check(await valuesOf(patient, counter)));
       }
       await Promise.all([db.close(), patient.close()]);
     });
   }
 }
 
-async function work(stage: Stage, actor: Actor, db: ClusterClient, counter: Counter) {
+async function work(api: ApiRun, actor: Actor, db: ClusterClient, counter: Counter) {
   for (;;) {
-    await stage.pauseUnlessRushed(actor, PAUSE_MS, commitMsOf(stage.plan));
-    if (stage.isOver) return;
-    const outcome = await stage.attempt(() => increment(actor, db, counter));
+    await api.pauseUnlessRushed(actor, PAUSE_MS, commitMsOf(api.run.plan));
+    if (api.isOver) return;
+    const outcome = await api.attempt(() => increment(actor, db, counter));
     counter.end(outcome);
-    if (outcome === 'done') stage.counts.increments++;
+    if (outcome === 'done') api.run.counts.increments++;
     // A call can fail without any time passing.
-    else await actor.env.clock.sleep(10);
+    else await actor.sleep(10);
   }
 }
 

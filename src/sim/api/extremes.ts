@@ -5,7 +5,7 @@ import type { Prng } from '../../base/prng.js';
 import type { ClusterClient } from '../../client/index.js';
 import { pick } from '../pick.js';
 import { Violation } from '../violation.js';
-import type { Stage } from './stage.js';
+import type { ApiRun } from './api-run.js';
 
 const PAUSE_MS = 250;
 const NUMBERS = [
@@ -50,15 +50,15 @@ const CALLS: readonly Call[] = [
   (db, key, timeoutMs) => db.update((txn) => txn.has(key), { timeoutMs }),
 ];
 
-export function startExtremes(stage: Stage): void {
-  stage.spawn('extremes', async (actor) => {
+export function startExtremes(api: ApiRun): void {
+  api.run.startUser('extremes', async (actor) => {
     const { random } = actor;
-    const db = await stage.connect(actor);
-    for (let i = 0; !stage.isOver; i++) {
+    const db = await api.connect(actor);
+    for (let i = 0; !api.isOver; i++) {
       const call = pick(random, ...CALLS);
       const number = pick(random, ...NUMBERS);
-      await stage.attempt(() => call(db, `x${i}`, number, random).catch(unlessRefused));
-      await stage.pause(actor, PAUSE_MS);
+      await api.attempt(() => call(db, `x${i}`, number, random).catch(unlessRefused));
+      await api.pause(actor, PAUSE_MS);
     }
     await db.close();
   });

@@ -1,24 +1,26 @@
 /** A commit across regions loses PD before it has a commitTs. Calls on single rows must go on, also on the rows that it locked. */
+import type { Outcome } from '../counts.js';
+import type { Actor, SimRun } from '../run.js';
 import { ROWS } from '../workloads/keys.js';
-import { encodeValue } from '../nokv/rows.js';
 import { Violation } from '../violation.js';
+import { encodeValue } from '../workloads/values.js';
 import { RowReader } from './row-reader.js';
 import { RowWriter } from './row-writer.js';
-import { type Actor, type Outcome, PATIENT_MS, type Stage } from './stage.js';
+import { PATIENT_MS, type ApiRun } from './api-run.js';
 
 /** The default timeout of a client. A lock that is not extended lasts half as long. */
 const SINGLE_ROW_MS = 10_000;
 
 /** Requires a cluster with PD that no other fault strikes. */
-export function startOutage(stage: Stage): void {
-  stage.spawn('outage', (actor) => commitWithoutPd(stage, actor));
+export function startOutage(api: ApiRun): void {
+  api.run.startUser('outage', (actor) => commitWithoutPd(api, actor));
 }
 
 /**
  * A seed may let its stores forget request ids so early that one lost packet makes a put `unknown`. Such a put is repeated, but must
  * succeed within the time of the first one.
  */
-async function putRow({ world, plan }: Stage, writer: RowWriter, key: string): Promise<Outcome> {
+async function putRow({ world, plan }: SimRun, writer: RowWriter, key: string): Promise<Outcome> {
   const { requestIdLifetimeMs, deduplicatedWritesMax } = plan.knobs;
   const mayForget = (requestIdLifetimeMs ?? deduplicatedWritesMax) !== undefined;
   const endUs = world.nowUs + SINGLE_ROW_MS * 1000;
@@ -29,15 +31,16 @@ async function putRow({ world, plan }: Stage, writer: RowWriter, key: string): P
   }
 }
 
-async function commitWithoutPd(stage: Stage, actor: Actor): Promise<void> {
-  const { cluster, rows, world, counts } = stage;
-  const patient = await stage.connect(actor, PATIENT_MS);
-  const db = await stage.connect(actor, SINGLE_ROW_MS);
-  const reader = new RowReader(stage, actor, db);
-  const writer = new RowWriter(stage, actor, db, reader);
+async function commitWithoutPd(api: ApiRun, actor: Actor): Promise<void> {
+  const { cluster, world, counts } = api.run;
+  const { rows } = api;
+  const patient = await api.connect(actor, PATIENT_MS);
+  const db = await api.connect(actor, SINGLE_ROW_MS);
+  const reader = new RowReader(api, actor, db);
+  const writer = new RowWriter(api, actor, db, reader);
   const keys = [ROWS[0], ROWS.at(-1)] as [string, string];
   let txn = patient.begin();
-  await stage.insist(actor, async () => {
+  await api.insist(actor, async () => {
     txn.rollback();
     txn = patient.begin();
     await txn.getMany(keys);
@@ -50,13 +53,13 @@ async function commitWithoutPd(stage: Stage, actor: Actor): Promise<void> {
   for (const member of cluster.pdMembers) cluster.kill(member, { kind: 'kill' }, 2 * PATIENT_MS);
   const write = rows.begin('the commit without PD', values);
   const commit = async (): Promise<void> => {
-    rows.end(write, await stage.attempt(() => txn.commit()));
+    rows.end(write, await api.attempt(() => txn.commit()));
   };
   const useSingleRows = async (): Promise<void> => {
-    await actor.env.clock.sleep(500);
+    await actor.sleep(500);
     for (const key of keys) {
-      const read = await stage.attempt(() => reader.read('get', key));
-      const put = read === 'done' && (await putRow(stage, writer, key));
+      const read = await api.attempt(() => reader.read('get', key));
+      const put = read === 'done' && (await putRow(api.run, writer, key));
       if (put === 'done') continue;
       const call = read === 'done' ? 'put' : 'get';
       throw new Violation('progress', `a ${call} of ${key} fails while PD is away`);
@@ -64,6 +67,6 @@ async function commitWithoutPd(stage: Stage, actor: Actor): Promise<void> {
     cluster.startAll();
   };
   await Promise.all([commit(), useSingleRows()]);
-  for (const key of keys) await stage.insist(actor, () => reader.read('view', key));
+  for (const key of keys) await api.insist(actor, () => reader.read('view', key));
   await Promise.all([patient.close(), db.close()]);
 }

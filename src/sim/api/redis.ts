@@ -1,15 +1,17 @@
 /** A Redis gateway on the simulated cluster, and clients that count with INCR, MULTI and WATCH, and flush a database within MULTI. */
 import { reachCluster } from '../../client/routing/reach-cluster.js';
 import { DATABASES } from '../../redis/keyspace/row-keys.js';
-import { RedisError } from '../../redis/protocol/reply.js';
 import type { RespReply, RedisConnection } from '../../transfer/redis-import/redis-connection.js';
 import { Counter } from '../check/counter.js';
-import { connectToRedis, outcomeOfError, serveRedis } from '../nokv/gateway.js';
+import type { Outcome } from '../counts.js';
+import { connectToRedis, outcomeOfReply, serveRedis } from '../nodes/gateway.js';
+import { insist } from '../retry.js';
+import type { Actor } from '../run.js';
 import { REDIS_PREFIX, secondaryOf } from '../workloads/keys.js';
 import { pick } from '../pick.js';
 import { commitMsOf } from '../plan.js';
 import { Violation } from '../violation.js';
-import { type Actor, type Outcome, PATIENT_MS, type Stage } from './stage.js';
+import { PATIENT_MS, type ApiRun } from './api-run.js';
 
 const PAUSE_MS = 800;
 const FLUSH_PAUSE_MS = 1000;
@@ -17,18 +19,18 @@ const FLUSH_PAUSE_MS = 1000;
 const FLUSHED_KEYS_MAX = 12;
 
 /** The clients run on the gateway's machine, so only the gateway's own connections meet faults. */
-export function startRedis(stage: Stage): void {
-  stage.spawn('redis', async (actor) => {
+export function startRedis(api: ApiRun): void {
+  api.run.startUser('redis', async (actor) => {
     const { env, random } = actor;
-    const timeoutMs = pick(random, stage.plan.timeoutMs, PATIENT_MS, PATIENT_MS);
-    const { addresses } = stage.cluster;
-    const cluster = await stage.reach(actor, () => reachCluster(env, addresses, { timeoutMs }));
+    const timeoutMs = pick(random, api.run.plan.timeoutMs, PATIENT_MS, PATIENT_MS);
+    const { addresses } = api.run.cluster;
+    const cluster = await insist(env, () => reachCluster(env, addresses, { timeoutMs }));
     const gateway = await serveRedis(env, cluster);
     const pairs = [1, 2, 3].map((i) => `${REDIS_PREFIX}${i}`).map((key) => [key, secondaryOf(key)]);
     const counting = [...pairs, [`${REDIS_PREFIX}4`]].map((keys) =>
-      count(stage, actor, new Counter(keys)),
+      count(api, actor, new Counter(keys)),
     );
-    await Promise.all([...counting, flush(stage, actor)]);
+    await Promise.all([...counting, flush(api, actor)]);
     await gateway.close();
   });
 }
@@ -44,25 +46,25 @@ class Refusal extends Error {
 }
 
 class Session {
-  readonly #stage: Stage;
+  readonly #api: ApiRun;
   readonly #connection: RedisConnection;
 
-  static async open(stage: Stage, { env }: Actor): Promise<Session> {
-    return new Session(stage, await connectToRedis(env));
+  static async open(api: ApiRun, { env }: Actor): Promise<Session> {
+    return new Session(api, await connectToRedis(env));
   }
 
-  constructor(stage: Stage, connection: RedisConnection) {
-    this.#stage = stage;
+  constructor(api: ApiRun, connection: RedisConnection) {
+    this.#api = api;
     this.#connection = connection;
   }
 
   /** Sends a command whose words are separated by spaces. @throws Refusal; Violation for any other error reply */
   async call(command: string): Promise<RespReply> {
-    const answer = await this.#connection.call(command.split(' '));
-    if (!(answer instanceof RedisError)) return answer;
-    const outcome = outcomeOfError(answer);
-    if (outcome !== undefined) throw new Refusal(outcome);
-    throw new Violation('typed-errors', `the gateway answers ${command} with ${answer.text}`);
+    const call = command.split(' ');
+    const reply = await this.#connection.call(call);
+    const outcome = outcomeOfReply(call, reply);
+    if (outcome === 'done') return reply;
+    throw new Refusal(outcome);
   }
 
   /** Runs commands between MULTI and EXEC. Returns null if a watched key has changed. @throws as `call` */
@@ -74,11 +76,11 @@ class Session {
   /** Returns the outcome of `work`, which returns false if EXEC answered nil. @throws Violation */
   async attempt(work: () => Promise<unknown>): Promise<Outcome> {
     try {
-      return this.#stage.tally((await work()) === false ? 'none' : 'done');
+      return this.#api.run.counts.tally((await work()) === false ? 'none' : 'done');
     } catch (error) {
       if (!(error instanceof Refusal)) throw error;
       await this.call('UNWATCH');
-      return this.#stage.tally(error.outcome);
+      return this.#api.run.counts.tally(error.outcome);
     }
   }
 }
@@ -88,8 +90,8 @@ const numbersOf = (answer: RespReply): number[] =>
     Number(Buffer.isBuffer(one) ? one.toString() : one),
   );
 
-async function count(stage: Stage, actor: Actor, counter: Counter): Promise<void> {
-  const session = await Session.open(stage, actor);
+async function count(api: ApiRun, actor: Actor, counter: Counter): Promise<void> {
+  const session = await Session.open(api, actor);
   const { keys } = counter;
   const read = async (): Promise<number> =>
     counter.check(numbersOf(await session.call(`MGET ${keys.join(' ')}`)));
@@ -104,30 +106,30 @@ async function count(stage: Stage, actor: Actor, counter: Counter): Promise<void
     const value = await read();
     return (await session.exec(keys.map((key) => `SET ${key} ${value + 1}`))) !== null;
   };
-  while (!stage.isOver) {
+  while (!api.isOver) {
     const outcome = await session.attempt(actor.random.chance(1, 3) ? compareAndSet : increment);
     counter.end(outcome);
-    if (outcome === 'done') stage.counts.increments++;
-    await stage.pauseUnlessRushed(actor, PAUSE_MS, commitMsOf(stage.plan));
+    if (outcome === 'done') api.run.counts.increments++;
+    await api.pauseUnlessRushed(actor, PAUSE_MS, commitMsOf(api.run.plan));
   }
-  while ((await session.attempt(read)) !== 'done') await actor.env.clock.sleep(200);
+  while ((await session.attempt(read)) !== 'done') await actor.sleep(200);
 }
 
 /** A write of unknown outcome may still arrive, so the client then moves on to the next database. */
-async function flush(stage: Stage, actor: Actor): Promise<void> {
-  const [session, rival] = [await Session.open(stage, actor), await Session.open(stage, actor)];
-  for (let database = 1; database < DATABASES && !stage.isOver; database++) {
+async function flush(api: ApiRun, actor: Actor): Promise<void> {
+  const [session, rival] = [await Session.open(api, actor), await Session.open(api, actor)];
+  for (let database = 1; database < DATABASES && !api.isOver; database++) {
     for (const one of [session, rival]) await one.call(`SELECT ${database}`);
     let outcome: Outcome = 'done';
-    while (outcome !== 'unknown' && !stage.isOver) {
-      outcome = await session.attempt(() => flushOnce(stage, actor, session, rival));
-      await stage.pause(actor, FLUSH_PAUSE_MS);
+    while (outcome !== 'unknown' && !api.isOver) {
+      outcome = await session.attempt(() => flushOnce(api, actor, session, rival));
+      await api.pause(actor, FLUSH_PAUSE_MS);
     }
   }
 }
 
 /** A transaction with FLUSHDB either runs its commands in their order, or deletes nothing. */
-async function flushOnce(stage: Stage, { random }: Actor, session: Session, rival: Session) {
+async function flushOnce(api: ApiRun, { random }: Actor, session: Session, rival: Session) {
   const fill = Array.from({ length: 1 + random.below(FLUSHED_KEYS_MAX) }, (_, i) => `key${i} x`);
   await session.call(`MSET ${fill.join(' ')} total 1`);
   const before = await session.call('DBSIZE');
@@ -151,5 +153,5 @@ async function flushOnce(stage: Stage, { random }: Actor, session: Session, riva
     const text = `a MULTI with FLUSHDB and SET has the outcome "${outcome}", and left ${has} of ${had} keys`;
     throw new Violation('outcomes', text);
   }
-  stage.counts.flushes++;
+  api.run.counts.flushes++;
 }

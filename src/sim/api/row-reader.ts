@@ -9,12 +9,13 @@ import type {
 } from '../../client/index.js';
 import type { Value } from '../check/register.js';
 import { type Observed, PRESENT, type Span } from '../check/row-history.js';
+import type { Actor } from '../run.js';
 import { ROWS } from '../workloads/keys.js';
-import { decodeValue } from '../nokv/rows.js';
 import { pick, pickSome } from '../pick.js';
 import { Violation } from '../violation.js';
+import { decodeValue } from '../workloads/values.js';
 import { WORLD_START_MS } from '../world/world.js';
-import type { Actor, Stage } from './stage.js';
+import type { ApiRun } from './api-run.js';
 
 type Source = ClusterClient | ClusterTransaction;
 type Past = Pick<ClusterReadOptions, 'asOf' | 'staleMs' | 'snapshot'>;
@@ -26,12 +27,12 @@ export type ReadKind = (typeof READS)[number];
 export class RowReader {
   /** The values that this client read last. Its conditional writes expect them. */
   readonly known = new Map<string, Value>();
-  readonly #stage: Stage;
+  readonly #api: ApiRun;
   readonly #actor: Actor;
   readonly #db: ClusterClient;
 
-  constructor(stage: Stage, actor: Actor, db: ClusterClient) {
-    this.#stage = stage;
+  constructor(api: ApiRun, actor: Actor, db: ClusterClient) {
+    this.#api = api;
     this.#actor = actor;
     this.#db = db;
   }
@@ -40,7 +41,7 @@ export class RowReader {
   async any(): Promise<void> {
     const { random } = this.#actor;
     const choice = random.below(20);
-    await this.#stage.attempt(() => {
+    await this.#api.attempt(() => {
       if (choice === 0) return this.#outliveTransaction();
       if (choice === 1) return this.#describeCluster();
       if (choice < 5) return this.#readPast();
@@ -52,18 +53,18 @@ export class RowReader {
   /** Reads a row, and others with it, in a way that can take several requests. @throws Violation */
   async inSteps(key: string): Promise<void> {
     const kind = pick(this.#actor.random, 'scan', 'count', 'view');
-    await this.#stage.attempt(() => this.read(kind, key));
+    await this.#api.attempt(() => this.read(kind, key));
   }
 
   /** Scans a short range that ends with `key`, so that the row is on a later page of a scan within one region. @throws Violation */
   async onLastPage(key: string): Promise<void> {
     const { random, name } = this.#actor;
-    const history = this.#stage.rows;
+    const history = this.#api.rows;
     const reverse = random.chance(1, 3);
     const order = reverse ? ROWS.toReversed() : ROWS;
     const at = order.indexOf(key);
     const keys = order.slice(Math.max(0, at - 2 - random.below(5)), at + 1);
-    await this.#stage.attempt(async () => {
+    await this.#api.attempt(async () => {
       const from = history.now();
       const rows = await this.#db.scan({ ...boundsOf(keys.toSorted()), reverse }).take(ROWS.length);
       const seen = this.#observed(keys, rows, Infinity, false);
@@ -73,7 +74,7 @@ export class RowReader {
 
   /** Reads `key`, and other rows if the kind of read has several. @throws Violation, or the error of the call */
   async read(kind: ReadKind, key: string, past: Past = {}, earliest?: Span): Promise<void> {
-    const { rows } = this.#stage;
+    const { rows } = this.#api;
     const name = `${this.#actor.name} ${kind} ${JSON.stringify(past)}`;
     const from = rows.now();
     const span = (): Span => ({
@@ -96,7 +97,7 @@ export class RowReader {
 
   /** Reads all rows in a transaction, one request each and in key order. @throws Violation, or the error of a call */
   async oneByOne(): Promise<void> {
-    const { rows } = this.#stage;
+    const { rows } = this.#api;
     const from = rows.now();
     const seen: Seen = new Map();
     await this.#db.view(async (txn) => {
@@ -188,10 +189,10 @@ export class RowReader {
   /** Reads with `staleMs` or, if the clocks are right, with `asOf`. */
   async #readPast(): Promise<void> {
     const { random } = this.#actor;
-    const { world, clockErrorMs } = this.#stage;
+    const { run, clockErrorMs } = this.#api;
     const kind = pick(random, 'get', 'has', 'getMany', 'scan', 'count');
     const agoMs = 100 + random.below(3000);
-    const atMs = Math.floor(world.nowUs / 1000) - agoMs;
+    const atMs = Math.floor(run.world.nowUs / 1000) - agoMs;
     const isAsOf = agoMs > 2 * clockErrorMs && random.chance(1, 2);
     const span = {
       from: Math.max(0, (atMs - clockErrorMs) * 1000),
@@ -209,11 +210,11 @@ export class RowReader {
   /** Takes a snapshot, and reads it while other clients write. Each read must show an instant of the call that took it. */
   async #readSnapshot(): Promise<void> {
     const { env, random } = this.#actor;
-    const from = this.#stage.rows.now();
+    const from = this.#api.rows.now();
     let snapshot: ClusterSnapshot | undefined;
     try {
       snapshot = await this.#db.snapshot();
-      const span = { from, to: this.#stage.rows.now() };
+      const span = { from, to: this.#api.rows.now() };
       for (const kind of [pick(random, 'get', 'getMany'), pick(random, 'scan', 'count')] as const) {
         await env.clock.sleep(random.below(300));
         await this.read(kind, pick(random, ...ROWS), { snapshot }, span);
@@ -229,7 +230,7 @@ export class RowReader {
   /** Lets a transaction expire while its scan is open. The scan must fail, or else have every row. */
   async #outliveTransaction(): Promise<void> {
     const { env, random, name } = this.#actor;
-    const history = this.#stage.rows;
+    const history = this.#api.rows;
     const from = history.now();
     const txn = this.#db.begin({ readOnly: true, timeoutMs: 20 + random.below(200) });
     const rows: Row[] = [];
@@ -251,7 +252,7 @@ export class RowReader {
   async #describeCluster(): Promise<void> {
     const { rows, bytes } = await this.#db.estimate(boundsOf(ROWS));
     const { storeId } = await this.#db.status();
-    if (rows >= 0 && bytes >= 0 && this.#stage.cluster.stores.some(({ id }) => id === storeId)) {
+    if (rows >= 0 && bytes >= 0 && this.#api.run.cluster.stores.some(({ id }) => id === storeId)) {
       return;
     }
     const text = `${this.#actor.name} got an estimate of ${rows} rows and ${bytes} bytes, and the status of store ${storeId}`;

@@ -4,12 +4,14 @@ import type { ClusterBatchInput, ClusterClient, ClusterTransaction } from '../..
 import { isTooMuchToClear } from '../../client/range-deletes.js';
 import type { Value } from '../check/register.js';
 import type { Observed, RowWrite } from '../check/row-history.js';
+import type { Outcome } from '../counts.js';
+import type { Actor } from '../run.js';
 import { ROWS } from '../workloads/keys.js';
-import { decodeValue, encodeValue } from '../nokv/rows.js';
 import { pick, pickSome } from '../pick.js';
 import { Violation } from '../violation.js';
+import { conditionOn, decodeValue, encodeValue } from '../workloads/values.js';
 import { boundsOf, type RowReader, type Seen } from './row-reader.js';
-import type { Actor, Outcome, Stage } from './stage.js';
+import type { ApiRun } from './api-run.js';
 
 type Rows = ReadonlyMap<string, Value>;
 
@@ -20,14 +22,14 @@ interface Attempt {
 }
 
 export class RowWriter {
-  readonly #stage: Stage;
+  readonly #api: ApiRun;
   readonly #actor: Actor;
   readonly #db: ClusterClient;
   readonly #reader: RowReader;
   #values = 0;
 
-  constructor(stage: Stage, actor: Actor, db: ClusterClient, reader: RowReader) {
-    this.#stage = stage;
+  constructor(api: ApiRun, actor: Actor, db: ClusterClient, reader: RowReader) {
+    this.#api = api;
     this.#actor = actor;
     this.#db = db;
     this.#reader = reader;
@@ -49,11 +51,11 @@ export class RowWriter {
 
   /** Sends a put, a delete or a batch with the values that `expected` has as conditions. @throws Violation */
   async write(rows: Rows, expected: Rows = new Map(), ttlMs?: number): Promise<Outcome> {
-    const history = this.#stage.rows;
+    const history = this.#api.rows;
     const name = `${this.#actor.name} ${expected.size > 0 ? 'conditional ' : ''}write`;
     const write = history.begin(name, rows, ttlMs);
     const span = () => ({ from: write.begin, to: history.now() });
-    const outcome = await this.#stage.attempt(async () => {
+    const outcome = await this.#api.attempt(async () => {
       try {
         await this.#send(rows, expected, ttlMs);
       } catch (error) {
@@ -115,7 +117,7 @@ export class RowWriter {
     const rows = this.#drawRows(1 + random.below(3));
     const keys = [...rows.keys()];
     for (const key of keys) {
-      if (random.chance(3, 4)) await this.#stage.attempt(() => this.#reader.read('get', key));
+      if (random.chance(3, 4)) await this.#api.attempt(() => this.#reader.read('get', key));
     }
     await this.write(rows, new Map(keys.map((key) => [key, this.#reader.known.get(key)])));
   }
@@ -139,7 +141,7 @@ export class RowWriter {
     const ttlMs = 100 + random.below(100);
     if ((await this.write(new Map([[key, this.newValue()]]), undefined, ttlMs)) !== 'done') return;
     const waitMs = ttlMs + 250;
-    this.#stage.lull(waitMs + 100);
+    this.#api.lull(waitMs + 100);
     await env.clock.sleep(waitMs);
     await Promise.all([1, 2, 3].map(() => this.#reader.inSteps(key)));
   }
@@ -147,11 +149,11 @@ export class RowWriter {
   /** Rows that are written during a clear may stay or go, so the history gets one delete for each row. */
   async #clear(): Promise<void> {
     const { random, name } = this.#actor;
-    const history = this.#stage.rows;
+    const history = this.#api.rows;
     const first = random.below(ROWS.length);
     const keys = ROWS.slice(first, first + 2 + random.below(5));
     const writes = keys.map((key) => history.begin(`${name} clear`, new Map([[key, undefined]])));
-    const outcome = await this.#stage.attempt(() => this.#db.clear(boundsOf(keys)));
+    const outcome = await this.#api.attempt(() => this.#db.clear(boundsOf(keys)));
     for (const write of writes) history.end(write, outcome);
     await this.#reader.inSteps(pick(random, ...keys));
   }
@@ -159,13 +161,13 @@ export class RowWriter {
   /** A range delete is atomic, so the history gets one write of all its rows. */
   async #deleteRange(): Promise<void> {
     const { random, name } = this.#actor;
-    const history = this.#stage.rows;
+    const history = this.#api.rows;
     const first = random.below(ROWS.length);
     const keys = ROWS.slice(first, first + 2 + random.below(4));
     const rows = new Map(keys.map((key) => [key, undefined]));
     const write = history.begin(`${name} range delete`, rows);
     let refusal: Outcome | undefined;
-    const outcome = await this.#stage.attempt(() =>
+    const outcome = await this.#api.attempt(() =>
       this.#sendRangeDelete(keys).catch((error: unknown) => {
         if (!isTooMuchToClear(error)) throw error;
         refusal = 'none';
@@ -191,10 +193,10 @@ export class RowWriter {
 
   async #transact(): Promise<void> {
     const { random, name } = this.#actor;
-    const history = this.#stage.rows;
+    const history = this.#api.rows;
     const isolation = pick(random, 'snapshot', 'serializable');
     let attempt: Attempt | undefined;
-    let hasHeardCommit = false;
+    let hasCalledOnCommit = false;
     let failure: unknown;
     const body = async (txn: ClusterTransaction): Promise<void> => {
       if (failure instanceof NokvError && failure.outcome === 'unknown') {
@@ -203,12 +205,12 @@ export class RowWriter {
       }
       if (attempt !== undefined) history.end(attempt.write, 'none');
       attempt = undefined;
-      txn.onCommit(() => (hasHeardCommit = true));
+      txn.onCommit(() => (hasCalledOnCommit = true));
       txn.onRollback(({ error }) => (failure = error));
       attempt = await this.#readAndWrite(txn, `${name} ${isolation} transaction`);
     };
-    const outcome = await this.#stage.attempt(() => this.#run(body, isolation));
-    if (hasHeardCommit !== (outcome === 'done')) {
+    const outcome = await this.#api.attempt(() => this.#run(body, isolation));
+    if (hasCalledOnCommit !== (outcome === 'done')) {
       throw new Violation('outcomes', `onCommit of ${name} contradicts the outcome "${outcome}"`);
     }
     if (attempt === undefined) return;
@@ -243,7 +245,7 @@ export class RowWriter {
 
   async #readAndWrite(txn: ClusterTransaction, name: string): Promise<Attempt> {
     const { random } = this.#actor;
-    const history = this.#stage.rows;
+    const history = this.#api.rows;
     const rows = this.#drawRows(1 + random.below(3));
     const [first = ''] = rows.keys();
     const from = history.now();
@@ -263,6 +265,3 @@ export class RowWriter {
     return { write: history.begin(name, rows), seen };
   }
 }
-
-const conditionOn = (value: Value): { ifAbsent: true } | { ifValue: string } =>
-  value === undefined ? { ifAbsent: true } : { ifValue: encodeValue(value) };

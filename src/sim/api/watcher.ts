@@ -2,25 +2,26 @@
 import { hasCode } from '../../base/errors.js';
 import type { ClusterWatch, DeleteChange, PutChange } from '../../client/index.js';
 import type { RowWrite } from '../check/row-history.js';
+import type { Actor } from '../run.js';
 import { ROWS } from '../workloads/keys.js';
-import { decodeValue } from '../nokv/rows.js';
 import { Violation } from '../violation.js';
+import { decodeValue } from '../workloads/values.js';
 import { boundsOf } from './row-reader.js';
-import { type Actor, PATIENT_MS, type Stage } from './stage.js';
+import { PATIENT_MS, type ApiRun } from './api-run.js';
 
 /** Sorts after all rows. The watcher writes it last, and has seen everything when it sees this row. */
 const END_KEY = 'row~';
 
-export function startWatcher(stage: Stage): void {
-  stage.spawn('watcher', (actor) => watch(stage, actor));
+export function startWatcher(api: ApiRun): void {
+  api.run.startUser('watcher', (actor) => watch(api, actor));
 }
 
-async function watch(stage: Stage, actor: Actor): Promise<void> {
+async function watch(api: ApiRun, actor: Actor): Promise<void> {
   const { env, random } = actor;
-  const db = await stage.connect(actor, PATIENT_MS);
+  const db = await api.connect(actor, PATIENT_MS);
   const keys = ROWS.slice(random.below(ROWS.length / 2));
   const range = boundsOf([...keys, END_KEY]);
-  let feed = new Feed(stage, keys);
+  let feed = new Feed(api, keys);
   let changes: ClusterWatch = db.watch(range);
   const following = async (): Promise<void> => {
     for (;;) {
@@ -37,8 +38,8 @@ async function watch(stage: Stage, actor: Actor): Promise<void> {
         await env.clock.sleep(random.below(1000));
         changes = db.watch({ ...range, after });
       } catch (error) {
-        if (!hasCode(error, 'NOKV_HISTORY_GONE') || !stage.hasShortHistory) throw error;
-        feed = new Feed(stage, keys);
+        if (!hasCode(error, 'NOKV_HISTORY_GONE') || !api.hasShortHistory) throw error;
+        feed = new Feed(api, keys);
         changes = db.watch(range);
       }
     }
@@ -46,11 +47,11 @@ async function watch(stage: Stage, actor: Actor): Promise<void> {
   let hasEnded = false;
   let endFrom = Infinity;
   const ending = async (): Promise<void> => {
-    while (!stage.isOver) await env.clock.sleep(500);
-    endFrom = stage.rows.now();
+    while (!api.isOver) await env.clock.sleep(500);
+    endFrom = api.rows.now();
     // A watch that had to start again can miss one write of the last row, but not all.
     while (!hasEnded) {
-      await stage.insist(actor, () => db.put(END_KEY, ''));
+      await api.insist(actor, () => db.put(END_KEY, ''));
       await env.clock.sleep(500);
     }
   };
@@ -62,25 +63,25 @@ async function watch(stage: Stage, actor: Actor): Promise<void> {
 
 /** The changes that a watcher has received since it began. */
 class Feed {
-  readonly #stage: Stage;
+  readonly #api: ApiRun;
   readonly #from: number;
   /** The puts of each row, in the order of their arrival. */
   readonly #puts: ReadonlyMap<string, RowWrite[]>;
   readonly #deletes = new Map<string, number>();
 
-  constructor(stage: Stage, keys: readonly string[]) {
-    this.#stage = stage;
-    this.#from = stage.rows.now();
+  constructor(api: ApiRun, keys: readonly string[]) {
+    this.#api = api;
+    this.#from = api.rows.now();
     this.#puts = new Map(keys.map((key) => [key, []]));
   }
 
   /** @throws Violation */
   add(change: PutChange | DeleteChange): void {
-    const { rows, counts } = this.#stage;
+    const { rows, run } = this.#api;
     const key = new TextDecoder().decode(change.key);
     const puts = this.#puts.get(key);
     if (puts === undefined) throw new Violation('watch', `${key} is not in the watched range`);
-    counts.changes++;
+    run.counts.changes++;
     if (change.type !== 'put') {
       const count = (this.#deletes.get(key) ?? 0) + 1;
       this.#deletes.set(key, count);
@@ -99,7 +100,7 @@ class Feed {
   /** Every put between the start of the watch and `to` must have arrived. @throws Violation */
   mustBeComplete(to: number): void {
     for (const [key, puts] of this.#puts) {
-      const writes = this.#stage.rows.possibleWrites(key);
+      const writes = this.#api.rows.possibleWrites(key);
       for (const write of writes) {
         const value = write.rows.get(key);
         if (value === undefined || write.begin < this.#from || write.visibleBy > to) continue;

@@ -4,6 +4,7 @@
  * Its value lies between the acknowledged increments and those plus the ones of unknown outcome. Each increment is conditional on the
  * value that it read, so an acknowledged one also ends the doubt about all earlier ones.
  */
+import type { Outcome } from '../counts.js';
 import { Violation } from '../violation.js';
 
 export class Counter {
@@ -16,7 +17,7 @@ export class Counter {
   }
 
   /** Records what the client was told about an increment. Before `done`, the value that the increment read must have been checked. */
-  end(outcome: 'done' | 'none' | 'unknown'): void {
+  end(outcome: Outcome): void {
     if (outcome === 'unknown') this.#most++;
     if (outcome === 'done') this.#most = ++this.#least;
   }

@@ -6,15 +6,13 @@
  * of intact voters. Unless the operator asked for it, a change must not lower the number of intact voters, or of their hosts, to fewer
  * than PD's target.
  */
-import type { Log } from '../../base/env.js';
-import { WORKDIR } from '../nokv/rows.js';
-import type { ClusterProgram, SimOperator, StoreStart } from '../program.js';
+import type { Env, LogFields } from '../../base/env.js';
+import { type StoreStart, tapLog } from '../nodes/start.js';
+import { WORKDIR } from '../nodes/workdir.js';
 import { Violation } from '../violation.js';
 
 /** The number of replicas that PD aims for. */
 const REPLICAS = 3;
-
-type Fields = NonNullable<Parameters<Log['write']>[2]>;
 
 export class MembershipWatch {
   readonly #fail: (violation: Violation) => void;
@@ -35,67 +33,46 @@ export class MembershipWatch {
     this.#fail = fail;
   }
 
-  /** Returns the same program, with its stores and its operator under this watch. */
-  around(program: ClusterProgram): ClusterProgram {
-    const watched: ClusterProgram = {
-      ...program,
-      runStore: (start, onLeader) => program.runStore(this.#watchStore(start), onLeader),
-    };
-    const operate = program.operate?.bind(program);
-    if (operate === undefined) return watched;
-    return { ...watched, operate: (...args) => this.#watchOperator(operate(...args)) };
-  }
-
-  #watchStore(start: StoreStart): StoreStart {
-    const { env, storeId, host = `store ${storeId}` } = start;
+  /** Records the start of a store, and returns the Env whose log the watch reads. `isRestored` is true if its disk was ever set back. */
+  watchStore(env: Env, start: StoreStart, isRestored: boolean): Env {
+    const { storeId, host = `store ${storeId}` } = start;
     this.#hosts.set(storeId, host);
     // A new store may be killed before it has written anything.
-    const isLost = !start.isNew && env.fs.stat(WORKDIR) === undefined;
+    const isLost = !start.isFirstStart && env.fs.stat(WORKDIR) === undefined;
     this.#disks.set(storeId, (this.#disks.get(storeId) ?? 1) + Number(isLost));
-    if (start.isRestored === true) this.#restored.add(storeId);
-    const write: Log['write'] = (level, event, fields = {}) => {
-      env.log.write(level, event, fields);
+    if (isRestored) this.#restored.add(storeId);
+    return tapLog(env, (event, fields) => {
       if (event === 'region membership changed') this.#check(fields);
       else if (event === 'region was split') this.#inherit(fields);
       else if (event === 'replacing a lost replica') this.#noteLoss(fields);
       else if (event === 'snapshot installed') this.#noteSnapshot(fields, storeId);
-    };
-    return { ...start, env: { ...env, log: { write } } };
+    });
   }
 
-  #watchOperator(operator: SimOperator): SimOperator {
-    return {
-      ...operator,
-      remove: (regionId, storeId) => {
-        this.#requested.add(`${regionId} ${storeId}`);
-        return operator.remove(regionId, storeId);
-      },
-      add: (regionId, storeId, address, replaces) => {
-        if (replaces !== undefined) this.#requested.add(`${regionId} ${replaces}`);
-        return operator.add(regionId, storeId, address, replaces);
-      },
-    };
+  /** Records that the operator has asked to remove or replace this replica. */
+  allowRemoval(regionId: number, storeId: number): void {
+    this.#requested.add(`${regionId} ${storeId}`);
   }
 
-  #inherit({ region, other }: Fields): void {
+  #inherit({ region, other }: LogFields): void {
     if (this.#voterDisks.has(Number(other))) return;
     this.#voterDisks.set(Number(other), new Map(this.#voterDisks.get(Number(region))));
   }
 
   /** Which replicas an older image spoils depends on the timing. The watch believes the leader, but only about a restored store. */
-  #noteLoss({ region, store }: Fields): void {
+  #noteLoss({ region, store }: LogFields): void {
     if (!this.#restored.has(Number(store))) return;
     const voterDisks = new Map(this.#voterDisks.get(Number(region)));
     this.#voterDisks.set(Number(region), voterDisks.set(Number(store), 0));
   }
 
   /** A region that is split off a lost replica has a voter without data on that store. A snapshot makes that voter intact. */
-  #noteSnapshot({ region }: Fields, storeId: number): void {
+  #noteSnapshot({ region }: LogFields, storeId: number): void {
     const voterDisks = new Map(this.#voterDisks.get(Number(region)));
     this.#voterDisks.set(Number(region), voterDisks.set(storeId, this.#disks.get(storeId) ?? 1));
   }
 
-  #check(fields: Fields): void {
+  #check(fields: LogFields): void {
     const regionId = Number(fields['region']);
     const name = `${regionId} ${Number(fields['memberVersion'])}`;
     if (this.#checked.has(name)) return;

@@ -1,5 +1,5 @@
 /** Checks that the replicas of a region have the same content whenever they have the same applied index. */
-import type { Replica } from '../program.js';
+import type { KeptRow, Replica } from '../nodes/workdir.js';
 import { Violation } from '../violation.js';
 
 export class ReplicaComparison {
@@ -25,4 +25,23 @@ export class ReplicaComparison {
 function textOf({ content, kept }: Replica, collectedMs: number): string {
   const live = kept.filter(({ expiresAt }) => expiresAt === 0 || expiresAt > collectedMs);
   return [content, ...live.map(({ text }) => text)].join(' ');
+}
+
+/** Checks that all unexpired rows of a migrated database exist, and no others. @throws Violation */
+export function mustBeKept(
+  before: readonly KeptRow[],
+  found: readonly KeptRow[],
+  nowMs: number,
+  where: string,
+): void {
+  const lines = (rows: readonly KeptRow[]): string[] =>
+    rows
+      .filter(({ expiresAt }) => expiresAt === 0 || expiresAt > nowMs)
+      .map(({ text, expiresAt }) => `${text} until ${expiresAt}`);
+  const [wanted, there] = [lines(before), lines(found)];
+  const missing = wanted.filter((line) => !there.includes(line));
+  const strange = there.filter((line) => !wanted.includes(line));
+  if (missing.length + strange.length === 0) return;
+  const text = `after ${where} rows are missing: ${missing.join(', ')}; and strange: ${strange.join(', ')}`;
+  throw new Violation('migrated-whole', text);
 }

@@ -5,6 +5,7 @@
  * window in which it can have been the current one. A read is valid if one instant of the call lies in a window of every row that it
  * returned, and if it shows no write in part. These conditions are necessary for strict serializability, and they need no search.
  */
+import type { Outcome } from '../counts.js';
 import { Violation } from '../violation.js';
 import type { Value } from './register.js';
 
@@ -27,7 +28,7 @@ export interface RowWrite {
   readonly begin: number;
   /** The write had taken effect by this time, because it was acknowledged or read. Infinity until then. */
   visibleBy: number;
-  outcome: 'open' | 'done' | 'none' | 'unknown';
+  outcome: 'open' | Outcome;
 }
 
 /** A span in which a row can have had a value, because of `write` or because `write` had expired. */
@@ -77,7 +78,7 @@ export class RowHistory {
   }
 
   /** Records what the client was told. @throws Violation if a write that was reported as not done has been read */
-  end(write: RowWrite, outcome: 'done' | 'none' | 'unknown'): void {
+  end(write: RowWrite, outcome: Outcome): void {
     write.outcome = outcome;
     if (outcome === 'done') write.visibleBy = Math.min(write.visibleBy, this.now());
     if (outcome === 'none' && write.visibleBy < Infinity) {

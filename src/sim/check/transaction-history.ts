@@ -3,7 +3,7 @@
  * reveal the commit order and the outcome of each commit whose response was lost.
  */
 import { lowerBound } from '../../base/lower-bound.js';
-import type { WrittenRow } from '../program.js';
+import type { WrittenRow } from '../nodes/workdir.js';
 import { Violation } from '../violation.js';
 import type { Value } from './register.js';
 import { type Found, judge, type Op, type Txn } from './transactions.js';

@@ -7,30 +7,40 @@
  * everything that the store has acknowledged.
  */
 import { NokvError } from '../../base/errors.js';
-import { shortfallOf } from '../check/redundancy.js';
+import type { SimAdmin } from '../admin.js';
+import { type ClusterHealth, type RegionHealth, shortfallOf } from '../check/redundancy.js';
 import type { Store } from '../cluster.js';
 import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../env/mem-crash.js';
 import { pick } from '../pick.js';
 import { mayRebuildPd, replicasOf } from '../plan.js';
-import type { SimGroup, SimOperator, SimSurvey } from '../program.js';
-import type { OperatorHost } from '../workloads/operator.js';
+import type { Actor, AdminWork, SimRun, Task } from '../run.js';
 import { REBUILD_MS_MIN } from './time-storm.js';
 
 const POLL_MS = 200;
-/** A stopped store starts again with its own disk if the other replicas have not caught up after this many surveys. */
-const SURVEYS_MAX = 10;
+/** A stopped store starts again with its own disk if the other replicas have not caught up after this many polls. */
+const POLLS_MAX = 10;
 
-export class DiskStorm {
-  readonly #host: OperatorHost;
-  readonly #operator: SimOperator;
+/** Starts the faults if the plan has them, and has no operator. */
+export function startDiskStorm(run: SimRun, isOver: () => boolean): Task[] {
+  if (!run.plan.hasOldImages || run.plan.hasOperator) return [];
+  const work: AdminWork = (actor, admin) => new DiskStorm(run, actor, admin).run(isOver);
+  return [run.startOperator('disk-storm', work, '10.0.2.21')];
+}
 
-  constructor(host: OperatorHost, operator: SimOperator) {
-    this.#host = host;
-    this.#operator = operator;
+class DiskStorm {
+  readonly #run: SimRun;
+  readonly #actor: Actor;
+  readonly #admin: SimAdmin;
+
+  constructor(run: SimRun, actor: Actor, admin: SimAdmin) {
+    this.#run = run;
+    this.#actor = actor;
+    this.#admin = admin;
   }
 
   async run(isOver: () => boolean): Promise<void> {
-    const { cluster, random, sleep } = this.#host;
+    const { cluster } = this.#run;
+    const { random, sleep } = this.#actor;
     while (!isOver()) {
       const store = pick(random, ...cluster.stores);
       const image = store.machine.disk.crashClone(pick(random, KEEP_UNSYNCED, LOSE_UNSYNCED));
@@ -51,11 +61,11 @@ export class DiskStorm {
 
   /** A restored replica looks healthy until its leader notices the loss, so each replica must also have what it had acknowledged. */
   async #isRepaired(): Promise<boolean> {
-    const surveys = [await this.#survey(), await this.#survey()];
-    if (surveys.some((survey) => shortfallOf(survey, replicasOf(this.#host.plan)) !== ''))
+    const reports = [await this.#health(), await this.#health()];
+    if (reports.some((health) => shortfallOf(health, replicasOf(this.#run.plan)) !== ''))
       return false;
-    const [before = [], now = []] = surveys.map((survey) =>
-      survey?.groups.flatMap(({ members }) => members),
+    const [before = [], now = []] = reports.map((health) =>
+      health?.groups.flatMap(({ members }) => members),
     );
     return before.every(({ peerId, match }) =>
       now.some((one) => one.peerId === peerId && one.lastIndex >= match),
@@ -63,27 +73,29 @@ export class DiskStorm {
   }
 
   #maybeStrikePd(): void {
-    const { cluster, counts, random, plan, note } = this.#host;
+    const { cluster, counts, plan, world } = this.#run;
+    const { random } = this.#actor;
     if (plan.pdMembers === 0 || !random.chance(1, 3)) return;
     const downMs = REBUILD_MS_MIN + random.below(2_000);
     if (mayRebuildPd(plan)) {
       counts.pdRebuilds++;
-      note('PD loses all its disks');
+      world.note('PD loses all its disks');
       cluster.rebuildPd(downMs);
     } else if (plan.faults.includes('pd')) {
       counts.pdFaults++;
-      note('PD dies');
+      world.note('PD dies');
       for (const member of cluster.pdMembers) cluster.kill(member, { kind: 'kill' }, downMs);
     }
   }
 
   /** Waits until the stopped store has no entry, vote or configuration that another replica lacks. Returns false if that takes too long. */
   async #othersCatchUp({ id }: Store): Promise<boolean> {
-    const { cluster, sleep } = this.#host;
-    let before: SimSurvey | undefined;
-    for (let i = 0; i < SURVEYS_MAX; i++) {
-      const now = await this.#survey();
-      const isCovered = ({ regionId, epoch, members }: SimGroup): boolean => {
+    const { cluster } = this.#run;
+    const { sleep } = this.#actor;
+    let before: ClusterHealth | undefined;
+    for (let i = 0; i < POLLS_MAX; i++) {
+      const now = await this.#health();
+      const isCovered = ({ regionId, epoch, members }: RegionHealth): boolean => {
         const earlier = before?.groups.find((one) => one.regionId === regionId);
         if (earlier?.epoch !== epoch) return false;
         const others = members.filter(({ storeId }) => storeId !== id);
@@ -97,8 +109,8 @@ export class DiskStorm {
     return false;
   }
 
-  #survey(): Promise<SimSurvey | undefined> {
-    return this.#operator.survey().catch((error: unknown) => {
+  #health(): Promise<ClusterHealth | undefined> {
+    return this.#admin.health().catch((error: unknown) => {
       if (error instanceof NokvError) return undefined;
       throw error;
     });

@@ -10,10 +10,11 @@ import { Cluster, type Store } from '../cluster.js';
 import { Counts } from '../counts.js';
 import { KEEP_UNSYNCED } from '../env/mem-crash.js';
 import { pick } from '../pick.js';
-import { drawPlan, type FaultKind, type Plan } from '../plan.js';
-import type { ClusterProgram } from '../program.js';
-import { EVENT_KINDS } from '../world/event-kind.js';
+import { drawQuietPlan, type FaultKind } from '../plan.js';
+import { SimRun } from '../run.js';
+import { writeValue } from '../workloads/values.js';
 import { World } from '../world/world.js';
+import { later, linksAcross } from './actions.js';
 import { isInTree } from './corruption-storm.js';
 import { Flips } from './flips.js';
 
@@ -47,11 +48,8 @@ const FLIP_GAP = 256;
 
 /** Cuts the links between the victim and some nodes, in one or both directions. */
 function cut({ cluster, victim, random }: Scene, others: readonly Store[]): void {
-  const side = pick(random, 'in', 'out', 'both');
-  for (const { machine } of others) {
-    if (side !== 'in') cluster.net.link(victim.machine.address, machine.address).cut();
-    if (side !== 'out') cluster.net.link(machine.address, victim.machine.address).cut();
-  }
+  const direction = pick(random, 'inwards', 'outwards', 'both ways');
+  for (const link of linksAcross(cluster.net, [victim], others, direction)) link.cut();
 }
 
 function leaveRoom({ machine: { disk } }: Store, bytes: number): void {
@@ -68,13 +66,13 @@ function keepCorrupting(scene: Scene): void {
     for (let offset = random.below(FLIP_GAP); offset < bytes; offset += FLIP_GAP)
       flips.add(disk, path, offset, 1 + random.below(255));
   }
-  world.at(world.nowUs + 1_000_000, undefined, EVENT_KINDS.fault, () => keepCorrupting(scene));
+  later(world, 1000, () => keepCorrupting(scene));
 }
 
 /** Takes an image of the victim's disk, and restarts the victim from it a second later. */
 function setBack({ world, cluster, victim }: Scene): void {
   const image = victim.machine.disk.crashClone(KEEP_UNSYNCED);
-  world.at(world.nowUs + 1_000_000, undefined, EVENT_KINDS.fault, () => {
+  later(world, 1000, () => {
     cluster.hold(victim);
     cluster.restore(victim, image);
     cluster.release(victim, 100);
@@ -85,8 +83,8 @@ function setBack({ world, cluster, victim }: Scene): void {
 const readAndDelete: Round = async (client, keys, value) => {
   for (const key of keys) {
     await client.get(key);
-    await client.set(key, undefined);
-    const error = await client.set(key, value).catch((failure: unknown) => failure);
+    await client.del(key);
+    const error = await writeValue(client, key, value).catch((failure: unknown) => failure);
     if (error instanceof NokvError && error.code === 'NOKV_NO_SPACE') continue;
     throw error instanceof Error
       ? error
@@ -187,7 +185,6 @@ const SEEDS_PER_ROUND = 6;
 /** Runs the lasting fault of this seed, if it has one. `storm` is the finished world of the seed. @throws Violation */
 export async function maybeRunLastingFault(
   storm: World,
-  program: ClusterProgram,
   kinds: readonly FaultKind[],
   counts: Counts,
 ): Promise<void> {
@@ -198,67 +195,39 @@ export async function maybeRunLastingFault(
   const allowed = LASTING_FAULTS.filter(({ kind }) => kinds.length === 1 || kinds.includes(kind));
   if (allowed.length === 0) return;
   counts.lastingFaults++;
-  await runLastingFault(world, program, pick(world.random('lasting fault'), ...allowed));
+  await runLastingFault(world, pick(world.random('lasting fault'), ...allowed));
 }
 
 /** Starts a cluster, and checks that it serves its clients in spite of the fault. @throws Violation */
-export async function runLastingFault(
-  world: World,
-  program: ClusterProgram,
-  fault: LastingFault,
-): Promise<void> {
+export async function runLastingFault(world: World, fault: LastingFault): Promise<void> {
   world.note('a new cluster begins, for a lasting fault');
   const random = world.random('scene');
   const hasPd = fault.needsPd === true || random.chance(1, 2);
   const isOfPd = hasPd && fault.isForStores !== true && random.chance(1, 2);
-  let pdLeader = 1;
-  const runPd: ClusterProgram['runPd'] = (start, onLeader) =>
-    (program.runPd as NonNullable<ClusterProgram['runPd']>)(start, (...election) => {
-      pdLeader = start.member;
-      onLeader(...election);
-    });
-  const plan = quietPlan(random, isOfPd ? 3 : Number(hasPd));
-  const cluster = new Cluster(world, plan, { ...program, runPd }, new Counts());
+  // With PD there are two regions, which PD may balance.
+  const run = new SimRun(world, {
+    ...drawQuietPlan(random),
+    pdMembers: isOfPd ? 3 : Number(hasPd),
+    cuts: hasPd ? ['m'] : [],
+    isSpread: hasPd && random.chance(1, 2),
+  });
+  const { cluster } = run;
   const { stores, pdMembers } = cluster;
   const [sort, counterparts] = isOfPd ? [pdMembers, stores] : [stores, pdMembers];
   const strike = (): string => {
-    cluster.settle();
-    const leader = isOfPd ? pdMembers[pdLeader - 1] : cluster.leader;
+    cluster.endBootstrap();
+    const leader = isOfPd ? (cluster.pdLeader ?? pdMembers[0]) : cluster.leader;
     const victim = leader !== undefined && random.chance(3, 4) ? leader : pick(random, ...sort);
     // The victim may exit with a disk error. The supervisor then restarts it, as a service manager would.
     victim.excuses++;
-    fault.strike({
-      world,
-      cluster,
-      victim,
-      peers: sort.filter((node) => node !== victim),
-      counterparts,
-      random,
-    });
+    const peers = sort.filter((node) => node !== victim);
+    fault.strike({ world, cluster, victim, peers, counterparts, random });
     return `${victim.machine.name} ${fault.name}`;
   };
   try {
     cluster.startAll();
-    await new ServiceCheck({ world, cluster, program, keys: hasPd ? ['a', 'z'] : ['a'] }).run(
-      strike,
-      fault.round,
-    );
+    await new ServiceCheck(run, hasPd ? ['a', 'z'] : ['a']).run(strike, fault.round);
   } finally {
-    for (const { machine } of [...stores, ...pdMembers]) machine.die({ kind: 'kill' });
+    run.stopAll();
   }
-}
-
-/** Three stores with a good network and right clocks. With PD there are two regions, which PD may balance. */
-function quietPlan(random: Prng, pdMembers: number): Plan {
-  return {
-    ...drawPlan(random, [], 0),
-    stores: 3,
-    pdMembers,
-    cuts: pdMembers > 0 ? ['m'] : [],
-    isSpread: pdMembers > 0 && random.chance(1, 2),
-    link: { delayUs: 100, jitterUs: 200, bytesPerUs: 100, lossPerMille: 0 },
-    wallOffsetMsMax: 0,
-    driftPpmMax: 0,
-    syncUs: 500,
-  };
 }

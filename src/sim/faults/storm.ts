@@ -3,17 +3,15 @@ import type { Prng } from '../../base/prng.js';
 import { type CrashPolicy, LOSE_UNSYNCED } from '../env/mem-crash.js';
 import type { Cluster, Store } from '../cluster.js';
 import type { Counts } from '../counts.js';
-import { EVENT_KINDS } from '../world/event-kind.js';
+import type { SimRun } from '../run.js';
 import type { Death } from '../world/machine.js';
-import type { Link } from '../net/link.js';
 import { pick } from '../pick.js';
-import { PdStorm } from './pd-storm.js';
+import { cutFor, type Direction, DIRECTIONS, jumpClock, later, linksAcross } from './actions.js';
+import { strikePd } from './pd-storm.js';
 import type { StrikeKind, Plan } from '../plan.js';
-import { TimeStorm } from './time-storm.js';
+import { startTimeStorm } from './time-storm.js';
 import type { World } from '../world/world.js';
 
-/** The directions in which a partition can cut links, as seen from the group that is cut off. A `side` is an index into this list. */
-const SIDES = ['both ways', 'inwards', 'outwards'];
 /** A process that should crash at a disk call is killed after this time if it has not made that call. */
 const DEATH_MS_MAX = 2000;
 /** One in this many elections is followed by a coup; see `#maybeCoup`. */
@@ -31,26 +29,25 @@ export class Storm {
   readonly #random: Prng;
   /** Chooses the variants of some faults. It has its own stream, so that a new variant does not change the other draws. */
   readonly #variants: Prng;
-  readonly #pd: PdStorm;
-  readonly #time: TimeStorm;
+  readonly #strikePd: () => void;
+  readonly #endTimeStorm: () => void;
   #isOver = false;
 
-  constructor(world: World, cluster: Cluster, plan: Plan, counts: Counts) {
+  /** Starts injecting the faults of `plan` into the run's current cluster. */
+  constructor(run: SimRun, plan = run.plan) {
+    const { world, cluster, counts } = run;
     this.#world = world;
     this.#cluster = cluster;
     this.#plan = plan;
     this.#counts = counts;
     this.#random = world.random('storm');
     this.#variants = world.random('storm variants');
-    this.#pd = new PdStorm(world, cluster, counts, plan.api?.hasTrueClocks === true);
-    this.#time = new TimeStorm(world, cluster, plan, counts);
-  }
-
-  begin(): void {
-    this.#cluster.onElection = (leader) => this.#maybeCoup(leader);
-    this.#cluster.onChange = () => this.#maybeDisturb();
-    if (this.#plan.faults.length > 0) this.#next();
-    this.#time.begin();
+    const pdRandom = world.random('storm of the control plane');
+    this.#strikePd = () => strikePd(run, pdRandom, plan.api?.hasTrueClocks === true);
+    cluster.onElection = (leader) => this.#maybeCoup(leader);
+    cluster.onChange = () => this.#maybeDisturb();
+    if (plan.faults.length > 0) this.#next();
+    this.#endTimeStorm = startTimeStorm(run, plan);
   }
 
   /**
@@ -60,7 +57,7 @@ export class Storm {
   end(): void {
     this.#isOver = true;
     this.#world.note('the faults are over');
-    this.#time.end();
+    this.#endTimeStorm();
     this.#cluster.net.healAll();
     for (const { machine } of [...this.#cluster.stores, ...this.#cluster.pdMembers]) {
       machine.cancelDeath();
@@ -71,7 +68,7 @@ export class Storm {
   }
 
   /**
-   * May stage a "coup": right after an election, the leader is partitioned from the other stores, which lose power and restart at
+   * May api a "coup": right after an election, the leader is partitioned from the other stores, which lose power and restart at
    * once. A voter that has not synced its vote can then elect a second leader in the same term.
    */
   #maybeCoup(leader: Store): void {
@@ -80,7 +77,7 @@ export class Storm {
     // Scale the probability down with the number of regions, because each region has its own elections.
     if (!this.#random.chance(1, COUP_ONE_IN * this.#cluster.regionIds.length)) return;
     const others = this.#cluster.stores.filter((store) => store !== leader);
-    this.#cutOff([leader], 0, 100 + this.#random.below(3000));
+    this.#cutOff([leader], 'both ways', 100 + this.#random.below(3000));
     this.#later(0, () => {
       for (const store of others) {
         if (!store.machine.isRunning) continue;
@@ -94,68 +91,48 @@ export class Storm {
 
   /** May inject a fault in the middle of a membership change. It is called for each store on which the change takes effect. */
   #maybeDisturb(): void {
-    const { faults } = this.#plan;
-    if (faults.length === 0 || !this.#random.chance(1, 4)) return;
+    if (this.#plan.faults.length === 0 || !this.#random.chance(1, 4)) return;
     this.#later(this.#random.below(50), () => {
-      if (!this.#isOver) this.#strike(faults[this.#random.below(faults.length)] as StrikeKind);
+      if (!this.#isOver) this.#strike();
     });
   }
 
   #later(ms: number, callback: () => void): void {
-    this.#world.at(
-      this.#world.nowUs + Math.round(ms * 1000),
-      undefined,
-      EVENT_KINDS.fault,
-      callback,
-    );
+    later(this.#world, ms, callback);
   }
 
   #next(): void {
     this.#later(this.#random.below(2 * this.#plan.faultEveryMs), () => {
       if (this.#isOver) return;
-      const { faults } = this.#plan;
-      this.#strike(faults[this.#random.below(faults.length)] as StrikeKind);
+      this.#strike();
       this.#next();
     });
   }
 
-  #strike(kind: StrikeKind): void {
+  /** Injects one fault of a random kind. */
+  #strike(): void {
+    const kind = pick(this.#random, ...this.#plan.faults);
     const store = this.#pickStore();
-    switch (kind) {
-      case 'kill':
+    const strikes: Record<StrikeKind, () => void> = {
+      kill: () => {
         this.#counts.kills++;
         this.#kill(store, { kind: 'kill' });
-        return;
-      case 'power':
-        this.#cutPower(store);
-        return;
-      case 'freeze':
-        this.#freeze(store);
-        return;
-      case 'cut':
-        this.#cut();
-        return;
-      case 'reset':
-        this.#reset(store);
-        return;
-      case 'slow':
-        this.#slow(store);
-        return;
-      case 'clock':
-        this.#jumpClock(store);
-        return;
-      case 'sync':
-        this.#failSync(store);
-        return;
-      case 'full':
-        this.#exhaust(store);
-        return;
-      case 'lose':
-        this.#loseDisk(store);
-        return;
-      case 'pd':
-        this.#pd.strike();
-    }
+      },
+      power: () => this.#cutPower(store),
+      freeze: () => this.#freeze(store),
+      cut: () => this.#cut(),
+      reset: () => this.#reset(store),
+      slow: () => this.#slow(store),
+      clock: () => {
+        this.#counts.clockJumps++;
+        jumpClock(this.#world, this.#random, store.machine);
+      },
+      sync: () => this.#failSync(store),
+      full: () => this.#exhaust(store),
+      lose: () => this.#loseDisk(store),
+      pd: this.#strikePd,
+    };
+    strikes[kind]();
   }
 
   /**
@@ -165,11 +142,11 @@ export class Storm {
   #pickStore(): Store {
     const { leader } = this.#cluster;
     if (leader !== undefined && this.#random.chance(1, 2)) return leader;
-    return this.#cluster.stores[this.#random.below(this.#cluster.stores.length)] as Store;
+    return pick(this.#random, ...this.#cluster.stores);
   }
 
   #downMs(): number {
-    return this.#random.below(DOWN_MS[this.#random.below(DOWN_MS.length)] as number);
+    return this.#random.below(pick(this.#random, ...DOWN_MS));
   }
 
   /** Kills a store, either at once or in the middle of its next disk writes. */
@@ -183,11 +160,8 @@ export class Storm {
       this.#cluster.kill(store, death, downMs);
       return;
     }
-    machine.dieAtCall(
-      1 + this.#random.below(CALLS_MAX[this.#random.below(CALLS_MAX.length)] as number),
-      death,
-      () => this.#cluster.revive(store, downMs),
-    );
+    const calls = 1 + this.#random.below(pick(this.#random, ...CALLS_MAX));
+    machine.dieAtCall(calls, death, () => this.#cluster.revive(store, downMs));
     this.#later(DEATH_MS_MAX, () => {
       if (machine.process === process && process?.isDead === false && !this.#isOver) {
         this.#cluster.kill(store, death, downMs);
@@ -228,7 +202,7 @@ export class Storm {
     const ms = 50 + this.#random.below(this.#random.chance(1, 8) ? 12_000 : 1500);
     if (leader !== undefined && this.#random.chance(1, 3)) {
       // Another store takes over, and the old leader notices late.
-      this.#cutOff([leader], 0, ms);
+      this.#cutOff([leader], 'both ways', ms);
       if (this.#plan.faults.includes('freeze')) this.#slowDown(leader, ms);
       return;
     }
@@ -237,7 +211,7 @@ export class Storm {
       return;
     }
     const group = stores.filter(() => this.#random.chance(1, 2));
-    this.#cutOff(group, this.#random.below(SIDES.length), ms);
+    this.#cutOff(group, pick(this.#random, ...DIRECTIONS), ms);
   }
 
   /** Cuts the link from one store to one other, and maybe the way back. Both stores still reach all others. */
@@ -245,16 +219,11 @@ export class Storm {
     const { stores, net } = this.#cluster;
     const from = this.#pickStore().machine;
     const to = pick(this.#variants, ...stores.filter(({ machine }) => machine !== from)).machine;
-    const ways = [net.link(from.address, to.address)];
-    if (this.#variants.chance(1, 2)) ways.push(net.link(to.address, from.address));
-    this.#counts.cuts += ways.length;
-    this.#world.note(
-      `${from.name} cut off from ${to.name} for ${ms} ms, ${ways.length === 1 ? 'outwards' : 'both ways'}`,
-    );
-    for (const way of ways) way.cut();
-    this.#later(ms, () => {
-      for (const way of ways) way.heal();
-    });
+    const direction = this.#variants.chance(1, 2) ? 'both ways' : 'outwards';
+    const links = linksAcross(net, [from], [to], direction);
+    this.#counts.cuts += links.length;
+    this.#world.note(`${from.name} cut off from ${to.name} for ${ms} ms, ${direction}`);
+    cutFor(this.#world, links, ms);
   }
 
   /** Starves the process of CPU time: it runs only in short, occasional bursts. */
@@ -273,27 +242,18 @@ export class Storm {
     again();
   }
 
-  /**
-   * Partitions `group` from the other stores for `ms`, in the directions `SIDES[side]`. Each client is on one side or reaches
-   * both. Cuts do not nest: if two partitions share a link, the first one to end heals that link.
-   */
-  #cutOff(group: readonly Store[], side: number, ms: number): void {
+  /** Partitions `group` from the other stores for `ms`. Each client is on one side or reaches both. */
+  #cutOff(group: readonly Store[], direction: Direction, ms: number): void {
     const { stores, clients, net } = this.#cluster;
     const near = group.map(({ machine }) => machine);
     const far = stores.filter((store) => !group.includes(store)).map(({ machine }) => machine);
     if (near.length === 0 || far.length === 0) return;
     for (const client of clients) [near, far, []][this.#random.below(3)]?.push(client);
-    const ways: Link[] = [];
-    for (const a of near) {
-      for (const b of far) {
-        if (side !== 1) ways.push(net.link(a.address, b.address));
-        if (side !== 2) ways.push(net.link(b.address, a.address));
-      }
-    }
-    this.#counts.cuts += ways.length;
+    const links = linksAcross(net, near, far, direction);
+    this.#counts.cuts += links.length;
     const names = group.map(({ machine }) => machine.name).join(' ');
-    this.#world.note(`${names} cut off for ${ms} ms, ${SIDES[side]}`);
-    for (const way of ways) way.cut();
+    this.#world.note(`${names} cut off for ${ms} ms, ${direction}`);
+    cutFor(this.#world, links, ms);
     if (this.#random.chance(1, 2)) {
       // Connections across the partition are reset. Without a reset they would just stall.
       const nearBy = new Set(near.map(({ address }) => address));
@@ -302,9 +262,6 @@ export class Storm {
         (a, b) => (nearBy.has(a) && farOff.has(b)) || (nearBy.has(b) && farOff.has(a)),
       );
     }
-    this.#later(ms, () => {
-      for (const way of ways) way.heal();
-    });
   }
 
   #reset({ machine }: Store): void {
@@ -318,15 +275,13 @@ export class Storm {
 
   #slow(store: Store): void {
     const { machine } = store;
-    const { stores, net } = this.#cluster;
+    const { stores, pdMembers, net } = this.#cluster;
     const slowMs = this.#random.below(10_000);
     if (this.#random.chance(1, 2)) {
-      this.#counts.slowDisks++;
       const delayMs = 20 << this.#random.below(6);
-      this.#world.note(`syncs of ${machine.name} take up to ${delayMs} ms longer`);
-      machine.delaySyncs(delayMs);
-      this.#later(slowMs, () => machine.delaySyncs(0));
-      if (this.#variants.chance(1, 3)) this.#slowPdDisk(delayMs, slowMs);
+      this.#slowDisk(store, delayMs, slowMs);
+      if (this.#variants.chance(1, 3) && pdMembers.length > 0)
+        this.#slowDisk(pick(this.#variants, ...pdMembers), delayMs, slowMs);
       // This is the most revealing time for a power cut, because much is written and little is synced.
       if (this.#plan.faults.includes('power') && this.#random.chance(1, 2)) {
         this.#later(this.#random.below(slowMs + 1), () => {
@@ -356,21 +311,11 @@ export class Storm {
     });
   }
 
-  #slowPdDisk(delayMs: number, slowMs: number): void {
-    const { pdMembers } = this.#cluster;
-    if (pdMembers.length === 0) return;
-    const { machine } = pick(this.#variants, ...pdMembers);
+  #slowDisk({ machine }: Store, delayMs: number, slowMs: number): void {
     this.#counts.slowDisks++;
     this.#world.note(`syncs of ${machine.name} take up to ${delayMs} ms longer`);
     machine.delaySyncs(delayMs);
     this.#later(slowMs, () => machine.delaySyncs(0));
-  }
-
-  #jumpClock({ machine }: Store): void {
-    this.#counts.clockJumps++;
-    const ms = this.#random.below(this.#random.chance(1, 2) ? 2000 : 1_200_000);
-    machine.jumpClock(this.#random.chance(1, 2) ? ms : -ms);
-    this.#world.note(`the clock of ${machine.name} jumps by up to ${ms} ms`);
   }
 
   /**
@@ -441,11 +386,11 @@ export class Storm {
     this.#cluster.mayLoseDisk = false;
     this.#counts.lostDisks++;
     this.#world.note(`the disk of ${store.machine.name} is lost`);
-    if (store.machine.isRunning) store.machine.die({ kind: 'kill' });
+    store.machine.die({ kind: 'kill' });
     store.machine.replaceDisk();
     store.isLost = true;
     store.isAwaited = false;
-    this.#later(this.#downMs(), () => this.#cluster.startLost(store));
+    this.#later(this.#downMs(), () => this.#cluster.start(store));
   }
 }
 

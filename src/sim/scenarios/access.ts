@@ -15,32 +15,20 @@ import { type ClusterClient, connectWithEnv } from '../../client/index.js';
 import { RotatingSecret } from '../../env/shared-secret.js';
 import { Cluster } from '../cluster.js';
 import { Storm } from '../faults/storm.js';
-import { decodeValue, encodeValue } from '../nokv/rows.js';
 import { pick } from '../pick.js';
-import { drawPlan, type FaultKind, type Plan } from '../plan.js';
-import type { ClusterProgram } from '../program.js';
-import type { SeedOptions } from '../run-seed.js';
+import { CLOCKLESS_FAULTS, drawPlan, type Plan } from '../plan.js';
 import { Violation } from '../violation.js';
-import { retryOn } from './retry.js';
-import type { Scenario, ScenarioRun } from './scenario.js';
+import { attempt, insist } from '../retry.js';
+import type { Scenario, SeedOptions, SimRun } from '../run.js';
+import { moveMoney } from '../workloads/bank.js';
 
-const FAULTS: readonly FaultKind[] = [
-  'kill',
-  'power',
-  'freeze',
-  'cut',
-  'reset',
-  'slow',
-  'full',
-  'pd',
-];
 /** The limit of each phase in simulated time. */
 const PHASE_MS = 120_000;
 /** The valid secrets at the start, and after each step of the rotation. */
 const SECRETS = [['old'], ['old', 'new'], ['new', 'old'], ['new']] as const;
 /** The regions meet at "m". The guests may read only the second account, whose locks name the first one as their primary key. */
 const ACCOUNTS = ['a/bank', 'x/bank'] as const;
-const { attempt, insist } = retryOn((error) => error instanceof NokvError, 100);
+const READ_CATALOG = { kind: 'access', offer: undefined } as const;
 
 export const ACCESS: Scenario = {
   mustCount: ['revocations', 'transfers', 'clientKills', 'kills', 'powerCuts'],
@@ -49,7 +37,7 @@ export const ACCESS: Scenario = {
 };
 
 function drawAccessPlan(random: Prng, { faults, stormMs }: SeedOptions): Plan {
-  const allowed = faults.filter((kind) => FAULTS.includes(kind));
+  const allowed = faults.filter((kind) => CLOCKLESS_FAULTS.includes(kind) && kind !== 'sync');
   const plan = drawPlan(random, allowed, Math.ceil(stormMs / 2));
   const cuts = plan.pdMembers === 0 ? [] : ['m'];
   const faultEveryMs = Math.max(plan.faultEveryMs, 1000);
@@ -64,7 +52,7 @@ interface Guest {
 }
 
 class AccessRun {
-  readonly #run: ScenarioRun;
+  readonly #run: SimRun;
   readonly #random: Prng;
   /** The secrets of the nodes and of the administrator. Like files, they outlast a restart. */
   readonly #secrets = new Map<string, RotatingSecret>();
@@ -73,19 +61,13 @@ class AccessRun {
   #acknowledged: Catalog | undefined;
   #isOver = false;
 
-  constructor(run: ScenarioRun) {
+  constructor(run: SimRun) {
     this.#run = run;
     this.#random = run.world.random('access');
-    const { world, plan, program, counts } = run;
-    const secured: ClusterProgram = {
-      ...program,
-      runStore: (start, onLeader) =>
-        program.runStore({ ...start, secret: this.#secretOf(`store ${start.storeId}`) }, onLeader),
-      runPd: (start, onLeader) =>
-        program.runPd?.({ ...start, secret: this.#secretOf(`pd ${start.member}`) }, onLeader) ??
-        Promise.reject(new Error('the program has no PD')),
-    };
-    run.cluster = new Cluster(world, plan, secured, counts, 'secured-');
+    run.cluster = new Cluster(run.world, run.plan, run.counts, {
+      nameOf: (name) => `secured-${name}`,
+      secretOf: ({ isPd, id }) => this.#secretOf(`${isPd ? 'pd' : 'store'} ${id}`),
+    });
   }
 
   #secretOf(owner: string): RotatingSecret {
@@ -106,7 +88,7 @@ class AccessRun {
 
   async run(): Promise<void> {
     const run = this.#run;
-    const { world, cluster, plan, counts } = run;
+    const { cluster } = run;
     const operator = run.newMachine('administrator');
     cluster.startAll();
     await run.call(operator, PHASE_MS, (env) =>
@@ -114,9 +96,8 @@ class AccessRun {
         (await connectWithEnv(env, cluster.addresses, { secret: SECRETS[0][0] })).count(),
       ),
     );
-    cluster.settle();
-    const storm = new Storm(world, cluster, plan, counts);
-    storm.begin();
+    cluster.endBootstrap();
+    const storm = new Storm(run);
     const administering = run.start(operator, (env) => this.#administer(env));
     await this.#passStorm();
     storm.end();
@@ -140,8 +121,7 @@ class AccessRun {
     cluster.startAll();
     await run.call(run.newMachine('gateway'), PHASE_MS, async (env) => {
       const admin = this.#adminOf(env);
-      const read = { kind: 'access', offer: undefined } as const;
-      const { catalog } = await insist(env, () => admin.call('access', address, read));
+      const { catalog } = await insist(env, () => admin.call('access', address, READ_CATALOG));
       if (catalog.length === 0)
         throw new Violation('access', 'a store with a new disk reports that there are no users');
     });
@@ -267,10 +247,7 @@ class AccessRun {
     const admin = this.#adminOf(env);
     for (const address of this.#run.cluster.addresses) {
       await insist(env, async () => {
-        const { catalog } = await admin.call('access', address, {
-          kind: 'access',
-          offer: undefined,
-        });
+        const { catalog } = await admin.call('access', address, READ_CATALOG);
         if (decodeCatalog(catalog).revision !== this.#acknowledged?.revision)
           throw new NokvError('NOKV_BUSY', `${address} lacks the last change of the users`);
       });
@@ -286,11 +263,8 @@ class AccessRun {
 /** Moves one unit between the accounts, whose balances add up to 0. @throws Violation if they do not */
 function transfer(client: ClusterClient): Promise<boolean> {
   return client.transaction(async (txn) => {
-    const values = await txn.getMany([...ACCOUNTS]);
-    const [from = 0, to = 0] = values.map((value) => Number(decodeValue(value) ?? 0));
+    const [from, to] = await moveMoney(txn, ACCOUNTS, 1);
     if (from + to !== 0) throw new Violation('transactions', `the balances are ${from} and ${to}`);
-    txn.put(ACCOUNTS[0], encodeValue(String(from - 1)));
-    txn.put(ACCOUNTS[1], encodeValue(String(to + 1)));
     return true;
   });
 }

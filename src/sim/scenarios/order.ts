@@ -8,19 +8,17 @@ import { hasCode } from '../../base/errors.js';
 import type { Prng } from '../../base/prng.js';
 import { type ClusterClient, connectWithEnv } from '../../client/index.js';
 import type { FamilyName } from '../../engine/options.js';
-import { isExpected } from '../expected-errors.js';
 import { pick, pickSome } from '../pick.js';
 import type { Plan } from '../plan.js';
-import type { SeedOptions } from '../run-seed.js';
+import { attempt, insist, isExpected } from '../retry.js';
 import { Violation, violationOf } from '../violation.js';
-import { ATOMIC, strikeInTurn } from './atomic/atomic.js';
-import { attempt, insist, Site } from './redis/site.js';
-import type { Scenario, ScenarioRun } from './scenario.js';
+import { drawSitePlan, runOnSite, Site } from './redis/site.js';
+import type { Scenario, SeedOptions, SimRun } from '../run.js';
+import { strikeInTurn } from './redis/strikes.js';
 
 /** The faults split regions at `a2` and `z2`. A new client has to fetch the routes of the last keys. */
 const KEYS = ['a1', 'a3', 'z1', 'z3'];
 const CUTS = ['c', 'm', 'x'];
-const SCRIPT_MS = 120_000;
 /** This timeout outlasts every fault, so that hardly any write ends with an unknown outcome. */
 const TIMEOUT_MS = 30_000;
 const BURST_MAX = 16;
@@ -38,13 +36,7 @@ interface Write {
 export const ORDER: Scenario = {
   mustCount: ['operations', 'transactions', 'kills', 'cuts', 'replyLosses', 'splits', 'merges'],
   drawPlan: drawOrderPlan,
-  async run(run) {
-    run.cluster.startAll();
-    const limitMs = SCRIPT_MS + 5 * run.plan.stormMs;
-    await run.call(run.newMachine('script'), limitMs, async (env) =>
-      script(await Site.open(run, env)),
-    );
-  },
+  run: (run) => runOnSite(run, script),
 };
 
 function drawOrderPlan(random: Prng, options: SeedOptions): Plan {
@@ -54,14 +46,14 @@ function drawOrderPlan(random: Prng, options: SeedOptions): Plan {
     ...(random.chance(1, 2) ? { admittedBytesMax: pick(random, 2048, 4096) } : {}),
     ...(random.chance(1, 3) ? { runningCallsMax: pick(random, 2, 4) } : {}),
   };
-  return { ...ATOMIC.drawPlan(random, options), pdMembers: 1, cuts: CUTS, knobs };
+  return { ...drawSitePlan(random, options), pdMembers: 1, cuts: CUTS, knobs };
 }
 
 /** Each writer has a column family of its own, and runs on the machine of a gateway, because the faults lose the replies to those. */
 async function script(site: Site): Promise<void> {
   const { run, env, client, gateways, random } = site;
   await insist(env, () => client.count());
-  run.cluster.settle();
+  run.cluster.endBootstrap();
   const storm = { isOver: false };
   const lockRows = async (): Promise<void> => {
     while (!storm.isOver) {
@@ -80,7 +72,7 @@ async function script(site: Site): Promise<void> {
 }
 
 /** Locks rows of the default family, and leaves their values as they are. */
-async function rewrite(run: ScenarioRun, db: ClusterClient, keys: string[]): Promise<void> {
+async function rewrite(run: SimRun, db: ClusterClient, keys: string[]): Promise<void> {
   await db.transaction(async (txn) => {
     const values = await txn.getMany(keys);
     for (const [i, key] of keys.entries()) if (values[i] !== undefined) txn.put(key, values[i]);
@@ -90,7 +82,7 @@ async function rewrite(run: ScenarioRun, db: ClusterClient, keys: string[]): Pro
 
 /** @throws Violation */
 async function writeBursts(
-  { cluster, counts, world }: ScenarioRun,
+  { cluster, counts, world }: SimRun,
   env: Env,
   columnFamily: FamilyName,
   storm: { readonly isOver: boolean },

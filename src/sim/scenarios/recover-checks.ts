@@ -9,11 +9,9 @@ import { ENTRY_NORMAL } from '../../raft/core/index.js';
 import { RaftLog } from '../../raft/log/raft-log.js';
 import { containsKey } from '../../base/key-range.js';
 import { decodeRegionEntry } from '../../raftstore/region/entry.js';
-import { decodeRegionMeta } from '../../raftstore/region/metadata.js';
-import { decodeStoreRow, regionKey, STORE_KEY } from '../../raftstore/region/store-rows.js';
 import type { MemFs } from '../env/mem-fs.js';
 import { createSimEnv } from '../env/sim-env.js';
-import { ENGINE, WORKDIR } from '../nokv/rows.js';
+import { ENGINE, liveRegions, WORKDIR } from '../nodes/workdir.js';
 import { Violation } from '../violation.js';
 
 /** The mark in the keys of plain writes, which are no part of the bank. */
@@ -42,15 +40,12 @@ export async function readWrites(image: MemFs): Promise<DiskWrites> {
   disk.syncMode = 'microtask';
   if (disk.stat(`${WORKDIR}/CURRENT`) === undefined) return { applied: [], logged: [] };
   const env = createSimEnv(1, disk, { startJob });
-  const { db, reader } = await openClusterDb(env, WORKDIR, { ...ENGINE, readOnly: true });
-  const system = (key: Uint8Array): Uint8Array => reader.get(FAMILY_SYSTEM, key, 1) as Uint8Array;
-  const regions = decodeStoreRow(system(STORE_KEY), WORKDIR)
-    .regions.map((id) => decodeRegionMeta(system(regionKey(id)), WORKDIR))
-    .filter(({ state }) => state === 'live');
+  const opened = await openClusterDb(env, WORKDIR, { ...ENGINE, readOnly: true });
+  const regions = liveRegions(opened, WORKDIR);
   const writeOf = (one: { family: number; key: Uint8Array | string; version: number }): Write => {
     return { family: one.family, key: Buffer.from(one.key).toString(), version: one.version };
   };
-  const applied = [...db.storedEntries()]
+  const applied = [...opened.db.storedEntries()]
     .filter(
       ({ family, key }) => family !== FAMILY_SYSTEM && regions.some((one) => containsKey(one, key)),
     )

@@ -8,27 +8,25 @@ import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import type { Prng } from '../../base/prng.js';
 import { type ClusterClient, connectWithEnv } from '../../client/index.js';
+import { SimAdmin } from '../admin.js';
 import type { Store } from '../cluster.js';
 import { KEEP_UNSYNCED } from '../env/mem-crash.js';
-import { operate } from '../nokv/operator.js';
-import { rowsOf } from '../nokv/transactions.js';
-import { decodeValue, encodeValue } from '../nokv/rows.js';
+import { linksAcross } from '../faults/actions.js';
 import { pick } from '../pick.js';
 import { drawPlan, type Plan } from '../plan.js';
-import type { SimOperator } from '../program.js';
-import type { SeedOptions } from '../run-seed.js';
 import { Violation } from '../violation.js';
-import { AMOUNT } from '../workloads/bank.js';
+import { AMOUNT, moveMoney, pickAccounts } from '../workloads/bank.js';
 import { ACCOUNTS } from '../workloads/keys.js';
+import { encodeValue, scanRows } from '../workloads/values.js';
 import type { Death, Machine } from '../world/machine.js';
 import { type DiskWrites, Expectation, PLAIN, readWrites } from './recover-checks.js';
-import { retryOn } from './retry.js';
-import type { Scenario, ScenarioRun } from './scenario.js';
+import { isNokvError, retryOn } from '../retry.js';
+import type { Scenario, SeedOptions, SimRun } from '../run.js';
 
 /** The limit of each phase in simulated time. */
 const PHASE_MS = 120_000;
 const KILL: Death = { kind: 'kill' };
-const { attempt, insist } = retryOn((error) => error instanceof NokvError, 200);
+const { attempt, insist } = retryOn(isNokvError, 200);
 
 export const RECOVER: Scenario = {
   mustCount: ['transfers', 'splits', 'merges', 'recoveredRegions', 'kills', 'powerCuts'],
@@ -58,7 +56,7 @@ function drawRecoveryPlan(random: Prng, { stormMs }: SeedOptions): Plan {
 }
 
 class RecoveryRun {
-  readonly #run: ScenarioRun;
+  readonly #run: SimRun;
   readonly #random: Prng;
   readonly #operator: Machine;
   readonly #users: Machine[] = [];
@@ -67,7 +65,7 @@ class RecoveryRun {
   #lost: readonly Store[] = [];
   #isIdle = false;
 
-  constructor(run: ScenarioRun) {
+  constructor(run: SimRun) {
     this.#run = run;
     this.#random = run.world.random('recover');
     this.#operator = run.newMachine('operator');
@@ -117,7 +115,7 @@ class RecoveryRun {
         }),
       );
     });
-    cluster.settle();
+    cluster.endBootstrap();
     cluster.startToJoin(cluster.stores.at(-1) as Store);
   }
 
@@ -143,21 +141,13 @@ class RecoveryRun {
       // After the loss the clients only have to meet the recovery, and more transfers would cost CPU time.
       await env.clock.sleep(this.#isIdle || this.#lost.length > 0 ? 500 : random.below(60));
       if (this.#isIdle) continue;
-      const first = random.below(ACCOUNTS.length);
-      const second = (first + 1 + random.below(ACCOUNTS.length - 1)) % ACCOUNTS.length;
-      const [from, to] = [ACCOUNTS[first] as string, ACCOUNTS[second] as string];
+      const [from, to] = pickAccounts(random);
       const moved = await attempt(env, () =>
         client.transaction(async (txn) => {
-          const [has, had] = (await txn.getMany([from, to])).map((value) =>
-            Number(decodeValue(value) ?? 0),
-          );
-          const receipts = [
-            `${from}/${this.#receipts.length}`,
-            `${to}/${this.#receipts.length}`,
-          ] as const;
+          await moveMoney(txn, [from, to], 1);
+          const id = this.#receipts.length;
+          const receipts = [`${from}/${id}`, `${to}/${id}`] as const;
           this.#receipts.push(receipts);
-          txn.put(from, encodeValue(String((has as number) - 1)));
-          txn.put(to, encodeValue(String((had as number) + 1)));
           for (const key of receipts) txn.put(key, encodeValue('1'));
           return true;
         }),
@@ -170,14 +160,14 @@ class RecoveryRun {
 
   /** Starts splits, merges and replica moves without waiting for them, so that the loss finds some under way. */
   async #administer(env: Env): Promise<void> {
-    const operator = operate(env, this.#addresses);
+    const operator = new SimAdmin(env, this.#addresses);
     while (!this.#isIdle) {
       void attempt(env, () => this.#change(operator));
       await env.clock.sleep(50 + this.#random.below(400));
     }
   }
 
-  async #change(operator: SimOperator): Promise<void> {
+  async #change(operator: SimAdmin): Promise<void> {
     const { plan, counts, cluster } = this.#run;
     const random = this.#random;
     const region = pick(random, 1, ...(await operator.regions()));
@@ -268,8 +258,7 @@ class RecoveryRun {
     const [firstUs = 0, secondUs = 0] = endsUs;
     await run.pass(random.below(Math.max(0, secondUs - firstUs) + 1) / 1000);
     run.world.note('the survivors receive nothing from the other stores');
-    for (const { machine: from } of lost)
-      for (const { machine: to } of survivors) run.cluster.net.link(from.address, to.address).cut();
+    for (const link of linksAcross(run.cluster.net, lost, survivors, 'outwards')) link.cut();
     writer.die(KILL);
     await run.pass(10);
   }
@@ -323,7 +312,7 @@ class RecoveryRun {
   async #checkBan(): Promise<void> {
     const run = this.#run;
     run.cluster.net.healAll();
-    for (const store of this.#lost) run.cluster.startLost(store);
+    for (const store of this.#lost) run.cluster.start(store);
     await run.until('a banned store does not stop', 20_000, () =>
       this.#lost.every(({ machine }) => !machine.isRunning),
     );
@@ -336,8 +325,8 @@ class RecoveryRun {
       const client = await this.#connect(env);
       for (const account of ACCOUNTS)
         await insist(env, () => client.put(`${account}!`, encodeValue('1')));
-      const found = await insist(env, () => rowsOf(client.scan({})));
-      const difference = await insist(env, () => operate(env, this.#addresses).compare());
+      const found = await insist(env, () => scanRows(client.scan({})));
+      const difference = await insist(env, () => new SimAdmin(env, this.#addresses).compare());
       if (difference !== '') throw new Violation('replicas-equal', difference);
       return found;
     });

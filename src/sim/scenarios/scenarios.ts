@@ -1,19 +1,21 @@
-/** The scenarios of `nokv sim --scenario`, beside the default run of run-seed.ts. */
+/** The scenarios of `nokv sim --scenario`. */
 import { ACCESS } from './access.js';
 import { ATOMIC } from './atomic/atomic.js';
 import { BACKUP } from './backup/backup.js';
 import { ROLLBACK } from './backup/rollback.js';
+import { CLUSTER } from './cluster.js';
 import { LOCKS } from './locks/locks.js';
 import { ORDER } from './order.js';
 import { PROGRESS } from './progress/progress.js';
 import { RECOVER } from './recover.js';
 import { REDIS } from './redis/redis.js';
-import type { Scenario } from './scenario.js';
+import type { Scenario } from '../run.js';
 import { STORAGE } from './storage.js';
 
 export const DEFAULT_SCENARIO = 'cluster';
 
 export const SCENARIOS: ReadonlyMap<string, Scenario> = new Map([
+  [DEFAULT_SCENARIO, CLUSTER],
   ['access', ACCESS],
   ['atomic', ATOMIC],
   ['backup', BACKUP],

@@ -7,12 +7,12 @@ import { NokvError } from '../../base/errors.js';
 import type { Prng } from '../../base/prng.js';
 import { type ClusterClient, connectWithEnv } from '../../client/index.js';
 import type { Store } from '../cluster.js';
+import { findCorruption } from '../nodes/workdir.js';
 import { pick } from '../pick.js';
 import { drawPlan, type Plan } from '../plan.js';
-import type { SeedOptions } from '../run-seed.js';
 import { Violation } from '../violation.js';
-import { retryOn } from './retry.js';
-import type { Scenario, ScenarioRun } from './scenario.js';
+import { isNokvError, retryOn } from '../retry.js';
+import type { Scenario, SeedOptions, SimRun } from '../run.js';
 
 /** These rows fill several memtables before the fault. */
 const FIRST_ROWS = 400;
@@ -25,7 +25,7 @@ const OUTAGE_MS = 25_000;
 const RECOVERY_MS = 90_000;
 const SCRIPT_MS = 400_000;
 
-const { attempt, insist } = retryOn((error) => error instanceof NokvError, 500);
+const { attempt, insist } = retryOn(isNokvError, 500);
 
 export const STORAGE: Scenario = {
   mustCount: ['operations', 'readOutages'],
@@ -51,7 +51,7 @@ function drawStoragePlan(random: Prng, { stormMs }: SeedOptions): Plan {
 const keyOf = (row: number): string => `${row % 2 === 0 ? 'a' : 'z'}/${row}`;
 const valueOf = (row: number): string => `${row}.`.repeat(row % 3 === 0 ? 150 : 60);
 
-async function script(run: ScenarioRun, env: Env): Promise<void> {
+async function script(run: SimRun, env: Env): Promise<void> {
   const { cluster, counts } = run;
   const random = run.world.random('storage');
   const db = await insist(env, () => connectWithEnv(env, cluster.addresses));
@@ -64,7 +64,7 @@ async function script(run: ScenarioRun, env: Env): Promise<void> {
     counts.operations++;
   };
   while (acknowledged.length < FIRST_ROWS) await attempt(env, () => write(ROWS_PER_BATCH));
-  cluster.settle();
+  cluster.endBootstrap();
 
   const suffix = pick(random, /\.sst$/, /\.vlog$/, /\.(?:sst|vlog)$/);
   const onsetMs = pick(random, 1, ONSET_MS_MAX);
@@ -82,11 +82,9 @@ async function script(run: ScenarioRun, env: Env): Promise<void> {
   counts.readOutages++;
 
   const deadlineMs = env.clock.monotonicMs() + RECOVERY_MS;
-  for (
-    let fault = await faultOf(run, db, acknowledged);
-    fault !== '';
-    fault = await faultOf(run, db, acknowledged)
-  ) {
+  for (;;) {
+    const fault = await faultOf(run, db, acknowledged);
+    if (fault === '') return;
     if (env.clock.monotonicMs() > deadlineMs)
       throw new Violation('progress', `the disks work again, but ${fault}`);
     await env.clock.sleep(5_000);
@@ -95,14 +93,10 @@ async function script(run: ScenarioRun, env: Env): Promise<void> {
 
 /** Fails the reads of one store from a random onset until the common end. Some stores are killed then. */
 async function strike(
-  { cluster, counts, world }: ScenarioRun,
+  { cluster, counts, world }: SimRun,
   { clock }: Env,
   store: Store,
-  {
-    random,
-    suffix,
-    onsetMs,
-  }: { readonly random: Prng; readonly suffix: RegExp; readonly onsetMs: number },
+  { random, suffix, onsetMs }: { random: Prng; suffix: RegExp; onsetMs: number },
 ): Promise<void> {
   const end = clock.sleep(onsetMs + OUTAGE_MS);
   await clock.sleep(random.below(onsetMs));
@@ -128,7 +122,7 @@ async function check(db: ClusterClient, rows: readonly number[]): Promise<void> 
 
 /** Says which rows or which store have not come back, or returns ''. */
 async function faultOf(
-  { cluster, program }: ScenarioRun,
+  { cluster }: SimRun,
   db: ClusterClient,
   rows: readonly number[],
 ): Promise<string> {
@@ -139,9 +133,7 @@ async function faultOf(
     return `the rows cannot be read: ${error.message}`;
   }
   for (const { machine } of cluster.stores) {
-    const disk = machine.disk.killClone();
-    disk.syncMode = 'microtask';
-    const corruption = (await program.findCorruption?.(disk)) ?? '';
+    const corruption = await findCorruption(machine.disk);
     if (corruption !== '') return `${machine.name} is not repaired: ${corruption}`;
   }
   return '';

@@ -1,68 +1,134 @@
 /** The bank workload: clients transfer money between accounts, and every snapshot of all accounts must show the same total. */
 import type { Prng } from '../../base/prng.js';
+import type { ClusterClient, ClusterTransaction } from '../../client/index.js';
 import type { Counts } from '../counts.js';
-import { isExpected } from '../expected-errors.js';
-import { ACCOUNTS } from './keys.js';
-import { type Look, LOOKS, type SimBank } from '../program.js';
+import { pick } from '../pick.js';
+import { isExpected, type Pace, persist } from '../retry.js';
 import { Violation } from '../violation.js';
+import { ACCOUNTS } from './keys.js';
+import { decodeValue, encodeValue, type FoundRows, scanRows } from './values.js';
 
 /** The initial balance of each account. */
 export const AMOUNT = 100;
+const PAST_MS = 3000;
 
-export interface BankHost {
+/** The ways to read all accounts. Each must return a consistent snapshot. */
+const READS = ['one by one', 'together', 'scan', 'view of a scan', 'of the past'] as const;
+type Read = (typeof READS)[number];
+
+export interface BankHost extends Pace {
   readonly counts: Counts;
   readonly random: Prng;
-  readonly sleep: (ms: number) => Promise<void>;
-  readonly isOver: () => boolean;
-  /** The accounts lie in several regions. */
-  readonly isSplit: boolean;
-  /** The account keys. Default: ACCOUNTS. */
-  readonly accounts?: readonly string[];
   /** Called when a commit begins. */
   readonly onCommit: () => void;
+  /** Called after each successful check of the total. */
+  readonly onAudit?: () => void;
 }
 
-/** Transfers money and checks the total until the workload is over. @throws Violation */
-export async function useBank(bank: SimBank, host: BankHost): Promise<void> {
-  const { random, counts, sleep, isOver, isSplit, onCommit, accounts = ACCOUNTS } = host;
-  while (!isOver()) {
-    const from = random.below(accounts.length);
-    const to = (from + 1 + random.below(accounts.length - 1)) % accounts.length;
-    const isLook = random.chance(1, 3);
-    const look = isLook && isSplit ? LOOKS[random.below(LOOKS.length)] : undefined;
-    const done = isLook
-      ? await tried(() => checkSum(bank, accounts, look))
-      : await tried(() =>
-          bank.transfer(accounts[from] ?? '', accounts[to] ?? '', random.below(50), onCommit),
-        );
-    if (done && !isLook) counts.transfers++;
-    await sleep(random.below(40));
+export class Bank {
+  readonly #db: ClusterClient;
+  readonly #isSplit: boolean;
+  readonly #accounts: readonly string[];
+
+  /** `isSplit` is true if the accounts lie in several regions. An account without money then has no row. */
+  constructor(db: ClusterClient, isSplit: boolean, accounts = ACCOUNTS) {
+    this.#db = db;
+    this.#isSplit = isSplit;
+    this.#accounts = accounts;
+  }
+
+  /** Funds the accounts unless they are funded already, and retries until that succeeds. Returns false if the workload ends first. */
+  open(pace: Pace): Promise<boolean> {
+    const fund = async (txn: ClusterTransaction): Promise<void> => {
+      for (const account of this.#accounts) if (await txn.has(account)) return;
+      for (const account of this.#accounts) this.#set(txn, account, AMOUNT);
+    };
+    return persist(pace, () => tried(() => this.#db.transaction(fund)));
+  }
+
+  /** Transfers money and checks the total until the workload is over. @throws Violation */
+  async run({ random, counts, sleep, isOver, onCommit, onAudit }: BankHost): Promise<void> {
+    while (!isOver()) {
+      const accounts = pickAccounts(random, this.#accounts);
+      if (random.chance(1, 3)) {
+        if (await this.check(this.#isSplit ? pick(random, ...READS) : undefined)) onAudit?.();
+      } else if (await tried(() => this.#transfer(accounts, random.below(50), onCommit))) {
+        counts.transfers++;
+      }
+      await sleep(random.below(40));
+    }
+  }
+
+  /** Checks the total. Returns false if the read failed. @throws Violation */
+  check(read?: Read): Promise<boolean> {
+    return tried(async () => {
+      const amounts = await this.#amounts(read);
+      const sum = amounts.reduce((total, amount) => total + amount, 0);
+      const isBeforeOpening = read === 'of the past' && sum === 0;
+      if (sum === this.#accounts.length * AMOUNT || isBeforeOpening) return;
+      const how = read === undefined ? '' : `, ${read}`;
+      throw new Violation('transactions', `accounts have ${amounts.join(' + ')} = ${sum}${how}`);
+    });
+  }
+
+  /** Transfers `amount`, or the whole balance if that is less. */
+  #transfer([from, to]: Pair, amount: number, onCommit: () => void): Promise<void> {
+    return this.#db.transaction(async (txn) => {
+      const [has = 0, had = 0] = (await txn.getMany([from, to])).map(this.#amountIn);
+      const moved = Math.min(has, amount);
+      this.#set(txn, from, has - moved);
+      this.#set(txn, to, had + moved);
+      onCommit();
+    });
+  }
+
+  async #amounts(read: Read | undefined): Promise<readonly number[]> {
+    const [db, accounts] = [this.#db, this.#accounts];
+    const range = { gte: accounts[0] ?? '', lte: accounts.at(-1) ?? '' };
+    const amountsIn = (rows: FoundRows): number[] =>
+      accounts.map((account) => Number(rows.get(account) ?? 0));
+    if (read === 'together') return (await db.getMany(accounts)).map(this.#amountIn);
+    if (read === 'of the past')
+      return (await db.getMany(accounts, { staleMs: PAST_MS })).map(this.#amountIn);
+    if (read === 'scan') return amountsIn(await scanRows(db.scan(range)));
+    return db.view(async (txn) => {
+      if (read === 'view of a scan') return amountsIn(await scanRows(txn.scan(range)));
+      // Separate reads must still come from one snapshot.
+      const amounts: number[] = [];
+      for (const account of accounts) amounts.push(this.#amountIn(await txn.get(account)));
+      return amounts;
+    });
+  }
+
+  readonly #amountIn = (value: Uint8Array | undefined): number =>
+    Number(decodeValue(value) ?? (this.#isSplit ? 0 : Number.NaN));
+
+  #set(txn: ClusterTransaction, account: string, amount: number): void {
+    if (this.#isSplit && amount === 0) txn.del(account);
+    else txn.put(account, encodeValue(String(amount)));
   }
 }
 
-/** Funds the accounts, retrying until that succeeds. Returns false if the workload ends first. @throws Violation */
-export async function openBank(
-  bank: SimBank,
-  { sleep, isOver, accounts = ACCOUNTS }: Pick<BankHost, 'sleep' | 'isOver' | 'accounts'>,
-): Promise<boolean> {
-  while (!(await tried(() => bank.open(accounts, AMOUNT)))) {
-    if (isOver()) return false;
-    await sleep(200);
-  }
-  return true;
+/** The accounts that a transfer debits and credits. */
+type Pair = readonly [from: string, to: string];
+
+export function pickAccounts(random: Prng, accounts = ACCOUNTS): Pair {
+  const from = random.below(accounts.length);
+  const to = (from + 1 + random.below(accounts.length - 1)) % accounts.length;
+  return [accounts[from] as string, accounts[to] as string];
 }
 
-/** Checks the total. Returns false if the read failed. @throws Violation */
-export const checkBank = (bank: SimBank, accounts = ACCOUNTS): Promise<boolean> =>
-  tried(() => checkSum(bank, accounts));
-
-async function checkSum(bank: SimBank, accounts: readonly string[], look?: Look): Promise<void> {
-  const amounts = await bank.amounts(accounts, look);
-  const sum = amounts.reduce((total, amount) => total + amount, 0);
-  const isBefore = look === 'of the past' && sum === 0;
-  if (sum === accounts.length * AMOUNT || isBefore) return;
-  const how = look === undefined ? '' : `, ${look}`;
-  throw new Violation('transactions', `accounts have ${amounts.join(' + ')} = ${sum}${how}`);
+/** The transfer of the scenarios that audit their own rows. It allows overdrafts and deletes no row. Returns the earlier balances. */
+export async function moveMoney(
+  txn: ClusterTransaction,
+  [from, to]: Pair,
+  amount: number,
+): Promise<readonly [number, number]> {
+  const values = await txn.getMany([from, to]);
+  const [had = 0, has = 0] = values.map((value) => Number(decodeValue(value) ?? 0));
+  txn.put(from, encodeValue(String(had - amount)));
+  txn.put(to, encodeValue(String(has + amount)));
+  return [had, has];
 }
 
 /** Returns false if `work` was rejected or its outcome is unknown. Both are allowed. */

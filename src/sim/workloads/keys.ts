@@ -1,5 +1,6 @@
 /** The rows that the clients of a run use, and where they are cut into regions. */
 import type { Prng } from '../../base/prng.js';
+import { pick } from '../pick.js';
 
 /** Returns the key of a register: k0, k1 and so on. */
 export const registerName = (number: number): string => `k${number}`;
@@ -19,7 +20,7 @@ export const isTransactional = (key: string): boolean =>
 
 /** Draws the ascending split keys for `count` regions. The accounts always span more than one region. */
 export function drawCuts(random: Prng, registers: number, count: number): readonly string[] {
-  const pickOf = (keys: readonly string[]): string => keys[random.below(keys.length)] as string;
+  const pickOf = (keys: readonly string[]): string => pick(random, ...keys);
   const names = Array.from({ length: registers }, (_, i) => registerName(i));
   const keys = [...names.slice(1), ...ACCOUNTS, ...RECORDED];
   const cuts = new Set([pickOf(ACCOUNTS.slice(1))]);

@@ -1,183 +1,164 @@
 /**
- * Starts a run from an embedded database. A program fills a directory on the first machine, which is then migrated in place and
- * crashes repeatedly during the migration. In some seeds the store serves briefly, is rolled back, is used as a database again,
+ * Starts a run from an embedded database. A program fills a directory on the first machine, which is then migrated in place with the code
+ * of `nokv migrate`, and crashes repeatedly meanwhile. In some seeds the store serves briefly, is rolled back, is used as a database again,
  * and is migrated a second time.
  */
-import type { Env } from '../../base/env.js';
+import { drawPeerId } from '../../base/cluster-ids.js';
+import { type Env, SILENT_LOG } from '../../base/env.js';
 import type { Prng } from '../../base/prng.js';
-import type { Counts } from '../counts.js';
+import { type Db, openDb } from '../../engine/db.js';
+import { readMode } from '../../engine/files/mode-file.js';
+import type { FamilyName } from '../../engine/options.js';
+import { initWorkdir, rollBackWorkdir } from '../../migrate/migrate-workdir.js';
+import { mustBeKept } from '../check/replica-comparison.js';
+import type { Store } from '../cluster.js';
+import { CLUSTER_ID, ENGINE, FAMILIES, type KeptRow, rowsOf, WORKDIR } from '../nodes/workdir.js';
+import { pick } from '../pick.js';
+import type { SimRun } from '../run.js';
+import { violationOf } from '../violation.js';
 import type { Death, Machine } from '../world/machine.js';
-import type { ClusterProgram, KeptRow, SimDatabase, SimMigration } from '../program.js';
-import { Violation } from '../violation.js';
-
-export interface MigrationHost {
-  readonly machine: Machine;
-  /** The address of the store that the database becomes. */
-  readonly address: string;
-  readonly keys: number;
-  readonly program: ClusterProgram;
-  readonly counts: Counts;
-  readonly random: Prng;
-  readonly note: (text: string) => void;
-  /** Advances time until `isDone` returns true, up to a limit. @throws Violation */
-  readonly pass: (isDone: () => boolean) => Promise<void>;
-  /** Records the contents of the new database as the start of the history. */
-  readonly begin: (database: SimDatabase) => Promise<void>;
-  /** Reads and writes every register. */
-  readonly use: (database: SimDatabase) => Promise<void>;
-  readonly fail: (violation: Violation) => void;
-  /** Checks that every register can be read and written in the cluster. */
-  readonly mustWork: (what: string) => Promise<void>;
-}
+import { Registers } from './registers.js';
+import { READY_MS_MAX, type Users } from './users.js';
+import { encodeValue, readValue } from './values.js';
 
 const DEATHS_MAX = 5;
 /** Upper bounds for the number of disk calls before a crash, so that crashes hit both early and late steps. */
 const CALLS_MAX = [5, 30, 150, 400];
+const WRITES_MAX = 300;
+const TTL_MS_MAX = 60_000;
+/** The number of keys besides the registers. */
+const OTHER_KEYS = 50;
 
-export class Migration {
-  readonly #host: MigrationHost;
-  readonly #steps: SimMigration;
+/** A step of `nokv migrate`, which can be rerun after a crash at any point. */
+type Step = (newEnv: () => Env) => Promise<unknown>;
 
-  constructor(host: MigrationHost, steps: SimMigration) {
-    this.#host = host;
-    this.#steps = steps;
-  }
+const quiet = (newEnv: () => Env) => (): Env => ({ ...newEnv(), log: SILENT_LOG });
 
-  /** Runs the migration and returns the rows that the cluster must preserve. @throws Violation */
-  async run(): Promise<readonly KeptRow[]> {
-    const { random, keys, begin, use, counts } = this.#host;
-    let kept: readonly KeptRow[] = [];
-    await this.#open(async (database) => {
-      await database.fill(random, keys);
-      kept = database.kept();
-      await begin(database);
-    });
-    await this.#untilDone('init', this.#steps.init);
-    counts.migrations++;
-    if (random.chance(1, 2)) return kept;
-    await this.#serve();
-    await this.#untilDone('rollback', this.#steps.rollBack);
-    counts.rollbacks++;
-    await this.#open(async (database, { clock }) => {
-      mustBeKept(kept, database.kept(), clock.nowMs(), 'a rollback');
-      await use(database);
-    });
-    await this.#untilDone('init', this.#steps.init);
-    counts.migrations++;
-    return kept;
-  }
+const init: Step = (newEnv) => {
+  const env = newEnv();
+  const { peerId = drawPeerId(env.random) } = readMode(env.fs, WORKDIR);
+  const member = { clusterId: CLUSTER_ID, storeId: 1, regionId: 1, peerId };
+  return initWorkdir(quiet(newEnv), WORKDIR, member, ENGINE);
+};
 
-  /** Runs `work` on the embedded database in a process that then exits, with or without closing the database. */
-  async #open(work: (database: SimDatabase, env: Env) => Promise<void>): Promise<void> {
-    const { machine, random } = this.#host;
-    const { env } = machine.start();
-    const isClosed = random.chance(1, 2);
-    await this.#mustEnd('a database', async () => {
-      const database = await this.#steps.open(env);
-      await work(database, env);
-      await (isClosed ? database.close() : database.sync());
-    });
-    machine.die({ kind: 'kill' });
-  }
+const rollBack: Step = (newEnv) => rollBackWorkdir(quiet(newEnv), WORKDIR);
 
-  /** Runs `step`, kills it at random points, and reruns it until it completes. */
-  async #untilDone(what: string, step: (newEnv: () => Env) => Promise<unknown>): Promise<void> {
-    const { machine, random, note, counts } = this.#host;
-    for (let deaths = random.below(DEATHS_MAX + 1); ; deaths--) {
-      const { process, newEnv } = machine.start();
-      note(`${process.name}: ${what}`);
-      if (deaths > 0) {
-        const calls = CALLS_MAX[random.below(CALLS_MAX.length)] as number;
-        machine.dieAtCall(1 + random.below(calls), this.#drawDeath(), () => {
-          counts.kills++;
-        });
-      }
-      await this.#mustEnd(
-        what,
-        () => step(newEnv),
-        () => process.isDead,
-      );
-      if (process.isDead) continue;
-      machine.die({ kind: 'kill' });
-      return;
+/** Runs the migration, and returns the rows that the cluster must preserve. @throws Violation */
+export async function migrate(run: SimRun, users: Users): Promise<readonly KeptRow[]> {
+  const { world, cluster, plan, counts } = run;
+  const [store] = cluster.stores as [Store];
+  const { machine } = store;
+  const random = world.random('migration');
+  let kept: readonly KeptRow[] = [];
+  await useDatabase(run, machine, random, async (db) => {
+    await fill(db, random, plan.keys);
+    kept = rowsOf(db, {});
+    // The contents of the database are the start of the history.
+    for (let i = 0; i < plan.keys; i++) {
+      const call = { kind: 'set', value: await readValue(db, `k${i}`) } as const;
+      users.history.begin('database', `k${i}`, call).done(call);
     }
-  }
+  });
+  await crashUntilDone(run, machine, random, 'init', init);
+  counts.migrations++;
+  if (random.chance(1, 2)) return kept;
+  // The store serves briefly as a cluster of one. Acknowledged writes must be on the disk afterwards.
+  run.start(machine, (env) =>
+    mustNotFail('the first replica', () => cluster.runStore(store, env, false)),
+  );
+  await users.mustBeServed('a migrated database');
+  machine.die(drawDeath(random));
+  await crashUntilDone(run, machine, random, 'rollback', rollBack);
+  counts.rollbacks++;
+  await useDatabase(run, machine, random, async (db, { clock }) => {
+    mustBeKept(kept, rowsOf(db, {}), clock.nowMs(), 'a rollback');
+    const pace = { sleep: () => Promise.resolve(), isOver: () => false };
+    await new Registers(db, users.hostOf('database', pace)).check();
+  });
+  await crashUntilDone(run, machine, random, 'init', init);
+  counts.migrations++;
+  return kept;
+}
 
-  #drawDeath(): Death {
-    const { random } = this.#host;
-    if (random.chance(1, 2)) return { kind: 'kill' };
-    const tearPercent = random.chance(1, 2) ? 30 : 0;
-    return { kind: 'power', policy: { seed: random.u32(), tearPercent } };
-  }
+/** Runs `work` on the embedded database in a process that then exits, with or without closing the database. */
+function useDatabase(
+  run: SimRun,
+  machine: Machine,
+  random: Prng,
+  work: (db: Db, env: Env) => Promise<void>,
+): Promise<void> {
+  const isClosed = random.chance(1, 2);
+  return run.call(machine, READY_MS_MAX, (env) =>
+    mustNotFail('a database', async () => {
+      const db = await openDb(env, WORKDIR, ENGINE);
+      await work(db, env);
+      await (isClosed ? db.close() : db.sync());
+    }),
+  );
+}
 
-  /** Serves briefly as a cluster of one store. Acknowledged writes must be on the disk afterwards. */
-  async #serve(): Promise<void> {
-    const { machine, address, program, mustWork, fail } = this.#host;
-    const { env, process } = machine.start();
-    const nothing = (): void => undefined;
-    const start = {
-      env,
-      storeId: 1,
-      stores: new Map([[1, address]]),
-      pd: [],
-      isNew: false,
-      isJoining: false,
-      onCopy: nothing,
-      onMembers: nothing,
-      onRemoved: nothing,
-    };
-    program.runStore(start, nothing).catch((error: unknown) => {
-      if (!process.isDead) fail(failed('the first replica', error));
+/** Runs `step`, kills it at random points, and reruns it until it completes. */
+async function crashUntilDone(
+  run: SimRun,
+  machine: Machine,
+  random: Prng,
+  what: string,
+  step: Step,
+): Promise<void> {
+  for (let deaths = random.below(DEATHS_MAX + 1); ; deaths--) {
+    const task = run.start(machine, (_, newEnv) => {
+      run.world.note(`${machine.process?.name}: ${what}`);
+      if (deaths > 0) {
+        const calls = 1 + random.below(pick(random, ...CALLS_MAX));
+        machine.dieAtCall(calls, drawDeath(random), () => run.counts.kills++);
+      }
+      return mustNotFail(what, () => step(newEnv));
     });
-    await mustWork('a migrated database');
-    machine.die(this.#drawDeath());
-  }
-
-  /** Waits for a step to end. @throws Violation if it takes too long, or if it fails while `isDead` is false */
-  async #mustEnd(
-    what: string,
-    work: () => Promise<unknown>,
-    isDead: () => boolean = () => false,
-  ): Promise<void> {
-    let isDone = false;
-    let reason: unknown;
-    work().then(
-      () => {
-        isDone = true;
-      },
-      (error: unknown) => {
-        reason = error ?? 'nothing';
-      },
-    );
-    await this.#host.pass(() => isDone || reason !== undefined || isDead());
-    if (isDone || isDead()) return;
-    throw reason === undefined
-      ? new Violation('progress', `${what} does not come to its end`)
-      : failed(what, reason);
+    await run.until(`${what} does not end`, READY_MS_MAX, () => task.isDone || !machine.isRunning);
+    if (machine.isRunning) return machine.die({ kind: 'kill' });
   }
 }
 
-function failed(what: string, reason: unknown): Violation {
-  if (reason instanceof Violation) return reason;
-  const text = reason instanceof Error ? (reason.stack ?? reason.message) : String(reason);
-  return new Violation('migrated-whole', `${what} failed: ${text}`);
+function drawDeath(random: Prng): Death {
+  if (random.chance(1, 2)) return { kind: 'kill' };
+  const tearPercent = random.chance(1, 2) ? 30 : 0;
+  return { kind: 'power', policy: { seed: random.u32(), tearPercent } };
 }
 
-/** Checks that all unexpired rows exist, and no others. @throws Violation */
-export function mustBeKept(
-  before: readonly KeptRow[],
-  found: readonly KeptRow[],
-  nowMs: number,
-  where: string,
-): void {
-  const lines = (rows: readonly KeptRow[]): string[] =>
-    rows
-      .filter(({ expiresAt }) => expiresAt === 0 || expiresAt > nowMs)
-      .map(({ text, expiresAt }) => `${text} until ${expiresAt}`);
-  const [wanted, there] = [lines(before), lines(found)];
-  const missing = wanted.filter((line) => !there.includes(line));
-  const strange = there.filter((line) => !wanted.includes(line));
-  if (missing.length + strange.length === 0) return;
-  const text = `after ${where} rows are missing: ${missing.join(', ')}; and strange: ${strange.join(', ')}`;
-  throw new Violation('migrated-whole', text);
+/** @throws (rejects) Violation for every error of `work` */
+async function mustNotFail(what: string, work: () => Promise<unknown>): Promise<void> {
+  try {
+    await work();
+  } catch (error) {
+    throw violationOf(error, 'migrated-whole', what);
+  }
+}
+
+/** Fills all column families with puts, deletes, range deletes, TTLs, explicit versions and values in the value log. */
+async function fill(db: Db, random: Prng, keys: number): Promise<void> {
+  const hasVersions = random.chance(1, 2);
+  const count = random.below(WRITES_MAX);
+  for (let i = 0; i < count; i++) {
+    const value = encodeValue(`e.${i}`);
+    const columnFamily = FAMILIES[random.below(3)] as FamilyName;
+    const isDeleted = random.chance(1, 6);
+    if (random.chance(1, 4)) {
+      const key = `k${random.below(keys)}`;
+      await (isDeleted ? db.del(key) : db.put(key, value));
+    } else if (hasVersions && random.chance(1, 4)) {
+      // Writes with explicit versions use separate keys, because a program must not mix both kinds of writes on one key.
+      const key = `v${random.below(OTHER_KEYS)}`;
+      const options = { columnFamily, version: 1 + random.below(1000) };
+      await (isDeleted ? db.del(key, options) : db.put(key, value, options));
+    } else {
+      const key = `m${random.below(OTHER_KEYS)}`;
+      const expiry = random.chance(1, 5) ? { ttlMs: 1 + random.below(TTL_MS_MAX) } : {};
+      await (isDeleted
+        ? db.del(key, { columnFamily })
+        : db.put(key, value, { columnFamily, ...expiry }));
+    }
+    const [start, end] = random.chance(1, 2) ? ['m1', 'm3'] : ['k1', 'k3'];
+    if (random.chance(1, 60)) await db.deleteRange(start, end, { columnFamily });
+    if (random.chance(1, 80)) await db.flush();
+  }
 }

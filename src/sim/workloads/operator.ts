@@ -3,28 +3,27 @@
  * disk. Like a careful person, it makes one change at a time.
  */
 import { NokvError } from '../../base/errors.js';
-import type { Prng } from '../../base/prng.js';
-import type { Cluster, Store } from '../cluster.js';
-import type { Counts } from '../counts.js';
-import type { Plan } from '../plan.js';
-import type { SimMember, SimOperator } from '../program.js';
+import type { SimAdmin } from '../admin.js';
+import type { SimMember } from '../check/redundancy.js';
+import type { Store } from '../cluster.js';
+import { pick } from '../pick.js';
+import type { Actor, AdminWork, SimRun, Task } from '../run.js';
 import { Violation } from '../violation.js';
 
 const PAUSE_MS_MAX = 4000;
 const RETRY_MS = 300;
 
-export interface OperatorHost {
-  readonly cluster: Cluster;
-  readonly counts: Counts;
-  readonly random: Prng;
-  readonly plan: Plan;
-  readonly sleep: (ms: number) => Promise<void>;
-  readonly note: (text: string) => void;
+/** Starts the operator if the plan has one. */
+export function startMembershipChanges(run: SimRun, isOver: () => boolean): Task[] {
+  if (!run.plan.hasOperator) return [];
+  const work: AdminWork = (actor, admin) => new Operator(run, actor, admin).run(isOver);
+  return [run.startOperator('operator', work, '10.0.2.1')];
 }
 
-export class Operator {
-  readonly #host: OperatorHost;
-  readonly #program: SimOperator;
+class Operator {
+  readonly #run: SimRun;
+  readonly #actor: Actor;
+  readonly #admin: SimAdmin;
   /** Maps every peer id seen so far to its store. */
   readonly #known = new Map<number, number>();
   /** The peer ids that have been voters. An id that was requested but never took part may be requested again. */
@@ -34,24 +33,26 @@ export class Operator {
   /** True if the last change failed but may still take effect. */
   #isUnsure = false;
 
-  constructor(host: OperatorHost, program: SimOperator) {
-    this.#host = host;
-    this.#program = program;
+  constructor(run: SimRun, actor: Actor, admin: SimAdmin) {
+    this.#run = run;
+    this.#actor = actor;
+    this.#admin = admin;
   }
 
   /** Makes changes until the storm is over, then repairs the membership and compares the replicas. @throws Violation */
   async run(isOver: () => boolean): Promise<void> {
-    const { random, sleep, cluster, plan } = this.#host;
+    const { cluster, plan } = this.#run;
+    const { random, sleep } = this.#actor;
     // While splits create replicas, the operator cannot know for sure which replicas a lost disk had.
     const isGrowing = plan.splitEveryMs > 0;
     while (!isOver()) {
       // A disk may be lost only while nothing is under way, and nothing else is missing.
-      cluster.mayLoseDisk = !isGrowing && !this.#isUnsure && (await this.#isWhole());
+      cluster.mayLoseDisk = !isGrowing && !this.#isUnsure && (await this.#isHealthy());
       await sleep(random.below(PAUSE_MS_MAX));
       cluster.mayLoseDisk = false;
       await this.#act(false);
     }
-    while (!(await this.#isWhole())) {
+    while (!(await this.#isHealthy())) {
       await this.#act(true);
       await sleep(RETRY_MS);
     }
@@ -61,7 +62,7 @@ export class Operator {
   /** Compares the rows of all replicas while the clients keep running. @throws Violation */
   async #compare(): Promise<void> {
     for (;;) {
-      const difference = await this.#try(() => this.#program.compare());
+      const difference = await this.#try(() => this.#admin.compare());
       if (difference === '') return;
       if (difference !== undefined) throw new Violation('replicas-equal', difference);
     }
@@ -70,12 +71,12 @@ export class Operator {
   /** Returns the members of a region, or an empty list if it has no leader or no store responds. */
   async #members(regionId: number): Promise<readonly SimMember[]> {
     this.#noteLost();
-    const members = await this.#try(() => this.#program.members(regionId));
+    const members = await this.#try(() => this.#admin.members(regionId));
     for (const { peerId, storeId, isVoter } of members ?? []) {
       this.#note(peerId, storeId);
       if (isVoter) this.#voted.add(peerId);
       // An addition whose response was lost may have completed.
-      const store = this.#host.cluster.stores.find(({ id }) => id === storeId);
+      const store = this.#run.cluster.stores.find(({ id }) => id === storeId);
       if (store?.isAwaited === true) store.isLost = false;
     }
     return members ?? [];
@@ -83,7 +84,7 @@ export class Operator {
 
   /** Marks all replicas on a lost disk as lost, before the store can get new ones. */
   #noteLost(): void {
-    for (const { id, isLost, isAwaited } of this.#host.cluster.stores) {
+    for (const { id, isLost, isAwaited } of this.#run.cluster.stores) {
       if (!isLost || isAwaited) continue;
       for (const [peerId, storeId] of this.#known) if (storeId === id) this.#lost.add(peerId);
     }
@@ -97,55 +98,56 @@ export class Operator {
     throw new Violation('ids-once', text);
   }
 
-  async #isWhole(): Promise<boolean> {
+  async #isHealthy(): Promise<boolean> {
     for (const regionId of await this.#regionIds()) {
-      if (!(await this.#isRegionWhole(regionId))) return false;
+      if (!(await this.#isRegionHealthy(regionId))) return false;
     }
     return true;
   }
 
   async #regionIds(): Promise<readonly number[]> {
-    const { cluster, plan } = this.#host;
+    const { cluster, plan } = this.#run;
     if (plan.splitEveryMs === 0) return cluster.regionIds;
     for (;;) {
-      const regions = await this.#try(() => this.#program.regions());
+      const regions = await this.#try(() => this.#admin.regions());
       if (regions !== undefined && regions.length > 0) return regions;
     }
   }
 
-  async #isRegionWhole(regionId: number): Promise<boolean> {
-    const { cluster, plan } = this.#host;
+  async #isRegionHealthy(regionId: number): Promise<boolean> {
+    const { cluster, plan } = this.#run;
     const members = await this.#members(regionId);
-    const isWell = ({ storeId, peerId, isVoter }: SimMember): boolean =>
+    const isHealthy = ({ storeId, peerId, isVoter }: SimMember): boolean =>
       isVoter &&
       !this.#lost.has(peerId) &&
       cluster.stores.some(({ id, isLost }) => id === storeId && !isLost);
-    return members.length >= plan.stores && members.every(isWell);
+    return members.length >= plan.stores && members.every(isHealthy);
   }
 
   /** Makes a change in one region, or in every region that needs repair. */
   async #act(isOver: boolean): Promise<void> {
-    const { random } = this.#host;
+    const { random } = this.#actor;
     const regionIds = await this.#regionIds();
     const [only = 0] = regionIds;
     if (regionIds.length === 1) await this.#actIn(only, isOver);
-    else if (!isOver) await this.#actIn(regionIds[random.below(regionIds.length)] ?? only, isOver);
+    else if (!isOver) await this.#actIn(pick(random, ...regionIds), isOver);
     else {
       for (const regionId of regionIds) {
-        if (!(await this.#isRegionWhole(regionId))) await this.#actIn(regionId, isOver);
+        if (!(await this.#isRegionHealthy(regionId))) await this.#actIn(regionId, isOver);
       }
     }
   }
 
   async #actIn(regionId: number, isOver: boolean): Promise<void> {
-    const { cluster, random, plan } = this.#host;
+    const { cluster, plan } = this.#run;
+    const { random } = this.#actor;
     const voters = plan.stores;
     const members = await this.#members(regionId);
     if (members.length === 0) return;
     const [inside, outside] = [true, false].map((isInside) =>
       cluster.stores.filter(({ id }) => members.some(({ storeId }) => storeId === id) === isInside),
     ) as [Store[], Store[]];
-    const pick = (stores: readonly Store[]): Store => stores[random.below(stores.length)] as Store;
+    const oneOf = (stores: readonly Store[]): Store => pick(random, ...stores);
     const isGone = ({ storeId, peerId }: SimMember, { id }: Store): boolean =>
       storeId === id && this.#lost.has(peerId);
     const lost = inside.find(
@@ -153,42 +155,42 @@ export class Operator {
     );
     const isReplaced = outside.length > 0 && members.length >= voters && random.chance(1, 2);
     if (isReplaced && (lost !== undefined || !isOver)) {
-      await this.#add(regionId, pick(outside), lost ?? pick(inside));
+      await this.#add(regionId, oneOf(outside), lost ?? oneOf(inside));
     } else if (lost !== undefined) await this.#remove(regionId, lost);
-    else if (members.length < voters) await this.#add(regionId, pick(outside));
+    else if (members.length < voters) await this.#add(regionId, oneOf(outside));
     else if (isOver) return;
-    else if (random.chance(1, 3)) await this.#lead(regionId, pick(inside));
-    else if (outside.length > 0 && random.chance(1, 3)) await this.#add(regionId, pick(outside));
-    else await this.#remove(regionId, pick(inside.filter((store) => store !== cluster.leader)));
+    else if (random.chance(1, 3)) await this.#lead(regionId, oneOf(inside));
+    else if (outside.length > 0 && random.chance(1, 3)) await this.#add(regionId, oneOf(outside));
+    else await this.#remove(regionId, oneOf(inside.filter((store) => store !== cluster.leader)));
   }
 
   async #lead(regionId: number, { id }: Store): Promise<void> {
-    this.#host.note(`the operator asks store ${id} to lead${this.#where(regionId)}`);
-    const done = await this.#try(() => this.#program.lead(regionId, id));
-    if (done !== undefined) this.#host.counts.moves++;
+    this.#run.world.note(`the operator asks store ${id} to lead${this.#where(regionId)}`);
+    const done = await this.#try(() => this.#admin.lead(regionId, id));
+    if (done !== undefined) this.#run.counts.moves++;
   }
 
   #where(regionId: number): string {
-    return this.#host.cluster.regionIds.length === 1 ? '' : ` region ${regionId}`;
+    return this.#run.cluster.regionIds.length === 1 ? '' : ` region ${regionId}`;
   }
 
   async #remove(regionId: number, { id }: Store): Promise<void> {
-    this.#host.note(`the operator removes store ${id}${this.#where(regionId)}`);
-    const done = await this.#try(() => this.#program.remove(regionId, id));
+    this.#run.world.note(`the operator removes store ${id}${this.#where(regionId)}`);
+    const done = await this.#try(() => this.#admin.remove(regionId, id));
     this.#isUnsure = done === undefined;
-    if (done !== undefined) this.#host.counts.removals++;
+    if (done !== undefined) this.#run.counts.removals++;
   }
 
   /** Adds a replica on `store`. If `leaving` is given, the new replica replaces the one on that store. */
   async #add(regionId: number, store: Store, leaving?: Store): Promise<void> {
-    const { cluster, counts } = this.#host;
+    const { cluster, counts } = this.#run;
     const place = leaving === undefined ? '' : ` in the place of store ${leaving.id}`;
-    this.#host.note(`the operator adds store ${store.id}${place}${this.#where(regionId)}`);
+    this.#run.world.note(`the operator adds store ${store.id}${place}${this.#where(regionId)}`);
     cluster.startToJoin(store);
     const before = new Set(this.#voted);
     const address = cluster.addressOf(store);
     const adding = (): Promise<readonly SimMember[]> =>
-      this.#program.add(regionId, store.id, address, leaving?.id);
+      this.#admin.add(regionId, store.id, address, leaving?.id);
     const done = await this.#try(adding);
     this.#isUnsure = done === undefined;
     if (done === undefined) return;
@@ -206,8 +208,8 @@ export class Operator {
       return await call();
     } catch (error) {
       if (!(error instanceof NokvError)) throw error;
-      this.#host.note(`the operator hears: ${error.message}`);
-      await this.#host.sleep(RETRY_MS);
+      this.#run.world.note(`the operator hears: ${error.message}`);
+      await this.#actor.sleep(RETRY_MS);
       return undefined;
     }
   }

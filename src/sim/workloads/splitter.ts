@@ -1,12 +1,31 @@
 /** The workloads that split and merge regions during the storm. Splits fall on the clients' keys or between them. */
 import { NokvError } from '../../base/errors.js';
+import { pick } from '../pick.js';
+import type { Actor, SimRun, Task } from '../run.js';
 import { ACCOUNTS, API_CUTS, COUNTER_CUT, QUIET_END, RECORDED, registerName } from './keys.js';
-import type { OperatorHost } from './operator.js';
-import type { SimOperator } from '../program.js';
+import type { SimAdmin } from '../admin.js';
 
-export async function splitRegions(
-  { plan, counts, random, sleep, note }: OperatorHost,
-  program: SimOperator,
+/** Starts both workloads if the plan has splits. `suffix` ends the names of their machines. */
+export function startReshaping(
+  run: SimRun,
+  isOver: () => boolean,
+  suffix = '',
+  addresses: readonly string[] = [],
+): Task[] {
+  if (run.plan.splitEveryMs === 0) return [];
+  return Object.entries({ splitter: splitRegions, merger: mergeRegions }).map(([name, work], i) =>
+    run.startOperator(
+      name + suffix,
+      (actor, admin) => work(run, actor, admin, isOver),
+      addresses[i],
+    ),
+  );
+}
+
+async function splitRegions(
+  { plan, counts, world }: SimRun,
+  { random, sleep }: Actor,
+  admin: SimAdmin,
   isOver: () => boolean,
 ): Promise<void> {
   const registers = Array.from({ length: plan.keys }, (_, i) => registerName(i));
@@ -18,27 +37,28 @@ export async function splitRegions(
   for (;;) {
     await sleep(random.below(2 * plan.splitEveryMs));
     if (isOver()) return;
-    const at = keys[random.below(keys.length)] as string;
+    const at = pick(random, ...keys);
     const drawn = random.chance(1, 3) ? `${at}.1` : at;
     const key = firstCuts[0] ?? drawn;
-    note(`a region is split at ${key}`);
+    world.note(`a region is split at ${key}`);
     try {
-      await program.split(key);
+      await admin.split(key);
       counts.splits++;
       firstCuts.shift();
     } catch (error) {
       if (!(error instanceof NokvError)) throw error;
       // A split that reported a failure may have happened, and could then never succeed.
       if (firstCuts.length > 0 && random.chance(1, 2)) firstCuts.shift();
-      note(`it is not split at ${key}: ${error.message}`);
+      world.note(`it is not split at ${key}: ${error.message}`);
     }
   }
 }
 
 /** Merges random regions into their neighbours, at the same rate as the splits. */
-export async function mergeRegions(
-  { plan, counts, random, sleep, note }: OperatorHost,
-  program: SimOperator,
+async function mergeRegions(
+  { plan, counts, world }: SimRun,
+  { random, sleep }: Actor,
+  admin: SimAdmin,
   isOver: () => boolean,
 ): Promise<void> {
   for (;;) {
@@ -46,16 +66,16 @@ export async function mergeRegions(
     if (isOver()) return;
     try {
       // Region 1 is never merged away.
-      const regions = (await program.regions()).filter((id) => id !== 1);
+      const regions = (await admin.regions()).filter((id) => id !== 1);
       const region = regions[random.below(Math.max(1, regions.length))];
       if (region === undefined) continue;
-      note(`region ${region} is merged`);
-      await program.merge(region);
+      world.note(`region ${region} is merged`);
+      await admin.merge(region);
       counts.merges++;
-      note(`region ${region} is no more`);
+      world.note(`region ${region} is no more`);
     } catch (error) {
       if (!(error instanceof NokvError)) throw error;
-      note(`it is not merged: ${error.message}`);
+      world.note(`it is not merged: ${error.message}`);
     }
   }
 }

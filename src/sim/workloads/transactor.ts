@@ -4,12 +4,23 @@
  */
 import { NokvError } from '../../base/errors.js';
 import type { Prng } from '../../base/prng.js';
+import type { ClusterClient, ClusterTransaction } from '../../client/index.js';
+import type { Value } from '../check/register.js';
 import type { RecordedTransaction, TransactionHistory } from '../check/transaction-history.js';
 import type { Counts } from '../counts.js';
+import { pick } from '../pick.js';
+import type { Pace } from '../retry.js';
 import { RECORDED, RECORDED_END, RECORDED_FIRST } from './keys.js';
-import type { SimTransaction, SimTransactions } from '../program.js';
+import {
+  decodeValue,
+  encodeValue,
+  type FoundRows,
+  readValues,
+  scanRows,
+  writeRows,
+} from './values.js';
 
-export interface TransactorHost {
+export interface TransactorHost extends Pace {
   readonly client: string;
   readonly pauseMs: number;
   readonly isSerializable: boolean;
@@ -18,8 +29,6 @@ export interface TransactorHost {
   readonly rows?: readonly string[];
   readonly counts: Counts;
   readonly random: Prng;
-  readonly sleep: (ms: number) => Promise<void>;
-  readonly isOver: () => boolean;
   /** Called when a commit begins. */
   readonly onCommit: (txn: RecordedTransaction) => void;
   /** Called when a transaction ends, with the error if it failed. */
@@ -33,12 +42,12 @@ const OPS_MAX = 5;
 const SCANNED_MAX = 8;
 
 export class Transactor {
-  readonly #program: SimTransactions;
+  readonly #db: ClusterClient;
   readonly #host: TransactorHost;
   readonly #rows: readonly string[];
 
-  constructor(program: SimTransactions, host: TransactorHost) {
-    this.#program = program;
+  constructor(db: ClusterClient, host: TransactorHost) {
+    this.#db = db;
     this.#host = host;
     this.#rows = host.rows ?? RECORDED;
   }
@@ -55,8 +64,8 @@ export class Transactor {
   /** Reads all rows, which resolves any remaining locks. Returns false if the read failed. @throws Violation */
   check(): Promise<boolean> {
     return this.#record(async (txn) => {
-      await this.#program.view(async (open) => {
-        const rows = await open.scan(RECORDED_FIRST, RECORDED_END, Infinity, false);
+      await this.#db.view(async (open) => {
+        const rows = await scan(open, { gte: RECORDED_FIRST, lt: RECORDED_END });
         txn.readRange(RECORDED_FIRST, RECORDED_END, rows);
       });
     });
@@ -102,19 +111,20 @@ export class Transactor {
 
   #update(txn: RecordedTransaction): Promise<void> {
     const { random, isSerializable, onCommit } = this.#host;
-    return this.#program.run(async (open) => {
-      for (let i = random.below(OPS_MAX); i > 0; i--) await this.#look(txn, open);
+    const body = async (open: ClusterTransaction): Promise<void> => {
+      for (let i = random.below(OPS_MAX); i > 0; i--) await this.#readOrScan(txn, open);
       const keys = new Set(Array.from({ length: 1 + random.below(3) }, () => this.#key()));
-      for (const key of keys) open.write(key, txn.write(key));
+      for (const key of keys) open.put(key, encodeValue(txn.write(key)));
       onCommit(txn);
-    }, isSerializable);
+    };
+    return this.#db.update(body, { isolation: isSerializable ? 'serializable' : 'snapshot' });
   }
 
   #view(txn: RecordedTransaction): Promise<void> {
     const { random, sleep } = this.#host;
-    return this.#program.view(async (open) => {
+    return this.#db.view(async (open) => {
       for (let i = 1 + random.below(OPS_MAX); i > 0; i--) {
-        await this.#look(txn, open);
+        await this.#readOrScan(txn, open);
         if (random.chance(1, 2)) await sleep(random.below(100));
       }
     });
@@ -124,25 +134,21 @@ export class Transactor {
     const keys = new Set(Array.from({ length: count }, () => this.#key()));
     const rows = new Map([...keys].map((key) => [key, txn.write(key)]));
     this.#host.onCommit(txn);
-    await this.#program.write(rows);
+    await writeRows(this.#db, rows);
   }
 
   async #read(txn: RecordedTransaction, staleMs: number): Promise<void> {
     const keys = this.#keys();
-    const values = await this.#program.read(keys, staleMs);
-    keys.forEach((key, i) => {
-      txn.read(key, values[i]);
-    });
+    const values = await readValues(this.#db, keys, staleMs === 0 ? {} : { staleMs });
+    for (const [i, key] of keys.entries()) txn.read(key, values[i]);
   }
 
-  async #look(txn: RecordedTransaction, open: SimTransaction): Promise<void> {
+  async #readOrScan(txn: RecordedTransaction, open: ClusterTransaction): Promise<void> {
     const { random } = this.#host;
     if (random.chance(2, 3)) {
       const keys = this.#keys();
-      const values = await open.read(keys);
-      keys.forEach((key, i) => {
-        txn.read(key, values[i]);
-      });
+      const values = await read(open, keys);
+      for (const [i, key] of keys.entries()) txn.read(key, values[i]);
       return;
     }
     const from = random.below(this.#rows.length);
@@ -151,11 +157,11 @@ export class Transactor {
   }
 
   /** Runs and records a scan. If the limit cuts it short, the recorded range ends at its last row. */
-  async #scan(txn: RecordedTransaction, open: SimTransaction, from: string, to: string) {
+  async #scan(txn: RecordedTransaction, open: ClusterTransaction, from: string, to: string) {
     const { random } = this.#host;
     const limit = random.chance(1, 3) ? 1 + random.below(3) : 1000;
     const isReverse = random.chance(1, 2);
-    const rows = await open.scan(from, to, limit, isReverse);
+    const rows = await scan(open, { gte: from, lt: to, limit, reverse: isReverse });
     const last = [...rows.keys()].at(-1);
     const isCut = rows.size === limit && last !== undefined;
     const lower = isCut && isReverse ? last : from;
@@ -169,7 +175,17 @@ export class Transactor {
 
   #key(): string {
     const { random } = this.#host;
-    const hot = this.#rows[random.below(this.#rows.length)] as string;
+    const hot = pick(random, ...this.#rows);
     return random.chance(1, 4) ? `${hot}.${random.below(NEW_ROWS)}` : hot;
   }
 }
+
+async function read(txn: ClusterTransaction, keys: readonly string[]): Promise<readonly Value[]> {
+  const [first] = keys;
+  if (keys.length === 1 && first !== undefined) return [decodeValue(await txn.get(first))];
+  return (await txn.getMany(keys)).map(decodeValue);
+}
+
+const scan = async (txn: ClusterTransaction, range: ScanRange): Promise<FoundRows> =>
+  scanRows(txn.scan(range));
+type ScanRange = Parameters<ClusterTransaction['scan']>[0];

@@ -2,18 +2,16 @@ import { expect, it } from 'vitest';
 import type { Log } from '../../../src/base/env.js';
 import { MembershipWatch } from '../../../src/sim/check/membership-watch.js';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';
-import type { ClusterProgram, StoreStart } from '../../../src/sim/program.js';
+import type { StoreStart } from '../../../src/sim/nodes/start.js';
 
 /** Store 2 loses its replica of region 1, which then splits. Returns the violations when the new region demotes a lost replica on store 3. */
 function violationsOfDemotion(hasSnapshot: boolean): string[] {
   const violations: string[] = [];
   const logs = new Map<number, Log>();
-  const runStore = ({ storeId, env }: StoreStart) => logs.set(storeId, env.log);
   const watch = new MembershipWatch(({ message }) => violations.push(message));
-  const program = watch.around({ runStore } as unknown as ClusterProgram);
   for (const storeId of [1, 2, 3]) {
-    const start = { env: createSimEnv(storeId), storeId, isNew: true, isRestored: storeId > 1 };
-    void program.runStore(start as unknown as StoreStart, () => undefined);
+    const start = { storeId, isFirstStart: true } as StoreStart;
+    logs.set(storeId, watch.watchStore(createSimEnv(storeId), start, storeId > 1).log);
   }
   logs.get(1)?.write('warn', 'replacing a lost replica', { region: 1, store: 2 });
   logs.get(1)?.write('info', 'region was split', { region: 1, other: 2 });

@@ -4,7 +4,7 @@ import {
   TransactionHistory,
 } from '../../../src/sim/check/transaction-history.js';
 import type { Op } from '../../../src/sim/check/transactions.js';
-import type { WrittenRow } from '../../../src/sim/program.js';
+import type { WrittenRow } from '../../../src/sim/nodes/workdir.js';
 
 const write = (key: string, n = 0): Op => ({ type: 'write', key, write: n });
 const read = (key: string, writer: number): Op => ({

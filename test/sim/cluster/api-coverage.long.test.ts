@@ -5,10 +5,9 @@ import { ClusterScan } from '../../../src/client/cluster-scan.js';
 import { ClusterWatch } from '../../../src/client/watch/cluster-watch.js';
 import { ClusterTransaction } from '../../../src/client/txn/transaction.js';
 import { TransactionScan } from '../../../src/client/txn/transaction-scan.js';
-import { NOKV_PROGRAM } from '../../../src/sim/nokv/program.js';
-import { runSeed } from '../../../src/sim/run-seed.js';
 import { ATOMIC } from '../../../src/sim/scenarios/atomic/atomic.js';
-import { runScenario } from '../../../src/sim/scenarios/scenario.js';
+import { runSeed } from '../../../src/sim/run.js';
+import { CLUSTER } from '../../../src/sim/scenarios/cluster.js';
 
 const CLASSES = [ClusterClient, ClusterTransaction, ClusterScan, TransactionScan, ClusterWatch];
 /** Only other modules of the client call these methods. */
@@ -52,10 +51,10 @@ it('has a workload for every public call of the client', { timeout: 300_000 }, a
   );
   try {
     expect([...INTERNAL, ...IN_SCENARIO].filter((name) => !unused.delete(name))).toEqual([]);
-    const atomic = await runScenario(ATOMIC, 1, NOKV_PROGRAM, { faults: [], stormMs: 3000 });
+    const atomic = await runSeed(ATOMIC, 1, { faults: [], stormMs: 3000 });
     expect(atomic.violation).toBeUndefined();
     for (let seed = 1; seed <= SEEDS_MAX && unused.size > 0; seed++) {
-      const { violation } = await runSeed(seed, NOKV_PROGRAM, { faults: ['api'], stormMs: 8000 });
+      const { violation } = await runSeed(CLUSTER, seed, { faults: ['api'], stormMs: 8000 });
       expect(violation).toBeUndefined();
     }
     expect([...unused]).toEqual([]);

@@ -3,8 +3,8 @@ import { expect, it, onTestFinished } from 'vitest';
 import { AssertionError } from '../../../src/base/assert.js';
 import { hasCode } from '../../../src/base/errors.js';
 import { RaftLog } from '../../../src/raft/log/raft-log.js';
-import { NOKV_PROGRAM } from '../../../src/sim/nokv/program.js';
-import { runSeed } from '../../../src/sim/run-seed.js';
+import { runSeed } from '../../../src/sim/run.js';
+import { CLUSTER } from '../../../src/sim/scenarios/cluster.js';
 import { patch } from '../../patch.js';
 
 it('fails a seed in which an assertion stops a store during a disk fault', async () => {
@@ -23,7 +23,7 @@ it('fails a seed in which an assertion stops a store during a disk fault', async
         },
     ),
   );
-  const { violation } = await runSeed(1, NOKV_PROGRAM, { faults: ['sync'], stormMs: 5000 });
+  const { violation } = await runSeed(CLUSTER, 1, { faults: ['sync'], stormMs: 5000 });
   expect(failedAssertions).toBeGreaterThan(0);
   expect(violation?.message).toContain('AssertionError: planted');
 });

@@ -1,35 +1,56 @@
 /** Particular seeds of the simulator, and planted bugs. test/scripts/seeds.long.built.test.ts runs the seeds 1 to 100. */
 import { describe, expect, it } from 'vitest';
-import { NOKV_PROGRAM } from '../../../src/sim/nokv/program.js';
+import { Counts } from '../../../src/sim/counts.js';
 import { FAULT_KINDS } from '../../../src/sim/plan.js';
-import { runSeed } from '../../../src/sim/run-seed.js';
 import { runSeeds } from '../../../src/sim/run-seeds.js';
+import { runSeed } from '../../../src/sim/run.js';
+import { CLUSTER } from '../../../src/sim/scenarios/cluster.js';
 import { PLANTED_BUGS } from './planted-bugs.js';
 
 const ALL = { faults: FAULT_KINDS, stormMs: 20_000 };
 
-/** The first that finds it ends the search; the rarest shows in one of twenty. */
+/** The search ends at the first seed that finds the bug. The rarest bug shows in one of twenty seeds. */
 const SEEDS_FOR_A_BUG = 60;
 
-/** A second of CPU each seed, on a machine that others use, too. */
+/** Each seed takes about a second of CPU time, and the machine may be busy. */
 const TIMEOUT = { timeout: 300_000 };
 
 describe('a simulated cluster of stores', TIMEOUT, () => {
-  // The second one has several regions.
-  it.each([12, 41])('repeats itself event by event with seed %d', async (seed) => {
-    const [first, again] = [
-      await runSeed(seed, NOKV_PROGRAM, ALL),
-      await runSeed(seed, NOKV_PROGRAM, ALL),
-    ];
-    expect(first.violation).toBeUndefined();
-    expect(again.hash).toBe(first.hash);
+  it('repeats itself event by event from the same seed, and differs from another one', async () => {
+    const [hashes, sum] = [new Set<string>(), new Counts()];
+    // The first seed runs the API workloads, and the second one runs registers, the bank and recorded transactions.
+    for (const seed of [12, 41]) {
+      const [first, again] = [await runSeed(CLUSTER, seed, ALL), await runSeed(CLUSTER, seed, ALL)];
+      expect(first.violation).toBeUndefined();
+      expect([again.hash, again.counts]).toEqual([first.hash, first.counts]);
+      hashes.add(first.hash);
+      sum.add(first.counts);
+    }
+    expect([hashes.size, sum.undecided]).toEqual([2, 0]);
+    const { operations, unknown, failed, elections, replicas, events, simulatedSeconds } = sum;
+    expect([
+      operations,
+      unknown,
+      failed,
+      elections,
+      replicas,
+      events,
+      simulatedSeconds,
+    ]).not.toContain(0);
+  });
+
+  // A run of many seeds requires one counter for each kind of fault. For the kind `slow`, that counter covers only the links.
+  it('slows down disks', async () => {
+    const { violation, counts } = await runSeed(CLUSTER, 1, { faults: ['slow'], stormMs: 3000 });
+    expect(violation).toBeUndefined();
+    expect(counts.slowDisks).toBeGreaterThan(0);
   });
 
   it('does not abort a MULTI for a WATCH that had failed', async () => {
-    expect((await runSeed(600, NOKV_PROGRAM, ALL)).violation).toBeUndefined();
+    expect((await runSeed(CLUSTER, 600, ALL)).violation).toBeUndefined();
   });
 
-  it('says when too little happened', async () => {
+  it('reports a run in which too little happened', async () => {
     const { quiet } = await runSeeds({ seed: 1, seeds: 1, faults: ['lose'], stormMs: 1000 });
     expect(quiet.join()).toMatch(/faults in 1 seeds|operations in 1 seeds/);
   });

@@ -1,7 +1,6 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { Handover } from '../../../src/raftstore/fitness/handover.js';
 import { type LastingFault, runLastingFault } from '../../../src/sim/faults/lasting-faults.js';
-import { NOKV_PROGRAM } from '../../../src/sim/nokv/program.js';
 import { World } from '../../../src/sim/world/world.js';
 
 it('finds a leader that clings to its leadership', async () => {
@@ -13,7 +12,7 @@ it('finds a leader that clings to its leadership', async () => {
     isForStores: true,
     strike: ({ cluster }) => cluster.leader?.machine.disk.setCapacity(0),
   };
-  await expect(runLastingFault(new World(1), NOKV_PROGRAM, fault)).rejects.toMatchObject({
+  await expect(runLastingFault(new World(1), fault)).rejects.toMatchObject({
     promise: 'progress',
   });
 });

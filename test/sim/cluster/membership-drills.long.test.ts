@@ -2,13 +2,11 @@
 import { describe, expect, it } from 'vitest';
 import { ChangeGuard } from '../../../src/raftstore/admin/change-guard.js';
 import { runMembershipDrill } from '../../../src/sim/faults/membership-drills.js';
-import { NOKV_PROGRAM } from '../../../src/sim/nokv/program.js';
 import { FAULT_KINDS } from '../../../src/sim/plan.js';
 import { World } from '../../../src/sim/world/world.js';
 import { patch } from '../../patch.js';
 
-const drill = (seed: number): Promise<void> =>
-  runMembershipDrill(new World(seed), NOKV_PROGRAM, FAULT_KINDS);
+const drill = (seed: number): Promise<void> => runMembershipDrill(new World(seed), FAULT_KINDS);
 
 describe('a membership drill', { timeout: 120_000 }, () => {
   it.each([1, 6, 7, 8, 12, 13, 14])('passes with seed %d', async (seed) => {

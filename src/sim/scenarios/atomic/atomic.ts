@@ -5,22 +5,16 @@
 import type { Prng } from '../../../base/prng.js';
 import { type ClusterClient, connectWithEnv } from '../../../client/index.js';
 import { pick } from '../../pick.js';
-import { drawPlan, type Plan } from '../../plan.js';
-import type { SeedOptions } from '../../run-seed.js';
+import type { Plan } from '../../plan.js';
+import { attempt, insist } from '../../retry.js';
 import { violationOf } from '../../violation.js';
-import { attempt, insist, Site } from '../redis/site.js';
-import { type Strike, STRIKES } from '../redis/strikes.js';
-import type { Scenario, ScenarioRun } from '../scenario.js';
+import { drawSitePlan, runOnSite, Site } from '../redis/site.js';
+import type { Scenario, SeedOptions } from '../../run.js';
+import { strikeInTurn } from '../redis/strikes.js';
 import { burst, Counters } from './counters.js';
 import { runEmbedded } from './embedded.js';
 import { Offers } from './offers.js';
 
-/** The limit of the script in simulated time, without its faults. */
-const SCRIPT_MS = 120_000;
-/** A seed has one fault for this much of its storm. */
-const STRIKE_MS = 3_000;
-/** The pause before and after each fault. */
-const CALM_MS = 200;
 const WORKERS_PER_CLIENT = 4;
 const PAUSE_MS_MAX = 60;
 const BURST_PER_CLIENT = 15;
@@ -29,23 +23,14 @@ export const ATOMIC: Scenario = {
   mustCount: ['operations', 'increments', 'kills', 'cuts', 'replyLosses', 'splits', 'unknown'],
   drawPlan: drawAtomicPlan,
   async run(run) {
-    run.cluster.startAll();
-    const limitMs = SCRIPT_MS + 5 * run.plan.stormMs;
-    await run.call(run.newMachine('script'), limitMs, async (env) =>
-      script(run, await Site.open(run, env)),
-    );
+    await runOnSite(run, script);
     await run.cluster.compareReplicas();
   },
 };
 
-function drawAtomicPlan(random: Prng, { stormMs }: SeedOptions): Plan {
-  const hasPd = random.chance(2, 3);
+function drawAtomicPlan(random: Prng, options: SeedOptions): Plan {
   return {
-    ...drawPlan(random, [], stormMs),
-    ...{ stores: 3, pdMembers: hasPd ? 1 : 0, cuts: hasPd ? ['m'] : [] },
-    ...{ wallOffsetMsMax: pick(random, 0, 0, 200), driftPpmMax: 200 },
-    syncUs: pick(random, 200, 1000),
-    link: { delayUs: 200, jitterUs: pick(random, 20, 500), bytesPerUs: 100, lossPerMille: 0 },
+    ...drawSitePlan(random, options),
     knobs: {
       firstClusterVersion: pick(random, 2, 3),
       ...(random.chance(1, 8) ? { outputBytesMax: 0 } : {}),
@@ -54,11 +39,11 @@ function drawAtomicPlan(random: Prng, { stormMs }: SeedOptions): Plan {
   };
 }
 
-async function script(run: ScenarioRun, site: Site): Promise<void> {
+async function script(site: Site): Promise<void> {
+  const { run, env, random } = site;
   const { cluster, counts } = run;
-  const { env, random } = site;
   await insist(env, () => site.client.batch(['a', 'z'].map((key) => ({ type: 'del', key }))));
-  cluster.settle();
+  cluster.endBootstrap();
   const clients = await Promise.all(
     site.gateways.map((one) => insist(one.env, () => connectWithEnv(one.env, cluster.addresses))),
   );
@@ -83,17 +68,4 @@ async function script(run: ScenarioRun, site: Site): Promise<void> {
   await Promise.all(workers);
   for (const workload of [counters, offers]) await insist(env, () => workload.check(site.client));
   await runEmbedded(env, run.world.random('embedded'));
-}
-
-/** Strikes one fault after another, as many as the plan's storm allows. */
-export async function strikeInTurn(site: Site): Promise<void> {
-  const { cluster, plan } = site.run;
-  const first = site.random.below(STRIKES.length);
-  for (let i = 0; i < Math.ceil(plan.stormMs / STRIKE_MS); i++) {
-    const leader = await site.gatherLeaders();
-    await site.sleep(CALM_MS);
-    await (STRIKES[(first + i) % STRIKES.length] as Strike)(site, leader);
-    cluster.net.healAll();
-    await site.sleep(CALM_MS);
-  }
 }

@@ -3,7 +3,7 @@ import type { Env } from '../../../base/env.js';
 import { ConflictError } from '../../../base/errors.js';
 import type { Prng } from '../../../base/prng.js';
 import { type Db, openDb } from '../../../engine/db.js';
-import { ENGINE } from '../../nokv/rows.js';
+import { ENGINE } from '../../nodes/workdir.js';
 import { pick } from '../../pick.js';
 import { Violation } from '../../violation.js';
 import { Offers } from './offers.js';

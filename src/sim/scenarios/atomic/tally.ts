@@ -27,8 +27,7 @@ export class Tally {
       result = await work();
     } catch (error) {
       if (!(error instanceof NokvError)) throw error;
-      if (error.outcome === 'none') this.#possible--;
-      this.#counts[error.outcome === 'none' ? 'failed' : 'unknown']++;
+      if (this.#counts.tally(error.outcome) === 'none') this.#possible--;
       return;
     }
     this.#acknowledged++;

@@ -8,12 +8,11 @@ import type { Prng } from '../../../base/prng.js';
 import { reachCluster } from '../../../client/routing/reach-cluster.js';
 import { pruneStore } from '../../../backup/prune-backups.js';
 import { openTarget } from '../../../backup/target/target.js';
-import { isExpected } from '../../expected-errors.js';
 import { pick } from '../../pick.js';
 import type { Machine } from '../../world/machine.js';
-import { retryOn } from '../retry.js';
-import type { ScenarioRun } from '../scenario.js';
-import type { Moment, Receipts } from './receipts.js';
+import { isExpected, retryOn } from '../../retry.js';
+import type { SimRun } from '../../run.js';
+import type { TimeRange, Receipts } from './receipts.js';
 
 export const TARGET = '/backups';
 const RETRY_MS = 300;
@@ -30,18 +29,18 @@ export const { insist } = retryOn(
 export class BackupHost {
   readonly machine: Machine;
   /** The backups whose creation was acknowledged, by id, unless a prune may have removed them. */
-  readonly backups = new Map<number, Moment>();
+  readonly backups = new Map<number, TimeRange>();
   /** The latest checkpoint that a follower has reported. */
   checkpointMs = 0;
   /** The number of full backups that have stored their first table. */
   begunBackups = 0;
   /** After this is set, no further full backup begins. */
   isCalm = false;
-  readonly #run: ScenarioRun;
+  readonly #run: SimRun;
   readonly #receipts: Receipts;
   readonly #random: Prng;
 
-  constructor(run: ScenarioRun, receipts: Receipts) {
+  constructor(run: SimRun, receipts: Receipts) {
     this.#run = run;
     this.#receipts = receipts;
     this.#random = run.world.random('backup host');

@@ -9,13 +9,12 @@ import type { RestoreChoice } from '../../../backup/restore/restore-source.js';
 import { verifyWith } from '../../../backup/verify-backups.js';
 import { Storm } from '../../faults/storm.js';
 import { pick } from '../../pick.js';
-import { drawPlan, type FaultKind, type Plan } from '../../plan.js';
-import type { SeedOptions } from '../../run-seed.js';
+import { CLOCKLESS_FAULTS, drawPlan, type Plan } from '../../plan.js';
 import { Violation } from '../../violation.js';
-import { mergeRegions, splitRegions } from '../../workloads/splitter.js';
-import type { Scenario, ScenarioRun } from '../scenario.js';
+import type { Scenario, SeedOptions, SimRun } from '../../run.js';
+import { startReshaping } from '../../workloads/splitter.js';
 import { BackupHost, TARGET } from './backup-host.js';
-import { type Moment, Receipts } from './receipts.js';
+import { type TimeRange, Receipts } from './receipts.js';
 import {
   drawDeath,
   restoreCluster,
@@ -24,25 +23,13 @@ import {
   STEP_MS_MAX,
 } from './restores.js';
 
-/** The audit compares restored times with the time of the world, so no fault may change a clock. */
-const FAULTS: readonly FaultKind[] = [
-  'kill',
-  'power',
-  'freeze',
-  'cut',
-  'reset',
-  'slow',
-  'sync',
-  'full',
-  'pd',
-];
 /** Timestamps may be up to a second ahead of the clocks. */
 export const CLOCK_SLACK_MS = 1100;
 const CRASH_EVERY_MS = 4000;
 const TELLERS = 2;
 const POINTS = 3;
 
-interface Point extends Moment {
+interface Point extends TimeRange {
   readonly choice: RestoreChoice;
 }
 
@@ -53,7 +40,8 @@ export const BACKUP: Scenario = {
 };
 
 export function drawBackupPlan(random: Prng, { faults, stormMs }: SeedOptions): Plan {
-  const allowed = faults.filter((kind) => FAULTS.includes(kind));
+  // The audit compares restored times with the time of the world, so no fault may change a clock.
+  const allowed = faults.filter((kind) => CLOCKLESS_FAULTS.includes(kind));
   const plan = drawPlan(random, allowed, Math.ceil(stormMs / 2));
   const splitEveryMs = plan.pdMembers === 0 ? 0 : pick(random, 500, 2000);
   const faultEveryMs = Math.max(plan.faultEveryMs, 1000);
@@ -61,7 +49,7 @@ export function drawBackupPlan(random: Prng, { faults, stormMs }: SeedOptions): 
   return { ...plan, splitEveryMs, faultEveryMs, knobs, wallOffsetMsMax: 0, driftPpmMax: 0 };
 }
 
-async function runBackups(run: ScenarioRun): Promise<void> {
+async function runBackups(run: SimRun): Promise<void> {
   const random = run.world.random('backups');
   const receipts = new Receipts(run);
   const host = new BackupHost(run, receipts);
@@ -73,15 +61,8 @@ async function runBackups(run: ScenarioRun): Promise<void> {
   const windows = await checkTarget(run, host);
   const times = Array.from({ length: POINTS }, () => {
     const { fromMs, toMs } = pick(random, ...windows);
-    return pointAt(
-      pick(
-        random,
-        fromMs,
-        toMs,
-        fromMs + random.below(toMs - fromMs + 1),
-        fromMs + random.below(toMs - fromMs + 1),
-      ),
-    );
+    const inside = (): number => fromMs + random.below(toMs - fromMs + 1);
+    return pointAt(pick(random, fromMs, toMs, inside(), inside()));
   });
   const backups = [...host.backups].map(([id, moment]): Point => ({ ...moment, choice: { id } }));
   for (const { choice, ...moment } of [...times, ...backups.slice(-2)]) {
@@ -107,12 +88,12 @@ function pointAt(at: number): Point {
 
 /** Returns when the faults are over and the log has caught up. @throws Violation */
 async function backUpUnderFaults(
-  run: ScenarioRun,
+  run: SimRun,
   host: BackupHost,
   receipts: Receipts,
   random: Prng,
 ): Promise<void> {
-  const { world, cluster, plan, counts } = run;
+  const { world, cluster, plan } = run;
   await startCluster(run, host.machine);
   for (let i = 1; i <= TELLERS; i++)
     run.start(run.newMachine(`teller-${i}`), (env) =>
@@ -120,14 +101,10 @@ async function backUpUnderFaults(
     );
   host.start();
   await run.until('the log does not begin', STEP_MS_MAX, () => host.checkpointMs > 0);
-  const storm = new Storm(world, cluster, plan, counts);
-  storm.begin();
+  const storm = new Storm(run);
   const endUs = world.nowUs + plan.stormMs * 1000;
   const isOver = (): boolean => world.nowUs >= endUs;
-  if (plan.splitEveryMs > 0) {
-    run.startOperator('splitter', (operator, program) => splitRegions(operator, program, isOver));
-    run.startOperator('merger', (operator, program) => mergeRegions(operator, program, isOver));
-  }
+  startReshaping(run, isOver);
   while (!isOver()) {
     await run.pass(random.below(2 * CRASH_EVERY_MS), isOver);
     host.machine.dieAtCall(1 + random.below(30), drawDeath(random));
@@ -144,7 +121,7 @@ async function backUpUnderFaults(
 
 /** Checks that the target has everything that was acknowledged, and returns the times that it covers. @throws Violation */
 export async function checkTarget(
-  run: ScenarioRun,
+  run: SimRun,
   host: BackupHost,
 ): Promise<readonly CoveredWindow[]> {
   const { report, log } = await run.call(host.machine, STEP_MS_MAX, async (env) => ({

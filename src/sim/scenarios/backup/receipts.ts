@@ -6,12 +6,14 @@ import type { RowStore } from '../../../transfer/rows/row-store.js';
 import type { Env } from '../../../base/env.js';
 import type { Prng } from '../../../base/prng.js';
 import { type ClusterClient, connectWithEnv } from '../../../client/index.js';
-import { isExpected } from '../../expected-errors.js';
-import { decodeValue, encodeValue, FAMILIES } from '../../nokv/rows.js';
+import { FAMILIES } from '../../nodes/workdir.js';
+import { isExpected } from '../../retry.js';
 import { Violation } from '../../violation.js';
-import { ACCOUNTS, RECORDED } from '../../workloads/keys.js';
+import { moveMoney, pickAccounts } from '../../workloads/bank.js';
+import { RECORDED } from '../../workloads/keys.js';
+import { decodeValue, encodeValue } from '../../workloads/values.js';
 import { WORLD_START_MS } from '../../world/world.js';
-import type { ScenarioRun } from '../scenario.js';
+import type { SimRun } from '../../run.js';
 
 /** The expiry time of the receipts, which no run reaches. */
 const EXPIRY_MS = WORLD_START_MS + 86_400_000;
@@ -29,7 +31,7 @@ interface Transfer {
 }
 
 /** A restored state has all transfers that were acknowledged before `fromMs`, and none that began after `toMs`. */
-export interface Moment {
+export interface TimeRange {
   readonly fromMs: number;
   readonly toMs: number;
 }
@@ -41,10 +43,10 @@ const textOf = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
 const receiptOf = (id: number): string => `${RECORDED[id % RECORDED.length] ?? ''}.${id}`;
 
 export class Receipts {
-  readonly #run: ScenarioRun;
+  readonly #run: SimRun;
   readonly #transfers: Transfer[] = [];
 
-  constructor(run: ScenarioRun) {
+  constructor(run: SimRun) {
     this.#run = run;
   }
 
@@ -67,17 +69,12 @@ export class Receipts {
   }
 
   async #transfer(client: ClusterClient, random: Prng): Promise<void> {
-    const first = random.below(ACCOUNTS.length);
-    const second = (first + 1 + random.below(ACCOUNTS.length - 1)) % ACCOUNTS.length;
-    const [from, to] = [ACCOUNTS[first] ?? '', ACCOUNTS[second] ?? ''];
+    const [from, to] = pickAccounts(random);
     const amount = 1 + random.below(50);
     const transfer = { from, to, amount, begunMs: this.nowMs, acknowledgedMs: Infinity };
     const id = this.#transfers.push(transfer) - 1;
     await client.transaction(async (txn) => {
-      const values = await txn.getMany([from, to]);
-      const [had = 0, has = 0] = values.map((value) => Number(decodeValue(value) ?? 0));
-      txn.put(from, encodeValue(String(had - amount)));
-      txn.put(to, encodeValue(String(has + amount)));
+      const [had, has] = await moveMoney(txn, [from, to], amount);
       txn.put(receiptOf(id), encodeValue(String(id)), {
         columnFamily: 'write',
         expiresAt: EXPIRY_MS,
@@ -94,7 +91,7 @@ export class Receipts {
   }
 
   /** Checks that the rows are exactly the result of the transfers whose receipts they include. @throws Violation */
-  audit(rows: Rows, { fromMs, toMs }: Moment, what: string): void {
+  audit(rows: Rows, { fromMs, toMs }: TimeRange, what: string): void {
     const fail = (text: string): never => {
       throw new Violation('restored-whole', `${what} ${text}`);
     };

@@ -11,14 +11,14 @@ import { openDb } from '../../../engine/db.js';
 import { ClusterRows } from '../../../transfer/rows/cluster-rows.js';
 import { DbRows } from '../../../transfer/rows/db-rows.js';
 import { Cluster } from '../../cluster.js';
-import { isExpected } from '../../expected-errors.js';
 import { Storm } from '../../faults/storm.js';
-import { ENGINE } from '../../nokv/rows.js';
+import { ENGINE } from '../../nodes/workdir.js';
 import { pick } from '../../pick.js';
 import type { Plan } from '../../plan.js';
+import { isExpected } from '../../retry.js';
 import { Violation } from '../../violation.js';
 import type { Death, Machine } from '../../world/machine.js';
-import type { ScenarioRun } from '../scenario.js';
+import type { SimRun } from '../../run.js';
 import { insist, TARGET } from './backup-host.js';
 import { readRows, type Rows } from './receipts.js';
 
@@ -32,7 +32,7 @@ export function drawDeath(random: Prng): Death {
 
 /** `host` has the backups on its disk. @throws Violation */
 export async function restoreWorkdir(
-  run: ScenarioRun,
+  run: SimRun,
   host: Machine,
   choice: RestoreChoice,
 ): Promise<Rows> {
@@ -55,14 +55,15 @@ export async function restoreWorkdir(
 
 /** Replaces the cluster of the run with a new one of the given plan, and restores into it under faults. @throws Violation */
 export async function restoreCluster(
-  run: ScenarioRun,
+  run: SimRun,
   oldHost: Machine,
   choice: RestoreChoice,
   plan: Plan,
 ): Promise<Rows> {
   const { world, counts } = run;
   const random = world.random('restore');
-  const cluster = (run.cluster = new Cluster(world, plan, run.program, counts, 'new-'));
+  const cluster = new Cluster(world, plan, counts, { nameOf: (name) => `new-${name}` });
+  run.cluster = cluster;
   const [host, reader] = [run.newMachine('restore-host'), run.newMachine('reader')];
   host.replaceDisk(oldHost.disk);
   await startCluster(run, reader);
@@ -73,8 +74,7 @@ export async function restoreCluster(
       restoreIntoCluster(env, { addresses: cluster.addresses }, store, options),
     );
   };
-  const storm = new Storm(world, cluster, plan, counts);
-  storm.begin();
+  const storm = new Storm(run, plan);
   const early = run.start(reader, (env) => readOnceRestored(env, cluster.addresses));
   let task = run.start(host, restore);
   // A restore that has finished is run again too, which must change nothing.
@@ -90,24 +90,29 @@ export async function restoreCluster(
   cluster.startAll();
   await run.until('the restore does not end', STEP_MS_MAX, () => task.isDone);
   counts.restores++;
-  const read = (env: Env): Promise<Rows> =>
-    insist(env, async () =>
-      readRows(new ClusterRows(await connectWithEnv(env, cluster.addresses), 1)),
-    );
-  const rows = await run.call(run.newMachine('auditor'), STEP_MS_MAX, read);
+  const rows = await readCluster(run, 'auditor');
   if (early.result !== undefined && String([...early.result]) !== String(accountsOf(rows)))
     throw new Violation('restored-whole', 'a client has read a partly restored cluster');
   return rows;
 }
 
+/** Reads the rows of the run's cluster from a new machine with this name. @throws Violation */
+export function readCluster(run: SimRun, name: string): Promise<Rows> {
+  return run.call(run.newMachine(name), STEP_MS_MAX, (env) =>
+    insist(env, async () =>
+      readRows(new ClusterRows(await connectWithEnv(env, run.cluster.addresses), 1)),
+    ),
+  );
+}
+
 /** Starts the nodes of the run's new cluster, and waits until all regions serve. @throws Violation */
-export async function startCluster(run: ScenarioRun, client: Machine): Promise<void> {
+export async function startCluster(run: SimRun, client: Machine): Promise<void> {
   const { cluster } = run;
   cluster.startAll();
   await run.call(client, STEP_MS_MAX, (env) =>
     insist(env, async () => (await connectWithEnv(env, cluster.addresses)).count()),
   );
-  cluster.settle();
+  cluster.endBootstrap();
 }
 
 const accountsOf = (rows: Rows): [string, string][] =>

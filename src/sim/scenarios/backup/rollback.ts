@@ -3,17 +3,15 @@
  * Every time that the log covers must restore one history, and the end of the log must equal the cluster.
  */
 import type { Prng } from '../../../base/prng.js';
-import { connectWithEnv } from '../../../client/index.js';
-import { ClusterRows } from '../../../transfer/rows/cluster-rows.js';
 import { Storm } from '../../faults/storm.js';
 import { pick } from '../../pick.js';
 import { Violation } from '../../violation.js';
-import { mergeRegions, splitRegions } from '../../workloads/splitter.js';
-import type { Scenario, ScenarioRun } from '../scenario.js';
-import { BackupHost, insist } from './backup-host.js';
+import type { Scenario, SimRun } from '../../run.js';
+import { startReshaping } from '../../workloads/splitter.js';
+import { BackupHost } from './backup-host.js';
 import { checkTarget, CLOCK_SLACK_MS, drawBackupPlan } from './backup.js';
-import { readRows, Receipts, type Rows } from './receipts.js';
-import { drawDeath, restoreWorkdir, startCluster, STEP_MS_MAX } from './restores.js';
+import { Receipts, type Rows } from './receipts.js';
+import { drawDeath, readCluster, restoreWorkdir, startCluster, STEP_MS_MAX } from './restores.js';
 
 /** A rollback takes back acknowledged transfers, so the audit requires only that the rows match their receipts. */
 const ANY_TIME = { fromMs: -Infinity, toMs: Infinity };
@@ -28,7 +26,7 @@ export const ROLLBACK: Scenario = {
   run: runRollback,
 };
 
-async function runRollback(run: ScenarioRun): Promise<void> {
+async function runRollback(run: SimRun): Promise<void> {
   const { cluster } = run;
   const random = run.world.random('rollback');
   const receipts = new Receipts(run);
@@ -63,28 +61,20 @@ async function runRollback(run: ScenarioRun): Promise<void> {
 
 /** Starts the nodes, and runs a bank, splits and merges under faults. Then it stops their clients, which must not outlive a rollback. */
 async function work(
-  run: ScenarioRun,
+  run: SimRun,
   receipts: Receipts,
   host: BackupHost,
   random: Prng,
   phase: string,
 ): Promise<void> {
-  const { world, cluster, plan, counts } = run;
+  const { world, cluster, plan } = run;
   cluster.startAll();
   const endUs = world.nowUs + (2000 + random.below(plan.stormMs)) * 1000;
   const isOver = (): boolean => world.nowUs >= endUs;
   for (const name of [`teller-1-${phase}`, `teller-2-${phase}`])
     run.start(run.newMachine(name), (env) => receipts.work(env, world.random(name)));
-  if (plan.splitEveryMs > 0) {
-    run.startOperator(`splitter-${phase}`, (operator, program) =>
-      splitRegions(operator, program, isOver),
-    );
-    run.startOperator(`merger-${phase}`, (operator, program) =>
-      mergeRegions(operator, program, isOver),
-    );
-  }
-  const storm = random.chance(1, 2) ? new Storm(world, cluster, plan, counts) : undefined;
-  storm?.begin();
+  startReshaping(run, isOver, `-${phase}`);
+  const storm = random.chance(1, 2) ? new Storm(run) : undefined;
   await run.pass(STEP_MS_MAX, isOver);
   storm?.end();
   cluster.startAll();
@@ -97,17 +87,12 @@ async function work(
  * effect after a first read, so the rows must be the same before and after the wait. @throws Violation
  */
 async function rowsOnceLogged(
-  run: ScenarioRun,
+  run: SimRun,
   receipts: Receipts,
   host: BackupHost,
   random: Prng,
 ): Promise<Rows> {
-  const read = (round: number): Promise<Rows> =>
-    run.call(run.newMachine(`auditor-${round}`), STEP_MS_MAX, (env) =>
-      insist(env, async () =>
-        readRows(new ClusterRows(await connectWithEnv(env, run.cluster.addresses), 1)),
-      ),
-    );
+  const read = (round: number): Promise<Rows> => readCluster(run, `auditor-${round}`);
   let before = await read(0);
   for (let round = 1; round <= AUDITS_MAX; round++) {
     const calmMs = receipts.nowMs + CLOCK_SLACK_MS;
@@ -127,7 +112,7 @@ async function rowsOnceLogged(
 
 /** @throws Violation */
 async function checkRestores(
-  run: ScenarioRun,
+  run: SimRun,
   receipts: Receipts,
   host: BackupHost,
   random: Prng,

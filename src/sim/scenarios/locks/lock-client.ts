@@ -8,12 +8,11 @@ import {
   connectWithEnv,
 } from '../../../client/index.js';
 import type { Leadership, Lock } from '../../../locks/types.js';
-import { isExpected } from '../../expected-errors.js';
 import { pick } from '../../pick.js';
 import { Violation } from '../../violation.js';
 import type { Machine } from '../../world/machine.js';
-import { retryOn } from '../retry.js';
-import type { ScenarioRun } from '../scenario.js';
+import { isExpected, retryOn } from '../../retry.js';
+import type { SimRun } from '../../run.js';
 import type { FencingHistory } from './fencing-history.js';
 
 /** A lock, the rows that it guards (one for each contender), and the history of both. */
@@ -35,7 +34,7 @@ const { attempt, insist } = retryOn(
   50,
 );
 
-const connect = ({ cluster, plan }: ScenarioRun, env: Env): Promise<ClusterClient> =>
+const connect = ({ cluster, plan }: SimRun, env: Env): Promise<ClusterClient> =>
   insist(env, () => connectWithEnv(env, cluster.addresses, { timeoutMs: plan.timeoutMs }));
 
 export class LockClient {
@@ -44,13 +43,13 @@ export class LockClient {
   isCalm = false;
   /** True once a guarded transaction that began after the faults has committed. */
   hasRecovered = false;
-  readonly #run: ScenarioRun;
+  readonly #run: SimRun;
   readonly #index: number;
   readonly #resources: readonly Resource[];
   readonly #random: Prng;
   readonly #ttlMs: number;
 
-  constructor(run: ScenarioRun, index: number, resources: readonly Resource[]) {
+  constructor(run: SimRun, index: number, resources: readonly Resource[]) {
     this.machine = run.newMachine(`contender-${index}`);
     this.#run = run;
     this.#index = index;
@@ -136,7 +135,7 @@ export class LockClient {
 }
 
 /** Observes an election until the process is killed. Leaders must appear in the order of their tokens, each with its own value. */
-export async function observeLeaders(run: ScenarioRun, env: Env, name: string): Promise<void> {
+export async function observeLeaders(run: SimRun, env: Env, name: string): Promise<void> {
   const election = (await connect(run, env)).election(name);
   let lastToken = 0;
   await insist(env, async () => {

@@ -5,25 +5,13 @@
 import type { Prng } from '../../../base/prng.js';
 import { Storm } from '../../faults/storm.js';
 import { pick } from '../../pick.js';
-import { drawPlan, type FaultKind, type Plan } from '../../plan.js';
-import type { SeedOptions } from '../../run-seed.js';
-import { mergeRegions, splitRegions } from '../../workloads/splitter.js';
+import { CLOCKLESS_FAULTS, drawPlan, type FaultKind, type Plan } from '../../plan.js';
+import { startReshaping } from '../../workloads/splitter.js';
 import { startCluster, STEP_MS_MAX } from '../backup/restores.js';
-import type { Scenario, ScenarioRun } from '../scenario.js';
+import type { Scenario, SeedOptions, SimRun } from '../../run.js';
 import { FencingHistory } from './fencing-history.js';
 import { LockClient, observeLeaders, type Resource } from './lock-client.js';
 
-const FAULTS: readonly FaultKind[] = [
-  'kill',
-  'power',
-  'freeze',
-  'cut',
-  'reset',
-  'slow',
-  'sync',
-  'full',
-  'pd',
-];
 const CLOCK_FAULTS: readonly FaultKind[] = ['clock', 'leap'];
 const CONTENDERS = [0, 1, 2, 3];
 /** The average interval between faults of contenders. */
@@ -47,7 +35,7 @@ export const LOCKS: Scenario = {
 function drawLocksPlan(random: Prng, { faults, stormMs }: SeedOptions): Plan {
   const isExact = random.chance(1, 2);
   const allowed = faults.filter(
-    (kind) => FAULTS.includes(kind) || (!isExact && CLOCK_FAULTS.includes(kind)),
+    (kind) => CLOCKLESS_FAULTS.includes(kind) || (!isExact && CLOCK_FAULTS.includes(kind)),
   );
   const plan = drawPlan(random, allowed, stormMs);
   return {
@@ -68,8 +56,8 @@ function newResources(hasTrueClocks: boolean): Resource[] {
   ].map((resource) => ({ history: new FencingHistory(resource.name, hasTrueClocks), ...resource }));
 }
 
-async function runLocks(run: ScenarioRun): Promise<void> {
-  const { world, cluster, plan, counts } = run;
+async function runLocks(run: SimRun): Promise<void> {
+  const { cluster, plan } = run;
   const hasTrueClocks = plan.driftPpmMax === 0;
   const resources = newResources(hasTrueClocks);
   const observer = run.newMachine('observer');
@@ -77,13 +65,7 @@ async function runLocks(run: ScenarioRun): Promise<void> {
   run.start(observer, (env) => observeLeaders(run, env, 'k0'));
   const clients = CONTENDERS.map((index) => new LockClient(run, index, resources));
   for (const client of clients) client.start();
-  const storm = new Storm(
-    world,
-    cluster,
-    { ...plan, api: { workloads: [], hasTrueClocks } },
-    counts,
-  );
-  storm.begin();
+  const storm = new Storm(run, { ...plan, api: { workloads: [], hasTrueClocks } });
   await strikeClients(run, clients);
   storm.end();
   cluster.startAll();
@@ -96,15 +78,12 @@ async function runLocks(run: ScenarioRun): Promise<void> {
 }
 
 /** Kills and pauses contenders, lets their clocks jump, and splits and merges regions, until the storm is over. */
-async function strikeClients(run: ScenarioRun, clients: readonly LockClient[]): Promise<void> {
+async function strikeClients(run: SimRun, clients: readonly LockClient[]): Promise<void> {
   const { world, plan, counts } = run;
   const random = world.random('contenders');
   const endUs = world.nowUs + plan.stormMs * 1000;
   const isOver = (): boolean => world.nowUs >= endUs;
-  if (plan.splitEveryMs > 0) {
-    run.startOperator('splitter', (operator, program) => splitRegions(operator, program, isOver));
-    run.startOperator('merger', (operator, program) => mergeRegions(operator, program, isOver));
-  }
+  startReshaping(run, isOver);
   while (!isOver()) {
     await run.pass(1 + random.below(2 * STRIKE_EVERY_MS), isOver);
     const client = pick(random, ...clients);

@@ -2,7 +2,7 @@
 import { hasCode } from '../../../base/errors.js';
 import { openDb } from '../../../engine/db.js';
 import { SeedHooks } from '../../hooks.js';
-import { ENGINE } from '../../nokv/rows.js';
+import { ENGINE } from '../../nodes/workdir.js';
 import { Violation } from '../../violation.js';
 import { VALUE } from './calls.js';
 import { REDIS_DRILLS } from './redis-drills.js';

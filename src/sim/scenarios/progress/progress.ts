@@ -7,7 +7,7 @@ import { pick } from '../../pick.js';
 import { drawPlan, type Plan } from '../../plan.js';
 import { Violation, violationOf } from '../../violation.js';
 import { startCluster } from '../backup/restores.js';
-import type { Scenario, ScenarioRun } from '../scenario.js';
+import type { Scenario, SimRun } from '../../run.js';
 import { type Caller, type CallKind, CALLS } from './calls.js';
 import { DRILLS } from './drills.js';
 import { type Layout, pairsOf } from './pairs.js';
@@ -56,7 +56,7 @@ function drawProgressPlan(random: Prng): Plan {
   };
 }
 
-async function script(run: ScenarioRun): Promise<void> {
+async function script(run: SimRun): Promise<void> {
   const { world } = run;
   const random = world.random('progress');
   const { load, layout, probes, roundTripMs: loadMs } = pairsOf(world.seed);
@@ -108,7 +108,7 @@ function loadCallers(side: Side, load: CallKind, layout: Layout, random: Prng): 
 
 /** Resolves once the load is steady, to a function that ends it. The pauses between calls keep the clients out of step. */
 async function startLoad(
-  run: ScenarioRun,
+  run: SimRun,
   callers: readonly Caller[],
   load: CallKind,
   roundTripMs: number,
@@ -138,7 +138,7 @@ async function startLoad(
 
 /** Makes one call, and returns its duration in milliseconds. @throws Violation */
 async function mustSucceed(
-  { cluster, counts, world }: ScenarioRun,
+  { cluster, counts, world }: SimRun,
   { kind, caller, what, limitMs }: Trial,
 ): Promise<number> {
   const startUs = world.nowUs;

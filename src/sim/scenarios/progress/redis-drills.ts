@@ -3,7 +3,7 @@ import type { Env } from '../../../base/env.js';
 import type { Prng } from '../../../base/prng.js';
 import { WorkerSlots } from '../../../redis/backend/worker/worker-slots.js';
 import { SeedHooks } from '../../hooks.js';
-import { connectToRedis, inlineWorkers } from '../../nokv/gateway.js';
+import { connectToRedis, inlineWorkers } from '../../nodes/gateway.js';
 import { Violation } from '../../violation.js';
 import { LARGE_WRITE_KNOBS } from '../redis/large-writers.js';
 import { SCAN_AND_WRITE, VALUE } from './calls.js';

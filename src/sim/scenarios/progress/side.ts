@@ -6,8 +6,8 @@ import { type ByteClient, EncodedClient } from '../../../client/typed/encoded-cl
 import type { Workers } from '../../../redis/backend/worker/worker-call.js';
 import { RedisError } from '../../../redis/protocol/reply.js';
 import type { RedisConnection } from '../../../transfer/redis-import/redis-connection.js';
-import { connectToRedis, type ServedRedis, serveRedis } from '../../nokv/gateway.js';
-import type { ScenarioRun } from '../scenario.js';
+import { connectToRedis, type ServedRedis, serveRedis } from '../../nodes/gateway.js';
+import type { SimRun } from '../../run.js';
 import type { Caller } from './calls.js';
 
 /** The rows of a side begin with the name of an area. A region border divides each area, and the two areas share the middle region. */
@@ -25,11 +25,11 @@ export type Rows = Omit<Caller, keyof Client>;
 
 export class Side {
   readonly env: Env;
-  readonly #run: ScenarioRun;
+  readonly #run: SimRun;
   readonly #area: Area;
   #gateway: Promise<ServedRedis> | undefined;
 
-  constructor(run: ScenarioRun, name: string, area: Area, roundTripMs: number) {
+  constructor(run: SimRun, name: string, area: Area, roundTripMs: number) {
     const { net, stores, pdMembers } = run.cluster;
     const machine = run.newMachine(name);
     const options = { ...run.plan.link, delayUs: roundTripMs * 450, jitterUs: roundTripMs * 50 };

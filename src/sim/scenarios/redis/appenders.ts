@@ -43,7 +43,7 @@ export class Appenders implements Workload {
   async finish(): Promise<void> {
     this.#isOver = true;
     await this.#running;
-    const values = await this.#site.ask(await this.#site.connect(0), 'MGET', ...KEYS);
+    const values = await this.#site.call(await this.#site.connect(0), 'MGET', ...KEYS);
     const texts = (values as (Buffer | null)[]).map((value) => value?.toString() ?? '');
     this.#ledger.check(new Map(KEYS.map((key, i) => [key, texts[i] as string])));
   }
@@ -112,9 +112,9 @@ export class Appenders implements Workload {
     while (!this.#isOver) {
       const key = pick(random, ...KEYS);
       const operation = this.#ledger.begin('the watching client', [key], 'write');
-      await site.ask(connection, 'UNWATCH');
-      await site.ask(connection, 'WATCH', key);
-      const before = (await site.ask(connection, 'GET', key)) as Buffer | null;
+      await site.call(connection, 'UNWATCH');
+      await site.call(connection, 'WATCH', key);
+      const before = (await site.call(connection, 'GET', key)) as Buffer | null;
       const text = `${before?.toString() ?? ''}${operation.token}`;
       await site.sleep(random.below(30));
       for (const call of [['MULTI'], ['SET', key, text]]) await connection.call(call);

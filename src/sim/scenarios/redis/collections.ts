@@ -5,9 +5,10 @@
 import { COLLECTION_FAMILIES } from '../../../engine/key.js';
 import { nameOfFamily } from '../../../engine/requests.js';
 import { pick } from '../../pick.js';
+import { attempt, insist } from '../../retry.js';
 import { Violation } from '../../violation.js';
-import { attempt, insist, type Site } from './site.js';
-import { type Strike, STRIKES } from './strikes.js';
+import { type Site } from './site.js';
+import { STRIKES } from './strikes.js';
 
 /** The first two lie in one region and the others in a second, if the cluster has a PD. */
 const PREFIXES = ['b', 'c', 'x', 'y'] as const;
@@ -35,7 +36,7 @@ export async function largeCollections(site: Site): Promise<void> {
   const state = { isOver: false };
   const client = await site.connect(0);
   for (const gateway of [0, 1])
-    await site.ask(client, 'HSET', `b-hash${gateway}`, 'step', '0', '0', valueOf(0));
+    await site.call(client, 'HSET', `b-hash${gateway}`, 'step', '0', '0', valueOf(0));
   const disturb = async (): Promise<void> => {
     for (let i = 0; i < RESHAPES; i++) await reshape(site);
     await (site.random.below(2) === 0 ? strike(site) : site.sleep(PAUSE_MS));
@@ -44,7 +45,7 @@ export async function largeCollections(site: Site): Promise<void> {
   await Promise.all([keepHash(site, 0, state), keepHash(site, 1, state), disturb()]);
   const difference = await insist(site.env, () => site.operator.compare());
   if (difference !== '') throw new Violation('outcomes', difference);
-  await site.ask(client, 'FLUSHALL');
+  await site.call(client, 'FLUSHALL');
   await site.within(90_000, 'the rows of flushed collections are not deleted', untilReaped(site));
 }
 
@@ -55,11 +56,11 @@ async function keepHash(site: Site, gateway: 0 | 1, state: { isOver: boolean }):
   for (let step = 1; !state.isOver; step++) {
     const next = random.chance(1, 3) ? `${pick(random, ...PREFIXES)}-hash${gateway}` : key;
     const how = pick(random, 'rename', 'copy');
-    await site.ask(client, 'EVAL', STEP, '2', key, next, `${step}`, valueOf(step), how);
+    await site.call(client, 'EVAL', STEP, '2', key, next, `${step}`, valueOf(step), how);
     key = next;
     const expected = ['step', `${step}`];
     for (let i = Math.max(0, step - FIELDS + 1); i <= step; i++) expected.push(`${i}`, valueOf(i));
-    const found = ((await site.ask(client, 'HGETALL', key)) as Buffer[]).map(String);
+    const found = ((await site.call(client, 'HGETALL', key)) as Buffer[]).map(String);
     if (found.sort().join() !== expected.sort().join()) {
       const short = found.map((text) => text.slice(0, 8)).join(' ');
       throw new Violation('outcomes', `after step ${step}, the hash ${key} holds: ${short}`);
@@ -77,13 +78,13 @@ async function reshape(site: Site): Promise<void> {
   await attempt(env, async () => {
     if (random.chance(1, 2)) return operator.split(key);
     const regions = await operator.regions();
-    await operator.merge(regions[random.below(regions.length)] as number);
+    await operator.merge(pick(random, ...regions));
     site.run.counts.merges++;
   });
 }
 
 async function strike(site: Site): Promise<void> {
-  await (STRIKES[site.random.below(STRIKES.length)] as Strike)(site, await site.gatherLeaders());
+  await pick(site.random, ...STRIKES)(site, await site.gatherLeaders());
   site.run.cluster.net.healAll();
 }
 

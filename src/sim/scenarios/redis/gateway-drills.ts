@@ -1,10 +1,11 @@
 /** Drills in which a gateway must not destroy data on a guess. They need true clocks and an almost empty database, so they run first. */
 import { reachCluster } from '../../../client/routing/reach-cluster.js';
 import type { RedisConnection } from '../../../transfer/redis-import/redis-connection.js';
-import { connectToRedis, serveRedis } from '../../nokv/gateway.js';
+import { connectToRedis, serveRedis } from '../../nodes/gateway.js';
+import { insist } from '../../retry.js';
 import { Violation } from '../../violation.js';
 import type { Drill } from './drills.js';
-import { insist, type Site } from './site.js';
+import { type Site } from './site.js';
 import { storeAddresses } from './strikes.js';
 
 /** Longer than the deadline of a pop and the offset between two clocks together. */
@@ -20,7 +21,7 @@ const departedWorker =
     const { net } = site.run.cluster;
     const { address } = site.gateways[1].machine;
     const [producer, worker] = [await site.connect(0), await site.connect(1)];
-    await site.ask(worker, 'BRPOP', 'a-jobs', '0.01');
+    await site.call(worker, 'BRPOP', 'a-jobs', '0.01');
     for (const store of storeAddresses(site)) net.link(address, store).cut();
     worker.send([['BRPOP', 'a-jobs', '0']]);
     await site.sleep(50);
@@ -28,13 +29,13 @@ const departedWorker =
     await site.sleep(50);
     if (isReset) net.breakConnections((from, to) => from !== to && from === address);
     else await site.sleep(CUT_MS);
-    await site.ask(producer, 'RPUSH', 'a-jobs', 'job');
+    await site.call(producer, 'RPUSH', 'a-jobs', 'job');
     net.healAll();
-    await site.ask(await site.connect(1), 'LLEN', 'a-jobs');
+    await site.call(await site.connect(1), 'LLEN', 'a-jobs');
     await site.sleep(CUT_MS);
-    if ((await site.ask(producer, 'LLEN', 'a-jobs')) === 0)
+    if ((await site.call(producer, 'LLEN', 'a-jobs')) === 0)
       throw new Violation('outcomes', 'a client has taken a job that was pushed after it had left');
-    await site.ask(producer, 'DEL', 'a-jobs');
+    await site.call(producer, 'DEL', 'a-jobs');
   };
 
 /** Returns once `to` has a setting that `from` has stored. The cluster then also has the earlier settings of `from`, and lists it. */
@@ -44,9 +45,9 @@ async function shareSetting(
   to: RedisConnection,
   value: string,
 ): Promise<void> {
-  await site.ask(from, 'CONFIG', 'SET', 'slowlog-max-len', value);
+  await site.call(from, 'CONFIG', 'SET', 'slowlog-max-len', value);
   const read = async (): Promise<string> =>
-    String(((await site.ask(to, 'CONFIG', 'GET', 'slowlog-max-len')) as Buffer[])[1]);
+    String(((await site.call(to, 'CONFIG', 'GET', 'slowlog-max-len')) as Buffer[])[1]);
   while ((await read()) !== value) await site.sleep(100);
 }
 
@@ -64,18 +65,18 @@ const restartBesideStalled: Drill = async (site) => {
     return { stop, client: await insist(env, () => connectToRedis(env)) };
   };
   const [other, first] = [await site.connect(0), await start()];
-  await site.ask(first.client, 'CONFIG', 'SET', 'maxmemory', '1gb');
+  await site.call(first.client, 'CONFIG', 'SET', 'maxmemory', '1gb');
   await shareSetting(site, first.client, other, '100');
   await shareSetting(site, other, first.client, '101');
-  await site.ask(other, 'SET', 'a-cached', 'v'.repeat(2 * CACHE.bytesMax));
+  await site.call(other, 'SET', 'a-cached', 'v'.repeat(2 * CACHE.bytesMax));
   await first.stop();
   for (const gateway of site.gateways) gateway.machine.process?.stall(STALL_MS * 1000);
   const second = await start();
-  await site.ask(second.client, 'SET', 'a-ready', '1');
+  await site.call(second.client, 'SET', 'a-ready', '1');
   await site.sleep(STALL_MS);
-  if ((await site.ask(other, 'EXISTS', 'a-cached')) !== 1)
+  if ((await site.call(other, 'EXISTS', 'a-cached')) !== 1)
     throw new Violation('fresh-reads', 'a restarted gateway has evicted a key far below the limit');
-  await site.ask(other, 'DEL', 'a-cached');
+  await site.call(other, 'DEL', 'a-cached');
   await second.stop();
 };
 

@@ -3,6 +3,7 @@
  * No job may arrive twice or vanish, and no worker may stay blocked while the list has a job.
  */
 import type { Call } from '../../../transfer/redis-import/redis-connection.js';
+import type { Outcome } from '../../counts.js';
 import { pick } from '../../pick.js';
 import { Violation } from '../../violation.js';
 import type { Site, Workload } from './site.js';
@@ -16,7 +17,7 @@ const DRAIN_MS = 10_000;
 export class JobQueue implements Workload {
   readonly #site: Site;
   /** The outcome of each push. */
-  readonly #pushed = new Map<string, 'done' | 'none' | 'unknown'>();
+  readonly #pushed = new Map<string, Outcome>();
   readonly #popped: string[] = [];
   readonly #moved: string[] = [];
   /** Each BLPOP with an unknown outcome may have taken one job. */
@@ -42,14 +43,16 @@ export class JobQueue implements Workload {
     await this.#producing;
     const client = await site.connect(0);
     const drain = async (): Promise<void> => {
-      while ((await site.ask(client, 'LLEN', QUEUE)) !== 0) await site.sleep(100);
+      while ((await site.call(client, 'LLEN', QUEUE)) !== 0) await site.sleep(100);
     };
     await site.within(DRAIN_MS, 'blocked workers do not empty their list', drain());
     // The reply to the last pop may still be on its way.
     await site.sleep(500);
     const stored: string[] = [];
     for (const list of TARGETS)
-      stored.push(...((await site.ask(client, 'LRANGE', list, '0', '-1')) as Buffer[]).map(String));
+      stored.push(
+        ...((await site.call(client, 'LRANGE', list, '0', '-1')) as Buffer[]).map(String),
+      );
     this.#check(stored);
   }
 

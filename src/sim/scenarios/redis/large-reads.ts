@@ -8,10 +8,11 @@ import type {
   RedisConnection,
   RespReply,
 } from '../../../transfer/redis-import/redis-connection.js';
-import { connectToRedis, serveRedis } from '../../nokv/gateway.js';
+import { connectToRedis, serveRedis } from '../../nodes/gateway.js';
 import { pick } from '../../pick.js';
+import { attempt, insist } from '../../retry.js';
 import { Violation } from '../../violation.js';
-import { attempt, insist, type Site } from './site.js';
+import { type Site } from './site.js';
 import { linksBetween } from './strikes.js';
 
 const STEP_BYTES = 512;

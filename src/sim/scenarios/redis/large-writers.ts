@@ -12,11 +12,14 @@ import type {
   RedisConnection,
   RespReply,
 } from '../../../transfer/redis-import/redis-connection.js';
-import { connectToRedis, inlineWorkers, outcomeOfError, serveRedis } from '../../nokv/gateway.js';
+import type { Outcome } from '../../counts.js';
+import { connectToRedis, inlineWorkers, outcomeOfReply, serveRedis } from '../../nodes/gateway.js';
+import { pick } from '../../pick.js';
+import { insist } from '../../retry.js';
 import { Violation } from '../../violation.js';
 import type { Machine } from '../../world/machine.js';
 import { Ledger, type Operation } from './ledger.js';
-import { insist, type Site, unexpected, type Workload } from './site.js';
+import type { Site, Workload } from './site.js';
 
 export const LARGE_WRITE_KNOBS = { largeWriteRows: 40, transactionStepRows: 8 } as const;
 
@@ -102,7 +105,7 @@ export class LargeWriters implements Workload {
   }
 
   /** A small write follows in the same pipeline, and must not overtake the transaction. */
-  async #write(connection: RedisConnection): Promise<Operation['outcome']> {
+  async #write(connection: RedisConnection): Promise<Outcome> {
     const keys = [...KEYS, BUSY_KEY];
     const large = this.#ledger.begin('the large writer', keys, 'write');
     const small = this.#ledger.begin('the large writer', [BUSY_KEY], 'write');
@@ -135,7 +138,7 @@ export class LargeWriters implements Workload {
       await this.#site.sleep(this.#random.below(PAUSE_MS / 2));
       await this.#read(connection);
       await this.#appendToBusyKey(connection);
-      const key = KEYS[this.#random.below(KEYS.length)] as string;
+      const key = pick(this.#random, ...KEYS);
       const read = this.#ledger.begin('the reader', [key], 'read');
       this.#end(read, ['STRLEN'], await connection.call(['STRLEN', key]));
     }
@@ -172,16 +175,8 @@ export class LargeWriters implements Workload {
   }
 
   #end(operation: Operation, call: Call, reply: RespReply): void {
-    if (!(reply instanceof RedisError)) {
-      this.#ledger.end(
-        operation,
-        'done',
-        ([reply].flat() as number[]).slice(0, operation.keys.length),
-      );
-      return;
-    }
-    const outcome = outcomeOfError(reply);
-    if (outcome === undefined) throw unexpected(call, reply);
-    this.#ledger.end(operation, outcome);
+    const outcome = outcomeOfReply(call, reply);
+    const lengths = outcome === 'done' ? ([reply].flat() as number[]) : [];
+    this.#ledger.end(operation, outcome, lengths.slice(0, operation.keys.length));
   }
 }

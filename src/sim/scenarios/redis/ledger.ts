@@ -2,6 +2,7 @@
  * The checker of the scenario `redis`. Every write appends a unique token to one or two strings, so the final strings show how often and
  * in which order the writes took effect. Each reply is a length, and thus names a place in that order.
  */
+import type { Outcome } from '../../counts.js';
 import { Violation } from '../../violation.js';
 
 export interface Operation {
@@ -13,7 +14,7 @@ export interface Operation {
   readonly isPublished: boolean;
   /** For each key, the greatest length that any client had seen when the operation was sent. */
   readonly floors: readonly number[];
-  outcome: 'done' | 'none' | 'unknown';
+  outcome: Outcome;
   /** The length of each key in the reply. It is empty if the reply has none. */
   lengths: readonly number[];
 }
@@ -22,7 +23,7 @@ export class Ledger {
   /** In the order in which they were sent. */
   readonly #operations: Operation[] = [];
   readonly #seen = new Map<string, number>();
-  readonly #heard = new Map<string, number>();
+  readonly #received = new Map<string, number>();
   /** True if a subscriber has lost its connection, and may have missed messages. */
   hasGap = false;
 
@@ -36,7 +37,7 @@ export class Ledger {
     return operation;
   }
 
-  end(operation: Operation, outcome: Operation['outcome'], lengths: readonly number[] = []): void {
+  end(operation: Operation, outcome: Outcome, lengths: readonly number[] = []): void {
     Object.assign(operation, { outcome, lengths });
     for (const [i, length] of lengths.entries()) {
       const key = operation.keys[i] as string;
@@ -45,7 +46,7 @@ export class Ledger {
   }
 
   onMessage(token: string): void {
-    this.#heard.set(token, (this.#heard.get(token) ?? 0) + 1);
+    this.#received.set(token, (this.#received.get(token) ?? 0) + 1);
   }
 
   /** @throws Violation */
@@ -83,7 +84,7 @@ export class Ledger {
       const found = keys.map((key, i) => `${counts[i]} times in ${key}`).join(' and ');
       throw new Violation('outcomes', `${token} has the outcome "${outcome}", and is ${found}`);
     }
-    const heard = this.#heard.get(token) ?? 0;
+    const heard = this.#received.get(token) ?? 0;
     if (heard > count || (isPublished && outcome === 'done' && heard === 0 && !this.hasGap))
       throw new Violation(
         'messages',

@@ -4,10 +4,9 @@
  */
 import type { Prng } from '../../../base/prng.js';
 import { pick } from '../../pick.js';
-import { drawPlan, type Plan } from '../../plan.js';
-import type { SeedOptions } from '../../run-seed.js';
+import type { Plan } from '../../plan.js';
 import { violationOf } from '../../violation.js';
-import type { Scenario, ScenarioRun } from '../scenario.js';
+import type { Scenario, SeedOptions } from '../../run.js';
 import { Appenders } from './appenders.js';
 import { largeCollections } from './collections.js';
 import { DRILLS, unappliedAtElection, upgrade } from './drills.js';
@@ -15,16 +14,12 @@ import { GATEWAY_DRILLS } from './gateway-drills.js';
 import { JobQueue } from './job-queue.js';
 import { largeReads } from './large-reads.js';
 import { LARGE_WRITE_KNOBS, LargeWriters } from './large-writers.js';
-import { Site, type Workload } from './site.js';
-import { type Strike, STRIKES } from './strikes.js';
+import { drawSitePlan, runOnSite, Site, type Workload } from './site.js';
+import { strikeInTurn } from './strikes.js';
 import { clocksGoBack, TIME_DRILLS } from './time-drills.js';
 
-/** The limit of the script in simulated time, without its faults. */
-const SCRIPT_MS = 120_000;
 /** A seed has one fault for this much of its storm. */
 const STRIKE_MS = 4_000;
-/** The pause before and after each fault. */
-const CALM_MS = 200;
 
 const WORKLOADS: readonly (new (site: Site) => Workload)[] = [LargeWriters, Appenders, JobQueue];
 
@@ -42,26 +37,14 @@ export const REDIS: Scenario = {
   ],
   drawPlan: drawRedisPlan,
   async run(run) {
-    run.cluster.startAll();
-    const limitMs = SCRIPT_MS + 5 * run.plan.stormMs;
-    await run.call(run.newMachine('script'), limitMs, async (env) =>
-      script(run, await Site.open(run, env)),
-    );
+    await runOnSite(run, script);
     await run.cluster.compareReplicas();
   },
 };
 
-function drawRedisPlan(random: Prng, { stormMs }: SeedOptions): Plan {
-  const hasPd = random.chance(2, 3);
+function drawRedisPlan(random: Prng, options: SeedOptions): Plan {
   return {
-    ...drawPlan(random, [], stormMs),
-    ...{ stores: 3, pdMembers: hasPd ? 1 : 0, cuts: hasPd ? ['m'] : [] },
-    ...{
-      wallOffsetMsMax: pick(random, 0, 0, 200),
-      driftPpmMax: 200,
-      syncUs: pick(random, 200, 1000),
-    },
-    link: { delayUs: 200, jitterUs: pick(random, 20, 500), bytesPerUs: 100, lossPerMille: 0 },
+    ...drawSitePlan(random, options),
     knobs: {
       ...LARGE_WRITE_KNOBS,
       firstClusterVersion: pick(random, 1, 3),
@@ -71,10 +54,11 @@ function drawRedisPlan(random: Prng, { stormMs }: SeedOptions): Plan {
   };
 }
 
-async function script(run: ScenarioRun, site: Site): Promise<void> {
+async function script(site: Site): Promise<void> {
+  const { run } = site;
   const { cluster, plan } = run;
-  await site.ask(await site.connect(0), 'MSET', 'a-ready', '1', 'z-ready', '1');
-  cluster.settle();
+  await site.call(await site.connect(0), 'MSET', 'a-ready', '1', 'z-ready', '1');
+  cluster.endBootstrap();
   if (plan.knobs.firstClusterVersion === 1) await upgrade(site);
   // Each gateway learns of an upgrade by itself.
   await site.sleep(plan.knobs.firstClusterVersion === 1 ? 2000 : 0);
@@ -87,14 +71,7 @@ async function script(run: ScenarioRun, site: Site): Promise<void> {
   const workloads = WORKLOADS.map((Kind) => new Kind(site));
   for (const workload of workloads)
     await workload.start((error) => cluster.fail(violationOf(error, 'typed-errors', 'a client')));
-  const first = site.random.below(STRIKES.length);
-  for (let i = 0; i < Math.ceil(plan.stormMs / STRIKE_MS); i++) {
-    const leader = await site.gatherLeaders();
-    await site.sleep(CALM_MS);
-    await (STRIKES[(first + i) % STRIKES.length] as Strike)(site, leader);
-    cluster.net.healAll();
-    await site.sleep(CALM_MS);
-  }
+  await strikeInTurn(site, STRIKE_MS);
   await Promise.all(workloads.map((workload) => workload.finish()));
   await largeReads(site);
   if (site.random.chance(1, 2)) await largeCollections(site);

@@ -1,36 +1,34 @@
-/** The cluster of the scenario `redis` with two gateways, and the means by which its script strikes faults. */
+/** The cluster with two gateways on which the scenarios `redis`, `atomic` and `order` run their scripts. */
 import type { Env } from '../../../base/env.js';
-import { NokvError } from '../../../base/errors.js';
 import type { Prng } from '../../../base/prng.js';
 import { type ClusterClient, connectWithEnv } from '../../../client/index.js';
 import { reachCluster } from '../../../client/routing/reach-cluster.js';
-import { RedisError } from '../../../redis/protocol/reply.js';
 import type {
   Call,
   RedisConnection,
   RespReply,
 } from '../../../transfer/redis-import/redis-connection.js';
+import { SimAdmin } from '../../admin.js';
 import type { Store } from '../../cluster.js';
+import type { Outcome } from '../../counts.js';
 import {
   connectToRedis,
-  outcomeOfError,
+  outcomeOfReply,
   type ServedRedis,
   serveRedis,
-} from '../../nokv/gateway.js';
-import { operate } from '../../nokv/operator.js';
-import type { SimOperator } from '../../program.js';
+} from '../../nodes/gateway.js';
+import { pick } from '../../pick.js';
+import { drawPlan, type Plan } from '../../plan.js';
 import { Violation } from '../../violation.js';
 import type { Machine } from '../../world/machine.js';
-import { retryOn } from '../retry.js';
-import type { ScenarioRun } from '../scenario.js';
+import { insist } from '../../retry.js';
+import type { SeedOptions, SimRun } from '../../run.js';
 
 const RETRY_MS = 100;
 /** The clocks of the gateways are wrong by this much, which must not matter. */
 const GATEWAY_OFFSET_MS = 3_600_000;
-
-const COUNTS = { done: 'operations', none: 'failed', unknown: 'unknown' } as const;
-
-export const { attempt, insist } = retryOn((error) => error instanceof NokvError, RETRY_MS);
+/** The limit of a script in simulated time, without its faults. */
+const SCRIPT_MS = 120_000;
 
 export interface SimGateway {
   readonly machine: Machine;
@@ -46,12 +44,33 @@ export interface Workload {
   finish(): Promise<void>;
 }
 
+/** Draws a plan for three stores on a good network, without random faults and without knobs. */
+export function drawSitePlan(random: Prng, { stormMs }: SeedOptions): Plan {
+  const hasPd = random.chance(2, 3);
+  return {
+    ...drawPlan(random, [], stormMs),
+    ...{ stores: 3, pdMembers: hasPd ? 1 : 0, cuts: hasPd ? ['m'] : [] },
+    ...{ wallOffsetMsMax: pick(random, 0, 0, 200), driftPpmMax: 200 },
+    syncUs: pick(random, 200, 1000),
+    link: { delayUs: 200, jitterUs: pick(random, 20, 500), bytesPerUs: 100, lossPerMille: 0 },
+  };
+}
+
+/** Starts the cluster and the gateways, and runs `script` to its end. @throws Violation */
+export function runOnSite(run: SimRun, script: (site: Site) => Promise<void>): Promise<void> {
+  run.cluster.startAll();
+  const limitMs = SCRIPT_MS + 5 * run.plan.stormMs;
+  return run.call(run.newMachine('script'), limitMs, async (env) =>
+    script(await Site.open(run, env)),
+  );
+}
+
 export class Site {
   readonly random: Prng;
-  readonly operator: SimOperator;
+  readonly operator: SimAdmin;
 
   /** Starts the gateways. `env` belongs to the process that runs the script. */
-  static async open(run: ScenarioRun, env: Env): Promise<Site> {
+  static async open(run: SimRun, env: Env): Promise<Site> {
     const { addresses } = run.cluster;
     const start = async (name: string, offsetMs: number): Promise<SimGateway> => {
       const machine = run.newMachine(name);
@@ -67,13 +86,13 @@ export class Site {
   }
 
   constructor(
-    readonly run: ScenarioRun,
+    readonly run: SimRun,
     readonly env: Env,
     readonly gateways: readonly [SimGateway, SimGateway],
     readonly client: ClusterClient,
   ) {
     this.random = run.world.random('redis');
-    this.operator = operate(env, run.cluster.addresses);
+    this.operator = new SimAdmin(env, run.cluster.addresses);
   }
 
   get hasPd(): boolean {
@@ -90,27 +109,23 @@ export class Site {
   }
 
   /** Repeats a command that is safe to repeat until it has a result. @throws Violation for an error that no fault explains */
-  async ask(connection: RedisConnection, ...call: Call): Promise<RespReply> {
+  async call(connection: RedisConnection, ...call: Call): Promise<RespReply> {
     for (;;) {
       const reply = await connection.call(call);
-      if (!(reply instanceof RedisError)) return reply;
-      if (outcomeOfError(reply) === undefined) throw unexpected(call, reply);
+      if (outcomeOfReply(call, reply) === 'done') return reply;
       await this.sleep(RETRY_MS);
     }
   }
 
   /** Counts a reply, and returns the outcome of its command. @throws Violation for an error that no fault explains */
-  outcomeOf(call: Call, reply: RespReply): 'done' | 'none' | 'unknown' {
-    const outcome = reply instanceof RedisError ? outcomeOfError(reply) : 'done';
-    if (outcome === undefined) throw unexpected(call, reply as RedisError);
-    this.run.counts[COUNTS[outcome]]++;
-    return outcome;
+  outcomeOf(call: Call, reply: RespReply): Outcome {
+    return this.run.counts.tally(outcomeOfReply(call, reply));
   }
 
   /** Lets a random store lead all regions, so that a fault of that store strikes each of them. */
   async gatherLeaders(): Promise<Store> {
     const { stores } = this.run.cluster;
-    const store = stores[this.random.below(stores.length)] as Store;
+    const store = pick(this.random, ...stores);
     await insist(this.env, async () => {
       for (const regionId of await this.operator.regions())
         await this.operator.lead(regionId, store.id);
@@ -125,8 +140,4 @@ export class Site {
     if (outcome === undefined) throw new Violation('progress', `${otherwise} within ${ms} ms`);
     return outcome.result;
   }
-}
-
-export function unexpected(call: Call, { text }: RedisError): Violation {
-  return new Violation('typed-errors', `the gateway answers ${String(call[0])} with ${text}`);
 }

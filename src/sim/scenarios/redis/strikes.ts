@@ -1,12 +1,15 @@
 /** The faults of the scenario `redis`. Each is aimed at the leaders, or at the replies to the gateways, and ends by itself. */
 import type { Store } from '../../cluster.js';
 import { pick } from '../../pick.js';
-import { attempt, type Site } from './site.js';
+import { attempt } from '../../retry.js';
+import { type Site } from './site.js';
 
 export type Strike = (site: Site, leader: Store) => Promise<void>;
 
 /** Longer than an election. */
 const OUTAGE_MS = 1500;
+/** The pause before and after each fault. */
+const CALM_MS = 200;
 
 export function linksBetween({ run }: Site, from: readonly Store[], to: readonly string[]) {
   return from.flatMap(({ machine }) =>
@@ -57,7 +60,7 @@ async function changeRange(site: Site): Promise<void> {
   await attempt(site.env, async () => {
     const regions = await operator.regions();
     if (regions.length > 1 && random.chance(1, 2)) {
-      await operator.merge(regions[random.below(regions.length)] as number);
+      await operator.merge(pick(random, ...regions));
       run.counts.merges++;
     } else {
       await operator.split(pick(random, 'a2', 'z2'));
@@ -119,3 +122,16 @@ export const STRIKES: readonly Strike[] = [
   loseReplies,
   disturbRegions,
 ];
+
+/** Strikes one fault after another, one for every `strikeMs` of the plan's storm. */
+export async function strikeInTurn(site: Site, strikeMs = 3_000): Promise<void> {
+  const { cluster, plan } = site.run;
+  const first = site.random.below(STRIKES.length);
+  for (let i = 0; i < Math.ceil(plan.stormMs / strikeMs); i++) {
+    const leader = await site.gatherLeaders();
+    await site.sleep(CALM_MS);
+    await (STRIKES[(first + i) % STRIKES.length] as Strike)(site, leader);
+    cluster.net.healAll();
+    await site.sleep(CALM_MS);
+  }
+}

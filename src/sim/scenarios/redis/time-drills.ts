@@ -1,7 +1,7 @@
 /** The drills of the scenario `redis` for the expiry of keys and hash fields (rule 5 of docs/internals/leader-execution.md). */
+import { attempt } from '../../retry.js';
 import { Violation } from '../../violation.js';
 import type { Drill } from './drills.js';
-import { attempt } from './site.js';
 
 const TTL_MS = 20_000;
 const SHORT_TTL_MS = 100;
@@ -15,8 +15,8 @@ const timeToLive: Drill = async (site) => {
   const { clock } = site.env;
   const client = await site.connect(0);
   const startMs = clock.monotonicMs();
-  await site.ask(client, 'SET', 'a-ttl', '1', 'PX', `${TTL_MS}`);
-  const ttlMs = Number(await site.ask(client, 'PTTL', 'a-ttl'));
+  await site.call(client, 'SET', 'a-ttl', '1', 'PX', `${TTL_MS}`);
+  const ttlMs = Number(await site.call(client, 'PTTL', 'a-ttl'));
   // The leader may change in between.
   const slackMs = clock.monotonicMs() - startMs + 2 * site.run.plan.wallOffsetMsMax + 50;
   if (Math.abs(ttlMs - TTL_MS) > slackMs)
@@ -26,9 +26,9 @@ const timeToLive: Drill = async (site) => {
 /** A snapshot judges expiry by its timestamp from PD, and a write by the time of its region. */
 const expiredForWrite: Drill = async (site) => {
   const client = await site.connect(0);
-  await site.ask(client, 'SET', 'a-brief', '1', 'PX', `${SHORT_TTL_MS}`);
+  await site.call(client, 'SET', 'a-brief', '1', 'PX', `${SHORT_TTL_MS}`);
   await site.sleep(2 * SHORT_TTL_MS);
-  if ((await site.ask(client, 'SET', 'a-brief', '2', 'XX', 'KEEPTTL')) !== null) return;
+  if ((await site.call(client, 'SET', 'a-brief', '2', 'XX', 'KEEPTTL')) !== null) return;
   const values = await attempt(site.env, () =>
     site.client.view((snapshot) => snapshot.getMany(['a-brief', 'z-ready'])),
   );
@@ -39,8 +39,8 @@ const expiredForWrite: Drill = async (site) => {
 const expiredField: Drill = async (site) => {
   const [reader, writer] = [await site.connect(0), await site.connect(1)];
   const last = FIELDS.at(-1) as string;
-  await site.ask(writer, 'HSET', 'a-hash', ...['kept', ...FIELDS].flatMap((name) => [name, '1']));
-  await site.ask(
+  await site.call(writer, 'HSET', 'a-hash', ...['kept', ...FIELDS].flatMap((name) => [name, '1']));
+  await site.call(
     writer,
     'HPEXPIRE',
     'a-hash',
@@ -49,8 +49,8 @@ const expiredField: Drill = async (site) => {
     `${FIELDS.length}`,
     ...FIELDS,
   );
-  while ((await site.ask(reader, 'HGET', 'a-hash', last)) !== null) await site.sleep(20);
-  const [state] = (await site.ask(writer, 'HPERSIST', 'a-hash', 'FIELDS', '1', last)) as number[];
+  while ((await site.call(reader, 'HGET', 'a-hash', last)) !== null) await site.sleep(20);
+  const [state] = (await site.call(writer, 'HPERSIST', 'a-hash', 'FIELDS', '1', last)) as number[];
   if (state !== -2) throw new Violation('fresh-reads', 'a field is back after it had expired');
 };
 
@@ -74,19 +74,19 @@ export const clocksGoBack: Drill = async (site) => {
   if (site.hasPd) return;
   const { cluster } = site.run;
   const client = await site.connect(0);
-  await site.ask(client, 'SET', 'a-lease', '1', 'PX', `${TTL_MS}`);
-  await site.ask(client, 'HSET', 'a-leases', 'kept', '1', 'lease', '1');
-  await site.ask(client, 'HPEXPIRE', 'a-leases', `${TTL_MS}`, 'FIELDS', '1', 'lease');
+  await site.call(client, 'SET', 'a-lease', '1', 'PX', `${TTL_MS}`);
+  await site.call(client, 'HSET', 'a-leases', 'kept', '1', 'lease', '1');
+  await site.call(client, 'HPEXPIRE', 'a-leases', `${TTL_MS}`, 'FIELDS', '1', 'lease');
   // The gateway writes the due row of the field a little later.
   await site.sleep(500);
   // Each read could replicate the time for the other, so a seed makes only one of them.
   const read = site.random.chance(2, 3) ? ['GET', 'a-lease'] : ['HGET', 'a-leases', 'lease'];
   for (const { machine } of cluster.stores) machine.jumpClock(TTL_MS);
-  while ((await site.ask(client, ...read)) !== null) await site.sleep(100);
+  while ((await site.call(client, ...read)) !== null) await site.sleep(100);
   for (const store of cluster.stores) {
     cluster.kill(store, { kind: 'kill' }, 10);
     store.machine.jumpClock(-TTL_MS);
   }
-  if ((await site.ask(client, ...read)) !== null)
+  if ((await site.call(client, ...read)) !== null)
     throw new Violation('fresh-reads', `${read.join(' ')} finds a value after it had expired`);
 };

@@ -14,10 +14,9 @@ import { connectWithEnv } from '../../../../src/client/index.js';
 import type { ClusterFlags } from '../../../../src/client/connect-to.js';
 import type { RebuildStep } from '../../../../src/rpc/messages/recover.js';
 import type { Store } from '../../../../src/sim/cluster.js';
-import { NOKV_PROGRAM } from '../../../../src/sim/nokv/program.js';
 import { drawPlan, type Plan } from '../../../../src/sim/plan.js';
 import { RECOVER } from '../../../../src/sim/scenarios/recover.js';
-import { runScenario, type ScenarioRun } from '../../../../src/sim/scenarios/scenario.js';
+import { runSeed, type SimRun } from '../../../../src/sim/run.js';
 import type { Machine } from '../../../../src/sim/world/machine.js';
 import { ClusterSurveyor } from '../../../../src/diagnose/cluster-surveyor.js';
 import { reachCluster } from '../../../../src/client/routing/reach-cluster.js';
@@ -30,10 +29,10 @@ const LINK = { delayUs: 100, jitterUs: 20, bytesPerUs: 1000, lossPerMille: 0 };
 
 /** A running cluster with a spare store that is not started. */
 class Stage {
-  readonly run: ScenarioRun;
+  readonly run: SimRun;
   readonly #machine: Machine;
 
-  constructor(run: ScenarioRun) {
+  constructor(run: SimRun) {
     this.run = run;
     this.#machine = run.newMachine('operator');
   }
@@ -106,19 +105,18 @@ async function onStage(shape: Partial<Plan>, play: (stage: Stage) => Promise<voi
     wallOffsetMsMax: 0,
     driftPpmMax: 0,
   };
-  const { violation } = await runScenario(
+  const { violation } = await runSeed(
     {
       mustCount: [],
       drawPlan: (random) => ({ ...drawPlan(random, [], 1000), ...fixed, ...shape }),
       run: async (run) => {
         run.cluster.startAll();
         await run.pass(3000);
-        run.cluster.settle();
+        run.cluster.endBootstrap();
         await play(new Stage(run));
       },
     },
     1,
-    NOKV_PROGRAM,
     OPTIONS,
   );
   expect(violation?.message).toBeUndefined();
@@ -215,7 +213,7 @@ it('refuses wrong lists of stores and a stale plan, and keeps banned stores out'
 
     // The banned stores cannot reach store 1, so they elect a leader of their own.
     for (const other of ['10.0.0.2', '10.0.0.3']) cluster.net.link(other, '10.0.0.1').cut();
-    for (const id of [2, 3]) cluster.startLost(stage.store(id));
+    for (const id of [2, 3]) cluster.start(stage.store(id));
     await stage.run.pass(3000);
     expect(await stage.rows(['a'], [2])).toEqual(['old']);
     expect(await stage.rows(['a'], [2, 3, 1])).toEqual(['new']);
@@ -365,7 +363,5 @@ it('does not overlook a silent survivor that no other store mentions', async () 
 });
 
 it.each([1, 2])('passes seed %i of the scenario', async (seed) => {
-  expect(
-    (await runScenario(RECOVER, seed, NOKV_PROGRAM, OPTIONS)).violation?.message,
-  ).toBeUndefined();
+  expect((await runSeed(RECOVER, seed, OPTIONS)).violation?.message).toBeUndefined();
 });

@@ -8,7 +8,7 @@ import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-ba
 import { reportMemory } from '../../../../src/redis/backend/worker/worker-slots.js';
 import type { GatewayConfigInput } from '../../../../src/redis/config.js';
 import type { KeyListener } from '../../../../src/redis/relay.js';
-import { inlineWorkers } from '../../../../src/sim/nokv/gateway.js';
+import { inlineWorkers } from '../../../../src/sim/nodes/gateway.js';
 import { patch } from '../../../patch.js';
 import { Peers } from '../../push/peers.js';
 import { OneNodeCluster } from './cluster-fixture.js';

@@ -1,10 +1,10 @@
-/** Seeds in several processes say what they would say one after the other. */
+/** Seeds that run in several processes give the same report as seeds that run in sequence. */
 import { expect, it } from 'vitest';
 import { Counts } from '../../src/sim/counts.js';
 import { noBranches } from '../../src/sim/hooks.js';
 import { FAULT_KINDS } from '../../src/sim/plan.js';
 import { plainReport } from '../../src/sim/report-json.js';
-import { type RunCommand, runSeedsBeside } from '../../src/sim/run-beside.js';
+import { type RunCommand, runSeedsInParallel } from '../../src/sim/run-parallel.js';
 
 const SETTINGS = { seed: 5, seeds: 44, faults: FAULT_KINDS, stormMs: 20_000 };
 
@@ -27,9 +27,9 @@ const runner =
     return JSON.parse(JSON.stringify(plainReport(report as never))) as Record<string, unknown>;
   };
 
-it('adds up what they did', async () => {
+it('sums the reports of all processes', async () => {
   const asked: string[] = [];
-  const report = await runSeedsBeside(SETTINGS, 3, runner([], asked));
+  const report = await runSeedsInParallel(SETTINGS, 3, runner([], asked));
   expect(report).toMatchObject({ seeds: 44, cpuSeconds: 44, hash: 'of 45', quiet: [] });
   expect([report.counts.operations, report.counts.slowLinks]).toEqual([44_000, 44]);
   expect(report.branches['commit in doubt']).toBe(88);
@@ -38,7 +38,7 @@ it('adds up what they did', async () => {
 });
 
 it('ends with the first seed that fails, whichever is found first', async () => {
-  const report = await runSeedsBeside(SETTINGS, 5, runner([17, 31]));
+  const report = await runSeedsInParallel(SETTINGS, 5, runner([17, 31]));
   expect(report.failure?.seed).toBe(17);
   expect([report.seeds, report.counts.operations]).toEqual([13, 13_000]);
 });

@@ -8,7 +8,7 @@ import { Counts } from './counts.js';
 import { addBranches, type BranchCounts, noBranches } from './hooks.js';
 import { FAULT_KINDS } from './plan.js';
 import { addPlain, failureOf } from './report-json.js';
-import { quietnessOf, type SimReport, type SimSettings } from './run-seeds.js';
+import { coverageGapsOf, type SimReport, type SimSettings } from './run-seeds.js';
 
 /** The seeds of one process. Its first seeds cost several times as much as later ones, because the code is not optimized yet. */
 const CHUNK_MIN = 10;
@@ -29,7 +29,7 @@ async function runInProcess(args: readonly string[], signal: AbortSignal): Promi
 }
 
 /** Runs the seeds and combines their reports. @throws the error of `run`, or the abort reason of `signal` */
-export async function runSeedsBeside(
+export async function runSeedsInParallel(
   settings: SimSettings,
   processes: number,
   run: RunCommand = runInProcess,
@@ -81,6 +81,6 @@ function merged(reports: readonly Plain[], settings: SimSettings): SimReport {
     cpuSeconds: Math.round(cpuSeconds * 10) / 10,
     hash: String(last['trace_hash']),
     failure,
-    quiet: failure === undefined ? quietnessOf(counts, branches, seeds, settings) : [],
+    quiet: failure === undefined ? coverageGapsOf(counts, branches, seeds, settings) : [],
   };
 }

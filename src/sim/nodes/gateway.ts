@@ -10,9 +10,16 @@ import type { Workers } from '../../redis/backend/worker/worker-call.js';
 import { DATA_COMMANDS } from '../../redis/commands/data-commands.js';
 import { GatewayConfig, type GatewayConfigInput } from '../../redis/config.js';
 import { Gateway } from '../../redis/gateway.js';
-import type { RedisError } from '../../redis/protocol/reply.js';
+import { RedisError } from '../../redis/protocol/reply.js';
 import type { ServerFacts } from '../../redis/session/client.js';
-import { RedisConnection, type RedisServer } from '../../transfer/redis-import/redis-connection.js';
+import {
+  type Call,
+  RedisConnection,
+  type RedisServer,
+  type RespReply,
+} from '../../transfer/redis-import/redis-connection.js';
+import type { Outcome } from '../counts.js';
+import { Violation } from '../violation.js';
 
 const ADDRESS = { host: '127.0.0.1', port: 6379 };
 const SERVER: RedisServer = {
@@ -103,8 +110,10 @@ export async function connectToRedis(env: Env): Promise<RedisConnection> {
   return connection;
 }
 
-/** Returns the outcome that an error reply states, or undefined if no fault explains the error. */
-export function outcomeOfError({ text }: RedisError): 'none' | 'unknown' | undefined {
-  if (/^UNKNOWN |^MISCONF .*may be stored/.test(text)) return 'unknown';
-  return /^(CLUSTERDOWN|TRYAGAIN|BUSY|MISCONF) /.test(text) ? 'none' : undefined;
+/** Returns the outcome that the reply to a command states. @throws Violation for an error that no fault explains */
+export function outcomeOfReply(call: Call, reply: RespReply): Outcome {
+  if (!(reply instanceof RedisError)) return 'done';
+  if (/^UNKNOWN |^MISCONF .*may be stored/.test(reply.text)) return 'unknown';
+  if (/^(CLUSTERDOWN|TRYAGAIN|BUSY|MISCONF) /.test(reply.text)) return 'none';
+  throw new Violation('typed-errors', `the gateway answers ${String(call[0])} with ${reply.text}`);
 }

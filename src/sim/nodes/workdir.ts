@@ -1,7 +1,6 @@
-/** Encodes the values that simulated clients write, and reads rows back from a store's disk. */
+/** The workdir of a simulated node: its engine options, and readers that inspect it on a copy of the disk. */
 import type { Env } from '../../base/env.js';
 import { CorruptionError } from '../../base/errors.js';
-import { Prng } from '../../base/prng.js';
 import { type ClusterDb, openClusterDb } from '../../engine/region/cluster-db.js';
 import type { Db } from '../../engine/db.js';
 import type { StoredEntry } from '../../engine/read/entry-scan.js';
@@ -19,15 +18,14 @@ import { decodeLock } from '../../engine/region/transaction-rows.js';
 import { containsKey } from '../../base/key-range.js';
 import type { Value } from '../check/register.js';
 import { isTransactional } from '../workloads/keys.js';
-import type { KeptRow, Replica, WrittenRow } from '../program.js';
-import { seedOf } from '../seeds.js';
+import { decodeValue } from '../workloads/values.js';
 
 export const WORKDIR = '/store';
 export const CLUSTER_ID = 'simulated';
 export const FAMILIES: readonly FamilyName[] = ['default', 'lock', 'write'];
 const LOCKS = ROW_FAMILIES.map(locksOf);
-const FILL_BYTES_MAX = 600;
 
+/** Memtables and segments are small, so that flushes and compactions come within seconds. */
 export const ENGINE: OpenOptions = {
   memtableBytes: 65_536,
   memtableCount: 3,
@@ -42,18 +40,41 @@ export const ENGINE: OpenOptions = {
   indexCacheBytes: 65_536,
 };
 
-/** Pads a value to a length derived from the value, so that some values go into the value log. */
-export function encodeValue(value: string): string {
-  return `${value} ${'.'.repeat(new Prng(seedOf(0, value)).below(FILL_BYTES_MAX))}`;
+/** A version of a row, as it was written. */
+export interface WrittenRow {
+  readonly key: string;
+  readonly version: number;
+  readonly value: Value;
 }
 
-export function decodeValue(bytes: Uint8Array | undefined): Value {
-  if (bytes === undefined) return undefined;
-  const text = new TextDecoder().decode(bytes);
-  const value = text.slice(0, text.indexOf(' '));
-  return encodeValue(value) === text ? value : `torn: ${text}`;
+/** A replica as a disk holds it. */
+export interface Replica {
+  readonly regionId: number;
+  /** The applied index. */
+  readonly applied: number;
+  /** The members, the locks and the rows other than `kept`, as text. */
+  readonly content: string;
+  /** The wall time in milliseconds against which expiry is evaluated. */
+  readonly nowMs: number;
+  /** Compaction may have dropped the rows that expired by this wall time. The replica serves no reads before it. */
+  readonly collectedMs: number;
+  /** The rows that predate the migration to a cluster, and those of the API workloads. */
+  readonly kept: readonly KeptRow[];
+  /** All versions of rows that transactions write: recorded ones, and those that move money. */
+  readonly written: readonly WrittenRow[];
 }
 
+/** A row that no client of a cluster touches. */
+export interface KeptRow {
+  readonly text: string;
+  /** Wall milliseconds; 0: never. */
+  readonly expiresAt: number;
+}
+
+/**
+ * Reads the replicas on a disk. `disk` is a private copy, which this function may change. An ingested table is durable before the applied
+ * index is, so with `hasIngests` the versions above a replica's applied one are ignored, as every read ignores them.
+ */
 export async function readReplicas(disk: MemFs, hasIngests = false): Promise<readonly Replica[]> {
   if (disk.stat(`${WORKDIR}/CURRENT`) === undefined) return [];
   const env = createSimEnv(1, disk, { startJob });
@@ -68,7 +89,10 @@ export async function readReplicas(disk: MemFs, hasIngests = false): Promise<rea
   return replicas;
 }
 
-export async function findCorruption(disk: MemFs): Promise<string> {
+/** Describes what is unreadable or lost on the disk of a running store, or returns ''. */
+export async function findCorruption(live: MemFs): Promise<string> {
+  const disk = live.killClone();
+  disk.syncMode = 'microtask';
   const env = createSimEnv(1, disk, { startJob });
   try {
     const opened = await openClusterDb(env, WORKDIR, { ...ENGINE, readOnly: true });
@@ -111,7 +135,7 @@ export async function readWorkdir(env: Env, workdir: string): Promise<ReadWorkdi
   }
 }
 
-function liveRegions({ reader }: ClusterDb, workdir: string): readonly RegionMeta[] {
+export function liveRegions({ reader }: ClusterDb, workdir: string): readonly RegionMeta[] {
   const store = reader.get(FAMILY_SYSTEM, STORE_KEY, 1);
   const ids = store === undefined ? [] : decodeStoreRow(store, workdir).regions;
   return ids.flatMap((id) => {
