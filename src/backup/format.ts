@@ -42,6 +42,7 @@ export const UNFINISHED_NAME = 'UNFINISHED';
 export const TEMPORARY = /\.tmp$/;
 
 const MARKER_WORD = 'nokv-backups';
+const MARKER_HINT = `The file holds no data. Restore its contents: {"format":"${MARKER_WORD}","version":${BACKUP_FORMAT}}`;
 const utf8 = new TextEncoder();
 
 /** A table, a sealed value-log segment, or a piece of one that was not sealed yet. */
@@ -126,12 +127,10 @@ export function encodeMarker(): Uint8Array {
 
 /** @throws CorruptionError, FormatError */
 export function checkMarker(bytes: Uint8Array, file: string): void {
-  const { format, version } = objectOf(bytes, file);
-  if (format !== MARKER_WORD)
-    throw new CorruptionError('not the marker of a backup directory', {
-      file,
-      offset: 0,
-    });
+  const corrupt = (what: string): CorruptionError =>
+    new CorruptionError(what, { file, offset: 0 }, { hint: MARKER_HINT });
+  const { format, version } = parseObject(bytes, () => corrupt('not JSON'));
+  if (format !== MARKER_WORD) throw corrupt('not the marker of a backup directory');
   checkVersion(version, file);
 }
 

@@ -1,5 +1,7 @@
 /** A backup is a snapshot of a database, shares files with other backups, and is restored as an ordinary workdir. */
 import { describe, expect, it } from 'vitest';
+import { checkMarker } from '../../src/backup/format.js';
+import { replaceText } from '../../src/base/files/replace-file.js';
 import { openDb } from '../../src/api/open.js';
 import { BackupDirectory } from '../../src/backup/target/backup-directory.js';
 import { listWith } from '../../src/backup/list-backups.js';
@@ -370,5 +372,10 @@ describe('refused with a reason', () => {
     await expect(restoreWith(env, BACKUPS, '/new')).rejects.toMatchObject({
       code: 'NOKV_FORMAT',
     });
+    replaceText(env.fs, BACKUPS, 'NOKV-BACKUPS', '');
+    const { code, hint } = await restoreWith(env, BACKUPS, '/new').catch((error) => error);
+    expect(code).toBe('NOKV_CORRUPTION');
+    replaceText(env.fs, BACKUPS, 'NOKV-BACKUPS', /\{.*\}/.exec(hint)![0]);
+    expect(() => checkMarker(env.fs.readFile(`${BACKUPS}/NOKV-BACKUPS`), '')).not.toThrow();
   });
 });

@@ -119,8 +119,10 @@ export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
       .catch(() => undefined);
     if (catalog !== undefined && catalog.users.length > 0) return;
     this.note(
-      'a backup contains no users or roles, so every client that can connect to this cluster reaches all keys; ' +
-        'if the source had users, start the nodes with a secret and run "nokv user import"',
+      catalog === undefined
+        ? 'a backup contains no users or roles, so every client that can connect to this cluster reaches all keys; ' +
+            'if the source had users, start the nodes with a secret and run "nokv user import"'
+        : 'a backup contains no users or roles; if the source had users, run "nokv user import"',
     );
   }
 

@@ -83,8 +83,9 @@ export function readMode(fs: Pick<Fs, 'join' | 'stat' | 'readFile'>, workdir: st
   };
 }
 
-const MODE_HINT =
-  'Put back MODE.json as it was, in UTF-8; remove it when the directory was never migrated or served as a node';
+export const MODE_HINT =
+  'Put back MODE.json as it was, in UTF-8; remove it when the directory was never migrated or served as a node. ' +
+  'For store N of a cluster, it may contain {"mode":"cluster","store_id":N}';
 
 const NO_FILE: JsonObject = { mode: STANDALONE };
 

@@ -84,7 +84,7 @@ export async function openStore(
   refuseHalfSetAside(env.fs, workdir, others);
   prepare(env, workdir, options);
   const explained = (error: unknown): unknown =>
-    withRejoinHint(error, workdir, options.isPdMember === true, others);
+    withRejoinHint(env.fs, error, workdir, options.isPdMember === true, others);
   const engine = { ...options.engine, createIfMissing: isNew(options) };
   const db = await openClusterDb(env, workdir, engine, options.modes).catch((error: unknown) => {
     throw explained(error);

@@ -1,5 +1,6 @@
 /** `nokv stores rejoin`, and the refusal of a second process under one store id. */
 import { describe, expect, it } from 'vitest';
+import { replaceText } from '../../../src/base/files/replace-file.js';
 import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
 import { type Rejoined, rejoinStore } from '../../../src/node/store/rejoin.js';
 import { RepairWorld, WORKDIR } from '../../raftstore/repair-world.js';
@@ -45,6 +46,33 @@ describe('rejoinStore', () => {
     );
     await world.restart(3);
     await world.until(() => world.isWhole(ALL), REPAIR_MS);
+    expect(await world.getFrom(3, 'k')).toBe('v');
+  });
+
+  it('is named in the error of a store that has lost its file CURRENT', async () => {
+    const world = await new RepairWorld().start();
+    world.kill(3);
+    world.machine(3).disk.remove(`${WORKDIR}/CURRENT`);
+    const hint = expect.stringContaining('nokv stores rejoin');
+    await expect(world.restart(3)).rejects.toMatchObject({ code: 'NOKV_NOT_FOUND', hint });
+  });
+
+  it('is not needed by a store that has lost its mode file, whose error gives the contents', async () => {
+    const world = await new RepairWorld().start();
+    await world.put('k', 'v');
+    world.kill(3);
+    const { disk } = world.machine(3);
+    disk.remove(`${WORKDIR}/MODE.json`);
+    const { code, hint } = await world.restart(3).catch((error) => error);
+    expect(code).toBe('NOKV_MODE');
+    world.kill(3);
+    replaceText(
+      world.machine(3).disk,
+      WORKDIR,
+      'MODE.json',
+      /\{.*\}/.exec(hint)![0].replace('N', '3'),
+    );
+    await world.restart(3);
     expect(await world.getFrom(3, 'k')).toBe('v');
   });
 
