@@ -8,19 +8,19 @@ import { CorruptionError, NokvError } from '../base/errors.js';
 import { startJob } from '../engine/jobs.js';
 import type { InitialRegion } from '../raftstore/region/initial-regions.js';
 import { addressOf } from '../rpc/address.js';
-import type { Counts } from './counts.js';
-import { later } from './faults/actions.js';
-import type { Flips } from './faults/flips.js';
-import { type Death, Machine } from './world/machine.js';
-import { SimNet } from './net/sim-net.js';
-import { type Plan, SPREAD_REPLICAS } from './plan.js';
-import type { MemFs } from './env/mem-fs.js';
-import type { SimProcess } from './world/process.js';
 import { MembershipWatch } from './check/membership-watch.js';
 import { mustBeKept, ReplicaComparison } from './check/replica-comparison.js';
+import type { Counts } from './counts.js';
+import type { MemFs } from './env/mem-fs.js';
+import { later } from './faults/actions.js';
+import type { Flips } from './faults/flips.js';
+import { SimNet } from './net/sim-net.js';
 import { type PdStart, runPd, runStore, type StoreStart, tapLog } from './nodes/start.js';
 import { type KeptRow, readReplicas, type WrittenRow } from './nodes/workdir.js';
+import { type Plan, SPREAD_REPLICAS } from './plan.js';
 import { stackOf, Violation } from './violation.js';
+import { type Death, Machine } from './world/machine.js';
+import type { SimProcess } from './world/process.js';
 import type { World } from './world/world.js';
 
 /** The errors with which a store may exit while its disk is full or has failed a sync. */

@@ -4,9 +4,9 @@
  */
 import type { Prng } from '../base/prng.js';
 import { drawKnobs, type Knobs } from './hooks.js';
-import { drawCuts } from './workloads/keys.js';
 import type { LinkOptions } from './net/link.js';
 import { pick } from './pick.js';
+import { drawCuts } from './workloads/keys.js';
 
 /** The kinds of `nokv sim --faults`. A run that names at most FEW_KINDS of them switches none off. */
 export const FAULT_KINDS = [

@@ -5,11 +5,11 @@
 import { NokvError } from '../../base/errors.js';
 import type { ClusterClient, ClusterTransaction } from '../../client/index.js';
 import { Counter } from '../check/counter.js';
-import type { Actor } from '../run.js';
-import { COUNTER_PRIMARIES, secondaryOf } from '../workloads/keys.js';
 import { pick } from '../pick.js';
 import { commitMsOf } from '../plan.js';
+import type { Actor } from '../run.js';
 import { Violation } from '../violation.js';
+import { COUNTER_PRIMARIES, secondaryOf } from '../workloads/keys.js';
 import { PATIENT_MS, type ApiRun } from './api-run.js';
 
 const PAUSE_MS = 2000;

@@ -1,12 +1,12 @@
 /** A commit across regions loses PD before it has a commitTs. Calls on single rows must go on, also on the rows that it locked. */
 import type { Outcome } from '../counts.js';
 import type { Actor, SimRun } from '../run.js';
-import { ROWS } from '../workloads/keys.js';
 import { Violation } from '../violation.js';
+import { ROWS } from '../workloads/keys.js';
 import { encodeValue } from '../workloads/values.js';
+import { PATIENT_MS, type ApiRun } from './api-run.js';
 import { RowReader } from './row-reader.js';
 import { RowWriter } from './row-writer.js';
-import { PATIENT_MS, type ApiRun } from './api-run.js';
 
 /** The default timeout of a client. A lock that is not extended lasts half as long. */
 const SINGLE_ROW_MS = 10_000;

@@ -5,12 +5,12 @@ import type { RespReply, RedisConnection } from '../../transfer/redis-import/red
 import { Counter } from '../check/counter.js';
 import type { Outcome } from '../counts.js';
 import { connectToRedis, outcomeOfReply, serveRedis } from '../nodes/gateway.js';
-import { insist } from '../retry.js';
-import type { Actor } from '../run.js';
-import { REDIS_PREFIX, secondaryOf } from '../workloads/keys.js';
 import { pick } from '../pick.js';
 import { commitMsOf } from '../plan.js';
+import { insist } from '../retry.js';
+import type { Actor } from '../run.js';
 import { Violation } from '../violation.js';
+import { REDIS_PREFIX, secondaryOf } from '../workloads/keys.js';
 import { PATIENT_MS, type ApiRun } from './api-run.js';
 
 const PAUSE_MS = 800;

@@ -9,10 +9,10 @@ import type {
 } from '../../client/index.js';
 import type { Value } from '../check/register.js';
 import { type Observed, PRESENT, type Span } from '../check/row-history.js';
-import type { Actor } from '../run.js';
-import { ROWS } from '../workloads/keys.js';
 import { pick, pickSome } from '../pick.js';
+import type { Actor } from '../run.js';
 import { Violation } from '../violation.js';
+import { ROWS } from '../workloads/keys.js';
 import { decodeValue } from '../workloads/values.js';
 import { WORLD_START_MS } from '../world/world.js';
 import type { ApiRun } from './api-run.js';

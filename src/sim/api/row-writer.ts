@@ -5,13 +5,13 @@ import { isTooMuchToClear } from '../../client/range-deletes.js';
 import type { Value } from '../check/register.js';
 import type { Observed, RowWrite } from '../check/row-history.js';
 import type { Outcome } from '../counts.js';
-import type { Actor } from '../run.js';
-import { ROWS } from '../workloads/keys.js';
 import { pick, pickSome } from '../pick.js';
+import type { Actor } from '../run.js';
 import { Violation } from '../violation.js';
+import { ROWS } from '../workloads/keys.js';
 import { conditionOn, decodeValue, encodeValue } from '../workloads/values.js';
-import { boundsOf, type RowReader, type Seen } from './row-reader.js';
 import type { ApiRun } from './api-run.js';
+import { boundsOf, type RowReader, type Seen } from './row-reader.js';
 
 type Rows = ReadonlyMap<string, Value>;
 

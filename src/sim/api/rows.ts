@@ -1,11 +1,11 @@
 /** The clients of the shared rows: busy ones, and ones that stay connected and idle while the regions change. */
-import type { Actor } from '../run.js';
-import { ROWS } from '../workloads/keys.js';
 import { pick } from '../pick.js';
+import type { Actor } from '../run.js';
 import { Violation } from '../violation.js';
+import { ROWS } from '../workloads/keys.js';
+import { PATIENT_MS, type ApiRun } from './api-run.js';
 import { RowReader } from './row-reader.js';
 import { RowWriter } from './row-writer.js';
-import { PATIENT_MS, type ApiRun } from './api-run.js';
 
 const WRITERS = 3;
 const WRITE_PAUSE_MS = 150;

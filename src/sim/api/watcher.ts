@@ -3,11 +3,11 @@ import { hasCode } from '../../base/errors.js';
 import type { ClusterWatch, DeleteChange, PutChange } from '../../client/index.js';
 import type { RowWrite } from '../check/row-history.js';
 import type { Actor } from '../run.js';
-import { ROWS } from '../workloads/keys.js';
 import { Violation } from '../violation.js';
+import { ROWS } from '../workloads/keys.js';
 import { decodeValue } from '../workloads/values.js';
-import { boundsOf } from './row-reader.js';
 import { PATIENT_MS, type ApiRun } from './api-run.js';
+import { boundsOf } from './row-reader.js';
 
 /** Sorts after all rows. The watcher writes it last, and has seen everything when it sees this row. */
 const END_KEY = 'row~';

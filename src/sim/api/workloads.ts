@@ -1,11 +1,11 @@
 /** The API workloads of one seed. They use the product's own client, and check each result as it arrives. */
 import type { ApiWorkload } from '../plan.js';
 import type { SimRun } from '../run.js';
+import { ApiRun } from './api-run.js';
 import { startCounters } from './counters.js';
 import { startExtremes } from './extremes.js';
 import { startRedis } from './redis.js';
 import { startIdleClients, startRows } from './rows.js';
-import { ApiRun } from './api-run.js';
 import { startWatcher } from './watcher.js';
 
 const DURING_FAULTS: Readonly<Partial<Record<ApiWorkload, (api: ApiRun) => void>>> = {

@@ -6,10 +6,10 @@ import { NokvError } from '../../base/errors.js';
 import type { SimAdmin } from '../admin.js';
 import type { ApiRun } from '../api/api-run.js';
 import type { Store } from '../cluster.js';
-import type { Actor, AdminWork, SimRun, Task } from '../run.js';
-import { REDIS_PREFIX } from '../workloads/keys.js';
 import { pick } from '../pick.js';
 import { commitMsOf } from '../plan.js';
+import type { Actor, AdminWork, SimRun, Task } from '../run.js';
+import { REDIS_PREFIX } from '../workloads/keys.js';
 import { linksAcross } from './actions.js';
 
 const PAUSE_MS_MAX = 2400;

@@ -2,12 +2,12 @@
  * Faults of one node that never end. A storm's faults overlap, so it cannot say when clients must be served. One lasting fault therefore
  * strikes after the storm, on a healthy cluster of its own, and check/service.ts judges the outcome. To add a fault, add it to the table.
  */
-import type { Prng } from '../../base/prng.js';
 import { NokvError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
+import type { Prng } from '../../base/prng.js';
 import { type Round, ServiceCheck } from '../check/service.js';
-import { Cluster, type Store } from '../cluster.js';
-import { Counts } from '../counts.js';
+import type { Cluster, Store } from '../cluster.js';
+import type { Counts } from '../counts.js';
 import { KEEP_UNSYNCED } from '../env/mem-crash.js';
 import { pick } from '../pick.js';
 import { drawQuietPlan, type FaultKind } from '../plan.js';

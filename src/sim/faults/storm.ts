@@ -1,16 +1,16 @@
 /** The fault injector ("storm") of a run. The seed determines each fault's kind, target and duration. */
 import type { Prng } from '../../base/prng.js';
-import { type CrashPolicy, LOSE_UNSYNCED } from '../env/mem-crash.js';
 import type { Cluster, Store } from '../cluster.js';
 import type { Counts } from '../counts.js';
+import { type CrashPolicy, LOSE_UNSYNCED } from '../env/mem-crash.js';
+import { pick } from '../pick.js';
+import type { StrikeKind, Plan } from '../plan.js';
 import type { SimRun } from '../run.js';
 import type { Death } from '../world/machine.js';
-import { pick } from '../pick.js';
+import type { World } from '../world/world.js';
 import { cutFor, type Direction, DIRECTIONS, jumpClock, later, linksAcross } from './actions.js';
 import { strikePd } from './pd-storm.js';
-import type { StrikeKind, Plan } from '../plan.js';
 import { startTimeStorm } from './time-storm.js';
-import type { World } from '../world/world.js';
 
 /** A process that should crash at a disk call is killed after this time if it has not made that call. */
 const DEATH_MS_MAX = 2000;

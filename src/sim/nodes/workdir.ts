@@ -1,22 +1,22 @@
 /** The workdir of a simulated node: its engine options, and readers that inspect it on a copy of the disk. */
 import type { Env } from '../../base/env.js';
 import { CorruptionError } from '../../base/errors.js';
-import { type ClusterDb, openClusterDb } from '../../engine/region/cluster-db.js';
+import { containsKey } from '../../base/key-range.js';
+import { wallMsOf } from '../../base/time/timestamp.js';
 import type { Db } from '../../engine/db.js';
-import type { StoredEntry } from '../../engine/read/entry-scan.js';
 import { startJob } from '../../engine/jobs.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM, locksOf, ROW_FAMILIES } from '../../engine/key.js';
 import type { FamilyName, OpenOptions } from '../../engine/options.js';
+import type { StoredEntry } from '../../engine/read/entry-scan.js';
 import type { Snapshot } from '../../engine/read/snapshot.js';
-import type { MemFs } from '../env/mem-fs.js';
-import { createSimEnv } from '../env/sim-env.js';
+import { type ClusterDb, openClusterDb } from '../../engine/region/cluster-db.js';
+import { decodeLock } from '../../engine/region/transaction-rows.js';
 import { decodeRegionMeta, type RegionMeta } from '../../raftstore/region/metadata.js';
 import { decodeStoreRow, regionKey, STORE_KEY } from '../../raftstore/region/store-rows.js';
 import { storedFloor } from '../../raftstore/txn/safe-point-floor.js';
-import { wallMsOf } from '../../base/time/timestamp.js';
-import { decodeLock } from '../../engine/region/transaction-rows.js';
-import { containsKey } from '../../base/key-range.js';
 import type { Value } from '../check/register.js';
+import type { MemFs } from '../env/mem-fs.js';
+import { createSimEnv } from '../env/sim-env.js';
 import { isTransactional } from '../workloads/keys.js';
 import { decodeValue } from '../workloads/values.js';
 

@@ -17,9 +17,9 @@ import { Cluster } from '../cluster.js';
 import { Storm } from '../faults/storm.js';
 import { pick } from '../pick.js';
 import { CLOCKLESS_FAULTS, drawPlan, type Plan } from '../plan.js';
-import { Violation } from '../violation.js';
 import { attempt, insist } from '../retry.js';
 import type { Scenario, SeedOptions, SimRun } from '../run.js';
+import { Violation } from '../violation.js';
 import { moveMoney } from '../workloads/bank.js';
 
 /** The limit of each phase in simulated time. */

@@ -11,9 +11,9 @@ import type { FamilyName } from '../../engine/options.js';
 import { pick, pickSome } from '../pick.js';
 import type { Plan } from '../plan.js';
 import { attempt, insist, isExpected } from '../retry.js';
-import { Violation, violationOf } from '../violation.js';
-import { drawSitePlan, runOnSite, Site } from './redis/site.js';
 import type { Scenario, SeedOptions, SimRun } from '../run.js';
+import { Violation, violationOf } from '../violation.js';
+import { drawSitePlan, runOnSite, type Site } from './redis/site.js';
 import { strikeInTurn } from './redis/strikes.js';
 
 /** The faults split regions at `a2` and `z2`. A new client has to fetch the routes of the last keys. */

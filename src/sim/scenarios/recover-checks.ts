@@ -2,12 +2,12 @@
  * What a recovery must keep, worked out from the disks alone. The checks know nothing of how the recovery chooses its copies: they compare
  * the writes on the survivors' disks before it with the rows after it.
  */
-import { FAMILY_DEFAULT, FAMILY_SYSTEM, locksOf } from '../../engine/key.js';
+import { containsKey } from '../../base/key-range.js';
 import { startJob } from '../../engine/jobs.js';
+import { FAMILY_DEFAULT, FAMILY_SYSTEM, locksOf } from '../../engine/key.js';
 import { openClusterDb } from '../../engine/region/cluster-db.js';
 import { ENTRY_NORMAL } from '../../raft/core/index.js';
 import { RaftLog } from '../../raft/log/raft-log.js';
-import { containsKey } from '../../base/key-range.js';
 import { decodeRegionEntry } from '../../raftstore/region/entry.js';
 import type { MemFs } from '../env/mem-fs.js';
 import { createSimEnv } from '../env/sim-env.js';

@@ -2,11 +2,11 @@
  * The scenario `recover`. A bank runs under splits, merges and replica moves until most stores are lost at once, usually while a survivor
  * lags. An operator then recovers the cluster, and both the command and the survivors crash meanwhile. recover-checks.ts has the checks.
  */
-import { applyRecovery, type RecoveryReport } from '../../client/admin/recover/apply.js';
-import { planRecovery, type RecoveryPlan } from '../../client/admin/recover/plan.js';
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import type { Prng } from '../../base/prng.js';
+import { applyRecovery, type RecoveryReport } from '../../client/admin/recover/apply.js';
+import { planRecovery, type RecoveryPlan } from '../../client/admin/recover/plan.js';
 import { type ClusterClient, connectWithEnv } from '../../client/index.js';
 import { SimAdmin } from '../admin.js';
 import type { Store } from '../cluster.js';
@@ -14,14 +14,14 @@ import { KEEP_UNSYNCED } from '../env/mem-crash.js';
 import { linksAcross } from '../faults/actions.js';
 import { pick } from '../pick.js';
 import { drawPlan, type Plan } from '../plan.js';
+import { isNokvError, retryOn } from '../retry.js';
+import type { Scenario, SeedOptions, SimRun } from '../run.js';
 import { Violation } from '../violation.js';
 import { AMOUNT, moveMoney, pickAccounts } from '../workloads/bank.js';
 import { ACCOUNTS } from '../workloads/keys.js';
 import { encodeValue, scanRows } from '../workloads/values.js';
 import type { Death, Machine } from '../world/machine.js';
 import { type DiskWrites, Expectation, PLAIN, readWrites } from './recover-checks.js';
-import { isNokvError, retryOn } from '../retry.js';
-import type { Scenario, SeedOptions, SimRun } from '../run.js';
 
 /** The limit of each phase in simulated time. */
 const PHASE_MS = 120_000;

@@ -1,4 +1,5 @@
 /** The scenarios of `nokv sim --scenario`. */
+import type { Scenario } from '../run.js';
 import { ACCESS } from './access.js';
 import { ATOMIC } from './atomic/atomic.js';
 import { BACKUP } from './backup/backup.js';
@@ -9,7 +10,6 @@ import { ORDER } from './order.js';
 import { PROGRESS } from './progress/progress.js';
 import { RECOVER } from './recover.js';
 import { REDIS } from './redis/redis.js';
-import type { Scenario } from '../run.js';
 import { STORAGE } from './storage.js';
 
 export const DEFAULT_SCENARIO = 'cluster';

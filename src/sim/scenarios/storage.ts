@@ -10,9 +10,9 @@ import type { Store } from '../cluster.js';
 import { findCorruption } from '../nodes/workdir.js';
 import { pick } from '../pick.js';
 import { drawPlan, type Plan } from '../plan.js';
-import { Violation } from '../violation.js';
 import { isNokvError, retryOn } from '../retry.js';
 import type { Scenario, SeedOptions, SimRun } from '../run.js';
+import { Violation } from '../violation.js';
 
 /** These rows fill several memtables before the fault. */
 const FIRST_ROWS = 400;

@@ -1,9 +1,9 @@
 /** The workloads that split and merge regions during the storm. Splits fall on the clients' keys or between them. */
 import { NokvError } from '../../base/errors.js';
+import type { SimAdmin } from '../admin.js';
 import { pick } from '../pick.js';
 import type { Actor, SimRun, Task } from '../run.js';
 import { ACCOUNTS, API_CUTS, COUNTER_CUT, QUIET_END, RECORDED, registerName } from './keys.js';
-import type { SimAdmin } from '../admin.js';
 
 /** Starts both workloads if the plan has splits. `suffix` ends the names of their machines. */
 export function startReshaping(

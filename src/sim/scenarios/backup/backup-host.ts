@@ -1,17 +1,17 @@
 /** The machine that holds the backups of a run. Its process follows the cluster, and takes and prunes full backups beside that. */
-import { backupCluster } from '../../../cluster-backup/backup-cluster.js';
-import { followCluster } from '../../../cluster-backup/follow/follow-cluster.js';
+import { pruneStore } from '../../../backup/prune-backups.js';
+import { openTarget } from '../../../backup/target/target.js';
 import type { Env } from '../../../base/env.js';
 import { hasCode } from '../../../base/errors.js';
 import type { ObjectStore } from '../../../base/object-store.js';
 import type { Prng } from '../../../base/prng.js';
 import { reachCluster } from '../../../client/routing/reach-cluster.js';
-import { pruneStore } from '../../../backup/prune-backups.js';
-import { openTarget } from '../../../backup/target/target.js';
+import { backupCluster } from '../../../cluster-backup/backup-cluster.js';
+import { followCluster } from '../../../cluster-backup/follow/follow-cluster.js';
 import { pick } from '../../pick.js';
-import type { Machine } from '../../world/machine.js';
 import { isExpected, retryOn } from '../../retry.js';
 import type { SimRun } from '../../run.js';
+import type { Machine } from '../../world/machine.js';
 import type { TimeRange, Receipts } from './receipts.js';
 
 export const TARGET = '/backups';

@@ -2,16 +2,16 @@
  * The scenario `backup`. A cluster is backed up and followed under faults, splits and merges, while the machine that does so crashes too.
  * Then the cluster is lost. Full backups and random points in time are restored into workdirs and into another cluster.
  */
-import type { Prng } from '../../../base/prng.js';
 import { describeWith } from '../../../backup/list-backups.js';
 import type { CoveredWindow } from '../../../backup/log/coverage.js';
 import type { RestoreChoice } from '../../../backup/restore/restore-source.js';
 import { verifyWith } from '../../../backup/verify-backups.js';
+import type { Prng } from '../../../base/prng.js';
 import { Storm } from '../../faults/storm.js';
 import { pick } from '../../pick.js';
 import { CLOCKLESS_FAULTS, drawPlan, type Plan } from '../../plan.js';
-import { Violation } from '../../violation.js';
 import type { Scenario, SeedOptions, SimRun } from '../../run.js';
+import { Violation } from '../../violation.js';
 import { startReshaping } from '../../workloads/splitter.js';
 import { BackupHost, TARGET } from './backup-host.js';
 import { type TimeRange, Receipts } from './receipts.js';

@@ -2,18 +2,18 @@
  * The workload of the backup scenario, and the audit of a restored state. Each transfer of a bank also writes a receipt in another column
  * family and replaces a ticket in the third, so that a lost, torn or misplaced change shows in the rows.
  */
-import type { RowStore } from '../../../transfer/rows/row-store.js';
 import type { Env } from '../../../base/env.js';
 import type { Prng } from '../../../base/prng.js';
 import { type ClusterClient, connectWithEnv } from '../../../client/index.js';
+import type { RowStore } from '../../../transfer/rows/row-store.js';
 import { FAMILIES } from '../../nodes/workdir.js';
 import { isExpected } from '../../retry.js';
+import type { SimRun } from '../../run.js';
 import { Violation } from '../../violation.js';
 import { moveMoney, pickAccounts } from '../../workloads/bank.js';
 import { RECORDED } from '../../workloads/keys.js';
 import { decodeValue, encodeValue } from '../../workloads/values.js';
 import { WORLD_START_MS } from '../../world/world.js';
-import type { SimRun } from '../../run.js';
 
 /** The expiry time of the receipts, which no run reaches. */
 const EXPIRY_MS = WORLD_START_MS + 86_400_000;

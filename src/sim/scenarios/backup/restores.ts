@@ -1,12 +1,12 @@
 /** Restores the backups of a run into a workdir or into a new cluster, with crashes in between, and returns the rows. */
-import { restoreIntoCluster } from '../../../cluster-backup/restore/restore-cluster.js';
+import type { RestoreChoice } from '../../../backup/restore/restore-source.js';
+import { restoreWith } from '../../../backup/restore/restore-workdir.js';
+import { openTarget } from '../../../backup/target/target.js';
 import type { Env } from '../../../base/env.js';
 import { hasCode } from '../../../base/errors.js';
 import type { Prng } from '../../../base/prng.js';
 import { connectWithEnv } from '../../../client/index.js';
-import type { RestoreChoice } from '../../../backup/restore/restore-source.js';
-import { restoreWith } from '../../../backup/restore/restore-workdir.js';
-import { openTarget } from '../../../backup/target/target.js';
+import { restoreIntoCluster } from '../../../cluster-backup/restore/restore-cluster.js';
 import { openDb } from '../../../engine/db.js';
 import { ClusterRows } from '../../../transfer/rows/cluster-rows.js';
 import { DbRows } from '../../../transfer/rows/db-rows.js';
@@ -16,9 +16,9 @@ import { ENGINE } from '../../nodes/workdir.js';
 import { pick } from '../../pick.js';
 import type { Plan } from '../../plan.js';
 import { isExpected } from '../../retry.js';
+import type { SimRun } from '../../run.js';
 import { Violation } from '../../violation.js';
 import type { Death, Machine } from '../../world/machine.js';
-import type { SimRun } from '../../run.js';
 import { insist, TARGET } from './backup-host.js';
 import { readRows, type Rows } from './receipts.js';
 

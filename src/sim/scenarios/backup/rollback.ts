@@ -5,11 +5,11 @@
 import type { Prng } from '../../../base/prng.js';
 import { Storm } from '../../faults/storm.js';
 import { pick } from '../../pick.js';
-import { Violation } from '../../violation.js';
 import type { Scenario, SimRun } from '../../run.js';
+import { Violation } from '../../violation.js';
 import { startReshaping } from '../../workloads/splitter.js';
-import { BackupHost } from './backup-host.js';
 import { checkTarget, CLOCK_SLACK_MS, drawBackupPlan } from './backup.js';
+import { BackupHost } from './backup-host.js';
 import { Receipts, type Rows } from './receipts.js';
 import { drawDeath, readCluster, restoreWorkdir, startCluster, STEP_MS_MAX } from './restores.js';
 

@@ -9,10 +9,10 @@ import {
 } from '../../../client/index.js';
 import type { Leadership, Lock } from '../../../locks/types.js';
 import { pick } from '../../pick.js';
-import { Violation } from '../../violation.js';
-import type { Machine } from '../../world/machine.js';
 import { isExpected, retryOn } from '../../retry.js';
 import type { SimRun } from '../../run.js';
+import { Violation } from '../../violation.js';
+import type { Machine } from '../../world/machine.js';
 import type { FencingHistory } from './fencing-history.js';
 
 /** A lock, the rows that it guards (one for each contender), and the history of both. */

@@ -6,9 +6,9 @@ import type { Prng } from '../../../base/prng.js';
 import { Storm } from '../../faults/storm.js';
 import { pick } from '../../pick.js';
 import { CLOCKLESS_FAULTS, drawPlan, type FaultKind, type Plan } from '../../plan.js';
+import type { Scenario, SeedOptions, SimRun } from '../../run.js';
 import { startReshaping } from '../../workloads/splitter.js';
 import { startCluster, STEP_MS_MAX } from '../backup/restores.js';
-import type { Scenario, SeedOptions, SimRun } from '../../run.js';
 import { FencingHistory } from './fencing-history.js';
 import { LockClient, observeLeaders, type Resource } from './lock-client.js';
 

@@ -5,9 +5,9 @@
 import type { Prng } from '../../../base/prng.js';
 import { pick } from '../../pick.js';
 import { drawPlan, type Plan } from '../../plan.js';
+import type { Scenario, SimRun } from '../../run.js';
 import { Violation, violationOf } from '../../violation.js';
 import { startCluster } from '../backup/restores.js';
-import type { Scenario, SimRun } from '../../run.js';
 import { type Caller, type CallKind, CALLS } from './calls.js';
 import { DRILLS } from './drills.js';
 import { type Layout, pairsOf } from './pairs.js';

@@ -5,8 +5,8 @@
 import type { Prng } from '../../../base/prng.js';
 import { pick } from '../../pick.js';
 import type { Plan } from '../../plan.js';
-import { violationOf } from '../../violation.js';
 import type { Scenario, SeedOptions } from '../../run.js';
+import { violationOf } from '../../violation.js';
 import { Appenders } from './appenders.js';
 import { largeCollections } from './collections.js';
 import { DRILLS, unappliedAtElection, upgrade } from './drills.js';

@@ -19,10 +19,10 @@ import {
 } from '../../nodes/gateway.js';
 import { pick } from '../../pick.js';
 import { drawPlan, type Plan } from '../../plan.js';
-import { Violation } from '../../violation.js';
-import type { Machine } from '../../world/machine.js';
 import { insist } from '../../retry.js';
 import type { SeedOptions, SimRun } from '../../run.js';
+import { Violation } from '../../violation.js';
+import type { Machine } from '../../world/machine.js';
 
 const RETRY_MS = 100;
 /** The clocks of the gateways are wrong by this much, which must not matter. */
