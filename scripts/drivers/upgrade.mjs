@@ -11,18 +11,12 @@
  *
  *   --from COMMIT   the release: 880dfc0 (the default), or 70023639, which is 0.5.0
  *   --old DIR       a built checkout of that release, to use instead
- *   --seed N        selects the operations and the order of the nodes, default 1
  *   --pause-ms N    the mean pause of a worker between two operations, default 400
- *   --port N        the first port that a node may take, default any free one
- *   --verbose       prints each step when it begins
- *
- * The exit status is 1 after a wrong result. The logs and workdirs are then kept.
  */
-import { fileURLToPath } from 'node:url';
-import { register } from 'tsx/esm/api';
-import { builtCheckout, SHARED_FLAGS, sharedSettings } from './chaos/flags.mjs';
+import { ROOT } from '../lib/nokv.mjs';
 import { buildOf } from '../lib/releases.mjs';
-import { flagsOf, orUsage } from '../lib/usage.mjs';
+import { orUsage } from '../lib/usage.mjs';
+import { builtCheckout, integer, runDriver, settingsOf, text } from './chaos/flags.mjs';
 
 /** The version of the clusters that each release creates. */
 const CLUSTER_VERSIONS = new Map([
@@ -30,24 +24,16 @@ const CLUSTER_VERSIONS = new Map([
   ['70023639', 2],
 ]);
 
-const flags = flagsOf(import.meta.url, {
-  ...SHARED_FLAGS,
-  from: { type: 'string', default: '880dfc0' },
-  old: { type: 'string' },
+const { from, old, ...settings } = settingsOf(import.meta.url, {
+  from: text('880dfc0'),
+  old: text(),
+  pauseMs: integer(400, 0, 2000),
 });
-const settings = orUsage(import.meta.url, () => {
-  builtCheckout(fileURLToPath(new URL('../..', import.meta.url)));
-  const oldVersion = CLUSTER_VERSIONS.get(flags.from);
+const release = orUsage(import.meta.url, () => {
+  builtCheckout(ROOT);
+  const oldVersion = CLUSTER_VERSIONS.get(from);
   if (oldVersion === undefined)
-    throw new Error(`--from must be ${[...CLUSTER_VERSIONS.keys()].join(' or ')}`);
-  return {
-    ...sharedSettings(flags),
-    oldVersion,
-    oldBuild: builtCheckout(flags.old ?? buildOf(flags.from)),
-  };
+    throw new RangeError(`--from must be ${[...CLUSTER_VERSIONS.keys()].join(' or ')}`);
+  return { oldVersion, oldBuild: builtCheckout(old ?? buildOf(from)) };
 });
-
-register();
-const { runTest } = await import('./chaos/harness.ts');
-const { UpgradeTest } = await import('./upgrade/upgrade-test.ts');
-await runTest('upgrade', settings, new UpgradeTest(settings));
+await runDriver('upgrade/upgrade-test.ts', { ...settings, ...release });

@@ -9,6 +9,7 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
+import type { Env } from '../../src/base/env.js';
 import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import type { Statuses } from '../../src/client/admin/cluster-status.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
@@ -22,6 +23,9 @@ export type { Node };
 /** These limits only end a run that hangs, so they are generous enough for a very busy machine. */
 const READY_MS = 300_000;
 const STOP_MS = 300_000;
+
+/** An environment that logs nothing. */
+export const QUIET_ENV: Env = { ...createNodeEnv(), log: { write: () => undefined } };
 
 type EndSignal = 'SIGTERM' | 'SIGKILL';
 
@@ -132,9 +136,7 @@ export class Cluster {
 
   /** The status of each node by its name, or undefined for a node that does not answer. The requests bypass proxies. */
   async statuses(nodes: readonly Node[] = this.nodes): Promise<Statuses> {
-    const admin = new ClusterAdmin([], {
-      env: { ...createNodeEnv(), log: { write: () => undefined } },
-    });
+    const admin = new ClusterAdmin([], { env: QUIET_ENV });
     const asked = nodes.map(async (node) => {
       // A PD member reports its own Raft group only if the request names it.
       const options = isPdStore(node.storeId) ? { regionId: PD_REGION } : {};

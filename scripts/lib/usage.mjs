@@ -4,11 +4,12 @@ import { relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 
-/** Ends the process when --help is among the arguments. `url`: import.meta.url of the script. */
-export function answerHelp(url) {
+/** Ends the process when --help is among the arguments. `url` is import.meta.url of the script, and `more` follows its comment. */
+export function answerHelp(url, more) {
   if (!process.argv.includes('--help')) return;
   const [, comment] = /^\/\*\*\n(.*?)\n \*\/\n/s.exec(readFileSync(fileURLToPath(url), 'utf8'));
   console.log(comment.replaceAll(/^ \* ?/gm, ''));
+  if (more !== undefined) console.log(more);
   process.exit(0);
 }
 

@@ -2,7 +2,10 @@
 import { describe, expect, it } from 'vitest';
 import { hasRedis } from '../redis/commands/redis-process.js';
 import { hasOptional, hasProgram } from '../requires.js';
-import { DRIVER_TIMEOUT, reportOf, runDriver } from './run-driver.js';
+import { DRIVER_TIMEOUT, POSITIVE, reportOf, runDriver } from './run-driver.js';
+
+const KILLED = { faults: { 'leader killed': { struck: POSITIVE } } };
+const DONE = { acknowledged: POSITIVE };
 
 describe('gateways on a cluster whose leaders are killed', DRIVER_TIMEOUT, () => {
   it('count and lock exactly for ioredis and node-redis', async () => {
@@ -17,9 +20,12 @@ describe('gateways on a cluster whose leaders are killed', DRIVER_TIMEOUT, () =>
 
   it('send Sentinel clients to a survivor of the primary', async () => {
     const flags = '--clients ioredis,node-redis --regions 1 --kills 1 --rest 0 --limit 120';
-    const output = await runDriver(`redis-sentinel ${flags}`);
-    expect(output).toMatch(/the primary: .*\njournals: [1-9]\d* acknowledged writes applied once,/);
-    expect(output).toMatch(/^1 kills; all [1-9]\d* acknowledged writes are there/m);
+    const report = await reportOf(`redis-sentinel ${flags}`);
+    expect(Object.keys(report['pauses_s']!)).toEqual([expect.stringContaining('the primary')]);
+    expect(report).toMatchObject({
+      operations: { 'Redis journals': DONE },
+      clients: { ioredis: { writes: POSITIVE }, 'node-redis': { writes: POSITIVE } },
+    });
   });
 
   it('lose and repeat no job of a queue', async () => {

@@ -43,3 +43,6 @@ export function runDriver(line: string, ...more: readonly string[]): Promise<str
 export async function reportOf(line: string): Promise<Record<string, unknown>> {
   return JSON.parse(await runDriver(line, '--json')) as Record<string, unknown>;
 }
+
+/** Matches a count in a report. */
+export const POSITIVE: unknown = expect.toSatisfy((count: number) => count > 0, 'a positive count');

@@ -1,9 +1,10 @@
-/** The faults of the chaos test. Each one ends by itself, and returns true if it really struck. */
+/** The faults of the chaos test. */
 import { readdirSync, readFileSync } from 'node:fs';
 import type { Node } from '../../lib/cluster.js';
 import { ACCOUNTS } from './bank.js';
 import { COUNTER_CUT } from './counters.js';
 import type { DiskImages } from './disk-images.js';
+import type { Fault } from './inject.js';
 import type { Load } from './load.js';
 import type { NodeProxy } from '../../lib/proxy.js';
 import { padded, type Random } from './run.js';
@@ -17,16 +18,16 @@ const REPLY_DELAY_MS = 200;
 const REGIONS_MAX = 12;
 
 export class Faults {
-  readonly kinds: Record<string, () => Promise<boolean>> = {
+  readonly kinds: Record<string, Fault> = {
     'lost replies': () => this.#loseReplies(),
     'lost replies during a split': () => this.#loseRepliesDuringSplit(),
     'short timeouts': () => this.#outlastShortTimeouts(),
     split: () => this.#split(),
     merge: () => this.#merge(),
-    'store killed': () => this.#killLeader(this.#bed.cluster.stores),
-    'PD leader killed': () => this.#killLeader(this.#bed.cluster.pds),
-    'gateway killed': () => this.#restart(this.#bed.gateway, 'SIGKILL'),
-    'orderly restart': () => this.#restart(this.#random.pick(this.#bed.cluster.all), 'SIGTERM'),
+    'store killed': () => this.#bed.killLeader(this.#bed.cluster.stores),
+    'PD leader killed': () => this.#bed.killLeader(this.#bed.cluster.pds),
+    'gateway killed': () => this.#bed.restart(this.#bed.gateway, 'SIGKILL'),
+    'orderly restart': () => this.#bed.restart(this.#random.pick(this.#bed.cluster.all), 'SIGTERM'),
     'all killed, random order': () => this.#killAll(),
     'all killed, PD back last': () => this.#killAllWithPdLast(),
   };
@@ -58,14 +59,10 @@ export class Faults {
     return lost() > before;
   }
 
-  #heal(): void {
-    for (const proxy of this.#bed.proxies) proxy.heal();
-  }
-
   async #loseReplies(): Promise<boolean> {
     const proxies = this.#random.shuffled(this.#bed.proxies).slice(this.#random.below(3));
     const hasStruck = await this.#mute(proxies, this.#random.between(300, 1500));
-    this.#heal();
+    this.#bed.cluster.heal();
     return hasStruck;
   }
 
@@ -86,7 +83,7 @@ export class Faults {
     const hasMoved = (await bed.split(key)) && (await bed.moveLeader(key, far));
     bed.proxies[near - 1]!.heal();
     await timedOut;
-    this.#heal();
+    this.#bed.cluster.heal();
     return hasLost && hasMoved;
   }
 
@@ -95,7 +92,7 @@ export class Faults {
     const before = this.#load.hastyTimeouts;
     for (const proxy of this.#bed.proxies) proxy.delayMs = this.#random.between(160, 290);
     await this.#pause(1500, 2500);
-    this.#heal();
+    this.#bed.cluster.heal();
     return this.#load.hastyTimeouts > before;
   }
 
@@ -131,17 +128,6 @@ export class Faults {
       if (await this.#bed.merge(source, regions[regions.indexOf(source) - 1]!)) hasStruck = true;
     }
     return hasStruck;
-  }
-
-  async #killLeader(nodes: readonly Node[]): Promise<boolean> {
-    return this.#restart(await this.#bed.cluster.busiest(nodes), 'SIGKILL');
-  }
-
-  async #restart(node: Node, signal: 'SIGKILL' | 'SIGTERM'): Promise<boolean> {
-    await this.#bed.cluster.end(node, signal);
-    await this.#pause(0, 1500);
-    await this.#bed.start(node);
-    return true;
   }
 
   async #killAll(): Promise<boolean> {
@@ -181,7 +167,7 @@ export class Faults {
     const { cluster, run, proxies } = this.#bed;
     const hasLost = await this.#mute(proxies, 200);
     await Promise.all(cluster.nodes.map((node) => cluster.end(node, 'SIGKILL')));
-    this.#heal();
+    this.#bed.cluster.heal();
     await this.#pause(0, 2000);
     for (const store of this.#random.shuffled(cluster.stores)) await this.#bed.start(store);
     await run.until('the stores have elected leaders without PD', async () => {

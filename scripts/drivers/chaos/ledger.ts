@@ -46,8 +46,11 @@ export class Ledger {
     return this.#outcomes.filter((outcome) => outcome !== 'none').length;
   }
 
-  /** Checks a read that shows all writes, each with one entry in `ids`. `required` is `committed` from before the read began. */
-  verify(ids: readonly number[], required: readonly number[], read: string): void {
+  /**
+   * Checks a read that shows all writes, each with one entry in `ids`. `required` is `committed` from before the read began, and up to
+   * `excused` of those writes may be missing.
+   */
+  verify(ids: readonly number[], required: readonly number[], read: string, excused = 0): void {
     const shown = new Set<number>();
     for (const id of ids) {
       check(!shown.has(id), () => `${this.#name}: write ${id} took effect twice`);
@@ -56,7 +59,7 @@ export class Ledger {
     }
     const missing = required.filter((id) => !shown.has(id));
     check(
-      missing.length === 0,
+      missing.length <= excused,
       () => `${this.#name}: ${read} misses the committed writes ${missing.slice(0, 10).join(', ')}`,
     );
   }

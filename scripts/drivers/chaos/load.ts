@@ -18,28 +18,18 @@ export type Outcome = 'acknowledged' | 'none' | 'unknown';
 
 export interface Workload {
   /** Checks the final state. The workers have stopped, and no fault is active. */
-  verify(db: Db): Promise<void>;
+  verify(db: Db): Promise<unknown>;
 }
 
-/** Connects with the client library of the checkout `build`. */
-export function connectWith(
-  run: Run,
-  build: string,
-  addresses: readonly string[],
-  timeoutMs: number,
-): Promise<Db> {
-  const { connect } = createRequire(import.meta.url)(
-    join(build, 'entry/client.cjs'),
-  ) as typeof ClientModule;
-  const options = { keyEncoding: 'utf8', valueEncoding: 'utf8', timeoutMs } as const;
-  return run.retry('connect', () => connect(addresses, options));
-}
+/** Loads the client library of a built checkout. */
+export const libraryOf = (build: string): typeof ClientModule =>
+  createRequire(import.meta.url)(join(build, 'entry/client.cjs')) as typeof ClientModule;
 
 export class Load {
   readonly run: Run;
   readonly clients: readonly Client[];
   /** The outcomes of the operations, by workload. */
-  readonly counts = new Map<string, Record<Outcome, number>>();
+  readonly counts: Record<string, Record<Outcome, number>>;
   /** The number of operations of hasty clients that have timed out. */
   hastyTimeouts = 0;
   readonly #pauseMs: number;
@@ -52,6 +42,7 @@ export class Load {
   constructor(run: Run, clients: readonly Client[], pauseMs: number) {
     this.run = run;
     this.clients = clients;
+    this.counts = run.table('operations');
     this.#pauseMs = pauseMs;
   }
 
@@ -61,7 +52,7 @@ export class Load {
   }
 
   /** Starts a worker, which repeats `step` until the load stops. */
-  spawn(step: (random: Random) => Promise<void>): void {
+  spawn(step: (random: Random) => Promise<unknown>): void {
     const random = this.run.random.fork();
     const work = async (): Promise<void> => {
       while (!this.#isStopping) {
@@ -73,6 +64,24 @@ export class Load {
     void work()
       .catch(this.run.fail)
       .finally(() => this.#running--);
+  }
+
+  /**
+   * Starts a worker whose steps are numbered from 0 and return their own outcomes. A step that had nothing to do returns undefined.
+   * `untilProgress` waits for each `name`.
+   */
+  repeat(
+    workload: string,
+    name: string,
+    step: (i: number, random: Random) => Promise<Outcome | undefined>,
+  ): void {
+    const client = { name, isHasty: false };
+    let i = 0;
+    this.expect(workload, client);
+    this.spawn(async (random) => {
+      const outcome = await step(i++, random);
+      if (outcome !== undefined) this.count(workload, client, outcome);
+    });
   }
 
   /** Runs one operation and returns its outcome. Any error that a fault cannot explain is a violation. */
@@ -106,12 +115,14 @@ export class Load {
   }
 
   count(workload: string, client: Omit<Client, 'db'>, outcome: Outcome): void {
-    const counts = this.counts.get(workload) ?? { acknowledged: 0, none: 0, unknown: 0 };
-    this.counts.set(workload, counts);
-    counts[outcome]++;
+    (this.counts[workload] ??= { acknowledged: 0, none: 0, unknown: 0 })[outcome]++;
     const key = `${workload} (${client.name})`;
     const before = this.#progress.get(key);
     if (outcome === 'acknowledged' && before !== undefined) this.#progress.set(key, before + 1);
+  }
+
+  acknowledged(workload: string): number {
+    return this.counts[workload]?.acknowledged ?? 0;
   }
 
   /** Resolves when every client that is not hasty has completed another operation of every workload. */

@@ -1,10 +1,26 @@
-/** The state that all parts of one test run share: its first failure, its seeded random numbers, and its waits. */
-import { setTimeout as sleep } from 'node:timers/promises';
+/** The state that all parts of one test run share: its first failure, its seeded random numbers, its waits and its report. */
+import { appendFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { Prng } from '../../../src/base/prng.js';
 
 /** No wait is an assertion about speed. This limit only ends a run that is stuck. */
 const STUCK_MS = 180_000;
 const POLL_MS = 50;
+
+/** The values of the flags that all drivers have (flags.mjs). */
+export interface Settings {
+  readonly name: string;
+  readonly seed: number;
+  /** The first port that a node may take. Undefined selects reserved ports. */
+  readonly port?: number;
+  readonly verbose: boolean;
+  readonly json: boolean;
+}
+
+/** Rows by name, all with the same columns. */
+export type Table = Record<string, Record<string, string | number>>;
+export type Report = Record<string, string | number | Table>;
 
 /** The product gave a wrong result, or the run proved nothing. */
 export class Violation extends Error {}
@@ -25,6 +41,16 @@ export const range = (count: number): number[] => Array.from({ length: count }, 
 
 /** Pads a number so that keys sort in numeric order. */
 export const padded = (value: number, digits = 2): string => String(value).padStart(digits, '0');
+
+/** Summarises durations in milliseconds as a row of a table. */
+export function percentiles(times: readonly number[]): Table[string] {
+  const sorted = Float64Array.from(times).sort();
+  const at = (share: number): number => {
+    const index = Math.min(sorted.length - 1, Math.floor(share * sorted.length));
+    return Number((sorted[index] ?? 0).toFixed(1));
+  };
+  return { count: times.length, p50_ms: at(0.5), p90_ms: at(0.9), p99_ms: at(0.99), max_ms: at(1) };
+}
 
 export class Random extends Prng {
   between(min: number, max: number): number {
@@ -47,16 +73,21 @@ export class Random extends Prng {
 }
 
 export class Run {
+  readonly settings: Settings;
+  /** A temporary folder. */
+  readonly home: string;
   readonly random: Random;
+  /** The harness prints these figures and tables at the end, also after a failure. */
+  readonly report: Report = {};
   /** Rejects with the first failure. */
   readonly failed: Promise<never>;
-  readonly note: (line: string) => void;
   #reject!: (error: unknown) => void;
   #hasFailed = false;
 
-  constructor(seed: number, note: (line: string) => void) {
-    this.random = new Random(seed);
-    this.note = note;
+  constructor(settings: Settings, home: string) {
+    this.settings = settings;
+    this.home = home;
+    this.random = new Random(settings.seed);
     this.failed = new Promise((_, reject) => {
       this.#reject = reject;
     });
@@ -68,23 +99,40 @@ export class Run {
     this.#reject(error);
   };
 
+  /** Returns a table of the report, which the caller may change. */
+  table<Row extends Table[string]>(name: string): Record<string, Row> {
+    return (this.report[name] ??= {}) as Record<string, Row>;
+  }
+
+  /** Adds a line to the log of the run, and prints it with --verbose. */
+  note(line: string, isPrinted = this.settings.verbose): void {
+    appendFileSync(join(this.home, 'test.log'), `${new Date().toISOString()} ${line}\n`);
+    if (isPrinted) console.error(`${(performance.now() / 1000).toFixed(1).padStart(6)} s  ${line}`);
+  }
+
+  /** Like `note`, but only --json keeps the line from being printed. */
+  progress(line: string): void {
+    this.note(line, this.settings.verbose || !this.settings.json);
+  }
+
   /** Sleeps, and then throws if the run has failed, so that no task continues after a failure. */
   async pause(ms: number): Promise<void> {
-    await sleep(ms);
+    await (ms > 0 ? sleep(ms) : nextTurn());
     if (this.#hasFailed) await this.failed;
   }
 
-  /** Polls until `isDone` returns true. `what` completes the sentence "the test waits until". */
-  async until(
+  /** Polls until `find` returns neither false nor undefined, and returns that. `what` completes the sentence "the test waits until". */
+  async until<T>(
     what: string | (() => string),
-    isDone: () => boolean | Promise<boolean>,
-  ): Promise<void> {
-    const endMs = performance.now() + STUCK_MS;
-    while (!(await isDone())) {
+    find: () => T | false | undefined | Promise<T | false | undefined>,
+    { limitMs = STUCK_MS, pollMs = POLL_MS } = {},
+  ): Promise<T> {
+    for (const endMs = performance.now() + limitMs; ; await this.pause(pollMs)) {
+      const found = await find();
+      if (found !== false && found !== undefined) return found;
       check(performance.now() < endMs, () => {
-        return `stuck: waited ${STUCK_MS / 1000} s until ${typeof what === 'string' ? what : what()}`;
+        return `stuck: waited ${limitMs / 1000} s until ${typeof what === 'string' ? what : what()}`;
       });
-      await this.pause(POLL_MS);
     }
   }
 

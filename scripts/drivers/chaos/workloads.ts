@@ -1,4 +1,5 @@
 /** Starts all workloads together, and checks their final state. */
+import { REGION_BYTES_MIN } from '../../../src/base/limits.js';
 import { BANK_CUT, startBank } from './bank.js';
 import { COUNTER_CUT, Counters } from './counters.js';
 import { startLeases } from './leases.js';
@@ -10,6 +11,14 @@ import { Watchers } from './watchers.js';
 
 /** The region boundaries that make the workloads span regions. No fault merges across them. */
 export const CUTS = [BANK_CUT, COUNTER_CUT, REDIS_CUT, SCAN_CUT];
+/** The cluster of the chaos and upgrade tests. Its regions are small, so that they also split by size. */
+export const CLUSTER = {
+  splitKeys: CUTS,
+  pdMembers: 3,
+  regionBytes: REGION_BYTES_MIN,
+  gateways: 1,
+  proxied: 'stores',
+} as const;
 /** A run in which a workload has completed fewer operations is void. */
 const OPERATIONS_MIN = 10;
 
@@ -35,21 +44,11 @@ export async function startWorkloads(
   return async () => {
     await load.stop();
     for (const workload of workloads) await workload.verify(db);
-    for (const [name, { acknowledged }] of load.counts) {
+    for (const [name, { acknowledged }] of Object.entries(load.counts)) {
       check(
         acknowledged >= OPERATIONS_MIN,
         () => `void: only ${acknowledged} operations of "${name}" succeeded`,
       );
     }
   };
-}
-
-export function operationsTable(load: Load): (string | number)[][] {
-  const rows = [...load.counts].map(([name, { acknowledged, none, unknown }]) => [
-    name,
-    acknowledged,
-    none,
-    unknown,
-  ]);
-  return [['operation', 'acknowledged', 'none', 'unknown'], ...rows.sort()];
 }

@@ -1,17 +1,24 @@
 /** Backs up and follows a cluster under splits and kills, loses all its disks, and restores each backup and random points in time. */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
 import { freePorts } from '../../../test/port-blocks.js';
-import { type Cluster, withCluster } from '../../lib/cluster.js';
 import { HOST } from '../../lib/proxy.js';
-import { check, codeOf, range } from '../chaos/run.js';
-import { Bank, CUTS, type Moment } from './bank.js';
-import type { Started } from './commands.js';
-import type { Drill } from './drill.js';
+import type { Period } from '../chaos/bank.js';
+import { dataOf, nokv, type Started, startNokv } from '../chaos/commands.js';
+import { check, range, type Run, Violation } from '../chaos/run.js';
+import { Testbed } from '../chaos/testbed.js';
+import { Banks, CUTS } from './banks.js';
+import type { Killer } from './killer.js';
+
+export interface BackupSettings {
+  readonly backups: number;
+  readonly points: number;
+  readonly stores: number;
+  readonly kills: number;
+}
 
 /** A state that can be restored. */
-interface Point extends Moment {
+interface Point extends Period {
   /** The flags of `backup restore` that select it. */
   readonly flags: readonly [string, string];
 }
@@ -32,29 +39,32 @@ const SHAPES = [
 ] as const;
 
 export class BackupDrill {
-  readonly #drill: Drill;
+  readonly #run: Run;
+  readonly #settings: BackupSettings;
+  readonly #killer: Killer;
   readonly #target: string;
-  readonly #bank: Bank;
+  readonly #banks: Banks;
   readonly #points: Point[] = [];
   #follower: Started | undefined;
 
-  constructor(drill: Drill) {
-    this.#drill = drill;
-    this.#target = join(drill.home, 'backups');
-    this.#bank = new Bank(drill.run);
+  constructor(run: Run, settings: BackupSettings, killer: Killer) {
+    this.#run = run;
+    this.#settings = settings;
+    this.#killer = killer;
+    this.#target = join(run.home, 'backups');
+    this.#banks = new Banks(run);
   }
 
-  /** Returns the lines of the summary. */
-  async run(): Promise<string[]> {
-    const { settings, commands, run } = this.#drill;
-    const options = { stores: settings.stores, gateways: 1, port: settings.port };
-    const lostAtMs = await withCluster(options, (cluster) => this.#backUp(cluster));
-    await commands.call(['backup', 'verify', '--from', this.#target]);
+  async run(): Promise<void> {
+    const run = this.#run;
+    const { stores, points } = this.#settings;
+    const lostAtMs = await Testbed.use(run, { stores, gateways: 1 }, (bed) => this.#backUp(bed));
+    await this.#verifyTarget();
     const windows = await this.#windows();
     const times = windows.flatMap(([fromMs, toMs]) =>
       range(Math.ceil((toMs - fromMs) / 10)).map((i) => fromMs + 10 * i),
     );
-    const atTimes = range(settings.points).map(() => pointAt(run.random.pick(times)));
+    const atTimes = range(points).map(() => pointAt(run.random.pick(times)));
     for (const [i, point] of [...this.#points, ...atTimes].entries()) {
       await this.#restoreWorkdir(point);
       await this.#restoreCluster(point, SHAPES[i % SHAPES.length]!);
@@ -63,70 +73,72 @@ export class BackupDrill {
     const firstLostMs = await this.#restoreWorkdir(pointAt(windows.at(-1)![1]));
     const lostMs = Math.max(0, lostAtMs - firstLostMs);
     check(lostMs <= LOST_MS_MAX, () => `the loss of all disks cost ${lostMs} ms of writes`);
-    return [
-      `${this.#points.length} backups and ${atTimes.length} points in time of ${this.#bank.acknowledged} transfers are exact`,
-      `the log covers ${(times.length / 100).toFixed(1)} s in ${windows.length} windows; the loss of all disks cost ${lostMs} ms of writes`,
-    ];
+    Object.assign(run.report, {
+      backups_restored: this.#points.length,
+      points_restored: atTimes.length,
+      log_seconds: times.length / 100,
+      log_windows: windows.length,
+      lost_with_all_disks_ms: lostMs,
+    });
   }
 
   /** Returns the time at which the cluster and its follower were lost. */
-  async #backUp(cluster: Cluster): Promise<number> {
-    const { settings, commands, run } = this.#drill;
+  async #backUp(bed: Testbed): Promise<number> {
+    const { cluster, run } = bed;
     const where = ['--cluster', cluster.addresses.join(','), '--to', this.#target];
-    await this.#bank.start(cluster.addresses, cluster.gateways[0]!.port);
+    await this.#banks.start(bed, bed.gateway.port);
     await this.#restartFollower(where);
-    const admin = new ClusterAdmin(cluster.addresses);
-    for (const i of range(settings.backups)) {
-      const split = admin.split(Buffer.from(run.random.pick(CUTS))).catch((error: unknown) => {
-        if (!codeOf(error).startsWith('NOKV_')) throw error;
-      });
-      if (i % 2 === 1) cluster.killLeader(run.random.below(2000));
-      const fromMs = Date.now();
-      const { id } = await commands.callAfterKills<{ id: number }>('create', [
-        'backup',
-        'create',
-        ...where,
+    for (const i of range(this.#settings.backups)) {
+      await Promise.all([
+        bed.split(run.random.pick(CUTS)),
+        i % 2 === 1 && bed.killLeader(cluster.stores, 2000).then(() => bed.untilReady()),
+        this.#createBackup(where),
       ]);
-      run.note(`backup ${id}`);
-      this.#points.push({ flags: ['--id', String(id)], fromMs, toMs: Date.now() });
-      await split;
-      if (settings.kills > 0) await this.#restartFollower(where);
     }
-    await cluster.untilKilled();
     await this.#untilCovered();
     await run.pause(run.random.below(2000));
     const lostAtMs = Date.now();
-    const stopped = this.#bank.stop();
     await Promise.all([
-      commands.kill('follow', this.#follower!),
+      this.#banks.stop(),
+      this.#killer.kill('backup follow', this.#follower!),
       ...cluster.nodes.map((node) => cluster.end(node, 'SIGKILL')),
     ]);
-    await stopped;
     return lostAtMs;
+  }
+
+  async #createBackup(where: readonly string[]): Promise<void> {
+    const fromMs = Date.now();
+    const { id } = await this.#killer.call<{ id: number }>('backup create', where);
+    this.#run.note(`backup ${id}`);
+    this.#points.push({ flags: ['--id', String(id)], fromMs, toMs: Date.now() });
+    if (this.#settings.kills > 0) await this.#restartFollower(where);
   }
 
   /** Kills the follower if there is one, and starts another. The first one is awaited, because it takes a full backup. */
   async #restartFollower(where: readonly string[]): Promise<void> {
-    const { commands, run } = this.#drill;
     const earlier = this.#follower;
-    if (earlier !== undefined) await commands.kill('follow', earlier);
-    this.#follower = commands.start(['backup', 'follow', ...where]);
-    void this.#follower.ended.then(({ status, errors }) => {
-      if (status !== null) run.fail(new Error(`follow ended with status ${status}: ${errors}`));
+    if (earlier !== undefined) await this.#killer.kill('backup follow', earlier);
+    this.#follower = startNokv('backup', 'follow', ...where);
+    void this.#follower.ended.then(({ status, transcript }) => {
+      if (status !== null) this.#run.fail(new Violation(transcript));
     });
     if (earlier === undefined) await this.#untilCovered();
   }
 
   async #untilCovered(): Promise<void> {
     const nowMs = Date.now();
-    await this.#drill.run.until('the log covers the present', async () => {
+    await this.#run.until('the log covers the present', async () => {
       const windows = await this.#windows().catch(() => []);
       return (windows.at(-1)?.[1] ?? 0) >= nowMs;
     });
   }
 
-  #list(): Promise<Listing> {
-    return this.#drill.commands.call<Listing>(['backup', 'list', '--from', this.#target]);
+  async #verifyTarget(): Promise<void> {
+    dataOf(await nokv('backup', 'verify', '--from', this.#target));
+  }
+
+  async #list(): Promise<Listing> {
+    return dataOf(await nokv<Listing>('backup', 'list', '--from', this.#target));
   }
 
   async #windows(): Promise<[fromMs: number, toMs: number][]> {
@@ -136,31 +148,26 @@ export class BackupDrill {
 
   /** Removes the backups one by one. Those that stay must be unharmed. */
   async #prune(): Promise<void> {
-    const { commands } = this.#drill;
     for (let keep = (await this.#list()).backups.length - 1; keep >= 1; keep--) {
-      await commands.callAfterKills('prune', [
-        'backup',
-        'prune',
-        '--from',
-        this.#target,
-        '--keep',
-        `${keep}`,
-      ]);
-      await commands.call(['backup', 'verify', '--from', this.#target]);
+      await this.#killer.call('backup prune', ['--from', this.#target, '--keep', `${keep}`]);
+      await this.#verifyTarget();
     }
   }
 
-  /** Returns what `Bank.audit` returns. */
+  /** Returns what `Banks.audit` returns. */
   async #restoreWorkdir(point: Point): Promise<number> {
-    const { commands, run, home } = this.#drill;
     const what = `the workdir of ${point.flags.join(' ')}`;
-    run.note(what);
-    const workdir = join(home, 'restored');
-    const args = ['backup', 'restore', '--from', this.#target, ...point.flags, '--to', workdir];
-    await commands.callAfterKills('restore into a workdir', args);
+    this.#run.note(what);
+    const workdir = join(this.#run.home, 'restored');
+    await this.#killer.call('backup restore --to', [
+      workdir,
+      '--from',
+      this.#target,
+      ...point.flags,
+    ]);
     const [port] = (await freePorts(1)) as [number];
-    const gateway = commands.start(['redis', '--workdir', workdir, '--addr', `${HOST}:${port}`]);
-    const lostMs = await this.#bank.audit(port, point, what);
+    const gateway = startNokv('redis', '--workdir', workdir, '--addr', `${HOST}:${port}`);
+    const lostMs = await this.#banks.audit(port, point, what);
     gateway.child.kill('SIGKILL');
     await gateway.ended;
     rmSync(workdir, { recursive: true });
@@ -168,17 +175,12 @@ export class BackupDrill {
   }
 
   #restoreCluster(point: Point, shape: (typeof SHAPES)[number]): Promise<void> {
-    const { commands, run, settings } = this.#drill;
     const what = `the cluster of ${point.flags.join(' ')} with ${shape.stores} stores and ${shape.pdMembers} PD members`;
-    run.note(what);
-    return withCluster({ ...shape, hasRedisPorts: true, port: settings.port }, async (cluster) => {
-      const args = ['backup', 'restore', '--from', this.#target, ...point.flags];
-      await commands.callAfterKills('restore into a cluster', [
-        ...args,
-        '--cluster',
-        cluster.addresses.join(','),
-      ]);
-      await this.#bank.audit(cluster.stores[0]!.redisPort!, point, what);
+    this.#run.note(what);
+    return Testbed.use(this.#run, { ...shape, hasRedisPorts: true }, async ({ cluster }) => {
+      const args = [cluster.addresses.join(','), '--from', this.#target, ...point.flags];
+      await this.#killer.call('backup restore --cluster', args);
+      await this.#banks.audit(cluster.stores[0]!.redisPort!, point, what);
     });
   }
 }

@@ -1,13 +1,12 @@
 /** The cross-version test: a cluster of the old release is upgraded to this build, first all at once and then node by node under load. */
 import { cpSync, readFileSync, renameSync, rmSync, statSync } from 'node:fs';
-import type { Settings, Table, Test } from '../chaos/harness.js';
-import { connectWith, type Db, Load } from '../chaos/load.js';
+import { type Db, Load } from '../chaos/load.js';
 import { type MayPipeline, RedisConnection } from '../chaos/redis.js';
 import { startJournals } from '../chaos/redis-journals.js';
 import { check, checkEqual, type Run } from '../chaos/run.js';
 import type { ScanRead } from '../chaos/scans.js';
 import { Testbed } from '../chaos/testbed.js';
-import { CUTS, operationsTable, startWorkloads } from '../chaos/workloads.js';
+import { CLUSTER, CUTS, startWorkloads } from '../chaos/workloads.js';
 import { type Node, THIS_BUILD } from '../../lib/cluster-plan.js';
 import { abandonLocks, checkLocksResolve, LOCK_CUTS } from './abandoned-locks.js';
 import { filesOfNewerFormat } from './disk-formats.js';
@@ -21,22 +20,28 @@ const TIMEOUT_MS = 30_000;
 const LARGE = { key: 'new/large', value: 'compressible '.repeat(1000) };
 type Release = 'old' | 'new';
 
-export interface UpgradeSettings extends Settings {
+interface Settings {
+  readonly pauseMs: number;
   /** A built checkout of the old release. */
   readonly oldBuild: string;
   /** The version of the clusters that the old release creates. */
   readonly oldVersion: number;
 }
 
-export class UpgradeTest implements Test {
-  readonly #settings: UpgradeSettings;
+export function test(run: Run, settings: Settings): Promise<void> {
+  const splitKeys = [...CUTS, ...LOCK_CUTS, DATA_CUT];
+  const options = { ...CLUSTER, splitKeys, gateways: 2, build: settings.oldBuild };
+  return Testbed.use(run, options, (bed) => new UpgradeTest(bed, settings).run());
+}
+
+class UpgradeTest {
+  readonly #settings: Settings;
   readonly #builds: Readonly<Record<Release, string>>;
-  readonly #steps: [name: string, result: string][] = [];
-  #bed!: Testbed;
-  #data!: OldData;
+  readonly #bed: Testbed;
+  readonly #data: OldData;
   #load: Load | undefined;
   /** Connections to the two gateways. The second gateway is upgraded first of all processes, and the first one after most of them. */
-  #gateways!: readonly [RedisConnection, RedisConnection];
+  readonly #gateways: readonly [RedisConnection, RedisConnection];
   /** The Redis data that is changed during the upgrade, from each stage so far. */
   readonly #redisData: RedisData[] = [];
   /**
@@ -49,9 +54,15 @@ export class UpgradeTest implements Test {
       (node) => node.port === port && node.build === this.#builds.new,
     );
 
-  constructor(settings: UpgradeSettings) {
+  constructor(bed: Testbed, settings: Settings) {
+    this.#bed = bed;
     this.#settings = settings;
     this.#builds = { old: settings.oldBuild, new: THIS_BUILD };
+    const [first, second] = bed.cluster.gateways.map(
+      ({ port }) => new RedisConnection(bed.run, port, this.#mayPipeline),
+    );
+    this.#gateways = [first!, second!];
+    this.#data = new OldData(bed.run, first!);
   }
 
   /** Version 2 changed the format of workdirs, the default isolation and the layout of Redis collections. */
@@ -59,17 +70,17 @@ export class UpgradeTest implements Test {
     return this.#settings.oldVersion === 1;
   }
 
-  async run(run: Run, home: string): Promise<void> {
+  async run(): Promise<void> {
+    const { run, cluster } = this.#bed;
     const step = async <T>(name: string, work: () => Promise<T>): Promise<T> => {
       run.note(name);
-      const row: [string, string] = [name, 'FAILED'];
-      this.#steps.push(row);
+      run.table('steps')[name] = { result: 'FAILED' };
       const result = await work();
-      row[1] = 'passed';
+      run.table('steps')[name] = { result: 'passed' };
       return result;
     };
     await step('the old release writes rows, TTL rows, Redis data and locks', () =>
-      this.#createOldCluster(run, home),
+      this.#writeOldData(),
     );
     await step('new nodes open the workdirs of a killed old cluster', () =>
       this.#upgradeAllAtOnce(),
@@ -98,23 +109,11 @@ export class UpgradeTest implements Test {
       this.#tryOldGateway(),
     );
     await step('the old data is whole', () => this.#verifyOldData());
-    const { cluster } = this.#bed;
     await cluster.stop();
-    check(cluster.problem === undefined, () => cluster.problem!);
-  }
-
-  tables(): Table[] {
-    const steps = [['step', 'result'], ...this.#steps];
-    return this.#load === undefined ? [steps] : [operationsTable(this.#load), steps];
   }
 
   #connect(release: Release): Promise<Db> {
-    return connectWith(
-      this.#bed.run,
-      this.#builds[release],
-      this.#bed.cluster.addresses,
-      TIMEOUT_MS,
-    );
+    return this.#bed.connect({ build: this.#builds[release], timeoutMs: TIMEOUT_MS });
   }
 
   async #withClient<T>(release: Release, work: (db: Db) => Promise<T>): Promise<T> {
@@ -124,14 +123,7 @@ export class UpgradeTest implements Test {
     return result;
   }
 
-  async #createOldCluster(run: Run, home: string): Promise<void> {
-    const cuts = [...CUTS, ...LOCK_CUTS, DATA_CUT];
-    this.#bed = await Testbed.start(run, home, this.#settings.port, cuts, this.#builds.old, 2);
-    const [first, second] = this.#bed.cluster.gateways.map(
-      ({ port }) => new RedisConnection(run, port, this.#mayPipeline),
-    );
-    this.#gateways = [first!, second!];
-    this.#data = new OldData(run, first!);
+  async #writeOldData(): Promise<void> {
     await this.#addRedisData('released');
     await this.#withClient('old', (db) => this.#data.write(db));
     await abandonLocks(this.#bed, this.#builds.old);
@@ -171,13 +163,11 @@ export class UpgradeTest implements Test {
   async #upgradeAllAtOnce(): Promise<void> {
     const { cluster } = this.#bed;
     const workdirs = cluster.nodes.map((node) => cluster.workdirOf(node));
-    const killAll = (): Promise<unknown> =>
-      Promise.all(cluster.all.map((node) => cluster.end(node, 'SIGKILL')));
-    await killAll();
+    await cluster.stop('SIGKILL');
     for (const workdir of workdirs) cpSync(workdir, `${workdir}.old`, { recursive: true });
     await this.#startAll('new');
     await this.#verifyOldData();
-    await killAll();
+    await cluster.stop('SIGKILL');
     for (const workdir of workdirs) {
       rmSync(workdir, { recursive: true });
       renameSync(`${workdir}.old`, workdir);
