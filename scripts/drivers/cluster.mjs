@@ -8,40 +8,18 @@
  *                                                       give it; --kill-every SECONDS, default 5
  *   npm run test:cluster -- --counters --seconds 60     `add`, batches and transactions across regions, while the leaders are killed in
  *                                                       turn: each counter equals its acknowledged increments; also with --kill-every
- *
- * --json prints one line. Exit status 1 on a violation, and when too little happened to prove anything.
  */
-import { register } from 'tsx/esm/api';
-import { flagsOf } from '../lib/usage.mjs';
+import { integer, runDriver, settingsOf, toggle } from './chaos/flags.mjs';
 
-const flags = flagsOf(import.meta.url, {
-  seconds: { type: 'string', default: '60' },
-  failovers: { type: 'string' },
-  redis: { type: 'boolean', default: false },
-  counters: { type: 'boolean', default: false },
-  regions: { type: 'string', default: '1' },
-  'kill-every': { type: 'string', default: '5' },
-  seed: { type: 'string', default: '1' },
-  json: { type: 'boolean', default: false },
+const settings = settingsOf(import.meta.url, {
+  seconds: integer(60),
+  failovers: integer(undefined, 1),
+  redis: toggle(),
+  counters: toggle(),
+  regions: integer(1, 1),
+  killEvery: integer(5),
 });
-
-register();
-
-async function run() {
-  const [seconds, seed] = [Number(flags.seconds), Number(flags.seed)];
-  if (flags.redis) {
-    const { runRedisClients } = await import('./cluster/redis-clients.mjs');
-    return runRedisClients(seconds, Number(flags.regions), Number(flags['kill-every']));
-  }
-  if (flags.counters) {
-    const { runCounters } = await import('./cluster/counters.mjs');
-    return runCounters(seconds, seed, Number(flags['kill-every']));
-  }
-  const { runChaos, runFailovers } = await import('./cluster/runs.mjs');
-  if (flags.failovers === undefined) return runChaos(seconds, seed);
-  return runFailovers(Number(flags.failovers), seed);
-}
-
-const report = await run();
-console.log(flags.json ? JSON.stringify(report) : report);
-process.exitCode = report.problem === undefined ? 0 : 1;
+let test = settings.failovers === undefined ? 'linearizable' : 'failovers';
+if (settings.counters) test = 'atomic-counters';
+if (settings.redis) test = 'redis-clients';
+await runDriver(`chaos/tests/${test}.ts`, settings);

@@ -1,17 +1,19 @@
 /** Short runs of the drivers that kill, freeze and partition real stores and PD members. */
 import { describe, expect, it } from 'vitest';
-import { DRIVER_TIMEOUT, reportOf } from './run-driver.js';
+import { DRIVER_TIMEOUT, POSITIVE, reportOf } from './run-driver.js';
 
 describe('three real stores', DRIVER_TIMEOUT, () => {
   it('are linearizable under a kill, a freeze and a partition', async () => {
-    const report = await reportOf('cluster --seconds 0 --seed 25');
-    for (const count of ['done', 'kills', 'freezes', 'cuts']) {
-      expect(report[count], count).toBeGreaterThan(0);
-    }
+    const struck = { struck: 1 };
+    expect(await reportOf('cluster --seconds 0')).toMatchObject({
+      operations: { 'single keys': { acknowledged: POSITIVE } },
+      faults: { 'store killed': struck, 'store frozen': struck, 'store partitioned': struck },
+    });
   });
 
   it('keep acknowledged writes through failovers', async () => {
-    expect(await reportOf('cluster --failovers 2')).toMatchObject({ failovers: 2 });
+    const report = await reportOf('cluster --failovers 2');
+    expect(report).toMatchObject({ latency: { failover: { count: 2 } } });
   });
 });
 

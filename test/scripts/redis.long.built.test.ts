@@ -9,8 +9,8 @@ const DONE = { acknowledged: POSITIVE };
 
 describe('gateways on a cluster whose leaders are killed', DRIVER_TIMEOUT, () => {
   it('count and lock exactly for ioredis and node-redis', async () => {
-    const report = await reportOf('cluster --redis --regions 4 --seconds 8 --kill-every 3');
-    expect(report['kills']).toBeGreaterThan(0);
+    const report = await reportOf('cluster --redis --regions 4 --seconds 5 --kill-every 3');
+    expect(report).toMatchObject({ ...KILLED, operations: { rounds: DONE, commands: DONE } });
   });
 
   it('relay every message and wake-up once', async () => {
