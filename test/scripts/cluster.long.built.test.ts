@@ -25,6 +25,6 @@ describe('three real PD members', DRIVER_TIMEOUT, () => {
   });
 
   it('are not needed for reads and writes of single keys', async () => {
-    expect(await reportOf('pd --away 3')).toMatchObject({ away: { written: expect.any(Number) } });
+    expect(await reportOf('pd --away 3')).toMatchObject({ latency: { away: { count: POSITIVE } } });
   });
 });
