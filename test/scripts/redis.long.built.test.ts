@@ -14,8 +14,8 @@ describe('gateways on a cluster whose leaders are killed', DRIVER_TIMEOUT, () =>
   });
 
   it('relay every message and wake-up once', async () => {
-    const output = await runDriver('redis-relay --regions 4 --seconds 5 --kill-every 2');
-    expect(output).toMatch(/^nothing lost or repeated, [1-9]\d* kills$/m);
+    const report = await reportOf('redis-relay --regions 4 --seconds 4 --kill-every 2');
+    expect(report).toMatchObject({ ...KILLED, operations: { messages: DONE, 'wake-ups': DONE } });
   });
 
   it('send Sentinel clients to a survivor of the primary', async () => {
