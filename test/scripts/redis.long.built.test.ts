@@ -29,8 +29,8 @@ describe('gateways on a cluster whose leaders are killed', DRIVER_TIMEOUT, () =>
   });
 
   it('lose and repeat no job of a queue', async () => {
-    const output = await runDriver('redis-queues --seconds 5 --kill-every 3');
-    expect(output).toMatch(/^[1-9]\d* kills; no job was lost or doubled$/m);
+    const report = await reportOf('redis-queues --seconds 5 --kill-every 3');
+    expect(report).toMatchObject({ ...KILLED, operations: { 'list takes': DONE } });
   });
 });
 
