@@ -5,5 +5,5 @@ it('a real cluster repairs a lost disk, and loses no write', DRIVER_TIMEOUT, asy
   const output = await runDriver(
     'healing --faults lost-disk --roles follower --seconds 1 --limit 3600',
   );
-  expect(output).toMatch(/^lost-disk +follower .* ok$/m);
+  expect(output).toMatch(/^lost-disk on a follower .* ok$/m);
 });
