@@ -5,6 +5,6 @@ it('a cluster that is filled splits its regions and spreads them', DRIVER_TIMEOU
   const report = await reportOf(
     'spread --mib 24 --region-size 1MiB --nodes 4 --writers 4 --rate 20 --still 0',
   );
-  expect(report).toMatchObject({ errors: 0 });
+  expect(report).toMatchObject({ problem: '' });
   expect(report['regions']).toBeGreaterThan(10);
 });
