@@ -1,51 +1,33 @@
-/** `npm run test:txn` in short: real processes, clients that are killed, and a judge that finds what is wrong. */
-import { spawnSync } from 'node:child_process';
+/** Short runs of `npm run test:txn`, with real processes and clients that are killed. */
 import { rmSync } from 'node:fs';
-import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { runNode } from '../cli/spawn.js';
+import { DRIVER_TIMEOUT, POSITIVE } from './run-driver.js';
 
-const SCRIPT = join(import.meta.dirname, '..', '..', 'scripts', 'drivers', 'txn.mjs');
+const SCRIPT = `${import.meta.dirname}/../../scripts/drivers/txn.mjs`;
+const FLAGS = '--json --transactions 400 --clients 40 --kill-every 100'.split(' ');
 
 function run(...flags: string[]): { status: number | null; report: Record<string, unknown> } {
-  const args = [
-    SCRIPT,
-    '--json',
-    '--transactions',
-    '400',
-    '--clients',
-    '40',
-    '--kill-every',
-    '100',
-    ...flags,
-  ];
-  const { status, stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' });
+  const { status, stdout, stderr } = runNode([SCRIPT, ...FLAGS, ...flags]);
   expect(stderr).toBe('');
   return { status, report: JSON.parse(stdout) as Record<string, unknown> };
 }
 
-/** On a busy machine. */
-const TIMEOUT_MS = 180_000;
+describe('transactions over eight regions', DRIVER_TIMEOUT, () => {
+  it('leave a history that their isolation level allows, and keep the total of the accounts', () => {
+    const { status, report } = run();
+    expect({ status, ...report }).toMatchObject({
+      status: 0,
+      problem: '',
+      across_regions: POSITIVE,
+    });
+    expect(report['transactions']).toBeGreaterThanOrEqual(400);
+  });
 
-describe('transactions over eight regions', () => {
-  it(
-    'leave a history that the judge allows, and all money',
-    () => {
-      const { status, report } = run();
-      expect({ status, problem: report['problem'] }).toEqual({ status: 0, problem: '' });
-      expect(report['transactions']).toBeGreaterThanOrEqual(400);
-      expect(report['across_regions']).toBeGreaterThan(0);
-    },
-    TIMEOUT_MS,
-  );
-
-  it(
-    'are refused when one read was written down wrongly',
-    () => {
-      const { status, report } = run('--plant');
-      expect(status).toBe(1);
-      expect(report['problem']).toMatch(/^Violation: cycle without two anti-dependencies in a row/);
-      rmSync(String(report['kept']), { recursive: true });
-    },
-    TIMEOUT_MS,
-  );
+  it('fail the check if one read is recorded wrongly', () => {
+    const { status, report } = run('--plant');
+    expect(status).toBe(1);
+    expect(report['problem']).toMatch(/^Violation: cycle without two anti-dependencies in a row/);
+    rmSync(String(report['kept']), { recursive: true });
+  });
 });

@@ -3,6 +3,7 @@
  * or when its parent exits. On the message "die", it kills itself soon after the next commit has begun: before the first prewrite, between
  * prewrite and commit, or during the cleanup.
  */
+import { setTimeout as pause } from 'node:timers/promises';
 import { NokvError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
 import { connect, type ClusterClient } from '../../../src/client/index.js';
@@ -17,8 +18,8 @@ export interface ClientTask {
   readonly life: number;
   readonly seed: number;
   readonly addresses: readonly string[];
-  /** The file in which the process records its transactions. */
-  readonly file: string;
+  /** The folder in which the process records its transactions. */
+  readonly directory: string;
   readonly isSerializable: boolean;
   readonly clients: number;
 }
@@ -39,11 +40,10 @@ const TO_A_BANKER = 16;
 /** The maximum delays between the start of a commit and the kill. One of them is drawn. */
 const DEATH_MS = [0, 2, 5, 10, 30, 100];
 
-const pause = (ms: number): Promise<void> => new Promise((done) => setTimeout(done, ms));
 const task = JSON.parse(process.argv[2] ?? '') as ClientTask;
 const random = new Prng(task.seed);
 const counts = new Counts();
-const records = new Records(task.file, task.life);
+const records = new Records(task.directory, task.life);
 let looks = 0;
 let isOver = false;
 let mustDie = false;

@@ -2,7 +2,8 @@
  * Records the transactions of one client process in a file that outlives it. A transaction gets one line when its commit begins, and
  * another when it ends. If both exist, the later one counts.
  */
-import { closeSync, openSync, readFileSync, writeSync } from 'node:fs';
+import { closeSync, openSync, readdirSync, readFileSync, writeSync } from 'node:fs';
+import { join } from 'node:path';
 import type { NokvError } from '../../../src/base/errors.js';
 import { RecordedTransaction } from '../../../src/sim/check/transaction-history.js';
 import type { KnownTransaction } from '../../../src/sim/check/transaction-history.js';
@@ -26,8 +27,8 @@ export class Records {
   #lastId: number;
 
   /** `life` is the number of the process, starting at 1. */
-  constructor(path: string, life: number) {
-    this.#file = openSync(path, 'a');
+  constructor(directory: string, life: number) {
+    this.#file = openSync(join(directory, `${life}.jsonl`), 'a');
     this.#lastId = life * LIFE_IDS;
   }
 
@@ -51,7 +52,13 @@ export class Records {
 
 type PlainOp = Op | { readonly type: 'range'; readonly rows: readonly [string, never][] };
 
-export function readRecords(path: string): readonly SavedTransaction[] {
+/** Reads the files of all processes, in the order in which the processes started. */
+export function readRecords(directory: string): SavedTransaction[] {
+  const names = readdirSync(directory).sort((a, b) => parseInt(a) - parseInt(b));
+  return names.flatMap((name) => readFile(join(directory, name)));
+}
+
+function readFile(path: string): SavedTransaction[] {
   const found = new Map<number, SavedTransaction>();
   const lines = readFileSync(path, 'utf8').split('\n');
   // The text after the last line break is empty, or a partial line of a killed process.

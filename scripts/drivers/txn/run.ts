@@ -1,85 +1,134 @@
-/** Runs epochs one after another, until the requested number of transactions is reached. */
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+/**
+ * Runs epochs until the requested number of transactions is reached. An epoch is the life of one cluster, some ten thousand transactions
+ * long. At its end, every row is read once so that no lock remains, and then its history is checked.
+ */
+import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
-import { Prng } from '../../../src/base/prng.js';
 import { formatDuration } from '../../../src/base/text/units.js';
-import { type EpochHost, type Happened, NOTHING, runEpoch } from './epoch.js';
+import { type ClusterClient, connect } from '../../../src/client/index.js';
+import { findLocks } from '../../../src/sim/admin.js';
+import { Counts } from '../../../src/sim/counts.js';
+import { Bank } from '../../../src/sim/workloads/bank.js';
+import { Transactor } from '../../../src/sim/workloads/transactor.js';
+import { QUIET_ENV } from '../../lib/cluster.js';
+import { check, type Run } from '../chaos/run.js';
+import { Testbed } from '../chaos/testbed.js';
+import { Clients, type ClientsSettings } from './clients.js';
+import { checkHistory } from './history.js';
+import { Records } from './records.js';
+import { ACCOUNTS, CUTS, ROWS } from './rows.js';
 
-export interface RunSettings extends Pick<
-  EpochHost,
-  'processes' | 'clients' | 'port' | 'killEvery' | 'killLeaderEvery' | 'isPlanted'
-> {
+interface Settings extends Pick<ClientsSettings, 'processes' | 'clients' | 'killEvery'> {
   readonly transactions: number;
   /** The maximum number of transactions per epoch. */
   readonly epoch: number;
-  readonly seed: number;
-  /** Receives progress messages. */
-  readonly note: (line: string) => void;
+  /** The number of transactions between two kills of a leader, or 0 for no kills. */
+  readonly killLeaderEvery: number;
+  readonly plant: boolean;
 }
 
-export interface RunReport extends Happened {
-  readonly seed: number;
-  readonly epochs: number;
-  readonly seconds: number;
-  /** The problem that was found, or '' if there is none. */
-  readonly problem: string;
-  /** The directory that is kept if there is a problem. */
-  readonly kept?: string;
-}
-
-const NOTE_MS = 10_000;
+/** Disks keep all versions for ten minutes, and the checks after an epoch need part of that time. */
+const EPOCH_MS_MAX = 360_000;
 /** The run fails after this many consecutive epochs that are too slow to be checked. */
 const SLOW_MAX = 3;
+/** The longest time for which a killed leader stays down. */
+const AWAY_MS_MAX = 2000;
+const PROGRESS_MS = 10_000;
 
-export async function runTransactions(settings: RunSettings): Promise<RunReport> {
-  const { transactions, epoch, seed } = settings;
-  const startMs = performance.now();
-  // Exiting runs the exit handlers, which stop the child processes.
-  for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1));
-  const home = mkdtempSync(join(tmpdir(), 'nokv-txn-'));
-  const program = await buildClient(home);
-  const random = new Prng(seed);
-  const all: Happened = { ...NOTHING };
-  const onProgress = progressOf(settings, all, startMs);
-  let epochs = 0;
-  let problem = '';
-  let slow = 0;
-  while (all.transactions < transactions && problem === '') {
-    const own = join(home, `epoch-${++epochs}`);
-    mkdirSync(own);
-    const count = Math.min(epoch, transactions - all.transactions);
+export async function test(run: Run, settings: Settings): Promise<void> {
+  const program = await buildClient(run.home);
+  for (let [epoch, done, slow] = [1, 0, 0]; done < settings.transactions; epoch++) {
     // The isolation levels alternate.
-    const turn = {
-      home: own,
-      program,
-      random,
-      transactions: count,
-      isSerializable: epochs % 2 === 0,
-    };
-    try {
-      const happened = await runEpoch({ ...settings, ...turn, onProgress });
-      for (const name of Object.keys(happened) as (keyof Happened)[]) all[name] += happened[name];
-      settings.note(`cluster ${epochs}: ${textOf(happened)}`);
-      slow = happened.unjudged_epochs === 0 ? 0 : slow + 1;
-      if (slow === SLOW_MAX) problem = 'the machine is too busy: no epoch ends within ten minutes';
-      rmSync(own, { recursive: true, force: true });
-    } catch (error) {
-      problem = error instanceof Error ? (error.stack ?? error.message) : String(error);
-    }
+    const turn = { program, isSerializable: epoch % 2 === 0, done };
+    const counts = await Testbed.use(run, { splitKeys: CUTS }, (bed) =>
+      runEpoch(bed, { ...settings, ...turn }),
+    );
+    run.progress(`cluster ${epoch}: ${JSON.stringify(counts ?? 'too slow to be checked')}`);
+    const added = { epochs: 1, unjudged_epochs: counts === undefined ? 1 : 0, ...counts };
+    for (const [name, count] of Object.entries(added))
+      run.report[name] = Number(run.report[name] ?? 0) + count;
+    done += counts?.transactions ?? 0;
+    slow = counts === undefined ? slow + 1 : 0;
+    check(slow < SLOW_MAX, () => 'void: the machine is too busy: no epoch ends within ten minutes');
   }
-  const seconds = Math.round((performance.now() - startMs) / 1000);
-  if (problem === '') rmSync(home, { recursive: true, force: true });
-  return { seed, epochs, seconds, ...all, problem, ...(problem !== '' && { kept: home }) };
 }
 
-const textOf = (happened: Happened): string =>
-  Object.entries(happened)
-    .filter(([, count]) => count > 0)
-    .map(([name, count]) => `${count} ${name.replaceAll('_', ' ')}`)
-    .join(', ');
+/** `done` is the number of transactions of the earlier epochs. */
+type EpochSettings = Settings & { program: string; isSerializable: boolean; done: number };
+
+async function runEpoch(bed: Testbed, settings: EpochSettings) {
+  const { run, cluster } = bed;
+  const { addresses } = cluster;
+  const [directory, beganMs] = [mkdtempSync(join(run.home, 'clients-')), Date.now()];
+  // The simulator's workloads recognise only the errors of the client in src.
+  const db = await connect(addresses);
+  const oneAttempt = { sleep: (ms: number) => run.pause(ms), isOver: () => true };
+  await run.until('the bank is open', () => new Bank(db, true, ACCOUNTS).open(oneAttempt));
+  const clients = new Clients(run, { ...settings, directory, addresses });
+  const leadersKilled = await killLeadersUntilDone(bed, clients, settings);
+  await clients.stop();
+  await resolveAllLocks(bed, db, new Records(directory, clients.lives + 1));
+  await db.close();
+  await cluster.stop();
+  const epoch = { ...settings, directory, beganMs, isPlanted: settings.plant };
+  const counts = await checkHistory(cluster.workdirs, epoch);
+  rmSync(directory, { recursive: true });
+  return counts && { ...counts, ...clients.counts, leaders_killed: leadersKilled };
+}
+
+/** Returns the number of kills when the epoch has enough transactions, or has run out of time. */
+async function killLeadersUntilDone(bed: Testbed, clients: Clients, settings: EpochSettings) {
+  const { run } = bed;
+  const { transactions, epoch, done, killLeaderEvery } = settings;
+  const [goal, endMs] = [Math.min(epoch, transactions - done), performance.now() + EPOCH_MS_MAX];
+  const progress = setInterval(() => {
+    const all = done + clients.transactions;
+    const perMs = Math.max(1, all) / performance.now();
+    const left = formatDuration(Math.max(0, transactions - all) / perMs);
+    run.progress(
+      `${all} of ${transactions} transactions, ${Math.round(1000 * perMs)}/s, ${left} left`,
+    );
+  }, PROGRESS_MS);
+  let kills = 0;
+  let nextKill = killLeaderEvery > 0 ? killLeaderEvery * run.random.fraction() : Infinity;
+  while (clients.transactions < goal && performance.now() < endMs) {
+    await run.pause(100);
+    if (clients.transactions < nextKill) continue;
+    nextKill = clients.transactions + killLeaderEvery;
+    kills++;
+    await bed.killLeader(bed.cluster.stores, AWAY_MS_MAX);
+    await bed.untilReady();
+  }
+  clearInterval(progress);
+  return kills;
+}
+
+/** Reads every row, which must resolve all locks of dead clients. */
+async function resolveAllLocks({ run, cluster }: Testbed, db: ClusterClient, records: Records) {
+  const transactor = new Transactor(db, {
+    client: 'the last one',
+    pauseMs: 0,
+    isSerializable: false,
+    transactions: records,
+    rows: ROWS,
+    counts: new Counts(),
+    random: run.random,
+    sleep: (ms) => run.pause(ms),
+    isOver: () => false,
+    onCommit: () => undefined,
+    onEnd: (txn, error) => records.save(txn, true, error),
+  });
+  await run.until('every row is read', () => transactor.check());
+  await run.until('every account is read', () => new Bank(db, true, ACCOUNTS).check());
+  records.close();
+  let locks = '';
+  await run.until(
+    () => `these locks are gone: ${locks}`,
+    async () => (locks = await findLocks(QUIET_ENV, cluster.addresses)) === '',
+  );
+}
 
 /** Bundles the client into one file, because client processes are restarted all the time. */
 async function buildClient(home: string): Promise<string> {
@@ -92,24 +141,8 @@ async function buildClient(home: string): Promise<string> {
     platform: 'node',
     target: 'node20.19',
     sourcemap: 'inline',
+    sourcesContent: false,
     logLevel: 'warning',
   });
   return outfile;
-}
-
-function progressOf(
-  { transactions, note }: RunSettings,
-  all: Happened,
-  startMs: number,
-): EpochHost['onProgress'] {
-  let nextMs = startMs + NOTE_MS;
-  return (more) => {
-    const nowMs = performance.now();
-    if (nowMs < nextMs) return;
-    nextMs = nowMs + NOTE_MS;
-    const done = all.transactions + more;
-    const left = ((nowMs - startMs) / Math.max(1, done)) * Math.max(0, transactions - done);
-    const perSecond = Math.round((1000 * done) / (nowMs - startMs));
-    note(`${done} of ${transactions} transactions, ${perSecond}/s, ${formatDuration(left)} left`);
-  };
 }
