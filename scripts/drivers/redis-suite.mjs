@@ -28,6 +28,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { devNull, tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
+import { setTimeout as pause } from 'node:timers/promises';
 import { startNokv, stopServer, withBackend } from '../lib/redis-servers.mjs';
 import { copySuite, versionOf, VERSIONS } from './redis-suite/suite-copy.mjs';
 import { ROOT } from '../lib/nokv.mjs';
@@ -176,6 +177,19 @@ async function runUnits(suite, port, skipFile) {
   return faults;
 }
 
+/** Kills and restarts the store that leads most regions at this interval, until `work` has ended. */
+async function killLeaders(cluster, seconds, work) {
+  const ended = Promise.allSettled([work]);
+  let kills = 0;
+  for (; await Promise.race([ended.then(() => false), pause(1000 * seconds, true)]); kills++) {
+    const leader = await cluster.busiest(cluster.stores);
+    await cluster.end(leader, 'SIGKILL');
+    cluster.run(leader);
+    await cluster.untilReady();
+  }
+  console.log(`${kills} kills`);
+}
+
 async function main() {
   const suite = resolve(values.suite);
   if (!VERSIONS.includes(version)) {
@@ -197,13 +211,13 @@ async function main() {
     // The ACL units provoke many denials, whose lines would bury the results.
     const flags = ['--appendfsync', values.appendfsync, '--audit-log', devNull];
     const { server, port } = await startNokv(...place, ...flags);
-    cluster?.killLeadersEvery(killSeconds);
     try {
-      faults = await runUnits(copy, port, skipFile);
+      const units = runUnits(copy, port, skipFile);
+      if (cluster !== undefined && killSeconds > 0) await killLeaders(cluster, killSeconds, units);
+      faults = await units;
     } finally {
       status = await stopServer(server);
     }
-    if (killSeconds > 0) console.log(`${cluster?.kills} kills`);
   };
   try {
     await withBackend(workdir, values.cluster ? values.regions : undefined, use);

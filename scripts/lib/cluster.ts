@@ -32,8 +32,6 @@ type EndSignal = 'SIGTERM' | 'SIGKILL';
 export class Cluster {
   /** The first failure of a process, such as an exit that the driver did not ask for. */
   problem: string | undefined = undefined;
-  /** The number of leaders that `killLeader` has killed. */
-  kills = 0;
   readonly stores: readonly Node[];
   readonly pds: readonly Node[];
   readonly gateways: readonly Node[];
@@ -45,8 +43,6 @@ export class Cluster {
   readonly #onExit = (): void => {
     this.kill();
   };
-  #killing: Promise<void> | undefined = undefined;
-  #killTimer: NodeJS.Timeout | undefined = undefined;
 
   private constructor(home: string, plan: ClusterPlan) {
     this.#home = home;
@@ -154,40 +150,6 @@ export class Cluster {
     return [...nodes].sort((a, b) => led(b) - led(a))[0]!;
   }
 
-  /** Kills the store that leads most regions, and restarts it after `awayMs`. Does nothing until an earlier kill has healed. */
-  killLeader(awayMs: number): void {
-    this.#killing ??= this.#killBusiest(awayMs).finally(() => {
-      this.#killing = undefined;
-    });
-  }
-
-  /** Calls `killLeader` at this interval until the cluster stops. With 0 it does nothing. */
-  killLeadersEvery(seconds: number): void {
-    if (seconds > 0) this.#killTimer = setInterval(() => this.killLeader(0), seconds * 1000);
-  }
-
-  /** Resolves when the store that `killLeader` has killed serves again. */
-  async untilKilled(): Promise<void> {
-    await this.#killing;
-  }
-
-  async #killBusiest(awayMs: number): Promise<void> {
-    const node = await this.busiest(this.stores);
-    if (node.process === undefined) return;
-    this.kills++;
-    await this.end(node, 'SIGKILL');
-    await pause(awayMs);
-    this.run(node);
-    await this.untilReady();
-  }
-
-  /** Holds back the traffic between this node and the other proxied nodes, until `heal`. Clients still reach the node. */
-  partition(isolated: Node): void {
-    for (const node of this.nodes) {
-      node.proxy?.holdPeers((storeId) => node === isolated || storeId === isolated.storeId);
-    }
-  }
-
   /** Ends all faults of the proxies. */
   heal(): void {
     for (const { proxy } of this.nodes) proxy?.heal();
@@ -209,8 +171,6 @@ export class Cluster {
 
   /** Ends all processes. They can be started again with `run`. */
   async stop(signal: EndSignal = 'SIGTERM'): Promise<void> {
-    clearInterval(this.#killTimer);
-    await this.untilKilled();
     await Promise.all(this.all.map((node) => this.end(node, signal)));
   }
 
