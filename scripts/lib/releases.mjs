@@ -57,13 +57,13 @@ export function buildOf(commit) {
   return build;
 }
 
-/** True if this checkout locks every package of the other one at the same version. */
+/** True if this checkout locks every package of the other one at the same version. An optional package may also be absent. */
 function hasSamePackages(other) {
   const packagesOf = (root) =>
     JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8')).packages;
   const own = packagesOf(ROOT);
   return Object.entries(packagesOf(other)).every(
-    ([path, { version }]) =>
-      !path.includes('node_modules/') || (path in own && own[path].version === version),
+    ([path, { version, optional }]) =>
+      !path.includes('node_modules/') || (path in own ? own[path].version === version : optional),
   );
 }
